@@ -60,8 +60,8 @@ func hasLongString(v reflect.Value) bool {
 	case reflect.Pointer:
 		return !v.IsNil() && hasLongString(v.Elem())
 	case reflect.Struct:
-		for _, field := range v.Fields() {
-			if hasLongString(field) {
+		for i := range v.NumField() { //nolint:modernize // Fields would allocate a description of each
+			if hasLongString(v.Field(i)) {
 				return true
 			}
 		}
