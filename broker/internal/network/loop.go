@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
 const (
@@ -157,7 +159,7 @@ func (l *loop) wait() int {
 	n := 0
 	var err error
 	look := func(fd uintptr) bool {
-		n, err = unix.EpollWait(int(fd), l.events[:], 0)
+		n, err = nonblock.Look(int(fd), l.events[:])
 		return n != 0 || !errors.Is(err, unix.EINTR) && err != nil
 	}
 	l.mu.Lock()
@@ -191,7 +193,7 @@ func (l *loop) wake() {
 // for each time it parks.
 func (l *loop) ring() {
 	one := [8]byte{1}
-	_, _ = unix.Write(l.wakeFD, one[:])
+	_, _ = nonblock.Write(l.wakeFD, one[:])
 }
 
 // post hands the loop a task.
@@ -218,7 +220,7 @@ func (l *loop) stop() {
 func (l *loop) handle(event unix.EpollEvent) {
 	if event.Fd == wakeSlot {
 		var count [8]byte
-		_, _ = unix.Read(l.wakeFD, count[:])
+		_, _ = nonblock.Read(l.wakeFD, count[:])
 		return
 	}
 	c := l.server.table.find(event.Fd, uint32(event.Pad))

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
 const (
@@ -139,7 +141,7 @@ func (c *Conn) finish() {
 // c.mu is held.
 func (c *Conn) writeSocket(p []byte) (written int, err error) {
 	for written < len(p) {
-		n, err := unix.Write(int(c.fd), p[written:])
+		n, err := nonblock.Write(int(c.fd), p[written:])
 		switch {
 		case n > 0:
 			written += n
@@ -159,7 +161,7 @@ func (c *Conn) writeSocket(p []byte) (written int, err error) {
 // socket must not be closed meanwhile: c.mu is held, or the caller is the loop.
 func (c *Conn) readSocket(p []byte) (int, error) {
 	for {
-		n, err := unix.Read(int(c.fd), p)
+		n, err := nonblock.Read(int(c.fd), p)
 		switch {
 		case n >= 0:
 			c.bytesIn.Add(int64(n))

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
 // ReplyInParts is ReplyFrom with a response of which nothing is there yet: [Conn.ReplyMore] and [Conn.ReplySplice] follow until all is.
@@ -70,7 +72,7 @@ func (c *Conn) splice(pipe, n int) (sent int, room <-chan struct{}, err error) {
 	if _, err = c.pump(); err != nil || o.ready > 0 {
 		return 0, o.room, err
 	}
-	some, err := unix.Splice(pipe, nil, int(c.fd), nil, n, unix.SPLICE_F_NONBLOCK)
+	some, err := nonblock.Splice(pipe, int(c.fd), n)
 	switch {
 	case errors.Is(err, unix.EAGAIN):
 		return 0, o.room, nil
@@ -80,9 +82,9 @@ func (c *Conn) splice(pipe, n int) (sent int, room <-chan struct{}, err error) {
 		return 0, nil, err
 	}
 	o.rest = o.rest[some:]
-	c.bytesOut.Add(some)
-	c.loop.bytesOut.Add(some)
-	return int(some), nil, nil
+	c.bytesOut.Add(int64(some))
+	c.loop.bytesOut.Add(int64(some))
+	return some, nil, nil
 }
 
 // begun is how much of the answer has left, or is encrypted.

@@ -1,0 +1,43 @@
+// Package nonblock makes system calls that never wait, on descriptors that are set so, without a word to Go's scheduler. That would
+// wake its monitor for each of them, which then looks every 20 µs whether the call has come back: where little else runs, more time goes
+// there than into the call. Whoever collects garbage waits for such a call, so it should not move more than some megabytes.
+package nonblock
+
+import (
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Read is read(2).
+func Read(fd int, p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	return result(unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the kernel is told how much there is
+}
+
+// Write is write(2).
+func Write(fd int, p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	return result(unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the kernel is told how much there is
+}
+
+// Splice is splice(2) of what two descriptors have at their present places.
+func Splice(from, to, n int) (int, error) {
+	return result(unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(n), unix.SPLICE_F_NONBLOCK))
+}
+
+// Look is epoll_wait(2) without waiting.
+func Look(epoll int, events []unix.EpollEvent) (int, error) {
+	return result(unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)) //nolint:gosec // the kernel is told how much there is
+}
+
+func result(n, _ uintptr, err unix.Errno) (int, error) {
+	if err != 0 {
+		return -1, err
+	}
+	return int(n), nil
+}
