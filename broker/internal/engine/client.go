@@ -13,7 +13,7 @@ import (
 var errBusy = errors.New("a client has one request in flight at a time")
 
 // Client is the engine as one front-door connection sees it. While no request is in flight it costs nothing but
-// itself. Its methods are safe for concurrent use, but it takes one request at a time.
+// itself. Its methods are safe for concurrent use, but it takes one request at a time, [Client.Follow] aside.
 type Client struct {
 	engine *Engine
 	node   int32 // of a data plane that serves several brokers
@@ -23,7 +23,7 @@ type Client struct {
 	shares map[string]struct{} // open share sessions; touched by the request in flight alone
 }
 
-// SetClientID changes the client id of the requests that follow. Not to be called while one is in flight.
+// SetClientID changes the client id of the requests that follow. Not to be called while one other than a Produce is in flight.
 func (c *Client) SetClientID(id string) { c.from.clientID = id }
 
 // Do hands req over and returns at once. done is called exactly once, on another goroutine, which it must not hold up;
@@ -78,6 +78,26 @@ func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, erro
 		}
 		done(resp, err)
 	})
+}
+
+// Follow is Do for a Produce while another is in flight: it goes behind that one over the same connection to a data plane somewhere else,
+// and fails if that one does. So it never overtakes a request that was lost. False: nothing was sent and done will not be called, as where
+// the other has ended meanwhile; req is then for Do, after the other's answer.
+func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
+	l := c.leases.join(c)
+	if l == nil {
+		return false
+	}
+	pass, err := c.engine.admit(req)
+	unchanged := err == nil && pass.req == req
+	follows := unchanged && l.follow(c.from, req, func(resp kmsg.Response, err error) {
+		c.leases.answered(c, err != nil, len(c.shares))
+		done(resp, err)
+	})
+	if !follows {
+		c.leases.answered(c, false, len(c.shares))
+	}
+	return follows
 }
 
 // checkKept refuses an answer that a kill would make untrue: something could not be written since before. It may have

@@ -43,7 +43,7 @@ type leases struct {
 // lease is the part of a Client that its leases guard.
 type lease struct {
 	link   link
-	busy   bool // a request is in flight
+	busy   int  // requests in flight
 	gone   bool // the client vanished
 	pinned int  // share sessions, which are tied to the link
 	since  time.Time
@@ -58,11 +58,11 @@ func (p *leases) take(c *Client) (link, error) {
 	case p.closed || c.lease.gone:
 		p.mu.Unlock()
 		return nil, ErrClosed
-	case c.lease.busy:
+	case c.lease.busy > 0:
 		p.mu.Unlock()
 		return nil, errBusy
 	}
-	c.lease.busy = true
+	c.lease.busy++
 	if l := c.lease.link; l != nil {
 		p.unlinger(c)
 		if l.alive() {
@@ -88,11 +88,11 @@ func (p *leases) take(c *Client) (link, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil {
-		c.lease.busy = false
+		c.lease.busy--
 		return nil, err
 	}
 	if p.closed || c.lease.gone {
-		c.lease.busy = false
+		c.lease.busy--
 		go l.close()
 		return nil, ErrClosed
 	}
@@ -100,18 +100,30 @@ func (p *leases) take(c *Client) (link, error) {
 	return l, nil
 }
 
+// join gives c, for one more request, the link on which it has one in flight; nil where there is none that takes two.
+func (p *leases) join(c *Client) *tcpLink {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l, remote := c.lease.link.(*tcpLink)
+	if !remote || c.lease.busy == 0 {
+		return nil
+	}
+	c.lease.busy++
+	return l
+}
+
 // answered ends a request of c. failed links are not used again; pins is how many share sessions it has open now.
 func (p *leases) answered(c *Client, failed bool, pins int) {
 	p.mu.Lock()
 	l := c.lease.link
-	c.lease.busy = false
+	c.lease.busy--
 	c.lease.pinned = pins
 	var discard link
 	switch {
 	case l == nil: // closed meanwhile
 	case failed || p.closed || c.lease.gone:
 		c.lease.link, discard = nil, l
-	case pins > 0:
+	case pins > 0 || c.lease.busy > 0:
 	default:
 		p.lingers(c)
 	}
@@ -127,7 +139,7 @@ func (p *leases) drop(c *Client) {
 	l := c.lease.link
 	c.lease.gone = true
 	c.lease.link = nil
-	reusable := l != nil && !c.lease.busy && c.lease.pinned == 0
+	reusable := l != nil && c.lease.busy == 0 && c.lease.pinned == 0
 	if reusable {
 		p.unlinger(c)
 	}

@@ -56,22 +56,6 @@ func newOutgoing(pool *wire.Buffers, clientID string, req kmsg.Request) outgoing
 
 const sizePrefix = 4
 
-// write sends it, and needs pool where it has to be in one piece: TLS would make records of the pieces.
-func (o *outgoing) write(conn net.Conn, pool *wire.Buffers) error {
-	pieces := o.pieces()
-	if _, plain := conn.(*net.TCPConn); plain || len(pieces) == 1 {
-		_, err := pieces.WriteTo(conn)
-		return err
-	}
-	whole := pool.Get(o.size)
-	for _, piece := range pieces {
-		whole = append(whole, piece...)
-	}
-	_, err := conn.Write(whole)
-	pool.Put(whole)
-	return err
-}
-
 // pieces are all its bytes, in order.
 func (o *outgoing) pieces() net.Buffers {
 	pieces := make(net.Buffers, 0, 2*len(o.apart)+1)

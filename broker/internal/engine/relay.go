@@ -3,10 +3,11 @@ package engine
 import (
 	"encoding/binary"
 	"errors"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
 // Relay sends the answer to a Fetch on while it arrives. Its methods are called one after another on a goroutine of the data plane;
@@ -65,7 +66,7 @@ type relaying struct {
 	told     int   // how much of the frame the relay has, or has sent
 	err      error // after which nothing is read
 
-	plain *net.TCPConn // the connection, where bytes may go through a pipe
+	plain *nonblock.Conn // the connection, where bytes may go through a pipe
 	pipes *pipes
 	pipe  *pipe
 	until time.Time // when the client should have taken what came through it
@@ -84,7 +85,7 @@ func (l *tcpLink) relay(f *flight, corr int32, a *arriving) (*kmsg.FetchResponse
 		return nil, r.err
 	}
 	if to.Splices() {
-		r.plain, _ = a.conn.conn.(*net.TCPConn)
+		r.plain, _ = a.conn.conn.(*nonblock.Conn)
 	}
 	answer := r.answer()
 	switch {
@@ -231,7 +232,7 @@ func (r *relaying) splice() {
 	}
 	r.tell(1)
 	r.conn.wakeAt(min(r.size-r.have, pipeSize))
-	n, err := r.pipe.fill(r.plain, min(r.passing()-r.have, pipeSize))
+	n, err := r.plain.Splice(r.pipe.in, min(r.passing()-r.have, pipeSize))
 	if r.err = err; err != nil {
 		return
 	}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
 // taker is a relay whose client gets what is in got.
@@ -395,8 +397,9 @@ func TestAPipeMovesWhatThereIs(t *testing.T) {
 		_ = far.Close()
 	}()
 	var got []byte
+	plain, _ := nonblock.New(near).(*nonblock.Conn)
 	for {
-		n, err := one.fill(near, pipeSize)
+		n, err := plain.Splice(one.in, pipeSize)
 		if err != nil {
 			if !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Fatal(err)

@@ -61,6 +61,8 @@ const (
 	maxDialling = 64
 	// maxWaiting bounds the bytes of the requests that are on their way or wait for an answer.
 	maxWaiting = 256 << 20
+	// maxFollowing is up to how many of those bytes a request is sent behind another: the rest is for who has none under way.
+	maxFollowing = maxWaiting / 4
 )
 
 // Sign is the feature by which a data plane of ours says in ApiVersions that it is one; logSign says that it is there for a metadata
@@ -572,8 +574,10 @@ func (p *remotePlane) askConn(c *remoteConn, req kmsg.Request) (kmsg.Response, e
 	}
 	stop := context.AfterFunc(p.ctx, func() { _ = c.conn.SetDeadline(time.Now()) })
 	defer stop()
-	if err := p.renew(p.ctx, c); err != nil {
-		return nil, err
+	if c.expiring() {
+		if err := p.authenticate(p.ctx, c); err != nil {
+			return nil, err
+		}
 	}
 	return c.ask(req)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
@@ -33,7 +34,7 @@ const (
 	ownClientID = "brokerlab"
 )
 
-// remoteConn is one connection to a data plane. It belongs to one goroutine at a time.
+// remoteConn is one connection to a data plane. One goroutine at a time writes to it, and one reads.
 type remoteConn struct {
 	conn net.Conn
 	read *bufio.Reader
@@ -43,11 +44,14 @@ type remoteConn struct {
 	host    string
 	// lowWater is SO_RCVLOWAT where it was set; 0: it was not.
 	lowWater int
+	// unacked is what cutAfter was told last.
+	unacked time.Duration
 	// metadata is the version of Metadata that the other end is asked in; 0 until it has told its versions.
 	metadata int16
 }
 
 func newRemoteConn(conn net.Conn, address string) *remoteConn {
+	conn = nonblock.New(conn)
 	return &remoteConn{conn: conn, read: bufio.NewReaderSize(conn, readBuffer), host: address}
 }
 
@@ -85,28 +89,59 @@ func (p *remotePlane) connect(ctx context.Context, address string) (*remoteConn,
 
 // noticeCuts has the kernel end a connection whose link is cut, which nobody else would tell.
 func noticeCuts(conn net.Conn) {
-	if t, ok := conn.(*tls.Conn); ok {
-		conn = t.NetConn()
+	if t := tcpOf(conn); t != nil {
+		_ = t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: unackedMost / 2, Interval: unackedMost / 4, Count: 2})
 	}
-	t, ok := conn.(*net.TCPConn)
-	if !ok {
-		return
-	}
-	_ = t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: unackedMost / 2, Interval: unackedMost / 4, Count: 2})
-	if raw, err := t.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedMost.Milliseconds()))
-		})
+	setOption(conn, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedMost.Milliseconds()))
+}
+
+// cutAfter says how long bytes may be on their way. Linux also counts the time for which a peer that lives has no room for them.
+func (c *remoteConn) cutAfter(d time.Duration) {
+	if d != c.unacked && setOption(c.conn, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
+		c.unacked = d
 	}
 }
 
-// renew authenticates again when the session is about to end.
-func (p *remotePlane) renew(ctx context.Context, c *remoteConn) error {
-	if c.renewAt.IsZero() || time.Now().Before(c.renewAt) {
-		return nil
+// tcpOf is conn, or what is under its TLS; nil where that is no TCP connection.
+func tcpOf(conn net.Conn) *net.TCPConn {
+	if t, ok := conn.(*tls.Conn); ok {
+		conn = t.NetConn()
 	}
-	return p.authenticate(ctx, c)
+	if t, ok := conn.(*nonblock.Conn); ok {
+		return t.TCPConn
+	}
+	t, _ := conn.(*net.TCPConn)
+	return t
 }
+
+// setOption sets an option of a connection's socket, if it can.
+func setOption(conn net.Conn, level, option, value int) (ok bool) {
+	t := tcpOf(conn)
+	if t == nil {
+		return false
+	}
+	if raw, err := t.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { ok = unix.SetsockoptInt(int(fd), level, option, value) == nil })
+	}
+	return ok
+}
+
+// write sends the pieces of a request from where they are.
+func (c *remoteConn) write(pieces net.Buffers) error {
+	if plain, ok := c.conn.(*nonblock.Conn); ok {
+		return plain.WriteBuffers(pieces)
+	}
+	if _, encrypted := c.conn.(*tls.Conn); encrypted && len(pieces) > 1 {
+		// crypto/tls writes each record by itself: the kernel shall not send each by itself.
+		setOption(c.conn, unix.IPPROTO_TCP, unix.TCP_CORK, 1)
+		defer setOption(c.conn, unix.IPPROTO_TCP, unix.TCP_CORK, 0)
+	}
+	_, err := pieces.WriteTo(c.conn)
+	return err
+}
+
+// expiring tells whether the SASL session is about to end.
+func (c *remoteConn) expiring() bool { return !c.renewAt.IsZero() && !time.Now().Before(c.renewAt) }
 
 // authenticate runs one SASL exchange (KIP-152, KIP-368).
 func (p *remotePlane) authenticate(ctx context.Context, c *remoteConn) error {
@@ -271,19 +306,9 @@ func (c *remoteConn) wakeAt(n int) {
 	if n == c.lowWater || n < wakeEvery && c.lowWater == 0 {
 		return
 	}
-	t, plain := c.conn.(*net.TCPConn)
-	if !plain {
-		return
+	if _, plain := c.conn.(*nonblock.Conn); plain && setOption(c.conn, unix.SOL_SOCKET, unix.SO_RCVLOWAT, n) {
+		c.lowWater = n
 	}
-	raw, err := t.SyscallConn()
-	if err != nil {
-		return
-	}
-	_ = raw.Control(func(fd uintptr) {
-		if unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVLOWAT, n) == nil {
-			c.lowWater = n
-		}
-	})
 	if n == 1 {
 		c.lowWater = 0
 	}

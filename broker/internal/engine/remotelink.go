@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -18,20 +19,19 @@ type tcpLink struct {
 	plane *remotePlane
 	reach *reach // when it was opened
 
-	// conn belongs to the goroutine of the request in flight.
+	// conn belongs to the goroutine of the request in flight; where one follows it, that one writes while the first reads.
 	conn *remoteConn
 
 	// muted: the last answer told its client to wait, and Kafka reads nothing more of the connection until then. Set before it is delivered.
 	muted atomic.Bool
 
 	mu      sync.Mutex
-	answer  func(kmsg.Response, error) // set while a request is in flight
-	ctx     context.Context            // ends with the link; made with the first request
+	last    *flight         // the newest request, while it has no answer
+	ctx     context.Context // ends with the link; made with the first request
 	cancel  context.CancelFunc
 	made    *remoteConn // conn, for who closes the link
 	closed  bool
 	why     error // what a request in flight is answered, once closed
-	sending bool  // the request is being written, out of its maker's memory, or was not written: who does that answers it
 	calling int   // answers' functions that run
 	idle    func()
 }
@@ -44,47 +44,72 @@ type flight struct {
 	req      kmsg.Request
 	patience time.Duration
 	from     lessee
+
+	answer func(kmsg.Response, error) // nil once somebody has taken it; guarded by tcpLink.mu
+	// sent: all of it was written. Until then its maker's memory is in use, and only its own goroutine answers it. Guarded by tcpLink.mu.
+	sent bool
+	// writing and flying are what a request that follows waits for: before it writes, and before it reads.
+	writing, flying sync.WaitGroup
 }
 
+// errAlone is why a request cannot follow another.
+var errAlone = errors.New("no request is in flight")
+
 func (l *tcpLink) send(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
-	p := l.plane
-	l.mu.Lock()
-	if l.closed || l.answer != nil {
-		err := ErrClosed
-		if !l.closed {
-			err = errBusy
-		}
-		l.mu.Unlock()
+	if err := l.launch(&flight{from: from, req: req, answer: answer}, false); err != nil {
 		go answer(nil, err)
-		return
+	}
+}
+
+// follow is send behind the request in flight. False: it was not taken, and gets no answer.
+func (l *tcpLink) follow(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) bool {
+	return l.launch(&flight{from: from, req: req, answer: answer}, true) == nil
+}
+
+// launch encodes a request and starts its goroutine.
+func (l *tcpLink) launch(f *flight, follows bool) (err error) {
+	p := l.plane
+	f.out, f.patience = newOutgoing(&p.frames, f.from.clientID, f.req), patience(f.req)
+	waiting := p.waiting.Add(int64(f.out.size))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.closed:
+		err = ErrClosed
+	case follows && l.last == nil:
+		err = errAlone
+	case !follows && l.last != nil:
+		err = errBusy
+	case waiting > maxWaiting, follows && waiting > maxFollowing:
+		err = fmt.Errorf("%w: %d MB of requests wait for it", ErrUnavailable, maxWaiting>>20)
+	}
+	if err != nil {
+		p.waiting.Add(-int64(f.out.size))
+		p.frames.Put(f.out.text)
+		return err
 	}
 	if l.ctx == nil {
 		l.ctx, l.cancel = context.WithCancel(p.ctx)
 	}
-	l.answer, l.sending = answer, true
-	l.mu.Unlock()
-
-	f := &flight{
-		out: newOutgoing(&p.frames, from.clientID, req), req: req, patience: patience(req), from: from,
-	}
-	if size := int64(f.out.size); p.waiting.Add(size) > maxWaiting {
-		p.waiting.Add(-size)
-		p.frames.Put(f.out.text)
-		go l.deliver(nil, fmt.Errorf("%w: %d MB of requests wait for it", ErrUnavailable, maxWaiting>>20))
-		return
-	}
-	go l.fly(f)
+	before := l.last
+	l.last = f
+	f.writing.Add(1)
+	f.flying.Go(func() { l.fly(f, before) })
+	return nil
 }
 
-// fly sends one request and delivers its answer.
-func (l *tcpLink) fly(f *flight) {
+// fly sends one request, behind another where before is not nil, and delivers its answer.
+func (l *tcpLink) fly(f, before *flight) {
 	p := l.plane
-	corr, err := l.transmit(f)
-	sent := err == nil
+	corr, err := l.transmit(f, before)
 	p.frames.Put(f.out.text)
 	l.mu.Lock()
-	l.sending = !sent
+	f.sent = err == nil
 	l.mu.Unlock()
+	f.writing.Done()
+	if before != nil {
+		before.flying.Wait() // also after an error: its answer may be there
+	}
 	var (
 		resp kmsg.Response
 		used func()
@@ -94,11 +119,11 @@ func (l *tcpLink) fly(f *flight) {
 	}
 	p.waiting.Add(-int64(f.out.size))
 	if err != nil {
-		l.fail(err, sent)
+		l.fail(f, err)
 		return
 	}
 	l.muted.Store(throttled(resp))
-	l.deliver(resp, nil)
+	l.deliver(f, resp, nil)
 	if used != nil {
 		used()
 	}
@@ -124,6 +149,10 @@ func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(
 			pool = &l.plane.bodies
 		}
 	}
+	err = l.conn.conn.SetReadDeadline(time.Now().Add(f.patience))
+	if err != nil {
+		return nil, nil, err
+	}
 	a, err := l.conn.next(pool, asked)
 	if err != nil {
 		return nil, nil, err
@@ -144,22 +173,41 @@ func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(
 }
 
 // transmit writes the request, over a connection that is made or authenticated anew where that has to be.
-func (l *tcpLink) transmit(f *flight) (int32, error) {
-	if l.conn == nil {
+func (l *tcpLink) transmit(f, before *flight) (int32, error) {
+	var unread time.Duration // how long Kafka may have good reason to read nothing
+	switch {
+	case before != nil:
+		before.writing.Wait()
+		if !before.sent {
+			return 0, errAlone
+		}
+		unread = before.patience
+	case l.conn == nil:
 		if err := l.connect(); err != nil {
 			return 0, err
 		}
+	case l.muted.Load():
+		unread = f.patience
 	}
 	c := l.conn
-	if err := c.conn.SetDeadline(time.Now().Add(f.patience)); err != nil {
-		return 0, err
+	if c.expiring() {
+		if before != nil {
+			before.flying.Wait() // an exchange reads, too
+		}
+		if err := c.conn.SetDeadline(time.Now().Add(f.patience)); err != nil {
+			return 0, err
+		}
+		if err := l.plane.authenticate(l.ctx, c); err != nil {
+			return 0, err
+		}
 	}
-	if err := l.plane.renew(l.ctx, c); err != nil {
+	c.cutAfter(unackedMost + unread)
+	if err := c.conn.SetWriteDeadline(time.Now().Add(f.patience + unread)); err != nil {
 		return 0, err
 	}
 	c.corr++
 	putCorrelation(f.out.text, c.corr)
-	return c.corr, f.out.write(c.conn, &l.plane.frames)
+	return c.corr, c.write(f.out.pieces())
 }
 
 func (l *tcpLink) connect() error {
@@ -178,9 +226,8 @@ func (l *tcpLink) connect() error {
 	return nil
 }
 
-// fail ends the link: what comes next on its connection is nobody's. The watcher looks whether it is more than that. sent tells
-// whether the far end may have the whole request.
-func (l *tcpLink) fail(err error, sent bool) {
+// fail ends the link: what comes next on its connection is nobody's. The watcher looks whether it is more than that.
+func (l *tcpLink) fail(f *flight, err error) {
 	l.mu.Lock()
 	ours := !l.closed
 	l.mu.Unlock()
@@ -188,20 +235,23 @@ func (l *tcpLink) fail(err error, sent bool) {
 	l.mu.Lock()
 	err = l.why
 	l.mu.Unlock()
-	if sent {
+	if f.sent {
 		err = unanswered(err)
 	}
-	l.deliver(nil, err)
+	l.deliver(f, nil, err)
 	if ours {
 		l.plane.lookAgain()
 	}
 }
 
 // deliver hands over the answer, unless there was one already: the link was closed meanwhile.
-func (l *tcpLink) deliver(resp kmsg.Response, err error) {
+func (l *tcpLink) deliver(f *flight, resp kmsg.Response, err error) {
 	l.mu.Lock()
-	answer := l.answer
-	l.answer = nil
+	answer := f.answer
+	f.answer = nil
+	if l.last == f {
+		l.last = nil
+	}
 	l.calling++
 	l.mu.Unlock()
 	if answer != nil {
@@ -242,7 +292,7 @@ func (l *tcpLink) dear() bool { return l.muted.Load() }
 
 func (l *tcpLink) close() { l.shut(ErrClosed) }
 
-// shut closes the link once; err answers a request that was sent, on a goroutine of its own.
+// shut closes the link once; err answers the last request if it was sent, on a goroutine of its own. Any other notices by itself.
 func (l *tcpLink) shut(err error) {
 	l.mu.Lock()
 	if l.closed {
@@ -251,8 +301,8 @@ func (l *tcpLink) shut(err error) {
 	}
 	l.closed, l.why = true, err
 	var answer func(kmsg.Response, error)
-	if !l.sending {
-		answer, l.answer = l.answer, nil
+	if f := l.last; f != nil && f.sent {
+		answer, f.answer = f.answer, nil
 	}
 	made := l.made
 	if l.cancel != nil {

@@ -2,11 +2,11 @@ package engine
 
 import (
 	"errors"
-	"io"
-	"net"
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
 const (
@@ -21,32 +21,10 @@ const (
 // pipe carries bytes from one socket to another inside the kernel: they are not copied.
 type pipe struct{ out, in int }
 
-// fill moves up to n bytes of conn into the pipe, which is empty. It waits for them.
-func (p *pipe) fill(conn *net.TCPConn, n int) (moved int, err error) {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	var spliceErr error
-	err = raw.Read(func(fd uintptr) bool {
-		var k int64
-		k, spliceErr = unix.Splice(int(fd), nil, p.in, nil, n, unix.SPLICE_F_NONBLOCK)
-		moved = int(max(k, 0))
-		return !errors.Is(spliceErr, unix.EAGAIN) && !errors.Is(spliceErr, unix.EINTR)
-	})
-	switch {
-	case err != nil:
-		return 0, err
-	case spliceErr == nil && moved == 0:
-		return 0, io.ErrUnexpectedEOF
-	}
-	return moved, spliceErr
-}
-
 // read reads what is in the pipe, all of it.
 func (p *pipe) read(into []byte) error {
 	for len(into) > 0 {
-		n, err := unix.Read(p.out, into)
+		n, err := nonblock.Read(p.out, into)
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			return err
 		}

@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func produceOfSize(n int) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: produceTopics(make([]byte, n))}
+}
+
+func TestNothingFollowsARequestThatHasEnded(t *testing.T) {
+	client := openFace(t, 1, Remote{Seeds: []string{hostEngine(t, 1).Addr()}}).Client(netip.AddrPort{}, "")
+	defer client.Close()
+	done := make(chan error, 1)
+	answered := func(_ kmsg.Response, err error) { done <- err }
+	for range 3 {
+		if client.Follow(produceOfSize(10), answered) {
+			t.Fatal("Follow = true with nothing in flight, want false")
+		}
+		client.Do(produceOfSize(10), answered)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// deafListener makes connections that, once they have read a megabyte, read nothing until over is closed.
+type deafListener struct {
+	net.Listener
+
+	over chan struct{}
+}
+
+func (l deafListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return &deafConn{Conn: conn, over: l.over}, err
+}
+
+type deafConn struct {
+	net.Conn
+
+	over chan struct{}
+	read atomic.Int64
+}
+
+func (c *deafConn) Read(p []byte) (int, error) {
+	if c.read.Load() > 1<<20 {
+		<-c.over
+	}
+	n, err := c.Conn.Read(p)
+	c.read.Add(int64(n))
+	return n, err
+}
+
+// Kafka reads nothing of a connection while a Produce waits for a replica, which may take longer than it takes to notice a cut.
+func TestAKafkaThatLeavesAFollowerUnreadIsNotTakenToBeCutOff(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it outwaits a timeout of the kernel")
+	}
+	t.Parallel()
+	over := make(chan struct{})
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, address string) (net.Listener, error) {
+		l, err := new(net.ListenConfig).Listen(t.Context(), network, address)
+		return deafListener{l, over}, err
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	followed := make(chan struct{})
+	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		<-followed
+		return nil, nil, false
+	})
+	face := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs()})
+	client := face.Client(netip.AddrPort{}, "")
+	defer client.Close()
+	done := make(chan error, 2)
+	answered := func(_ kmsg.Response, err error) { done <- err }
+	client.Do(produceOfSize(10), answered)
+	follows := client.Follow(produceOfSize(48<<20), answered) // more than the kernel keeps
+	close(followed)
+	time.AfterFunc(unackedMost+3*time.Second, func() { close(over) })
+	if !follows {
+		t.Fatal("Follow = false, want true")
+	}
+	for range 2 {
+		if err := <-done; err != nil {
+			t.Errorf("Produce = %v, want an answer", err)
+		}
+	}
+	if n := face.remote.waiting.Load(); n != 0 {
+		t.Errorf("%d bytes wait at the end, want 0", n)
+	}
+}
