@@ -19,6 +19,9 @@ func (l *late) Open(c *network.Conn, state *tls.ConnectionState) { l.handler.Loa
 // Frame passes a request on.
 func (l *late) Frame(c *network.Conn, frame []byte) { l.handler.Load().Frame(c, frame) }
 
+// Ahead passes on a request whose turn has not come.
+func (l *late) Ahead(c *network.Conn, frame []byte) { l.handler.Load().Ahead(c, frame) }
+
 // Closed passes a connection's end on.
 func (l *late) Closed(c *network.Conn, reason network.Reason) { l.handler.Load().Closed(c, reason) }
 

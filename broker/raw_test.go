@@ -59,6 +59,10 @@ func framed(key, version int16, flexible bool, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b)+len(body))), append(b, body...)...)
 }
 
+func frameOf(req kmsg.Request) []byte {
+	return framed(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
+}
+
 func (r *raw) bytes(b []byte) {
 	r.t.Helper()
 	if _, err := r.conn.Write(b); err != nil {
@@ -68,7 +72,7 @@ func (r *raw) bytes(b []byte) {
 
 func (r *raw) request(req kmsg.Request) {
 	r.t.Helper()
-	r.frame(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
+	r.bytes(frameOf(req))
 }
 
 // answer reads one response's body; [io.EOF] means that the broker closed instead.
@@ -95,6 +99,12 @@ func (r *raw) answer(flexible bool) ([]byte, error) {
 func ask[P kmsg.Response](r *raw, req kmsg.Request) P {
 	r.t.Helper()
 	r.request(req)
+	return answerTo[P](r, req)
+}
+
+// answerTo decodes the next response, which is that to req.
+func answerTo[P kmsg.Response](r *raw, req kmsg.Request) P {
+	r.t.Helper()
 	resp := req.ResponseKind().(P)
 	b, err := r.answer(resp.IsFlexible() && req.Key() != 18)
 	if err != nil {

@@ -22,8 +22,9 @@ func produce() through[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 				q.answer(emptyResponse(req))
 				return false
 			}
-			return q.permit(req, right{acl.Write, acl.Topic, "Topics"}) && (q.silent || !q.behindGap(req))
+			return q.permit(req, right{acl.Write, acl.Topic, "Topics"})
 		},
+		send: (*call).sendProduce,
 		after: func(q *call, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 			leaders := q.hints(req.Version >= 10)
 			for i := range resp.Topics {

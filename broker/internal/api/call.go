@@ -41,6 +41,9 @@ type call struct {
 	received time.Time
 	do       func(*call)
 
+	number uint64 // among the requests of its connection, see [turns]
+	ahead  bool   // it was begun before its turn
+
 	closing    bool           // the answer is the connection's last
 	closeAfter network.Reason // why, when closing
 	delay      time.Duration  // how long the answer and the close are held, when closing
@@ -110,9 +113,12 @@ func (q *call) serve() {
 // errRefusedSilently is why a connection ends whose client wants no answer and has no right to what it asked for.
 var errRefusedSilently = errors.New("a request without acknowledgement was refused")
 
-// answer sends resp, with what parts of the request were refused.
-func (q *call) answer(resp kmsg.Response) {
-	resp = merge(resp, q.refused)
+// answer sends what was served, with what parts of the request were refused.
+func (q *call) answer(served kmsg.Response) {
+	if q.ahead && q.putOff(func() { q.answer(served) }) {
+		return
+	}
+	resp := merge(served, q.refused)
 	resp.SetVersion(q.header.Version)
 	q.server.metrics.answered(q.row, q.header.Version, resp, time.Since(q.received))
 	switch {
@@ -184,6 +190,9 @@ func (q *call) fail(req kmsg.Request, err error) {
 
 // drop closes the connection without an answer.
 func (q *call) drop(reason network.Reason, err error) {
+	if q.ahead && q.putOff(func() { q.drop(reason, err) }) {
+		return
+	}
 	q.server.o.Log.Debug("closing connection", slog.String("connection", q.conn.ID()), slog.String("reason", reason.String()), slog.Any("error", err))
 	if q.closing {
 		q.conn.ReplyThenClose(nil, q.delay, q.closeAfter)

@@ -5,7 +5,7 @@ import (
 )
 
 // pool runs calls on a bounded number of workers, first come first served, and beside them those that wait. Its queue cannot be
-// longer than there are connections: each has at most one request on its way; and where it is as long as it may be, nobody reads
+// longer than there are connections: each has at most one request in it; and where it is as long as it may be, nobody reads
 // more requests until it is not. Safe for concurrent use.
 type pool struct {
 	mu      sync.Mutex

@@ -69,11 +69,16 @@ type through[Q kmsg.Request, P kmsg.Response] struct {
 	rights []right
 	// permit sees to rights that are more than that, and to what Kafka refuses before it asks for them. False: it has answered.
 	permit func(*call, Q) bool
+	// send takes the place of [call.ask].
+	send func(*call, Q, func(kmsg.Response))
 }
 
 // forward is the row of an API that the data plane answers. No worker is held while it does.
 func forward[T any, Q message[T], P kmsg.Response](key kmsg.Key, lowest, highest int16, t through[Q, P]) row {
 	r := base[T, Q](key.Int16(), lowest, highest)
+	if t.send == nil {
+		t.send = func(q *call, req Q, then func(kmsg.Response)) { q.ask(req, then) }
+	}
 	r.run = func(q *call, req kmsg.Request) {
 		typed := req.(Q)
 		if t.permit != nil && !t.permit(q, typed) {
@@ -82,7 +87,7 @@ func forward[T any, Q message[T], P kmsg.Response](key kmsg.Key, lowest, highest
 		if t.before != nil {
 			t.before(q, typed)
 		}
-		q.ask(req, func(resp kmsg.Response) {
+		t.send(q, typed, func(resp kmsg.Response) {
 			if t.after != nil {
 				t.after(q, typed, resp.(P))
 			}

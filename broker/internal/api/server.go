@@ -195,6 +195,7 @@ type session struct {
 	mu     sync.Mutex
 	engine *engine.Client // made by the first request that needs it; guarded by mu
 	closed bool           // guarded by mu
+	turns  turns          // guarded by mu
 }
 
 // Open gives a connection its principal, or the means to earn one.
@@ -253,7 +254,12 @@ func (s *Server) Frame(c *network.Conn, frame []byte) {
 		c.Close(network.ReasonPrincipalNotMappable)
 		return
 	}
-	q := &call{server: s, conn: c, session: ss, received: time.Now(), ctx: s.ctx}
+	number, begun := ss.nextTurn()
+	if begun {
+		return
+	}
+	q := s.newCall(c)
+	q.number = number
 	if ss.sasl != nil && ss.sasl.Raw() {
 		q.body, q.do = frame, (*call).rawToken
 		s.pool.admit(q)
@@ -279,6 +285,11 @@ func (s *Server) Frame(c *network.Conn, frame []byte) {
 		q.do = (*call).serve
 	}
 	s.pool.admit(q)
+}
+
+// newCall is a request that has just arrived over c.
+func (s *Server) newCall(c *network.Conn) *call {
+	return &call{server: s, conn: c, session: c.State().(*session), received: time.Now(), ctx: s.ctx}
 }
 
 // malformed closes a connection that sent something which is no request.

@@ -25,6 +25,9 @@ func (q *call) acquaint(req kmsg.Request, next func()) {
 		next()
 		return
 	}
+	if q.putOff(func() { q.acquaint(req, next) }) {
+		return
+	}
 	ask := kmsg.NewPtrMetadataRequest()
 	ask.Version = 12 // the first that takes ids
 	for _, id := range strangers {

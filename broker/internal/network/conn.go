@@ -59,8 +59,9 @@ type Conn struct {
 	frame  int     // size of the one awaiting its answer, prefix included; 0: none
 	begin  int     // where the first unread byte of in is
 	in     *buffer // bytes read and not consumed; nil: none
-	lent   *buffer // the memory of a large frame that awaits its answer
-	ahead  bool    // the last frame was large: the next is read before its answer
+	lent   *buffer // the memory of the frame that awaits its answer, while ahead
+	ahead  bool    // the next frame is read before the last one is answered
+	shown  bool    // the next frame is whole in in, and the handler has seen it
 	credit int64   // of the server's, for the memory of a frame that is not whole
 
 	bytesIn, bytesOut atomic.Int64

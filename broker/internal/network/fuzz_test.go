@@ -105,6 +105,8 @@ type fuzzHandler struct {
 	closed chan Reason
 }
 
+func (*fuzzHandler) Ahead(*Conn, []byte) {}
+
 func (h *fuzzHandler) Frame(c *Conn, frame []byte) {
 	if len(h.frames) < cap(h.frames) {
 		h.frames <- append([]byte(nil), frame...)

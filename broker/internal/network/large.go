@@ -8,6 +8,8 @@ import "encoding/binary"
 const (
 	// largeFrame is the size, prefix included, from which on a frame is large.
 	largeFrame = 64 << 10
+	// aheadFrom is the size of a frame from which on the next is read ahead: half of a full batch of Java's producer.
+	aheadFrom = 8 << 10
 	// credible is how much of a large frame must have arrived before it gets credit.
 	credible = 16 << 10
 	// creditEach is the largest frame that gets credit. The memory of others doubles as their bytes arrive, and they are not read ahead.
@@ -58,6 +60,15 @@ func (l *loop) space(c *Conn) []byte {
 	return b[len(b):min(len(b)+min(missing, readAtOnce), cap(b))]
 }
 
+// scratch is where bytes are read that have no place yet, and have to be copied. Of what is likely to be another large frame it takes no
+// more than gets it its own memory.
+func (l *loop) scratch(c *Conn) []byte {
+	if c.ahead && len(c.unread()) < credible {
+		return l.plain[:credible]
+	}
+	return l.plain
+}
+
 // lend tells whether c has credit for a frame of want bytes.
 func (l *loop) lend(c *Conn, want int) bool {
 	if c.credit > 0 {
@@ -80,9 +91,9 @@ func (l *loop) repay(c *Conn) {
 	c.credit = 0
 }
 
-// detach leaves a frame that is handed over its memory for itself, if it is large: what comes next is read elsewhere. c.mu is held.
+// detach leaves a frame that is handed over its memory for itself, unless it is small: what comes next is read elsewhere. c.mu is held.
 func (l *loop) detach(c *Conn) {
-	if c.ahead = c.frame >= largeFrame; !c.ahead {
+	if c.ahead = c.frame >= aheadFrom; !c.ahead {
 		return
 	}
 	l.repay(c)
@@ -103,6 +114,19 @@ func (l *loop) readAhead(c *Conn) {
 			l.close(c, reason, err)
 			return
 		}
+	}
+	l.show(c)
+}
+
+// show lets the handler see the frame that was read ahead, once it is whole. Nothing is read behind it until it is handed over, so it
+// stays where it is.
+func (l *loop) show(c *Conn) {
+	if !c.ahead || c.shown || c.phase != phaseOpen || c.ending.Load() != uint32(ReasonNone) {
+		return
+	}
+	if want, data := l.wanted(c), c.unread(); want > 0 && len(data) >= want {
+		c.shown = true
+		l.server.options.Handler.Ahead(c, data[sizePrefix:want:want])
 	}
 }
 

@@ -108,6 +108,40 @@ func TestAFrameIsItsHandlersThoughItsConnectionEnds(t *testing.T) {
 	})
 }
 
+func TestAFrameThatWasShownAheadIsItsHandlersThoughItsConnectionEnds(t *testing.T) {
+	shown := make(chan []byte, 2)
+	unanswered := noise(aheadFrom)
+	handler := func() *echo {
+		return &echo{
+			onAhead: func(_ *Conn, frame []byte) { shown <- frame },
+			onFrame: func(c *Conn, frame []byte) {
+				if !bytes.Equal(frame, unanswered) {
+					c.Reply(framed(frame))
+				}
+			},
+		}
+	}
+	bothWays(t, handler, func(t *testing.T, s *serving, dial func() io.ReadWriteCloser) {
+		t.Helper()
+		body := noise(1 << 20)
+		gone := dial()
+		send(t, gone, append(framed(unanswered), framed(body)...))
+		kept := <-shown
+		send(t, gone, framed(noise(10)))
+		_ = gone.Close()
+		s.wantEstablished(t, 0)
+		if len(shown) != 0 {
+			t.Error("more was shown than the next frame, once")
+		}
+		for range 4 {
+			roundTrip(t, dial(), noise(len(body)))
+		}
+		if !bytes.Equal(kept, body) {
+			t.Error("it is not what was sent")
+		}
+	})
+}
+
 func TestCreditForLargeFramesIsBoundedAndGivenBack(t *testing.T) {
 	s := serve(t, &echo{}, Listener{Protocol: Plaintext})
 	claim := append(binary.BigEndian.AppendUint32(nil, creditEach-sizePrefix), noise(credible)...)

@@ -65,7 +65,7 @@ type Listener struct {
 	TLS func() *tls.Config
 }
 
-// Handler is who answers requests. Open, Frame and Closed of one connection
+// Handler is who answers requests. Its methods for one connection
 // are all called on its loop's goroutine, one after another; none may block.
 type Handler interface {
 	// Open tells of a connection that is registered and, on a TLS listener,
@@ -78,6 +78,10 @@ type Handler interface {
 	// The memory of frame is the handler's until that answer and must not be
 	// touched after it.
 	Frame(c *Conn, frame []byte)
+	// Ahead may show the frame that will be handed over next, once, where all of
+	// it was read while the one before awaited its answer. Its memory is the
+	// handler's from now on, but it cannot be answered before Frame.
+	Ahead(c *Conn, frame []byte)
 	// Closed comes once for each connection that was opened, after its socket
 	// is closed and its slot given back. An answer that comes later is dropped.
 	Closed(c *Conn, reason Reason)

@@ -113,7 +113,7 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	}
 	_ = unix.Close(int(c.fd))
 	c.closed = true
-	if c.frame == 0 || c.lent != nil { // else the handler may still read it, as it may what is lent
+	if !c.shown && (c.frame == 0 || c.lent != nil) { // else the handler may still read it, as it may what is lent
 		l.server.buffers.put(c.in)
 	}
 	c.in, c.lent, c.frame = nil, nil, 0

@@ -110,6 +110,7 @@ func (l *loop) nextFrame(c *Conn) bool {
 		return false
 	}
 	c.frames++
+	c.shown = false
 	if !unauthenticated && load(&c.stamps.first) == never {
 		c.stamps.mark(&c.stamps.first, l.server.clock.now())
 	}
@@ -163,7 +164,7 @@ func (l *loop) fill(c *Conn) (Reason, error) {
 	space := l.space(c)
 	into := space
 	if space == nil {
-		into = l.plain
+		into = l.scratch(c)
 	}
 	n, err := c.readSocket(into)
 	if reason := c.readResult(n, err, len(into)); reason != ReasonNone {

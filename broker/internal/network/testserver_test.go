@@ -35,6 +35,7 @@ type echo struct {
 	opened, closed atomic.Int64
 	onOpen         func(*Conn, *tls.ConnectionState)
 	onFrame        func(*Conn, []byte) // instead of the echo
+	onAhead        func(*Conn, []byte)
 	onClosed       func(*Conn, Reason)
 
 	mu      sync.Mutex
@@ -54,6 +55,12 @@ func (e *echo) Frame(c *Conn, frame []byte) {
 		return
 	}
 	c.Reply(framed(frame))
+}
+
+func (e *echo) Ahead(c *Conn, frame []byte) {
+	if e.onAhead != nil {
+		e.onAhead(c, frame)
+	}
 }
 
 func (e *echo) Closed(c *Conn, reason Reason) {

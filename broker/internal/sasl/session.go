@@ -253,6 +253,10 @@ func (x *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
 	return silently
 }
 
+// Valid tells whether the client has authenticated and its session lasts. Unlike
+// [Session.Admit] it changes nothing.
+func (x *Session) Valid(now time.Time) bool { return x.state == stateComplete && !x.expired(now) }
+
 // requestName is the name of a request in Kafka's texts.
 func requestName(key int16) string {
 	name := strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
