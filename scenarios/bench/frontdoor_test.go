@@ -2,6 +2,8 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"math"
 	"net/netip"
@@ -26,7 +28,7 @@ import (
 const frontDoorEnv = "BROKERLAB_BENCH_FRONT_DOOR"
 
 const (
-	frontDoorRounds = 15
+	frontDoorRounds = 21      // of each load; twice as many of the first, which is the nearest to its goal
 	frontDoorRecord = 1 << 10 // bytes of a value
 	frontDoorMany   = 400_000 // records written and read by a turn
 	frontDoorRate   = 500     // records a second where latencies are measured
@@ -51,8 +53,13 @@ func BenchmarkFrontDoor(b *testing.B) {
 		f := &frontDoor{besideKafka: besideKafka{home: home, began: time.Now()}}
 		f.start(b)
 		f.idle(b)
-		f.throughput(b)
+		f.throughput(b, "plaintext", 2*frontDoorRounds, f.plain())
+		// Records go to all partitions, as keyed ones do: a sticky producer is twice as fast in one turn as in the next, either way.
+		f.throughput(b, "16 KB batches", frontDoorRounds, f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
+		f.throughput(b, "TLS", frontDoorRounds, f.encrypted())
 		f.paced(b)
+		f.encryptToKafka(b)
+		f.throughput(b, "TLS on both hops", frontDoorRounds, f.encrypted())
 		text := f.table()
 		b.Log("\n" + text)
 		if file != "" {
@@ -71,30 +78,64 @@ type frontDoor struct {
 	door   *server
 	tls    netip.AddrPort // of the door
 	topics int
+	flows  []string // rows of the table of throughput
 }
 
-// ways are the two ways to the same Kafka, the direct one first.
-func (f *frontDoor) ways() [2]netip.AddrPort { return [2]netip.AddrPort{f.kafka.addr, f.door.addr} }
+// route is how a client gets to Kafka, and what it is set to.
+type route struct {
+	addr netip.AddrPort
+	opts []kgo.Opt
+}
+
+// plain are the two ways to the same Kafka without TLS, the direct one first.
+func (f *frontDoor) plain(opts ...kgo.Opt) [2]route {
+	return [2]route{{f.kafka.internal, opts}, {f.door.addr, opts}}
+}
+
+// encrypted are the same over TLS, which ends at whoever the client connects to.
+func (f *frontDoor) encrypted() [2]route {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(f.kafka.ca + f.door.ca))
+	opts := []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots})}
+	return [2]route{{f.kafka.addr, opts}, {f.tls, opts}}
+}
 
 func (f *frontDoor) start(b *testing.B) {
 	b.Helper()
-	f.kafka = f.peers(b, fleet.Plaintext, "log.segment.delete.delay.ms=100")[1] // what is deleted takes no time from a later turn
+	// What is deleted takes no time from a later turn.
+	f.kafka = f.peers(b, fleet.SSL, "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")[1]
 	f.doing("start Apache Kafka, and a broker in front of it")
 	f.kafka.run(b)
+	f.open(b, "engine.bootstrap.servers="+f.kafka.internal.String())
+}
+
+// encryptToKafka has clients go through another broker from now on, which speaks TLS to Kafka.
+func (f *frontDoor) encryptToKafka(b *testing.B) {
+	b.Helper()
+	ca := filepath.Join(b.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, []byte(f.kafka.ca), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	f.open(b, "engine.bootstrap.servers="+f.kafka.addr.String(), "engine.security.protocol=SSL",
+		"engine.ssl.truststore.type=PEM", "engine.ssl.truststore.location="+ca, "metadata.topic=encrypted")
+}
+
+// open starts a broker whose properties tell how it gets to Kafka.
+func (f *frontDoor) open(b *testing.B, engine ...string) {
+	b.Helper()
 	f.door = &server{dir: b.TempDir(), addr: lowAddr(b)}
 	f.tls = lowAddr(b)
 	store := f.door.makeCertificate(b)
 	config := filepath.Join(f.door.dir, "server.properties")
 	lines := []string{
 		"node.id=1",
-		"engine.bootstrap.servers=" + f.kafka.addr.String(),
 		"listeners=PLAINTEXT://" + f.door.addr.String() + ",SSL://" + f.tls.String(),
 		"ssl.keystore.type=PEM",
 		"ssl.keystore.location=" + store,
 		"log.dirs=" + filepath.Join(f.door.dir, "data"),
 		"kernel.accounting=off",
 	}
-	if err := os.WriteFile(config, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte(strings.Join(append(lines, engine...), "\n")), 0o600); err != nil {
 		b.Fatal(err)
 	}
 	f.door.start(b, brokerCommand(b, config))
@@ -106,9 +147,9 @@ func (f *frontDoor) start(b *testing.B) {
 }
 
 // clientOf is a client of one way.
-func clientOf(b *testing.B, way netip.AddrPort, more ...kgo.Opt) *kgo.Client {
+func clientOf(b *testing.B, way route, more ...kgo.Opt) *kgo.Client {
 	b.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(way.String())}, more...)...)
+	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(way.addr.String())}, way.opts, more)...)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -122,12 +163,12 @@ func (f *frontDoor) topic(b *testing.B) string {
 	const partitions = 6
 	f.topics++
 	name := "bench-" + strconv.Itoa(f.topics)
-	if _, err := kadm.NewClient(clientOf(b, f.kafka.addr)).CreateTopic(b.Context(), partitions, 1, nil, name); err != nil {
+	if _, err := kadm.NewClient(clientOf(b, f.plain()[0])).CreateTopic(b.Context(), partitions, 1, nil, name); err != nil {
 		b.Fatal(err)
 	}
-	for _, way := range f.ways() {
-		admin := kadm.NewClient(clientOf(b, way))
-		until(b, name+" is known at "+way.String(), func() bool {
+	for _, way := range f.plain() {
+		admin := kadm.NewClient(clientOf(b, way, kgo.MetadataMinAge(10*time.Millisecond))) // else "unknown" is remembered for 5 s
+		until(b, name+" is known at "+way.addr.String(), func() bool {
 			all, err := admin.ListTopics(b.Context(), name)
 			return err == nil && all[name].Err == nil && len(all[name].Partitions) == partitions
 		})
@@ -138,7 +179,7 @@ func (f *frontDoor) topic(b *testing.B) string {
 // end deletes the newest topic and waits until its files are gone: the next turn has the disk and the memory that this one had.
 func (f *frontDoor) end(b *testing.B, topic string) {
 	b.Helper()
-	deleted, err := kadm.NewClient(clientOf(b, f.kafka.addr)).DeleteTopics(b.Context(), topic)
+	deleted, err := kadm.NewClient(clientOf(b, f.plain()[0])).DeleteTopics(b.Context(), topic)
 	if err == nil {
 		err = deleted.Error()
 	}
@@ -174,17 +215,17 @@ type flow struct {
 }
 
 // throughput writes and reads many records, in turns: each round has one of either way, now this first and now that.
-func (f *frontDoor) throughput(b *testing.B) {
+func (f *frontDoor) throughput(b *testing.B, load string, rounds int, ways [2]route) {
 	b.Helper()
-	const warm = 2
+	const warm = 4
 	var wrote, read [2]flow
-	for round := range warm + frontDoorRounds { // Java compiles what it has run often
-		f.doing("throughput, round %d of %d", round+1, warm+frontDoorRounds)
+	for round := range warm + rounds { // Java compiles what it has run often
+		f.doing("throughput, %s, round %d of %d", load, round+1, warm+rounds)
 		for _, i := range inTurn(round) {
-			way, topic := f.ways()[i], f.topic(b)
+			way, topic := ways[i], f.topic(b)
 			for _, half := range []struct {
 				into *flow
-				do   func(*testing.B, netip.AddrPort, string)
+				do   func(*testing.B, route, string)
 			}{{&wrote[i], writeAll}, {&read[i], readAll}} {
 				before, begun := f.spent(b), time.Now()
 				half.do(b, way, topic)
@@ -201,29 +242,27 @@ func (f *frontDoor) throughput(b *testing.B) {
 			f.end(b, topic)
 		}
 	}
-	f.flows("written", &wrote[0], &wrote[1])
-	f.flows("read", &read[0], &read[1])
+	f.flow(load+", written", &wrote[0], &wrote[1])
+	f.flow(load+", read", &read[0], &read[1])
 }
 
-// flows adds the rows of what was written, or read, and how far the rounds are apart.
-func (f *frontDoor) flows(what string, direct, through *flow) {
+// flow adds the row of what was written, or read, and how far the rounds are apart.
+func (f *frontDoor) flow(what string, direct, through *flow) {
 	parts := make([]float64, len(through.perSecond))
 	for i := range parts {
 		parts[i] = through.perSecond[i] / direct.perSecond[i]
 	}
 	slices.Sort(parts)
 	quarter := len(parts) / 4
-	f.notes = append(f.notes, fmt.Sprintf("MB %s a second, through by directly, of each of %d rounds: %.2f in the median, the middle half from %.2f to %.2f, all from %.2f to %.2f.",
-		what, len(parts), median(parts), parts[quarter], parts[len(parts)-1-quarter], parts[0], parts[len(parts)-1]))
-	f.rows = append(f.rows, besideRow{what: fmt.Sprintf("MB %s a second, median of %d", what, len(parts)), ours: median(through.perSecond), kafkas: median(direct.perSecond), more: true})
-	f.row("processor time of Kafka by MB "+what+", ms", millis(through.kafka)/through.megabytes, millis(direct.kafka)/direct.megabytes)
-	f.row("processor time of brokerlab by MB "+what+", ms", millis(through.door)/through.megabytes, millis(direct.door)/direct.megabytes)
+	f.flows = append(f.flows, fmt.Sprintf("| %s | %d | %.0f / %.0f | **%.2f** | %.2f to %.2f | %.2f | %.2f / %.2f |",
+		what, len(parts), median(through.perSecond), median(direct.perSecond), median(parts), parts[quarter], parts[len(parts)-1-quarter],
+		millis(through.door)/through.megabytes, millis(through.kafka)/through.megabytes, millis(direct.kafka)/direct.megabytes))
 }
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // writeAll writes the records, acknowledged by all replicas, idempotently, in batches as they come.
-func writeAll(b *testing.B, way netip.AddrPort, topic string) {
+func writeAll(b *testing.B, way route, topic string) {
 	b.Helper()
 	c := clientOf(b, way, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value := make([]byte, frontDoorRecord)
@@ -238,7 +277,7 @@ func writeAll(b *testing.B, way netip.AddrPort, topic string) {
 }
 
 // readAll reads all records of a topic.
-func readAll(b *testing.B, way netip.AddrPort, topic string) {
+func readAll(b *testing.B, way route, topic string) {
 	b.Helper()
 	c := clientOf(b, way, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
@@ -267,7 +306,7 @@ func (f *frontDoor) paced(b *testing.B) {
 		f.doing("latency at %d records a second, round %d of %d", frontDoorRate, round+1, turns)
 		for _, i := range inTurn(round) {
 			turn := fleet.NewHistogram()
-			pace(b, f.ways()[i], f.topic(b), turn)
+			pace(b, f.plain()[i], f.topic(b), turn)
 			for k, q := range quantiles {
 				took[i][k] = append(took[i][k], float64(turn.ValueAtQuantile(q))/1000)
 			}
@@ -279,7 +318,7 @@ func (f *frontDoor) paced(b *testing.B) {
 }
 
 // pace writes for a while.
-func pace(b *testing.B, way netip.AddrPort, topic string, took *hdrhistogram.Histogram) {
+func pace(b *testing.B, way route, topic string, took *hdrhistogram.Histogram) {
 	b.Helper()
 	c := clientOf(b, way, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
 	value := make([]byte, frontDoorRecord)
@@ -290,7 +329,7 @@ func pace(b *testing.B, way netip.AddrPort, topic string, took *hdrhistogram.His
 		due := <-tick.C // what waits for its turn waits in the figure, too
 		c.Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 			if err != nil {
-				b.Errorf("at %s: %v", way, err)
+				b.Errorf("at %s: %v", way.addr, err)
 			}
 			if n >= warm {
 				_ = took.RecordValue(time.Since(due).Microseconds()) // in range; kgo calls one promise at a time
@@ -326,7 +365,7 @@ func (f *frontDoor) idle(b *testing.B) {
 func (f *frontDoor) connections(b *testing.B) int {
 	b.Helper()
 	n := 0
-	port := fmt.Sprintf(":%04X", f.kafka.addr.Port())
+	port := fmt.Sprintf(":%04X", f.kafka.internal.Port())
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		text, err := os.ReadFile(table)
 		if err != nil {
@@ -343,6 +382,8 @@ func (f *frontDoor) connections(b *testing.B) int {
 
 // table is Markdown.
 func (f *frontDoor) table() string {
+	f.notes = append(f.notes, "| load | rounds | MB/s, through / directly | ratio | its middle half | brokerlab, ms/MB | Kafka, ms/MB, through / directly |\n"+
+		"|---|---|---|---|---|---|---|\n"+strings.Join(f.flows, "\n"))
 	if control, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control"); err == nil {
 		f.notes = append(f.notes, "Congestion control of the machine: "+strings.TrimSpace(string(control))+".")
 	}
