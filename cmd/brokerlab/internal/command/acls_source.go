@@ -48,7 +48,11 @@ func addACLFormat(c *cobra.Command, format *string, flag, what string) {
 	for _, f := range aclfile.Formats() {
 		names = append(names, string(f))
 	}
-	c.Flags().StringVar(format, flag, "", what+": a `format` of "+strings.Join(names, ", ")+" (default: by name and content)")
+	usage := what + ": a `format` of " + strings.Join(names, ", ")
+	if flag != "to" { // only what is read can be recognised
+		usage += " (default: by name and content)"
+	}
+	c.Flags().StringVar(format, flag, "", usage)
 }
 
 // loadedACLs is everything that decides about access.
