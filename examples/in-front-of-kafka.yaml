@@ -16,6 +16,7 @@
 #   brokerlab lab start in-front-of-kafka kafka2
 #   $shell kcat -F $files/bob.kcat -m 60 -C -t orders -o beginning -c 2
 #   $shell brokerlab connections list $admin
+#   $shell brokerlab clients list $admin
 #   brokerlab lab down in-front-of-kafka
 name: in-front-of-kafka
 brokers: 3
@@ -24,6 +25,7 @@ defaults:
   broker:
     config:
       authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+      client.config.policy.class.name: store
       broker.session.timeout.ms: 30000   # longer than Kafka takes to elect another leader
   kafka:
     version: 4.4.0

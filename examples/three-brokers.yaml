@@ -16,6 +16,7 @@
 #   brokerlab lab start three-brokers broker2
 #   $shell brokerlab acls --bootstrap-server broker2:9095 $admin --list --principal User:bob
 #   $shell brokerlab connections list --bootstrap-server broker1:9095 $admin
+#   $shell brokerlab clients list --bootstrap-server broker1:9095 $admin
 #   brokerlab lab down three-brokers
 name: three-brokers
 brokers: 3
@@ -23,6 +24,7 @@ defaults:
   broker:
     config:
       authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+      client.config.policy.class.name: store
       broker.session.timeout.ms: 3000
       broker.heartbeat.interval.ms: 500
 topics:
