@@ -22,7 +22,8 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 	if err != nil || len(guides) == 0 {
 		t.Fatalf("guides = %v, %v", guides, err)
 	}
-	guides = append(guides, "../docs/reproduce-acls.md", "../docs/benchmark-limits.md", "../docs/hostile-clients.md", "../docs/distributed.md")
+	guides = append(guides, "../docs/reproduce-acls.md", "../docs/benchmark-limits.md", "../docs/hostile-clients.md", "../docs/distributed.md",
+		"../docs/in-front-of-kafka.md")
 	bin := t.TempDir()
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,6 @@ echo "== A lab with one broker and six client networks"
 "$brokerlab" lab exec "$lab" office -- "$PWD/$brokerlab" connections list --bootstrap-server broker1:9092
 "$brokerlab" lab down "$lab"
 echo
-echo "== The suites: each promise in a lab of its own (about a minute)"
+echo "== The suites: each promise in a lab of its own (a minute or two)"
 "$brokerlab" run listing accounting --report-dir "$report" || [ $? = 3 ] # 3: this kernel lacks what some promises need
 if [ -n "${SUDO_UID:-}" ]; then chown -R "$SUDO_UID:${SUDO_GID:-$SUDO_UID}" reports; fi # the reader's, not root's
