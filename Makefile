@@ -84,7 +84,7 @@ bench: build ## the benchmarks behind docs/benchmarks.md (minutes)
 bench-kafka: build ## Apache Kafka beside us in one run, into docs/benchmarks.md (minutes; make kafka comes first)
 	@scripts/bench-table.sh bench-kafka BROKERLAB_BENCH_KAFKA BenchmarkBesideKafka
 
-bench-front-door: build ## what a broker in front of Apache Kafka costs, in one run, into docs/benchmarks.md (minutes; make kafka comes first)
+bench-front-door: build ## what a broker in front of Apache Kafka costs, in one run, into docs/benchmarks.md (15 minutes; make kafka comes first)
 	@scripts/bench-table.sh bench-front-door BROKERLAB_BENCH_FRONT_DOOR BenchmarkFrontDoor
 
 fuzz: ## run every fuzz target for FUZZTIME (10s) each, or those that match FUZZ

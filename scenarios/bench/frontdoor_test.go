@@ -54,7 +54,7 @@ func BenchmarkFrontDoor(b *testing.B) {
 		f.start(b)
 		f.idle(b)
 		f.throughput(b, "plaintext", 2*frontDoorRounds, f.plain())
-		// Records go to all partitions, as keyed ones do: a sticky producer is twice as fast in one turn as in the next, either way.
+		// As keyed records of a Java producer with its default batch.size.
 		f.throughput(b, "16 KB batches", frontDoorRounds, f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
 		f.throughput(b, "TLS", frontDoorRounds, f.encrypted())
 		f.paced(b)
