@@ -25,8 +25,8 @@ func TestASuiteOutsideThisTreeCompilesAndRuns(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "go", args...)
 		cmd.Dir = folder
-		// Nothing is fetched: whatever the module needs, this tree has needed before.
-		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOPROXY=off", "GOWORK=off", "BROKERLAB_SCALE=0.2", "BROKERLAB_REPORT_DIR="+reports)
+		// To complete go.mod, go reads go.mod files that a build of this tree never needs: it may have to fetch them.
+		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off", "BROKERLAB_SCALE=0.2", "BROKERLAB_REPORT_DIR="+reports)
 		out, failed := cmd.CombinedOutput()
 		g.Expect(failed).NotTo(HaveOccurred(), "go %v\n%s", args, out)
 	}
