@@ -18,7 +18,7 @@ import (
 const (
 	// newConnections is the length of a loop's queue, as in Kafka.
 	newConnections = 20
-	// scratchSize is what a loop reads at once. It holds the largest record.
+	// scratchSize is what a loop reads at once, but of a large frame. It holds the largest record.
 	scratchSize = 64 << 10
 	// eventsAtOnce is how many sockets one look at epoll can name.
 	eventsAtOnce = 256
@@ -71,7 +71,6 @@ type loop struct {
 	events    [eventsAtOnce]unix.EpollEvent
 	plain     []byte // what a read yields
 	cipher    []byte // ciphertext being decrypted; nil without TLS
-	record    []byte // crypto/tls's record buffer, lent while it reads
 	doing     []task
 	nextIndex int32
 	ending    map[*Conn]struct{} // those whose client has ended its stream and awaits an answer; nil: none yet
@@ -94,8 +93,7 @@ func newLoop(s *Server, l *listener, processor int32) (*loop, error) {
 		deadline: math.MaxInt64,
 	}
 	if l.Protocol.TLS() {
-		lp.cipher = make([]byte, scratchSize)
-		lp.record = make([]byte, recordHeader+maxRecord+1024)
+		lp.cipher = make([]byte, readAtOnce)
 	}
 	lp.idling = newIdleShare(s.clock.now())
 	var err error

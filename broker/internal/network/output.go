@@ -11,8 +11,8 @@ import (
 const (
 	// encryptAtOnce is how much of an answer is encrypted before what is
 	// encrypted has left: it bounds what a reader that is slow costs beyond its
-	// answer.
-	encryptAtOnce = 64 << 10
+	// answer. Its records fit a buffer of 256 KiB.
+	encryptAtOnce = 240 << 10
 	// sendAtOnce is how much of one connection's output goes out before it is
 	// another's turn.
 	sendAtOnce = 1 << 20
@@ -96,6 +96,7 @@ func (c *Conn) pump() (done bool, err error) {
 			return false, nil
 		case c.session != nil:
 			part := o.rest[:min(o.ready, encryptAtOnce)]
+			o.cipher = c.loop.server.buffers.get(len(part))
 			if _, err := c.session.tls.Write(part); err != nil {
 				return false, err
 			}

@@ -210,8 +210,9 @@ func (l *loop) fillTLS(c *Conn) (Reason, error) {
 		l.server.buffers.put(s.held)
 		s.held = nil
 	}
-	n, err := c.readSocket(l.cipher[kept:])
-	if reason := c.readResult(n, err, len(l.cipher)-kept); reason != ReasonNone {
+	into := l.cipher[kept:max(scratchSize, len(l.space(c)))]
+	n, err := c.readSocket(into)
+	if reason := c.readResult(n, err, len(into)); reason != ReasonNone {
 		return reason, err
 	}
 	s.raw = l.cipher[:kept+n]
@@ -236,13 +237,14 @@ func (l *loop) fillTLS(c *Conn) (Reason, error) {
 func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 	s, fields := c.session, &l.server.fields
 	for {
-		if _, whole := record(s.raw); !whole {
+		size, whole := record(s.raw)
+		if !whole {
 			return ReasonNone, nil
 		}
-		fields.lendRecordBuffer(s.tls, l.record)
-		n, err := s.tls.Read(l.plain)
-		l.reserve(c)
-		c.receive(l.plain[:n])
+		if fields.lendRecord(s.tls, s.raw[:size:size]) {
+			s.raw = s.raw[size:]
+		}
+		err := l.readRecord(c)
 		dropErr := fields.dropBuffers(s.tls)
 		switch {
 		case err == nil || errors.As(err, new(wouldBlockError)):
@@ -257,6 +259,18 @@ func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 			return ReasonTLSFailed, err
 		}
 	}
+}
+
+// readRecord takes the next record that has data into the input: in the middle of a large frame, straight to its place.
+func (l *loop) readRecord(c *Conn) error {
+	if space := l.space(c); len(space) >= maxRecord {
+		n, err := c.session.tls.Read(space)
+		c.in.b = c.in.b[:len(c.in.b)+n]
+		return err
+	}
+	n, err := c.session.tls.Read(l.plain)
+	c.receive(l.plain[:n])
+	return err
 }
 
 // flush goes on sending, now that the kernel may take more.

@@ -97,12 +97,15 @@ func (f *tlsFields) forgetHandshake(conn *tls.Conn) {
 	clearField[[][]*x509.Certificate](conn, f.verifiedChains)
 }
 
-// lendRecordBuffer gives conn memory to read its next record into. It must be
-// taken back by dropBuffers before another connection gets it.
-func (f *tlsFields) lendRecordBuffer(conn *tls.Conn, memory []byte) {
-	if raw := field[bytes.Buffer](conn, f.rawInput); raw != nil && raw.Len() == 0 {
-		*raw = *bytes.NewBuffer(memory[:0])
+// lendRecord has conn decrypt its next record where that is; dropBuffers must
+// take the memory back. False: conn has to read the record as any other.
+func (f *tlsFields) lendRecord(conn *tls.Conn, record []byte) bool {
+	raw := field[bytes.Buffer](conn, f.rawInput)
+	if raw == nil || raw.Len() > 0 {
+		return false
 	}
+	*raw = *bytes.NewBuffer(record)
+	return true
 }
 
 // dropBuffers takes away the memory of records that are read and of handshake
