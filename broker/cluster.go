@@ -3,15 +3,9 @@ package broker
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -48,7 +42,7 @@ func (b *Broker) reachEngine(ctx context.Context) (cluster string, err error) {
 	b.engine, err = engine.Open(ctx, engine.Options{
 		NodeID: b.cfg.NodeID, Log: b.log,
 		Remote: &engine.Remote{
-			Seeds: b.cfg.Engine.Servers, Dial: dialer(client.Security.TLS), SASL: client.SASL,
+			Seeds: b.cfg.Engine.Servers, TLS: client.Security.TLS, SASL: client.SASL,
 			Hidden: b.cfg.hides, Changed: b.engineChanged,
 		},
 	})
@@ -65,24 +59,6 @@ func (b *Broker) reachEngine(ctx context.Context) (cluster string, err error) {
 			slog.Int64(sessionKey, session.Milliseconds()))
 	}
 	return cluster, nil
-}
-
-// dialer makes connections over TLS; nil where config is.
-func dialer(config *tls.Config) func(ctx context.Context, network, address string) (net.Conn, error) {
-	if config == nil {
-		return nil
-	}
-	d := &tls.Dialer{Config: config}
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := d.DialContext(ctx, network, address)
-		if _, foreign := errors.AsType[x509.UnknownAuthorityError](err); foreign {
-			return nil, fmt.Errorf("%w: engine.ssl.truststore.location has to hold its CA", err)
-		}
-		if _, plain := errors.AsType[tls.RecordHeaderError](err); plain || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			return nil, fmt.Errorf("TLS handshake: %w (does it speak TLS there? engine.security.protocol says so)", err)
-		}
-		return conn, err
-	}
 }
 
 // engineChanged is told that the engine offers other versions.

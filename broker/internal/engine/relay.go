@@ -35,7 +35,7 @@ const (
 	// relayFrom is the size from which an answer is offered to a [Relay]. What is smaller arrives at once.
 	relayFrom = 64 << 10
 	// relayStep is how much more of it there is to be before somebody is woken up for it.
-	relayStep = 64 << 10
+	relayStep = 224 << 10
 	// takenWithin is how long an answer may wait for its client in all, while the far end waits too. Then it is read whole.
 	takenWithin = time.Second
 	// eraser is a tag that no version of Fetch has, which its readers therefore skip (KIP-482).

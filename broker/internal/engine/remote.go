@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,8 +27,10 @@ import (
 type Remote struct {
 	// Seeds are addresses, host:port, at which the cluster is asked for the others.
 	Seeds []string
-	// Dial makes a connection, TLS and all, as kgo's dialer does; nil makes plain TCP connections.
+	// Dial makes a connection; nil makes TCP connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// TLS encrypts each connection; without a ServerName the host that was dialled is verified. nil: plaintext.
+	TLS *tls.Config
 	// SASL authenticates each connection, and again before its session ends; nil: nobody asks for it.
 	SASL sasl.Mechanism
 	// Hidden tells which topics clients never see; nil hides none.

@@ -3,12 +3,12 @@ package engine
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,8 +37,12 @@ const (
 // remoteConn is one connection to a data plane. One goroutine at a time writes to it, and one reads.
 type remoteConn struct {
 	conn net.Conn
-	read *bufio.Reader
-	corr int32
+	// socket is conn, or what is under its TLS; nil where that is no TCP connection.
+	socket *nonblock.Conn
+	// carrier is between the two; nil without TLS.
+	carrier *carrier
+	read    *bufio.Reader
+	corr    int32
 	// renewAt is when its SASL session is to be renewed; zero: never.
 	renewAt time.Time
 	host    string
@@ -52,7 +56,8 @@ type remoteConn struct {
 
 func newRemoteConn(conn net.Conn, address string) *remoteConn {
 	conn = nonblock.New(conn)
-	return &remoteConn{conn: conn, read: bufio.NewReaderSize(conn, readBuffer), host: address}
+	socket, _ := conn.(*nonblock.Conn)
+	return &remoteConn{conn: conn, socket: socket, read: bufio.NewReaderSize(conn, readBuffer), host: address}
 }
 
 // connect dials and authenticates.
@@ -76,65 +81,51 @@ func (p *remotePlane) connect(ctx context.Context, address string) (*remoteConn,
 	c := newRemoteConn(conn, address)
 	noticeCuts(conn)
 	deadline, _ := ctx.Deadline()
-	if err = conn.SetDeadline(deadline); err == nil && p.o.SASL != nil {
+	if err = conn.SetDeadline(deadline); err == nil && p.o.TLS != nil {
+		err = c.encrypt(ctx, p.o.TLS, &p.frames)
+	}
+	if err == nil && p.o.SASL != nil {
 		stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
 		err = p.authenticate(ctx, c)
 		stop()
 	}
 	if err != nil {
-		return nil, errors.Join(err, conn.Close())
+		_ = c.conn.Close() // a handshake that was given up has closed it
+		return nil, err
 	}
 	return c, nil
 }
 
 // noticeCuts has the kernel end a connection whose link is cut, which nobody else would tell.
 func noticeCuts(conn net.Conn) {
-	if t := tcpOf(conn); t != nil {
+	if t, ok := conn.(*net.TCPConn); ok {
 		_ = t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: unackedMost / 2, Interval: unackedMost / 4, Count: 2})
+		setOption(t, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedMost.Milliseconds()))
 	}
-	setOption(conn, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedMost.Milliseconds()))
 }
 
 // cutAfter says how long bytes may be on their way. Linux also counts the time for which a peer that lives has no room for them.
 func (c *remoteConn) cutAfter(d time.Duration) {
-	if d != c.unacked && setOption(c.conn, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
+	if d != c.unacked && c.socket != nil && setOption(c.socket, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
 		c.unacked = d
 	}
 }
 
-// tcpOf is conn, or what is under its TLS; nil where that is no TCP connection.
-func tcpOf(conn net.Conn) *net.TCPConn {
-	if t, ok := conn.(*tls.Conn); ok {
-		conn = t.NetConn()
-	}
-	if t, ok := conn.(*nonblock.Conn); ok {
-		return t.TCPConn
-	}
-	t, _ := conn.(*net.TCPConn)
-	return t
-}
-
-// setOption sets an option of a connection's socket, if it can.
-func setOption(conn net.Conn, level, option, value int) (ok bool) {
-	t := tcpOf(conn)
-	if t == nil {
-		return false
-	}
-	if raw, err := t.SyscallConn(); err == nil {
+// setOption sets an option of a socket, if it can.
+func setOption(socket syscall.Conn, level, option, value int) (ok bool) {
+	if raw, err := socket.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { ok = unix.SetsockoptInt(int(fd), level, option, value) == nil })
 	}
 	return ok
 }
 
 // write sends the pieces of a request from where they are.
-func (c *remoteConn) write(pieces net.Buffers) error {
-	if plain, ok := c.conn.(*nonblock.Conn); ok {
-		return plain.WriteBuffers(pieces)
-	}
-	if _, encrypted := c.conn.(*tls.Conn); encrypted && len(pieces) > 1 {
-		// crypto/tls writes each record by itself: the kernel shall not send each by itself.
-		setOption(c.conn, unix.IPPROTO_TCP, unix.TCP_CORK, 1)
-		defer setOption(c.conn, unix.IPPROTO_TCP, unix.TCP_CORK, 0)
+func (c *remoteConn) write(request *outgoing) error {
+	pieces := request.pieces()
+	if c.carrier != nil {
+		c.carrier.toWrite.Store(int64(request.size))
+	} else if c.socket != nil {
+		return c.socket.WriteBuffers(pieces)
 	}
 	_, err := pieces.WriteTo(c.conn)
 	return err
@@ -260,7 +251,7 @@ func (a *arriving) more(most int) error {
 		a.frame = grown
 	}
 	c := a.conn
-	if c.read.Buffered() == 0 {
+	if c.carrier == nil && c.read.Buffered() == 0 {
 		c.wakeAt(min(a.piece(), a.size-a.have))
 	}
 	n, err := c.read.Read(a.frame[a.have:min(len(a.frame), a.have+most)])
@@ -276,7 +267,10 @@ func (a *arriving) piece() int { return max((a.size-a.have)/2, wakeEvery) }
 
 // has says that n more bytes are there.
 func (a *arriving) has(n int) {
-	if a.have += n; a.have == a.size {
+	a.have += n
+	if carrier := a.conn.carrier; carrier != nil {
+		carrier.toRead = a.size - a.have
+	} else if a.have == a.size {
 		a.conn.wakeAt(1)
 	}
 }
@@ -300,13 +294,12 @@ func (c *remoteConn) receive() ([]byte, error) {
 	return a.all()
 }
 
-// wakeAt has the kernel call a socket readable once it has n bytes, or its end. There is no other way to it with TLS between, and for
-// few bytes it is not worth a call.
+// wakeAt has the kernel call a socket readable once it has n bytes, or its end. For few bytes it is not worth a call.
 func (c *remoteConn) wakeAt(n int) {
 	if n == c.lowWater || n < wakeEvery && c.lowWater == 0 {
 		return
 	}
-	if _, plain := c.conn.(*nonblock.Conn); plain && setOption(c.conn, unix.SOL_SOCKET, unix.SO_RCVLOWAT, n) {
+	if c.socket != nil && setOption(c.socket, unix.SOL_SOCKET, unix.SO_RCVLOWAT, n) {
 		c.lowWater = n
 	}
 	if n == 1 {

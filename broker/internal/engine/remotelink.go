@@ -207,7 +207,7 @@ func (l *tcpLink) transmit(f, before *flight) (int32, error) {
 	}
 	c.corr++
 	putCorrelation(f.out.text, c.corr)
-	return c.corr, c.write(f.out.pieces())
+	return c.corr, c.write(&f.out)
 }
 
 func (l *tcpLink) connect() error {

@@ -41,6 +41,16 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
+// Write is [net.Conn]'s.
+func (c *Conn) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		var n int
+		n, err = c.wait(c.raw.Write, func(fd int) (int, error) { return Write(fd, p[written:]) })
+		written += n
+	}
+	return written, err
+}
+
 // Splice moves up to n bytes that have arrived into an empty pipe, and waits for the first.
 func (c *Conn) Splice(pipe, n int) (moved int, err error) {
 	if moved, err = c.wait(c.raw.Read, func(fd int) (int, error) { return Splice(fd, pipe, n) }); moved == 0 && err == nil {

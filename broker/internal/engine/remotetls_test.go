@@ -1,0 +1,131 @@
+package engine
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func connectTLS(t *testing.T, config *tls.Config, address string) (*remoteConn, error) {
+	t.Helper()
+	return (&remotePlane{o: &Remote{TLS: config}, dialling: make(chan struct{}, 1)}).connect(t.Context(), address)
+}
+
+func TestAnEngineThatSpeaksNoTLSOrIsSignedByAnotherIsToldApart(t *testing.T) {
+	plain, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = plain.Close() })
+	go func() { // hangs up on what it does not understand
+		for {
+			c, refused := plain.Accept()
+			if refused != nil {
+				return
+			}
+			_, _ = c.Read(make([]byte, 1))
+			_ = c.Close()
+		}
+	}()
+	other := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(other.Close)
+	for want, address := range map[string]string{
+		"does it speak TLS there?":                          plain.Addr().String(),
+		"engine.ssl.truststore.location has to hold its CA": other.Listener.Addr().String(),
+	} {
+		_, err := connectTLS(t, &tls.Config{ServerName: "example.com"}, address)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("dial = %v, want %q", err, want)
+		}
+	}
+}
+
+// encryptedEcho is a connection over TLS to somebody who sends each frame back once all of it has come, in writes of so many bytes.
+func encryptedEcho(t *testing.T, version uint16, piece int) *remoteConn {
+	t.Helper()
+	web := httptest.NewTLSServer(nil) // for its certificate, which is of 127.0.0.1
+	web.Close()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates, MaxVersion: version})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		far, acceptErr := l.Accept()
+		if acceptErr != nil {
+			return
+		}
+		defer far.Close()
+		for c := newRemoteConn(far, ""); ; {
+			body, readErr := c.receive()
+			if readErr != nil {
+				return
+			}
+			for part := range slices.Chunk(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), piece) {
+				_, _ = far.Write(part) // an error shows as a missing answer
+			}
+		}
+	}()
+	roots := x509.NewCertPool()
+	roots.AddCert(web.Certificate())
+	c, err := connectTLS(t, &tls.Config{RootCAs: roots}, l.Addr().String())
+	if err == nil {
+		err = c.conn.SetDeadline(time.Now().Add(time.Minute))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.conn.Close() })
+	return c
+}
+
+func TestOverTLSNothingIsHeldBackOrWaitedForBeyondTheEndOfAMessage(t *testing.T) {
+	for version, piece := range map[uint16]int{tls.VersionTLS12: 1000, tls.VersionTLS13: 1 << 20} {
+		c := encryptedEcho(t, version, piece)
+		for _, size := range []int{200, largestRecord, carriedAtOnce - largestRecord, wakeEvery + largestRecord, 3 << 20, 200} {
+			for off := -150; off <= 50; off += 25 {
+				req := produceOfSize(size + off)
+				req.Version = 8 // which ends with its records
+				_, _ = rand.Read(req.Topics[0].Partitions[0].Records)
+				out := newOutgoing(c.carrier.pool, "", req)
+				if err := c.write(&out); err != nil {
+					t.Fatal(err)
+				}
+				got, err := c.receive()
+				if want := bytes.Join(out.pieces(), nil)[sizePrefix:]; err != nil || !bytes.Equal(got, want) {
+					t.Fatalf("%s: receive = %d bytes, %v, want the %d that were sent", tls.VersionName(version), len(got), err, len(want))
+				}
+			}
+		}
+	}
+}
+
+type countedWrites struct {
+	net.Conn
+
+	n int
+}
+
+func (c *countedWrites) Write(p []byte) (int, error) {
+	c.n++
+	return c.Conn.Write(p)
+}
+
+func TestRecordsOfTLSAreWrittenManyAtOnce(t *testing.T) {
+	c := encryptedEcho(t, tls.VersionTLS13, 1<<20)
+	writes := &countedWrites{Conn: c.carrier.Conn}
+	c.carrier.Conn = writes
+	out := newOutgoing(c.carrier.pool, "", produceOfSize(64*largestRecord))
+	if err := c.write(&out); err != nil || writes.n > 8 {
+		t.Errorf("write of 64 records = %v in %d calls, want at most 8", err, writes.n)
+	}
+}
