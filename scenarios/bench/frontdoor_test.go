@@ -28,7 +28,7 @@ import (
 const frontDoorEnv = "BROKERLAB_BENCH_FRONT_DOOR"
 
 const (
-	frontDoorRounds = 21      // of each load; twice as many of the first, which is the nearest to its goal
+	frontDoorRounds = 31      // of each load
 	frontDoorRecord = 1 << 10 // bytes of a value
 	frontDoorMany   = 400_000 // records written and read by a turn
 	frontDoorRate   = 500     // records a second where latencies are measured
@@ -53,13 +53,15 @@ func BenchmarkFrontDoor(b *testing.B) {
 		f := &frontDoor{besideKafka: besideKafka{home: home, began: time.Now()}}
 		f.start(b)
 		f.idle(b)
-		f.throughput(b, "plaintext", 2*frontDoorRounds, f.plain())
+		f.throughput(b, "plaintext", f.plain())
+		// What cannot go to Kafka in halves.
+		f.throughput(b, "not idempotent", f.plain(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)))
 		// As keyed records of a Java producer with its default batch.size.
-		f.throughput(b, "16 KB batches", frontDoorRounds, f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
-		f.throughput(b, "TLS", frontDoorRounds, f.encrypted())
+		f.throughput(b, "16 KB batches", f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
+		f.throughput(b, "TLS", f.encrypted())
 		f.paced(b)
 		f.encryptToKafka(b)
-		f.throughput(b, "TLS on both hops", frontDoorRounds, f.encrypted())
+		f.throughput(b, "TLS on both hops", f.encrypted())
 		text := f.table()
 		b.Log("\n" + text)
 		if file != "" {
@@ -157,7 +159,8 @@ func clientOf(b *testing.B, way route, more ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// topic makes another topic of some partitions, in Kafka itself, and returns its name once both ways know it.
+// topic makes another topic of some partitions, in Kafka itself, and returns its name once both ways serve it. Metadata has a
+// leader before that has its log, and a client that is too early waits 5 s.
 func (f *frontDoor) topic(b *testing.B) string {
 	b.Helper()
 	const partitions = 6
@@ -167,10 +170,10 @@ func (f *frontDoor) topic(b *testing.B) string {
 		b.Fatal(err)
 	}
 	for _, way := range f.plain() {
-		admin := kadm.NewClient(clientOf(b, way, kgo.MetadataMinAge(10*time.Millisecond))) // else "unknown" is remembered for 5 s
-		until(b, name+" is known at "+way.addr.String(), func() bool {
-			all, err := admin.ListTopics(b.Context(), name)
-			return err == nil && all[name].Err == nil && len(all[name].Partitions) == partitions
+		admin := kadm.NewClient(clientOf(b, way, kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond))) // else "unknown" is remembered for 5 s
+		until(b, name+" is served at "+way.addr.String(), func() bool {
+			all, err := admin.ListEndOffsets(b.Context(), name)
+			return err == nil && all.Error() == nil && len(all[name]) == partitions
 		})
 	}
 	return name
@@ -215,12 +218,12 @@ type flow struct {
 }
 
 // throughput writes and reads many records, in turns: each round has one of either way, now this first and now that.
-func (f *frontDoor) throughput(b *testing.B, load string, rounds int, ways [2]route) {
+func (f *frontDoor) throughput(b *testing.B, load string, ways [2]route) {
 	b.Helper()
 	const warm = 4
 	var wrote, read [2]flow
-	for round := range warm + rounds { // Java compiles what it has run often
-		f.doing("throughput, %s, round %d of %d", load, round+1, warm+rounds)
+	for round := range warm + frontDoorRounds { // Java compiles what it has run often
+		f.doing("throughput, %s, round %d of %d", load, round+1, warm+frontDoorRounds)
 		for _, i := range inTurn(round) {
 			way, topic := ways[i], f.topic(b)
 			for _, half := range []struct {
@@ -261,7 +264,7 @@ func (f *frontDoor) flow(what string, direct, through *flow) {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// writeAll writes the records, acknowledged by all replicas, idempotently, in batches as they come.
+// writeAll writes the records, acknowledged by all replicas, in batches as they come.
 func writeAll(b *testing.B, way route, topic string) {
 	b.Helper()
 	c := clientOf(b, way, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
