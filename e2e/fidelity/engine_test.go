@@ -1,6 +1,9 @@
 package fidelity
 
 import (
+	"bytes"
+	"context"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
@@ -57,6 +62,7 @@ func TestKafkaBehindTLSAndPasswordsIsAnEngine(t *testing.T) {
 			t.Fatalf("Metadata = %+v, want the face alone, which leads", resp)
 		}
 	}
+	carriesBulk(t, face)
 	if strings.Contains(face.log(), "the engine cannot be reached") || asked < 3 {
 		t.Errorf("after %d requests in more than two sessions it says:\n%s", asked, face.tail())
 	}
@@ -98,4 +104,47 @@ func waitsInVain(t *testing.T, p *peer, file, what string) string {
 	defer func(process *exec.Cmd) { _ = process.Process.Kill() }(process)
 	kit.Eventually(t, "the broker says "+what, func() bool { return strings.Contains(p.log(), what) })
 	return p.log()
+}
+
+// carriesBulk writes requests so large that they go to Kafka in halves, for longer than a session, and wants each record back once and in
+// its place.
+func carriesBulk(t *testing.T, face *peer) {
+	t.Helper()
+	const partitions, burst, size = 4, 400, 16 << 10
+	face.makeTopics(t, partitions, "bulk")
+	client, err := kgo.NewClient(kgo.SeedBrokers(face.address("SASL_PLAINTEXT")), kgo.SASL(plain.Auth{User: "root", Pass: "root"}.AsMechanism()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	value := func(n int64) []byte { return bytes.Repeat(binary.BigEndian.AppendUint64(nil, uint64(n)), size/8) }
+	var written int64
+	tick := time.Tick(session / 10)
+	for range 15 {
+		<-tick
+		records := make([]*kgo.Record, burst)
+		for i := range records {
+			records[i] = &kgo.Record{Topic: "bulk", Partition: int32(written % partitions), Value: value(written)}
+			written++
+		}
+		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	client.AddConsumeTopics("bulk")
+	for read := int64(0); read < written; {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			t.Fatalf("read %d of %d records: %v", read, written, err)
+		}
+		for r := range fetches.RecordsAll() {
+			if want := r.Offset*partitions + int64(r.Partition); !bytes.Equal(r.Value, value(want)) {
+				t.Fatalf("partition %d has %.8x at %d, want record %x", r.Partition, r.Value, r.Offset, want)
+			}
+			read++
+		}
+	}
 }

@@ -119,6 +119,7 @@ type remotePlane struct {
 	frames   wire.Buffers
 	bodies   wire.Buffers
 	pipes    pipes
+	spares   spares
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -147,7 +148,7 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	e.topics.hidden = o.Remote.Hidden
 	e.versions.Store(new(map[int16]VersionRange{}))
 	p := &remotePlane{
-		nodeID: o.NodeID, o: o.Remote, log: o.Log, learnt: e.offered, follow: e.topics.follow,
+		nodeID: o.NodeID, o: o.Remote, log: o.Log, learnt: e.offered, follow: e.topics.follow, spares: spares{leases: &e.leases},
 		dialling: make(chan struct{}, maxDialling), first: make(chan struct{}), links: map[*tcpLink]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
