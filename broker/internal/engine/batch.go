@@ -52,7 +52,7 @@ func (j *batches) check(b []byte, version int16, budget *int64) verdict {
 	}
 	count := int32(binary.BigEndian.Uint32(b[batchCountAt:]))
 	last := int32(binary.BigEndian.Uint32(b[batchLastDeltaAt:]))
-	pid := int64(binary.BigEndian.Uint64(b[batchPIDAt:]))
+	pid := producerOf(b)
 	epoch := int16(binary.BigEndian.Uint16(b[batchEpochAt:]))
 	sequence := int32(binary.BigEndian.Uint32(b[batchSequenceAt:]))
 	codec := attributes & attrCodec

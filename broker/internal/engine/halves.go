@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,7 +71,7 @@ func (h *halves) place(key partitionKey, before *halves) int {
 func repeatable(req *kmsg.ProduceRequest) bool {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			if b := req.Topics[i].Partitions[j].Records; len(b) < batchHeader || int64(binary.BigEndian.Uint64(b[batchPIDAt:])) < 0 {
+			if b := req.Topics[i].Partitions[j].Records; len(b) < batchHeader || producerOf(b) < 0 {
 				return false
 			}
 		}

@@ -437,7 +437,7 @@ func (p *partitionProducers) readSegment(file string) (err error) {
 
 // note follows one batch.
 func (p *partitionProducers) note(b []byte) {
-	pid := int64(binary.BigEndian.Uint64(b[batchPIDAt:]))
+	pid := producerOf(b)
 	attributes := binary.BigEndian.Uint16(b[batchAttributesAt:])
 	switch {
 	case pid < 0:
