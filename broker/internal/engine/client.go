@@ -68,6 +68,9 @@ func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, erro
 		go done(nil, err)
 		return
 	}
+	if e.remote == nil {
+		done = e.rebalances.watch(req, c.leases, done)
+	}
 	pass.relay = to
 	c.forward(l, req, pass, func(resp kmsg.Response, err error) {
 		if err == nil {
@@ -81,7 +84,7 @@ func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, erro
 }
 
 // Follow is Do for a Produce while another is in flight: it goes behind that one over the same connection to a data plane somewhere else,
-// and fails if that one does. So it never overtakes a request that was lost. False: nothing was sent and done will not be called, as where
+// and fails if that one does. So none of its batches overtakes one that was lost. False: nothing was sent and done will not be called, as where
 // the other has ended meanwhile; req is then for Do, after the other's answer.
 func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
 	l := c.leases.join(c)

@@ -63,17 +63,18 @@ type Engine struct {
 	// separateController tells that topics are made over links of their own, see [kfakePlane].
 	separateController bool
 
-	plane    plane
-	remote   *remotePlane // the same as plane, where that is somewhere else
-	leases   leases
-	hosted   map[int32]*leases // those of each node, where there are several
-	topics   topics
-	batches  batches
-	windows  windows
-	groups   groupConfigs
-	policies policies
-	rules    map[int16]rule
-	versions atomic.Pointer[map[int16]VersionRange]
+	plane      plane
+	remote     *remotePlane // the same as plane, where that is somewhere else
+	leases     leases
+	hosted     map[int32]*leases // those of each node, where there are several
+	topics     topics
+	batches    batches
+	windows    windows
+	groups     groupConfigs
+	policies   policies
+	rebalances rebalances
+	rules      map[int16]rule
+	versions   atomic.Pointer[map[int16]VersionRange]
 
 	dir       *dataDir // nil without Options.Dir
 	recovered bool     // Open succeeded: a stop after that is clean

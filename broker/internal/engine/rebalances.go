@@ -1,0 +1,116 @@
+package engine
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// beatEvery is well within the shortest session that Kafka allows by default, of 6 s.
+	beatEvery = time.Second
+	// generationLasts is well beyond the longest, of 30 minutes.
+	generationLasts = time.Hour
+)
+
+// rebalances keeps the members of classic groups alive while they wait for the answer to JoinGroup or SyncGroup, and send no heartbeats.
+// Kafka counts that as one (ClassicGroupMember.hasSatisfiedHeartbeat). kfake does not: it would drop them for a member that is slow or
+// dead, and never answer. So heartbeats are sent in their name. The zero value is ready; safe for concurrent use.
+type rebalances struct {
+	mu          sync.Mutex
+	waiting     map[memberKey]*time.Timer // of each one's newest request
+	generations map[string]generation     // a heartbeat has to name its group's, and JoinGroup does not
+	swept       time.Time
+}
+
+type memberKey struct{ group, id string }
+
+type generation struct {
+	number int32
+	heard  time.Time
+}
+
+// watch returns what is to get the answer to req in place of done. node makes links to where req goes.
+func (r *rebalances) watch(req kmsg.Request, node *leases, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+	var (
+		group  string
+		number int32
+		over   = func() {}
+	)
+	switch req := req.(type) {
+	case *kmsg.JoinGroupRequest:
+		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, node)
+	case *kmsg.SyncGroupRequest:
+		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, node)
+	case *kmsg.HeartbeatRequest:
+		group, number = req.Group, req.Generation
+	default:
+		return done
+	}
+	return func(resp kmsg.Response, err error) {
+		over()
+		if joined, ok := resp.(*kmsg.JoinGroupResponse); ok && joined.ErrorCode == 0 {
+			r.hear(group, joined.Generation)
+		} else if counted(resp) { // a group outlives a restart
+			r.hear(group, number)
+		}
+		done(resp, err)
+	}
+}
+
+// counted tells whether resp answers a heartbeat that has renewed a session.
+func counted(resp kmsg.Response) bool {
+	beat, ok := resp.(*kmsg.HeartbeatResponse)
+	return ok && (beat.ErrorCode == 0 || beat.ErrorCode == kerr.RebalanceInProgress.Code)
+}
+
+// hear notes the generation of a group, and now and then forgets those of groups that have fallen silent.
+func (r *rebalances) hear(group string, number int32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if r.generations == nil {
+		r.generations = map[string]generation{}
+	}
+	r.generations[group] = generation{number, now}
+	if now.Sub(r.swept) > generationLasts {
+		r.swept = now
+		maps.DeleteFunc(r.generations, func(_ string, g generation) bool { return now.Sub(g.heard) > generationLasts })
+	}
+}
+
+// keepAlive sends the heartbeats of m until over is called, one does not count, or m asks anew: its old request is never answered then.
+func (r *rebalances) keepAlive(m memberKey, node *leases) (over func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var timer *time.Timer
+	timer = time.AfterFunc(beatEvery, func() {
+		r.mu.Lock()
+		waits := r.waiting[m] == timer
+		beat := &kmsg.HeartbeatRequest{Version: 4, Group: m.group, MemberID: m.id, Generation: r.generations[m.group].number}
+		r.mu.Unlock()
+		if !waits {
+			return
+		}
+		sendOver(func() (link, error) { return node.open(false) }, lessee{}, beat, func(resp kmsg.Response, _ error) {
+			if counted(resp) {
+				timer.Reset(beatEvery)
+			}
+		})
+	})
+	if r.waiting == nil {
+		r.waiting = map[memberKey]*time.Timer{}
+	}
+	r.waiting[m] = timer
+	return func() {
+		timer.Stop()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.waiting[m] == timer {
+			delete(r.waiting, m)
+		}
+	}
+}
