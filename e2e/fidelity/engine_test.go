@@ -62,7 +62,8 @@ func TestKafkaBehindTLSAndPasswordsIsAnEngine(t *testing.T) {
 			t.Fatalf("Metadata = %+v, want the face alone, which leads", resp)
 		}
 	}
-	carriesBulk(t, face)
+	carriesBulk(t, face, "bulk")
+	carriesBulk(t, face, "unnumbered", kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.MaxProduceRequestsInflightPerBroker(5))
 	if strings.Contains(face.log(), "the engine cannot be reached") || asked < 3 {
 		t.Errorf("after %d requests in more than two sessions it says:\n%s", asked, face.tail())
 	}
@@ -108,12 +109,12 @@ func waitsInVain(t *testing.T, p *peer, file, what string) string {
 
 // carriesBulk writes requests so large that they go to Kafka in halves, for longer than a session, and wants each record back once and in
 // its place.
-func carriesBulk(t *testing.T, face *peer) {
+func carriesBulk(t *testing.T, face *peer, topic string, opts ...kgo.Opt) {
 	t.Helper()
 	const partitions, burst, size = 4, 400, 16 << 10
-	face.makeTopics(t, partitions, "bulk")
-	client, err := kgo.NewClient(kgo.SeedBrokers(face.address("SASL_PLAINTEXT")), kgo.SASL(plain.Auth{User: "root", Pass: "root"}.AsMechanism()),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+	face.makeTopics(t, partitions, topic)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(face.address("SASL_PLAINTEXT")), kgo.SASL(plain.Auth{User: "root", Pass: "root"}.AsMechanism()),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,14 +128,14 @@ func carriesBulk(t *testing.T, face *peer) {
 		<-tick
 		records := make([]*kgo.Record, burst)
 		for i := range records {
-			records[i] = &kgo.Record{Topic: "bulk", Partition: int32(written % partitions), Value: value(written)}
+			records[i] = &kgo.Record{Topic: topic, Partition: int32(written % partitions), Value: value(written)}
 			written++
 		}
 		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	client.AddConsumeTopics("bulk")
+	client.AddConsumeTopics(topic)
 	for read := int64(0); read < written; {
 		fetches := client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {

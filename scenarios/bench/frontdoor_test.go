@@ -54,7 +54,7 @@ func BenchmarkFrontDoor(b *testing.B) {
 		f.start(b)
 		f.idle(b)
 		f.throughput(b, "plaintext", f.plain())
-		// What cannot go to Kafka in halves.
+		// As librdkafka's producers are by default.
 		f.throughput(b, "not idempotent", f.plain(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)))
 		// As keyed records of a Java producer with its default batch.size.
 		f.throughput(b, "16 KB batches", f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))

@@ -144,7 +144,7 @@ func newForked(h *halves) *forked {
 // follow sends a request in halves behind the only one in flight. False: nothing was sent. It takes smaller ones than begin a fork, as
 // each end and beginning leaves Kafka idle for a moment.
 func (f *fork) follow(from lessee, req *kmsg.ProduceRequest, answer func(kmsg.Response, error)) bool {
-	if recordBytes(req) < smallestHalf {
+	if recordBytes(req) < smallestHalf || !f.links[1].alive() {
 		return false
 	}
 	l := f.links[0]
@@ -162,8 +162,7 @@ func (f *fork) follow(from lessee, req *kmsg.ProduceRequest, answer func(kmsg.Re
 	return true
 }
 
-// launch sends the halves of q, and answers once both are over, and before is where that is not nil. If one half fails all of q does, and
-// what follows it: the producer sends it again, and Kafka knows the batches that it has.
+// launch sends the halves of q, and answers once both are over, and before is where that is not nil.
 func (f *fork) launch(from lessee, q, before *forked, answer func(kmsg.Response, error)) {
 	var (
 		answers [2]*kmsg.ProduceResponse
@@ -188,18 +187,31 @@ func (f *fork) launch(from lessee, q, before *forked, answer func(kmsg.Response,
 	go func() {
 		defer q.over.Done()
 		both.Wait()
-		q.err = unanswered(cmp.Or(errs[0], errs[1]))
+		var earlier error
 		if before != nil {
 			before.over.Wait()
-			q.err = cmp.Or(before.err, q.err)
+			earlier = before.err
 		}
+		var resp kmsg.Response
+		resp, q.err = q.outcome(answers, errs, earlier)
 		f.landed()
-		if q.err != nil {
-			answer(nil, q.err)
-			return
-		}
-		answer(joinAnswers(answers[0], answers[1]), nil)
+		answer(resp, q.err)
 	}()
+}
+
+// outcome is what a producer is told of two halves, behind a request that may have failed. An idempotent one sends all of it again after
+// any loss, in order, and Kafka knows the batches that it has. Any other would write those twice: it is told which partitions were lost.
+func (h *halves) outcome(answers [2]*kmsg.ProduceResponse, errs [2]error, earlier error) (kmsg.Response, error) {
+	err := cmp.Or(earlier, errs[0], errs[1])
+	if err != nil && (h.numbered || cmp.Or(answers[0], answers[1]) == nil) {
+		return nil, unanswered(err)
+	}
+	for i := range errs {
+		if errs[i] != nil {
+			answers[i] = timedOut(&h.requests[i])
+		}
+	}
+	return joinAnswers(answers[0], answers[1]), nil
 }
 
 // landed counts a request as over. With the last the fork ends.

@@ -7,10 +7,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -127,9 +129,13 @@ func (f *forking) answered(resp kmsg.Response, err error) {
 		f.answers <- err.Error()
 		return
 	}
-	var partitions []int32
+	var partitions []string
 	for _, p := range resp.(*kmsg.ProduceResponse).Topics[0].Partitions {
-		partitions = append(partitions, p.Partition)
+		text := strconv.Itoa(int(p.Partition))
+		if p.ErrorCode == kerr.RequestTimedOut.Code {
+			text += ":lost"
+		}
+		partitions = append(partitions, text)
 	}
 	slices.Sort(partitions)
 	f.answers <- fmt.Sprint(partitions)
@@ -179,6 +185,28 @@ func TestAHalfThatIsLostFailsItsRequestAndTheNext(t *testing.T) {
 			f.wantAnswers(ErrUnanswered.Error(), ErrUnanswered.Error())
 		}
 	}
+}
+
+func TestWithoutIdempotenceAHalfThatIsLostFailsOnlyItsPartitions(t *testing.T) {
+	f := startForking(t, 2)
+	client := f.produce(unnumbered(0, 1, 2), unnumbered(0, 1))
+	_ = f.carried(2, 3)[0].Close()
+	close(f.let)
+	f.wantAnswers("[0 1:lost 2]", "[0 1:lost]")
+	client.Do(unnumbered(0, 1), f.answered)
+	f.wantAnswers("[0 1]")
+}
+
+func TestNothingFollowsAHalfThatIsKnownToBeLost(t *testing.T) {
+	f := startForking(t, 2)
+	client := f.produce(unnumbered(0, 1, 2))
+	f.carried(1, 2)
+	client.lease.link.(*tcpLink).fork.links[1].shut(ErrUnavailable)
+	if client.Follow(unnumbered(0, 1), f.answered) {
+		t.Fatal("Follow = true, want false: a fork that goes on loses half of every request")
+	}
+	close(f.let)
+	f.wantAnswers("[0 1:lost 2]")
 }
 
 func TestAClientThatVanishesEndsBothLinksOfItsFork(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -15,6 +16,7 @@ type halves struct {
 	requests [2]kmsg.ProduceRequest
 	bytes    [2]int // of records
 	half     map[partitionKey]int
+	numbered bool // its producer is idempotent (KIP-98)
 }
 
 // topicKey is a topic as a version of Produce names it.
@@ -30,9 +32,9 @@ type partitionKey struct {
 }
 
 // halve cuts req into halves of about the same size; nil where it has to stay whole. A partition that before has too stays in the same half,
-// so that its batches keep their order. before may be nil.
+// so that its batches keep their order. before may be nil. A transaction takes on partitions by one request at a time (KIP-890).
 func halve(req *kmsg.ProduceRequest, before *halves) *halves {
-	if !repeatable(req) || before != nil && before.requests[0].Version != req.Version {
+	if req.TransactionID != nil || before != nil && before.requests[0].Version != req.Version {
 		return nil
 	}
 	h := &halves{requests: [2]kmsg.ProduceRequest{*req, *req}, half: map[partitionKey]int{}}
@@ -43,6 +45,7 @@ func halve(req *kmsg.ProduceRequest, before *halves) *halves {
 			i := h.place(partitionKey{topicKey{topic.Topic, topic.TopicID}, p.Partition}, before)
 			parts[i] = append(parts[i], p)
 			h.bytes[i] += len(p.Records)
+			h.numbered = h.numbered || len(p.Records) >= batchHeader && producerOf(p.Records) >= 0
 		}
 		for i := range parts {
 			if topic.Partitions = parts[i]; parts[i] != nil {
@@ -66,19 +69,6 @@ func (h *halves) place(key partitionKey, before *halves) int {
 	return i
 }
 
-// repeatable tells whether req has no batch that Kafka would write twice if it came again (KIP-98). Those of a transaction do not
-// count: it takes on partitions by one request at a time (KIP-890).
-func repeatable(req *kmsg.ProduceRequest) bool {
-	for i := range req.Topics {
-		for j := range req.Topics[i].Partitions {
-			if b := req.Topics[i].Partitions[j].Records; len(b) < batchHeader || producerOf(b) < 0 {
-				return false
-			}
-		}
-	}
-	return req.Acks == -1 && req.TransactionID == nil
-}
-
 func recordBytes(req *kmsg.ProduceRequest) (n int) {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -86,6 +76,24 @@ func recordBytes(req *kmsg.ProduceRequest) (n int) {
 		}
 	}
 	return n
+}
+
+// timedOut answers a half of which nobody knows whether it was written.
+func timedOut(half *kmsg.ProduceRequest) *kmsg.ProduceResponse {
+	resp := &kmsg.ProduceResponse{Version: half.Version}
+	for _, asked := range half.Topics {
+		topic := kmsg.ProduceResponseTopic{Topic: asked.Topic}
+		if half.Version >= firstProduceByID {
+			topic = kmsg.ProduceResponseTopic{TopicID: asked.TopicID}
+		}
+		for _, p := range asked.Partitions {
+			lost := kmsg.NewProduceResponseTopicPartition()
+			lost.Partition, lost.ErrorCode, lost.BaseOffset = p.Partition, kerr.RequestTimedOut.Code, -1
+			topic.Partitions = append(topic.Partitions, lost)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
 }
 
 // joinAnswers makes one answer of those to two halves, of which one may be nil. It changes the first.

@@ -19,6 +19,16 @@ func bulk(partitions ...int32) *kmsg.ProduceRequest {
 	return req
 }
 
+// unnumbered is [bulk] of a producer that is not idempotent.
+func unnumbered(partitions ...int32) *kmsg.ProduceRequest {
+	req := bulk(partitions...)
+	req.Acks = 1
+	for _, p := range req.Topics[0].Partitions {
+		binary.BigEndian.PutUint64(p.Records[batchPIDAt:], math.MaxUint64)
+	}
+	return req
+}
+
 func TestAPartitionKeepsItsHalfAndOthersGoToTheSmaller(t *testing.T) {
 	var h *halves
 	for _, step := range []struct {
@@ -45,15 +55,10 @@ func TestAPartitionKeepsItsHalfAndOthersGoToTheSmaller(t *testing.T) {
 	}
 }
 
-func TestWhatCouldBeWrittenTwiceOrOutOfOrderStaysWhole(t *testing.T) {
+func TestWhatCouldBeWrittenOutOfOrderStaysWhole(t *testing.T) {
 	for what, change := range map[string]func(*kmsg.ProduceRequest){
-		"acks=1":             func(r *kmsg.ProduceRequest) { r.Acks = 1 },
 		"a transaction":      func(r *kmsg.ProduceRequest) { r.TransactionID = new("t") },
 		"topics by their id": func(r *kmsg.ProduceRequest) { r.Version = firstProduceByID },
-		"no batch":           func(r *kmsg.ProduceRequest) { r.Topics[0].Partitions[1].Records = nil },
-		"no producer id": func(r *kmsg.ProduceRequest) {
-			binary.BigEndian.PutUint64(r.Topics[0].Partitions[1].Records[batchPIDAt:], math.MaxUint64)
-		},
 	} {
 		req := bulk(0, 1)
 		change(req)
