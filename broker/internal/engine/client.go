@@ -68,8 +68,8 @@ func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, erro
 		go done(nil, err)
 		return
 	}
-	if e.remote == nil {
-		done = e.rebalances.watch(req, c.leases, done)
+	if embedded, ok := l.(*memLink); ok {
+		done = e.rebalances.watch(req, embedded, c.leases, done)
 	}
 	pass.relay = to
 	c.forward(l, req, pass, func(resp kmsg.Response, err error) {
@@ -83,8 +83,8 @@ func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, erro
 	})
 }
 
-// Follow is Do for a Produce while another is in flight: it goes behind that one over the same connection to a data plane somewhere else,
-// and fails if that one does. So none of its batches overtakes one that was lost. False: nothing was sent and done will not be called, as where
+// Follow is Do for a Produce while another is in flight: each batch goes behind that one's of its partition, over the same connection to a
+// data plane somewhere else, and is lost if that is. So it overtakes none. False: nothing was sent and done will not be called, as where
 // the other has ended meanwhile; req is then for Do, after the other's answer.
 func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
 	l := c.leases.join(c)

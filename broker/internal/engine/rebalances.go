@@ -10,6 +10,8 @@ import (
 )
 
 const (
+	// firstBeat spares what is answered at once a heartbeat. It is short, as a session may be about to end.
+	firstBeat = 10 * time.Millisecond
 	// beatEvery is well within the shortest session that Kafka allows by default, of 6 s.
 	beatEvery = time.Second
 	// generationLasts is well beyond the longest, of 30 minutes.
@@ -33,8 +35,8 @@ type generation struct {
 	heard  time.Time
 }
 
-// watch returns what is to get the answer to req in place of done. node makes links to where req goes.
-func (r *rebalances) watch(req kmsg.Request, node *leases, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+// watch returns what is to get the answer to req in place of done. req is about to go over l, a link of node.
+func (r *rebalances) watch(req kmsg.Request, l *memLink, node *leases, done func(kmsg.Response, error)) func(kmsg.Response, error) {
 	var (
 		group  string
 		number int32
@@ -42,9 +44,9 @@ func (r *rebalances) watch(req kmsg.Request, node *leases, done func(kmsg.Respon
 	)
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
-		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, node)
+		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, l, node)
 	case *kmsg.SyncGroupRequest:
-		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, node)
+		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, l, node)
 	case *kmsg.HeartbeatRequest:
 		group, number = req.Group, req.Generation
 	default:
@@ -54,17 +56,12 @@ func (r *rebalances) watch(req kmsg.Request, node *leases, done func(kmsg.Respon
 		over()
 		if joined, ok := resp.(*kmsg.JoinGroupResponse); ok && joined.ErrorCode == 0 {
 			r.hear(group, joined.Generation)
-		} else if counted(resp) { // a group outlives a restart
-			r.hear(group, number)
+		}
+		if beat, ok := resp.(*kmsg.HeartbeatResponse); ok && (beat.ErrorCode == 0 || beat.ErrorCode == kerr.RebalanceInProgress.Code) {
+			r.hear(group, number) // a group outlives a restart
 		}
 		done(resp, err)
 	}
-}
-
-// counted tells whether resp answers a heartbeat that has renewed a session.
-func counted(resp kmsg.Response) bool {
-	beat, ok := resp.(*kmsg.HeartbeatResponse)
-	return ok && (beat.ErrorCode == 0 || beat.ErrorCode == kerr.RebalanceInProgress.Code)
 }
 
 // hear notes the generation of a group, and now and then forgets those of groups that have fallen silent.
@@ -82,33 +79,42 @@ func (r *rebalances) hear(group string, number int32) {
 	}
 }
 
-// keepAlive sends the heartbeats of m until over is called, one does not count, or m asks anew: its old request is never answered then.
-func (r *rebalances) keepAlive(m memberKey, node *leases) (over func()) {
+// keepAlive sends the heartbeats of m until over is called, or m asks anew. If m is removed meanwhile, which kfake does not tell it, req
+// is answered so.
+func (r *rebalances) keepAlive(m memberKey, req kmsg.Request, l *memLink, node *leases) (over func()) {
+	if m.id == "" { // its session begins with the answer
+		return func() {}
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var timer *time.Timer
-	timer = time.AfterFunc(beatEvery, func() {
+	first := true // may overtake the request that makes m a member
+	answered := func(resp kmsg.Response, _ error) {
+		r.mu.Lock() // l is nobody else's before over has returned
+		defer r.mu.Unlock()
+		switch beat, ok := resp.(*kmsg.HeartbeatResponse); {
+		case !ok || r.waiting[m] != timer:
+		case !first && unknownMember(beat.ErrorCode) == kerr.UnknownMemberID.Code:
+			l.shut(refuse(req, kerr.UnknownMemberID, "it was removed while it waited"))
+		default:
+			first = false
+			timer.Reset(beatEvery)
+		}
+	}
+	timer = time.AfterFunc(firstBeat, func() {
 		r.mu.Lock()
-		waits := r.waiting[m] == timer
 		beat := &kmsg.HeartbeatRequest{Version: 4, Group: m.group, MemberID: m.id, Generation: r.generations[m.group].number}
 		r.mu.Unlock()
-		if !waits {
-			return
-		}
-		sendOver(func() (link, error) { return node.open(false) }, lessee{}, beat, func(resp kmsg.Response, _ error) {
-			if counted(resp) {
-				timer.Reset(beatEvery)
-			}
-		})
+		sendOver(func() (link, error) { return node.open(false) }, lessee{}, beat, answered)
 	})
 	if r.waiting == nil {
 		r.waiting = map[memberKey]*time.Timer{}
 	}
 	r.waiting[m] = timer
 	return func() {
-		timer.Stop()
 		r.mu.Lock()
 		defer r.mu.Unlock()
+		timer.Stop()
 		if r.waiting[m] == timer {
 			delete(r.waiting, m)
 		}

@@ -45,20 +45,27 @@ func (p *pair) sync(member *kmsg.JoinGroupRequest) *kmsg.SyncGroupRequest {
 	return &kmsg.SyncGroupRequest{Group: "g", MemberID: member.MemberID, Generation: p.generation}
 }
 
+// rejoin is a request of the follower that begins a rebalance.
+func (p *pair) rejoin() *kmsg.JoinGroupRequest {
+	again := *p.follower
+	again.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("other topics")}}
+	return &again
+}
+
+func (p *pair) described() kmsg.DescribeGroupsResponseGroup {
+	return ask[*kmsg.DescribeGroupsResponse](p.t, p.Engine, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0]
+}
+
 func (p *pair) hasMembers(n int) {
 	p.t.Helper()
-	eventually(p.t, "the group has its members", func() bool {
-		return len(ask[*kmsg.DescribeGroupsResponse](p.t, p.Engine, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0].Members) == n
-	})
+	eventually(p.t, "the group has its members", func() bool { return len(p.described().Members) == n })
 }
 
 func TestAMemberOutlivesItsSessionWhileItWaitsToJoin(t *testing.T) {
 	t.Parallel()
 	p := startPair(t)
-	again := *p.follower
-	again.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("other topics")}}
-	got := p.begin(&again)().(*kmsg.JoinGroupResponse)
-	if got.ErrorCode != 0 || got.LeaderID != again.MemberID || len(got.Members) != 1 {
+	got := p.begin(p.rejoin())().(*kmsg.JoinGroupResponse)
+	if got.ErrorCode != 0 || got.LeaderID != p.follower.MemberID || len(got.Members) != 1 {
 		t.Errorf("JoinGroup = %+v, want it to lead a group without the dead member", got)
 	}
 	p.hasMembers(0) // now it waits for nothing
@@ -69,5 +76,19 @@ func TestAMemberOutlivesItsSessionWhileItWaitsForADeadLeader(t *testing.T) {
 	p := startPair(t)
 	if got, want := p.begin(p.sync(p.follower))().(*kmsg.SyncGroupResponse).ErrorCode, kerr.RebalanceInProgress.Code; got != want {
 		t.Errorf("SyncGroup = error %d, want %d", got, want)
+	}
+}
+
+func TestAMemberThatIsRemovedWhileItWaitsIsToldSo(t *testing.T) {
+	t.Parallel()
+	p := startPair(t)
+	client, got := p.Client(netip.AddrPort{}, ""), make(chan error, 1)
+	defer client.Close()
+	client.Do(p.rejoin(), func(_ kmsg.Response, err error) { got <- err })
+	eventually(t, "it waits", func() bool { return p.described().State == "PreparingRebalance" })
+	ask[*kmsg.LeaveGroupResponse](t, p.Engine, &kmsg.LeaveGroupRequest{Group: "g", MemberID: p.follower.MemberID})
+	eventually(t, "it is answered", func() bool { return len(got) > 0 })
+	if err := <-got; !isRefused(err, kerr.UnknownMemberID.Code) {
+		t.Errorf("JoinGroup = %v, want UNKNOWN_MEMBER_ID", err)
 	}
 }
