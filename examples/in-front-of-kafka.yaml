@@ -16,7 +16,6 @@
 #   brokerlab lab start in-front-of-kafka kafka2
 #   $shell kcat -F $files/bob.kcat -m 60 -C -t orders -o beginning -c 2
 #   $shell brokerlab connections list $admin
-#   $shell brokerlab clients list $admin
 #   brokerlab lab down in-front-of-kafka
 name: in-front-of-kafka
 brokers: 3
