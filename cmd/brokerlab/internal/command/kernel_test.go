@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
@@ -203,10 +205,10 @@ func TestKernelWatchRefreshesATerminalInPlace(t *testing.T) {
 	if err = terminal.Close(); code != 0 || err != nil {
 		t.Fatalf("watch = %d, %q, %v", code, errout.String(), err)
 	}
-	shown := make([]byte, 1<<16)
-	n, err := master.Read(shown)
-	if err != nil || !strings.HasPrefix(string(shown[:n]), refresh+"polled from") {
-		t.Errorf("terminal shows %q, %v, want a cleared screen and the counts", shown[:n], err)
+	// Writes reach this side one by one; EIO follows the last, as the terminal is closed.
+	shown, err := io.ReadAll(master)
+	if !errors.Is(err, unix.EIO) || strings.Count(string(shown), refresh+"polled from") != 2 {
+		t.Errorf("terminal shows %q, %v, want twice a cleared screen and the counts", shown, err)
 	}
 }
 
