@@ -213,10 +213,11 @@ func printPromises(w io.Writer, promises []runner.Promise) error {
 // columnGap is the space between two columns.
 const columnGap = 2
 
-// summaryWidth is how wide the summary of a run is at most, and figuresShown how many promises it shows the figures of.
+// The most that the summary of a run has.
 const (
-	summaryWidth = 100
-	figuresShown = 12
+	summaryWidth = 100 // columns
+	figuresShown = 12  // promises with their figures
+	figuresEach  = 3   // figures of one promise
 )
 
 // printSummary prints what fits a screen: the suites, what was measured, what was broken, and the totals.
@@ -310,17 +311,25 @@ func addFigures(text *strings.Builder, r *report.Report) {
 		if shown == 1 {
 			text.WriteString("\nMeasured (more in the report):\n")
 		}
-		figures := make([]string, 0, len(spec.Figures))
-		for _, f := range spec.Figures {
-			figure := strings.TrimSpace(f.Name + " " + strconv.FormatFloat(f.Value, 'f', -1, 64) + " " + f.Unit)
-			if f.Note != "" {
-				figure += " (" + f.Note + ")"
-			}
-			figures = append(figures, figure)
-		}
 		text.WriteString("  " + shorten(spec.Name, summaryWidth-2) + "\n")
-		text.WriteString("      " + shorten(strings.Join(figures, ", "), summaryWidth-6) + "\n")
+		for _, f := range spec.Figures[:min(len(spec.Figures), figuresEach)] {
+			text.WriteString("      " + figureLine(f, summaryWidth-6) + "\n")
+		}
 	}
+}
+
+// figureLine fits a figure into width columns at the cost of its words, never of its number.
+func figureLine(f report.Figure, width int) string {
+	number := fmt.Sprintf("%.4g", f.Value)
+	if strings.Contains(number, "e+") {
+		number = fmt.Sprintf("%.0f", f.Value)
+	}
+	value := strings.TrimSpace(number + " " + f.Unit)
+	line := shorten(f.Name, max(width-len(value)-3, 1)) + ": " + value
+	if f.Note != "" {
+		line += " (" + f.Note + ")"
+	}
+	return shorten(line, width)
 }
 
 // printBroken ends the output of a run: where the report is, and then the broken promises again, whose lines may be far above by

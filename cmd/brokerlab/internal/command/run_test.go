@@ -162,3 +162,16 @@ func TestTheShardsOfARunAreTheWholeRun(t *testing.T) {
 		t.Errorf("four shards have %d promises, want %d", sum, len(whole))
 	}
 }
+
+func TestAFigureKeepsItsNumberInANarrowLine(t *testing.T) {
+	for want, f := range map[string]report.Figure{
+		"fenced: 3.012 s":          {Name: "fenced", Value: 3.012345678, Unit: "s"},
+		"records: 1234567":         {Name: "records", Value: 1234567},
+		"served: 50 (kernel)":      {Name: "served", Value: 50, Note: "kernel"},
+		"until no clie…: 3450 ms…": {Name: "until no client is told", Value: 3450, Unit: "ms", Note: "clients"},
+	} {
+		if got := figureLine(f, 24); got != want {
+			t.Errorf("figureLine(%+v) = %q, want %q", f, got, want)
+		}
+	}
+}
