@@ -207,7 +207,8 @@ func TestKernelWatchRefreshesATerminalInPlace(t *testing.T) {
 	}
 	// Writes reach this side one by one; EIO follows the last, as the terminal is closed.
 	shown, err := io.ReadAll(master)
-	if !errors.Is(err, unix.EIO) || strings.Count(string(shown), refresh+"polled from") != 2 {
+	screen := []byte(refresh + "polled from")
+	if !errors.Is(err, unix.EIO) || !bytes.HasPrefix(shown, screen) || bytes.Count(shown, screen) != 2 {
 		t.Errorf("terminal shows %q, %v, want twice a cleared screen and the counts", shown, err)
 	}
 }
