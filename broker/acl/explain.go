@@ -57,6 +57,7 @@ const (
 	HostName                    // no address at all: names are never resolved
 	OtherOperation              // the operation is another, and not implied
 	DenyImpliesNothing          // a DENY of an operation that, allowed, would imply this one
+	RangeUnsupported            // a CIDR host on Kafka before 4.4: see [WithoutCIDRMatching]
 )
 
 // String says it in a few words.
@@ -90,6 +91,8 @@ func (m Mismatch) String() string {
 		return "other operation"
 	case DenyImpliesNothing:
 		return "DENY implies no other operation"
+	case RangeUnsupported:
+		return "CIDR hosts match nobody before Kafka 4.4"
 	}
 	return "unknown"
 }
@@ -167,7 +170,7 @@ func (a *Authorizer) Explain(q Query) Explanation {
 	rules = append(rules, a.Index.nearMisses(q)...)
 	e.More = max(0, len(rules)-mostCandidates)
 	for _, b := range rules[:min(len(rules), mostCandidates)] {
-		e.Candidates = append(e.Candidates, Candidate{b, WhyNot(b, q)})
+		e.Candidates = append(e.Candidates, Candidate{b.AsStored(), WhyNot(b, q)})
 	}
 	return e
 }
@@ -281,6 +284,9 @@ func whyNotPrincipal(rules, asking string) Mismatch {
 func whyNotHost(text string, q Query) Mismatch {
 	if Matches(text, q.Client) {
 		return Applies
+	}
+	if isInert(text) {
+		return RangeUnsupported
 	}
 	if IsCIDR(text) {
 		p, err := ParseCIDR(text)
