@@ -143,18 +143,8 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 
 // offers asks b, a broker or any of the cluster's, for its APIs: it returns the highest version of one, -1 where b does not have it.
 func (c *Client) offers(ctx context.Context, b kmsg.Requestor, key int16) (int16, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	// The connection has introduced itself already; these must be valid names all the same.
-	req.ClientSoftwareName, req.ClientSoftwareVersion = c.software()
-	answer, err := request(ctx, b, req)
+	resp, err := c.apiVersions(ctx, b)
 	if err != nil {
-		return -1, err
-	}
-	resp, ok := answer.(*kmsg.ApiVersionsResponse)
-	if !ok {
-		return -1, fmt.Errorf("ApiVersions was answered by a %T", answer)
-	}
-	if err := errorOf(resp.ErrorCode, nil); err != nil {
 		return -1, err
 	}
 	for _, k := range resp.ApiKeys {
@@ -163,6 +153,22 @@ func (c *Client) offers(ctx context.Context, b kmsg.Requestor, key int16) (int16
 		}
 	}
 	return -1, nil
+}
+
+// apiVersions sends ApiVersions to b.
+func (c *Client) apiVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	// The connection has introduced itself already; these must be valid names all the same.
+	req.ClientSoftwareName, req.ClientSoftwareVersion = c.software()
+	answer, err := request(ctx, b, req)
+	if err != nil {
+		return nil, err
+	}
+	resp, ok := answer.(*kmsg.ApiVersionsResponse)
+	if !ok {
+		return nil, fmt.Errorf("ApiVersions was answered by a %T", answer)
+	}
+	return resp, errorOf(resp.ErrorCode, nil)
 }
 
 // request sends req to b. All requests of this package only read, or close connections that are to be closed, so that sending one

@@ -20,6 +20,8 @@ func parts() map[string][]string {
 		"internal/kernel":       {"bpf"},
 		"internal/kernelsource": {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
 		"internal/reconcile":    {"broker"},
+		"internal/kafkaversion": {"broker"},
+		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
 		"internal/testenv":      {},
 		"internal/reference":    {"broker/protocol"},
 		"internal/arch":         {},

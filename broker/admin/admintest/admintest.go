@@ -23,6 +23,8 @@ type Broker struct {
 	Keys []int16
 	// Handle answers a request, on a goroutine of the request's connection; nil closes the connection.
 	Handle func(kmsg.Request) kmsg.Response
+	// MaxMetadataVersion is the highest level of metadata.version that it supports; 0 reports no features, as with ZooKeeper.
+	MaxMetadataVersion int16
 	// Down closes its port at once, so that the cluster names a broker that cannot be reached.
 	Down bool
 	// Hangs never takes a connection from its port, so that clients are connected and get no answer.
@@ -179,6 +181,9 @@ func (c *Cluster) answer(b *Broker, req kmsg.Request) kmsg.Response {
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MaxVersion: 4}, {ApiKey: 3, MaxVersion: 12}}
 		for _, k := range b.Keys {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: k})
+		}
+		if b.MaxMetadataVersion != 0 {
+			resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: "metadata.version", MinVersion: 1, MaxVersion: b.MaxMetadataVersion}}
 		}
 		return resp
 	case *kmsg.MetadataRequest:

@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/feature"
+)
+
+// MetadataVersion is what one broker reports about the feature metadata.version. Both levels are 0 for a broker without that
+// feature, such as one that uses ZooKeeper.
+type MetadataVersion struct {
+	NodeID    int32 // -1 for a bootstrap server
+	Supported int16 // the highest level that the broker's software supports
+	Finalized int16 // the level of the cluster
+}
+
+// BootstrapMetadataVersion asks the first bootstrap server that answers. It works where advertised addresses are unreachable.
+func (c *Client) BootstrapMetadataVersion(ctx context.Context) (MetadataVersion, error) {
+	var errs []error
+	for _, b := range c.cl.SeedBrokers() {
+		v, err := c.metadataVersion(ctx, b, -1)
+		if err == nil {
+			return v, nil
+		}
+		errs = append(errs, err)
+	}
+	return MetadataVersion{}, fmt.Errorf("no bootstrap server answered ApiVersions: %w", errors.Join(errs...))
+}
+
+// MetadataVersions asks every broker. Sorting and errors are those of [Client.ListClientConnections].
+func (c *Client) MetadataVersions(ctx context.Context) ([]MetadataVersion, error) {
+	return fanOut(ctx, c, nil, func(ctx context.Context, b *kgo.Broker, node int32) ([]MetadataVersion, error) {
+		v, err := c.metadataVersion(ctx, b, node)
+		if err != nil {
+			return nil, err
+		}
+		return []MetadataVersion{v}, nil
+	})
+}
+
+func (c *Client) metadataVersion(ctx context.Context, b *kgo.Broker, node int32) (MetadataVersion, error) {
+	v := MetadataVersion{NodeID: node}
+	resp, err := c.apiVersions(ctx, b)
+	if err != nil {
+		return v, err
+	}
+	const withFeatures = 3
+	for _, k := range resp.ApiKeys {
+		if k.ApiKey == int16(kmsg.ApiVersions) && k.MaxVersion >= withFeatures && resp.Version < withFeatures {
+			return v, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
+		}
+	}
+	for _, f := range resp.SupportedFeatures {
+		if f.Name == feature.MetadataVersion {
+			v.Supported = f.MaxVersion
+		}
+	}
+	for _, f := range resp.FinalizedFeatures {
+		if f.Name == feature.MetadataVersion {
+			v.Finalized = f.MaxVersionLevel
+		}
+	}
+	return v, nil
+}

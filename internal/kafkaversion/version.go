@@ -1,0 +1,123 @@
+// Package kafkaversion determines which Kafka release evaluates a set of ACLs: from a flag, from broker properties or from a
+// live cluster.
+//
+// The release matters because CIDR hosts (KIP-1276) match addresses only from Kafka 4.4 on. Matching depends on the broker's
+// software, not on metadata.version, which only decides whether a CIDR ACL can be created.
+package kafkaversion
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/feature"
+)
+
+// Values of [Version.Source]. That of a live cluster is "the cluster at " and its name.
+const (
+	FromFlag      = "--kafka-version"
+	FromProtocol  = "inter.broker.protocol.version"
+	FromZooKeeper = "zookeeper.connect"
+	FromDefault   = "default"
+)
+
+// Names of versions for which only a bound is known.
+const (
+	before40 = "before 4.0"
+	before44 = "before 4.4"
+)
+
+// Version is the Kafka release that evaluates ACLs.
+type Version struct {
+	Name   string // "4.4", "3.9.1", or "before 4.4" when only that is known
+	CIDR   bool   // CIDR hosts match addresses
+	Known  bool   // false: the default was assumed
+	Source string // where the version comes from
+
+	// MetadataVersion is the finalized level of a live cluster; 0 for files and for clusters without that feature.
+	MetadataVersion int16
+	// Mixed is true for a live cluster with brokers both before and from 4.4. Name and CIDR are then those of the flag, or of
+	// the oldest broker.
+	Mixed bool
+}
+
+// Default is the version that is assumed when nothing names one.
+func Default() Version { return Version{Name: "4.4", CIDR: true, Source: FromDefault} }
+
+// String names the release and its source, such as "Kafka 3.9.1 (from --kafka-version)" or "Kafka 4.4 (assumed)".
+func (v Version) String() string {
+	if !v.Known {
+		return "Kafka " + v.Name + " (assumed)"
+	}
+	return "Kafka " + v.Name + " (from " + v.Source + ")"
+}
+
+// Effective returns ACLs that packages acl and audit evaluate as this version evaluates the given ones. See
+// [acl.WithoutCIDRMatching].
+func (v Version) Effective(acls []acl.Binding) []acl.Binding {
+	if v.CIDR {
+		return acls
+	}
+	return acl.WithoutCIDRMatching(acls)
+}
+
+// RefusesCIDR reports whether CreateAcls is known to refuse CIDR hosts: on Kafka 4.4 below metadata.version 4.4-IV1. Older
+// releases accept them.
+func (v Version) RefusesCIDR() bool {
+	return v.CIDR && v.MetadataVersion != 0 && v.MetadataVersion < feature.CIDR
+}
+
+// ForFiles returns the version for ACLs from files: that of flag, else what the broker properties imply, else [Default].
+func ForFiles(flag string, properties map[string]string) (Version, error) {
+	if flag != "" {
+		return parseFlag(flag)
+	}
+	zooKeeper := strings.TrimSpace(properties[FromZooKeeper]) != ""
+	protocol := strings.TrimSpace(properties[FromProtocol])
+	release, _, _ := strings.Cut(protocol, "-IV")
+	major, minor, ok := parseRelease(release)
+	switch {
+	case ok && (major < 4 || !zooKeeper):
+		return Version{Name: release, CIDR: matchesCIDR(major, minor), Known: true, Source: FromProtocol}, nil
+	case zooKeeper:
+		return Version{Name: before40, Known: true, Source: FromZooKeeper}, nil
+	case strings.Contains(protocol, "${"): // the value is unknown, but Kafka 4.0 removed the key
+		return Version{Name: before40, Known: true, Source: FromProtocol}, nil
+	case protocol != "":
+		return Version{}, fmt.Errorf("invalid %s %q (examples: 3.7, 3.7-IV4): correct it or use %s", FromProtocol, protocol, FromFlag)
+	}
+	return Default(), nil
+}
+
+func parseFlag(flag string) (Version, error) {
+	name := strings.TrimSpace(flag)
+	major, minor, ok := parseRelease(name)
+	switch {
+	case ok:
+		return Version{Name: name, CIDR: matchesCIDR(major, minor), Known: true, Source: FromFlag}, nil
+	case strings.Contains(name, "-IV"):
+		return Version{}, fmt.Errorf("invalid %s %q: that is a metadata.version; give the release that the brokers run, such as 4.4 or 3.9.1", FromFlag, flag)
+	case major > 4:
+		return Version{}, fmt.Errorf("invalid %s %q: give the Apache Kafka release (Confluent Platform 7.9 is 3.9, and 8.0 is 4.0), "+
+			"or 4.4 for any later one", FromFlag, flag)
+	}
+	return Version{}, fmt.Errorf("invalid %s %q: give an Apache Kafka release, such as 4.4 or 3.9.1", FromFlag, flag)
+}
+
+var releasePattern = regexp.MustCompile(`^(\d{1,2})\.(\d{1,2})(\.(\d{1,3}|x)){0,2}$`)
+
+// parseRelease parses 3.9, 3.9.1, 3.9.x or 0.10.2.1. It rejects major versions above 4: these are vendors' numbers, and a
+// comparison with 4.4 would be wrong.
+func parseRelease(text string) (major, minor int, ok bool) {
+	m := releasePattern.FindStringSubmatch(text)
+	if m == nil {
+		return 0, 0, false
+	}
+	major, _ = strconv.Atoi(m[1]) // the pattern admits only digits
+	minor, _ = strconv.Atoi(m[2])
+	return major, minor, major <= 4
+}
+
+func matchesCIDR(major, minor int) bool { return major == 4 && minor >= 4 }
