@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/feature"
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // Keys that say where a broker's parts are when they are not in it.

@@ -9,8 +9,8 @@ import (
 	"github.com/agnivade/levenshtein"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // classify goes through the keys that nothing has read. Those of Kafka without

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // endpoint is one NAME://host:port.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 //go:embed config_properties.go

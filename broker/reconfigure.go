@@ -17,11 +17,11 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/api"
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // reconfiguration is what an alteration of dynamic configs makes of the broker's listeners. It is made by

@@ -9,12 +9,14 @@ import (
 // What each part may import of this module. A part is the longest prefix that matches a folder; "" allows nothing but
 // itself. cmd and scenarios may import everything.
 func parts() map[string][]string {
+	// The packages that read a configuration: the broker, labs and tools share them.
+	leaves := []string{"internal/javaprops", "internal/kafkaconfig", "internal/principal", "internal/serverconfig"}
 	return map[string][]string{
 		"cmd":                   {"*"},
 		"scenarios":             {"*"},
-		"broker":                {"broker"},
+		"broker":                append([]string{"broker"}, leaves...),
 		"bpf":                   {"bpf", "internal/kernel", "internal/testenv"},
-		"netlab":                {"netlab", "internal/testenv"},
+		"netlab":                append([]string{"netlab", "internal/testenv"}, leaves...),
 		"e2e":                   {"e2e"},
 		"examples":              {"scenarios"}, // as a module of somebody else has it
 		"internal/kernel":       {"bpf"},
@@ -24,6 +26,10 @@ func parts() map[string][]string {
 		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
 		"internal/testenv":      {},
 		"internal/reference":    {"broker/protocol"},
+		"internal/javaprops":    {},
+		"internal/kafkaconfig":  {},
+		"internal/principal":    {},
+		"internal/serverconfig": leaves,
 		"internal/arch":         {},
 	}
 }

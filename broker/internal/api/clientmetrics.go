@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // clientMetricsSource is where a subscription's own value comes from, by Kafka's number (DYNAMIC_CLIENT_METRICS_CONFIG).

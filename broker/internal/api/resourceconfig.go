@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // resourceConfigs is what the configs of one kind of resource, topics or groups, are described by.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // Change is what a broker's whole configuration is and is to become, static values included.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // CheckNames judges what one resource is to hold after a change: the configs of one broker, or of all. fixed

@@ -128,6 +128,8 @@ func isWordStart(r rune) bool {
 	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' || r == '_' || r == '$'
 }
 
+func isDigit(r rune) bool { return r >= '0' && r <= '9' }
+
 func isNumeral(r rune) bool { return isDigit(r) || r == '.' || r == '-' }
 
 func (t *tokenizer) next() {

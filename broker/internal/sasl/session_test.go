@@ -619,34 +619,3 @@ func FuzzJAAS(f *testing.F) {
 		}
 	})
 }
-
-// Rules that are read map every subject to a name or to an UnmappedError, and DEFAULT alone changes nothing.
-func FuzzRules(f *testing.F) {
-	f.Add(`RULE:^CN=(.*?),.*$/$1/L,DEFAULT`, "CN=a,O=b")
-	f.Add(`RULE:.*/x$12\/${n}/U`, "")
-	f.Add(`RULE:[\Qa]\E&&\x41-\p{Lu}]*|\R?/$0/`, "Ä\r\n")
-	f.Fuzz(func(t *testing.T, rules, dn string) {
-		m, err := sasl.ParseRules(rules)
-		if err != nil {
-			return
-		}
-		name, err := m.Map(dn)
-		if err == nil && strings.TrimSpace(rules) == "DEFAULT" && name != dn {
-			t.Fatalf("DEFAULT maps %q to %q", dn, name)
-		}
-	})
-}
-
-func TestPatternsThatNeedBacktrackingAreRefusedByName(t *testing.T) {
-	t.Parallel()
-	for pattern, want := range map[string]error{
-		`CN=(?=a).*`: sasl.ErrLookAround, `CN=(?!a).*`: sasl.ErrLookAround, `.*(?<=a)`: sasl.ErrLookAround, `.*(?<!a)`: sasl.ErrLookAround,
-		`(.)\1`: sasl.ErrBackReference, `(?<x>.)\k<x>`: sasl.ErrBackReference, `a*+b`: sasl.ErrPossessive, `a++`: sasl.ErrPossessive, `a{2}+`: sasl.ErrPossessive,
-		`(?>a)`: sasl.ErrPossessive, `[a-z&&[^b]]*`: sasl.ErrClassAlgebra, `[a[b]]`: sasl.ErrClassAlgebra,
-	} {
-		_, err := sasl.ParseRules("RULE:" + pattern + "/x/")
-		if !strings.Contains(fmt.Sprint(err), want.Error()) || !strings.Contains(err.Error(), pattern) {
-			t.Errorf("ParseRules of %q = %v, want %v", pattern, err, want)
-		}
-	}
-}

@@ -1,4 +1,4 @@
-package sasl
+package principal
 
 import (
 	"errors"
@@ -12,9 +12,9 @@ import (
 	"golang.org/x/text/language"
 )
 
-// Mapper maps certificate subjects to principal names by
+// Rules maps certificate subjects to principal names by
 // ssl.principal.mapping.rules. It is immutable.
-type Mapper struct {
+type Rules struct {
 	text  string
 	rules []rule
 }
@@ -43,10 +43,10 @@ const ruleForms = `(DEFAULT)|RULE:((\\` + javaDot + `|[^\\/])*)/((\\` + javaDot 
 
 // ParseRules reads ssl.principal.mapping.rules. An empty value has no rule, so
 // that nothing maps; it is not DEFAULT.
-func ParseRules(text string) (*Mapper, error) {
+func ParseRules(text string) (*Rules, error) {
 	splitter := regexp.MustCompile(`\s*(` + ruleForms + `)\s*(,\s*|\z)`)
 	parser := regexp.MustCompile(`\A(?:` + ruleForms + `)`)
-	m := &Mapper{text: text}
+	rs := &Rules{text: text}
 	for _, split := range splitter.FindAllStringSubmatch(strings.Trim(text, javaTrimmed), -1) {
 		one := split[1]
 		parts := parser.FindStringSubmatchIndex(one)
@@ -56,28 +56,28 @@ func ParseRules(text string) (*Mapper, error) {
 		group := func(n int) string { return one[parts[2*n]:parts[2*n+1]] }
 		switch {
 		case parts[2] >= 0:
-			m.rules = append(m.rules, rule{isDefault: true})
+			rs.rules = append(rs.rules, rule{isDefault: true})
 		case parts[4] >= 0:
 			r, err := newRule(group(2), group(4), group(6))
 			if err != nil {
 				return nil, fmt.Errorf("rule `%s`: %w", one, err)
 			}
-			m.rules = append(m.rules, r)
+			rs.rules = append(rs.rules, r)
 		}
 	}
-	return m, nil
+	return rs, nil
 }
 
 // javaTrimmed is what String.trim takes off.
 const javaTrimmed = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\t\n\x0b\f\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f "
 
 // String is the text that the rules were read from.
-func (m *Mapper) String() string { return m.text }
+func (rs *Rules) String() string { return rs.text }
 
 // Map gives the principal name of a subject in RFC 2253 form. The error is an
 // [*UnmappedError].
-func (m *Mapper) Map(dn string) (string, error) {
-	for _, r := range m.rules {
+func (rs *Rules) Map(dn string) (string, error) {
+	for _, r := range rs.rules {
 		name, ok, err := r.apply(dn)
 		if err != nil {
 			return "", &UnmappedError{DN: dn, Why: err}

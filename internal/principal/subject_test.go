@@ -1,13 +1,12 @@
-package keystore_test
+package principal_test
 
 import (
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"os"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/internal/keystore"
+	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
 func TestDistinguishedNamesAreThoseOfJava(t *testing.T) {
@@ -25,17 +24,17 @@ func TestDistinguishedNamesAreThoseOfJava(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := keystore.DistinguishedName(&x509.Certificate{RawSubject: der}); got != c.Name {
-			t.Errorf("DistinguishedName(%s) = %q, want %q", c.DER, got, c.Name)
+		if got := principal.Subject(der); got != c.Name {
+			t.Errorf("Subject(%s) = %q, want %q", c.DER, got, c.Name)
 		}
 	}
 }
 
 // Whatever a certificate claims as its subject, naming it does not panic.
-func FuzzDistinguishedName(f *testing.F) {
+func FuzzSubject(f *testing.F) {
 	f.Add([]byte{0x30, 0})
 	f.Add([]byte("\x30\x10\x31\x0e\x30\x0c\x06\x03\x55\x04\x03\x0c\x05Alice"))
 	f.Fuzz(func(_ *testing.T, der []byte) {
-		keystore.DistinguishedName(&x509.Certificate{RawSubject: der})
+		principal.Subject(der)
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // The texts are what Kafka 4.4.0's ConfigDef said to the same values.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 func TestConfigsOfTopicsAndGroupsFallBackToKnownOnes(t *testing.T) {
