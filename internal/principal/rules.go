@@ -13,7 +13,7 @@ import (
 )
 
 // Rules maps certificate subjects to principal names by
-// ssl.principal.mapping.rules. It is immutable.
+// ssl.principal.mapping.rules. It is immutable. A nil *Rules is DEFAULT.
 type Rules struct {
 	text  string
 	rules []rule
@@ -47,7 +47,7 @@ func ParseRules(text string) (*Rules, error) {
 	splitter := regexp.MustCompile(`\s*(` + ruleForms + `)\s*(,\s*|\z)`)
 	parser := regexp.MustCompile(`\A(?:` + ruleForms + `)`)
 	rs := &Rules{text: text}
-	for _, split := range splitter.FindAllStringSubmatch(strings.Trim(text, javaTrimmed), -1) {
+	for _, split := range splitter.FindAllStringSubmatch(strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }), -1) {
 		one := split[1]
 		parts := parser.FindStringSubmatchIndex(one)
 		if parts[1] != len(one) {
@@ -68,15 +68,40 @@ func ParseRules(text string) (*Rules, error) {
 	return rs, nil
 }
 
-// javaTrimmed is what String.trim takes off.
-const javaTrimmed = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\t\n\x0b\f\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f "
-
 // String is the text that the rules were read from.
-func (rs *Rules) String() string { return rs.text }
+func (rs *Rules) String() string {
+	if rs == nil {
+		return "DEFAULT"
+	}
+	return rs.text
+}
+
+// Rule describes one mapping rule.
+type Rule struct {
+	Default      bool           // DEFAULT: the subject is the name, and the other fields are zero
+	Pattern      *regexp.Regexp // translated to Go's syntax and not anchored; the rule applies if it matches the whole subject
+	Replacement  string         // in Java's syntax: $1, ${name}, \$
+	Lower, Upper bool
+}
+
+// List returns the rules in the order in which they are tried.
+func (rs *Rules) List() []Rule {
+	if rs == nil {
+		return []Rule{{Default: true}}
+	}
+	list := make([]Rule, len(rs.rules))
+	for i, r := range rs.rules {
+		list[i] = Rule{Default: r.isDefault, Pattern: r.part, Replacement: r.replacement, Lower: r.letters == "L", Upper: r.letters == "U"}
+	}
+	return list
+}
 
 // Map gives the principal name of a subject in RFC 2253 form. The error is an
 // [*UnmappedError].
 func (rs *Rules) Map(dn string) (string, error) {
+	if rs == nil {
+		return dn, nil
+	}
 	for _, r := range rs.rules {
 		name, ok, err := r.apply(dn)
 		if err != nil {

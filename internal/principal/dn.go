@@ -1,0 +1,230 @@
+package principal
+
+import (
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// attributeTypes are the keywords that RFC 2253 and Java's X500Principal give to parts of a name.
+func attributeTypes() map[string]asn1.ObjectIdentifier {
+	return map[string]asn1.ObjectIdentifier{
+		"CN": {2, 5, 4, 3}, "L": {2, 5, 4, 7}, "ST": {2, 5, 4, 8}, "O": {2, 5, 4, 10}, "OU": {2, 5, 4, 11}, "C": {2, 5, 4, 6},
+		"STREET": {2, 5, 4, 9},
+		"DC":     {0, 9, 2342, 19200300, 100, 1, 25},
+		"UID":    {0, 9, 2342, 19200300, 100, 1, 1},
+		// Java reads these, but prints them as numbers.
+		"EMAILADDRESS": {1, 2, 840, 113549, 1, 9, 1}, "SERIALNUMBER": {2, 5, 4, 5}, "T": {2, 5, 4, 12}, "GIVENNAME": {2, 5, 4, 42},
+		"SURNAME": {2, 5, 4, 4}, "DNQUALIFIER": {2, 5, 4, 46}, "DNQ": {2, 5, 4, 46}, "INITIALS": {2, 5, 4, 43}, "GENERATION": {2, 5, 4, 44},
+		"EMAIL": {1, 2, 840, 113549, 1, 9, 1}, "S": {2, 5, 4, 8},
+	}
+}
+
+// maxDN is the length in bytes of the longest distinguished name that is parsed.
+const maxDN = 1 << 15
+
+// Canonical returns a distinguished name as Kafka prints the subject of a certificate that has it.
+func Canonical(dn string) (string, error) {
+	der, err := MarshalDN(dn)
+	if err != nil {
+		return "", err
+	}
+	return Subject(der), nil
+}
+
+// MarshalDN returns a distinguished name in DER, for the RawSubject of a certificate.
+func MarshalDN(dn string) ([]byte, error) {
+	name, err := ParseDN(dn)
+	if err != nil {
+		return nil, err
+	}
+	der, err := asn1.Marshal(name)
+	if err != nil {
+		return nil, fmt.Errorf("encode distinguished name %.200q: %w", dn, err)
+	}
+	return der, nil
+}
+
+// ParseDN reads a distinguished name in RFC 2253 form, the most specific part first, as Kafka prints the subject of a
+// certificate. The result is in the order of a certificate.
+//
+// A value is a string, or an [asn1.RawValue] where its encoding is fixed: a #hex value keeps its bytes, and EMAILADDRESS and DC
+// are IA5Strings, as openssl and keytool write them. [Text] gives the text of either.
+func ParseDN(text string) (pkix.RDNSequence, error) {
+	wrong := func(err error) (pkix.RDNSequence, error) {
+		return nil, fmt.Errorf("%.200q is no distinguished name such as CN=alice,OU=billing: %w", text, err)
+	}
+	if len(text) > maxDN {
+		return wrong(fmt.Errorf("it has %d bytes, and at most %d are possible", len(text), maxDN))
+	}
+	empty := true
+	var name pkix.RDNSequence
+	for rest := text; ; {
+		var set pkix.RelativeDistinguishedNameSET
+		for {
+			attribute, after, err := parseAttribute(rest)
+			if err != nil {
+				return wrong(err)
+			}
+			set, rest = append(set, attribute), after
+			empty = empty && Text(attribute) == ""
+			if !strings.HasPrefix(rest, "+") {
+				break
+			}
+			rest = rest[1:]
+		}
+		name = append(name, set)
+		if rest == "" {
+			break
+		}
+		rest = rest[1:] // a comma or semicolon
+	}
+	if empty {
+		return wrong(errors.New("it has no value"))
+	}
+	slices.Reverse(name)
+	return name, nil
+}
+
+// parseAttribute reads TYPE=VALUE up to the next separator.
+func parseAttribute(text string) (attribute pkix.AttributeTypeAndValue, rest string, err error) {
+	keyword, rest, ok := strings.Cut(text, "=")
+	keyword = strings.TrimSpace(keyword)
+	if !ok {
+		return attribute, "", fmt.Errorf("%.100q has no =", text)
+	}
+	attribute.Type, err = attributeType(keyword)
+	if err != nil {
+		return attribute, "", err
+	}
+	rest = strings.TrimLeft(rest, " ")
+	if encoded, ok := strings.CutPrefix(rest, "#"); ok {
+		end := strings.IndexAny(encoded, ",;+")
+		if end < 0 {
+			end = len(encoded)
+		}
+		attribute.Value, err = parseDER(strings.TrimSpace(encoded[:end]))
+		if err != nil {
+			return attribute, "", fmt.Errorf("the value of %s: %w", keyword, err)
+		}
+		return attribute, encoded[end:], nil
+	}
+	value, rest, err := parseValue(rest)
+	if err != nil {
+		return attribute, "", fmt.Errorf("the value of %s: %w", keyword, err)
+	}
+	attribute.Value = value
+	types := attributeTypes()
+	ascii := utf8.RuneCountInString(value) == len(value)
+	if ascii && (attribute.Type.Equal(types["EMAILADDRESS"]) || attribute.Type.Equal(types["DC"])) {
+		attribute.Value = asn1.RawValue{Tag: asn1.TagIA5String, Bytes: []byte(value)}
+	}
+	return attribute, rest, nil
+}
+
+// Text is the value of an attribute from [ParseDN] as text.
+func Text(attribute pkix.AttributeTypeAndValue) string {
+	text, _ := attribute.Value.(string)
+	if raw, ok := attribute.Value.(asn1.RawValue); ok {
+		if der, err := asn1.Marshal(raw); err == nil {
+			_, _ = asn1.Unmarshal(der, &text) // ParseDN accepts only strings
+		}
+	}
+	return text
+}
+
+// parseDER reads a DER string of any type, written in hexadecimal digits.
+func parseDER(digits string) (asn1.RawValue, error) {
+	var raw asn1.RawValue
+	der, err := hex.DecodeString(digits)
+	if err != nil {
+		return raw, err
+	}
+	if trailing, err := asn1.Unmarshal(der, new(string)); err != nil || len(trailing) > 0 {
+		return raw, errors.New("it is not a DER string")
+	}
+	_, err = asn1.Unmarshal(der, &raw)
+	return raw, err
+}
+
+func attributeType(keyword string) (asn1.ObjectIdentifier, error) {
+	if oid, ok := attributeTypes()[strings.ToUpper(keyword)]; ok {
+		return oid, nil
+	}
+	var oid asn1.ObjectIdentifier
+	for part := range strings.SplitSeq(strings.TrimPrefix(strings.ToUpper(keyword), "OID."), ".") {
+		n, err := strconv.ParseUint(part, 10, 31)
+		if err != nil {
+			return nil, fmt.Errorf("unknown part %.100q", keyword)
+		}
+		oid = append(oid, int(n))
+	}
+	if len(oid) < 2 || oid[0] > 2 || oid[0] < 2 && oid[1] > 39 {
+		return nil, fmt.Errorf("unknown part %.100q", keyword)
+	}
+	return oid, nil
+}
+
+// parseValue reads a value, quoted or with escapes, up to the separator that follows it.
+func parseValue(text string) (value, rest string, err error) {
+	if inner, quoted := strings.CutPrefix(text, `"`); quoted {
+		value, rest, err = unescape(inner, `"`)
+		if err != nil {
+			return "", "", err
+		}
+		if rest == "" {
+			return "", "", errors.New("a quote is not closed")
+		}
+		rest = strings.TrimLeft(rest[1:], " ")
+		if rest != "" && !strings.ContainsRune(",;+", rune(rest[0])) {
+			return "", "", fmt.Errorf("text follows its closing quote: %.100q", rest)
+		}
+	} else {
+		value, rest, err = unescape(text, ",;+")
+		if err != nil {
+			return "", "", err
+		}
+	}
+	if !utf8.ValidString(value) || strings.ContainsRune(text[:len(text)-len(rest)], 0) {
+		return "", "", errors.New("it is not UTF-8 text")
+	}
+	return value, rest, nil
+}
+
+// unescape reads up to one of the separators: a backslash takes the meaning of the character behind it, or stands before
+// the two hexadecimal digits of a byte. Trailing spaces count only if they are escaped or in quotes.
+func unescape(text, separators string) (value, rest string, err error) {
+	var b []byte
+	keep := 0 // length of b without the trailing spaces that do not count
+	for i := 0; i < len(text); i++ {
+		c := text[i]
+		if strings.IndexByte(separators, c) >= 0 {
+			return string(b[:keep]), text[i:], nil
+		}
+		if c != '\\' {
+			b = append(b, c)
+			if c != ' ' || separators == `"` {
+				keep = len(b)
+			}
+			continue
+		}
+		i++
+		if i == len(text) {
+			return "", "", errors.New("it ends in a backslash")
+		}
+		if one, err := hex.DecodeString(text[i:min(i+2, len(text))]); err == nil {
+			b = append(b, one...)
+			i++
+		} else {
+			b = append(b, text[i])
+		}
+		keep = len(b)
+	}
+	return string(b[:keep]), "", nil
+}

@@ -1,0 +1,178 @@
+package serverconfig
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+)
+
+// NotBrokerError is a file that is not a broker's configuration. Java would read almost any text as properties and find no
+// broker key in it, which amounts to an open PLAINTEXT broker without an authorizer.
+type NotBrokerError struct {
+	File string
+	Kind string // what the file seems to be, such as "a Docker Compose file"
+	Next string // what to do instead
+}
+
+func (e *NotBrokerError) Error() string {
+	return fmt.Sprintf("%s is not a broker configuration: it seems to be %s; %s", e.File, e.Kind, e.Next)
+}
+
+// ParseFile parses the content of a server.properties file, or of a fragment of one. The error is a [*NotBrokerError] or a
+// [*javaprops.SyntaxError].
+func ParseFile(name string, content []byte) (*javaprops.File, error) {
+	file, err := javaprops.Parse(name, content)
+	if err != nil {
+		return nil, err
+	}
+	s := newSample(file, content)
+	for _, k := range kinds() {
+		if k.matches(s) {
+			return nil, &NotBrokerError{File: name, Kind: k.name, Next: k.next}
+		}
+	}
+	return file, nil
+}
+
+// sample is a file as the tests for its kind look at it.
+type sample struct {
+	content []byte
+	values  map[string]string
+	heads   string // the first line of each entry: no comments and no continuation lines
+	nested  bool   // an entry "key:" has indented entries or list items below it
+}
+
+func newSample(file *javaprops.File, content []byte) *sample {
+	s := &sample{content: bytes.TrimPrefix(content, []byte("\xef\xbb\xbf")), values: map[string]string{}}
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(s.content)), "\n")
+	indent := func(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
+	var heads strings.Builder
+	previous := ""
+	for _, e := range file.Entries {
+		line := lines[e.Line-1]
+		if strings.HasPrefix(line, "#") { // a comment behind a byte order mark
+			continue
+		}
+		s.values[strings.TrimPrefix(e.Key, javaprops.ByteOrderMark)] = e.Value
+		heads.WriteString(line + "\n")
+		s.nested = s.nested || yamlParent.MatchString(previous) && (indent(line) > indent(previous) || e.Key == "-")
+		previous = line
+	}
+	s.heads = heads.String()
+	return s
+}
+
+var yamlParent = regexp.MustCompile(`\A\s*(- )?[\w.-]+:\s*([|>][+-]?\s*)?\z`)
+
+// has tells whether the first line of an entry matches a pattern.
+func (s *sample) has(pattern string) bool {
+	return regexp.MustCompile("(?m)" + pattern).MatchString(s.heads)
+}
+
+func (s *sample) hasKey(match func(string) bool) bool {
+	for key := range s.values {
+		if match(key) {
+			return true
+		}
+	}
+	return false
+}
+
+// foreign tells whether the file has a key that begins with one of the prefixes, and no key that only a broker has.
+func (s *sample) foreign(prefixes ...string) bool {
+	return !s.hasKey(func(key string) bool { return onlyBrokerKey(key) && !s.sharedWithHTTPService(key) }) &&
+		s.hasKey(func(key string) bool {
+			return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+		})
+}
+
+// sharedWithHTTPService tells whether a key sets up the HTTP listener of a service such as Kafka Connect.
+func (s *sample) sharedWithHTTPService(key string) bool {
+	_, mapped := s.values[keyProtocolMap]
+	return !mapped && strings.HasPrefix(strings.ToLower(s.values[keyListeners]), "http") && (key == keyListeners || key == keyClientAuth)
+}
+
+var environmentVariable = regexp.MustCompile(`(?m)^\s*(?:export\s+)?KAFKA_(?:CFG_)?([A-Z0-9_]+)\s*[=:]`)
+
+// isEnvironment tells whether the file has variables for a Kafka container: only those, or one that decides access.
+func (s *sample) isEnvironment() bool {
+	variables := environmentVariable.FindAllStringSubmatch(s.heads, -1)
+	return len(variables) > 0 && !s.hasKey(IsBrokerKey) || slices.ContainsFunc(variables, func(m []string) bool {
+		key := strings.ToLower(strings.ReplaceAll(m[1], "_", "."))
+		_, name, _ := kafkaconfig.SplitListener(key)
+		_, alsoSet := s.values[key]
+		return decidesAccess(name) && !alsoSet
+	})
+}
+
+// kind is a kind of file that is mistaken for a broker's configuration.
+type kind struct {
+	name, next string
+	matches    func(*sample) bool
+}
+
+const (
+	useServerProperties = "use the broker's server.properties (key=value lines such as listeners=… and super.users=…)"
+	useGenerated        = "use the server.properties that the container generates, or write the KAFKA_* variables as properties " +
+		"(KAFKA_SUPER_USERS becomes super.users)"
+)
+
+// kinds lists the kinds, the more specific ones first.
+func kinds() []kind {
+	line := func(pattern string) func(*sample) bool { return func(s *sample) bool { return s.has(pattern) } }
+	yaml := func(pattern string) func(*sample) bool {
+		return func(s *sample) bool { return s.nested && s.has(pattern) }
+	}
+	keys := func(prefixes ...string) func(*sample) bool {
+		return func(s *sample) bool { return s.foreign(prefixes...) }
+	}
+	return []kind{
+		{"empty (it has no properties)", useServerProperties, func(s *sample) bool { return len(s.values) == 0 }},
+		{"JSON", useServerProperties, func(s *sample) bool { return json.Valid(s.content) || s.has(`\A\s*[{\[]\s*[{"]\s*"`) }},
+		{
+			"a Strimzi resource", "use the configuration that Strimzi generates (/tmp/strimzi.properties in a broker pod)",
+			line(`^\s*apiVersion:\s*["']?[\w.]*strimzi\.io`),
+		},
+		{"a Kubernetes manifest", "use the server.properties from inside a broker pod", yaml(`^\s*apiVersion:`)},
+		{"a Docker Compose file", useGenerated, yaml(`^services:|^\s+(image|environment):`)},
+		{"YAML", useServerProperties, func(s *sample) bool { return s.nested }},
+		{
+			"the output of kafka-configs.sh --describe", "that output hides super.users, so " + useServerProperties,
+			line(`\ssensitive=(true|false)\s+synonyms=|^(All|Dynamic|Default) configs for `),
+		},
+		{"a broker's log", "the log omits super.users, so " + useServerProperties, line(`Config values:\s*$|^\[\d{4}-\d\d-\d\d[ T]`)},
+		{"an ACL listing", "pass it where ACLs are expected, and here " + useServerProperties, line(`^Current ACLs for |^\s*\(principal=|^KafkaPrincipal,`)},
+		{"a JAAS file", useServerProperties, line(`^\s*(KafkaServer|KafkaClient|Client|Server|\w+\.KafkaServer)\s*(\{|$)`)},
+		{"a shell script", useServerProperties, func(s *sample) bool { return bytes.HasPrefix(s.content, []byte("#!/")) }},
+		{"a Dockerfile", useGenerated, line(`^FROM\s+\S`)},
+		{"an environment file with KAFKA_* variables", useGenerated, (*sample).isEnvironment},
+		{
+			"a template with directives or placeholders in place of keys", "render it first, or use the server.properties from a broker's host",
+			line(`^\s*(\{\{|\{%|<%|%\{|\$\{)|^\s*listener\.name\.[\w.-]*(\{\{|<%|\$\{)`),
+		},
+		{"Markdown", "copy the properties into a file of their own", line("^\\s*```")},
+		{"XML or HTML", useServerProperties, line(`\A\s*<[?!a-zA-Z]`)},
+		{"a PEM key or certificate", useServerProperties, line(`\A-----BEGIN `)},
+		{"the meta.properties of a log directory", useServerProperties, func(s *sample) bool {
+			return s.has(`^version=\d\s*$`) && !s.hasKey(func(key string) bool {
+				return !slices.Contains([]string{"version", "node.id", "broker.id", "cluster.id", "directory.id"}, key)
+			})
+		}},
+		{"a Kafka Connect or MirrorMaker configuration", useServerProperties, keys("key.converter", "offset.storage.", "connector.class", "clusters")},
+		{"a Schema Registry, REST Proxy or ksqlDB configuration", useServerProperties, keys("kafkastore.", "ksql.", "kafka.rest.")},
+		{"a ZooKeeper configuration", useServerProperties, keys("dataDir", "clientPort", "tickTime")},
+		{"a logging configuration", useServerProperties, keys("log4j.", "rootLogger.", "appender.")},
+		{
+			"a client's properties", "pass it with --command-config where a command takes that flag, and here " + useServerProperties,
+			keys("bootstrap.servers", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.jaas.config", "client.id", "group.id",
+				"key.serializer", "key.deserializer", "acks", "application.id", "metadata.broker.list"),
+		},
+		{"a file without any broker property", useServerProperties, func(s *sample) bool { return !s.hasKey(IsBrokerKey) }},
+	}
+}

@@ -1,0 +1,158 @@
+// Package serverconfig reads what a Kafka server.properties says about access: the listeners and how each authenticates its
+// clients, the authorizer and the super users.
+//
+// It never guesses. A file of another kind, and a value that decides access but is known only where the broker runs, are
+// errors. No error or warning contains a secret.
+package serverconfig
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/principal"
+)
+
+// Config is the part of a broker's configuration that decides access.
+type Config struct {
+	Properties    map[string]string // every key, overrides applied, values trimmed as Kafka does; may hold secrets
+	Listeners     []Listener        // for clients, in order, without those of controllers; at least one
+	ListenersSet  bool              // false if Listeners is Kafka's default, as for a fragment of a configuration
+	Rules         *principal.Rules  // ssl.principal.mapping.rules without a listener prefix
+	SuperUsers    string            // super.users
+	AllowEveryone bool              // allow.everyone.if.no.acl.found
+	Authorizer    string            // authorizer.class.name; "" is none
+	Warnings      []string
+
+	where map[string]string
+}
+
+// Listener is one listener for clients, with its listener.name. overrides applied.
+type Listener struct {
+	principal.Listener
+	Host string // "" is all addresses, or a host that is a placeholder
+	Port int
+}
+
+// overrideFlag is the place of a value that is not from the file.
+const overrideFlag = "--override"
+
+// Load reads a server.properties file and key=value overrides, which win. The path "" is no file. The error for a file of
+// another kind is a [*NotBrokerError]; other errors join one problem for each key.
+func Load(path string, overrides []string) (*Config, error) {
+	r := &reading{Config: &Config{Properties: map[string]string{}, where: map[string]string{}}}
+	if path != "" {
+		content, err := javaprops.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("read broker configuration: %w", err)
+		}
+		file, err := ParseFile(path, content)
+		if err != nil {
+			return nil, err
+		}
+		for key, value := range file.Map() {
+			r.Properties[key], r.where[key] = javaprops.Trim(value), file.Where(key)
+		}
+		r.Warnings = slices.Clone(file.Warnings)
+	}
+	for i, override := range overrides {
+		key, value, ok := strings.Cut(override, "=")
+		if key = javaprops.Trim(key); !ok || key == "" {
+			return nil, fmt.Errorf("%s number %d: expected KEY=VALUE", overrideFlag, i+1)
+		}
+		r.Properties[key], r.where[key] = javaprops.Trim(value), overrideFlag
+		if !IsBrokerKey(key) {
+			r.warn(key, "not a broker property, so it has no effect")
+		}
+	}
+	return r.resolve()
+}
+
+// FromMap is [Load] for properties that are not in a file. It does not test whether they are a broker's.
+func FromMap(properties map[string]string) (*Config, error) {
+	r := &reading{Config: &Config{Properties: make(map[string]string, len(properties))}}
+	for key, value := range properties {
+		r.Properties[key] = javaprops.Trim(value)
+	}
+	return r.resolve()
+}
+
+// Listener finds a listener by its name, in any case.
+func (c *Config) Listener(name string) (Listener, error) {
+	names := make([]string, len(c.Listeners))
+	for i, l := range c.Listeners {
+		if strings.EqualFold(l.Name, name) {
+			return l, nil
+		}
+		names[i] = l.Name
+	}
+	return Listener{}, fmt.Errorf("no listener %q for clients (listeners: %s)", name, strings.Join(names, ", "))
+}
+
+// Where is the place that sets a key: "file:line", "--override", or "" if it is not known.
+func (c *Config) Where(key string) string { return c.where[key] }
+
+// reading is a Config under construction, and its problems.
+type reading struct {
+	*Config
+	problems []error
+}
+
+func (r *reading) resolve() (*Config, error) {
+	// Values with placeholders would only add misleading problems.
+	if r.checkPlaceholders(); len(r.problems) > 0 {
+		return nil, errors.Join(r.problems...)
+	}
+	if roles := kafkaconfig.SplitList(r.Properties[keyRoles]); slices.Equal(roles, []string{"controller"}) {
+		r.problem(keyRoles, "this is the configuration of a KRaft controller, which has no listener for clients; "+
+			"use the server.properties of a node with the broker role")
+		return nil, r.problems[0]
+	}
+	r.SuperUsers, r.Authorizer = r.Properties[keySuperUsers], r.Properties[keyAuthorizer]
+	allow, given := r.Properties[keyAllowEveryone]
+	if r.AllowEveryone = strings.EqualFold(allow, "true"); given && !r.AllowEveryone && !strings.EqualFold(allow, "false") {
+		r.warn(keyAllowEveryone, "Kafka reads %.40q as false (allowed: true, false)", allow)
+	}
+	r.Rules = r.rules(keyRules)
+	r.listeners()
+	r.checkKeys()
+	if len(r.problems) > 0 {
+		return nil, errors.Join(r.problems...)
+	}
+	return r.Config, nil
+}
+
+// value is the value of a key, or Kafka's default.
+func (r *reading) value(key string) string {
+	if value, ok := r.Properties[key]; ok {
+		return value
+	}
+	if c, ok := kafkaconfig.Lookup(key); ok && c.Default != nil {
+		return *c.Default
+	}
+	return ""
+}
+
+func (r *reading) message(key, format string, args ...any) string {
+	text := key + ": " + fmt.Sprintf(format, args...)
+	if where := r.where[key]; where != "" {
+		return where + ": " + text
+	}
+	return text
+}
+
+func (r *reading) problem(key, format string, args ...any) {
+	text := r.message(key, format, args...)
+	if !slices.ContainsFunc(r.problems, func(e error) bool { return e.Error() == text }) {
+		r.problems = append(r.problems, errors.New(text))
+	}
+}
+
+func (r *reading) warn(key, format string, args ...any) {
+	if text := r.message(key, format, args...); !slices.Contains(r.Warnings, text) {
+		r.Warnings = append(r.Warnings, text)
+	}
+}
