@@ -47,6 +47,10 @@ func FuzzKSM(f *testing.F) {
 	fuzzFormat(f, KSM, "KafkaPrincipal;ResourceType;ResourceName;Operation;PermissionType;Host\nUser:a;Topic;x;Read;Allow;*\n")
 }
 
+func FuzzKSMYAML(f *testing.F) {
+	fuzzFormat(f, KSMYAML, "users:\n  a: &a\n    topics: {x*: [Produce, 'Read,Deny,::1']}\n  b: {<<: *a}\n")
+}
+
 func FuzzTerraform(f *testing.F) {
 	fuzzFormat(f, Terraform, `{"version":4,"resources":[{"type":"kafka_acl","instances":[{"attributes":{"id":"User:a|*|Read|Allow|Topic|x|Literal"}}]}]}`)
 }

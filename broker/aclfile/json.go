@@ -37,7 +37,9 @@ func (p *reading) jsonLines(text []byte) {
 	}
 	number := 0
 	for line := range bytes.Lines(text) {
-		number++
+		if number++; p.stopped() {
+			return
+		}
 		if line = bytes.TrimSpace(line); len(line) > 0 {
 			p.jsonRow(number, line)
 		}
@@ -45,18 +47,40 @@ func (p *reading) jsonLines(text []byte) {
 }
 
 func (p *reading) jsonRow(line int, object []byte) {
+	if p.stopped() {
+		return
+	}
 	d := json.NewDecoder(bytes.NewReader(object))
 	d.DisallowUnknownFields()
 	var r jsonRow
 	if err := d.Decode(&r); err != nil {
-		p.problem(line, "%v", err)
+		p.problem(line, "%s", shorten(err.Error()))
 		return
 	}
-	if d.More() {
-		p.problem(line, "has more than one object")
+	if int(d.InputOffset()) < len(object) {
+		p.problem(line, "text follows the object: want one object per line")
+		return
+	}
+	// Decode keeps the last value of a repeated key. Seven valid fields are 14 strings.
+	if countStrings(object) > 14 {
+		p.problem(line, "a field is there twice")
 		return
 	}
 	p.add(line, row{r.ResourceType, r.Name, r.PatternType, r.Principal, r.Host, r.Operation, r.Permission})
+}
+
+// countStrings counts the keys and string values of valid JSON.
+func countStrings(doc []byte) int {
+	quotes := 0
+	for i := 0; i < len(doc); i++ {
+		switch doc[i] {
+		case '\\':
+			i++
+		case '"':
+			quotes++
+		}
+	}
+	return quotes / 2
 }
 
 func writeJSONLines(w io.Writer, rules []acl.Binding) error {

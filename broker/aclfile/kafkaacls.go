@@ -2,52 +2,150 @@ package aclfile
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// kafkaACLs reads what kafka-acls.sh --list prints (AclCommand.java). Names and principals may have commas: the words around
+// listReader reads what kafka-acls.sh --list prints (AclCommand.java). Names and principals may have commas: the words around
 // them are looked for from both ends.
+type listReader struct {
+	*reading
+
+	principal string // the line "ACLs for principal …" above, if any
+	block     *listBlock
+	listed    map[listKey]*listBlock
+}
+
+// listBlock is a resource and the entries below it.
+type listBlock struct {
+	resource row
+	line     int
+	current  bool // "Current ACLs": all ACLs of the resource
+	from, to int  // its part of the file's entries
+}
+
+type listKey struct {
+	principal string
+	resource  row
+}
+
 func (p *reading) kafkaACLs(text string) {
-	var at row
-	known := false
+	l := listReader{reading: p, listed: map[listKey]*listBlock{}}
 	number := 0
 	for line := range strings.Lines(text) {
-		number++
-		line = strings.TrimRight(line, "\r\n")
-		trimmed := strings.Trim(line, " \t")
+		if number++; p.stopped() {
+			return
+		}
+		l.line(number, strings.Trim(line, " \t\r\n"+bom))
+	}
+	l.endBlock()
+}
+
+func (l *listReader) line(number int, line string) {
+	switch {
+	case line == "":
+	case strings.HasPrefix(line, "("):
+		entry, ok := parseEntry(line)
 		switch {
-		case trimmed == "" || strings.HasPrefix(trimmed, "ACLs for principal `"):
-		case strings.Contains(line, "for resource `"):
-			at, known = parseResource(line)
-			if !known {
-				p.problem(number, "want … for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
-			}
-		case strings.HasPrefix(trimmed, "("):
-			entry, ok := parseEntry(trimmed)
-			switch {
-			case !ok:
-				p.problem(number, "want (principal=User:alice, host=*, operation=READ, permissionType=ALLOW), got %q", shorten(line))
-			case !known:
-				p.problem(number, "an entry before any line that names its resource")
-			default:
-				entry.resourceType, entry.name, entry.patternType = at.resourceType, at.name, at.patternType
-				p.add(number, entry)
-			}
+		case !ok:
+			l.problem(number, "want (principal=User:alice, host=*, operation=READ, permissionType=ALLOW), got %q", shorten(line))
+		case l.block == nil:
+			l.problem(number, "an entry before any line that names its resource")
 		default:
-			p.problem(number, "is no line that kafka-acls.sh --list prints: %q", shorten(line))
+			r := l.block.resource
+			entry.resourceType, entry.name, entry.patternType = r.resourceType, r.name, r.patternType
+			l.add(number, entry)
+		}
+	case strings.Contains(line, "for resource `"):
+		l.endBlock()
+		l.beginBlock(number, line)
+	case strings.HasPrefix(line, "ACLs for principal `") && !strings.Contains(line, "(principal="):
+		l.endBlock()
+		l.principal = line
+	default:
+		l.problem(number, "is no line that kafka-acls.sh --list prints: %q", shorten(line))
+	}
+}
+
+func (l *listReader) beginBlock(number int, line string) {
+	resource, ok := parseResource(line)
+	lead, _, _ := strings.Cut(line, "for resource `")
+	if !ok || strings.Contains(lead, "(principal=") || strings.Contains(lead, "ACLs for principal") {
+		l.problem(number, "want Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
+		return
+	}
+	l.block = &listBlock{resource: resource, line: number, current: strings.HasSuffix(lead, "Current ACLs "), from: len(l.entries)}
+	switch {
+	case l.block.current, lead == "ACLs ", lead == "":
+	case strings.HasSuffix(lead, "Adding ACLs "):
+		if l.once("adding") {
+			l.warn(number, "this is output of kafka-acls.sh --add, not --list: the cluster may have more ACLs")
+		}
+	default:
+		l.problem(number, "want Current ACLs for resource …, got %q", shorten(line))
+	}
+}
+
+// endBlock checks that the entries of a resource are there, and are there once: one listing names each resource once.
+func (l *listReader) endBlock() {
+	b := l.block
+	if l.block = nil; b == nil || len(l.problems) > 0 {
+		return
+	}
+	b.to = len(l.entries)
+	if b.from == b.to {
+		l.omit(b.line, "%s has no entries: the listing may be cut off or filtered", b)
+	}
+	if !b.current {
+		return
+	}
+	key := listKey{l.principal, b.resource}
+	first := l.listed[key]
+	if l.listed[key] = b; first == nil {
+		return
+	}
+	shared, differing := compareEntries(l.entries[first.from:first.to], l.entries[b.from:b.to])
+	switch {
+	case differing > 0 && (shared > 0 || b.from == b.to):
+		l.refuse(b.line, "%s is listed twice with different ACLs (also on line %d): if the file has two listings, keep only the newer one", b, first.line)
+	case differing > 0:
+		l.warn(b.line, "%s is listed twice with different ACLs (also on line %d): the ACLs of both are read", b, first.line)
+	case l.once("twice"):
+		l.warn(b.line, "%s is listed twice (also on line %d): if the file has two listings, ACLs deleted between them are still read", b, first.line)
+	}
+}
+
+func (b *listBlock) String() string {
+	return fmt.Sprintf("the resource %q", shorten(b.resource.resourceType+":"+b.resource.patternType+":"+b.resource.name))
+}
+
+// compareEntries counts the ACLs that both lists have, and those that only one has.
+func compareEntries(a, b []Entry) (shared, differing int) {
+	sides := map[acl.Binding]uint8{}
+	for side, entries := range [][]Entry{a, b} {
+		for _, e := range entries {
+			sides[e.Binding] |= 1 << side
 		}
 	}
+	for _, s := range sides {
+		if s == 3 {
+			shared++
+		}
+	}
+	return shared, len(sides) - shared
 }
 
 // longestQuote is how much of a line is repeated in a problem.
 const longestQuote = 200
 
-func shorten(text string) string {
-	if len(text) > longestQuote {
-		return strings.ToValidUTF8(text[:longestQuote], "") + "…"
+func shorten(text string) string { return shortenTo(text, longestQuote) }
+
+func shortenTo(text string, most int) string {
+	if len(text) > most {
+		return strings.ToValidUTF8(text[:most], "") + "…"
 	}
 	return text
 }
@@ -59,7 +157,8 @@ func parseResource(line string) (r row, ok bool) {
 	var ok3, ok4 bool
 	r.resourceType, text, ok3 = strings.Cut(text, ", name=")
 	r.name, r.patternType, ok4 = cutLast(text, ", patternType=")
-	return r, ok1 && ok2 && ok3 && ok4
+	joined := strings.Contains(r.name, "for resource `")
+	return r, ok1 && ok2 && ok3 && ok4 && !joined
 }
 
 func parseEntry(text string) (r row, ok bool) {
@@ -69,7 +168,8 @@ func parseEntry(text string) (r row, ok bool) {
 	text, r.permission, ok3 = cutLast(text, ", permissionType=")
 	text, r.operation, ok4 = cutLast(text, ", operation=")
 	r.principal, r.host, ok5 = cutLast(text, ", host=")
-	return r, ok1 && ok2 && ok3 && ok4 && ok5
+	joined := strings.Contains(text, ", permissionType=") || strings.Contains(text, "(principal=")
+	return r, ok1 && ok2 && ok3 && ok4 && ok5 && !joined
 }
 
 func cutLast(text, separator string) (before, after string, ok bool) {
@@ -89,8 +189,8 @@ func listEntry(b acl.Binding) string {
 }
 
 // unkeptInList reads back what would be written: nothing is quoted in a list.
-func unkeptInList(b acl.Binding) string {
-	p := &reading{}
+func unkeptInList(p *reading, b acl.Binding) string {
+	*p = reading{parsed: p.parsed}
 	p.kafkaACLs(listHeader(b.Pattern) + "\n " + "\t" + listEntry(b) + " \n")
 	if len(p.problems) > 0 || len(p.entries) != 1 || p.entries[0].Binding != b {
 		return "its text would be read as something else"

@@ -5,13 +5,30 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Bounds of a file: so much is read, and so many problems are listed.
+// Limits of one file.
 const (
-	maxFile     = 256 << 20
-	maxProblems = 100
+	MaxACLs      = 500_000
+	MaxBytes     = 256 << 20
+	MaxYAMLBytes = 64 << 20
+)
+
+// How many messages are listed.
+const (
+	maxProblems       = 100
+	maxUnreadProblems = 10 // of a file in which no ACL was recognized
+	maxWarnings       = 10
+)
+
+// Next steps that several messages name.
+const (
+	listInstead = "Save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
+	splitFile   = "split it into several files"
 )
 
 // bom is what some editors put before a text.
@@ -31,13 +48,18 @@ func Load(r io.Reader, name string, format Format) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(p.entries) == 0 {
-		p.warnings = append(p.warnings, name+" has no ACLs")
+	warnings := append(p.omitted, p.warnings...) //nolint:gocritic // p is not used again
+	if more := len(warnings) - maxWarnings; more > 0 {
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", name, more))
 	}
-	return &File{Entries: p.entries, Warnings: p.warnings}, nil
+	if len(p.entries) == 0 {
+		warnings = append(warnings, name+" has no ACLs")
+	}
+	return &File{Entries: p.entries, Warnings: warnings}, nil
 }
 
-// Read is Load for a known format, without warnings.
+// Read is [Load] for a known format. It cannot return warnings, so it refuses a file of which Load would warn that permissions
+// may be missing.
 func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 	if _, err := ParseFormat(string(f)); err != nil {
 		return nil, err
@@ -46,25 +68,23 @@ func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(p.omitted) > 0 {
+		return nil, errors.New(strings.Join(p.omitted[:min(len(p.omitted), maxProblems)], "\n"))
+	}
 	return p.entries, nil
 }
 
 func load(r io.Reader, name string, f Format) (*reading, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxFile+1))
+	text, err := readText(r, name)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return nil, err
 	}
 	p := &reading{name: name}
-	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s: has more than %d bytes", name, maxFile)
-	}
-	text = bytes.TrimPrefix(text, []byte(bom))
-	if !utf8.Valid(text) {
-		p.problem(invalidAt(text), "is not UTF-8")
-		return nil, p.err()
-	}
 	if f == "" {
-		if f, err = Detect(name, text[:min(len(text), 4096)]); err != nil {
+		if len(bytes.TrimSpace(text)) == 0 {
+			return p, nil
+		}
+		if f, err = Detect(name, text); err != nil {
 			return nil, err
 		}
 	}
@@ -75,6 +95,8 @@ func load(r io.Reader, name string, f Format) (*reading, error) {
 		p.strimzi(text)
 	case KSM:
 		p.ksm(text)
+	case KSMYAML:
+		p.ksmYAML(text)
 	case Terraform:
 		p.terraform(text)
 	case JSONLines:
@@ -83,10 +105,26 @@ func load(r io.Reader, name string, f Format) (*reading, error) {
 		_, err = ParseFormat(string(f))
 		return nil, err
 	}
-	if problems := p.err(); problems != nil {
-		return nil, problems
+	return p, p.err(f)
+}
+
+// readText returns the UTF-8 text of a file without a byte order mark.
+func readText(r io.Reader, name string) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(r, MaxBytes+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	case len(text) > MaxBytes:
+		return nil, fmt.Errorf("%s: the file is larger than the limit of %d MiB: %s", name, MaxBytes>>20, splitFile)
+	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
+		return nil, fmt.Errorf("%s:1: the file is UTF-16, not UTF-8: convert it with `iconv -f UTF-16 -t UTF-8`", name)
+	case !utf8.Valid(text):
+		return nil, fmt.Errorf("%s:%d: the line is not UTF-8: save the file as UTF-8 text", name, invalidAt(text))
 	}
-	return p, nil
+	if !bytes.Contains(text, []byte("\n")) {
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
+	return bytes.TrimPrefix(text, []byte(bom)), nil
 }
 
 func invalidAt(text []byte) (line int) {
@@ -108,22 +146,69 @@ func invalidAt(text []byte) (line int) {
 type reading struct {
 	name     string
 	entries  []Entry
-	warnings []string
+	omitted  []string // warnings that permissions may be missing
+	warnings []string // the other warnings
+	warned   map[string]bool
 	problems []error
-	more     int // problems beyond maxProblems
+	advised  bool  // a problem names a next step
+	fatal    error // a limit was exceeded
+	parsed   map[row]acl.Binding
 }
 
+// stopped reports whether the file is refused and there is no point in reading on.
+func (p *reading) stopped() bool { return p.fatal != nil || len(p.problems) > maxProblems }
+
+func (p *reading) at(line int, format string, args ...any) string {
+	return fmt.Sprintf("%s:%d: %s", p.name, line, fmt.Sprintf(format, args...))
+}
+
+// problem refuses the file.
 func (p *reading) problem(line int, format string, args ...any) {
-	if len(p.problems) == maxProblems {
-		p.more++
-		return
+	if !p.stopped() {
+		p.problems = append(p.problems, errors.New(p.at(line, format, args...)))
 	}
-	p.problems = append(p.problems, fmt.Errorf("%s:%d: %s", p.name, line, fmt.Sprintf(format, args...)))
 }
 
-func (p *reading) err() error {
-	if p.more > 0 {
-		return errors.Join(errors.Join(p.problems...), fmt.Errorf("%s: and %d problems more", p.name, p.more))
+// refuse is problem for a message that names its own next step.
+func (p *reading) refuse(line int, format string, args ...any) {
+	p.advised = true
+	p.problem(line, format, args...)
+}
+
+// once reports whether this is the first call with a key.
+func (p *reading) once(key string) bool {
+	if p.warned[key] {
+		return false
 	}
-	return errors.Join(p.problems...)
+	if p.warned == nil {
+		p.warned = map[string]bool{}
+	}
+	p.warned[key] = true
+	return true
+}
+
+func (p *reading) warn(line int, format string, args ...any) {
+	p.warnings = append(p.warnings, p.at(line, format, args...))
+}
+
+// omit warns that the entries may lack permissions that the cluster has.
+func (p *reading) omit(line int, format string, args ...any) {
+	p.omitted = append(p.omitted, p.at(line, format, args...))
+}
+
+func (p *reading) err(f Format) error {
+	if p.fatal != nil || len(p.problems) == 0 {
+		return p.fatal
+	}
+	problems, most := p.problems, maxProblems
+	if len(p.entries) == 0 {
+		most = maxUnreadProblems
+	}
+	if len(problems) > most {
+		problems = append(problems[:most], fmt.Errorf("%s: more problems are not shown", p.name))
+	}
+	if len(p.entries) == 0 && !p.advised {
+		problems = append(problems, fmt.Errorf("%s was read as format %s. Is it in none of the formats %s? %s", p.name, f, formatNames(), listInstead))
+	}
+	return errors.Join(problems...)
 }

@@ -1,16 +1,233 @@
 package aclfile
 
 import (
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
 )
+
+const (
+	ordersHeader = "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`: \n"
+	annReads     = "\t(principal=User:ann, host=*, operation=READ, permissionType=ALLOW)\n"
+	benReads     = "\t(principal=User:ben, host=*, operation=READ, permissionType=ALLOW)\n"
+	annReadsJSON = `{"resourceType":"TOPIC","name":"orders","patternType":"LITERAL","principal":"User:ann","host":"*","operation":"READ","permissionType":"ALLOW"}`
+	csvHeader    = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\n"
+	annReadsCSV  = "User:ann,Topic,LITERAL,orders,Read,Allow,*\n"
+	annReadsTF   = `{"mode":"managed","type":"kafka_acl","provider":"p","instances":[{"attributes":{"id":"User:ann|*|Read|Allow|Topic|orders|Literal"}}]}`
+)
+
+// kafkaUser may read orders.
+func kafkaUser(name, cluster string) string {
+	return "---\napiVersion: kafka.strimzi.io/v1\nkind: KafkaUser\nmetadata:\n  name: " + name + "\n  labels:\n    strimzi.io/cluster: " + cluster +
+		"\nspec:\n  authorization:\n    type: simple\n    acls:\n      - resource: {type: topic, name: orders}\n        operations: [Read]\n"
+}
+
+func state(resources ...string) string {
+	return `{"version":4,"terraform_version":"1.9.5","resources":[` + strings.Join(resources, ",\n") + "]}\n"
+}
+
+func confluentResource(cluster, principal string) string {
+	return `{"mode":"managed","type":"confluent_kafka_acl","instances":[{"attributes":{"kafka_cluster":[{"id":"` + cluster + `"}],"resource_type":"TOPIC",` +
+		`"resource_name":"orders","pattern_type":"LITERAL","principal":"` + principal + `","host":"*","operation":"READ","permission":"ALLOW"}}]}`
+}
+
+func readsOrders(principal string) acl.Binding {
+	return rule(acl.Topic, "orders", acl.Literal, principal, "*", acl.Read, acl.Allow)
+}
 
 func TestAFileWithoutACLsGetsAWarning(t *testing.T) {
 	t.Parallel()
-	for name, text := range map[string]string{"acls.txt": "", "acls.jsonl": "\n", "acls.json": "[]"} {
+	for name, text := range map[string]string{
+		"acls.txt": "", "standard input": "\n", "acls.json": "[]", "acls.csv": csvHeader, "a.tfstate": state(), "users.yml": "users: {}\n",
+		"topics.yaml": "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic\n", "comment.yaml": "# nothing\n", "list.yaml": "kind: List\nitems: []\n",
+	} {
 		file, err := Load(strings.NewReader(text), name, "")
-		if err != nil || len(file.Warnings) != 1 || !strings.HasPrefix(file.Warnings[0], name+" has no ACLs") {
+		if err != nil || !slices.Equal(file.Warnings, []string{name + " has no ACLs"}) {
 			t.Errorf("Load(%s) = %+v, %v, want a warning that it has no ACLs", name, file, err)
+		}
+	}
+}
+
+func TestFilesAreReadWholeAlsoWithCRLFAndAByteOrderMark(t *testing.T) {
+	t.Parallel()
+	ann, ben := readsOrders("User:ann"), readsOrders("User:ben")
+	annDenied := rule(acl.Topic, "orders", acl.Literal, "User:ann", "10.1.0.5", acl.Read, acl.Deny)
+	benDenied := rule(acl.Topic, "orders", acl.Literal, "User:ben", "*", acl.Read, acl.Deny)
+	for what, test := range map[string]struct {
+		text string
+		want []acl.Binding
+	}{
+		"a list":                {ordersHeader + annReads + benReads, []acl.Binding{ann, ben}},
+		"a list by principal":   {"ACLs for principal `User:ann`\n" + ordersHeader + annReads + "ACLs for principal `User:ben`\n" + ordersHeader + benReads, []acl.Binding{ann, ben}},
+		"JSON lines":            {annReadsJSON + "\n", []acl.Binding{ann}},
+		"CSV in another order":  {"Host,KafkaPrincipal,ResourceType,ResourceName,Operation,PermissionType\n*,User:ann,Topic,orders,Read,Allow\n", []acl.Binding{ann}},
+		"two providers' ACLs":   {state(annReadsTF, confluentResource("lkc-1", "User:ben"), `{"type":"aws_network_acl"}`), []acl.Binding{ann, ben}},
+		"a long comment first":  {strings.Repeat("# licence\n", 1000) + kafkaUser("ann", "c"), []acl.Binding{ann}},
+		"a document after ...":  {kafkaUser("ann", "c") + "...\n" + kafkaUser("ben", "c"), []acl.Binding{ann, ben}},
+		"a document beside ---": {kafkaUser("ann", "c") + "--- {kind: KafkaUser, metadata: {name: ben, labels: {strimzi.io/cluster: c}}, spec: {authorization: {type: simple, acls: [{resource: {type: topic, name: orders}, operation: Read}]}}}\n", []acl.Binding{ann, ben}},
+		"aliases and merges": {
+			"kind: List\nitems:\n- kind: KafkaUser\n  metadata: {name: ann}\n  spec: {authorization: {type: simple, acls: [&r {type: allow, resource: {type: topic, name: orders}, operations: [Read]}]}}\n" +
+				"- kind: KafkaUser\n  metadata: {name: ben}\n  spec: {authorization: {type: simple, acls: [*r, {type: deny, <<: *r}]}}\n", []acl.Binding{ann, ben, benDenied},
+		},
+		"kafka-security-manager's YAML": {
+			"users:\n  ann:\n    topics:\n      orders:\n      - Read\n      - Read,Deny,10.1.0.5\n      '*': [Consume]\n    groups:\n      shop-*: [Read]\n" +
+				"    transactional_ids:\n      tx: [All]\n    clusters:\n      kafka-cluster: [IdempotentWrite]\n",
+			[]acl.Binding{
+				ann, annDenied,
+				rule(acl.Topic, "*", acl.Literal, "User:ann", "*", acl.Read, acl.Allow), rule(acl.Topic, "*", acl.Literal, "User:ann", "*", acl.Describe, acl.Allow),
+				rule(acl.Group, "shop-", acl.Prefixed, "User:ann", "*", acl.Read, acl.Allow), rule(acl.TransactionalID, "tx", acl.Literal, "User:ann", "*", acl.All, acl.Allow),
+				rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.IdempotentWrite, acl.Allow),
+			},
+		},
+	} {
+		for _, text := range []string{test.text, bom + strings.ReplaceAll(test.text, "\n", "\r\n")} {
+			file, err := Load(strings.NewReader(text), "f", "")
+			if err != nil || len(file.Warnings) > 0 || len(file.Entries) != len(test.want) || !same(bindings(file.Entries), test.want) {
+				t.Errorf("%s: Load = %+v, %v, want %v", what, file, err, test.want)
+			}
+		}
+	}
+}
+
+func TestProduceAlsoAllowsCreateOnTheCluster(t *testing.T) {
+	t.Parallel()
+	file, err := Load(strings.NewReader("users:\n  ann:\n    topics:\n      t: [Produce]\n"), "acls.yml", "")
+	want := []acl.Binding{rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.Create, acl.Allow)}
+	for _, op := range []acl.Operation{acl.Write, acl.Describe, acl.Create} {
+		want = append(want, rule(acl.Topic, "t", acl.Literal, "User:ann", "*", op, acl.Allow))
+	}
+	if err != nil || !same(bindings(file.Entries), want) || len(file.Warnings) != 1 || !strings.Contains(file.Warnings[0], "acls.yml:4: Produce also allows CREATE on the cluster") {
+		t.Errorf("Load = %+v, %v, want %v and a warning", file, err, want)
+	}
+}
+
+func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
+	t.Parallel()
+	const list = "kafka-acls.sh --bootstrap-server HOST:PORT --list"
+	ann := kafkaUser("ann", "prod")
+	changed := func(old, replacement string) string {
+		return ann + strings.Replace(kafkaUser("ben", "prod"), old, replacement, 1)
+	}
+	inNamespace := func(user, namespace string) string {
+		return strings.Replace(user, "  labels", "  namespace: "+namespace+"\n  labels", 1)
+	}
+	for name, test := range map[string]struct{ text, want string }{
+		"jikkou.yaml":        {"apiVersion: kafka.jikkou.io/v1beta2\nkind: KafkaPrincipalAuthorization\nspec: {roles: [r]}\n", list},
+		"julieops.yaml":      {"context: c\nprojects:\n- name: p\n  consumers: [{principal: 'User:a'}]\n", list},
+		"gitops.yaml":        {"services:\n  s: {type: application}\nusers:\n  u: {principal: 'User:u', roles: [reader]}\n", list},
+		"topicctl.yaml":      {"meta: {name: a}\nspec:\n  acls:\n  - resource: {type: topic}\n", list},
+		"playbook.yml":       {"- hosts: all\n", list},
+		"commands.sh":        {"kafka-acls.sh --add\n", list},
+		"notes.txt":          {"some text\n", list},
+		"other.csv":          {"a,b\n1,2\n", list},
+		"other.json":         {`[{"a":1}]`, list},
+		"main.tf":            {`resource "kafka_acl" "a" {}`, "terraform state pull"},
+		"show.json":          {`{"terraform_version":"1.9.5","values":{}}`, "terraform state pull"},
+		"utf16.txt":          {"\xff\xfeC\x00", "iconv"},
+		"clusters.yaml":      {ann + kafkaUser("ann", "staging"), `several Kafka clusters: "prod", "staging"`},
+		"namespaces.yaml":    {inNamespace(ann, "a") + inNamespace(kafkaUser("ben", "prod"), "b"), `several namespaces`},
+		"redefined.yaml":     {ann + strings.Replace(ann, "Read", "Write", 1), `:15: the KafkaUser "ann" is defined twice`},
+		"kind-case.yaml":     {changed("KafkaUser", "Kafkauser"), `:15: unknown kind "Kafkauser"`},
+		"kind-typo.yaml":     {changed("KafkaUser", "KafakUser"), `kind "KafakUser" cannot be read`},
+		"no-kind.yaml":       {changed("kind: KafkaUser\n", ""), "has no kind"},
+		"spec-typo.yaml":     {changed("spec", "Spec"), `unknown field "Spec"`},
+		"british.yaml":       {changed("authorization", "authorisation"), `unknown field "authorisation"`},
+		"acl.yaml":           {changed("acls", "acl"), `unknown field "acl"`},
+		"indented.yaml":      {changed("spec:\n", ""), "check the indentation"},
+		"no-separator.yaml":  {changed("---\n", ""), `"apiVersion" is there twice`},
+		"configmap.yaml":     {ann + "---\napiVersion: v1\nkind: ConfigMap\ndata:\n  u: |\n    kind: KafkaUser\n", `kind "ConfigMap" cannot be read`},
+		"tagged.yaml":        {changed("name: orders", "name: !Ref topic"), `the tag "!Ref"`},
+		"endless.yaml":       {"&a {kind: List, items: [*a, *a, *a, *a]}", "has no kind"},
+		"merges.yaml":        {"&a {<<: [*a, *a, *a, *a]}", "want a mapping"},
+		"section.yml":        {"users:\n  ann:\n    topic:\n      t: [Read]\n", `:3: user "ann": unknown field "topic"`},
+		"user-twice.yml":     {"users:\n  ann: {}\n  ann: {}\n", `:3: users: "ann" is there twice`},
+		"no-host.yml":        {"users:\n  ann:\n    topics:\n      t:\n      - Read,Deny\n", `:5: invalid permission "Read,Deny"`},
+		"two-listings.txt":   {ordersHeader + annReads + benReads + ordersHeader + annReads, `:4: the resource "TOPIC:LITERAL:orders" is listed twice with different ACLs (also on line 1)`},
+		"joined-entries.txt": {ordersHeader + strings.TrimSpace(annReads) + benReads, ":2: want (principal="},
+		"joined-header.txt":  {ordersHeader + annReads + strings.TrimSpace(benReads) + ordersHeader + annReads, ":3: want (principal="},
+		"removed.txt":        {strings.Replace(ordersHeader, "Current", "Removing", 1) + annReads, ":1: want Current ACLs"},
+		"trailing.jsonl":     {annReadsJSON + "]" + annReadsJSON, "text follows the object"},
+		"field-twice.jsonl":  {`{"permissionType":"DENY",` + annReadsJSON[1:], "a field is there twice"},
+		"quotes.csv":         {csvHeader + "User:a,Topic,LITERAL,\"t,Read,Deny,*\nUser:a,Topic,LITERAL,u\",Read,Allow,*\n", ":2: a field contains a line break"},
+		"aiven.tfstate":      {state(annReadsTF, `{"type":"aiven_kafka_acl"}`), `:2: the ACLs in "aiven_kafka_acl" resources cannot be read`},
+		"manifest.tfstate":   {state(annReadsTF, `{"type":"kubernetes_manifest","instances":[{"kind":"KafkaUser"}]}`), list},
+		"flat.tfstate":       {state(annReadsTF, `{"type":"kafka_acl","instances":[{"attributes_flat":{}}]}`), `has no "attributes"`},
+		"two-clouds.tfstate": {state(confluentResource("lkc-1", "User:a"), confluentResource("lkc-2", "User:a")), `several Kafka clusters: "lkc-1", "lkc-2"`},
+	} {
+		if file, err := Load(strings.NewReader(test.text), name, ""); err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("Load(%s) = %+v, %v, want an error with %q", name, file, err, test.want)
+		}
+	}
+}
+
+func TestWhatMayNotBeIntendedGetsAWarning(t *testing.T) {
+	t.Parallel()
+	ann := kafkaUser("ann", "prod")
+	for name, test := range map[string]struct {
+		text, want string
+		acls       int
+		incomplete bool // Read refuses the file
+	}{
+		"appended.txt":      {ordersHeader + annReads + ordersHeader + benReads, "listed twice with different ACLs", 2, false},
+		"repeated.txt":      {ordersHeader + annReads + ordersHeader + annReads, "listed twice (also on line 1)", 2, false},
+		"cut-off.txt":       {ordersHeader + annReads + strings.Replace(ordersHeader, "orders", "x", 1), "may be cut off", 1, true},
+		"added.txt":         {strings.Replace(ordersHeader, "Current", "Adding", 1) + annReads, "output of kafka-acls.sh --add", 1, false},
+		"unlabelled.yaml":   {ann + kafkaUser("ben", ""), "Strimzi ignores it", 2, false},
+		"template.yaml":     {kafkaUser(`"{{ .Values.user }}"`, "prod"), "looks like a placeholder", 1, false},
+		"super-users.yaml":  {ann + "---\nkind: Kafka\nspec: {kafka: {authorization: {superUsers: [CN=a]}}}\n", "superUsers are not ACLs", 1, false},
+		"other-kind.yaml":   {ann + "---\napiVersion: platform.confluent.io/v1beta1\nkind: ConfluentRolebinding\n", `"ConfluentRolebinding"`, 1, false},
+		"comment.csv":       {csvHeader + "#" + annReadsCSV, "has no comments", 1, false},
+		"spaces.csv":        {csvHeader + strings.Replace(annReadsCSV, "*", " *", 1), `the spaces in " *"`, 1, false},
+		"roles.tfstate":     {state(annReadsTF, `{"type":"confluent_role_binding"}`), `"confluent_role_binding" resources are left out`, 1, true},
+		"providers.tfstate": {state(annReadsTF, strings.Replace(annReadsTF, `"p"`, `"p.staging"`, 1)), `"p", "p.staging"`, 2, false},
+	} {
+		file, err := Load(strings.NewReader(test.text), name, "")
+		if err != nil || len(file.Entries) != test.acls || len(file.Warnings) != 1 || !strings.Contains(file.Warnings[0], test.want) {
+			t.Errorf("Load(%s) = %+v, %v, want %d ACLs and a warning with %q", name, file, err, test.acls, test.want)
+		}
+		format, _ := Detect(name, []byte(test.text))
+		if _, err = Read(strings.NewReader(test.text), name, format); (err != nil) != test.incomplete {
+			t.Errorf("Read(%s) = %v, want an error: %t", name, err, test.incomplete)
+		}
+	}
+}
+
+func TestOneLargeKubectlListIsRead(t *testing.T) {
+	t.Parallel()
+	const users = 5_000
+	var list strings.Builder
+	list.WriteString("apiVersion: v1\nitems:\n")
+	for i := range users {
+		fmt.Fprintf(&list, "- kind: KafkaUser\n  metadata:\n    name: u%d\n  spec:\n    authorization:\n      acls:\n"+
+			"      - operations: [Read, Write]\n        resource:\n          name: t\n          type: topic\n      type: simple\n", i)
+	}
+	file, err := Load(strings.NewReader(list.String()+"kind: List\n"), "standard input", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := Entry{rule(acl.Topic, "t", acl.Literal, "User:u4999", "*", acl.Write, acl.Allow), 2 + 11*(users-1) + 7}
+	if n := len(file.Entries); n != 2*users || file.Entries[n-1] != want {
+		t.Errorf("Load = %d entries, want %d that end with %+v", n, 2*users, want)
+	}
+}
+
+func TestAFileBeyondALimitIsRefused(t *testing.T) {
+	t.Parallel()
+	var aliases strings.Builder
+	aliases.WriteString("users:\n  u: {topics: {t: &p [" + strings.Repeat("Read,", 1000) + "]}}\n")
+	for i := range MaxACLs / 1000 {
+		fmt.Fprintf(&aliases, "  u%d: {topics: {t: *p}}\n", i)
+	}
+	for want, r := range map[string]io.Reader{
+		"more than the limit of 500000 ACLs: split it": strings.NewReader(aliases.String()),
+		"lines and list items: split it":               strings.NewReader("users: [" + strings.Repeat("1,", maxYAMLItems)),
+	} {
+		if _, err := Load(r, "f", ""); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Load = %v, want %q", err, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package aclfile
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
@@ -49,12 +50,41 @@ func valid(b acl.Binding) []error {
 // newest is a level of metadata.version at which hosts may be ranges.
 const newest = 33
 
-func (p *reading) add(line int, r row) {
-	b, problems := r.binding()
-	for _, err := range problems {
-		p.problem(line, "%v", err)
+// binding is [row.binding] with the four keywords parsed once per combination.
+func (p *reading) binding(r row) (acl.Binding, []error) {
+	words := row{resourceType: r.resourceType, patternType: r.patternType, operation: r.operation, permission: r.permission}
+	if b, ok := p.parsed[words]; ok {
+		b.Name, b.Principal, b.Host = r.name, r.principal, r.host
+		return b, valid(b)
 	}
+	b, problems := r.binding()
 	if problems == nil {
-		p.entries = append(p.entries, Entry{b, line})
+		if p.parsed == nil {
+			p.parsed = map[row]acl.Binding{}
+		}
+		p.parsed[words] = b
+	}
+	return b, problems
+}
+
+func (p *reading) add(line int, r row) {
+	if len(p.entries) == MaxACLs && p.fatal == nil {
+		p.fatal = errors.New(p.at(line, "the file has more than the limit of %d ACLs: %s", MaxACLs, splitFile))
+	}
+	if p.stopped() {
+		return
+	}
+	b, problems := p.binding(r)
+	for _, err := range problems {
+		p.problem(line, "%s", shortenTo(err.Error(), 3*longestQuote))
+	}
+	if problems != nil {
+		return
+	}
+	p.entries = append(p.entries, Entry{b, line})
+	for _, text := range []string{b.Name, b.Principal, b.Host} {
+		if (strings.Contains(text, "{{") || strings.Contains(text, "${")) && p.once("placeholder") {
+			p.warn(line, "%q looks like a placeholder and is read literally: render the template first", shorten(text))
+		}
 	}
 }

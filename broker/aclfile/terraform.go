@@ -1,6 +1,7 @@
 package aclfile
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"slices"
@@ -22,82 +23,166 @@ type kafkaACL struct {
 	Type       string `json:"resource_type"`
 }
 
-// terraform reads the kafka_acl resources of a state; others are left out.
+// confluentACL is the attributes of a confluent_kafka_acl resource of the provider confluentinc/confluent.
+type confluentACL struct {
+	Type       string `json:"resource_type"`
+	Name       string `json:"resource_name"`
+	Pattern    string `json:"pattern_type"`
+	Principal  string `json:"principal"`
+	Host       string `json:"host"`
+	Operation  string `json:"operation"`
+	Permission string `json:"permission"`
+	ID         string `json:"id"` // the cluster's ID, a slash, and the ACL
+	Cluster    []struct {
+		ID string `json:"id"`
+	} `json:"kafka_cluster"`
+}
+
+const pullState = "Save the state with `terraform state pull > acls.tfstate` and use that file"
+
+// stateReader reads the ACL resources of a Terraform state.
+type stateReader struct {
+	*reading
+
+	lines     lines
+	clusters  origins // of confluent_kafka_acl resources
+	providers origins
+}
+
 func (p *reading) terraform(text []byte) {
-	at := &lines{text: text}
-	note := func(err *syntaxError) {
-		if err != nil {
-			p.problem(at.of(err.at), "%v", err)
-		}
-	}
+	s := &stateReader{reading: p, lines: lines{text: text}}
 	version, seen := "", false
-	note(members(text, 0, func(key string, part []byte, start int) {
+	s.syntax(members(text, 0, func(key string, part []byte, start int) {
 		switch key {
 		case "version":
 			version = string(part)
 		case "resources":
 			seen = true
-			note(elements(part, start, func(resource []byte, start int) { p.tfResource(at, resource, start) }))
+			s.syntax(elements(part, start, s.resource))
 		}
 	}))
 	switch {
 	case len(p.problems) > 0:
-	case version != "4":
-		p.problem(1, "is no Terraform state of version 4: version is %q", shorten(version))
-	case !seen:
-		p.problem(1, "is no Terraform state: it has no resources")
+	case version != "4" || !seen:
+		p.refuse(1, "not a Terraform state of version 4 with a list of resources (version is %q). %s. Without Terraform: %s", shorten(version), pullState, listInstead)
+	case s.clusters.several():
+		p.refuse(s.clusters.line, "the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.clusters)
+	case s.providers.several():
+		p.warn(s.providers.line, "the ACLs of several providers are read as those of one cluster: %s", &s.providers)
 	}
 }
 
-func (p *reading) tfResource(at *lines, resource []byte, start int) {
+func (s *stateReader) syntax(err *syntaxError) {
+	if err != nil {
+		s.problem(s.lines.of(err.at), "%v", err)
+	}
+}
+
+func (s *stateReader) resource(resource []byte, start int) {
+	if s.stopped() {
+		return
+	}
+	line := s.lines.of(start)
 	var kind struct {
-		Type string `json:"type"`
-		Mode string `json:"mode"`
+		Type     string `json:"type"`
+		Mode     string `json:"mode"`
+		Provider string `json:"provider"`
 	}
 	if err := json.Unmarshal(resource, &kind); err != nil {
-		p.problem(at.of(start), "%v", err)
+		s.problem(line, "%v", err)
 		return
 	}
-	if kind.Type != "kafka_acl" || kind.Mode == "data" {
-		return
+	switch {
+	case kind.Mode == "data":
+	case kind.Type == "kafka_acl":
+		s.providers.add(line, kind.Provider)
+		s.instances(resource, start, s.kafkaACL)
+	case kind.Type == "confluent_kafka_acl":
+		s.providers.add(line, kind.Provider)
+		s.instances(resource, start, s.confluentACL)
+	default:
+		s.otherResource(line, kind.Type, resource)
 	}
-	note := func(err *syntaxError) {
-		if err != nil {
-			p.problem(at.of(err.at), "%v", err)
-		}
-	}
-	note(members(resource, start, func(key string, part []byte, start int) {
-		if key != "instances" {
-			return
-		}
-		note(elements(part, start, func(instance []byte, start int) {
-			note(members(instance, start, func(key string, part []byte, start int) {
-				if key == "attributes" {
-					p.tfInstance(at.of(start), part)
-				}
-			}))
-		}))
-	}))
 }
 
-func (p *reading) tfInstance(line int, attributes []byte) {
+// otherResource refuses or reports resources that give permissions in Kafka in a way that is not read.
+func (s *stateReader) otherResource(line int, kind string, resource []byte) {
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(strings.ToLower(kind), word) })
+	}
+	ofKafka := has("kafka", "confluent", "redpanda", "msk") && !has("schema_registry")
+	switch {
+	case kind == "":
+		s.problem(line, "a resource has no type")
+	case ofKafka && has("_acl"), has("manifest") && bytes.Contains(resource, []byte("KafkaUser")):
+		if s.once(kind) {
+			s.refuse(line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl). %s", shorten(kind), listInstead)
+		}
+	case ofKafka && (has("role_binding") || bytes.Contains(resource, []byte(`"permission`))):
+		if s.once(kind) {
+			s.omit(line, "%q resources are left out: they are not Kafka ACLs, but may give more permissions", shorten(kind))
+		}
+	}
+}
+
+// instances calls read with the attributes of each instance of a resource.
+func (s *stateReader) instances(resource []byte, start int, read func(line int, attributes []byte)) {
+	s.member(resource, start, "instances", func(list []byte, start int) {
+		s.syntax(elements(list, start, func(instance []byte, start int) {
+			s.member(instance, start, "attributes", func(attributes []byte, start int) { read(s.lines.of(start), attributes) })
+		}))
+	})
+}
+
+// member calls f with a member that an object must have.
+func (s *stateReader) member(object []byte, start int, name string, f func([]byte, int)) {
+	if s.stopped() {
+		return
+	}
+	line, found := s.lines.of(start), false
+	s.syntax(members(object, start, func(key string, part []byte, start int) {
+		if key == name {
+			found = true
+			f(part, start)
+		}
+	}))
+	if !found {
+		s.refuse(line, "an ACL resource has no %q: run `terraform refresh` and pull the state again", name)
+	}
+}
+
+func (s *stateReader) confluentACL(line int, attributes []byte) {
+	var a confluentACL
+	if err := json.Unmarshal(attributes, &a); err != nil {
+		s.problem(line, "%v", err)
+		return
+	}
+	if len(a.Cluster) > 0 {
+		s.clusters.add(line, a.Cluster[0].ID)
+	} else if cluster, _, ok := strings.Cut(a.ID, "/"); ok {
+		s.clusters.add(line, cluster)
+	}
+	s.add(line, row{a.Type, a.Name, a.Pattern, a.Principal, a.Host, a.Operation, a.Permission})
+}
+
+func (s *stateReader) kafkaACL(line int, attributes []byte) {
 	var a kafkaACL
 	if err := json.Unmarshal(attributes, &a); err != nil {
-		p.problem(line, "%v", err)
+		s.problem(line, "%v", err)
 		return
 	}
 	r := row{a.Type, a.Name, a.Pattern, a.Principal, a.Host, a.Operation, a.Permission}
 	if r.principal == "" && r.name == "" { // imported and not yet refreshed
 		var ok bool
 		if r, ok = parseID(a.ID); !ok {
-			p.problem(line, "has no attributes, and its id %q is not one rule's", shorten(a.ID))
+			s.problem(line, "has no attributes, and its id %q does not name one ACL", shorten(a.ID))
 			return
 		}
 	}
 	if r.patternType == "" {
 		r.patternType = "Literal" // the provider's default
 	}
-	p.add(line, r)
+	s.add(line, r)
 }
 
 // parseID reads principal|host|operation|permission|type|name|pattern. A principal and a name may have pipes too, so it is
@@ -133,7 +218,7 @@ func tfType(t acl.ResourceType) string {
 // unkeptByTerraform knows the words of the provider.
 func unkeptByTerraform(b acl.Binding) string {
 	switch {
-	case !slices.Contains([]acl.ResourceType{acl.Topic, acl.Group, acl.Cluster, acl.TransactionalID}, b.Type):
+	case !slices.Contains(commonTypes(), b.Type):
 		return "the provider has no resource type " + b.Type.String()
 	case b.Operation > acl.IdempotentWrite:
 		return "the provider has no operation " + b.Operation.String()

@@ -11,40 +11,75 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Write writes rules in a format, or nothing: then the error names each rule that the format cannot keep.
+// Options are the settings of [Export]. The zero value is valid.
+type Options struct {
+	StrimziAPIVersion string // [StrimziV1] or, by default, [StrimziV1Beta2]
+	StrimziCluster    string // the value of the label strimzi.io/cluster; no label if empty
+}
+
+// Validate checks the options.
+func (o Options) Validate() error {
+	const longestLabel = 63
+	if v := o.StrimziAPIVersion; v != "" && v != StrimziV1 && v != StrimziV1Beta2 {
+		return fmt.Errorf("unknown Strimzi API version %q: one of %s, %s", v, StrimziV1, StrimziV1Beta2)
+	}
+	if c := o.StrimziCluster; c != "" && (!isObjectName(c) || len(c) > longestLabel) {
+		return fmt.Errorf("invalid Strimzi cluster name %q: want the name of a Kafka resource, up to %d lowercase letters, digits, '-' and '.'", c, longestLabel)
+	}
+	return nil
+}
+
+// Write is [Export] with default options and without warnings.
 func Write(w io.Writer, f Format, rules []acl.Binding) error {
-	if _, err := ParseFormat(string(f)); err != nil {
-		return err
+	_, err := Export(w, f, rules, Options{})
+	return err
+}
+
+// Export writes ACLs in a format, or nothing: then the error names each ACL that the format cannot keep. Callers print the
+// warnings on standard error.
+func Export(w io.Writer, f Format, rules []acl.Binding, o Options) (warnings []string, err error) {
+	_, err = ParseFormat(string(f))
+	if err = errors.Join(err, o.Validate()); err != nil {
+		return nil, err
 	}
-	var problems []error
-	for i, b := range rules {
-		if reason := unkept(f, b); reason != "" {
-			if len(problems) == maxProblems {
-				problems = append(problems, errors.New("and perhaps more"))
-				break
-			}
-			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s", i+1, b.String(), f, reason))
-		}
-	}
-	if len(problems) > 0 {
-		return errors.Join(problems...)
+	if err = allKept(f, rules); err != nil {
+		return nil, err
 	}
 	switch f {
 	case Strimzi:
-		return writeStrimzi(w, rules)
+		return nil, writeStrimzi(w, rules, o)
 	case KSM:
-		return writeKSM(w, rules)
+		return formulaWarnings(rules), writeKSM(w, rules)
+	case KSMYAML:
+		return nil, writeKSMYAML(w, rules)
 	case Terraform:
-		return writeTerraform(w, rules)
+		return nil, writeTerraform(w, rules)
 	case JSONLines:
-		return writeJSONLines(w, rules)
+		return nil, writeJSONLines(w, rules)
 	case KafkaACLs:
 	}
-	return writeKafkaACLs(w, rules)
+	return nil, writeKafkaACLs(w, rules)
+}
+
+func allKept(f Format, rules []acl.Binding) error {
+	var problems []error
+	scratch := &reading{}
+	for i := 0; i < len(rules) && len(problems) <= maxProblems; i++ {
+		if reason := unkept(scratch, f, rules[i]); reason != "" {
+			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s", i+1, rules[i].String(), f, reason))
+		}
+	}
+	if f == Strimzi {
+		problems = append(problems, strimziTwins(rules)...)
+	}
+	if len(problems) > maxProblems {
+		problems = append(problems[:maxProblems], errors.New("more problems are not shown"))
+	}
+	return errors.Join(problems...)
 }
 
 // unkept is why a format cannot express a rule; "" where it can.
-func unkept(f Format, b acl.Binding) string {
+func unkept(scratch *reading, f Format, b acl.Binding) string {
 	for _, text := range []string{b.Name, b.Principal, b.Host} {
 		if !utf8.ValidString(text) {
 			return "its text is not UTF-8"
@@ -58,11 +93,13 @@ func unkept(f Format, b acl.Binding) string {
 	}
 	switch f {
 	case KafkaACLs:
-		return unkeptInList(b)
+		return unkeptInList(scratch, b)
 	case Strimzi:
 		return unkeptByStrimzi(b)
 	case Terraform:
 		return unkeptByTerraform(b)
+	case KSMYAML:
+		return unkeptByKSMYAML(b)
 	case KSM, JSONLines:
 	}
 	return ""

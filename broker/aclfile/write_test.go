@@ -1,0 +1,56 @@
+package aclfile
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+func TestTwoPrincipalsOfOneKafkaUserAreRefused(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	err := Write(&out, Strimzi, []acl.Binding{readsOrders("User:CN=ann"), readsOrders("User:ben"), readsOrders("User:ann")})
+	if err == nil || !strings.Contains(err.Error(), `both "User:ann" and "User:CN=ann"`) || out.Len() > 0 {
+		t.Errorf("Write = %v and %q, want both principals named and no output", err, out.String())
+	}
+}
+
+func TestKafkaUsersGetTheChosenAPIVersionAndCluster(t *testing.T) {
+	t.Parallel()
+	for want, o := range map[string]Options{
+		"kafka.strimzi.io/v1beta2\nkind: KafkaUser\nmetadata:\n  name: \"ann\"\nspec:\n":                                        {},
+		"kafka.strimzi.io/v1\nkind: KafkaUser\nmetadata:\n  name: \"ann\"\n  labels:\n    strimzi.io/cluster: \"007\"\nspec:\n": {StrimziV1, "007"},
+	} {
+		var out strings.Builder
+		if _, err := Export(&out, Strimzi, []acl.Binding{readsOrders("User:ann")}, o); err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("Export(%+v) = %v and\n%s\nwant\n%s", o, err, out.String(), want)
+		}
+	}
+	for _, o := range []Options{{StrimziAPIVersion: "v2"}, {StrimziCluster: "My Cluster"}, {StrimziCluster: strings.Repeat("a", 64)}} {
+		if o.Validate() == nil {
+			t.Errorf("%+v is valid", o)
+		}
+	}
+}
+
+func TestACellThatLooksLikeAFormulaIsKeptWithAWarning(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]int{"=1+1": 1, "+x": 1, "-x": 1, "@x": 1, "a=b": 0} {
+		var out strings.Builder
+		warnings, err := Export(&out, KSM, []acl.Binding{rule(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}, Options{})
+		if err != nil || len(warnings) != want || !strings.Contains(out.String(), ","+name+",") {
+			t.Errorf("Export(%q) = %q, %v and %q, want the same bytes and %d warnings", name, warnings, err, out.String(), want)
+		}
+	}
+}
+
+func TestKSMYAMLRefusesNamesThatItWouldChange(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"a*", " a", strings.Repeat("a", 2000)} {
+		var out strings.Builder
+		if err := Write(&out, KSMYAML, []acl.Binding{rule(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}); err == nil {
+			t.Errorf("Write(%q) = %q, want an error", name, out.String())
+		}
+	}
+}
