@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
@@ -65,8 +67,8 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 			continue
 		}
 		for line := range strings.Lines(got.out) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > helpWidth {
-				t.Errorf("acls %s prints a line of more than %d columns: %s", test.line, helpWidth, line)
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > cli.HelpWidth {
+				t.Errorf("acls %s prints a line of more than %d columns: %s", test.line, cli.HelpWidth, line)
 			}
 		}
 	}
@@ -86,7 +88,7 @@ func TestAMatrixCanBeGivenUp(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if code := Run(ctx, []string{"brokerlab", "acls", "matrix", "--acls", path}, Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard}); code == 0 {
+	if code := Run(ctx, []string{"brokerlab", "acls", "matrix", "--acls", path}, cli.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard}); code == 0 {
 		t.Error("a matrix that was given up ends with 0")
 	}
 }

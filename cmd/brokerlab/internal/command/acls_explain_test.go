@@ -10,12 +10,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 func runIn(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code = Run(t.Context(), append([]string{"brokerlab"}, args...), Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs})
+	code = Run(t.Context(), append([]string{"brokerlab"}, args...), cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs})
 	return code, out.String(), errs.String()
 }
 
@@ -50,8 +52,8 @@ func TestExplainSaysWhatDecidesAndWhyOtherRulesDoNot(t *testing.T) {
 			}
 		}
 		for row := range strings.Lines(out) {
-			if utf8.RuneCountInString(strings.TrimRight(row, "\n")) > helpWidth {
-				t.Errorf("explain %s has a line of more than %d columns: %s", line, helpWidth, row)
+			if utf8.RuneCountInString(strings.TrimRight(row, "\n")) > cli.HelpWidth {
+				t.Errorf("explain %s has a line of more than %d columns: %s", line, cli.HelpWidth, row)
 			}
 		}
 	}
@@ -60,7 +62,7 @@ func TestExplainSaysWhatDecidesAndWhyOtherRulesDoNot(t *testing.T) {
 func TestABatchOfQuestionsIsAnsweredInOrderAndItsProblemsHaveLines(t *testing.T) {
 	t.Parallel()
 	code, out, errs := runIn(t, "acls", "explain", "--acls", examples+"acls.txt", "--batch", examples+"questions.csv", "--format", "json")
-	var answers []jsonExplanation
+	var answers []acls.JSONExplanation
 	if err := json.Unmarshal([]byte(out), &answers); err != nil || code != 1 || len(answers) != 4 {
 		t.Fatalf("explain --batch = %d, %d answers, %v, %s", code, len(answers), err, errs)
 	}
@@ -115,7 +117,7 @@ func TestRulesGoThroughAClusterAndComeBackAsTheyWere(t *testing.T) {
 	if code, out, errs = runIn(t, "acls", "export", "--bootstrap-server", server, "--output", copied); code != 0 {
 		t.Fatalf("export = %d, %s%s", code, out, errs)
 	}
-	entries, err := readACLFile(Env{}, copied, "")
+	entries, err := acls.ReadACLFile(cli.Env{}, copied, "")
 	if err != nil || len(entries) != 14 {
 		t.Errorf("%d rules came back, %v, want 14", len(entries), err)
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 func TestACLCommandLinesThatKafkaRefusesAreRefusedWithItsText(t *testing.T) {
@@ -23,7 +25,7 @@ func TestACLCommandLinesThatKafkaRefusesAreRefusedWithItsText(t *testing.T) {
 	} {
 		var stdout, stderr bytes.Buffer
 		line := strings.Fields(strings.Replace(args, "-s", "--bootstrap-server localhost:1", 1))
-		code := Run(t.Context(), append([]string{"kafka-acls.sh"}, line...), Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
+		code := Run(t.Context(), append([]string{"kafka-acls.sh"}, line...), cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
 		if code != 1 || !strings.Contains(stderr.String(), want) || stdout.Len() > 0 {
 			t.Errorf("kafka-acls.sh %s = %d, stderr %q, stdout %q, want 1 and %q", args, code, &stderr, &stdout, want)
 		}

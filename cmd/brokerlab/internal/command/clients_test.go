@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 const pushTime = 1_790_000_000_000
@@ -93,7 +94,7 @@ func TestClientsShowWhatWasSet(t *testing.T) {
 	if all := run(t, "brokerlab", "clients", "show", "--all", "--bootstrap-server", c.Addr(0)); !strings.Contains(all.out, "retries") {
 		t.Errorf("clients show --all =\n%s, want retries", all.out)
 	}
-	var doc jsonClients
+	var doc inspect.JSONClients
 	if js := run(t, "brokerlab", "clients", "show", "--format", "json", "--bootstrap-server", c.Addr(0)); json.Unmarshal([]byte(js.out), &doc) != nil {
 		t.Fatalf("clients show --format json = %s", js.out)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // An address has one rate, in whatever spelling of Java's it is set, described and deleted.
@@ -29,7 +30,7 @@ func TestRatesOfAddressesAreFoundInEverySpelling(t *testing.T) {
 	} {
 		var stdout, stderr bytes.Buffer
 		args := append([]string{"brokerlab", "configs", "--bootstrap-server", server}, strings.Fields(c.args)...)
-		Run(t.Context(), args, Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
+		Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
 		if got := strings.TrimSpace(stdout.String()); got != c.out {
 			t.Errorf("configs %s prints\n%s\nwant\n%s", c.args, got, c.out)
 		}

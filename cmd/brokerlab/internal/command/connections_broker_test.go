@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 func writeProperties(t *testing.T, lines ...string) string {
@@ -68,7 +70,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 	if f := strings.Fields(silentLine); len(f) != 8 || f[1] != "-" || f[2] != "0:0:0:0:0:0:0:1" || f[4] != "INSIDE" || f[5] != "SASL_PLAINTEXT" || f[6] != "-" || f[7] == "-" {
 		t.Errorf("silent socket = %q", silentLine)
 	}
-	if f := strings.Fields(own); len(f) != 8 || f[6] != softwareName+"/"+softwareVersion || !strings.HasSuffix(f[7], "Z") {
+	if f := strings.Fields(own); len(f) != 8 || f[6] != cli.SoftwareName+"/"+cli.SoftwareVersion || !strings.HasSuffix(f[7], "Z") {
 		t.Errorf("own connection = %q", own)
 	}
 
@@ -80,8 +82,8 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 	got = run(t, "brokerlab", "connections", "list", "--bootstrap-server", inside.String(), "--command-config", properties, "--wide",
 		"--format", "json", "--protocol", "sasl_plaintext", "--client-address", "::/64")
 	var doc struct {
-		Connections []jsonWide
-		Errors      []jsonError
+		Connections []inspect.JSONWide
+		Errors      []cli.JSONError
 	}
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
 		t.Fatalf("%v in %+v", err, got)

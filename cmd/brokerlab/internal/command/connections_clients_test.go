@@ -10,6 +10,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 // mix is a broker of three with its connections of 900 producers and 40 consumers, all in group g. Producer 7 has two more than its
@@ -70,19 +72,19 @@ func TestEachClientIsHeldAgainstWhatOneOfItsKindMakes(t *testing.T) {
 	t.Parallel()
 	c := admintest.Start(t, mix(1), mix(2), mix(3))
 	got := run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--limit", "3", "--format", "json")
-	var doc jsonPerClient
+	var doc inspect.JSONPerClient
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
 		t.Fatalf("%v in %+v", err, got)
 	}
 	// Each producer makes 3 and 1 to find the cluster, each consumer one more; the leak is one at each broker.
-	want := jsonClientSum{Clients: 940, Actual: 900*4 + 40*5 + 3, Bound: 900*4 + 40*5, Excess: 3}
+	want := inspect.JSONClientSum{Clients: 940, Actual: 900*4 + 40*5 + 3, Bound: 900*4 + 40*5, Excess: 3}
 	if got.code != 0 || doc.Sum != want || doc.Brokers != 3 || len(doc.Clients) != 3 {
 		t.Errorf("clients = exit status %d, %+v on %d brokers, %q, want %+v", got.code, doc.Sum, doc.Brokers, got.errout, want)
 	}
 	if first := doc.Clients[0]; *first.ClientID != "producer-7" || first.Actual != 7 || first.Bound != 4 || first.Excess != 3 || first.ByNode[1] != 3 || first.ByNode[2] != 2 {
 		t.Errorf("the first = %+v, want the one with an excess of 3", first)
 	}
-	if second := doc.Clients[1]; *second.Role != roleConsumer || second.Actual != 5 || second.Bound != 5 {
+	if second := doc.Clients[1]; *second.Role != inspect.RoleConsumer || second.Actual != 5 || second.Bound != 5 {
 		t.Errorf("the second = %+v, want a consumer", second)
 	}
 	got = run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--limit", "1")
@@ -92,7 +94,7 @@ func TestEachClientIsHeldAgainstWhatOneOfItsKindMakes(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(got.out) {
-		if len([]rune(line)) > tableWidth+1 {
+		if len([]rune(line)) > cli.TableWidth+1 {
 			t.Errorf("a line of %d columns: %s", len([]rune(line)), line)
 		}
 	}
@@ -107,7 +109,7 @@ func TestWhereGroupsCannotBeAskedEveryClientMayHaveWhatAConsumerMay(t *testing.T
 	}}
 	c := admintest.Start(t, l.broker(1))
 	got := run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--format", "json")
-	var doc jsonPerClient
+	var doc inspect.JSONPerClient
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
 		t.Fatalf("%v in %+v", err, got)
 	}
@@ -129,7 +131,7 @@ func TestARealClientStaysWithinItsBound(t *testing.T) {
 	_, two := lone(t, 2)
 	c := admintest.Start(t, one, two)
 	got := run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--format", "json")
-	var doc jsonPerClient
+	var doc inspect.JSONPerClient
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
 		t.Fatalf("%v in %+v", err, got)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 // silentClients connects n times to a listener and waits until the broker lists them.
@@ -75,7 +76,7 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 		t.Errorf("close --limit 1 = %+v, and %d are open", got, open())
 	}
 
-	var doc jsonClosing
+	var doc inspect.JSONClosing
 	got = shut("--protocol", "plaintext", "--client-address", "127.0.0.0/8", "--limit", "2", "--format", "json", "--yes")
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || !doc.Closed || len(doc.Connections) != 2 || doc.Connections[0].Outcome != "closed" || got.errout != "" || open() != 1 {
 		t.Fatalf("as JSON = %v, %+v, want two closed", err, got)
@@ -107,7 +108,7 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 // What is closed is what was shown: each broker is told the ids of its own, in pieces, and what has gone meanwhile is told apart.
 func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	t.Parallel()
-	const many = closeAtOnce + 3
+	const many = inspect.CloseAtOnce + 3
 	var mu sync.Mutex // guards told
 	told := map[int32][]*protocol.CloseConnectionsRequest{}
 	broker := func(node int32, n int) *admintest.Broker {
@@ -138,7 +139,7 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	if got.code != 0 || !strings.Contains(got.errout, fmt.Sprint("brokerlab: ", many, " connections closed")) || strings.Count(got.out, "gone before") != 1 || strings.Contains(got.out, "\x1b") {
 		t.Errorf("close = %d %s", got.code, got.errout)
 	}
-	if len(told[1]) != 3 || len(told[1][1].ConnectionIDs) != closeAtOnce || len(told[1][2].ConnectionIDs) != 3 || len(told[2]) != 2 || !slices.Equal(told[2][1].ConnectionIDs, []string{"2-0"}) {
+	if len(told[1]) != 3 || len(told[1][1].ConnectionIDs) != inspect.CloseAtOnce || len(told[1][2].ConnectionIDs) != 3 || len(told[2]) != 2 || !slices.Equal(told[2][1].ConnectionIDs, []string{"2-0"}) {
 		t.Errorf("told to close: %d and %d times", len(told[1]), len(told[2]))
 	}
 	if r := told[1][1]; r.ValidateOnly || r.All || r.PrincipalFilter != nil {
@@ -146,7 +147,7 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	}
 	// The longest idle come first, over all brokers.
 	got = run(t, "brokerlab", "connections", "close", "--bootstrap-server", c.Addr(0), "--all", "--limit", "2", "--format", "json")
-	var doc jsonClosing
+	var doc inspect.JSONClosing
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 2 || doc.Connections[0].IdleMillis != (many-1)*10 || doc.Closed || doc.Connections[0].Outcome != "would be closed" {
 		t.Errorf("close --limit 2 = %v, %+v", err, doc)
 	}

@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 // ids are the first fields of a table's lines.
@@ -46,7 +47,7 @@ func TestTheListIsSortedThenCutAndSaysSo(t *testing.T) {
 	}
 	got = run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--limit", "1", "--format", "json")
 	var doc struct {
-		Connections []jsonConnection
+		Connections []inspect.JSONConnection
 		Total       *int
 	}
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 1 || doc.Total == nil || *doc.Total != 3 {
@@ -119,7 +120,7 @@ func TestTablesAreCutToAHundredColumns(t *testing.T) {
 			t.Errorf("%s = %+v", args, got)
 		}
 		for line := range strings.Lines(got.out) {
-			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > tableWidth {
+			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > cli.TableWidth {
 				t.Errorf("%s has a line of %d columns: %s", args, n, line)
 			}
 		}
@@ -168,7 +169,7 @@ User:alice  1            0           0           -
 		!slices.Equal(ids(got.out), []string{"2001:db8::/48"}) || !strings.Contains(got.errout, "1 of 3 groups") {
 		t.Errorf("--subnet-prefix 25,48 = %+v", got)
 	}
-	var doc jsonGroups
+	var doc inspect.JSONGroups
 	got := list("--group-by", "software", "--format", "json")
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || doc.Exactness != "exact" || len(doc.Groups) != 2 ||
 		doc.Groups[0].Connections != 2 || doc.Groups[1].Group != nil || *doc.Groups[1].ClosedLastMinute != 3 {
@@ -191,65 +192,5 @@ func TestGroupsWorkWithoutBrokerlabsOwnRequests(t *testing.T) {
 	if lines := strings.Split(strings.TrimSpace(got.out), "\n"); got.code != 0 || len(lines) != 2 ||
 		!strings.Contains(lines[1], `connections=1 opened=≥0 closed=≥0`) || !strings.Contains(lines[0], "opened=- ") {
 		t.Errorf("watch = %+v", got)
-	}
-}
-
-func TestAgesHaveTwoUnits(t *testing.T) {
-	t.Parallel()
-	for millis, want := range map[int64]string{0: "0s", 12: "12ms", 1234: "1.2s", 61_000: "1m1s", 3_720_000: "1h2m", 90_000_000: "1d1h"} {
-		if got := age((&ended{
-			now: millis, DescribeClosedConnectionsResponseConnection: new(protocol.DescribeClosedConnectionsResponseConnection),
-		}).ago()); got != want {
-			t.Errorf("age(%d ms) = %s, want %s", millis, got, want)
-		}
-	}
-}
-
-func TestATallyCountsEachConnectionOnce(t *testing.T) {
-	t.Parallel()
-	type look struct {
-		open, closed string // connection ids of one letter
-		want         string // opened, closed
-	}
-	for name, looks := range map[string][]look{
-		"open and close":             {{"ab", "", "0 0"}, {"abc", "", "1 0"}, {"c", "ab", "0 2"}, {"c", "", "0 0"}},
-		"between two looks":          {{"", "", "0 0"}, {"", "ab", "2 2"}},
-		"closed after it was listed": {{"a", "", "0 0"}, {"a", "a", "0 1"}, {"", "", "0 0"}},
-		"told of late":               {{"a", "", "0 0"}, {"", "", "0 1"}, {"", "a", "0 0"}},
-		"new, closed after listing":  {{"", "", "0 0"}, {"a", "a", "1 1"}, {"", "", "0 0"}},
-	} {
-		tl := &tally{brokers: map[int32]*seen{}}
-		sequence := int64(0)
-		for i, l := range looks {
-			answer := &protocol.DescribeClosedConnectionsResponse{NodeID: 1, Capacity: 10}
-			for _, id := range l.closed {
-				sequence++
-				answer.Connections = append(answer.Connections, protocol.DescribeClosedConnectionsResponseConnection{ConnectionID: string(id), Sequence: sequence})
-			}
-			answer.Sequence = sequence
-			ch := tl.look(timeOf(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{answer})
-			if got := fmt.Sprint(ch.opened, " ", ch.closed); got != l.want || ch.lower || ch.known != (i > 0) || ch.open != len(l.open) {
-				t.Errorf("%s: look %d = %s (%+v), want %s", name, i, got, ch, l.want)
-			}
-		}
-	}
-}
-
-func TestATallySaysWhenItMayHaveMissedSome(t *testing.T) {
-	t.Parallel()
-	for name, second := range map[string]*protocol.DescribeClosedConnectionsResponse{
-		"more than it remembers": {NodeID: 1, Capacity: 2, Sequence: 3},
-		"restarted":              {NodeID: 1, Capacity: 2, Incarnation: 9},
-		"no answer":              nil,
-	} {
-		tl := &tally{brokers: map[int32]*seen{}}
-		tl.look(timeOf(0), rowsOf("a"), []*protocol.DescribeClosedConnectionsResponse{{NodeID: 1, Capacity: 2}})
-		var answers []*protocol.DescribeClosedConnectionsResponse
-		if second != nil {
-			answers = append(answers, second)
-		}
-		if ch := tl.look(timeOf(1), rowsOf("a"), answers); !ch.lower {
-			t.Errorf("%s: %+v is no lower bound", name, ch)
-		}
 	}
 }

@@ -1,9 +1,7 @@
 package command
 
 import (
-	"encoding/json"
 	"fmt"
-	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // terminal is a pseudo-terminal: what is written to tty is read from screen.
@@ -50,7 +49,7 @@ func TestWatchRefreshesATerminalInPlace(t *testing.T) {
 	var errout strings.Builder
 	code := Run(t.Context(), []string{
 		"brokerlab", "connections", "watch", "--bootstrap-server", c.Addr(0), "--group-by", "principal", "--limit", "2", "--count", "2", "--interval", "1ms",
-	}, Env{Stdin: strings.NewReader(""), Stdout: tty, Stderr: &errout})
+	}, cli.Env{Stdin: strings.NewReader(""), Stdout: tty, Stderr: &errout})
 	if code != 0 {
 		t.Fatalf("watch = %d, %s", code, errout.String())
 	}
@@ -62,7 +61,7 @@ func TestWatchRefreshesATerminalInPlace(t *testing.T) {
 		}
 		drawn.Write(b[:n])
 	}
-	pictures := strings.Split(drawn.String(), refresh)
+	pictures := strings.Split(drawn.String(), cli.Refresh)
 	if len(pictures) != 3 || pictures[0] != "" {
 		t.Fatalf("watch drew %d pictures, want 2: %q", len(pictures)-1, pictures)
 	}
@@ -72,7 +71,7 @@ func TestWatchRefreshesATerminalInPlace(t *testing.T) {
 			t.Errorf("picture = %q", lines)
 		}
 		for _, line := range lines {
-			if strings.ContainsAny(line, "\x1b\u009b") || utf8.RuneCountInString(line) > tableWidth {
+			if strings.ContainsAny(line, "\x1b\u009b") || utf8.RuneCountInString(line) > cli.TableWidth {
 				t.Errorf("line = %q", line)
 			}
 		}
@@ -85,7 +84,7 @@ func TestWatchingLimitsRefreshesATerminalInPlaceWithoutWhatIsOff(t *testing.T) {
 	screen, tty := terminal(t)
 	var errout strings.Builder
 	code := Run(t.Context(), []string{"brokerlab", "limits", "watch", "--bootstrap-server", c.Addr(0), "--count", "2", "--interval", "1ms"},
-		Env{Stdin: strings.NewReader(""), Stdout: tty, Stderr: &errout})
+		cli.Env{Stdin: strings.NewReader(""), Stdout: tty, Stderr: &errout})
 	if code != 0 {
 		t.Fatalf("watch = %d, %s", code, errout.String())
 	}
@@ -97,7 +96,7 @@ func TestWatchingLimitsRefreshesATerminalInPlaceWithoutWhatIsOff(t *testing.T) {
 		}
 		drawn.Write(b[:n])
 	}
-	pictures := strings.Split(drawn.String(), refresh)
+	pictures := strings.Split(drawn.String(), cli.Refresh)
 	if len(pictures) != 3 || pictures[0] != "" {
 		t.Fatalf("watch drew %d pictures, want 2: %q", len(pictures)-1, pictures)
 	}
@@ -106,16 +105,5 @@ func TestWatchingLimitsRefreshesATerminalInPlaceWithoutWhatIsOff(t *testing.T) {
 		if !strings.Contains(p, "127.0.0.5     1.5s") || strings.Contains(p, "max.connection.creation.rate  broker") || strings.Count(p, "\n") > rows {
 			t.Errorf("picture = %s", p)
 		}
-	}
-}
-
-func TestALogInJSONHasNoCharacterThatSteersATerminal(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	evil := "CN=\u009b2J\x1b[2J\u202e\x7f"
-	slog.New(slog.NewJSONHandler(jsonWriter{&out}, nil)).Info("listed connections", slog.String("principal", evil))
-	var line struct{ Principal string }
-	if err := json.Unmarshal([]byte(out.String()), &line); err != nil || line.Principal != evil || strings.ContainsAny(out.String(), "\u009b\x1b\u202e\x7f") {
-		t.Errorf("log line = %q, %v", out.String(), err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // ran is what a command line did.
@@ -25,7 +26,7 @@ type ran struct {
 func run(t *testing.T, args ...string) ran {
 	t.Helper()
 	var out, errout bytes.Buffer
-	code := Run(t.Context(), args, Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errout})
+	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errout})
 	return ran{code, out.String(), errout.String()}
 }
 

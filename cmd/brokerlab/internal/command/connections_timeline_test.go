@@ -11,6 +11,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 func happened(name string, at, took int64, limit, scope, source, exactness string) protocol.DescribeConnectionTimelineResponseEvent {
@@ -85,7 +87,7 @@ from 2026-09-21T14:13:20.000Z
 		t.Errorf("asked for %+v", asked)
 	}
 	got = run(t, "brokerlab", "connections", "timeline", "an id", "--bootstrap-server", c.Addr(0), "--client-port", "8", "--listener", "ssl", "--format", "json")
-	var doc jsonTimelines
+	var doc inspect.JSONTimelines
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 2 || doc.Connections[0].ConnectionID != nil || *doc.Connections[0].ClosedBy != "broker" {
 		t.Fatalf("as JSON = %v, %+v", err, got)
 	}
@@ -130,12 +132,12 @@ func TestHostileTimelinesStayWithinTheTerminal(t *testing.T) {
 		t.Errorf("timeline = %+v", got)
 	}
 	for line := range strings.Lines(got.out) {
-		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > tableWidth {
+		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > cli.TableWidth {
 			t.Errorf("a line of %d columns: %s", n, line)
 		}
 	}
 	got = run(t, "brokerlab", "connections", "timeline", "x", "--bootstrap-server", c.Addr(0), "--format", "json")
-	if err := json.Unmarshal([]byte(got.out), new(jsonTimelines)); err != nil || strings.ContainsAny(got.out, "\x1b\r") {
+	if err := json.Unmarshal([]byte(got.out), new(inspect.JSONTimelines)); err != nil || strings.ContainsAny(got.out, "\x1b\r") {
 		t.Errorf("as JSON: %v", err)
 	}
 }

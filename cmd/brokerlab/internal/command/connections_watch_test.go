@@ -10,22 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
-	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
-
-func timeOf(second int) time.Time { return time.Unix(1_790_000_000+int64(second), 0) }
-
-func rowsOf(ids string) []admin.ClientConnection {
-	var rows []admin.ClientConnection
-	for _, id := range ids {
-		rows = append(rows, admin.ClientConnection{
-			NodeID: 1, ListClientConnectionsResponseConnection: protocol.ListClientConnectionsResponseConnection{ConnectionID: string(id)},
-		})
-	}
-	return rows
-}
 
 // lineBuffer is an output that another goroutine may read.
 type lineBuffer struct {
@@ -74,12 +62,12 @@ func TestARealBrokerIsWatchedWhileConnectionsComeAndGo(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		code <- Run(ctx, []string{"brokerlab", "connections", "watch", "--bootstrap-server", addr, "--interval", "20ms", "--format", "json"},
-			Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errout})
+			cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errout})
 	}()
 	sums := func() (opened, closed, open int) {
 		lines := out.lines()
 		for _, line := range lines {
-			var doc jsonChange
+			var doc inspect.JSONChange
 			if line == "" {
 				continue
 			}
@@ -139,7 +127,7 @@ func TestARealBrokerTellsWhyConnectionsEnded(t *testing.T) {
 	list := func(args ...string) ran {
 		return run(t, append([]string{"brokerlab", "connections", "list", "--bootstrap-server", addr, "--closed"}, args...)...)
 	}
-	var doc jsonClosed
+	var doc inspect.JSONClosed
 	for deadline := time.Now().Add(30 * time.Second); ; {
 		got := list("--format", "json", "--client-address", "127.0.0.0/8", "--listener", "plaintext", "--reason", "malformed_request")
 		if err := json.Unmarshal([]byte(got.out), &doc); err != nil || got.code != 0 {

@@ -10,10 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // newDocs prints the references in docs/ from the code, so that they cannot drift from it. Hidden: it is for the makefile.
-func newDocs(env Env) *cobra.Command {
+func newDocs(env cli.Env) *cobra.Command {
 	c := &cobra.Command{Use: "docs", Short: "Print the references of docs/", Hidden: true}
 	c.AddCommand(
 		&cobra.Command{

@@ -7,10 +7,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 func TestHelpFitsATerminal(t *testing.T) {
-	root := newRoot(Env{}, "brokerlab")
+	root := newRoot(cli.Env{}, "brokerlab")
 	var check func(c *cobra.Command)
 	check = func(c *cobra.Command) {
 		path := strings.Fields(c.CommandPath())
@@ -22,8 +24,8 @@ func TestHelpFitsATerminal(t *testing.T) {
 			t.Errorf("%s --help has no example", c.CommandPath())
 		}
 		for line := range strings.Lines(got.out) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > helpWidth {
-				t.Errorf("%s --help has a line of more than %d columns: %s", c.CommandPath(), helpWidth, line)
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > cli.HelpWidth {
+				t.Errorf("%s --help has a line of more than %d columns: %s", c.CommandPath(), cli.HelpWidth, line)
 			}
 		}
 		for _, sub := range c.Commands() {

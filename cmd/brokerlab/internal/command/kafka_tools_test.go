@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // toolRun is one command line of testdata/kafka-tools.golden and what was printed.
@@ -136,7 +137,7 @@ func runTool(t *testing.T, line, server string) toolRun {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	args := splitShell(strings.NewReplacer("BS", server, "BC", "127.0.0.1:1").Replace(line))
-	code := Run(t.Context(), args, Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
+	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
 	return toolRun{line, toolLines(stdout.String(), server), toolLines(stderr.String(), server), string(rune('0' + code))}
 }
 

@@ -23,6 +23,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	"github.com/brokerlab/brokerlab/internal/kernel"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/reconcile"
@@ -87,7 +89,7 @@ func TestKernelShowCountsAForeignProgramsPort(t *testing.T) {
 	needSeeding(t)
 	port := foreign(t)
 	got := run(t, "brokerlab", "kernel", "show", "--port", port, "--format", "json")
-	counts := decoded[[]kernelCounts](t, got)
+	counts := decoded[[]lab.KernelCounts](t, got)
 	if got.code != 0 || len(counts) != 1 {
 		t.Fatalf("show = %+v, want one count", got)
 	}
@@ -201,13 +203,13 @@ func TestKernelWatchRefreshesATerminalInPlace(t *testing.T) {
 	}
 	var errout bytes.Buffer
 	args := []string{"brokerlab", "kernel", "watch", "--port", "1", "--count", "2", "--interval", "1ms"}
-	code := Run(t.Context(), args, Env{Stdout: terminal, Stderr: &errout})
+	code := Run(t.Context(), args, cli.Env{Stdout: terminal, Stderr: &errout})
 	if err = terminal.Close(); code != 0 || err != nil {
 		t.Fatalf("watch = %d, %q, %v", code, errout.String(), err)
 	}
 	// Writes reach this side one by one; EIO follows the last, as the terminal is closed.
 	shown, err := io.ReadAll(master)
-	screen := []byte(refresh + "polled from")
+	screen := []byte(cli.Refresh + "polled from")
 	if !errors.Is(err, unix.EIO) || !bytes.HasPrefix(shown, screen) || bytes.Count(shown, screen) != 2 {
 		t.Errorf("terminal shows %q, %v, want twice a cleared screen and the counts", shown, err)
 	}
@@ -218,7 +220,7 @@ func TestKernelWatchEndsWellWhenInterrupted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	var out, errout bytes.Buffer
-	code := Run(ctx, []string{"brokerlab", "kernel", "watch", "--port", "1", "--interval", "1h"}, Env{Stdout: &out, Stderr: &errout})
+	code := Run(ctx, []string{"brokerlab", "kernel", "watch", "--port", "1", "--interval", "1h"}, cli.Env{Stdout: &out, Stderr: &errout})
 	if code != 0 || errout.Len() > 0 {
 		t.Errorf("watch = %d, %q, want 0 and no error", code, errout.String())
 	}
@@ -296,7 +298,7 @@ func TestKernelShowAsksEveryBrokerOfACluster(t *testing.T) {
 		t.Errorf("show printed\n%s\nwant it to say that one prefix is left out", got.out)
 	}
 	got = run(t, "brokerlab", "kernel", "show", "--bootstrap-server", c.Addr(0), "--listener", "other", "--format", "json")
-	counts := decoded[[]kernelCounts](t, got)
+	counts := decoded[[]lab.KernelCounts](t, got)
 	if len(counts) != 2 || *counts[0].Node != 1 || len(counts[0].Report.Ports) != 0 || *counts[1].Node != 2 || counts[1].Error == "" {
 		t.Errorf("show of another listener = %+v, want no port, and the error of broker 2", counts)
 	}
@@ -390,7 +392,7 @@ func TestReconcileExplainsARealBroker(t *testing.T) {
 		t.Fatalf("reconcile = %+v, want two listeners, explained", got)
 	}
 	got = run(t, "brokerlab", "kernel", "show", "--bootstrap-server", b.Addr("PLAINTEXT").String(), "--listener", "INSIDE", "--format", "json")
-	counts := decoded[[]kernelCounts](t, got)
+	counts := decoded[[]lab.KernelCounts](t, got)
 	if p := counts[0].Report.Ports; len(p) != 1 || p[0].Established != 2 {
 		t.Errorf("show = %+v, want the two clients of INSIDE", counts)
 	}
@@ -443,9 +445,9 @@ func reconcileUnderChurn(t *testing.T) {
 
 func TestDoctorsExitStatusSaysWhetherAllWorks(t *testing.T) {
 	got := run(t, "brokerlab", "doctor", "--format", "json")
-	d := decoded[diagnosis](t, got)
-	missing := slices.ContainsFunc(d.Features, func(f finding) bool { return !f.Works })
-	if want := map[bool]int{false: 0, true: exitDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features()) {
+	d := decoded[lab.Diagnosis](t, got)
+	missing := slices.ContainsFunc(d.Features, func(f lab.Finding) bool { return !f.Works })
+	if want := map[bool]int{false: 0, true: lab.ExitDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features()) {
 		t.Errorf("doctor = %d of %d features, want %d of %d", got.code, len(d.Features), want, len(kernel.Features()))
 	}
 	for _, f := range d.Features {
@@ -456,7 +458,7 @@ func TestDoctorsExitStatusSaysWhetherAllWorks(t *testing.T) {
 
 	t.Setenv(kernel.EnvOff, "accounting")
 	got = run(t, "brokerlab", "doctor")
-	if got.code != exitDegraded || got.errout != "" {
+	if got.code != lab.ExitDegraded || got.errout != "" {
 		t.Errorf("doctor without accounting = %+v, want exit status 3", got)
 	}
 	for _, want := range []string{"\naccounting: forced off\n  unset " + kernel.EnvOff, "\nseeding: forced off\n", "as lower bounds\n"} {

@@ -3,15 +3,14 @@ package command
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"testing/iotest"
 	"time"
 
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/netlab"
 )
@@ -77,7 +76,7 @@ func TestLogsAreFollowedUntilTheLabIsGone(t *testing.T) {
 	}
 	followed, ended := &sharedBuffer{}, make(chan int, 1)
 	go func() {
-		ended <- Run(context.WithoutCancel(t.Context()), []string{"brokerlab", "lab", "logs", name, "web", "-f"}, Env{Stdout: followed, Stderr: io.Discard})
+		ended <- Run(context.WithoutCancel(t.Context()), []string{"brokerlab", "lab", "logs", name, "web", "-f"}, cli.Env{Stdout: followed, Stderr: io.Discard})
 	}()
 	becomes(t, followed.String, "begins\n")
 	if code, out, errs := commandLine(t, "", "lab", "restart", name, "web"); code != 0 {
@@ -89,38 +88,6 @@ func TestLogsAreFollowedUntilTheLabIsGone(t *testing.T) {
 	}
 	if code := <-ended; code != 0 {
 		t.Errorf("logs -f of a lab that is taken down = exit %d, want 0", code)
-	}
-}
-
-func TestTheLastLinesOfALogAreFoundWhateverItsSize(t *testing.T) {
-	t.Parallel()
-	var long strings.Builder
-	for i := range 9000 {
-		fmt.Fprintf(&long, "line %d\n", i)
-	}
-	for _, test := range []struct {
-		text string
-		n    int
-		want string
-	}{
-		{"", 3, ""},
-		{"a\nb\nc\n", 0, ""},
-		{"a\nb\nc\n", 1, "c\n"},
-		{"a\nb\nc", 2, "b\nc"},
-		{"a\n\n\n", 2, "\n\n"},
-		{"a\nb\n", 7, "a\nb\n"},
-		{"\n", 1, "\n"},
-		{long.String(), 1, "line 8999\n"},
-		{long.String(), 8999, strings.TrimPrefix(long.String(), "line 0\n")},
-	} {
-		f := strings.NewReader(test.text)
-		if err := seekLines(f, test.n); err != nil {
-			t.Fatal(err)
-		}
-		got, err := io.ReadAll(iotest.OneByteReader(f))
-		if err != nil || string(got) != test.want {
-			t.Errorf("the last %d lines of %.20q… = %.40q, %v, want %.40q", test.n, test.text, got, err, test.want)
-		}
 	}
 }
 

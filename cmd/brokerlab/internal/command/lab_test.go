@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/netlab"
 )
@@ -21,7 +22,7 @@ import (
 // The test binary is brokerlab itself where a lab starts it as its owner or as a broker.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && slices.Contains([]string{"lab", "broker", "connections"}, os.Args[1]) {
-		os.Exit(Run(context.Background(), os.Args, Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}))
+		os.Exit(Run(context.Background(), os.Args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}))
 	}
 	os.Exit(m.Run())
 }
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) {
 func commandLine(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err bytes.Buffer
-	code = Run(t.Context(), append([]string{"brokerlab"}, args...), Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &err})
+	code = Run(t.Context(), append([]string{"brokerlab"}, args...), cli.Env{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &err})
 	return code, out.String(), err.String()
 }
 
@@ -138,8 +139,8 @@ func TestLabCommandsTellWhatTheyDid(t *testing.T) {
 			t.Errorf("lab %v = %d, want %d, %q and %q:\n%s%s", step.args, code, step.code, step.stdout, step.stderr, stdout, stderr)
 		}
 		for line := range strings.Lines(stdout) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > helpWidth && !strings.Contains(line, file) { // the test's folder is long
-				t.Errorf("lab %v prints a line of more than %d columns: %s", step.args, helpWidth, line)
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > cli.HelpWidth && !strings.Contains(line, file) { // the test's folder is long
+				t.Errorf("lab %v prints a line of more than %d columns: %s", step.args, cli.HelpWidth, line)
 			}
 		}
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
 // answering is a fake broker that answers one request of our own.
@@ -112,7 +114,7 @@ func TestLimitsAsJSONHaveNullForWhatIsNoNumberAndNoLimit(t *testing.T) {
 	c := admintest.Start(t, answering(2, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(2) }),
 		&admintest.Broker{NodeID: 3})
 	got := run(t, "brokerlab", "limits", "show", "--bootstrap-server", c.Addr(0), "--format", "json")
-	var doc jsonLimits
+	var doc inspect.JSONLimits
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || got.code != 1 || len(doc.Brokers) != 1 || len(doc.Errors) != 1 || doc.Errors[0].NodeID != 3 {
 		t.Fatalf("limits show = %v, %+v, want one broker's and another's error", err, got)
 	}
@@ -150,7 +152,7 @@ func TestLimitsAreWatchedALineForEachListener(t *testing.T) {
 	}
 	got = run(t, "brokerlab", "limits", "watch", "--bootstrap-server", c.Addr(0), "--interval", "1ms", "--count", "2", "--format", "json")
 	for line := range strings.Lines(got.out) {
-		if err := json.Unmarshal([]byte(line), new(jsonLimits)); err != nil {
+		if err := json.Unmarshal([]byte(line), new(inspect.JSONLimits)); err != nil {
 			t.Errorf("%v in %q", err, line)
 		}
 	}
@@ -182,13 +184,13 @@ func TestHostileLimitsStayWithinTheTerminal(t *testing.T) {
 			t.Errorf("%s = %+v", args, got)
 		}
 		if strings.Contains(args, "json") {
-			if err := json.Unmarshal([]byte(got.out), new(jsonLimits)); err != nil {
+			if err := json.Unmarshal([]byte(got.out), new(inspect.JSONLimits)); err != nil {
 				t.Errorf("%s = %v, %s", args, err, got.out)
 			}
 			continue
 		}
 		for line := range strings.Lines(got.out) {
-			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > tableWidth && args == "show" {
+			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > cli.TableWidth && args == "show" {
 				t.Errorf("%s has a line of %d columns: %s", args, n, line)
 			}
 		}

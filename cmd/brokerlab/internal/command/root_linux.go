@@ -1,18 +1,26 @@
 package command
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/bench"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	runsuites "github.com/brokerlab/brokerlab/cmd/brokerlab/internal/run"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/serve"
+)
 
 // systemCommands are the subcommands that need Linux.
-func systemCommands() []func(Env) *cobra.Command {
-	return []func(Env) *cobra.Command{
-		newBroker, newEngine,
-		newLab,
-		newCheck,
-		newRun,
-		newBench,
-		newKernel,
-		newDoctor,
+func systemCommands() []func(cli.Env) *cobra.Command {
+	return []func(cli.Env) *cobra.Command{
+		serve.NewBroker, serve.NewEngine,
+		lab.New,
+		lab.NewCheck,
+		runsuites.New,
+		bench.New,
+		lab.NewKernel,
+		lab.NewDoctor,
 		newDocs,
-		newFleet, newFleetWorker,
+		bench.NewFleet, bench.NewFleetWorker,
 	}
 }

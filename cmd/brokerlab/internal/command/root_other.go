@@ -7,13 +7,17 @@ import (
 	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // systemCommands stand for the subcommands that need Linux, and say so.
-func systemCommands() []func(Env) *cobra.Command {
-	var all []func(Env) *cobra.Command
+func systemCommands() []func(cli.Env) *cobra.Command {
+	var all []func(cli.Env) *cobra.Command
 	for _, c := range [][2]string{
 		{"broker", "Run a Kafka broker"},
+		{"engine", "Run the engine that the brokers of a cluster share"},
+		{"bench", "Benchmark a broker's connection limits"},
 		{"lab", "Build network labs: brokers, and client subnets in IPv4 and IPv6"},
 		{"check", "Ask whether a lab or cluster decides about access as a lab file expects"},
 		{"run", "Run suites of promises against brokers in a lab"},
@@ -21,7 +25,7 @@ func systemCommands() []func(Env) *cobra.Command {
 		{"kernel", "What the kernel itself counts of connections"},
 		{"doctor", "Try what brokerlab needs of this machine"},
 	} {
-		all = append(all, func(Env) *cobra.Command { return needsLinux(c[0], c[1]) })
+		all = append(all, func(cli.Env) *cobra.Command { return needsLinux(c[0], c[1]) })
 	}
 	return all
 }
@@ -33,7 +37,7 @@ func needsLinux(name, short string) *cobra.Command {
 		Short:              short + " (needs Linux)",
 		Long:               linuxOnly(name),
 		DisableFlagParsing: true,
-		RunE:               func(*cobra.Command, []string) error { return &ExitError{Code: 2, Err: errors.New(linuxOnly(name))} },
+		RunE:               func(*cobra.Command, []string) error { return &cli.ExitError{Code: 2, Err: errors.New(linuxOnly(name))} },
 	}
 }
 

@@ -2,11 +2,9 @@ package command
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/runner"
 )
 
@@ -82,68 +80,6 @@ func TestRunListsWhatItWouldSkipAgainstATarget(t *testing.T) {
 	}
 }
 
-func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
-	r := &report.Report{Totals: report.Totals{Specs: 42, Passed: 40, Failed: 1, Skipped: 1}}
-	const lacking = "Apache Kafka 4.4.0 has no list of connections (KIP-1329)"
-	for i := range 42 {
-		s := report.Spec{Suite: "listing", Name: fmt.Sprint(i, strings.Repeat(" wörter", 40)), State: report.Passed, Seconds: 1}
-		s.Figures = []report.Figure{{Name: strings.Repeat("figure ", 20), Value: 0.5, Unit: "ms"}}
-		switch i {
-		case 40:
-			s.State, s.Message = report.Failed, "expected\nto equal"
-		case 41:
-			s.State, s.Message, s.Lacks = report.Skipped, lacking, report.LackTarget
-		}
-		r.Specs = append(r.Specs, s)
-	}
-	var b strings.Builder
-	if err := printSummary(&b, r); err != nil {
-		t.Fatal(err)
-	}
-	if err := printBroken(&b, r, "report"); err != nil {
-		t.Fatal(err)
-	}
-	lines := strings.Split(b.String(), "\n")
-	if len(lines) > 40 {
-		t.Errorf("the summary has %d lines, want at most 40:\n%s", len(lines), b.String())
-	}
-	for _, line := range lines {
-		if len([]rune(line)) > summaryWidth {
-			t.Errorf("the summary has a line of more than %d columns: %s", summaryWidth, line)
-		}
-	}
-	for _, want := range []string{"Broken:\n  listing: 40 ", "      expected\n", "40 kept, 1 BROKEN, 1 skipped", "Skipped against this target:\n  1: " + lacking} {
-		if !strings.Contains(b.String(), want) {
-			t.Errorf("the summary lacks %q:\n%s", want, b.String())
-		}
-	}
-}
-
-func TestTheEndOfARunSaysWhatBrokeAndWhereToLook(t *testing.T) {
-	r := &report.Report{Totals: report.Totals{Specs: 2, Passed: 1, Failed: 1}, Specs: []report.Spec{
-		{Suite: "listing", Name: "is kept", State: report.Passed},
-		{
-			Suite: "listing", Name: "breaks", State: report.Failed, Message: "Expected\n  1", Attempts: 3,
-			Folder: "failed/breaks-spec-1-1", Lab: "spec-1-1",
-		},
-	}}
-	var out strings.Builder
-	if err := printBroken(&out, r, "dir"); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"report: dir/report.html\n", "listing: breaks\n", "Expected\n", "attempt 3", "saved in dir/failed/breaks-spec-1-1",
-		"brokerlab lab exec spec-1-1 ops -- ", "brokerlab lab down spec-1-1\n",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("printBroken = %q, want %q in it", out.String(), want)
-		}
-	}
-	if strings.Contains(out.String(), "is kept") {
-		t.Errorf("printBroken = %q, want only what broke", out.String())
-	}
-}
-
 func TestTheShardsOfARunAreTheWholeRun(t *testing.T) {
 	list := func(args ...string) []runner.Promise {
 		t.Helper()
@@ -160,18 +96,5 @@ func TestTheShardsOfARunAreTheWholeRun(t *testing.T) {
 	}
 	if sum != len(whole) {
 		t.Errorf("four shards have %d promises, want %d", sum, len(whole))
-	}
-}
-
-func TestAFigureKeepsItsNumberInANarrowLine(t *testing.T) {
-	for want, f := range map[string]report.Figure{
-		"fenced: 3.012 s":          {Name: "fenced", Value: 3.012345678, Unit: "s"},
-		"records: 1234567":         {Name: "records", Value: 1234567},
-		"served: 50 (kernel)":      {Name: "served", Value: 50, Note: "kernel"},
-		"until no clie…: 3450 ms…": {Name: "until no client is told", Value: 3450, Unit: "ms", Note: "clients"},
-	} {
-		if got := figureLine(f, 24); got != want {
-			t.Errorf("figureLine(%+v) = %q, want %q", f, got, want)
-		}
 	}
 }

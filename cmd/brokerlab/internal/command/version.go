@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
 // build is what this binary is and where it runs: what a report of a fault needs.
@@ -22,8 +24,8 @@ type build struct {
 	Kernel   string `json:"kernel,omitempty"` // that runs now
 }
 
-func newVersion(env Env) *cobra.Command {
-	var f format
+func newVersion(env cli.Env) *cobra.Command {
+	var f cli.Format
 	c := &cobra.Command{
 		Use:     "version",
 		Short:   "Print what this binary was built from and the kernel that it runs on",
@@ -32,18 +34,18 @@ func newVersion(env Env) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			b := thisBuild()
-			if f == formatJSON {
-				return printJSON(env.Stdout, b)
+			if f == cli.FormatJSON {
+				return cli.PrintJSON(env.Stdout, b)
 			}
 			return b.print(env.Stdout)
 		},
 	}
-	addFormat(c, &f)
+	cli.AddFormat(c, &f)
 	return c
 }
 
 func thisBuild() build {
-	b := build{Version: softwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	b := build{Version: cli.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			switch s.Key {

@@ -1,0 +1,20 @@
+//go:build linux
+
+package bench
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+func New(env cli.Env) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "bench",
+		Short:   "Measure brokers of any make",
+		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000`,
+		Args:    cobra.NoArgs,
+	}
+	c.AddCommand(newBenchConnections(env))
+	return c
+}

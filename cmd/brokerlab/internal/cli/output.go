@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+)
+
+// Format is the value of --format.
+type Format string
+
+const (
+	FormatTable Format = "table"
+	FormatJSON  Format = "json"
+)
+
+// String, Set and Type make format a flag that refuses other words.
+func (f *Format) String() string { return string(*f) }
+
+// Set takes table or json.
+func (f *Format) Set(s string) error {
+	switch Format(s) {
+	case FormatTable, FormatJSON:
+		*f = Format(s)
+		return nil
+	}
+	return fmt.Errorf("%q is not a format: use table or json", s)
+}
+
+// Type names the value in --help.
+func (*Format) Type() string { return "table|json" }
+
+// AddFormat gives c the flag --format.
+func AddFormat(c *cobra.Command, f *Format) {
+	*f = FormatTable
+	c.Flags().Var(f, "format", "how to print")
+}
+
+// PrintJSON writes v indented, one document.
+func PrintJSON(w io.Writer, v any) error {
+	return encodeJSON(w, v, "  ")
+}
+
+// PrintJSONLine writes v on one line.
+func PrintJSONLine(w io.Writer, v any) error { return encodeJSON(w, v, "") }
+
+func encodeJSON(w io.Writer, v any, indent string) error {
+	e := json.NewEncoder(JSONWriter{w})
+	e.SetIndent("", indent)
+	return e.Encode(v)
+}
+
+// JSONWriter passes JSON on with what steers a terminal escaped. A document, or a line of a log, comes in one piece.
+type JSONWriter struct{ W io.Writer }
+
+func (j JSONWriter) Write(doc []byte) (int, error) {
+	if _, err := j.W.Write(aclfile.EscapeJSON(doc)); err != nil {
+		return 0, err
+	}
+	return len(doc), nil
+}
+
+// Plural is a number of things.
+func Plural(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	if strings.HasSuffix(what, "x") {
+		return fmt.Sprintf("%d %ses", n, what)
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// Prefixes by which sources are added up.
+const (
+	PrefixBits4 = 24
+	PrefixBits6 = 64
+)
+
+// Refresh clears a terminal and goes to its upper left corner.
+const Refresh = "\x1b[H\x1b[2J"
+
+// IsTerminal tells whether w is a terminal: only there may output carry colour, or refresh in place.
+func IsTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// Columns appends rows of cells as a table; flags are tabwriter's.
+func Columns(text *strings.Builder, rows [][]string, flags uint) {
+	var table strings.Builder
+	t := tabwriter.NewWriter(&table, 0, 0, 2, ' ', flags)
+	for _, r := range rows {
+		line := strings.Join(r, "\t")
+		if flags&tabwriter.AlignRight != 0 {
+			line += "\t" // what is not ended is not aligned
+		}
+		_, _ = io.WriteString(t, line+"\n") // a builder takes everything
+	}
+	_ = t.Flush()
+	for line := range strings.Lines(table.String()) { // empty cells at an end are padded, too
+		text.WriteString(strings.TrimRight(line, " \n") + "\n")
+	}
+}

@@ -1,0 +1,303 @@
+package inspect
+
+import (
+	"bufio"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// jsonList is the document of --format json. Errors are those of brokers that did not answer.
+type jsonList[T any] struct {
+	Connections []T             `json:"connections"`
+	Total       *int            `json:"total,omitempty"` // connections before --limit, where that has left some out
+	Errors      []cli.JSONError `json:"errors"`
+}
+
+// JSONConnection is one connection of ListClientConnections; what the broker does not know is null.
+type JSONConnection struct {
+	NodeID           int32   `json:"nodeId"`
+	ConnectionID     string  `json:"connectionId"`
+	Principal        *string `json:"principal"`
+	PrincipalType    *string `json:"principalType"`
+	ClientAddress    string  `json:"clientAddress"`
+	ClientPort       int32   `json:"clientPort"`
+	ListenerName     string  `json:"listenerName"`
+	SecurityProtocol string  `json:"securityProtocol"`
+	SoftwareName     *string `json:"softwareName"`
+	SoftwareVersion  *string `json:"softwareVersion"`
+	ConnectedSince   *string `json:"connectedSince"`
+}
+
+// printList prints the list of KIP-1329; where more than one broker was asked, with a column before it that names the broker, but for
+// the script, whose table is the KIP's.
+func (o *connectionsOptions) printList(env cli.Env, rows []admin.ClientConnection, total int, err error) error {
+	if o.format == cli.FormatJSON {
+		list := jsonList[JSONConnection]{Connections: make([]JSONConnection, len(rows)), Total: cutTotal(len(rows), total), Errors: cli.JSONErrors(err)}
+		for i := range rows {
+			list.Connections[i] = jsonOf(&rows[i])
+		}
+		return cli.PrintJSON(env.Stdout, list)
+	}
+	const gap = 2 // spaces between the widest value of a column and the next column
+	w := tabwriter.NewWriter(env.Stdout, 0, 0, gap, ' ', 0)
+	cells := []string{"CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE", "CONNECTED-SINCE"}
+	if len(rows) == 0 && err != nil {
+		return nil //nolint:nilerr // the errors say all that there is
+	}
+	several := !o.script && (err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID }))
+	node := "NODE"
+	for i := -1; i < len(rows); i++ {
+		if i >= 0 {
+			r := &rows[i]
+			node = strconv.Itoa(int(r.NodeID))
+			cells = []string{
+				cli.Shown(r.ConnectionID), cli.Shown(r.Principal), cli.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
+				cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
+			}
+		}
+		if several {
+			cells = slices.Insert(cells, 0, node)
+		}
+		if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
+			return err
+		}
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	return noteCut(env, len(rows), total, "connections")
+}
+
+func jsonOf(r *admin.ClientConnection) JSONConnection {
+	return JSONConnection{
+		NodeID:           r.NodeID,
+		ConnectionID:     r.ConnectionID,
+		Principal:        orNull(r.Principal),
+		PrincipalType:    orNull(r.PrincipalType),
+		ClientAddress:    r.ClientAddress,
+		ClientPort:       r.ClientPort,
+		ListenerName:     r.ListenerName,
+		SecurityProtocol: r.SecurityProtocol,
+		SoftwareName:     orNull(r.SoftwareName),
+		SoftwareVersion:  orNull(r.SoftwareVersion),
+		ConnectedSince:   cli.Timestamp(r.ConnectedSince),
+	}
+}
+
+// JSONWide is one connection of DescribeConnections: what KIP-1329 has, and what each source adds.
+type JSONWide struct {
+	JSONConnection
+
+	LocalAddress string      `json:"localAddress"`
+	LocalPort    int32       `json:"localPort"`
+	ClientID     *string     `json:"clientId"`
+	State        string      `json:"state"`
+	LastActive   *string     `json:"lastActive"`
+	IdleMillis   int64       `json:"idleMs"`
+	BytesIn      int64       `json:"bytesIn"`
+	BytesOut     int64       `json:"bytesOut"`
+	SocketCookie uint64      `json:"socketCookie"`
+	TLS          *jsonTLS    `json:"tls"`
+	SASL         *jsonSASL   `json:"sasl"`
+	Kernel       *jsonKernel `json:"kernel"`
+	KernelSource string      `json:"kernelSource"`
+	KernelWhy    string      `json:"kernelWhy"`
+
+	Config *jsonConfigLink `json:"config"` // null where the broker keeps none of its client
+}
+
+type jsonTLS struct {
+	Version      string  `json:"version"`
+	CipherSuite  string  `json:"cipherSuite"`
+	ServerName   string  `json:"serverName"`
+	PeerSubject  string  `json:"peerSubject"`
+	PeerSerial   string  `json:"peerSerial"`
+	PeerNotAfter *string `json:"peerNotAfter"`
+}
+
+type jsonSASL struct {
+	Mechanism          string  `json:"mechanism"`
+	AuthenticatedSince *string `json:"authenticatedSince"`
+}
+
+type jsonKernel struct {
+	State     string `json:"state"`
+	Protocol  string `json:"protocol"`
+	RTTMicros int64  `json:"rttMicros"`
+	BytesIn   uint64 `json:"bytesIn"`
+	BytesOut  uint64 `json:"bytesOut"`
+}
+
+// printWide prints all that is known of each connection, one block each.
+func (o *connectionsOptions) printWide(env cli.Env, rows []admin.Connection, links configLinks, total int, err error) error {
+	if o.format == cli.FormatJSON {
+		list := jsonList[JSONWide]{Connections: make([]JSONWide, len(rows)), Total: cutTotal(len(rows), total), Errors: cli.JSONErrors(err)}
+		for i := range rows {
+			list.Connections[i] = jsonWideOf(&rows[i])
+			list.Connections[i].Config = links.json(&rows[i])
+		}
+		return cli.PrintJSON(env.Stdout, list)
+	}
+	w := bufio.NewWriter(env.Stdout)
+	for i := range rows {
+		writeBlock(w, &rows[i], links.text(&rows[i]))
+	}
+	if err := w.Flush(); err != nil { // remembers the first error
+		return err
+	}
+	return noteCut(env, len(rows), total, "connections")
+}
+
+// listedOf is a connection in the shape of KIP-1329.
+func listedOf(r *admin.Connection) admin.ClientConnection {
+	return admin.ClientConnection{
+		NodeID: r.NodeID,
+		ListClientConnectionsResponseConnection: protocol.ListClientConnectionsResponseConnection{
+			ConnectionID: r.ConnectionID, Principal: r.Principal, PrincipalType: r.PrincipalType, ClientAddress: r.ClientAddress,
+			ClientPort: r.ClientPort, ListenerName: r.ListenerName, SecurityProtocol: r.SecurityProtocol,
+			SoftwareName: r.SoftwareName, SoftwareVersion: r.SoftwareVersion, ConnectedSince: r.ConnectedSince,
+		},
+	}
+}
+
+// wideColumns are what --wide can be sorted by.
+func wideColumns() []column[admin.Connection] {
+	return append(
+		listColumns(listedOf),
+		by("client-id", func(r *admin.Connection) string {
+			if r.ClientID == nil {
+				return ""
+			}
+			return *r.ClientID
+		}),
+		by("state", func(r *admin.Connection) string { return r.State }),
+		by("idle", func(r *admin.Connection) int64 { return r.IdleMillis }),
+		by("in", func(r *admin.Connection) int64 { return r.BytesIn }),
+		by("out", func(r *admin.Connection) int64 { return r.BytesOut }),
+		by("rtt", func(r *admin.Connection) int64 {
+			if r.Kernel == nil {
+				return 0
+			}
+			return r.Kernel.RTTMicros
+		}),
+		by("certificate-until", func(r *admin.Connection) int64 {
+			if r.TLS == nil {
+				return 0
+			}
+			return r.TLS.PeerNotAfter
+		}),
+	)
+}
+
+func jsonWideOf(r *admin.Connection) JSONWide {
+	listed := listedOf(r)
+	row := JSONWide{
+		JSONConnection: jsonOf(&listed),
+		LocalAddress:   r.LocalAddress, LocalPort: r.LocalPort, ClientID: r.ClientID, State: r.State,
+		LastActive: cli.Timestamp(r.LastActive), IdleMillis: r.IdleMillis, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
+		SocketCookie: r.SocketCookie, KernelSource: r.KernelSource, KernelWhy: r.KernelWhy,
+	}
+	if t := r.TLS; t != nil {
+		row.TLS = &jsonTLS{
+			Version: t.ProtocolVersion, CipherSuite: t.CipherSuite, ServerName: t.ServerName,
+			PeerSubject: t.PeerSubject, PeerSerial: t.PeerSerial, PeerNotAfter: cli.Timestamp(t.PeerNotAfter),
+		}
+	}
+	if s := r.SASL; s != nil {
+		row.SASL = &jsonSASL{Mechanism: s.Mechanism, AuthenticatedSince: cli.Timestamp(s.AuthenticatedSince)}
+	}
+	if k := r.Kernel; k != nil {
+		row.Kernel = &jsonKernel{State: k.State, Protocol: k.Protocol, RTTMicros: k.RTTMicros, BytesIn: k.BytesIn, BytesOut: k.BytesOut}
+	}
+	return row
+}
+
+// writeBlock writes one connection: a line that names it, then a line for each source with what that source knows. The
+// writer keeps the first error for Flush.
+func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
+	line := func(source string, facts ...string) {
+		w.WriteString(cli.Pad(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // Flush returns it
+	}
+	line("node "+strconv.Itoa(int(r.NodeID)), cli.Shown(r.ConnectionID), cli.Shown(r.Principal))
+	client := cli.Unknown
+	if r.ClientID != nil {
+		client = cli.Shown(*r.ClientID)
+	}
+	line("  broker", cli.Shown(r.State), cli.Shown(r.ListenerName)+" ("+cli.Shown(r.SecurityProtocol)+")",
+		"software "+software(r.SoftwareName, r.SoftwareVersion), "client-id "+client)
+	line("", "since "+since(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
+		"in "+byteCount(uint64(max(r.BytesIn, 0))), "out "+byteCount(uint64(max(r.BytesOut, 0))))
+	if t := r.TLS; t != nil {
+		line("  tls", cli.Shown(t.ProtocolVersion), cli.Shown(t.CipherSuite), "server-name "+cli.Shown(t.ServerName))
+		if t.PeerSubject != "" {
+			line("", "peer "+cli.Shown(t.PeerSubject), "serial "+cli.Shown(t.PeerSerial), "until "+since(t.PeerNotAfter))
+		}
+	}
+	if s := r.SASL; s != nil {
+		line("  sasl", cli.Shown(s.Mechanism), "since "+since(s.AuthenticatedSince))
+	}
+	if config != "" {
+		line("  config", config)
+	}
+	switch k := r.Kernel; {
+	case k != nil:
+		rtt := cli.Unknown
+		if k.RTTMicros > 0 {
+			rtt = (time.Duration(k.RTTMicros) * time.Microsecond).String()
+		}
+		line("  kernel", cli.Shown(k.State), "carries "+cli.Shown(k.Protocol), "rtt "+rtt, "in "+byteCount(k.BytesIn),
+			"out "+byteCount(k.BytesOut), "("+cli.Shown(r.KernelSource)+")")
+	case r.KernelWhy != "":
+		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelWhy)+")")
+	default:
+		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelSource)+")")
+	}
+}
+
+func software(name, version string) string {
+	switch {
+	case name == "":
+		return cli.Unknown
+	case version == "":
+		return cli.Shown(name)
+	}
+	return cli.Shown(name) + "/" + cli.Shown(version)
+}
+
+// since prints milliseconds since 1970 to the second, as KIP-1329's table does; 0 is not known.
+func since(millis int64) string {
+	if millis == 0 {
+		return cli.Unknown
+	}
+	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
+}
+
+func orNull(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+// byteCount prints a number of bytes in three digits or so.
+func byteCount(n uint64) string {
+	const step = 1024
+	if n < step {
+		return strconv.FormatUint(n, 10) + " B"
+	}
+	f := float64(n)
+	for _, unit := range []string{"KiB", "MiB", "GiB"} {
+		if f /= step; f < step {
+			return strconv.FormatFloat(f, 'f', 1, 64) + " " + unit
+		}
+	}
+	return strconv.FormatFloat(f/step, 'f', 1, 64) + " TiB"
+}

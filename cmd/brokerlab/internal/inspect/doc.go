@@ -1,0 +1,2 @@
+// Package inspect implements the commands that show the state of running brokers: connections, clients, limits and cluster.
+package inspect

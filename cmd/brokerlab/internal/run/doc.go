@@ -1,0 +1,2 @@
+// Package run implements brokerlab run, which runs scenario suites and prints their summary.
+package run

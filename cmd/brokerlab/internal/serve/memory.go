@@ -1,0 +1,72 @@
+//go:build linux
+
+package serve
+
+import (
+	"context"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// How a process tells that a burst is over: nothing much was allocated for a while after much was.
+const (
+	memoryTick  = time.Second
+	memoryQuiet = 1 << 20  // bytes allocated in a tick that is quiet
+	memoryBurst = 16 << 20 // bytes allocated since memory was last given back
+	// memoryKept is how often large buffers alone are given back at most. Records in bulk pass through a few of them and allocate
+	// nothing else, so their ticks are quiet, and what is given back is asked for again at once.
+	memoryKept = 30 * time.Second
+)
+
+// returnMemory gives the memory that a burst of connections has used back to the system once the burst is over, until ctx
+// ends. Handshakes of thousands of clients leave garbage that Go would keep for minutes when nothing more is allocated:
+// operators would see it as the cost of idle connections. Starting is such a burst too: the kernel's types alone, which BPF
+// programs are fitted to, are megabytes. It is for processes, not libraries: it collects for the whole.
+func returnMemory(ctx context.Context) {
+	tick := time.NewTicker(memoryTick)
+	defer tick.Stop()
+	last, returned := allocated(), allocation{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		now := allocated()
+		if now.endsBurst(last, returned) {
+			// A second collection frees what the first only moved to the victims of sync.Pool.
+			debug.FreeOSMemory()
+			debug.FreeOSMemory()
+			now = allocated()
+			returned = now
+		}
+		last = now
+	}
+}
+
+// allocation is how many bytes were ever allocated on the heap at some time: in all, and for objects of up to 32 KB.
+type allocation struct {
+	at         time.Time
+	all, small uint64
+}
+
+// endsBurst tells whether memory is to be given back, a tick after last. returned is zero if it never was.
+func (a allocation) endsBurst(last, returned allocation) bool {
+	burst := a.small - returned.small
+	if a.at.Sub(returned.at) >= memoryKept {
+		burst = a.all - returned.all
+	}
+	return a.all-last.all < memoryQuiet && (returned.at.IsZero() || burst > memoryBurst)
+}
+
+func allocated() allocation {
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs-by-size:bytes"}}
+	metrics.Read(samples)
+	a := allocation{at: time.Now(), all: samples[0].Value.Uint64()}
+	sizes := samples[1].Value.Float64Histogram()
+	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // the last has all that are larger
+		a.small += n * uint64(sizes.Buckets[i+1]-1)
+	}
+	return a
+}
