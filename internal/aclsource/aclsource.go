@@ -1,0 +1,141 @@
+// Package aclsource loads everything that decides access: ACLs from files or from a live cluster, the broker properties and
+// the Kafka version.
+package aclsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+)
+
+// Options say where a setup comes from. Exactly one of Files and Cluster must be set.
+type Options struct {
+	Files  []string  // "-" is Stdin
+	Format string    // of all files; "" detects each file's format
+	Stdin  io.Reader // read only for "-"
+
+	Cluster     *kgo.Client // the caller closes it, and bounds the requests with the context
+	ClusterName string      // for messages, usually the bootstrap servers
+
+	Properties    string   // path of a server.properties file, or ""
+	Overrides     []string // KEY=VALUE; they replace values of Properties
+	SuperUsers    string   // added to super.users
+	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
+	KafkaVersion  string   // the value of --kafka-version, or ""
+
+	// CopyOnly is for callers that do not evaluate the ACLs. A live cluster is then not asked for its version.
+	CopyOnly bool
+}
+
+// Setup is everything that decides access.
+type Setup struct {
+	From    string        // the files, or the cluster's name
+	ACLs    []acl.Binding // as stored, in the order of the files; evaluate them through [Setup.Policy]
+	Entries []Entry       // the same ACLs with their places
+
+	Config        *serverconfig.Config // never nil; Kafka's defaults without properties
+	SuperUsers    map[string]struct{}  // those of Config and of the options
+	AllowEveryone bool                 // by Config or by the options
+	Version       kafkaversion.Version
+	Warnings      []string // for standard error
+}
+
+// Policy returns the setup for evaluation under its Kafka version. Before 4.4 the CIDR hosts of the policy are marked: see
+// [acl.WithoutCIDRMatching].
+func (s *Setup) Policy() *audit.Policy {
+	return &audit.Policy{Rules: s.Version.Effective(s.ACLs), SuperUsers: s.SuperUsers, AllowEveryone: s.AllowEveryone}
+}
+
+// Load reads a setup. The error joins the problems of all files.
+func Load(ctx context.Context, o Options) (*Setup, error) {
+	if (o.Cluster == nil) == (len(o.Files) == 0) {
+		return nil, errors.New("the ACLs must come from either files or a cluster")
+	}
+	s := &Setup{From: strings.Join(o.Files, ", ")}
+	settingsErr := s.readSettings(o)
+	entries, warnings, filesErr := ReadFiles(o.Files, o.Format, o.Stdin)
+	if err := errors.Join(settingsErr, filesErr); err != nil {
+		return nil, err
+	}
+	s.Entries, s.ACLs, s.Warnings = entries, Bindings(entries), append(s.Warnings, warnings...)
+	var err error
+	if o.Cluster == nil {
+		s.Version, err = kafkaversion.ForFiles(o.KafkaVersion, s.Config.Properties)
+	} else {
+		err = s.readCluster(ctx, o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Setup) readSettings(o Options) (err error) {
+	if s.Config, err = serverconfig.Load(o.Properties, o.Overrides); err != nil {
+		return err
+	}
+	s.Warnings = slices.Concat(s.Config.Warnings, authorizerWarnings(s.Config))
+	s.AllowEveryone = o.AllowEveryone || s.Config.AllowEveryone
+	var errs []error
+	if s.SuperUsers, err = acl.ParseSuperUsers(s.Config.SuperUsers); err != nil {
+		errs = append(errs, fmt.Errorf("%s: super.users: %w", s.Config.Where("super.users"), err))
+	}
+	more, err := acl.ParseSuperUsers(o.SuperUsers)
+	if err != nil {
+		errs = append(errs, fmt.Errorf("--super-users: %w", err))
+	}
+	maps.Copy(s.SuperUsers, more)
+	return errors.Join(errs...)
+}
+
+// authorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
+func authorizerWarnings(c *serverconfig.Config) []string {
+	switch c.Authorizer {
+	case "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer":
+		return nil
+	case "":
+		if !c.ListenersSet { // a fragment
+			return nil
+		}
+		return []string{"the properties set listeners but no authorizer.class.name: such a broker ignores ACLs and allows every request; " +
+			"the results assume Kafka's StandardAuthorizer"}
+	}
+	return []string{fmt.Sprintf("authorizer.class.name is %.100q, which may decide differently: the results assume Kafka's StandardAuthorizer", c.Authorizer)}
+}
+
+func (s *Setup) readCluster(ctx context.Context, o Options) (err error) {
+	s.From = o.ClusterName
+	if s.ACLs, err = admin.New(o.Cluster).DescribeACLs(ctx); err != nil {
+		return fmt.Errorf("ask %s for its ACLs: %w", o.ClusterName, err)
+	}
+	s.Entries = make([]Entry, len(s.ACLs))
+	for i, b := range s.ACLs {
+		s.Entries[i].Binding = b
+	}
+	if o.CopyOnly {
+		s.Version = kafkaversion.Default()
+		return nil
+	}
+	version, warnings, err := kafkaversion.ForCluster(ctx, o.Cluster, o.ClusterName, o.KafkaVersion)
+	if err != nil {
+		return err
+	}
+	if version.Mixed && o.KafkaVersion == "" && acl.CountCIDR(s.ACLs) > 0 {
+		return fmt.Errorf("%s; the cluster has CIDR ACLs, so decisions depend on the broker: select one side with --kafka-version",
+			strings.Join(warnings, "; "))
+	}
+	s.Version, s.Warnings = version, append(s.Warnings, warnings...)
+	return nil
+}
