@@ -25,9 +25,9 @@ func Detect(name string, head []byte) (Format, error) {
 	case ".txt":
 		return KafkaACLs, nil
 	case ".tf":
-		return "", fmt.Errorf("%s: Terraform source files are not supported. %s", name, pullState)
+		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, pullState)
 	}
-	return "", fmt.Errorf("%s: fits no format by its name and content (supported: %s). %s", name, formatNames(), listInstead)
+	return "", fmt.Errorf("%s: fits no format by its name and content (supported: %s): %s", name, formatNames(), listInstead)
 }
 
 // formatOfContent is empty where the content does not tell.

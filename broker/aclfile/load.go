@@ -27,7 +27,7 @@ const (
 
 // Next steps that several messages name.
 const (
-	listInstead = "Save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
+	listInstead = "save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
 	splitFile   = "split it into several files"
 )
 
@@ -208,7 +208,7 @@ func (p *reading) err(f Format) error {
 		problems = append(problems[:most], fmt.Errorf("%s: more problems are not shown", p.name))
 	}
 	if len(p.entries) == 0 && !p.advised {
-		problems = append(problems, fmt.Errorf("%s was read as format %s. Is it in none of the formats %s? %s", p.name, f, formatNames(), listInstead))
+		problems = append(problems, fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s", p.name, f, formatNames(), listInstead))
 	}
 	return errors.Join(problems...)
 }

@@ -58,7 +58,7 @@ func (s *strimziReader) resource(n *yaml.Node, depth int) {
 			s.resource(item, depth+1)
 		}
 	case kind == "":
-		s.refuse(n.Line, "not a Strimzi KafkaUser: the document has no kind. Files of JulieOps, kafka-gitops, topicctl and similar tools are not supported. %s", listInstead)
+		s.refuse(n.Line, "not a Strimzi KafkaUser: the document has no kind. Files of JulieOps, kafka-gitops, topicctl and similar tools are not supported: %s", listInstead)
 	default:
 		s.otherKind(n, kind, fields)
 	}
@@ -75,7 +75,7 @@ func (s *strimziReader) otherKind(n *yaml.Node, kind string, fields mapping) {
 		s.refuse(n.Line, "unknown kind %q, whose ACLs would be left out: write KafkaUser", shorten(kind))
 	case named || s.findACLs(n, true) != nil:
 		if s.once("kind " + kind) {
-			s.refuse(n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser). %s", shorten(kind), listInstead)
+			s.refuse(n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser): %s", shorten(kind), listInstead)
 		}
 	case kind == "Kafka":
 		if at := s.find(n, func(key string, value *yaml.Node) bool { return key == "superUsers" && len(value.Content) > 0 }); at != nil {

@@ -38,7 +38,7 @@ type confluentACL struct {
 	} `json:"kafka_cluster"`
 }
 
-const pullState = "Save the state with `terraform state pull > acls.tfstate` and use that file"
+const pullState = "save the state with `terraform state pull > acls.tfstate` and use that file"
 
 // stateReader reads the ACL resources of a Terraform state.
 type stateReader struct {
@@ -64,7 +64,7 @@ func (p *reading) terraform(text []byte) {
 	switch {
 	case len(p.problems) > 0:
 	case version != "4" || !seen:
-		p.refuse(1, "not a Terraform state of version 4 with a list of resources (version is %q). %s. Without Terraform: %s", shorten(version), pullState, listInstead)
+		p.refuse(1, "not a Terraform state of version 4 with a list of resources (version is %q): %s, or %s", shorten(version), pullState, listInstead)
 	case s.clusters.several():
 		p.refuse(s.clusters.line, "the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.clusters)
 	case s.providers.several():
@@ -116,7 +116,7 @@ func (s *stateReader) otherResource(line int, kind string, resource []byte) {
 		s.problem(line, "a resource has no type")
 	case ofKafka && has("_acl"), has("manifest") && bytes.Contains(resource, []byte("KafkaUser")):
 		if s.once(kind) {
-			s.refuse(line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl). %s", shorten(kind), listInstead)
+			s.refuse(line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl): %s", shorten(kind), listInstead)
 		}
 	case ofKafka && (has("role_binding") || bytes.Contains(resource, []byte(`"permission`))):
 		if s.once(kind) {
