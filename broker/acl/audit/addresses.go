@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"math/bits"
 	"net/netip"
 	"slices"
 
@@ -14,33 +15,44 @@ type Range struct {
 
 // String is the range as people read it: every IPv4 address, a CIDR range, one address, or first-last.
 func (r Range) String() string {
-	prefixes := r.Prefixes()
+	prefix, single := r.prefix()
 	switch {
 	case r.First == r.Last:
 		return acl.HostText(r.First)
-	case len(prefixes) == 1 && prefixes[0].Bits() == 0 && r.First.Is4():
+	case single && prefix.Bits() == 0 && r.First.Is4():
 		return "every IPv4 address"
 	case r.First == netip.IPv6Unspecified() && r.Last == lastOf(netip.PrefixFrom(r.First, 0)):
 		return "every IPv6 address"
-	case len(prefixes) == 1:
-		return prefixes[0].String()
+	case single:
+		return prefix.String()
 	}
 	return r.First.String() + "-" + r.Last.String()
+}
+
+// prefix returns the CIDR range that is exactly the range, if there is one.
+func (r Range) prefix() (netip.Prefix, bool) {
+	first, last := r.First.As16(), r.Last.As16()
+	free := 0
+	for i := range first {
+		free += bits.OnesCount8(first[i] ^ last[i])
+	}
+	p := netip.PrefixFrom(r.First, r.First.BitLen()-free)
+	return p, p.IsValid() && rangeOf(p) == r
 }
 
 // Prefixes is the smallest set of CIDR ranges that is the range.
 func (r Range) Prefixes() []netip.Prefix {
 	var all []netip.Prefix
 	for at := r.First; at.IsValid() && at.Compare(r.Last) <= 0; {
-		bits := at.BitLen()
-		for bits > 0 {
-			wider := netip.PrefixFrom(at, bits-1)
+		length := at.BitLen()
+		for length > 0 {
+			wider := netip.PrefixFrom(at, length-1)
 			if wider.Masked().Addr() != at || lastOf(wider).Compare(r.Last) > 0 {
 				break
 			}
-			bits--
+			length--
 		}
-		p := netip.PrefixFrom(at, bits)
+		p := netip.PrefixFrom(at, length)
 		all = append(all, p)
 		at = lastOf(p).Next()
 	}
@@ -48,12 +60,14 @@ func (r Range) Prefixes() []netip.Prefix {
 }
 
 func lastOf(p netip.Prefix) netip.Addr {
-	b := p.Masked().Addr().AsSlice()
-	for i := p.Bits(); i < len(b)*8; i++ {
-		b[i/8] |= 0x80 >> (i % 8)
+	b := p.Addr().As16()
+	for i, free := 15, p.Addr().BitLen()-p.Bits(); free > 0; i, free = i-1, free-8 {
+		b[i] |= 0xff >> max(8-free, 0)
 	}
-	last, _ := netip.AddrFromSlice(b)
-	return last
+	if p.Addr().Is4() {
+		return netip.AddrFrom4([4]byte(b[12:]))
+	}
+	return netip.AddrFrom16(b)
 }
 
 func rangeOf(p netip.Prefix) Range { return Range{p.Masked().Addr(), lastOf(p)} }
@@ -76,9 +90,14 @@ func union(ranges []Range) []Range {
 	return all
 }
 
+// mappedPrefix is ::ffff:0:0/96.
+func mappedPrefix() netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom16([16]byte{10: 0xff, 11: 0xff}), 96)
+}
+
 // clients joins ranges as union does, and over the IPv4-mapped addresses, which no client has.
 func clients(ranges []Range) []Range {
-	mapped := rangeOf(netip.MustParsePrefix("::ffff:0:0/96"))
+	mapped := rangeOf(mappedPrefix())
 	ranges = union(ranges)
 	for i := 1; i < len(ranges); i++ {
 		if ranges[i-1].Last == mapped.First.Prev() && ranges[i].First == mapped.Last.Next() {
@@ -143,7 +162,7 @@ type class struct {
 // classes cuts all addresses of both families where hosts begin and end. Addresses that rules name with a zone are classes of
 // their own. No client has an IPv4-mapped address, so that those are in no class.
 func classes(hosts []host) []class {
-	mapped := netip.MustParsePrefix("::ffff:0:0/96")
+	mapped := mappedPrefix()
 	starts := []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified(), mapped.Addr(), lastOf(mapped).Next()}
 	var zoned []class
 	for _, h := range hosts {

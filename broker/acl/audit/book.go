@@ -33,6 +33,24 @@ func (r Resource) String() string {
 	return r.Type.String() + " " + name
 }
 
+// stem is the name of the resource, or the prefix of the names that it stands for.
+func (r Resource) stem() string {
+	if r.Others != "" {
+		return strings.TrimSuffix(r.Others, acl.AnyName)
+	}
+	return r.Name
+}
+
+// includes reports whether o is among the names that r's prefix matches.
+func (r Resource) includes(o Resource) bool {
+	return r.Others != "" && r.Type == o.Type && strings.HasPrefix(o.stem(), r.stem())
+}
+
+// widerFirst orders resources so that each is directly followed by those that it includes.
+func widerFirst(a, b Resource) int {
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.stem(), b.stem()), cmp.Compare(b.Others, a.Others))
+}
+
 // book holds rules by pattern and principal.
 type book struct {
 	rules   map[acl.Pattern]map[string][]host

@@ -21,11 +21,14 @@ type Change struct {
 	After     acl.Reason
 }
 
-// ErrTooMany is that a question has more answers than can be worked out in reasonable time.
-var ErrTooMany = errors.New("the rules have too many classes of principals, resources and addresses: ask about fewer of them")
+// ErrTooMany reports that a matrix or a comparison exceeds a limit.
+var ErrTooMany = errors.New("the ACLs exceed the limit of 1,000,000 rows or 50,000,000 combinations of principal, resource and address range")
 
-// mostDecisions bounds the work of a comparison or a matrix.
-const mostDecisions = 50_000_000
+// Limits of a comparison or a matrix, as [ErrTooMany] states them.
+const (
+	mostRows      = 1_000_000
+	mostDecisions = 50_000_000
+)
 
 // Diff lists the decisions that change from a to b, all of them: a rule that is written anew but decides the same is no change.
 // Those about no topic but [AtLeastOne] come last.
@@ -46,7 +49,7 @@ func Diff(a, b *Policy, tell func(done, of int)) ([]Change, error) {
 	}
 	resources := d.book.resources()
 	for i, r := range resources {
-		if tell != nil && i%1000 == 0 {
+		if tell != nil && i%progressStep == 0 {
 			tell(i, len(resources))
 		}
 		patterns := d.book.covering(r.Type, r.Name)
@@ -127,7 +130,7 @@ func (d *differ) compare(r Resource, patterns []acl.Pattern, who string) error {
 	var order []key
 	found := map[key]*Change{}
 	all := classes(d.book.hosts(patterns, who))
-	if d.work += len(all); d.work > mostDecisions {
+	if d.work += len(all); d.work > mostDecisions || len(d.changes) > mostRows {
 		return ErrTooMany
 	}
 	for _, c := range all {

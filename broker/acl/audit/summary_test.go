@@ -1,0 +1,155 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// lookUp finds the entry for a query as the documentation of Summary describes it.
+func lookUp(s *Summary, q acl.Query) (best Entry) {
+	for _, who := range []string{q.Principal, SomebodyElse} {
+		longest := -1
+		for _, e := range s.Entries {
+			for _, r := range e.Resources {
+				switch {
+				case e.Principal != who || r.Type != q.Type:
+				case r.Others == "" && r.Name == q.Name:
+					return e
+				case r.Others != "" && strings.HasPrefix(q.Name, r.stem()) && len(r.stem()) > longest:
+					best, longest = e, len(r.stem())
+				}
+			}
+		}
+		if longest >= 0 {
+			break
+		}
+	}
+	return best
+}
+
+func granted(grants []Grant, q acl.Query) bool {
+	return slices.ContainsFunc(grants, func(g Grant) bool { return inside(g.Ranges, q.Client) && slices.Contains(g.Allowed, q.Operation) })
+}
+
+func TestASummaryGivesTheDecisionsOfTheAuthorizerOnBothVersions(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(120) {
+		w := world{rand.New(rand.NewPCG(seed, 7))}
+		p := w.policy(1 + w.IntN(30))
+		p.Rules = slices.DeleteFunc(p.Rules, func(b acl.Binding) bool { return strings.HasPrefix(b.Host, "fe80") }) // ranges do not show zones
+		want := Want{Principal: pick(w, "", "", "User:b")}
+		s, err := Summarize(p, MatrixOptions{Want: want, Before44: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		now, earlier := p.Authorizer(), p.before44().Authorizer()
+		for range 300 {
+			q := w.query()
+			if want.Principal != "" {
+				q.Principal = want.Principal
+			}
+			e, super := lookUp(s, q), slices.Contains(s.SuperUsers, q.Principal)
+			if !e.Differs {
+				e.Before44 = e.Grants
+			}
+			if (super || granted(e.Grants, q)) != now.Authorize(q) || (super || granted(e.Before44, q)) != earlier.Authorize(q) {
+				t.Fatalf("seed %d: %+v is %t, before 4.4 %t, but its entry is %+v\n%v", seed, q, now.Authorize(q), earlier.Authorize(q), e, p.Rules)
+			}
+		}
+	}
+}
+
+func topicRead(principal, name, host string, permission acl.Permission) acl.Binding {
+	return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: name, Kind: acl.Literal}, Principal: principal, Host: host, Operation: acl.Read, Permission: permission}
+}
+
+// mirrored has one reader per topic, and a mirror that reads every topic but t7. The mirror's ALLOW comes first.
+func mirrored(topics int) *Policy {
+	p := &Policy{Rules: []acl.Binding{topicRead("User:mirror", "*", "*", acl.Allow), topicRead("User:mirror", "t7", "*", acl.Deny)}}
+	for i := range topics {
+		p.Rules = append(p.Rules, topicRead(fmt.Sprintf("User:u%d", i%2), fmt.Sprintf("t%d", i), "*", acl.Allow))
+	}
+	return p
+}
+
+func TestASummaryListsAWildcardOnceAndItsExceptions(t *testing.T) {
+	t.Parallel()
+	s, err := Summarize(mirrored(100), MatrixOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, e := range s.Entries {
+		got = append(got, fmt.Sprint(e.Principal, " ", e.Resources[0], " ", len(e.Resources), e.Grants[0].Allowed))
+	}
+	want := []string{
+		"User:mirror TOPIC (any other) 1 [READ DESCRIBE]", "User:mirror TOPIC t7 1 [DESCRIBE]",
+		"User:u0 TOPIC t0 50 [READ DESCRIBE]", "User:u1 TOPIC t1 50 [READ DESCRIBE]",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the entries are %q, want %q", got, want)
+	}
+}
+
+func TestASummaryOfManyWildcardsTakesLinearWorkWhereTheFullMatrixIsRefused(t *testing.T) {
+	t.Parallel()
+	p := mirrored(2000)
+	for i := range 600 {
+		p.Rules = append(p.Rules, topicRead(fmt.Sprintf("User:w%d", i), "*", "*", acl.Allow))
+	}
+	if _, err := Matrix(p, Want{}); !errors.Is(err, ErrTooMany) {
+		t.Errorf("Matrix = %v, want ErrTooMany", err)
+	}
+	if s, err := Summarize(p, MatrixOptions{}); err != nil || len(s.Entries) != 604 {
+		t.Errorf("Summarize = %v, want 604 entries", err)
+	}
+}
+
+func TestChangesThatOneACLDecidesAreListedOnce(t *testing.T) {
+	t.Parallel()
+	a := mirrored(100)
+	changes, err := Diff(a, &Policy{Rules: a.Rules[1 : len(a.Rules)-4]}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	members := 0
+	for _, g := range GroupChanges(changes) {
+		members += len(g.Members)
+		text := fmt.Sprint(g.Listed[0].Principal, g.Listed[0].Denied)
+		for _, l := range g.Listed {
+			text += fmt.Sprintf(" %s+%d", l.Resource, l.Within)
+		}
+		got = append(got, text)
+	}
+	want := []string{
+		"User:mirror[READ DESCRIBE] TOPIC (any other)+99", "User:mirror[DESCRIBE] TOPIC t7+0",
+		"User:u0[READ DESCRIBE] TOPIC t96+0 TOPIC t98+0", "User:u1[READ DESCRIBE] TOPIC t97+0 TOPIC t99+0",
+	}
+	if !slices.Equal(got, want) || members != len(changes) {
+		t.Errorf("the groups are %q with %d of %d changes, want %q with all", got, members, len(changes), want)
+	}
+}
+
+func TestAnUpgradeActivatesCIDRHostsButTheyAlwaysCountAsFound(t *testing.T) {
+	t.Parallel()
+	p := &Policy{AllowEveryone: true, Rules: []acl.Binding{
+		topicRead("User:a", "in", "10.0.0.0/8", acl.Allow),
+		topicRead("User:a", "out", "*", acl.Allow), topicRead("User:a", "out", "10.0.0.0/8", acl.Deny),
+	}}
+	changes, err := Upgrade(p, nil)
+	var got []string
+	for _, c := range changes {
+		got = append(got, fmt.Sprint(c.Principal, " ", c.Resource, c.Ranges, c.Allowed, c.Denied))
+	}
+	want := []string{"User:a TOPIC in [10.0.0.0/8] [READ DESCRIBE] []", "User:a TOPIC out [10.0.0.0/8] [] [READ]"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("Upgrade = %q, %v, want %q", got, err, want)
+	}
+}
