@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // Protocol is a security protocol by Kafka's name.
@@ -120,7 +121,8 @@ func (e *PropertyError) Unwrap() error { return e.Err }
 // warnings.
 //
 // The error joins all problems, each a [*PropertyError] with its file, line and
-// key. Key and trust stores are loaded, so that a broker made of the result does
+// key; a file that is not a broker configuration, such as an environment file or an
+// empty one, is one error that says what it seems to be. Key and trust stores are loaded, so that a broker made of the result does
 // not find out later that one is missing. Values of passwords are in no error.
 func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 	l := &loading{settings: map[string]setting{}}
@@ -130,10 +132,12 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 		}
 	}
 	l.readOverrides(overrides)
-	c := &Config{Properties: map[string]string{}}
-	for key, s := range l.settings {
-		c.Properties[key] = s.value
-	}
+	return l.load(strict)
+}
+
+// load makes a Config of the settings.
+func (l *loading) load(strict bool) (*Config, error) {
+	c := &Config{Properties: l.values()}
 	var p properties
 	l.decode(&p, scope{})
 	c.apply(l, p)
@@ -210,6 +214,15 @@ type loading struct {
 	settings map[string]setting
 	problems []*PropertyError
 	warnings []string
+}
+
+// values is the settings without their places.
+func (l *loading) values() map[string]string {
+	values := make(map[string]string, len(l.settings))
+	for key, s := range l.settings {
+		values[key] = s.value
+	}
+	return values
 }
 
 // setting is a value and where it was given.
@@ -308,7 +321,7 @@ func (s scope) keys(name string) []string {
 	mechanism := strings.ToLower(s.mechanism)
 	var keys []string
 	if s.listener != "" {
-		prefix := "listener.name." + strings.ToLower(s.listener) + "."
+		prefix := serverconfig.Prefix(s.listener)
 		if mechanism != "" {
 			keys = append(keys, prefix+mechanism+"."+name)
 		}

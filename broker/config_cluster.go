@@ -128,7 +128,7 @@ func (l *loading) remote(prefix, key string, servers []string) *RemoteCluster {
 		if known, ok := errors.AsType[*admin.PropertyError](e); ok {
 			name, text = prefix+known.Key, known.Err.Error()
 		}
-		l.problem(name, "%s", withoutSecrets(text))
+		l.problem(name, "%s", text)
 	}
 	if err != nil {
 		return nil

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // classify goes through the keys that nothing has read. Those of Kafka without
@@ -42,11 +45,23 @@ func (l *loading) classify(c *Config, controllers []string, strict bool) {
 			l.warn(key, "%s", note)
 		case known == useless:
 			c.Ignored = append(c.Ignored, key)
-		case known == unknown && strict:
-			l.problem(key, "%s", unknownText(key))
 		case known == unknown:
-			l.warn(key, "%s", unknownText(key))
+			l.unknown(key, strict)
 		}
+	}
+}
+
+// unknown reports a key that nobody knows.
+func (l *loading) unknown(key string, strict bool) {
+	s := l.settings[key]
+	e := &PropertyError{Where: s.where, Key: key, Err: errors.New(unknownText(key))}
+	if s.line < afterAllLines && !javaprops.Printable(key) {
+		e.Key, e.Err = "syntax", errors.New("not a key=value line; is a backslash missing at the end of the line before it?")
+	}
+	if strict {
+		l.problems = append(l.problems, e)
+	} else {
+		l.warnings = append(l.warnings, e.Error())
 	}
 }
 
@@ -146,9 +161,8 @@ func refusal(name, value string) string {
 	}
 	switch name {
 	case "principal.builder.class":
-		const builtIn = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
-		if value != builtIn {
-			return "a principal builder of one's own is not supported (allowed: " + builtIn + ")"
+		if value != serverconfig.DefaultPrincipalBuilder {
+			return "a principal builder of one's own is not supported (allowed: " + serverconfig.DefaultPrincipalBuilder + ")"
 		}
 	case "delegation.token.secret.key", "delegation.token.master.key":
 		if value != "" {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,38 +12,18 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // endpoint is one NAME://host:port.
-type endpoint struct {
-	name string // upper case
-	host string
-	port int
-}
+type endpoint = serverconfig.Endpoint
 
 // endpoints reads listeners or advertised.listeners.
 func (l *loading) endpoints(key string, texts []string) []endpoint {
-	form := regexp.MustCompile(`\A(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?\d+)\z`)
-	var all []endpoint
-	for _, text := range texts {
-		m := form.FindStringSubmatch(text)
-		if len(m) == 0 || m[1] == "" {
-			l.problem(key, "unable to parse %q: expected NAME://host:port, IPv6 addresses in brackets", text)
-			continue
-		}
-		const mostPort = 1<<16 - 1
-		port, err := strconv.Atoi(m[3])
-		if err != nil || port < 0 || port > mostPort {
-			l.problem(key, "%s: port %s is out of range (allowed: 0 to %d)", text, m[3], mostPort)
-			continue
-		}
-		e := endpoint{name: strings.ToUpper(m[1]), host: m[2], port: port}
-		if slices.ContainsFunc(all, func(o endpoint) bool { return o.name == e.name }) {
-			l.problem(key, "each listener must have a different name, but there are two of %s", e.name)
-			continue
-		}
-		all = append(all, e)
+	all, problems := serverconfig.ParseEndpoints(texts)
+	for _, err := range problems {
+		l.problem(key, "%w", err)
 	}
 	return all
 }
@@ -62,22 +41,10 @@ func (l *loading) controllers(p properties) []string {
 }
 
 // protocols reads listener.security.protocol.map.
-func (l *loading) protocols(text string) map[string]Protocol {
-	const key = "listener.security.protocol.map"
-	protocols := map[string]Protocol{}
-	for _, entry := range kafkaconfig.SplitList(text) {
-		at := strings.LastIndexByte(entry, ':')
-		if at <= 0 {
-			l.problem(key, "unable to parse %q: expected NAME:PROTOCOL", entry)
-			continue
-		}
-		name := strings.ToUpper(strings.TrimSpace(entry[:at]))
-		p := Protocol(strings.ToUpper(strings.TrimSpace(entry[at+1:])))
-		if !slices.Contains([]Protocol{Plaintext, SSL, SASLPlaintext, SASLSSL}, p) {
-			l.problem(key, "invalid security protocol %q of listener %s (allowed: PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL)", entry[at+1:], name)
-			continue
-		}
-		protocols[name] = p
+func (l *loading) protocols(text string) map[string]string {
+	protocols, problems := serverconfig.ParseProtocolMap(text)
+	for _, err := range problems {
+		l.problem("listener.security.protocol.map", "%w", err)
 	}
 	return protocols
 }
@@ -91,21 +58,21 @@ func (l *loading) listeners(p properties, controllers []string) []ListenerConfig
 	var configs []ListenerConfig
 	var served []endpoint
 	for _, e := range all {
-		if slices.Contains(controllers, e.name) {
-			l.warn("listeners", "%s is a controller's (controller.listener.names) and is left out", e.name)
+		if slices.Contains(controllers, e.Name) {
+			l.warn("listeners", "%s is a controller's (controller.listener.names) and is left out", e.Name)
 			continue
 		}
 		served = append(served, e)
-		protocol, ok := protocols[e.name]
+		protocol, ok := protocols[e.Name]
 		if !ok {
-			l.problem("listener.security.protocol.map", "no security protocol defined for listener %s", e.name)
+			l.problem("listener.security.protocol.map", "no security protocol defined for listener %s", e.Name)
 			continue
 		}
-		c := ListenerConfig{Name: e.name, Protocol: protocol, Host: e.host, Port: e.port, AdvertisedHost: e.host, AdvertisedPort: e.port}
-		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.name == e.name }); i >= 0 {
-			c.AdvertisedHost, c.AdvertisedPort = advertised[i].host, advertised[i].port
-		} else if isUnspecified4(e.host) {
-			l.problem("advertised.listeners", "listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.name)
+		c := ListenerConfig{Name: e.Name, Protocol: Protocol(protocol), Host: e.Host, Port: e.Port, AdvertisedHost: e.Host, AdvertisedPort: e.Port}
+		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
+			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
+		} else if isUnspecified4(e.Host) {
+			l.problem("advertised.listeners", "listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.Name)
 		}
 		l.secure(&c)
 		configs = append(configs, c)
@@ -123,15 +90,15 @@ func (l *loading) checkAdvertised(advertised, all []endpoint, controllers []stri
 	const key = "advertised.listeners"
 	var names []string
 	for _, e := range all {
-		names = append(names, e.name)
+		names = append(names, e.Name)
 	}
 	for _, a := range advertised {
 		switch {
-		case slices.Contains(controllers, a.name):
-		case !slices.Contains(names, a.name):
-			l.problem(key, "%s is not in listeners (allowed: %s)", a.name, strings.Join(names, ", "))
-		case isUnspecified4(a.host):
-			l.problem(key, "%s: the nonroutable meta-address 0.0.0.0 cannot be advertised: use a routable address", a.name)
+		case slices.Contains(controllers, a.Name):
+		case !slices.Contains(names, a.Name):
+			l.problem(key, "%s is not in listeners (allowed: %s)", a.Name, strings.Join(names, ", "))
+		case isUnspecified4(a.Host):
+			l.problem(key, "%s: the nonroutable meta-address 0.0.0.0 cannot be advertised: use a routable address", a.Name)
 		}
 	}
 }
@@ -140,17 +107,17 @@ func (l *loading) checkAdvertised(advertised, all []endpoint, controllers []stri
 func (l *loading) checkPorts(served []endpoint) {
 	byPort := map[int][]endpoint{}
 	for _, e := range served {
-		if e.port != 0 {
-			byPort[e.port] = append(byPort[e.port], e)
+		if e.Port != 0 {
+			byPort[e.Port] = append(byPort[e.Port], e)
 		}
 	}
 	for port, same := range byPort {
-		if len(same) == 1 || len(same) == 2 && family(same[0].host)*family(same[1].host) == 4*6 {
+		if len(same) == 1 || len(same) == 2 && family(same[0].Host)*family(same[1].Host) == 4*6 {
 			continue
 		}
 		var names []string
 		for _, e := range same {
-			names = append(names, e.name)
+			names = append(names, e.Name)
 		}
 		l.problem("listeners", "%s have the same port %d; only one IPv4 and one IPv6 address may share a port", strings.Join(names, ", "), port)
 	}
@@ -234,13 +201,11 @@ func (l *loading) tls(listener string, protocol Protocol) *tls.Config {
 	s := scope{listener: listener}
 	var p listenerProperties
 	l.decode(&p, s)
-	if protocol == SASLSSL {
-		if key, _, ok := l.lookup("ssl.client.auth", s); ok && key == "ssl.client.auth" {
-			if p.ClientAuth != "none" {
-				l.warn(key, "has no effect on the SASL_SSL listener %s; there only %s counts", listener, s.keys(key)[0])
-			}
-			p.ClientAuth = "none"
+	if serverconfig.ClientAuthKey(l.values(), listener, string(protocol)) == "" {
+		if p.ClientAuth != principal.ClientAuthNone {
+			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; there only %sssl.client.auth counts", listener, serverconfig.Prefix(listener))
 		}
+		p.ClientAuth = principal.ClientAuthNone
 	}
 	config, warnings, err := keystore.ServerConfig(keystore.Options{
 		Identity: keystore.Store{
@@ -336,7 +301,7 @@ func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
 	}
 	switch {
 	case err != nil:
-		l.problem(key, "%s", withoutSecrets(err.Error()))
+		l.problem(key, "%s", sasl.WithoutSecrets(err.Error()))
 	case len(modules) != 1:
 		l.problem(key, "JAAS config property contains %d login modules, should be 1 module", len(modules))
 	case modules[0].Class != want:
@@ -344,17 +309,6 @@ func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
 	case mechanism == sasl.Plain:
 		c.Plain = sasl.PlainUsers(modules)
 	}
-}
-
-// withoutSecrets hides what a JAAS error quotes, unless it is an option's name:
-// a quotation mark in the wrong place makes words of a password.
-func withoutSecrets(text string) string {
-	return regexp.MustCompile(`'[^']*'`).ReplaceAllStringFunc(text, func(quoted string) string {
-		if name := strings.Trim(quoted, "'"); strings.HasPrefix(name, "user_") || name == "username" || name == "password" {
-			return quoted
-		}
-		return "'…'"
-	})
 }
 
 // checkAddress checks a host:port.

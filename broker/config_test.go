@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 const stores = "internal/keystore/testdata/"
@@ -317,4 +318,51 @@ func FuzzLoadConfig(f *testing.F) {
 			t.Fatalf("no listener and no error from %q", text)
 		}
 	})
+}
+
+func TestAFileOfAnotherKindNeverMakesAnOpenBroker(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"KAFKA_LISTENERS=SASL_PLAINTEXT://127.0.0.1:9092\nKAFKA_SUPER_USERS=User:alice\n": "an environment file",
+		"security.protocol=SSL\nssl.truststore.location=ca.jks\n":                         "a client's properties",
+		"# nothing\n":        "empty",
+		"\xff\xfen\x00o\x00": "UTF-16",
+	} {
+		c, err := broker.LoadConfig(write(t, text), []string{"listeners=PLAINTEXT://127.0.0.1:0"}, false)
+		if c != nil || err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: LoadConfig = %v, want an error that says %q", text, err, want)
+		}
+	}
+}
+
+func TestAnyOnePropertyIsABrokerConfiguration(t *testing.T) {
+	t.Parallel()
+	names := broker.PropertyNames()
+	if len(names) < 50 {
+		t.Fatalf("%d properties, want all", len(names))
+	}
+	for _, name := range names {
+		if _, err := serverconfig.ParseFile("f", []byte(name+"=1\n")); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestTheFileIsReadAsKafkaReadsIt(t *testing.T) {
+	t.Parallel()
+	c := load(t, "==========\r\nsuper.users=User:ops;\\\r\n  User:CN=Zo\\u00eb;User:CN=Zoë\r\nbroker.rack=à \r\nnode.id=3\\")
+	if want := []string{"User:CN=ZoÃ«", "User:CN=Zoë", "User:ops"}; !slices.Equal(c.SuperUsers, want) || c.NodeID != 3 || c.Rack != "Ã\u00a0" {
+		t.Errorf("super users %q, node %d, rack %q", c.SuperUsers, c.NodeID, c.Rack)
+	}
+	if len(c.Warnings) != 2 || !strings.HasPrefix(c.Warnings[0], "server.properties:2: super.users: the text looks like UTF-8") {
+		t.Errorf("Warnings = %q, want two about UTF-8", c.Warnings)
+	}
+}
+
+func TestALineThatFellOutOfASecretIsNotShown(t *testing.T) {
+	t.Parallel()
+	c := load(t, "node.id=1\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBg+kqhkiG9w0\n")
+	if len(c.Warnings) != 1 || strings.Contains(c.Warnings[0], "MIIE") || !strings.HasPrefix(c.Warnings[0], "server.properties:3: ") {
+		t.Errorf("Warnings = %q, want line 3 without its text", c.Warnings)
+	}
 }

@@ -151,12 +151,12 @@ func (r *reconfiguration) wanted(a api.Alteration, merged dynamicconfig.Values, 
 	protocols := l.protocols(p.ProtocolMap)
 	advertised := l.endpoints("advertised.listeners", p.AdvertisedListeners)
 	for _, e := range l.endpoints("listeners", p.Listeners) {
-		if slices.Contains(controllers, e.name) {
+		if slices.Contains(controllers, e.Name) {
 			continue
 		}
-		c := ListenerConfig{Name: e.name, Protocol: protocols[e.name], Host: e.host, Port: e.port, AdvertisedHost: e.host, AdvertisedPort: e.port}
-		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.name == e.name }); i >= 0 {
-			c.AdvertisedHost, c.AdvertisedPort = advertised[i].host, advertised[i].port
+		c := ListenerConfig{Name: e.Name, Protocol: Protocol(protocols[e.Name]), Host: e.Host, Port: e.Port, AdvertisedHost: e.Host, AdvertisedPort: e.Port}
+		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
+			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
 		}
 		all = append(all, c)
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/asn1"
 	"encoding/pem"
 	"fmt"
 	"math/big"
@@ -15,6 +14,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
+	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -120,11 +120,8 @@ func (a *authority) client(user *topology.User) (*identity, error) {
 	t := a.template(user.Name)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if user.DN != "" {
-		name, err := topology.ParseDN(user.DN)
-		if err != nil {
-			return nil, fmt.Errorf("certificate of user %s: %w", user.Name, err)
-		}
-		if t.RawSubject, err = asn1.Marshal(name); err != nil {
+		var err error
+		if t.RawSubject, err = principal.MarshalDN(user.DN); err != nil {
 			return nil, fmt.Errorf("certificate of user %s: %w", user.Name, err)
 		}
 	}

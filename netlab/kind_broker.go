@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -26,17 +27,28 @@ func (brokerKind) command(h home, s *state, n *topology.Node) (program, error) {
 }
 
 func (brokerKind) prepare(h home, s *state, n *topology.Node, kernel string) error {
-	config := h.serverDefaults(s.Lab, n)
+	return h.writeServerProperties(s.Lab, n, h.brokerConfig(s.Lab, n, kernel))
+}
+
+// BrokerProperties is the server.properties that a node of kind broker gets, for checks before the lab is built: the key stores
+// and directories that it names do not exist.
+func BrokerProperties(lab *topology.Lab, n *topology.Node) map[string]string {
+	return withoutUnset(home(lab.Name).brokerConfig(lab, n, ""), n)
+}
+
+// brokerConfig is the lab's defaults, overridden by the node's config.
+func (h home) brokerConfig(lab *topology.Lab, n *topology.Node, kernel string) map[string]string {
+	config := h.serverDefaults(lab, n)
 	if len(n.Listeners) > 0 && n.Config["security.inter.broker.protocol"] == "" {
 		config["inter.broker.listener.name"] = n.Listeners[0].Name
 	}
 	if kernel != "" {
 		config["kernel.accounting"] = "lab:" + kernel
 	}
-	maps.Copy(config, h.engineConfig(s.Lab, n))
+	maps.Copy(config, h.engineConfig(lab, n))
 	maps.Copy(config, n.Config)
 	complete(config, n, allListeners(n))
-	return h.writeServerProperties(s.Lab, n, config)
+	return config
 }
 
 // serverProperties is the file that tells a broker everything.
@@ -44,19 +56,19 @@ func (h home) serverProperties(n *topology.Node) string {
 	return h.path("nodes", n.Name, "server.properties")
 }
 
-// writeServerProperties writes it. An empty value in the lab file takes the lab's default away.
+// writeServerProperties writes it.
 func (h home) writeServerProperties(lab *topology.Lab, n *topology.Node, config map[string]string) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# Node %s of lab %s. Made by lab up; change the lab file, not this.\n", n.Name, lab.Name)
-	for _, key := range slices.Sorted(maps.Keys(config)) {
-		if config[key] == "" && n.Config[key] == "" {
-			if _, asked := n.Config[key]; asked {
-				continue
-			}
-		}
-		fmt.Fprintf(&b, "%s=%s\n", key, property(config[key]))
-	}
-	return writeSecret(h.serverProperties(n), []byte(b.String()))
+	header := fmt.Appendf(nil, "# Node %s of lab %s. Made by lab up; change the lab file, not this.\n", n.Name, lab.Name)
+	return writeSecret(h.serverProperties(n), append(header, javaprops.Format(withoutUnset(config, n))...))
+}
+
+// withoutUnset deletes the keys that the lab file gives an empty value, which takes the lab's default away.
+func withoutUnset(config map[string]string, n *topology.Node) map[string]string {
+	maps.DeleteFunc(config, func(key, value string) bool {
+		own, given := n.Config[key]
+		return value == "" && given && own == ""
+	})
+	return config
 }
 
 // serverDefaults is what every Kafka broker gets unless the file says otherwise, ours and Apache's.

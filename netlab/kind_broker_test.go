@@ -5,10 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/magiconair/properties"
-
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/google/go-cmp/cmp"
 )
 
 // prepared gives the server.properties of the first node of a lab file.
@@ -31,8 +30,7 @@ func prepared(t *testing.T, text, kernel string) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadBytes([]byte(strings.ReplaceAll(string(file), string(h), "HOME")))
+	p, err := javaprops.Parse("server.properties", []byte(strings.ReplaceAll(string(file), string(h), "HOME")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +102,16 @@ nodes:
 	for _, key := range []string{"log.dirs", "inter.broker.listener.name", "kernel.accounting"} {
 		if value, there := got[key]; there {
 			t.Errorf("%s = %q, want it absent", key, value)
+		}
+	}
+}
+
+func TestValuesOutsideASCIIReachTheBrokerUnchanged(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"broker", "kafka"} {
+		got := prepared(t, "nodes: {b: {kind: "+kind+", config: {super.users: 'User:CN=Zoë\\, 李'}}}", "")["super.users"]
+		if !strings.HasPrefix(got, `User:CN=Zoë\, 李`) {
+			t.Errorf("%s: super.users = %q", kind, got)
 		}
 	}
 }

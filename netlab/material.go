@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -293,13 +294,7 @@ func quote(s string) string {
 }
 
 // property writes a value of a properties file.
-func property(s string) string {
-	s = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(s)
-	if strings.HasPrefix(s, " ") {
-		s = `\` + s
-	}
-	return s
-}
+func property(s string) string { return javaprops.EscapeValue(s) }
 
 // handOver gives keys and properties to the person who called sudo: clients on the machine are theirs.
 func (h home) handOver() error {

@@ -3,18 +3,17 @@ package admin
 import (
 	"crypto/x509"
 
-	"github.com/brokerlab/brokerlab/broker/internal/keystore"
-	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
 // PrincipalRules make principals of the distinguished names in certificates, as ssl.principal.mapping.rules has it. Safe for
 // concurrent use.
-type PrincipalRules struct{ mapper *sasl.Mapper }
+type PrincipalRules struct{ mapper *principal.Rules }
 
 // ParsePrincipalRules reads a value of ssl.principal.mapping.rules, such as RULE:^CN=(.*?),.*$/$1/L,DEFAULT. "" has no rule: nothing maps.
 // Java's look-around and back-references in patterns are refused, as by the broker.
 func ParsePrincipalRules(text string) (*PrincipalRules, error) {
-	mapper, err := sasl.ParseRules(text)
+	mapper, err := principal.ParseRules(text)
 	if err != nil {
 		return nil, err
 	}
@@ -26,4 +25,4 @@ func (r *PrincipalRules) Map(dn string) (string, error) { return r.mapper.Map(dn
 
 // Subject is the distinguished name of a certificate's subject as a broker gives it to its rules; only RawSubject of the
 // certificate is read.
-func Subject(cert *x509.Certificate) string { return keystore.DistinguishedName(cert) }
+func Subject(cert *x509.Certificate) string { return principal.Subject(cert.RawSubject) }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/agnivade/levenshtein"
-	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kgo"
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 )
 
 // ClientConfig is a Kafka client.properties file as a kgo client understands it.
@@ -32,6 +32,10 @@ type ClientConfig struct {
 	Security       Security      // what of Options is about security, for clients of another kind
 
 	SASL kgosasl.Mechanism // the same, as kgo has it; nil for protocols without SASL
+
+	Protocol string // security.protocol, one of Kafka's four
+	User     string // the SASL user name; "" without SASL, and for a delegation token, whose owner the file does not name
+	Subject  string // of the client certificate, as Kafka prints it; "" without one
 }
 
 // Security is how a client authenticates and encrypts.
@@ -43,20 +47,28 @@ type Security struct {
 	Password  string
 }
 
-// LoadClientConfig reads a client.properties file: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config (PLAIN
+// LoadClientConfig reads a client.properties file as Java does (ISO 8859-1): security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config (PLAIN
 // and SCRAM), client.id and the common time-outs. A file that is wrong is one error that joins all its problems, each
 // a [*PropertyError] with the key it is about. Keys that mean nothing here are warnings.
 func LoadClientConfig(path string) (*ClientConfig, error) {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadFile(path)
+	p, err := javaprops.Load(path)
 	if err != nil {
 		return nil, fmt.Errorf("read client properties: %w", err)
 	}
 	c, err := NewClientConfig(p.Map())
 	if err != nil {
-		return nil, fmt.Errorf("client properties %s:\n%w", path, err)
+		return nil, fmt.Errorf("client properties %s:\n%w", path, withWarnings(err, p.Warnings))
 	}
+	c.Warnings = append(slices.Clone(p.Warnings), c.Warnings...)
 	return c, nil
+}
+
+// withWarnings adds a file's warnings to its problems, which they may explain.
+func withWarnings(err error, warnings []string) error {
+	for _, w := range warnings {
+		err = fmt.Errorf("%w\nwarning: %s", err, w)
+	}
+	return err
 }
 
 // ClientOptions is [LoadClientConfig] for callers that need the options only.
@@ -91,9 +103,12 @@ func NewClientConfig(props map[string]string) (*ClientConfig, error) {
 	tlsConfig := r.tls(strings.HasSuffix(protocol, "SSL"), c)
 	if tlsConfig != nil {
 		c.Options = append(c.Options, kgo.DialTLSConfig(tlsConfig))
+		if len(tlsConfig.Certificates) > 0 {
+			c.Subject = Subject(tlsConfig.Certificates[0].Leaf)
+		}
 	}
-	c.Security = Security{Protocol: protocol, TLS: tlsConfig}
-	if mechanism := r.sasl(strings.HasPrefix(protocol, "SASL_"), &c.Security); mechanism != nil {
+	c.Security, c.Protocol = Security{Protocol: protocol, TLS: tlsConfig}, protocol
+	if mechanism := r.sasl(strings.HasPrefix(protocol, "SASL_"), c); mechanism != nil {
 		c.Options = append(c.Options, kgo.SASL(mechanism))
 		c.SASL = mechanism
 	}
@@ -128,7 +143,7 @@ func (e *PropertyError) Unwrap() error { return e.Err }
 func (r *reader) text(key, standard string) string {
 	r.read[key] = true
 	if v, ok := r.props[key]; ok {
-		return strings.TrimSpace(v)
+		return javaprops.Trim(v)
 	}
 	return standard
 }
@@ -218,7 +233,7 @@ func (r *reader) storeProblems(err error) {
 }
 
 // sasl reads the sasl.* keys.
-func (r *reader) sasl(wanted bool, s *Security) kgosasl.Mechanism {
+func (r *reader) sasl(wanted bool, c *ClientConfig) kgosasl.Mechanism {
 	mechanism := r.text("sasl.mechanism", "GSSAPI")
 	jaas := r.text("sasl.jaas.config", "")
 	if !wanted {
@@ -239,7 +254,7 @@ func (r *reader) sasl(wanted bool, s *Security) kgosasl.Mechanism {
 	}
 	modules, err := sasl.JAAS(jaas)
 	if err != nil {
-		r.problem("sasl.jaas.config", err.Error())
+		r.problem("sasl.jaas.config", sasl.WithoutSecrets(err.Error()))
 		return nil
 	}
 	if len(modules) != 1 {
@@ -256,8 +271,11 @@ func (r *reader) sasl(wanted bool, s *Security) kgosasl.Mechanism {
 		r.problem("sasl.jaas.config", "has no username")
 		return nil
 	}
-	s.Mechanism, s.Username, s.Password = mechanism, user, pass
-	token := m.Options["tokenauth"] == "true"
+	c.Security.Mechanism, c.Security.Username, c.Security.Password = mechanism, user, pass
+	token := strings.EqualFold(m.Options["tokenauth"], "true")
+	if !token || mechanism == "PLAIN" {
+		c.User = user
+	}
 	switch mechanism {
 	case "PLAIN":
 		return plain.Auth{User: user, Pass: pass}.AsMechanism()
@@ -285,7 +303,8 @@ func (r *reader) unread() []string {
 	known := slices.Sorted(maps.Keys(r.read))
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
-		if r.read[key] || slices.Contains(harmless(), key) {
+		// A key that is not printable is a ruler, or may be a piece of a secret.
+		if r.read[key] || slices.Contains(harmless(), key) || !javaprops.Printable(key) {
 			continue
 		}
 		text := key + " means nothing here"

@@ -108,3 +108,55 @@ func TestMissingFileIsNamed(t *testing.T) {
 		t.Errorf("error = %v", err)
 	}
 }
+
+func TestClientFilesAreReadAsJavaReadsThem(t *testing.T) {
+	const head = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
+		"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
+	const login = `username="alice" password="secret";`
+	for name, c := range map[string]struct {
+		text, password string
+		warnings       int
+	}{
+		"continued with CRLF": {head + "\\\r\n  " + login + "\r\n", "secret", 0},
+		"ruler":               {"==========\n" + head + login + "\n-----\n", "secret", 0},
+		"trailing backslash":  {head + login + `\`, "secret", 0},
+		"single quotes":       {head + `username='alice' password='secret';`, "secret", 0},
+		"escape":              {head + `username="alice" password="gr\u00fcn";`, "grün", 0},
+		"UTF-8":               {head + `username="alice" password="grün";`, "grÃ¼n", 1},
+	} {
+		got, err := load(t, c.text)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		if got.Protocol != "SASL_PLAINTEXT" || got.User != "alice" || got.Subject != "" || got.Security.Password != c.password || len(got.Warnings) != c.warnings {
+			t.Errorf("%s: config = %+v", name, got)
+		}
+	}
+}
+
+func TestClientConfigNamesTheSubjectOfItsCertificate(t *testing.T) {
+	const store = "ssl.keystore.type=PEM\nssl.keystore.location=../internal/keystore/testdata/client.pem\n"
+	for protocol, want := range map[string]string{"SSL": "CN=alice,O=brokerlab", "PLAINTEXT": ""} {
+		c, err := load(t, store+"security.protocol="+protocol)
+		if err != nil || c.Subject != want || c.User != "" {
+			t.Errorf("%s: %+v, %v, want subject %q", protocol, c, err, want)
+		}
+	}
+}
+
+func TestADelegationTokenIsNotAUser(t *testing.T) {
+	c, err := load(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"+
+		`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="id" password="hmac" tokenauth="true";`)
+	if err != nil || c.User != "" || c.Security.Username != "id" {
+		t.Errorf("config = %+v, %v, want no user", c, err)
+	}
+}
+
+func TestAMisquotedPasswordIsNotInTheError(t *testing.T) {
+	_, err := load(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="x"hunter2";`)
+	if err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("error = %v, want one without the password", err)
+	}
+}

@@ -12,18 +12,22 @@ import (
 func Format(properties map[string]string) []byte {
 	var out []byte
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		out = append(escape(out, key, " =:#!"), '=')
-		value := properties[key]
-		if strings.HasPrefix(value, " ") {
-			out = append(out, '\\')
-		}
-		out = append(escape(out, value, ""), '\n')
+		out = fmt.Appendf(out, "%s=%s\n", escape(key, " =:#!"), EscapeValue(properties[key]))
 	}
 	return out
 }
 
-// escape appends text, with a backslash before each of the special characters.
-func escape(out []byte, text, special string) []byte {
+// EscapeValue writes one value as [Format] does.
+func EscapeValue(value string) string {
+	if strings.HasPrefix(value, " ") {
+		return `\` + escape(value, "")
+	}
+	return escape(value, "")
+}
+
+// escape writes text in ASCII, with a backslash before each of the special characters.
+func escape(text, special string) string {
+	var out []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		switch control := strings.IndexRune("\t\r\n\f", rune(unit)); {
 		case control >= 0:
@@ -36,5 +40,5 @@ func escape(out []byte, text, special string) []byte {
 			out = append(out, byte(unit))
 		}
 	}
-	return out
+	return string(out)
 }

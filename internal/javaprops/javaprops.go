@@ -142,12 +142,15 @@ func (f *File) warn(line int, text string) {
 	f.Warnings = append(f.Warnings, fmt.Sprintf("%s:%d: %s", f.Name, line, text))
 }
 
-var keyForm = regexp.MustCompile(`\A(?:[a-z]+|[a-z]+(?:\.[\w-]+)+)\z`)
+var keyForm = regexp.MustCompile(`\A(?:[A-Za-z][a-z]{0,19}|[A-Za-z][\w-]*(?:[._][\w-]*)+)\z`)
 
-// label is "key: " for a message. It is empty for text that is not shaped like a key: a ruler, or a piece of a secret on a line
-// whose predecessor lacks its backslash.
+// Printable tells whether a key is shaped like one, and so may be shown. Other text in a key's place is a ruler, or a piece of
+// the value above it, which may be a secret, when that line lacks its backslash.
+func Printable(key string) bool { return keyForm.MatchString(strings.TrimPrefix(key, ByteOrderMark)) }
+
+// label is "key: " for a message, or "" for a key that is not [Printable].
 func label(key string) string {
-	if !keyForm.MatchString(key) {
+	if !Printable(key) {
 		return ""
 	}
 	return key + ": "

@@ -15,9 +15,10 @@ import (
 // NotBrokerError is a file that is not a broker's configuration. Java would read almost any text as properties and find no
 // broker key in it, which amounts to an open PLAINTEXT broker without an authorizer.
 type NotBrokerError struct {
-	File string
-	Kind string // what the file seems to be, such as "a Docker Compose file"
-	Next string // what to do instead
+	File  string
+	Kind  string // what the file seems to be, such as "a Docker Compose file"
+	Next  string // what to do instead
+	Empty bool   // the file has no properties at all
 }
 
 func (e *NotBrokerError) Error() string {
@@ -34,7 +35,7 @@ func ParseFile(name string, content []byte) (*javaprops.File, error) {
 	s := newSample(file, content)
 	for _, k := range kinds() {
 		if k.matches(s) {
-			return nil, &NotBrokerError{File: name, Kind: k.name, Next: k.next}
+			return nil, &NotBrokerError{File: name, Kind: k.name, Next: k.next, Empty: len(s.values) == 0}
 		}
 	}
 	return file, nil
@@ -170,7 +171,7 @@ func kinds() []kind {
 		{"a logging configuration", useServerProperties, keys("log4j.", "rootLogger.", "appender.")},
 		{
 			"a client's properties", "pass it with --command-config where a command takes that flag, and here " + useServerProperties,
-			keys("bootstrap.servers", "security.protocol", "sasl.mechanism", "sasl.username", "sasl.jaas.config", "client.id", "group.id",
+			keys("bootstrap.servers", "security.protocol", "sasl.mechanism", "sasl.username", "client.id", "group.id",
 				"key.serializer", "key.deserializer", "acks", "application.id", "metadata.broker.list"),
 		},
 		{"a file without any broker property", useServerProperties, func(s *sample) bool { return !s.hasKey(IsBrokerKey) }},

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/agnivade/levenshtein"
+
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
@@ -36,8 +38,27 @@ func perListener(name string) bool {
 
 // decidesAccess tells whether a property, named without a listener's prefix, decides access.
 func decidesAccess(name string) bool {
-	return perListener(name) ||
-		slices.Contains([]string{keySuperUsers, keyAllowEveryone, keyAuthorizer, keyListeners, keyProtocolMap, keyControllers}, name)
+	return slices.Contains(accessKeys(), name)
+}
+
+func accessKeys() []string {
+	return []string{
+		keySuperUsers, keyAllowEveryone, keyAuthorizer, keyListeners, keyProtocolMap, keyControllers, keyClientAuth, keyRules, keyMechanisms,
+	}
+}
+
+// misspelled is the property deciding access of which name seems to be a misspelling, or "".
+func misspelled(name string) string {
+	const near = 2 // edits
+	if IsBrokerKey(name) {
+		return ""
+	}
+	for _, key := range accessKeys() {
+		if len(name) <= len(key)+near && levenshtein.ComputeDistance(strings.ToLower(name), key) <= near {
+			return key
+		}
+	}
+	return ""
 }
 
 // IsBrokerKey tells whether a broker knows the key: Apache Kafka, with KRaft or ZooKeeper, or brokerlab.
@@ -71,6 +92,9 @@ func onlyBrokerKey(key string) bool {
 func (r *reading) checkKeys() {
 	for _, key := range slices.Sorted(maps.Keys(r.Properties)) {
 		listener, name, prefixed := kafkaconfig.SplitListener(key)
+		if meant := misspelled(name); meant != "" {
+			r.warn(key, "unknown property; did you mean %s?", strings.TrimSuffix(key, name)+meant)
+		}
 		if !prefixed || r.isController(listener) {
 			continue
 		}

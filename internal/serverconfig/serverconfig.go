@@ -64,9 +64,12 @@ func Load(path string, overrides []string) (*Config, error) {
 			return nil, fmt.Errorf("%s number %d: expected KEY=VALUE", overrideFlag, i+1)
 		}
 		r.Properties[key], r.where[key] = javaprops.Trim(value), overrideFlag
-		if !IsBrokerKey(key) {
+		if !IsBrokerKey(key) && misspelled(key) == "" {
 			r.warn(key, "not a broker property, so it has no effect")
 		}
+	}
+	if path != "" && !slices.ContainsFunc(accessKeys(), func(key string) bool { return r.where[key] != "" }) {
+		r.Warnings = append(r.Warnings, path+": sets no listeners, authorizer or super users, so Kafka's defaults are assumed")
 	}
 	return r.resolve()
 }

@@ -47,15 +47,10 @@ func TestDistinguishedNamesAreReadAsJavaPrintsThem(t *testing.T) {
 }
 
 func keywordOf(oid string) string {
-	for keyword, o := range attributeTypes() {
-		if o.String() == oid {
-			if keyword == "EMAILADDRESS" {
-				return "EMAIL"
-			}
-			return keyword
-		}
-	}
-	return oid
+	return map[string]string{
+		"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.10": "O", "2.5.4.11": "OU",
+		"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC", "1.2.840.113549.1.9.1": "EMAIL",
+	}[oid]
 }
 
 func escapeDN(value string) string {

@@ -44,6 +44,9 @@ type Node struct {
 	Cmd       []string          `json:"cmd,omitempty"` // exec
 	Env       map[string]string `json:"env,omitempty"` // exec, kafka
 	Ports     []uint16          `json:"ports"`         // what it listens on when it is ready, exposed ports included, ascending
+
+	// ConfigSource is for messages about Config. It is nil where the file gives no config, and in a lab that is read back from its state.
+	ConfigSource *ConfigSource `json:"-"`
 }
 
 // Serves tells whether the node is a Kafka broker, ours or Apache's: it has listeners, and clients log in there.

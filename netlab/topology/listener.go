@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // protocols are Kafka's security protocols.
@@ -13,12 +15,7 @@ func protocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT"
 
 // protocolMap reads listener.security.protocol.map, without judging it: the broker does.
 func protocolMap(text string) map[string]string {
-	protocols := map[string]string{}
-	for pair := range strings.SplitSeq(text, ",") {
-		if name, protocol, ok := strings.Cut(strings.TrimSpace(pair), ":"); ok {
-			protocols[strings.ToUpper(name)] = strings.ToUpper(protocol)
-		}
-	}
+	protocols, _ := serverconfig.ParseProtocolMap(text)
 	return protocols
 }
 

@@ -5,14 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/magiconair/properties"
 )
 
 // Limits of a lab.
@@ -360,7 +356,7 @@ func (r *resolver) broker(path string, n FileNode, node *Node, ids *ids) {
 
 // server resolves what every Kafka broker has, whoever wrote it.
 func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
-	node.Config = r.config(path, n)
+	r.config(path, n, node)
 	at := path + ".listeners"
 	texts := []string(n.Listeners)
 	if own, set := node.Config["listeners"]; set {
@@ -398,32 +394,6 @@ func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
 	}
 	taken[id] = node.Name
 	node.Config["node.id"] = id
-}
-
-// config merges a broker's properties: the file it names, then its own keys.
-func (r *resolver) config(path string, n FileNode) map[string]string {
-	merged := map[string]string{}
-	if n.ConfigFile != "" {
-		name := n.ConfigFile
-		if !filepath.IsAbs(name) {
-			name = filepath.Join(r.folder, name)
-		}
-		text, err := os.ReadFile(name)
-		if err == nil {
-			var p *properties.Properties
-			loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-			if p, err = loader.LoadBytes(text); err == nil {
-				merged = p.Map()
-			}
-		}
-		if err != nil {
-			r.at(path+".config-file", "read properties: %v", err)
-		}
-	}
-	for key, value := range n.Config {
-		merged[key] = string(value)
-	}
-	return merged
 }
 
 // exec resolves what only a program has.

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	principals "github.com/brokerlab/brokerlab/internal/principal"
 )
 
 // Endpoint is an address as clients are told it.
@@ -221,13 +223,15 @@ func (s *Server) Open(c *network.Conn, state *tls.ConnectionState) {
 	c.SetAuthenticated(ss.sasl == nil)
 }
 
-// principalName maps a certificate's subject by the listener's rules; without any it is the name.
+// principalName is the name of the client that has presented a certificate on an SSL listener.
 func (s *Server) principalName(listener, dn string) (string, error) {
-	rules := (*s.listeners.Load())[listener].Principals
-	if rules == nil {
-		return dn, nil
+	// A client presents a certificate only where one is asked for.
+	l := principals.Listener{Name: listener, Protocol: "SSL", ClientAuth: principals.ClientAuthRequested}
+	if mapper := (*s.listeners.Load())[listener].Principals; mapper != nil {
+		l.Rules = mapper.Rules
 	}
-	return rules.Map(dn)
+	who, err := l.Principal(principals.Credential{Subject: dn, EmptySubject: dn == ""})
+	return strings.TrimPrefix(who, userType+":"), err
 }
 
 // Closed gives back what the connection held in the data plane.

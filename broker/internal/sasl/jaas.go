@@ -3,6 +3,7 @@ package sasl
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -55,6 +56,17 @@ func JAAS(text string) ([]LoginModule, error) {
 		return nil, errors.New("Login module not specified in JAAS config") //nolint:staticcheck // Kafka's text
 	}
 	return modules, nil
+}
+
+// WithoutSecrets hides what a JAAS error quotes, unless it is an option's name:
+// a quotation mark in the wrong place makes words of a password.
+func WithoutSecrets(text string) string {
+	return regexp.MustCompile(`'[^']*'`).ReplaceAllStringFunc(text, func(quoted string) string {
+		if name := strings.Trim(quoted, "'"); strings.HasPrefix(name, "user_") || name == "username" || name == "password" {
+			return quoted
+		}
+		return "'…'"
+	})
 }
 
 func parseModule(t *tokenizer) (LoginModule, error) {
