@@ -356,7 +356,7 @@ func TestLintFindsRulesWithoutEffect(t *testing.T) {
 		{"allow User:* read literal t 10.0.0.0/24; deny User:a all literal t *", ""},
 		{"allow User:a read literal t 10.0.0.5; allow User:a read literal t 10.0.0.0/24", "0 no-effect"},
 		{"allow User:a describe literal t 10.0.0.0/24; allow User:a all literal t 10.0.0.0/24", "0 no-effect"},
-		{"allow User:a describe literal t 10.0.0.0/24; allow User:a read literal t 10.0.0.0/24", "0 no-effect"},
+		{"allow User:a describe literal t 10.0.0.0/24; allow User:a read literal t 10.0.0.0/24", "0 implied"},
 		{"allow User:a read literal t 10.0.0.0/24; allow User:a describe literal t 10.0.0.0/8", ""},
 		{"allow User:a read literal t 10.0.0.0/24; allow User:a read literal t 10.0.0.0/024", "1 range-unparsed"},
 		{"allow User:a read literal t 10.0.0.0/24; allow User:a read literal t 10.0.0.9/24", "1 range-host-bits; 1 duplicate"},

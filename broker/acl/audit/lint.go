@@ -32,7 +32,14 @@ const (
 	NamePattern    Code = "name-pattern"    // a literal name that looks like a glob, or a prefix "*"
 	WhoPattern     Code = "principal"       // a principal that no client has
 	Invalid        Code = "invalid"         // what Kafka would refuse to create
+
+	RangeUnsupported Code = "range-inactive" // a CIDR host on Kafka before 4.4: matches nobody
+	TopicName        Code = "topic-name"     // a name or prefix that no topic can have
+	Implied          Code = "implied"        // a remark: DESCRIBE beside READ or WRITE, as kafka-acls.sh adds it
 )
+
+// IsRemark reports whether findings of this kind are information only and need no change.
+func (c Code) IsRemark() bool { return c == Implied }
 
 // Finding is one thing about a rule that its author should know.
 type Finding struct {
@@ -42,33 +49,66 @@ type Finding struct {
 	Instead string // what to write instead; "" where there is nothing to write
 }
 
-// Lint looks for rules that cannot do what they seem to. dualStack says that clients may come over IPv6.
+// LintOptions describe the cluster that evaluates the ACLs. The zero value is Kafka 4.4 with IPv4 clients.
+type LintOptions struct {
+	DualStack bool // clients may connect over IPv6
+
+	NoCIDRMatching bool // Kafka before 4.4: CIDR hosts match nobody. It implies NoCIDRAdvice
+	NoCIDRAdvice   bool // CIDR ACLs cannot be created, so no finding recommends one
+
+	// Principal, unless nil, returns why no client has the principal of an ACL and what to write instead, or "" if one may have it.
+	Principal func(acl.Binding) (why, instead string)
+	// Progress, unless nil, is called from time to time.
+	Progress func(done, of int)
+}
+
+// Lint is [LintWith] for Kafka 4.4. dualStack says that clients may connect over IPv6.
 func Lint(rules []acl.Binding, dualStack bool, tell func(done, of int)) []Finding {
-	l := linter{rules: rules, hosts: make([]host, len(rules)), twin: map[twinKey]int{}}
-	for i, b := range rules {
+	return LintWith(rules, LintOptions{DualStack: dualStack, Progress: tell})
+}
+
+// LintWith finds ACLs that cannot do what they seem to. It takes them as they are stored, and returns findings in their order.
+func LintWith(rules []acl.Binding, o LintOptions) []Finding {
+	o.NoCIDRAdvice = o.NoCIDRAdvice || o.NoCIDRMatching
+	l := linter{LintOptions: o, rules: rules, effective: rules, hosts: make([]host, len(rules)), twin: map[twinKey]int{}}
+	if o.NoCIDRMatching {
+		l.effective = acl.WithoutCIDRMatching(rules)
+	}
+	l.present = make(map[acl.Binding]struct{}, len(rules))
+	for i, b := range l.effective {
 		l.hosts[i] = parseHost(b.Host)
+		l.present[rules[i]] = struct{}{}
 	}
 	l.tables = newTables(rules, l.hosts)
 	for i := range rules {
-		if tell != nil && i%1000 == 0 {
-			tell(i, len(rules))
+		if o.Progress != nil && i%1000 == 0 {
+			o.Progress(i, len(rules))
 		}
 		l.one(i)
 		if !l.duplicate(i) {
 			l.covered(i)
 		}
 	}
-	l.groups(dualStack)
+	l.groups()
+	if len(l.implied) > 0 {
+		l.add(Implied, l.implied[0], fmt.Sprintf("READ and WRITE imply DESCRIBE, so this ACL is redundant (%d in all); "+
+			"kafka-acls.sh adds them for --producer and --consumer, and they do no harm", len(l.implied)), "")
+	}
 	slices.SortStableFunc(l.findings, func(a, b Finding) int { return a.Rule - b.Rule })
 	return l.findings
 }
 
 type linter struct {
-	rules    []acl.Binding
-	hosts    []host
-	tables   *tables
-	twin     map[twinKey]int
-	findings []Finding
+	LintOptions
+
+	rules     []acl.Binding // as stored
+	effective []acl.Binding // as the Kafka version evaluates them
+	hosts     []host        // of effective
+	present   map[acl.Binding]struct{}
+	tables    *tables
+	twin      map[twinKey]int
+	implied   []int
+	findings  []Finding
 }
 
 func (l *linter) add(code Code, rule int, text, instead string) {
@@ -90,7 +130,18 @@ func (l *linter) one(i int) {
 	if b.Operation != acl.All && !slices.Contains(acl.Operations(b.Type), b.Operation) {
 		l.add(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: nothing ever asks for it", b.Type, b.Operation), "one of "+words(acl.Operations(b.Type)))
 	}
+	l.name(i)
+	l.principal(i)
+}
+
+// name checks the resource name.
+func (l *linter) name(i int) {
+	b := l.rules[i]
 	switch star := strings.IndexByte(b.Name, '*'); {
+	case star < 0 && b.Type == acl.Topic:
+		if why, instead := lintTopicName(b.Pattern); why != "" {
+			l.add(TopicName, i, why, instead)
+		}
 	case star < 0 || b.Type == acl.Cluster:
 	case b.Kind == acl.Prefixed && b.Name == acl.AnyName:
 		l.add(NamePattern, i, `a prefix * is for names that begin with an asterisk, which there are none of`, "pattern LITERAL, name *")
@@ -99,6 +150,11 @@ func (l *linter) one(i int) {
 	case b.Name != acl.AnyName:
 		l.add(NamePattern, i, "an asterisk inside of a name stands for nothing", "")
 	}
+}
+
+// principal checks that a client can have the principal.
+func (l *linter) principal(i int) {
+	b := l.rules[i]
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
 	switch {
 	case kind != "User" && strings.EqualFold(kind, "User"):
@@ -111,6 +167,10 @@ func (l *linter) one(i int) {
 		l.add(WhoPattern, i, "an asterisk inside of a principal stands for nothing: only User:* is everybody", "")
 	case strings.TrimSpace(name) != name:
 		l.add(WhoPattern, i, "the name has spaces around it, which count", "User:"+strings.TrimSpace(name))
+	case l.Principal != nil:
+		if why, instead := l.Principal(b); why != "" {
+			l.add(WhoPattern, i, why, instead)
+		}
 	}
 }
 
@@ -122,22 +182,42 @@ func words(ops []acl.Operation) string {
 	return strings.Join(names, ", ")
 }
 
+// exactHosts is the advice where CIDR ranges cannot be used.
+const exactHosts = "one ACL for each address"
+
 // host looks at a rule's host alone.
 func (l *linter) host(i int) {
-	text := l.rules[i].Host
-	h := l.hosts[i]
+	b, h := l.rules[i], l.hosts[i]
 	switch {
 	case h.kind == exact && h.addr.Zone() != "":
-		l.add(HostZone, i, "the number of a zone is that of the broker's interface, and may be another after a restart", h.prefix.String()+", whatever the zone")
+		instead := h.prefix.String() + ", whatever the zone"
+		if l.NoCIDRAdvice {
+			instead = ""
+		}
+		l.add(HostZone, i, "the number of a zone is that of the broker's interface, and may be another after a restart", instead)
 	case h.kind == everyone || h.kind == exact:
 	case h.kind == ranged:
 		l.ranged(i, h.prefix)
-	case acl.IsCIDR(text):
+	case b.HasRange():
+		effect := "this ALLOW allows nothing"
+		if b.Permission == acl.Deny {
+			effect = "this DENY denies nothing"
+		}
+		l.add(RangeUnsupported, i, "CIDR hosts match nobody before Kafka 4.4: "+effect, exactHosts+` ("brokerlab acls expand" writes them)`)
+	case acl.IsCIDR(b.Host):
 		l.unparsed(i)
 	default:
-		code, why, instead := lintHost(text)
+		code, why, instead := l.lintHost(b.Host)
 		l.add(code, i, why, instead)
 	}
+}
+
+// advise returns the advice to write CIDR ranges, or else that for a cluster that cannot use them.
+func (l *linter) advise(ranges string) string {
+	if l.NoCIDRAdvice && ranges != "" {
+		return exactHosts
+	}
+	return ranges
 }
 
 // ranged looks at a range that can be parsed.
@@ -155,11 +235,11 @@ func (l *linter) ranged(i int, p netip.Prefix) {
 		if bits >= 0 {
 			instead = netip.PrefixFrom(v4, bits).Masked().String()
 		}
-		l.add(RangeV4Compat, i, "is a range of IPv6 addresses ("+p.String()+") that no IPv4 client is in", instead)
+		l.add(RangeV4Compat, i, "is a range of IPv6 addresses ("+p.String()+") that no IPv4 client is in", l.advise(instead))
 		return
 	}
 	if single, err := acl.ParseCIDR(address + singleBits(address)); err == nil && single.Addr() != p.Addr() {
-		l.add(RangeHostBits, i, "has bits set behind its length: it is all of "+p.String(), p.String())
+		l.add(RangeHostBits, i, "has bits set behind its length: it is all of "+p.String(), l.advise(p.String()))
 	}
 }
 
@@ -183,7 +263,7 @@ func (l *linter) unparsed(i int) {
 		if p, e := netip.ParsePrefix(text); e == nil && p.Bits() >= 96 {
 			instead = netip.PrefixFrom(a.Unmap(), p.Bits()-96).Masked().String()
 		}
-		l.add(RangeMapped, i, "is an IPv4-mapped range, which Kafka does not take: IPv4 clients are always shown as IPv4", instead)
+		l.add(RangeMapped, i, "is an IPv4-mapped range, which Kafka does not take: IPv4 clients are always shown as IPv4", l.advise(instead))
 		return
 	}
 	instead := ""
@@ -198,7 +278,7 @@ func (l *linter) unparsed(i int) {
 	} else if p, e := netip.ParsePrefix(strings.TrimSpace(text)); e == nil {
 		instead = p.Masked().String()
 	}
-	l.add(RangeUnparsed, i, "is no range, and matches nobody: "+err.Error(), instead)
+	l.add(RangeUnparsed, i, "is no range, and matches nobody: "+err.Error(), l.advise(instead))
 }
 
 func maskBits(mask netip.Addr) (bits int, ok bool) {
@@ -212,24 +292,24 @@ func maskBits(mask netip.Addr) (bits int, ok bool) {
 }
 
 // lintHost looks at a host without slash that matches nobody.
-func lintHost(text string) (code Code, why, instead string) {
+func (l *linter) lintHost(text string) (code Code, why, instead string) {
 	trimmed := strings.TrimSpace(text)
 	if p, err := acl.ParseCIDR(trimmed + singleBits(trimmed)); err == nil {
-		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints", spelled(p)
+		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints", l.spelled(p)
 	}
 	if a, err := netip.ParseAddr(trimmed); err == nil {
 		plain := a.Unmap().WithZone("")
-		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints", spelled(netip.PrefixFrom(plain, plain.BitLen()))
+		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints", l.spelled(netip.PrefixFrom(plain, plain.BitLen()))
 	}
 	if first, last, ok := strings.Cut(trimmed, "-"); ok {
 		a, errA := netip.ParseAddr(strings.TrimSpace(first))
 		b, errB := netip.ParseAddr(strings.TrimSpace(last))
 		if errA == nil && errB == nil && a.BitLen() == b.BitLen() && a.Compare(b) <= 0 {
-			return HostRange, "never matches: a range is written as CIDR", prefixList(Range{a, b}.Prefixes())
+			return HostRange, "never matches: Kafka has no first-last form of hosts", l.advise(prefixList(Range{a, b}.Prefixes()))
 		}
 	}
 	if p, ok := glob(trimmed); ok {
-		return HostPattern, "never matches: an asterisk or a missing part stands for nothing", p.String()
+		return HostPattern, "never matches: an asterisk or a missing part stands for nothing", l.advise(p.String())
 	}
 	if strings.Contains(text, "*") {
 		return HostPattern, "never matches: an asterisk stands for nothing but alone", ""
@@ -238,8 +318,8 @@ func lintHost(text string) (code Code, why, instead string) {
 }
 
 // spelled is how to write one address.
-func spelled(p netip.Prefix) string {
-	if p.Addr().Is4() {
+func (l *linter) spelled(p netip.Prefix) string {
+	if p.Addr().Is4() || l.NoCIDRAdvice {
 		return acl.HostText(p.Addr())
 	}
 	return p.String() + " or " + acl.HostText(p.Addr())
@@ -298,7 +378,7 @@ func (l *linter) duplicate(i int) bool {
 		l.twin[key] = i
 		return false
 	}
-	text := fmt.Sprintf("is the same as %q of another rule", l.rules[first].Host)
+	text := fmt.Sprintf("is the same as %q of another ACL", l.rules[first].Host)
 	if l.rules[first].Host == b.Host {
 		text = "is there twice"
 	}
@@ -332,9 +412,23 @@ func (l *linter) covered(i int) {
 	switch {
 	case denied == effect:
 		l.add(Hidden, i, "has no effect: "+l.short(denier)+" takes it away", "nothing, or narrow the DENY")
+	case doer >= 0 && l.isImplied(b):
+		l.implied = append(l.implied, i)
 	case doer >= 0:
 		l.add(NoEffect, i, "has no effect of its own: "+l.short(doer)+" does the same", "nothing: remove it")
 	}
+}
+
+// isImplied reports whether b allows DESCRIBE beside an ACL that differs only in allowing READ or WRITE.
+func (l *linter) isImplied(b acl.Binding) bool {
+	if b.Permission != acl.Allow || b.Operation != acl.Describe {
+		return false
+	}
+	return slices.ContainsFunc([]acl.Operation{acl.Read, acl.Write}, func(op acl.Operation) bool {
+		b.Operation = op
+		_, ok := l.present[b]
+		return ok
+	})
 }
 
 // twins tells whether two rules have the same effect for the same principal, resources and addresses.
@@ -365,7 +459,7 @@ func (l *linter) short(i int) string {
 }
 
 // groups looks at rules that differ in their host only.
-func (l *linter) groups(dualStack bool) {
+func (l *linter) groups() {
 	first := make(map[acl.Binding]int, len(l.rules))
 	for i, b := range l.rules {
 		b.Host = ""
@@ -373,17 +467,17 @@ func (l *linter) groups(dualStack bool) {
 			first[b] = i
 		}
 	}
-	for _, g := range groups(l.rules) {
+	for _, g := range groups(l.effective) {
 		at := first[g.Binding]
 		n := count(g.hosts)
-		if n.exacts > 1 && n.everyone == 0 {
+		if n.exacts > 1 && n.everyone == 0 && !l.NoCIDRAdvice {
 			if folded := fold(g.hosts); len(folded) < len(g.hosts) {
 				ranges := slices.DeleteFunc(slices.Clone(folded), func(h string) bool { return !acl.IsCIDR(h) })
-				l.add(Foldable, at, fmt.Sprintf("%d hosts of this rule are %d when folded", len(g.hosts), len(folded)), list(ranges))
+				l.add(Foldable, at, fmt.Sprintf("%d hosts of this ACL are %d when folded", len(g.hosts), len(folded)), list(ranges))
 			}
 		}
-		if dualStack && n.v4 > 0 && n.v6 == 0 && n.everyone == 0 {
-			l.add(OneFamily, at, fmt.Sprintf("is for IPv4 clients only (hosts: %d): over IPv6 the same clients are not meant", n.v4), "a rule for their IPv6 range as well")
+		if l.DualStack && n.v4 > 0 && n.v6 == 0 && n.everyone == 0 {
+			l.add(OneFamily, at, fmt.Sprintf("is for IPv4 clients only (hosts: %d): over IPv6 the same clients are not meant", n.v4), "ACLs for their IPv6 addresses as well")
 		}
 	}
 }
