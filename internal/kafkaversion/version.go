@@ -69,6 +69,27 @@ func (v Version) RefusesCIDR() bool {
 	return v.CIDR && v.MetadataVersion != 0 && v.MetadataVersion < feature.CIDR
 }
 
+// CIDRWarning returns what goes wrong if the ACLs are created on this version, or "" if their CIDR hosts work there.
+func (v Version) CIDRWarning(acls []acl.Binding) string {
+	count := map[acl.Permission]int{}
+	for _, b := range acls {
+		if b.HasRange() {
+			count[b.Permission]++
+		}
+	}
+	subject := fmt.Sprintf("the ACLs with a CIDR host (%d ALLOW, %d DENY)", count[acl.Allow], count[acl.Deny])
+	const expand = `"brokerlab acls expand" rewrites them as exact hosts`
+	switch {
+	case len(count) == 0:
+	case !v.CIDR:
+		return fmt.Sprintf("%s match nobody on %s: an ALLOW allows nothing and a DENY denies nothing until the brokers run Kafka 4.4; %s", subject, v, expand)
+	case v.RefusesCIDR():
+		return fmt.Sprintf("%s cannot be created at metadata.version %s: upgrade it to %s or later; %s",
+			subject, feature.Name(v.MetadataVersion), feature.Name(feature.CIDR), expand)
+	}
+	return ""
+}
+
 // ForFiles returns the version for ACLs from files: that of flag, else what the broker properties imply, else [Default].
 func ForFiles(flag string, properties map[string]string) (Version, error) {
 	if flag != "" {

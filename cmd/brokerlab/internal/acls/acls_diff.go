@@ -66,9 +66,10 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 	if err != nil {
 		return err
 	}
+	b.Version = a.Version // both sets are evaluated by the same brokers
 	var changes []audit.Change
 	err = withProgress(ctx, env, "resources compared", func(tell func(done, of int)) (err error) {
-		changes, err = audit.Diff(a.policy(), b.policy(), tell)
+		changes, err = audit.Diff(a.Policy(), b.Policy(), tell)
 		return err
 	})
 	if err != nil {
@@ -87,11 +88,6 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 		return &cli.ExitError{Code: 1}
 	}
 	return err
-}
-
-// policy is what decides, for package audit.
-func (l *loadedACLs) policy() *audit.Policy {
-	return &audit.Policy{Rules: l.rules, SuperUsers: l.superUsers, AllowEveryone: l.allowEveryone}
 }
 
 // withProgress calls f, which tells how far it is, and waits for it until ctx ends. What f works on then is its own: it may go on for as

@@ -59,12 +59,13 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
+	o.copyOnly = true
 	loaded, err := o.load(ctx, env)
 	if err != nil {
 		return err
 	}
 	var text bytes.Buffer
-	err = aclfile.Write(&text, to, unique(loaded.rules))
+	err = aclfile.Write(&text, to, unique(loaded.ACLs))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 )
 
 type aclsFoldOptions struct {
@@ -26,17 +27,19 @@ func newACLsFold(env cli.Env) *cobra.Command {
 	var o aclsFoldOptions
 	c := &cobra.Command{
 		Use:   "fold",
-		Short: "Write rules with the fewest ranges that are exactly their hosts",
-		Long: `Write rules with the fewest hosts and CIDR ranges that cover exactly the same addresses, never one more, for each group of
-rules that differ in nothing but their host. Before anything is printed, the authorizer is asked about every address at and next
-to an end of a host, before and after; standard error says how many. Hosts that never match stay as they are (acls lint says
-which those are), and so do exact hosts with a zone. Ranges need metadata.version 4.4-IV1.
+		Short: "Rewrite ACLs with the fewest CIDR ranges that cover the same hosts",
+		Long: `Rewrite each group of ACLs that differ only in their host with the fewest hosts and CIDR ranges that cover exactly the same
+addresses. Before anything is printed, both versions are evaluated for every address at or next to the end of a range; standard
+error shows how many. Hosts that never match stay as they are ("acls lint" lists them), and so do exact hosts with a zone.
 
-The rules are a cluster's or those of files, and are printed in the format --to. Exit status: 0 printed, 2 not.`,
+CIDR hosts match nobody before Kafka 4.4, so fold refuses to run for such a version. To create the result, a cluster needs
+metadata.version 4.4-IV1.
+
+The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 not.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt
   brokerlab acls fold --acls examples/acls/acls.txt --to jsonl > /tmp/folded.jsonl`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, audit.Fold) },
+		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, foldFor) },
 	}
 	o.flags(c)
 	return c
@@ -46,67 +49,115 @@ func newACLsExpand(env cli.Env) *cobra.Command {
 	var o aclsFoldOptions
 	c := &cobra.Command{
 		Use:   "expand",
-		Short: "Write rules without ranges, for clusters below 4.4-IV1",
-		Long: `Write every CIDR range of rules as the exact hosts in it, in the text that Java prints, for clusters below metadata.version
-4.4-IV1, which may not be given ranges. It refuses to write more than --limit rules, and ranges with addresses that clients have
-with a zone. As with acls fold, the authorizer is asked about every address at and next to an end, and standard error says how
-many.
+		Short: "Rewrite CIDR ranges as exact hosts, for Kafka before 4.4",
+		Long: `Rewrite every CIDR range as the exact hosts in it, in the text that Java prints. Use it for Kafka before 4.4, where CIDR
+hosts match nobody, and for clusters below metadata.version 4.4-IV1, which refuse them. It refuses to write more than --limit
+ACLs, and ranges of addresses that clients have with a zone.
 
-The rules are a cluster's or those of files, and are printed in the format --to. Exit status: 0 printed, 2 not.`,
+The result decides on every version as the input does on Kafka 4.4. As with "acls fold", both are evaluated for every address at
+or next to the end of a range, and standard error shows how many.
+
+The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 not.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt --to jsonl > /tmp/folded.jsonl
   brokerlab acls expand --acls /tmp/folded.jsonl --limit 100 || true`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c.Context(), env, func(rules []acl.Binding, tell func(done, of int)) ([]acl.Binding, audit.Proof, error) {
-				return audit.Expand(rules, o.limit, tell)
-			})
-		},
+		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, o.expandFor) },
 	}
 	o.flags(c)
-	c.Flags().IntVar(&o.limit, "limit", 10_000, "how many `rules` there may be")
+	c.Flags().IntVar(&o.limit, "limit", 10_000, "the maximum `number` of ACLs to write")
 	return c
 }
 
 func (o *aclsFoldOptions) flags(c *cobra.Command) {
 	addACLSource(c, &o.aclSource)
-	addACLFormat(c, &o.to, "to", "print the rules like this")
+	addACLFormat(c, &o.to, "to", "how to print the ACLs")
 	cli.AddFormat(c, &o.format)
 }
 
-func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func([]acl.Binding, func(done, of int)) ([]acl.Binding, audit.Proof, error)) error {
+// rewritten is the result of fold or expand.
+type rewritten struct {
+	acls     []acl.Binding
+	proof    audit.Proof
+	equalOn  string // the Kafka version for which the proof holds; "" for every version
+	warnings []string
+}
+
+func foldFor(s *aclsource.Setup, tell func(done, of int)) (r rewritten, err error) {
+	if !s.Version.CIDR {
+		return r, fmt.Errorf("CIDR hosts match nobody on %s, so folded ACLs would stop allowing and denying: "+
+			"to prepare for an upgrade, fold a file with --kafka-version 4.4", s.Version)
+	}
+	if r.acls, r.proof, err = audit.Fold(s.ACLs, tell); err != nil || acl.CountCIDR(s.ACLs)+acl.CountCIDR(r.acls) == 0 {
+		return r, err
+	}
+	r.equalOn = s.Version.String()
+	if text := s.Version.CIDRWarning(r.acls); text != "" {
+		r.warnings = append(r.warnings, text)
+	}
+	if !s.Version.Known && acl.CountCIDR(r.acls) > 0 {
+		r.warnings = append(r.warnings, "the result needs Kafka 4.4: before that, CIDR hosts match nobody; give your version with --kafka-version")
+	}
+	return r, nil
+}
+
+func (o *aclsFoldOptions) expandFor(s *aclsource.Setup, tell func(done, of int)) (r rewritten, err error) {
+	if r.acls, r.proof, err = audit.Expand(s.ACLs, o.limit, tell); err != nil || acl.CountCIDR(s.ACLs) == 0 {
+		return r, err
+	}
+	r.equalOn = s.Version.String()
+	if !s.Version.CIDR {
+		r.equalOn = "Kafka 4.4 only"
+		r.warnings = append(r.warnings, fmt.Sprintf("the CIDR hosts of the input match nobody on %s, and the exact hosts of the result do match: "+
+			`replacing one with the other changes the decisions that "brokerlab acls diff --upgrade" lists`, s.Version))
+	}
+	return r, nil
+}
+
+// jsonRewritten is the document of --format json.
+type jsonRewritten struct {
+	Before    int                 `json:"before"`
+	After     int                 `json:"after"`
+	Groups    int                 `json:"groups"`
+	Addresses int                 `json:"boundaryAddresses"` // for which both were evaluated
+	Rules     []kafkatools.ACLRow `json:"rules"`
+	Version   JSONVersion         `json:"kafkaVersion"`
+	Warnings  []string            `json:"warnings,omitempty"` // also on standard error
+}
+
+func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*aclsource.Setup, func(done, of int)) (rewritten, error)) error {
 	to, err := aclfile.ParseFormat(cmp.Or(o.to, string(aclfile.KafkaACLs)))
 	if err != nil {
 		return cli.Usage("--to: " + err.Error())
 	}
-	l, err := o.load(ctx, env)
+	s, err := o.load(ctx, env)
 	if err != nil {
 		return err
 	}
-	var rules []acl.Binding
-	var proof audit.Proof
-	err = withProgress(ctx, env, "groups of rules", func(tell func(done, of int)) (err error) {
-		rules, proof, err = rewrite(l.rules, tell)
+	var r rewritten
+	err = withProgress(ctx, env, "groups of ACLs", func(tell func(done, of int)) (err error) {
+		r, err = rewrite(s, tell)
 		return err
 	})
 	if err == nil && o.format != cli.FormatJSON {
-		err = aclfile.Write(env.Stdout, to, rules)
+		err = aclfile.Write(env.Stdout, to, r.acls)
 	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
+	if err := warn(env, r.warnings...); err != nil {
+		return err
+	}
 	if o.format == cli.FormatJSON {
-		rows := make([]kafkatools.ACLRow, len(rules))
-		for i, b := range rules {
+		rows := make([]kafkatools.ACLRow, len(r.acls))
+		for i, b := range r.acls {
 			rows[i] = aclRowOf(b)
 		}
-		return cli.PrintJSON(env.Stdout, struct {
-			Before    int                 `json:"before"`
-			After     int                 `json:"after"`
-			Groups    int                 `json:"groups"`
-			Addresses int                 `json:"boundaryAddresses"` // at which both were asked
-			Rules     []kafkatools.ACLRow `json:"rules"`
-		}{len(l.rules), len(rules), proof.Groups, proof.Addresses, rows})
+		return cli.PrintJSON(env.Stdout, jsonRewritten{len(s.ACLs), len(r.acls), r.proof.Groups, r.proof.Addresses, rows, versionOf(s.Version), r.warnings})
 	}
-	_, err = fmt.Fprintf(env.Stderr, "%d rules are %d now: equal over %d boundary addresses of %d groups\n", len(l.rules), len(rules), proof.Addresses, proof.Groups)
-	return err
+	summary := fmt.Sprintf("%s rewritten as %d: equal over %d boundary addresses of %s",
+		cli.Plural(len(s.ACLs), "ACL"), len(r.acls), r.proof.Addresses, cli.Plural(r.proof.Groups, "group"))
+	if r.equalOn != "" {
+		summary += " on " + r.equalOn
+	}
+	return cli.PrintHanging(env.Stderr, "", summary)
 }

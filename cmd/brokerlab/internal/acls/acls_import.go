@@ -2,7 +2,6 @@ package acls
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -11,6 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 )
 
 // importOptions are the flags of brokerlab acls import.
@@ -27,12 +28,14 @@ func newACLsImport(env cli.Env) *cobra.Command {
 	var o importOptions
 	c := &cobra.Command{
 		Use:   "import --bootstrap-server host:port --acls FILE",
-		Short: "Create the rules of files in a cluster, after a preview",
-		Long: `Create the rules of files in a cluster, those that it does not have yet. Without --yes it only says what it would do. Rules of
-the cluster that are in no file stay; they are counted. Hosts are kept byte for byte: rules that the cluster refuses, such as
-ranges below metadata.version 4.4-IV1, are named and not made wider.
+		Short: "Create the ACLs of files in a cluster, after a preview",
+		Long: `Create the ACLs of files that a cluster does not have yet. Without --yes it only shows what it would do. ACLs of the
+cluster that are in no file stay, and are counted. Hosts are kept byte for byte.
 
-Needs DESCRIBE on the cluster, with --yes also ALTER. Exit status: 0 when the cluster has all the rules or, without --yes,
+A warning comes first if the files have CIDR hosts that will not work. Kafka before 4.4 stores them, but they match nobody. Kafka
+4.4 refuses them below metadata.version 4.4-IV1. "acls expand" rewrites them as exact hosts.
+
+Needs DESCRIBE on the cluster, with --yes also ALTER. Exit status: 0 when the cluster has all the ACLs or, without --yes,
 could be asked for them; 1 when it refused some; 2 when files cannot be read.`,
 		Example: `  brokerlab acls import --bootstrap-server localhost:9092 --acls examples/acls/acls.txt
   brokerlab acls import --bootstrap-server localhost:9092 --acls examples/acls/acls.txt --yes`,
@@ -41,9 +44,9 @@ could be asked for them; 1 when it refused some; 2 when files cannot be read.`,
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
-	f.StringArrayVar(&o.files, "acls", nil, "a `file` of rules, - is standard input; may be repeated")
+	f.StringArrayVar(&o.files, "acls", nil, "a `file` of ACLs, - is standard input; may be repeated")
 	addACLFormat(c, &o.from, "from", "what kind of files they are")
-	f.BoolVar(&o.yes, "yes", false, "create the rules, not only say which")
+	f.BoolVar(&o.yes, "yes", false, "create the ACLs instead of showing a preview")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -55,6 +58,7 @@ type jsonImport struct {
 	Others   int                 `json:"others"` // rules of the cluster that are in no file
 	Refused  []jsonRefused       `json:"refused"`
 	Previews bool                `json:"preview"`
+	Warnings []string            `json:"warnings,omitempty"` // about CIDR hosts; also on standard error
 }
 
 type jsonRefused struct {
@@ -65,21 +69,13 @@ type jsonRefused struct {
 
 func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if len(o.files) == 0 {
-		return cli.Usage("say which rules: --acls file")
+		return cli.Usage("say which ACLs: --acls file")
 	}
-	var rules []acl.Binding
-	var errs []error
-	for _, path := range o.files {
-		entries, err := ReadACLFile(env, path, o.from)
-		errs = append(errs, err)
-		for _, e := range entries {
-			rules = append(rules, e.Binding)
-		}
-	}
-	if err := errors.Join(errs...); err != nil {
+	entries, warnings, err := aclsource.ReadFiles(o.files, o.from, env.Stdin)
+	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
-	rules = unique(rules)
+	rules := unique(aclsource.Bindings(entries))
 	cl, err := o.Open(env)
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
@@ -87,7 +83,14 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	defer cl.Kgo.Close()
 	present, err := kafkatools.DescribeACLs(ctx, cl, nil)
 	if err != nil {
-		return fmt.Errorf("ask %s for its rules: %w", o.Servers, err)
+		return fmt.Errorf("ask %s for its ACLs: %w", o.Servers, err)
+	}
+	cidrWarnings, err := o.checkCIDR(ctx, cl, rules)
+	if err != nil {
+		return err
+	}
+	if err := warn(env, slices.Concat(warnings, cidrWarnings)...); err != nil {
+		return err
 	}
 	has := make(map[acl.Binding]struct{}, len(present))
 	for _, b := range present {
@@ -99,6 +102,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	})
 	known := len(rules) - len(missing)
 	done := jsonImport{Created: []kafkatools.ACLRow{}, Present: known, Others: len(present) - known, Refused: []jsonRefused{}, Previews: !o.yes}
+	done.Warnings = cidrWarnings
 	created, refused := missing, []error{}
 	if o.yes {
 		created, refused = o.create(ctx, cl, missing, &done)
@@ -118,6 +122,25 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return &cli.ExitError{Code: 1}
 	}
 	return err
+}
+
+// checkCIDR returns warnings if the ACLs have CIDR hosts that do not work on the cluster.
+func (o *importOptions) checkCIDR(ctx context.Context, cl *cli.Cluster, acls []acl.Binding) (warnings []string, err error) {
+	if acl.CountCIDR(acls) == 0 {
+		return nil, nil
+	}
+	var v kafkaversion.Version
+	err = cl.Call(ctx, func(ctx context.Context) error {
+		v, warnings, err = kafkaversion.ForCluster(ctx, cl.Kgo, o.Servers, "")
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if text := v.CIDRWarning(acls); text != "" {
+		warnings = append(warnings, text)
+	}
+	return warnings, nil
 }
 
 // manyRules is how many rules a request creates: Kafka takes 10,000 and no more.

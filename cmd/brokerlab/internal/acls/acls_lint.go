@@ -4,20 +4,28 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/magiconair/properties"
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
+	"github.com/brokerlab/brokerlab/internal/acllint"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 )
+
+// findingsPerKind is how many findings of one kind the text output shows without --all.
+const findingsPerKind = 10
 
 type aclsLintOptions struct {
 	aclSource
 
 	dualStack bool
+	all       bool
 	format    cli.Format
 }
 
@@ -25,22 +33,29 @@ func newACLsLint(env cli.Env) *cobra.Command {
 	var o aclsLintOptions
 	c := &cobra.Command{
 		Use:   "lint",
-		Short: "Find rules that cannot do what they seem to",
-		Long: `Find rules that cannot do what they seem to, and say what to write instead: hosts that never match (IPv6 text that Java
-writes otherwise, host names, globs, ranges like 10.0.0.1-10.0.0.9, ranges that do not parse), ranges that are not what they
-look like (IPv4 inside of IPv6, host bits), the same host twice in other words, an ALLOW that a wider DENY hides, rules without
-effect, exact hosts that are fewer ranges, operations that a resource does not have, and names that look like globs. The rules
-are a cluster's or those of files.
+		Short: "Find ACLs that cannot do what they seem to",
+		Long: `Find ACLs that cannot do what they seem to, and show what to write instead. The ACLs come from a cluster or from files.
+It reports:
 
-With --dual-stack, or where --properties has a listener on every address, rules for IPv4 alone are told as well.
+- hosts that never match: host names, globs, IPv6 addresses that Java prints differently, invalid ranges, and CIDR ranges on
+Kafka before 4.4
+- ranges that are not what they look like, and exact hosts that fold into fewer ranges
+- principals that no client can have, by the listeners and mapping rules in --properties
+- names that no topic can have or that look like globs, and operations that a resource does not have
+- duplicates, ACLs without effect, and an ALLOW that a wider DENY hides
+- ACLs for IPv4 only, with --dual-stack or if --properties has a listener on every address
 
-Exit status: 0 nothing found, 1 something found, 2 the rules cannot be read.`,
+The text output shows 10 findings of each kind; --all and --format json show all. The redundant DESCRIBE that kafka-acls.sh adds
+for --producer and --consumer gets one remark, which is not a finding.
+
+Exit status: 0 no findings, 1 findings, 2 the ACLs cannot be read.`,
 		Example: `  brokerlab acls lint --acls examples/acls/acls.txt || true
-  brokerlab acls lint --acls examples/acls/acls.txt --format json || true`,
+  brokerlab acls lint --acls examples/acls/acls.txt --kafka-version 3.9.1 --format json || true`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	c.Flags().BoolVar(&o.dualStack, "dual-stack", false, "clients may connect over IPv6 as well as IPv4")
+	c.Flags().BoolVar(&o.all, "all", false, "show every finding, not only the first 10 of each kind")
 	addACLSource(c, &o.aclSource)
 	cli.AddFormat(c, &o.format)
 	return c
@@ -54,69 +69,89 @@ type jsonFinding struct {
 	Rule    kafkatools.ACLRow `json:"rule"`
 	Text    string            `json:"text"`
 	Instead string            `json:"instead,omitempty"`
+	Remark  bool              `json:"remark,omitempty"` // does not affect the exit status
 }
 
 func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
-	l, err := o.load(ctx, env)
+	s, err := o.load(ctx, env)
 	if err != nil {
 		return err
 	}
-	var findings []audit.Finding
-	err = withProgress(ctx, env, "rules looked at", func(tell func(done, of int)) error {
-		findings = audit.Lint(l.rules, o.dualStack || listensOnBothFamilies(o.properties), tell)
+	var result acllint.Result
+	err = withProgress(ctx, env, "ACLs checked", func(tell func(done, of int)) error {
+		result = acllint.Lint(s, o.dualStack, tell)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	notes := env.Stdout
 	if o.format == cli.FormatJSON {
-		rows := make([]jsonFinding, len(findings))
-		for i, f := range findings {
-			rows[i] = jsonFinding{string(f.Code), l.file(f.Rule), l.entries[f.Rule].Line, aclRowOf(l.rules[f.Rule]), f.Text, f.Instead}
+		rows := make([]jsonFinding, len(result.Findings))
+		for i, f := range result.Findings {
+			e := s.Entries[f.Rule]
+			rows[i] = jsonFinding{string(f.Code), e.File, e.Line, aclRowOf(e.Binding), f.Text, f.Instead, f.Code.IsRemark()}
 		}
-		err = cli.PrintJSON(env.Stdout, rows)
+		notes, err = env.Stderr, cli.PrintJSON(env.Stdout, rows)
 	} else {
-		err = printFindings(env.Stdout, l, findings)
+		err = o.printFindings(env.Stdout, s, result)
 	}
-	if err == nil && len(findings) > 0 {
+	if err == nil && result.VersionNote != "" {
+		err = cli.PrintHanging(notes, "", result.VersionNote)
+	}
+	if err == nil && result.Count() > 0 {
 		return &cli.ExitError{Code: 1}
 	}
 	return err
 }
 
-// listensOnBothFamilies tells whether a broker's properties have a listener on every address, which takes IPv6 as well.
-func listensOnBothFamilies(path string) bool {
-	if path == "" {
-		return false
-	}
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadFile(path)
-	if err != nil {
-		return false // it was read before
-	}
-	listeners := p.GetString("listeners", "")
-	return strings.Contains(listeners, "://:") || strings.Contains(listeners, "://[::]:")
-}
-
-func printFindings(w io.Writer, l *loadedACLs, findings []audit.Finding) error {
-	for _, f := range findings {
-		where := l.place(f.Rule)
-		if where != "" {
-			where += ": "
-		}
-		if err := cli.PrintHanging(w, "", where+ruleText(l.rules[f.Rule])); err != nil {
-			return err
-		}
-		if err := cli.PrintHanging(w, "    "+cli.Pad(string(f.Code), 16), cli.Shown(f.Text)); err != nil {
-			return err
-		}
-		if f.Instead == "" {
+func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result acllint.Result) error {
+	var rows []textRow
+	counts := map[audit.Code]int{}
+	omitted, previous := 0, -1
+	for _, f := range result.Findings {
+		if f.Code.IsRemark() {
 			continue
 		}
-		if err := cli.PrintHanging(w, "    "+cli.Pad("instead", 16), cli.Shown(f.Instead)); err != nil {
-			return err
+		if counts[f.Code]++; counts[f.Code] > findingsPerKind && !o.all {
+			omitted++
+			continue
+		}
+		if f.Rule != previous {
+			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])})
+		}
+		previous = f.Rule
+		rows = append(rows, textRow{"    " + cli.Pad(string(f.Code), 16), cli.Shown(f.Text)})
+		if f.Instead != "" {
+			rows = append(rows, textRow{"    " + cli.Pad("instead", 16), cli.Shown(f.Instead)})
 		}
 	}
-	_, err := fmt.Fprintf(w, "Findings: %d in %d rules.\n", len(findings), len(l.rules))
-	return err
+	for _, f := range result.Findings {
+		if f.Code.IsRemark() {
+			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])}, textRow{"    " + cli.Pad("remark", 16), f.Text})
+		}
+	}
+	rows = append(rows, textRow{"", fmt.Sprintf("Findings: %d in %s.", result.Count(), cli.Plural(len(s.ACLs), "ACL"))})
+	if omitted > 0 {
+		var kinds []string
+		for _, code := range slices.Sorted(maps.Keys(counts)) {
+			kinds = append(kinds, fmt.Sprintf("%d %s", counts[code], code))
+		}
+		rows = append(rows, textRow{"By kind: ", strings.Join(kinds, ", ") + "."},
+			textRow{"", fmt.Sprintf("Only the first %d of each kind are shown: --all or --format json shows the other %d.", findingsPerKind, omitted)})
+	}
+	return printRows(w, rows)
+}
+
+// placed is an ACL after its place: file:line, only the line if there is one file, and nothing for the ACLs of a cluster.
+func (o *aclsLintOptions) placed(e aclsource.Entry) string {
+	text := ruleText(e.Binding)
+	if e.Line == 0 {
+		return text
+	}
+	text = strconv.Itoa(e.Line) + ": " + text
+	if len(o.files) > 1 {
+		text = cli.Shown(e.File) + ":" + text
+	}
+	return text
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 )
 
 type aclsMatrixOptions struct {
@@ -53,7 +55,7 @@ Exit status: 0 shown, 2 the rules cannot be read.`,
 }
 
 // want is what the flags select.
-func (o *aclsMatrixOptions) want(l *loadedACLs) (audit.Want, error) {
+func (o *aclsMatrixOptions) want(l *aclsource.Setup) (audit.Want, error) {
 	var want audit.Want
 	given := 0
 	for t, name := range map[acl.ResourceType]string{acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID} {
@@ -72,7 +74,8 @@ func (o *aclsMatrixOptions) want(l *loadedACLs) (audit.Want, error) {
 	if o.principal == "" {
 		return want, nil
 	}
-	who, err := l.principal(o.principal)
+	id, err := aclexplain.Identify(l.Config, o.principal, "")
+	who := id.Principal
 	if err != nil {
 		return want, &cli.ExitError{Code: 2, Err: err}
 	}
@@ -91,7 +94,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	var cells []audit.Cell
 	err = withProgress(ctx, env, "", func(func(done, of int)) (err error) {
-		cells, err = audit.Matrix(l.policy(), want)
+		cells, err = audit.Matrix(l.Policy(), want)
 		return err
 	})
 	if err != nil {
@@ -106,7 +109,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	switch {
 	case o.html:
-		return printMatrixPage(env.Stdout, l.from, rows)
+		return printMatrixPage(env.Stdout, l.From, rows)
 	case o.format == cli.FormatJSON:
 		return cli.PrintJSON(env.Stdout, rows)
 	}

@@ -20,7 +20,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 	write := func(name string, hosts ...string) string {
 		var b strings.Builder
 		for _, host := range hosts {
-			b.WriteString(`{"resourceType":"TOPIC","name":"a\u001b[31m` + strings.Repeat("long-", 40) + `","patternType":"LITERAL","principal":"User:a","host":"` + host + `","operation":"READ","permissionType":"ALLOW"}` + "\n")
+			b.WriteString(`{"resourceType":"GROUP","name":"a\u001b[31m` + strings.Repeat("long-", 40) + `","patternType":"LITERAL","principal":"User:a","host":"` + host + `","operation":"READ","permissionType":"ALLOW"}` + "\n")
 		}
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
@@ -45,7 +45,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 		{"lint --acls " + hosts, 1, "1: ALLOW User:a"},
 		{"lint --acls " + folded + " --acls " + hosts, 1, "hosts.jsonl:1: ALLOW User:a"},
 		{"lint --acls " + folded + " --acls " + hosts + " --format json", 1, `hosts.jsonl",`},
-		{"lint --acls " + folded, 0, "Findings: 0 in 1 rules."},
+		{"lint --acls " + folded, 0, "Findings: 0 in 1 ACL."},
 		{"lint --acls " + folded + " --dual-stack --format json", 1, `"code": "one-family"`},
 		{"fold --acls " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
 		{"fold --acls " + hosts + " --format json", 0, `"boundaryAddresses":`},

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 )
 
 func runIn(t *testing.T, args ...string) (code int, stdout, stderr string) {
@@ -39,11 +40,11 @@ func TestExplainSaysWhatDecidesAndWhyOtherRulesDoNot(t *testing.T) {
 		"--principal User:x --allow-everyone --host ::1 --operation Read --topic none":                                                             {0, []string{"DefaultAllow"}},
 		"--principal CN=billing,OU=Services,O=X --properties " + examples + "server.properties --host 10.20.30.1 --operation Read --group billing": {0, []string{"User:billing from 10.20.30.1"}},
 		"--principal User:x --host host.example --operation Eat --topic t":                                                                         {2, []string{`host "host.example"`, `unknown operation "Eat"`}},
-		"--principal x --host ::1 --operation Read --topic t":                                                                                      {2, []string{"want Type:name, such as User:x"}},
-		"--principal User:x --host ::1 --operation Read":                                                                                           {2, []string{"want one resource"}},
-		"--principal User:x --host ::1 --operation Read --topic t --cluster":                                                                       {2, []string{"want one resource"}},
-		"--principal User:x --host ::1 --operation Write --group g":                                                                                {2, []string{"nobody is ever asked for WRITE on GROUP"}},
-		"": {2, []string{"ask one question"}},
+		"--principal x --host ::1 --operation Read --topic t":                                                                                      {2, []string{"give Type:name, such as User:x"}},
+		"--principal User:x --host ::1 --operation Read":                                                                                           {2, []string{"give one resource"}},
+		"--principal User:x --host ::1 --operation Read --topic t --cluster":                                                                       {2, []string{"give one resource"}},
+		"--principal User:x --host ::1 --operation Write --group g":                                                                                {2, []string{"no request needs WRITE on GROUP"}},
+		"": {2, []string{"give one request"}},
 	} {
 		code, out, errs := runIn(t, append([]string{"acls", "explain", "--acls", examples + "acls.txt"}, strings.Fields(line)...)...)
 		for _, text := range want.texts {
@@ -117,7 +118,7 @@ func TestRulesGoThroughAClusterAndComeBackAsTheyWere(t *testing.T) {
 	if code, out, errs = runIn(t, "acls", "export", "--bootstrap-server", server, "--output", copied); code != 0 {
 		t.Fatalf("export = %d, %s%s", code, out, errs)
 	}
-	entries, err := acls.ReadACLFile(cli.Env{}, copied, "")
+	entries, _, err := aclsource.ReadFiles([]string{copied}, "", nil)
 	if err != nil || len(entries) != 14 {
 		t.Errorf("%d rules came back, %v, want 14", len(entries), err)
 	}

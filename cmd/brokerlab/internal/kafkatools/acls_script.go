@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
@@ -487,25 +488,11 @@ func printACLs(w io.Writer, all []acl.Binding) error {
 
 // DescribeACLs asks for the rules of a resource, or for all.
 func DescribeACLs(ctx context.Context, cl *cli.Cluster, resource *acl.Pattern) ([]acl.Binding, error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	if resource != nil {
-		req.ResourceType, req.ResourceName = kmsg.ACLResourceType(resource.Type), &resource.Name
-		req.ResourcePatternType = kmsg.ACLResourcePatternType(resource.Kind)
-	}
-	resp, err := cli.Ask[*kmsg.DescribeACLsResponse](ctx, cl, req)
+	resp, err := cli.Ask[*kmsg.DescribeACLsResponse](ctx, cl, admin.DescribeACLsRequest(resource))
 	if err != nil {
 		return nil, err
 	}
-	var all []acl.Binding
-	for _, r := range resp.Resources {
-		p := acl.Pattern{Type: acl.ResourceType(r.ResourceType), Name: r.ResourceName, Kind: acl.PatternType(r.ResourcePatternType)}
-		for _, e := range r.ACLs {
-			all = append(all, acl.Binding{Pattern: p, Principal: e.Principal, Host: e.Host, Operation: acl.Operation(e.Operation), Permission: acl.Permission(e.PermissionType)})
-		}
-	}
-	return all, javaError(resp.ErrorCode, resp.ErrorMessage)
+	return admin.DescribedACLs(resp), javaError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 func CreateACLs(ctx context.Context, cl *cli.Cluster, rules []acl.Binding) error {

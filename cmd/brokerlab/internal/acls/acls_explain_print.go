@@ -1,0 +1,229 @@
+package acls
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
+	"github.com/brokerlab/brokerlab/internal/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+)
+
+// textRow is a text that is wrapped to the right of its lead.
+type textRow struct{ lead, text string }
+
+func printRows(w io.Writer, rows []textRow) error {
+	for _, r := range rows {
+		if err := cli.PrintHanging(w, r.lead, r.text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func verdict(allowed bool) string {
+	if allowed {
+		return "ALLOWED"
+	}
+	return "DENIED"
+}
+
+func queryText(q acl.Query) string {
+	return fmt.Sprintf("%s from %s: %s on %s %s", cli.Shown(q.Principal), cli.Shown(acl.HostText(q.Client)), q.Operation, q.Type, cli.Shown(q.Name))
+}
+
+// decidedBy says what decided.
+func decidedBy(r acl.Reason) string {
+	switch r.Rule {
+	case acl.MatchingRule:
+		return ruleText(*r.Deciding)
+	case acl.SuperUser:
+		return "SuperUser: ACLs do not apply"
+	case acl.DefaultAllow:
+		return "DefaultAllow: the resource has no ACLs, and allow.everyone.if.no.acl.found is true"
+	case acl.DefaultDeny:
+	}
+	return "DefaultDeny: no ACL allows it"
+}
+
+// contextRows name what an answer depends on besides the ACLs: the listener, the certificate and the Kafka version.
+func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) {
+	id := a.Identity
+	if len(id.Listeners) > 0 {
+		rows = append(rows, textRow{"listener", cli.Shown(strings.Join(id.Listeners, ", "))})
+	}
+	if id.Subject != "" {
+		text := cli.Shown(id.Subject) + " gets the principal " + cli.Shown(id.Principal)
+		if len(id.Listeners) == 0 {
+			text += ", on an SSL listener that asks for client certificates"
+		}
+		rows = append(rows, textRow{"subject", text})
+	}
+	switch {
+	case a.Other == nil:
+	case !v.CIDR:
+		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match nobody"}, textRow{"from 4.4", otherText(a)})
+	case v.Known && !v.Mixed:
+		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses"})
+	default:
+		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses; --kafka-version sets another"}, textRow{"before 4.4", otherText(a)})
+	}
+	for _, note := range id.Notes {
+		rows = append(rows, textRow{"note", cli.Shown(note)})
+	}
+	return rows
+}
+
+func otherText(a *aclexplain.Answer) string {
+	return verdict(a.Other.Allowed) + " by " + decidedBy(*a.Other)
+}
+
+const upgradeHint = `"brokerlab acls diff --upgrade" lists all decisions that an upgrade to Kafka 4.4 changes`
+
+// changesOnUpgrade reports whether an upgrade from v to Kafka 4.4 reverses the decision.
+func changesOnUpgrade(v kafkaversion.Version, a *aclexplain.Answer) bool {
+	return !v.CIDR && a.Other != nil && a.Other.Allowed != a.Allowed
+}
+
+const labelWidth = 11
+
+func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answer) error {
+	w := bufio.NewWriter(out)
+	indent := strings.Repeat(" ", labelWidth)
+	hint := false
+	for i := range answers {
+		a := &answers[i]
+		rows := []textRow{{cli.Pad(verdict(a.Allowed), 9), queryText(a.Query.Query)}, {indent, "by " + decidedBy(a.Reason)}}
+		for _, r := range contextRows(v, a) {
+			rows = append(rows, textRow{indent + r.lead + ": ", r.text})
+		}
+		if err := printRows(w, rows); err != nil {
+			return err
+		}
+		hint = hint || changesOnUpgrade(v, a)
+	}
+	if hint {
+		fmt.Fprintln(w, upgradeHint+".")
+	}
+	return w.Flush()
+}
+
+func printExplanation(w io.Writer, v kafkaversion.Version, a *aclexplain.Answer, notes []string) error {
+	rows := slices.Concat([]textRow{
+		{verdict(a.Allowed), queryText(a.Query.Query)},
+		{"decided by", decidedBy(a.Reason)},
+		{"address", cli.Shown(acl.HostText(a.Client)) + ", as Kafka prints it"},
+	}, contextRows(v, a))
+	if changesOnUpgrade(v, a) {
+		rows = append(rows, textRow{"note", upgradeHint})
+	}
+	for _, note := range notes {
+		rows = append(rows, textRow{"note", note})
+	}
+	if len(a.Candidates) == 0 {
+		rows = append(rows, textRow{"ACLs", "none for the resource, and none for the principal on this type of resource"})
+	}
+	for i := range rows {
+		rows[i].lead = cli.Pad(rows[i].lead, labelWidth)
+	}
+	if len(a.Candidates) > 0 {
+		rows = append(rows, textRow{}, textRow{"", "The ACLs for the resource, then the principal's other ACLs for its type, in Kafka's order:"})
+	}
+	for _, c := range a.Candidates {
+		rows = append(rows, textRow{"  ", ruleText(c.Binding)}, textRow{"      ", candidateText(c, a.Reason)})
+	}
+	if a.More > 0 {
+		rows = append(rows, textRow{"  ", "and " + strconv.Itoa(a.More) + " more"})
+	}
+	return printRows(w, rows)
+}
+
+// candidateText says what part an ACL had in the decision.
+func candidateText(c acl.Candidate, r acl.Reason) string {
+	text := c.Mismatch.String()
+	switch {
+	case c.Mismatch == acl.Applies && r.Deciding != nil && *r.Deciding == c.Binding:
+		text = "applies, and decides"
+	case c.Mismatch == acl.Applies && c.Binding.Permission == acl.Allow && !r.Allowed:
+		text = "applies, but a DENY beats it"
+	}
+	if p, err := acl.ParseCIDR(c.Binding.Host); err == nil && acl.IsCIDR(c.Binding.Host) && p.String() != c.Binding.Host {
+		text += " (the range is " + p.String() + ")"
+	}
+	return text
+}
+
+// JSONExplanation is an answer of --format json.
+type JSONExplanation struct {
+	Principal    string             `json:"principal"`          // the one that the client gets
+	Subject      string             `json:"subject,omitempty"`  // of the certificate, as Kafka prints it
+	Listener     string             `json:"listener,omitempty"` // several are separated by commas
+	Address      string             `json:"address"`            // as Kafka prints it
+	Operation    string             `json:"operation"`
+	ResourceType string             `json:"resourceType"`
+	ResourceName string             `json:"resourceName"`
+	Allowed      bool               `json:"allowed"`
+	Rule         string             `json:"rule"` // as Kafka's authorizer logs it
+	Deciding     *kafkatools.ACLRow `json:"deciding"`
+	Version      JSONVersion        `json:"kafkaVersion"`
+	Before44     *JSONDecision      `json:"before44,omitempty"` // if a CIDR ACL decides
+	From44       *JSONDecision      `json:"from44,omitempty"`   // before 4.4, if a CIDR ACL would decide
+	Notes        []string           `json:"notes,omitempty"`
+	Candidates   []jsonCandidate    `json:"candidates,omitempty"` // not of a batch
+	More         int                `json:"more,omitempty"`
+}
+
+// JSONVersion is the Kafka version for which a result holds.
+type JSONVersion struct {
+	Name   string `json:"name"`
+	CIDR   bool   `json:"cidr"`  // CIDR hosts match addresses
+	Known  bool   `json:"known"` // false: the default was assumed
+	Source string `json:"source"`
+}
+
+func versionOf(v kafkaversion.Version) JSONVersion {
+	return JSONVersion{Name: v.Name, CIDR: v.CIDR, Known: v.Known, Source: v.Source}
+}
+
+// JSONDecision is the decision of another Kafka version.
+type JSONDecision struct {
+	Allowed bool   `json:"allowed"`
+	Rule    string `json:"rule"` // as Kafka's authorizer logs it
+}
+
+type jsonCandidate struct {
+	kafkatools.ACLRow
+
+	Applies bool   `json:"applies"`
+	Why     string `json:"why"`
+}
+
+func explanationOf(v kafkaversion.Version, a *aclexplain.Answer) JSONExplanation {
+	j := JSONExplanation{
+		Principal: a.Principal, Subject: a.Identity.Subject, Listener: strings.Join(a.Identity.Listeners, ","), Notes: a.Identity.Notes,
+		Address: acl.HostText(a.Client), Operation: a.Operation.String(), ResourceType: a.Type.String(), ResourceName: a.Name,
+		Allowed: a.Allowed, Rule: a.Reason.String(), Version: versionOf(v), More: a.More,
+	}
+	if a.Deciding != nil {
+		row := aclRowOf(*a.Deciding)
+		j.Deciding = &row
+	}
+	if a.Other != nil {
+		other := &JSONDecision{Allowed: a.Other.Allowed, Rule: a.Other.String()}
+		if v.CIDR {
+			j.Before44 = other
+		} else {
+			j.From44 = other
+		}
+	}
+	for _, c := range a.Candidates {
+		j.Candidates = append(j.Candidates, jsonCandidate{aclRowOf(c.Binding), c.Mismatch == acl.Applies, c.Mismatch.String()})
+	}
+	return j
+}

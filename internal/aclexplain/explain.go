@@ -1,0 +1,118 @@
+// Package aclexplain answers whether a client may send a request: it finds the client's principal on a listener, evaluates the
+// ACLs under the Kafka version, and reports when another version would decide differently.
+package aclexplain
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
+)
+
+// Request is a request as text, from flags or from a row of a batch.
+type Request struct {
+	Principal                                   string // Type:name, or the subject of a certificate
+	Listener                                    string // may be ""
+	Host, Operation, ResourceType, ResourceName string
+}
+
+// Query is a valid request.
+type Query struct {
+	acl.Query
+
+	Identity *Identity
+}
+
+// Answer is the decision for a query.
+type Answer struct {
+	Query
+	acl.Explanation
+
+	// Other is the decision on the other side of Kafka 4.4: before 4.4 if CIDR hosts match in the setup's version, and from 4.4 on
+	// if they do not. It is nil unless a CIDR ACL decides from 4.4 on; otherwise both sides decide alike.
+	Other *acl.Reason
+}
+
+// Explainer answers requests for one setup. It is not safe for concurrent use.
+type Explainer struct {
+	setup      *aclsource.Setup
+	own, other *acl.Authorizer // other is nil without CIDR ACLs
+	identities map[[2]string]*Identity
+}
+
+// New indexes the ACLs of a setup.
+func New(s *aclsource.Setup) *Explainer {
+	e := &Explainer{setup: s, own: s.Policy().Authorizer(), identities: map[[2]string]*Identity{}}
+	if acl.CountCIDR(s.ACLs) > 0 {
+		other := *s
+		other.Version.CIDR = !s.Version.CIDR
+		e.other = other.Policy().Authorizer()
+	}
+	return e
+}
+
+// Parse validates a request. The error joins all its problems.
+func (e *Explainer) Parse(r Request) (Query, error) {
+	q := Query{Query: acl.Query{Name: r.ResourceName}}
+	var errs [4]error
+	q.Identity, errs[0] = e.identify(r.Principal, r.Listener)
+	if q.Client, errs[1] = netip.ParseAddr(r.Host); errs[1] != nil {
+		errs[1] = fmt.Errorf("invalid host %q: give the client's address, such as 10.0.0.7 or 2001:db8::7", r.Host)
+	}
+	q.Operation, errs[2] = acl.ParseOperation(r.Operation)
+	q.Type, errs[3] = acl.ParseResourceType(r.ResourceType)
+	if err := errors.Join(errs[:]...); err != nil {
+		return Query{}, err
+	}
+	q.Principal = q.Identity.Principal
+	if q.Type == acl.Cluster && q.Name == "" {
+		q.Name = acl.ClusterName
+	}
+	if allowed := acl.Operations(q.Type); !slices.Contains(allowed, q.Operation) {
+		names := make([]string, len(allowed))
+		for i, op := range allowed {
+			names[i] = op.String()
+		}
+		return Query{}, fmt.Errorf("no request needs %s on %s (operations: %s)", q.Operation, q.Type, strings.Join(names, ", "))
+	}
+	return q, nil
+}
+
+func (e *Explainer) identify(who, listener string) (*Identity, error) {
+	key := [2]string{who, listener}
+	if id := e.identities[key]; id != nil {
+		return id, nil
+	}
+	id, err := Identify(e.setup.Config, who, listener)
+	if err != nil {
+		return nil, err
+	}
+	e.identities[key] = &id
+	return &id, nil
+}
+
+// Decide returns the decision and the deciding ACL.
+func (e *Explainer) Decide(q Query) Answer {
+	return e.answer(q, acl.Explanation{Reason: e.own.Reason(q.Query)})
+}
+
+// Explain is Decide with the ACLs that were candidates.
+func (e *Explainer) Explain(q Query) Answer { return e.answer(q, e.own.Explain(q.Query)) }
+
+func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
+	a := Answer{Query: q, Explanation: own}
+	if e.other == nil {
+		return a
+	}
+	other := e.other.Reason(q.Query)
+	if byRange(own.Reason) || byRange(other) {
+		a.Other = &other
+	}
+	return a
+}
+
+func byRange(r acl.Reason) bool { return r.Deciding != nil && r.Deciding.HasRange() }

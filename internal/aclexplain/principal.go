@@ -1,0 +1,212 @@
+package aclexplain
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+)
+
+// Identity is the principal that a client gets, and how it gets it.
+type Identity struct {
+	Principal string   // Type:name
+	Subject   string   // of the client's certificate, as Kafka prints it; "" if a principal was given
+	Listeners []string // on which the client gets the principal; none if no listener was considered
+	Notes     []string
+}
+
+// Identify returns the principal of a client. who is Type:name or the subject of a certificate. listener may be "": a subject
+// must then get the same principal on all SSL listeners.
+//
+// It is an error if no such client can send a request on the listener.
+func Identify(c *serverconfig.Config, who, listener string) (Identity, error) {
+	kind, _, typed := acl.SplitPrincipal(who)
+	typed = typed && !strings.Contains(kind, "=")
+	switch {
+	case who == "":
+		return Identity{}, errors.New("missing principal: give Type:name, or the distinguished name of a certificate")
+	case !typed && !strings.Contains(who, "="):
+		return Identity{}, fmt.Errorf("invalid principal %q: give Type:name, such as User:%s, or the distinguished name of a certificate", who, who)
+	}
+	var chosen []serverconfig.Listener
+	if listener != "" {
+		if !c.ListenersSet {
+			return Identity{}, fmt.Errorf("listener %q is unknown: give --properties or --override with the broker's listeners", listener)
+		}
+		l, err := c.Listener(listener)
+		if err != nil {
+			return Identity{}, err
+		}
+		chosen = append(chosen, l)
+	}
+	if typed {
+		return identifyName(c, who, chosen)
+	}
+	return identifySubject(c, who, chosen)
+}
+
+// identifyName checks that a client can be who on the chosen listener, if there is one.
+func identifyName(c *serverconfig.Config, who string, chosen []serverconfig.Listener) (Identity, error) {
+	id := Identity{Principal: who}
+	if len(chosen) == 0 {
+		if why, instead := Impossible(c, who); why != "" {
+			id.Notes = append(id.Notes, withAdvice(why, instead))
+		}
+		return id, nil
+	}
+	l := chosen[0]
+	id.Listeners = []string{l.Name}
+	kind, name, _ := acl.SplitPrincipal(who)
+	var why string
+	switch {
+	case hasCustomBuilder(c):
+	case who == principal.Anonymous:
+		if _, err := l.Principal(principal.Credential{}); err != nil {
+			why = err.Error()
+		}
+	case kind != "User":
+		why = "Kafka's principals have the type User"
+	case l.SASL():
+	case !l.UsesCertificate():
+		why = anonymousOnly(l)
+	case !l.Rules.MayProduce(name):
+		why = withAdvice("no certificate gets this name from ssl.principal.mapping.rules", certificatePrincipal(l.Rules, name))
+	}
+	if why != "" {
+		return Identity{}, fmt.Errorf("no client is %q on listener %s: %s", who, l.Name, why)
+	}
+	return id, nil
+}
+
+func withAdvice(why, instead string) string {
+	if instead == "" {
+		return why
+	}
+	return why + "; a certificate with this subject is " + instead
+}
+
+func anonymousOnly(l serverconfig.Listener) string {
+	if l.TLS() {
+		return "every client of " + l.Name + " is " + principal.Anonymous + ", with or without a certificate, because ssl.client.auth is none"
+	}
+	return "every client of " + l.Name + " is " + principal.Anonymous + ", because the protocol is PLAINTEXT"
+}
+
+// identifySubject maps a subject on the chosen listener, or else on all SSL listeners.
+func identifySubject(c *serverconfig.Config, who string, chosen []serverconfig.Listener) (Identity, error) {
+	subject, notes, err := readSubject(who)
+	if err != nil {
+		return Identity{}, err
+	}
+	id := Identity{Subject: subject, Notes: notes}
+	if !c.ListenersSet {
+		name, err := c.Rules.Map(subject)
+		id.Principal = "User:" + name
+		return id, err
+	}
+	if len(chosen) == 0 {
+		chosen = slices.DeleteFunc(slices.Clone(c.Listeners), func(l serverconfig.Listener) bool { return l.Protocol != "SSL" })
+	}
+	if len(chosen) == 0 {
+		return Identity{}, fmt.Errorf("a certificate decides the principal only on an SSL listener, and there is none (listeners: %s): "+
+			"give the principal as User:name", describeListeners(c.Listeners))
+	}
+	var outcomes []string
+	var refusal error
+	agree := true
+	for i, l := range chosen {
+		if l.SASL() {
+			return Identity{}, fmt.Errorf("on listener %s (%s) the principal is the SASL user, not the certificate's subject: give it as User:name", l.Name, l.Protocol)
+		}
+		got, err := l.Principal(principal.Credential{Subject: subject})
+		agree = agree && (i == 0 || got == id.Principal)
+		id.Principal, id.Listeners = got, append(id.Listeners, l.Name)
+		outcome := fmt.Sprintf("%q", got)
+		if err != nil {
+			outcome, refusal = "refused (no mapping rule applies)", err
+		} else if !l.UsesCertificate() {
+			id.Notes = append(id.Notes, anonymousOnly(l))
+		}
+		outcomes = append(outcomes, l.Name+": "+outcome)
+	}
+	switch {
+	case !agree:
+		return Identity{}, fmt.Errorf("the principal of %q depends on the listener (%s): select one with --listener, or give User:name",
+			subject, strings.Join(outcomes, "; "))
+	case refusal != nil:
+		return Identity{}, fmt.Errorf("the broker closes this client's connection on listener %s: %w", strings.Join(id.Listeners, ", "), refusal)
+	}
+	return id, nil
+}
+
+func describeListeners(listeners []serverconfig.Listener) string {
+	texts := make([]string, len(listeners))
+	for i, l := range listeners {
+		texts[i] = l.Name + ":" + l.Protocol
+	}
+	return strings.Join(texts, ", ")
+}
+
+var (
+	// certificateOrder matches a subject that starts with its most general attribute and has a common name later.
+	certificateOrder = regexp.MustCompile(`^(C|DC|ST|L|O|OU)=.*[^\\],CN=`)
+	// toolDependent matches an attribute that Kafka prints in hexadecimal, other than those with a fixed string type.
+	toolDependent = regexp.MustCompile(`(^|[,+])2\.5\.4\.([0-46-9]|[0-35-9]\d|4[0-57-9])=#`)
+)
+
+// readSubject returns a distinguished name as Kafka prints it. It accepts the order of RFC 2253 and keytool, and the form of
+// openssl's -subj option.
+func readSubject(text string) (subject string, notes []string, err error) {
+	if strings.HasPrefix(text, "subject=") {
+		return "", nil, fmt.Errorf("the order of the attributes in %q depends on openssl's options: give what follows \"subject=\" "+
+			"in the output of \"openssl x509 -noout -subject -nameopt RFC2253\"", text)
+	}
+	slashed := strings.HasPrefix(text, "/")
+	if slashed {
+		text = fromSlashes(text)
+	}
+	if subject, err = principal.Canonical(text); err != nil {
+		return "", nil, err
+	}
+	if !slashed && certificateOrder.MatchString(subject) {
+		notes = append(notes, "the attributes are taken in the order given; openssl prints them in reverse unless it gets -nameopt RFC2253")
+	}
+	if !strings.Contains(text, "#") && toolDependent.MatchString(subject) {
+		notes = append(notes, "the #hex value includes the attribute's string type, which depends on the tool that made the certificate: "+
+			"compare it with the principal in the broker's authorizer log")
+	}
+	return subject, notes, nil
+}
+
+// fromSlashes converts /O=Example/CN=ann to CN=ann,O=Example.
+func fromSlashes(text string) string {
+	var names []string
+	var name strings.Builder
+	for i := 1; i < len(text); i++ {
+		c := text[i]
+		escaped := c == '\\' && i+1 < len(text)
+		if escaped {
+			i++
+			c = text[i]
+		}
+		switch {
+		case c == '/' && !escaped:
+			names = append(names, name.String())
+			name.Reset()
+		case strings.IndexByte(`,;"\<># `, c) >= 0, c == '+' && escaped:
+			name.Write([]byte{'\\', c})
+		default:
+			name.WriteByte(c)
+		}
+	}
+	if name.Len() > 0 {
+		names = append(names, name.String())
+	}
+	slices.Reverse(names)
+	return strings.Join(names, ",")
+}
