@@ -177,6 +177,7 @@ func TestWhatMayNotBeIntendedGetsAWarning(t *testing.T) {
 		"cut-off.txt":       {ordersHeader + annReads + strings.Replace(ordersHeader, "orders", "x", 1), "may be cut off", 1, true},
 		"added.txt":         {strings.Replace(ordersHeader, "Current", "Adding", 1) + annReads, "output of kafka-acls.sh --add", 1, false},
 		"unlabelled.yaml":   {ann + kafkaUser("ben", ""), "Strimzi ignores it", 2, false},
+		"extra-field.yaml":  {ann + "  type: allow\n", `spec: the unknown field "type" is ignored`, 1, false},
 		"template.yaml":     {kafkaUser(`"{{ .Values.user }}"`, "prod"), "looks like a placeholder", 1, false},
 		"super-users.yaml":  {ann + "---\nkind: Kafka\nspec: {kafka: {authorization: {superUsers: [CN=a]}}}\n", "superUsers are not ACLs", 1, false},
 		"other-kind.yaml":   {ann + "---\napiVersion: platform.confluent.io/v1beta1\nkind: ConfluentRolebinding\n", `"ConfluentRolebinding"`, 1, false},

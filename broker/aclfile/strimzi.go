@@ -114,8 +114,23 @@ func (s *strimziReader) find(n *yaml.Node, match func(key string, value *yaml.No
 	return nil
 }
 
+// expect refuses unknown fields that could contain ACLs, and warns of unknown fields with a plain value.
+func (s *strimziReader) expect(what string, m mapping, names ...string) {
+	nested := mapping{}
+	for _, key := range m.keys {
+		switch {
+		case slices.Contains(names, key.Value):
+		case m.values[key.Value].Kind != yaml.ScalarNode:
+			nested.keys = append(nested.keys, key)
+		case s.once(what + "." + key.Value):
+			s.warn(key.Line, "%s: the unknown field %q is ignored", what, shorten(key.Value))
+		}
+	}
+	s.only(what, nested, names...)
+}
+
 func (s *strimziReader) user(line int, fields mapping) {
-	s.only("KafkaUser", fields, "apiVersion", "kind", "metadata", "spec", "status")
+	s.expect("KafkaUser", fields, "apiVersion", "kind", "metadata", "spec", "status")
 	metadata := s.mapping("metadata", fields.values["metadata"])
 	key := userKey{
 		name:      s.text("metadata: name", metadata.values["name"], ""),
@@ -127,7 +142,7 @@ func (s *strimziReader) user(line int, fields mapping) {
 		return
 	}
 	spec := s.mapping("spec", fields.values["spec"])
-	s.only("spec", spec, "authentication", "authorization", "quotas", "template")
+	s.expect("spec", spec, "authentication", "authorization", "quotas", "template")
 	for _, n := range []*yaml.Node{fields.values["metadata"], spec.values["authentication"], spec.values["quotas"], spec.values["template"]} {
 		if at := s.findACLs(n, false); at != nil {
 			s.problem(at.Line, "acls must be under spec.authorization: check the indentation")
@@ -177,7 +192,7 @@ func (s *strimziReader) authorization(principal string, n *yaml.Node) {
 		return
 	}
 	fields := s.mapping("authorization", n)
-	s.only("authorization", fields, "type", "acls")
+	s.expect("authorization", fields, "type", "acls")
 	if kind := s.text("authorization: type", fields.values["type"], ""); kind != "simple" {
 		s.problem(n.Line, "authorization: unknown type %q: only simple has ACLs", shorten(kind))
 		return
