@@ -2,202 +2,175 @@ package acls
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 )
 
 type aclsDiffOptions struct {
 	aclSource
 
-	format cli.Format
+	upgrade bool
+	all     bool
+	format  cli.Format
 }
 
 func newACLsDiff(env cli.Env) *cobra.Command {
 	var o aclsDiffOptions
 	c := &cobra.Command{
 		Use:   "diff BEFORE AFTER",
-		Short: "Say which decisions change between two sets of rules",
-		Long: `Say which decisions change from one set of rules to another: not which rules differ, but who is allowed or denied what now
-and was not before, from where, with one address as a witness. Rules that are written anew but decide the same, such as folded
-ones, are no difference. The answer is complete: it holds for every address, every name and every principal. "TOPIC (at least
-one)" is what an idempotent producer needs, unless a rule about the cluster lets it be one: some topic that it may write to.
+		Short: "Show which decisions change between two sets of ACLs, or with an upgrade to Kafka 4.4",
+		Long: `Show which decisions change from one set of ACLs to another: who is now allowed or denied what, and from where, with
+one such address as a witness. ACLs that are written differently but decide the same, such as folded ones, are not a change. The
+answer holds for every address, name and principal. "TOPIC (at least one)" is WRITE on any topic, which an idempotent producer
+needs unless it has IDEMPOTENT_WRITE on the cluster.
 
-BEFORE and AFTER are files in any format that acls import reads. With --bootstrap-server the cluster's rules are BEFORE, and
-only AFTER is given. Super users and allow.everyone.if.no.acl.found are the same for both.
+BEFORE and AFTER are files in any format that acls export reads. With --bootstrap-server the cluster's ACLs are BEFORE, and
+only AFTER is given. Super users, allow.everyone.if.no.acl.found and the Kafka version are the same for both. If the version is
+not known, 4.4 is assumed, and the output also says how the result differs before 4.4.
 
-Exit status: 0 every decision is the same, 1 some differ, 2 the rules cannot be read.`,
+--upgrade takes one set of ACLs, from files or from a cluster. It shows the decisions that change with an upgrade to Kafka 4.4,
+where CIDR hosts begin to match.
+
+A principal's changes with the same operations and addresses are one group. The names under a prefix or * that the same ACLs
+decide are counted, not listed. --all and --format json list every change. The limit is 1,000,000 changes.
+
+Exit status: 0 every decision is the same, 1 some differ, 2 the ACLs cannot be read or no file has any.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt > /tmp/folded.txt
   brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt
+  brokerlab acls diff --upgrade examples/acls/acls.txt || true
   brokerlab acls diff --bootstrap-server localhost:9092 examples/acls/acls.txt || true`,
-		Args: cobra.RangeArgs(1, 2),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c.Context(), env, args) },
 	}
 	addACLSource(c, &o.aclSource)
-	if err := c.Flags().MarkHidden("acls"); err != nil {
-		panic(err) // the flag was added above
-	}
+	f := c.Flags()
+	f.Lookup("acls").Usage = "with --upgrade: read the ACLs from this `file`, the same as an argument; may be repeated"
+	f.BoolVar(&o.upgrade, "upgrade", false, "compare one set of ACLs on Kafka before 4.4 and on 4.4")
+	f.BoolVar(&o.all, "all", false, "list each change instead of groups")
 	cli.AddFormat(c, &o.format)
 	return c
 }
 
 func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) error {
-	live := o.Servers != ""
-	if len(o.files) > 0 || live == (len(args) == 2) {
-		return cli.Usage("say what to compare: two files, or --bootstrap-server host:port and one file")
+	compare := o.compareSets
+	if o.upgrade {
+		compare = o.compareVersions
 	}
-	before := o.aclSource
-	if !live {
-		before.files = args[:1]
+	report, err := compare(ctx, env, args)
+	if errors.Is(err, audit.ErrTooMany) {
+		return &cli.ExitError{Code: 2, Err: fmt.Errorf("%w: compare a part of the ACLs at a time", err)}
 	}
-	after := o.aclSource
-	after.Servers, after.files = "", args[len(args)-1:]
-	a, err := before.load(ctx, env)
 	if err != nil {
 		return err
 	}
-	b, err := after.load(ctx, env)
-	if err != nil {
-		return err
-	}
-	b.Version = a.Version // both sets are evaluated by the same brokers
-	var changes []audit.Change
-	err = withProgress(ctx, env, "resources compared", func(tell func(done, of int)) (err error) {
-		changes, err = audit.Diff(a.Policy(), b.Policy(), tell)
-		return err
-	})
-	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
-	}
+	report.all = o.all
 	if o.format == cli.FormatJSON {
-		rows := make([]jsonDecision, len(changes))
-		for i := range changes {
-			rows[i] = changeRow(changes[i])
-		}
-		err = cli.PrintJSON(env.Stdout, rows)
+		err = report.printJSON(env)
 	} else {
-		err = printChanges(env.Stdout, changes)
+		err = report.print(env.Stdout)
 	}
-	if err == nil && len(changes) > 0 {
+	if err == nil && len(report.changes) > 0 {
 		return &cli.ExitError{Code: 1}
 	}
 	return err
 }
 
-// withProgress calls f, which tells how far it is, and waits for it until ctx ends. What f works on then is its own: it may go on for as
-// long as the process lives.
-func withProgress(ctx context.Context, env cli.Env, what string, f func(tell func(done, of int)) error) error {
-	p := cli.NewProgress(env.Stderr)
-	defer p.Stop()
-	done := make(chan error, 1)
-	go func() {
-		done <- f(func(done, of int) {
-			if ctx.Err() == nil {
-				p.Set(fmt.Sprintf("%d of %d %s", done, of, what))
-			}
+// errNothingCompared keeps empty files, such as a failed kafka-acls.sh --list leaves, from passing as equal.
+var errNothingCompared = errors.New("no file has any ACLs, so nothing was compared: check the command that wrote them")
+
+// evaluate runs one comparison, with progress on standard error.
+func evaluate(ctx context.Context, env cli.Env, what string, diff func(tell func(done, of int)) ([]audit.Change, error)) ([]audit.Change, error) {
+	var changes []audit.Change
+	err := withProgress(ctx, env, what, func(tell func(done, of int)) (err error) {
+		changes, err = diff(tell)
+		return err
+	})
+	if err != nil {
+		return nil, &cli.ExitError{Code: 2, Err: err}
+	}
+	return changes, nil
+}
+
+// compareVersions is --upgrade.
+func (o *aclsDiffOptions) compareVersions(ctx context.Context, env cli.Env, args []string) (*diffReport, error) {
+	if len(args) > 1 || (o.Servers == "") == (len(args)+len(o.files) == 0) {
+		return nil, cli.Usage("--upgrade takes one set of ACLs: one file, --acls for each of several files, or --bootstrap-server host:port")
+	}
+	o.files, o.copyOnly = append(o.files, args...), true // both versions are evaluated, whichever the cluster runs
+	s, err := o.load(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.ACLs) == 0 && o.Servers == "" {
+		return nil, &cli.ExitError{Code: 2, Err: errNothingCompared}
+	}
+	r := &diffReport{
+		same: "The upgrade changes no decision.",
+		note: fmt.Sprintf("Compared Kafka before 4.4, where CIDR hosts match nobody, with 4.4. ACLs with a CIDR host: %d of %d.", acl.CountCIDR(s.ACLs), len(s.ACLs)),
+	}
+	stored := &audit.Policy{Rules: s.ACLs, SuperUsers: s.SuperUsers, AllowEveryone: s.AllowEveryone}
+	r.changes, err = evaluate(ctx, env, "resources compared", func(tell func(done, of int)) ([]audit.Change, error) { return audit.Upgrade(stored, tell) })
+	return r, err
+}
+
+func (o *aclsDiffOptions) compareSets(ctx context.Context, env cli.Env, args []string) (*diffReport, error) {
+	before, after, err := o.loadBoth(ctx, env, args)
+	if err != nil {
+		return nil, err
+	}
+	r := &diffReport{same: "Every decision is the same."}
+	if len(before.ACLs)+len(after.ACLs) == 0 {
+		if o.Servers == "" {
+			return nil, &cli.ExitError{Code: 2, Err: errNothingCompared}
+		}
+		r.same = "Neither the cluster nor the file has any ACLs."
+	}
+	a, b := before.Policy(), after.Policy()
+	r.changes, err = evaluate(ctx, env, "resources compared", func(tell func(done, of int)) ([]audit.Change, error) { return audit.Diff(a, b, tell) })
+	if err != nil || acl.CountCIDR(before.ACLs)+acl.CountCIDR(after.ACLs) == 0 {
+		return r, err
+	}
+	if !before.Version.Known {
+		earlier, err := evaluate(ctx, env, "resources compared for Kafka before 4.4", func(tell func(done, of int)) ([]audit.Change, error) {
+			return audit.DiffBefore44(a, b, tell)
 		})
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// jsonDecision is a change of --format json.
-type jsonDecision struct {
-	Principal    string   `json:"principal"`
-	ResourceType string   `json:"resourceType"`
-	ResourceName string   `json:"resourceName"`
-	StandsFor    string   `json:"standsFor,omitempty"` // the pattern of the other names that it stands for
-	From         []string `json:"from"`
-	Witness      string   `json:"witness"`          // as Kafka prints it
-	Allowed      []string `json:"allowed"`          // now
-	Denied       []string `json:"denied"`           // now
-	Before       string   `json:"before,omitempty"` // the rule, as Kafka's authorizer logs it; none of a topic "(at least one)"
-	After        string   `json:"after,omitempty"`
-}
-
-func changeRow(c audit.Change) jsonDecision {
-	row := jsonDecision{
-		Principal: c.Principal, ResourceType: c.Resource.Type.String(), ResourceName: c.Resource.Name, StandsFor: c.Resource.Others, From: rangeTexts(c.Ranges),
-		Witness: acl.HostText(c.Witness), Allowed: operationNames(c.Allowed), Denied: operationNames(c.Denied),
-	}
-	if c.Resource.Name != audit.AtLeastOne {
-		row.Before, row.After = c.Before.String(), c.After.String()
-	}
-	return row
-}
-
-func rangeTexts(ranges []audit.Range) []string {
-	texts := make([]string, len(ranges))
-	for i, r := range ranges {
-		texts[i] = r.String()
-	}
-	return texts
-}
-
-func operationNames(ops []acl.Operation) []string {
-	names := make([]string, len(ops))
-	for i, op := range ops {
-		names[i] = op.String()
-	}
-	return names
-}
-
-// fromText says a few ranges.
-func fromText(ranges []audit.Range) string {
-	const most = 12
-	texts := rangeTexts(ranges)
-	more := ""
-	if len(texts) > most {
-		more = fmt.Sprintf(" and %d ranges more", len(texts)-most)
-		texts = texts[:most]
-	}
-	return strings.Join(texts, ", ") + more
-}
-
-func principalText(who string) string {
-	if who == audit.SomebodyElse {
-		return "anybody else"
-	}
-	return cli.Shown(who)
-}
-
-func printChanges(w io.Writer, changes []audit.Change) error {
-	if len(changes) == 0 {
-		_, err := fmt.Fprintln(w, "Every decision is the same.")
-		return err
-	}
-	for i := range changes {
-		c := &changes[i]
-		head := principalText(c.Principal) + " on " + cli.Shown(c.Resource.String())
-		if err := cli.PrintHanging(w, "", head); err != nil {
-			return err
+		if err != nil {
+			return nil, err
 		}
-		for _, row := range [][2]string{
-			{"allowed now", strings.Join(operationNames(c.Allowed), ", ")},
-			{"denied now", strings.Join(operationNames(c.Denied), ", ")},
-			{"from", fromText(c.Ranges)},
-			{"witness", acl.HostText(c.Witness)},
-			{"was", decidedBy(c.Before)},
-			{"is", decidedBy(c.After)},
-		} {
-			if row[1] == "" || c.Resource.Name == audit.AtLeastOne && (row[0] == "was" || row[0] == "is") {
-				continue
-			}
-			if err := cli.PrintHanging(w, "  "+cli.Pad(row[0], 13), row[1]); err != nil {
-				return err
-			}
+		if r.compareWithEarlier(earlier); !r.differs {
+			return r, nil
 		}
 	}
-	_, err := fmt.Fprintf(w, "Changes: %d.\n", len(changes))
-	return err
+	version := versionOf(before.Version)
+	r.version, r.note = &version, cidrNote(before.Version)
+	return r, nil
+}
+
+// loadBoth returns two setups that differ only in their ACLs.
+func (o *aclsDiffOptions) loadBoth(ctx context.Context, env cli.Env, args []string) (before, after *aclsource.Setup, err error) {
+	switch live := o.Servers != ""; {
+	case len(o.files) > 0, live && len(args) != 1, !live && len(args) != 2:
+		return nil, nil, cli.Usage("say what to compare: two files, --bootstrap-server host:port and one file, or --upgrade and one set of ACLs")
+	case slices.Equal(args, []string{"-", "-"}):
+		return nil, nil, cli.Usage("only one of the two files can be standard input")
+	}
+	o.files = args[:len(args)-1]
+	if before, err = o.load(ctx, env); err != nil {
+		return nil, nil, err
+	}
+	entries, warnings, err := aclsource.ReadFiles(args[len(args)-1:], o.from, env.Stdin)
+	if err != nil {
+		return nil, nil, &cli.ExitError{Code: 2, Err: err}
+	}
+	second := *before
+	second.Entries, second.ACLs = entries, aclsource.Bindings(entries)
+	return before, &second, warn(env, warnings...)
 }

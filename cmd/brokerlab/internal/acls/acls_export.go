@@ -3,6 +3,8 @@ package acls
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -19,22 +21,39 @@ import (
 type exportOptions struct {
 	aclSource
 
-	to     string
-	output string
+	to      string
+	output  string
+	options aclfile.Options
 }
 
 func newACLsExport(env cli.Env) *cobra.Command {
 	var o exportOptions
 	c := &cobra.Command{
 		Use:   "export --to FORMAT",
-		Short: "Write the rules of a cluster or of files in another format",
-		Long: `Write the rules of a cluster, or of files, as a kafka-acls.sh list, as KafkaUser resources for Strimzi, as a CSV file for
-kafka-security-manager, as Terraform state of the provider Mongey/kafka, or as JSON lines. Each rule is kept byte for byte, its host
-above all; what the format cannot express is refused, and then nothing is written. The same rule twice becomes one.
+		Short: "Write the ACLs of a cluster or of files in another format",
+		Long: `Write the ACLs of a cluster or of files in another format. These formats are read and written:
 
-Needs DESCRIBE on the cluster, if it is asked. Exit status: 0 written, 1 a rule cannot be kept, 2 the rules cannot be read.`,
+  kafka-acls  the output of kafka-acls.sh --list
+  strimzi     Strimzi KafkaUser resources: YAML documents, or a List from kubectl
+  ksm-csv     the CSV file of kafka-security-manager
+  ksm-yaml    the YAML file of kafka-security-manager
+  terraform   Terraform state with kafka_acl resources; confluent_kafka_acl is also read
+  jsonl       one JSON object per line, with Kafka's field names
+
+A file is read whole or refused. For other tools, such as Jikkou, JulieOps, kafka-gitops and topicctl, use the output of
+kafka-acls.sh --list. A file may have up to 500,000 ACLs and 256 MiB (YAML: 64 MiB), and must describe one cluster.
+
+Each ACL is written byte for byte, and duplicates become one. If the format cannot express an ACL, nothing is written. For
+example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
+
+Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
+--strimzi-api-version and --strimzi-cluster.
+
+Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 an ACL cannot be kept, 2 the ACLs cannot be read.`,
 		Example: `  brokerlab acls export --acls examples/acls/acls.txt --to jsonl
   brokerlab acls export --acls examples/acls/acls.txt --to ksm-csv --output /tmp/acls.csv
+  grep -v -e 'User:\*' -e auditor examples/acls/acls.txt |
+    brokerlab acls export --acls - --to strimzi --strimzi-api-version v1 --strimzi-cluster main
   brokerlab acls export --bootstrap-server localhost:9092 --to terraform`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
@@ -42,22 +61,47 @@ Needs DESCRIBE on the cluster, if it is asked. Exit status: 0 written, 1 a rule 
 	addACLSource(c, &o.aclSource)
 	addACLFormat(c, &o.to, "to", "what to write")
 	c.Flags().StringVarP(&o.output, "output", "o", "", "write this `file` instead of standard output")
+	c.Flags().StringVar(&o.options.StrimziAPIVersion, "strimzi-api-version", "", "the API `version` of KafkaUser resources: v1 or v1beta2 (default v1beta2)")
+	c.Flags().StringVar(&o.options.StrimziCluster, "strimzi-cluster", "", "set the label strimzi.io/cluster to this `name` of a Kafka resource")
 	return c
 }
 
-func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
-	var to aclfile.Format
-	var err error
+// format is the format that the flags ask for.
+func (o *exportOptions) format() (to aclfile.Format, err error) {
 	switch {
 	case o.to != "":
 		to, err = aclfile.ParseFormat(o.to)
-	case o.output != "":
-		to, err = aclfile.Detect(o.output, nil)
+	case o.output == "":
+		return "", cli.Usage("say what to write: --to format")
 	default:
-		return cli.Usage("say what to write: --to format")
+		if to, err = aclfile.Detect(o.output, nil); err != nil {
+			return "", cli.Usage(fmt.Sprintf("the name %q does not tell the format: add --to format", o.output))
+		}
 	}
+	if err = errors.Join(err, o.options.Validate()); err != nil {
+		return "", &cli.ExitError{Code: 2, Err: err}
+	}
+	if to != aclfile.Strimzi && o.options != (aclfile.Options{}) {
+		return "", cli.Usage("--strimzi-api-version and --strimzi-cluster need --to strimzi")
+	}
+	return to, nil
+}
+
+// strimziWarnings name the flags without which Strimzi may not accept the output.
+func (o *exportOptions) strimziWarnings() (warnings []string) {
+	if o.options.StrimziAPIVersion == "" {
+		warnings = append(warnings, "the API version is v1beta2. Strimzi 1.0 serves only kafka.strimzi.io/v1: use --strimzi-api-version v1")
+	}
+	if o.options.StrimziCluster == "" {
+		warnings = append(warnings, "Strimzi creates no user without the label strimzi.io/cluster: set it with --strimzi-cluster NAME")
+	}
+	return warnings
+}
+
+func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
+	to, err := o.format()
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	o.copyOnly = true
 	loaded, err := o.load(ctx, env)
@@ -65,7 +109,17 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	var text bytes.Buffer
-	err = aclfile.Write(&text, to, unique(loaded.ACLs))
+	warnings, err := aclfile.Export(&text, to, unique(loaded.ACLs), o.options)
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(loaded.ACLs) == 0 && o.Servers != "":
+		warnings = append(warnings, "the cluster at "+o.Servers+" has no ACLs")
+	case len(loaded.ACLs) > 0 && to == aclfile.Strimzi:
+		warnings = append(warnings, o.strimziWarnings()...)
+	}
+	err = warn(env, warnings...)
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,9 @@ package acls
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"html/template"
-	"io"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +18,7 @@ import (
 type aclsMatrixOptions struct {
 	aclSource
 
-	principal                     string
+	principal, listener           string
 	topic, group, transactionalID string
 	cluster                       bool
 	html                          bool
@@ -31,12 +30,24 @@ func newACLsMatrix(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "matrix",
 		Short: "Show who may do what, from where",
-		Long: `Show what the rules come to: for each principal and resource, which operations are allowed from which addresses. The
-addresses are those ranges that the hosts of rules tell apart, all of them, so that the matrix holds for every client. Where a
-rule is about a prefix or about every name, one name stands for all others. The rules are a cluster's or those of files.
+		Long: `Show which operations each principal may perform on which resources, and from which addresses. The ACLs are those of
+a cluster or of files. The matrix holds for every client address.
 
-Exit status: 0 shown, 2 the rules cannot be read.`,
+The text and the page (--html) list what is allowed; everything else is denied. Resources with the same permissions share an
+entry. A prefix (orders-*) or * is listed once, and a name under it only if its permissions differ. Of a principal's entries,
+the most specific one applies.
+
+--format json is not grouped. It has a row for each principal, resource and set of allowed operations, also an empty set.
+A row with "standsFor" covers the names under that prefix that no ACL names.
+
+CIDR hosts match nobody before Kafka 4.4. If the version is not known, 4.4 is assumed, and each entry that differs also shows
+the answer before 4.4.
+
+The limit is 1,000,000 rows. Beyond it, select a principal or a resource.
+
+Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit.`,
 		Example: `  brokerlab acls matrix --acls examples/acls/acls.txt --principal User:billing
+  brokerlab acls matrix --acls examples/acls/acls.txt --topic orders --kafka-version 3.9
   brokerlab acls matrix --acls examples/acls/acls.txt --topic orders --format json
   brokerlab acls matrix --acls examples/acls/acls.txt --html > /tmp/matrix.html`,
 		Args: cobra.NoArgs,
@@ -44,18 +55,19 @@ Exit status: 0 shown, 2 the rules cannot be read.`,
 	}
 	f := c.Flags()
 	f.StringVar(&o.principal, "principal", "", "only this `Type:name`, or the distinguished name of a certificate")
+	f.StringVar(&o.listener, "listener", "", "with --principal: the `name` of the listener in --properties that the client connects to")
 	f.StringVar(&o.topic, "topic", "", "only the topic of this `name`")
 	f.StringVar(&o.group, "group", "", "only the group of this `name`")
 	f.StringVar(&o.transactionalID, "transactional-id", "", "only this transactional `id`")
 	f.BoolVar(&o.cluster, "cluster", false, "only the cluster")
-	f.BoolVar(&o.html, "html", false, "print a page instead of a table")
+	f.BoolVar(&o.html, "html", false, "print an HTML page with a search field instead of text")
 	addACLSource(c, &o.aclSource)
 	cli.AddFormat(c, &o.format)
 	return c
 }
 
 // want is what the flags select.
-func (o *aclsMatrixOptions) want(l *aclsource.Setup) (audit.Want, error) {
+func (o *aclsMatrixOptions) want(env cli.Env, s *aclsource.Setup) (audit.Want, error) {
 	var want audit.Want
 	given := 0
 	for t, name := range map[acl.ResourceType]string{acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID} {
@@ -68,109 +80,58 @@ func (o *aclsMatrixOptions) want(l *aclsource.Setup) (audit.Want, error) {
 		want.Type, want.Name = acl.Cluster, acl.ClusterName
 		given++
 	}
-	if given > 1 {
+	switch {
+	case given > 1:
 		return want, cli.Usage("name one resource at most")
-	}
-	if o.principal == "" {
+	case o.principal == "" && o.listener != "":
+		return want, cli.Usage("--listener needs --principal")
+	case o.principal == "":
 		return want, nil
 	}
-	id, err := aclexplain.Identify(l.Config, o.principal, "")
-	who := id.Principal
+	id, err := aclexplain.Identify(s.Config, o.principal, o.listener)
 	if err != nil {
 		return want, &cli.ExitError{Code: 2, Err: err}
 	}
-	want.Principal = who
-	return want, nil
+	want.Principal = id.Principal
+	return want, warn(env, id.Notes...)
 }
 
 func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
-	l, err := o.load(ctx, env)
+	s, err := o.load(ctx, env)
 	if err != nil {
 		return err
 	}
-	want, err := o.want(l)
+	want, err := o.want(env, s)
 	if err != nil {
 		return err
 	}
+	asJSON := o.format == cli.FormatJSON && !o.html
 	var cells []audit.Cell
-	err = withProgress(ctx, env, "", func(func(done, of int)) (err error) {
-		cells, err = audit.Matrix(l.Policy(), want)
+	var summary *audit.Summary
+	err = withProgress(ctx, env, "resources evaluated", func(tell func(done, of int)) (err error) {
+		options := audit.MatrixOptions{Want: want, Before44: !s.Version.Known, Progress: tell}
+		if asJSON {
+			cells, err = audit.MatrixWith(s.Policy(), options)
+		} else {
+			summary, err = audit.Summarize(s.Policy(), options)
+		}
 		return err
 	})
+	if errors.Is(err, audit.ErrTooMany) {
+		err = fmt.Errorf("%w: select a part with --principal, --topic or --group", err)
+	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
-	rows := make([]jsonCell, len(cells))
-	for i := range cells {
-		c := &cells[i]
-		rows[i] = jsonCell{
-			c.Principal, c.Resource.Type.String(), c.Resource.Name, c.Resource.Others, rangeTexts(c.Ranges), acl.HostText(c.Witness), operationNames(c.Allowed),
-		}
+	if asJSON {
+		return printMatrixJSON(env.Stdout, cells, s)
 	}
-	switch {
-	case o.html:
-		return printMatrixPage(env.Stdout, l.From, rows)
-	case o.format == cli.FormatJSON:
-		return cli.PrintJSON(env.Stdout, rows)
+	report := &matrixReport{Summary: summary, Want: want}
+	if s.Version.Known && acl.CountCIDR(s.ACLs) > 0 || slices.ContainsFunc(summary.Entries, func(e audit.Entry) bool { return e.Differs }) {
+		report.Version = cidrNote(s.Version)
 	}
-	return printMatrix(env.Stdout, cells)
-}
-
-// jsonCell is a cell of --format json.
-type jsonCell struct {
-	Principal    string   `json:"principal"`
-	ResourceType string   `json:"resourceType"`
-	ResourceName string   `json:"resourceName"`
-	StandsFor    string   `json:"standsFor,omitempty"` // the pattern of the other names that it stands for
-	From         []string `json:"from"`
-	Witness      string   `json:"witness"` // as Kafka prints it
-	Allowed      []string `json:"allowed"`
-}
-
-func printMatrix(w io.Writer, cells []audit.Cell) error {
-	for i := range cells {
-		c := &cells[i]
-		if i == 0 || cells[i-1].Principal != c.Principal || cells[i-1].Resource != c.Resource {
-			if err := cli.PrintHanging(w, "", principalText(c.Principal)+" on "+cli.Shown(c.Resource.String())); err != nil {
-				return err
-			}
-		}
-		ops := strings.Join(operationNames(c.Allowed), ", ")
-		if ops == "" {
-			ops = "nothing"
-		}
-		if err := cli.PrintHanging(w, "  ", ops); err != nil {
-			return err
-		}
-		if err := cli.PrintHanging(w, "      ", "from "+fromText(c.Ranges)); err != nil {
-			return err
-		}
+	if o.html {
+		return printMatrixPage(env.Stdout, report, s.From, s.Warnings)
 	}
-	if len(cells) == 0 {
-		_, err := fmt.Fprintln(w, "Nobody but super users may do anything.")
-		return err
-	}
-	return nil
-}
-
-const matrixPage = `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><title>Who may do what, from where</title>
-<style>body{font-family:sans-serif;margin:2em}table{border-collapse:collapse}th,td{border:1px solid #bbb;padding:.3em .6em;text-align:left;vertical-align:top}
-.none td{color:#777}</style></head><body>
-<h1>Who may do what, from where</h1><p>Rules of {{.From}}</p>
-<table><tr><th>Principal</th><th>Resource</th><th>Allowed</th><th>From</th></tr>
-{{range .Rows}}<tr{{if not .Allowed}} class="none"{{end}}><td>{{shown .Principal}}</td><td>{{.ResourceType}} {{if .StandsFor}}{{shown .StandsFor}} (any other){{else}}{{shown .ResourceName}}{{end}}</td>` +
-	`<td>{{range .Allowed}}{{.}} {{else}}nothing{{end}}</td><td>{{range .From}}{{.}}<br>{{end}}</td></tr>
-{{end}}</table></body></html>
-`
-
-func printMatrixPage(w io.Writer, from string, rows []jsonCell) error {
-	page, err := template.New("matrix").Funcs(template.FuncMap{"shown": cli.Shown}).Parse(matrixPage)
-	if err != nil {
-		return err
-	}
-	return page.Execute(w, struct {
-		From string
-		Rows []jsonCell
-	}{from, rows})
+	return printMatrix(env.Stdout, report)
 }

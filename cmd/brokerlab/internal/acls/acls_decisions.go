@@ -1,0 +1,111 @@
+package acls
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+)
+
+// withProgress calls f, which reports its progress, and waits for it until ctx ends. f may then go on for as long as the
+// process lives.
+func withProgress(ctx context.Context, env cli.Env, what string, f func(tell func(done, of int)) error) error {
+	p := cli.NewProgress(env.Stderr)
+	defer p.Stop()
+	done := make(chan error, 1)
+	go func() {
+		done <- f(func(done, of int) {
+			if ctx.Err() == nil {
+				p.Set(fmt.Sprintf("%d of %d %s", done, of, what))
+			}
+		})
+	}()
+	select {
+	case err := <-done:
+		if ctx.Err() == nil {
+			return err
+		}
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// wrapped buffers lines that are wrapped to the width of a terminal. Flush returns the first error.
+type wrapped struct{ *bufio.Writer }
+
+func newWrapped(w io.Writer) wrapped { return wrapped{bufio.NewWriter(w)} }
+
+// line prints lead and then text, with its lines below each other. It prints nothing for an empty text.
+func (w wrapped) line(lead, text string) {
+	if text != "" {
+		_ = cli.PrintHanging(w, lead, text) // Flush has the error
+	}
+}
+
+// cidrNote says how a Kafka version treats CIDR hosts.
+func cidrNote(v kafkaversion.Version) string {
+	switch {
+	case !v.Known:
+		return "Kafka " + v.Name + " is assumed (set --kafka-version): CIDR hosts match nobody before 4.4."
+	case v.CIDR:
+		return v.String() + ": CIDR hosts match their addresses."
+	}
+	return v.String() + ": CIDR hosts match nobody. See what 4.4 changes with: brokerlab acls diff --upgrade"
+}
+
+// listedName is a resource's name in a list. A prefix ends with *; a name that could be mistaken is quoted.
+func listedName(r audit.Resource) string {
+	name, suffix := r.Name, ""
+	if r.Others != "" {
+		name, suffix = strings.TrimSuffix(r.Others, acl.AnyName), acl.AnyName
+	}
+	switch {
+	case name == "" || name == audit.AtLeastOne:
+		return name + suffix
+	case strings.ContainsAny(name, ` ,*"`):
+		return strconv.Quote(name) + suffix
+	}
+	return cli.Shown(name) + suffix
+}
+
+func rangeTexts(ranges []audit.Range) []string {
+	texts := make([]string, len(ranges))
+	for i, r := range ranges {
+		texts[i] = r.String()
+	}
+	return texts
+}
+
+func operationNames(ops []acl.Operation) []string {
+	names := make([]string, len(ops))
+	for i, op := range ops {
+		names[i] = op.String()
+	}
+	return names
+}
+
+func operationsText(ops []acl.Operation) string { return strings.Join(operationNames(ops), ", ") }
+
+// fromText names the first few ranges.
+func fromText(ranges []audit.Range) string {
+	const most = 12
+	text := strings.Join(rangeTexts(ranges[:min(len(ranges), most)]), ", ")
+	if len(ranges) > most {
+		text += fmt.Sprintf(" and %d more (see --format json)", len(ranges)-most)
+	}
+	return text
+}
+
+func principalText(who string) string {
+	if who == audit.SomebodyElse {
+		return "anybody else"
+	}
+	return cli.Shown(who)
+}

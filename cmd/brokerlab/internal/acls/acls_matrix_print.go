@@ -1,0 +1,133 @@
+package acls
+
+import (
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
+)
+
+// matrixReport is a matrix for people.
+type matrixReport struct {
+	*audit.Summary
+
+	Want    audit.Want
+	Version string // how the Kafka version treats CIDR hosts; empty if that does not matter
+}
+
+// Notes are the sentences below the entries: how to read them, and what holds for the rest.
+func (m *matrixReport) Notes() []string {
+	var notes []string
+	for _, who := range m.SuperUsers {
+		notes = append(notes, cli.Shown(who)+" is a super user and may do everything from every address.")
+	}
+	if slices.ContainsFunc(m.Entries, func(e audit.Entry) bool { return slices.ContainsFunc(e.Resources, isPrefix) }) {
+		notes = append(notes, "A name that ends with * is a prefix. Of a principal's entries, the most specific one applies.")
+	}
+	if slices.ContainsFunc(m.Entries, func(e audit.Entry) bool { return e.Principal == audit.SomebodyElse }) {
+		notes = append(notes, `"anybody else" is every principal that has no entry for the resource.`)
+	}
+	if rest := m.rest(); rest != "" {
+		notes = append(notes, rest)
+	}
+	if m.Version != "" {
+		notes = append(notes, m.Version)
+	}
+	return notes
+}
+
+func isPrefix(r audit.Resource) bool { return r.Others != "" }
+
+func (m *matrixReport) rest() string {
+	scope := ""
+	if m.Want.Name != "" {
+		scope = " on " + m.Want.Type.String() + " " + listedName(audit.Resource{Name: m.Want.Name})
+	}
+	switch {
+	case m.Want.Principal == "" && len(m.Entries) == 0:
+		return "Nobody but super users may do anything" + scope + "."
+	case m.Want.Principal == "":
+		return "Everything else" + scope + " is denied."
+	case len(m.SuperUsers) > 0:
+		return ""
+	case len(m.Entries) == 0:
+		return cli.Shown(m.Want.Principal) + " may do nothing" + scope + "."
+	}
+	return "Everything else" + scope + " is denied to " + cli.Shown(m.Want.Principal) + "."
+}
+
+// resourcesText is the type and the names of an entry's resources.
+func resourcesText(resources []audit.Resource) string {
+	names := make([]string, len(resources))
+	for i, r := range resources {
+		names[i] = listedName(r)
+	}
+	return resources[0].Type.String() + " " + strings.Join(names, ", ")
+}
+
+func printMatrix(out io.Writer, m *matrixReport) error {
+	w := newWrapped(out)
+	for i := range m.Entries {
+		e := &m.Entries[i]
+		w.line("", principalText(e.Principal)+" on "+resourcesText(e.Resources))
+		printGrants(w, "  ", e.Grants)
+		if e.Differs {
+			printGrants(w, "  before Kafka 4.4: ", e.Before44)
+		}
+	}
+	for _, note := range m.Notes() {
+		w.line("", note)
+	}
+	return w.Flush()
+}
+
+func printGrants(w wrapped, lead string, grants []audit.Grant) {
+	if len(grants) == 0 {
+		w.line(lead, "nothing")
+	}
+	for _, g := range grants {
+		w.line(lead, operationsText(g.Allowed))
+		w.line("      ", "from "+fromText(g.Ranges))
+	}
+}
+
+// jsonCell is a row of --format json.
+type jsonCell struct {
+	Principal    string       `json:"principal"`
+	ResourceType string       `json:"resourceType"`
+	ResourceName string       `json:"resourceName"`
+	StandsFor    string       `json:"standsFor,omitempty"` // the pattern of the other names that it stands for
+	From         []string     `json:"from"`
+	Witness      string       `json:"witness"` // as Kafka prints it
+	Allowed      []string     `json:"allowed"`
+	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // if there are CIDR hosts
+	Before44     []jsonGrant  `json:"before44,omitempty"`     // if the version is assumed and earlier ones decide otherwise
+}
+
+type jsonGrant struct {
+	From    []string `json:"from"`
+	Allowed []string `json:"allowed"`
+}
+
+func printMatrixJSON(w io.Writer, cells []audit.Cell, s *aclsource.Setup) error {
+	var version *JSONVersion
+	if acl.CountCIDR(s.ACLs) > 0 {
+		version = new(versionOf(s.Version))
+	}
+	rows := make([]jsonCell, len(cells))
+	for i := range cells {
+		c := &cells[i]
+		rows[i] = jsonCell{
+			Principal: c.Principal, ResourceType: c.Resource.Type.String(), ResourceName: c.Resource.Name, StandsFor: c.Resource.Others,
+			From: rangeTexts(c.Ranges), Witness: acl.HostText(c.Witness), Allowed: operationNames(c.Allowed), KafkaVersion: version,
+		}
+		for _, g := range c.Before44 {
+			rows[i].Before44 = append(rows[i].Before44, jsonGrant{rangeTexts(g.Ranges), operationNames(g.Allowed)})
+		}
+	}
+	return cli.PrintJSON(w, rows)
+}

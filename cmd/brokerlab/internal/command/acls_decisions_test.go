@@ -1,0 +1,139 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// readACLsFile writes a file of READ ACLs on topics, each given as "PERMISSION principal topic host".
+func readACLsFile(t *testing.T, acls ...string) string {
+	t.Helper()
+	var b strings.Builder
+	for _, text := range acls {
+		f := strings.Fields(text)
+		fmt.Fprintf(&b, `{"resourceType":"TOPIC","name":%q,"patternType":"LITERAL","principal":%q,"host":%q,"operation":"READ","permissionType":%q}`+"\n", f[2], f[1], f[3], f[0])
+	}
+	path := filepath.Join(t.TempDir(), "acls.jsonl")
+	if err := os.WriteFile(path, []byte(b.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// expectACLs runs an acls command. Its output and standard error, with line breaks and indentation as single spaces, must
+// contain each text, or not contain a text that begins with "!".
+func expectACLs(t *testing.T, line string, code int, texts ...string) ran {
+	t.Helper()
+	got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(line)...)...)
+	all := strings.Join(strings.Fields(got.out+got.errout), " ")
+	if got.code != code {
+		t.Errorf("acls %s = exit %d, want %d:\n%s%s", line, got.code, code, got.out, got.errout)
+	}
+	for _, want := range texts {
+		if text, absent := strings.CutPrefix(want, "!"); strings.Contains(all, text) == absent {
+			t.Errorf("acls %s: want %q in:\n%s%s", line, want, got.out, got.errout)
+		}
+	}
+	return got
+}
+
+// mirroredTopics are 200 topics with a reader each, and a mirror that may read all but t7. The mirror's ALLOW comes first.
+func mirroredTopics() []string {
+	acls := []string{"ALLOW User:mirror * *", "DENY User:mirror t7 *"}
+	for i := range 200 {
+		acls = append(acls, fmt.Sprintf("ALLOW User:u%d t%d *", i%100, i))
+	}
+	return acls
+}
+
+func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
+	t.Parallel()
+	matrix := "matrix --acls " + readACLsFile(t, mirroredTopics()...)
+	want := "User:u5 on TOPIC t105, t5\n  READ, DESCRIBE\n      from every IPv4 address, every IPv6 address\nEverything else is denied to User:u5.\n"
+	if got := expectACLs(t, matrix+" --principal User:u5", 0); got.out != want {
+		t.Errorf("the matrix of one principal is\n%s\nwant\n%s", got.out, want)
+	}
+	expectACLs(t, matrix+" --principal User:mirror", 0, "on TOPIC * READ, DESCRIBE", "on TOPIC t7 DESCRIBE", "most specific", "!t8")
+	expectACLs(t, matrix+" --principal User:x --topic t1", 0, "User:x may do nothing on TOPIC t1.")
+	expectACLs(t, matrix+" --principal User:x --super-users User:x", 0, "User:x is a super user", "!denied", "!nothing")
+	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tbody>"); n != 102 {
+		t.Errorf("the page has %d entries, want 102", n)
+	}
+	var rows []struct{ Allowed []string }
+	if err := json.Unmarshal([]byte(expectACLs(t, matrix+" --principal User:u5 --format json", 0).out), &rows); err != nil || len(rows) != 206 {
+		t.Errorf("JSON has %d rows (%v), want one for each of 200 topics and 6 resource types", len(rows), err)
+	}
+}
+
+func TestNamesStayTextInTheMatrix(t *testing.T) {
+	t.Parallel()
+	matrix := "matrix --acls " + readACLsFile(t, "ALLOW User:<b> <img> *", "ALLOW User:<b> a* *", "ALLOW User:<b> c,d *")
+	expectACLs(t, matrix, 0, `TOPIC <img>, "a*", "c,d"`)
+	expectACLs(t, matrix+" --html", 0, "&lt;img&gt;", "!<img>", "!<b>")
+}
+
+func TestADiffGroupsWhatOneACLDecides(t *testing.T) {
+	t.Parallel()
+	diff := "diff " + readACLsFile(t, mirroredTopics()...) + " " + readACLsFile(t, mirroredTopics()[1:]...)
+	expectACLs(t, diff, 1, "User:mirror on TOPIC * (any other, and 199 that ACLs name) denied now READ, DESCRIBE", "TOPIC t7 denied now DESCRIBE", "Changes: 201, in 2 groups", "!t8", "!4.4")
+	expectACLs(t, diff+" --all", 1, "on TOPIC t8 ", "Changes: 201.")
+	if n := strings.Count(expectACLs(t, diff+" --format json", 1, `"group": 2`, `!"group": 3`).out, `"principal"`); n != 201 {
+		t.Errorf("JSON has %d changes, want 201", n)
+	}
+}
+
+func TestEmptyFilesAreNotReportedAsEqual(t *testing.T) {
+	t.Parallel()
+	empty := readACLsFile(t)
+	expectACLs(t, "diff "+empty+" "+empty, 2, "nothing was compared", "!is the same")
+	expectACLs(t, "diff --upgrade "+empty, 2, "nothing was compared")
+	expectACLs(t, "diff - -", 2, "only one of the two")
+	expectACLs(t, "diff "+readACLsFile(t, "DENY User:a t *")+" "+empty, 0, "has no ACLs")
+	expectACLs(t, "export --to jsonl --acls "+empty, 0, "has no ACLs")
+}
+
+func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
+	t.Parallel()
+	matrix := "matrix --allow-everyone --topic t --acls " + readACLsFile(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
+	expectACLs(t, matrix, 0, "from 10.0.0.0/8 before Kafka 4.4: nothing User:b", "Kafka 4.4 is assumed")
+	expectACLs(t, matrix+" --html", 0, "before Kafka 4.4: nothing", "Kafka 4.4 is assumed")
+	expectACLs(t, matrix+" --format json", 0, `"known": false`, `"before44": [ { "from": [ "10.0.0.0/8" ], "allowed": [] } ]`)
+	expectACLs(t, matrix+" --principal User:b", 0, "!4.4")
+	expectACLs(t, matrix+" --kafka-version 4.4", 0, "from 10.0.0.0/8", "Kafka 4.4 (from --kafka-version)", "!before")
+	expectACLs(t, matrix+" --kafka-version 3.9 --principal User:a", 0, "User:a may do nothing", "Kafka 3.9 (from --kafka-version): CIDR hosts match nobody")
+}
+
+func TestADiffHonoursTheKafkaVersion(t *testing.T) {
+	t.Parallel()
+	hosts, folded := readACLsFile(t, "ALLOW User:a t 10.0.0.0", "ALLOW User:a t 10.0.0.1"), readACLsFile(t, "ALLOW User:a t 10.0.0.0/31")
+	diff := "diff " + hosts + " " + folded
+	expectACLs(t, diff, 0, "Every decision is the same. Kafka 4.4 is assumed", "Before Kafka 4.4 the decisions are not the same: 1 change. User:a on TOPIC t denied now")
+	expectACLs(t, diff+" --format json", 0, "[]", "Before Kafka 4.4 the decisions are not the same")
+	expectACLs(t, diff+" --kafka-version 4.4", 0, "Kafka 4.4 (from --kafka-version)", "!Before")
+	expectACLs(t, diff+" --kafka-version 4.3", 1, "denied now READ, DESCRIBE from 10.0.0.0/31", "Kafka 4.3")
+	expectACLs(t, "diff "+folded+" "+folded, 0, "!4.4")
+
+	open, denied := readACLsFile(t, "ALLOW User:a t *"), readACLsFile(t, "ALLOW User:a t *", "DENY User:a t 10.0.0.0/8")
+	expectACLs(t, "diff "+open+" "+denied, 1, "before 4.4 not this change", "Before Kafka 4.4 no decision changes.")
+	expectACLs(t, "diff --format json "+open+" "+denied, 1, `"notBefore44": true`)
+	for _, source := range []string{denied, "--acls " + denied, denied + " --kafka-version 3.9"} {
+		expectACLs(t, "diff --upgrade "+source, 1, "User:a on TOPIC t denied now READ from 10.0.0.0/8", "ACLs with a CIDR host: 1 of 2.")
+	}
+	expectACLs(t, "diff --upgrade "+open, 0, "The upgrade changes no decision.")
+	expectACLs(t, "diff --upgrade "+open+" "+denied, 2, "one set of ACLs")
+}
+
+func TestExportSaysWhatStrimziAndSpreadsheetsNeed(t *testing.T) {
+	t.Parallel()
+	export := "export --acls " + readACLsFile(t, "ALLOW User:ann =1+1 *")
+	expectACLs(t, export+" --to strimzi", 0, "kafka.strimzi.io/v1beta2", "use --strimzi-api-version v1", "--strimzi-cluster NAME")
+	expectACLs(t, export+" --to strimzi --strimzi-api-version v1 --strimzi-cluster main", 0, "kafka.strimzi.io/v1 kind", `strimzi.io/cluster: "main"`, "!warning")
+	expectACLs(t, export+" --to strimzi --strimzi-api-version v2", 2, "one of v1, v1beta2")
+	expectACLs(t, export+" --to jsonl --strimzi-cluster main", 2, "need --to strimzi")
+	expectACLs(t, export+" --to ksm-csv", 0, ",=1+1,", `takes the cell "=1+1" for a formula`)
+	expectACLs(t, "export --to strimzi --acls "+readACLsFile(t, "ALLOW User:ann t *", "ALLOW User:CN=ann t *"), 1, "cannot keep both", "!apiVersion")
+}
