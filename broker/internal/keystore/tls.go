@@ -29,7 +29,7 @@ type Options struct {
 // curves are Go's choice. Warnings name what Go cannot do as asked. The error
 // joins all problems, each an [*Error].
 func ServerConfig(o Options) (c *tls.Config, warnings []string, err error) {
-	c = &tls.Config{}
+	c = &tls.Config{VerifyConnection: verifyClientUsage}
 	var problems []error
 	note := func(err error) {
 		if err != nil {

@@ -1,0 +1,159 @@
+package keystore_test
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/pem"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/internal/keystore"
+)
+
+// issue makes a certificate with one extension, or with none. Without an issuer it is self-signed.
+func issue(t *testing.T, name string, issuer *tls.Certificate, id asn1.ObjectIdentifier, value string) tls.Certificate {
+	t.Helper()
+	public, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		IsCA: issuer == nil, BasicConstraintsValid: true,
+	}
+	if id != nil {
+		template.ExtraExtensions = []pkix.Extension{{Id: id, Value: []byte(value)}}
+	}
+	if issuer == nil {
+		issuer = &tls.Certificate{Leaf: template, PrivateKey: key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, issuer.Leaf, public, issuer.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+}
+
+func serverTrusting(t *testing.T, trusted tls.Certificate, clientAuth string) *tls.Config {
+	t.Helper()
+	config, _, err := keystore.ServerConfig(keystore.Options{
+		Identity:   keystore.Store{Type: "PEM", Location: "testdata/server.pem"},
+		Trust:      keystore.Store{Type: "PEM", Certificates: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: trusted.Leaf.Raw}))},
+		ClientAuth: clientAuth,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return config
+}
+
+// accept returns the server's view of one handshake over loopback.
+func accept(t *testing.T, server, client *tls.Config) (resumed bool, err error) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if c, dialErr := tls.Dial("tcp", l.Addr().String(), client); dialErr == nil {
+			_, _ = io.Copy(io.Discard, c) // takes the session ticket
+			c.Close()
+		}
+	}()
+	raw, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := tls.Server(raw, server)
+	err = c.Handshake()
+	c.Close()
+	<-done
+	return c.ConnectionState().DidResume, err
+}
+
+func presenting(cert tls.Certificate, version uint16) *tls.Config {
+	return &tls.Config{
+		Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, ServerName: "localhost", MaxVersion: version,
+		ClientSessionCache: tls.NewLRUClientSessionCache(1),
+	}
+}
+
+var keyUsage = asn1.ObjectIdentifier{2, 5, 29, 15}
+
+const keyEncipherment = "\x03\x02\x05\x20"
+
+func TestAClientCertificateMustBeMeantForTLSClients(t *testing.T) {
+	t.Parallel()
+	extended, netscape := asn1.ObjectIdentifier{2, 5, 29, 37}, asn1.ObjectIdentifier{2, 16, 840, 1, 113730, 1, 1}
+	const purpose = "\x30\x0a\x06\x08\x2b\x06\x01\x05\x05\x07\x03"
+	ca := issue(t, "ca", nil, nil, "")
+	for name, c := range map[string]struct {
+		id             asn1.ObjectIdentifier
+		value, refusal string
+	}{
+		"no extension":     {nil, "", ""},
+		"digitalSignature": {keyUsage, "\x03\x02\x05\xa0", ""},
+		"keyEncipherment":  {keyUsage, keyEncipherment, "KeyUsage does not allow digital signatures"},
+		"no key usage bit": {keyUsage, "\x03\x01\x00", "KeyUsage does not allow digital signatures"},
+		"clientAuth":       {extended, purpose + "\x02", ""},
+		"any purpose":      {extended, "\x30\x06\x06\x04\x55\x1d\x25\x00", ""},
+		"serverAuth":       {extended, purpose + "\x01", "key usage"},
+		"no purpose":       {extended, "\x30\x00", "Extended key usage does not permit"},
+		"Netscape client":  {netscape, "\x03\x02\x07\x80", ""},
+		"Netscape server":  {netscape, "\x03\x02\x06\x40", "Netscape cert type does not permit"},
+	} {
+		cert := issue(t, name, &ca, c.id, c.value)
+		for _, clientAuth := range []string{"required", "requested"} {
+			for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+				_, err := accept(t, serverTrusting(t, ca, clientAuth), presenting(cert, version))
+				if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+					t.Errorf("%s, %s, %s: handshake = %v, want refusal %q", name, clientAuth, tls.VersionName(version), err, c.refusal)
+				}
+			}
+		}
+	}
+}
+
+func TestTheKeyUsageOfACertificateInTheTrustStoreIsNotChecked(t *testing.T) {
+	t.Parallel()
+	cert := issue(t, "self", nil, keyUsage, keyEncipherment)
+	server, client := serverTrusting(t, cert, "required"), presenting(cert, tls.VersionTLS13)
+	for _, want := range []bool{false, true} {
+		if resumed, err := accept(t, server, client); err != nil || resumed != want {
+			t.Errorf("resumed = %t, %v, want %t, nil", resumed, err, want)
+		}
+	}
+}
+
+func TestKeyUsageIsCheckedWhenASessionIsResumed(t *testing.T) {
+	t.Parallel()
+	ca := issue(t, "ca", nil, nil, "")
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		server, client := serverTrusting(t, ca, "required"), presenting(issue(t, "alice", &ca, keyUsage, keyEncipherment), version)
+		server.SetSessionTicketKeys([][32]byte{{1}})
+		lenient := server.Clone()
+		lenient.VerifyConnection = nil
+		for _, want := range []bool{false, true} {
+			if resumed, err := accept(t, lenient, client); err != nil || resumed != want {
+				t.Fatalf("without the check: resumed = %t, %v, want %t, nil", resumed, err, want)
+			}
+		}
+		if _, err := accept(t, server, client); err == nil || !strings.Contains(err.Error(), "KeyUsage") {
+			t.Errorf("%s: handshake = %v, want a refusal", tls.VersionName(version), err)
+		}
+	}
+}
