@@ -132,11 +132,15 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 		}
 	}
 	l.readOverrides(overrides)
-	return l.load(strict)
+	c := l.load(strict)
+	if len(l.problems) > 0 {
+		return nil, l.joined()
+	}
+	return c, nil
 }
 
-// load makes a Config of the settings.
-func (l *loading) load(strict bool) (*Config, error) {
+// load makes a Config of the settings. It is usable only if there are no problems afterwards.
+func (l *loading) load(strict bool) *Config {
 	c := &Config{Properties: l.values()}
 	var p properties
 	l.decode(&p, scope{})
@@ -150,10 +154,7 @@ func (l *loading) load(strict bool) (*Config, error) {
 	l.classify(c, controllers, strict)
 	c.Warnings = append(c.Warnings, l.warnings...)
 	slices.Sort(c.Ignored)
-	if len(l.problems) > 0 {
-		return nil, l.joined()
-	}
-	return c, nil
+	return c
 }
 
 // apply copies what needs no more than a conversion, and checks what belongs
@@ -214,6 +215,7 @@ type loading struct {
 	settings map[string]setting
 	problems []*PropertyError
 	warnings []string
+	offline  bool // host names are not looked up
 }
 
 // values is the settings without their places.

@@ -187,6 +187,14 @@ func unknownText(key string) string {
 	if prefixed {
 		prefix = "listener.name." + listener + "."
 	}
+	if nearest := nearestName(rest); nearest != "" {
+		return fmt.Sprintf("unknown property; did you mean %s%s?", prefix, nearest)
+	}
+	return "unknown property"
+}
+
+// nearestName is the known property whose name is closest to this one, or "" if none is close.
+func nearestName(name string) string {
 	var candidates []string
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {
 		for _, p := range propertiesOf(t) {
@@ -196,14 +204,11 @@ func unknownText(key string) string {
 	for c := range kafkaconfig.All() {
 		candidates = append(candidates, c.Name)
 	}
-	nearest, least := "", len(rest)/3+1
+	nearest, least := "", len(name)/3+1
 	for _, c := range candidates {
-		if d := levenshtein.ComputeDistance(rest, c); d < least {
+		if d := levenshtein.ComputeDistance(name, c); d < least {
 			nearest, least = c, d
 		}
 	}
-	if nearest == "" {
-		return "unknown property"
-	}
-	return fmt.Sprintf("unknown property; did you mean %s%s?", prefix, nearest)
+	return nearest
 }

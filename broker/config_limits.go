@@ -23,7 +23,12 @@ func (c *Config) limits(l *loading, p properties) {
 		return // said before
 	}
 	var err error
-	if c.PerIPOverrides, err = perIP(context.Background(), values); err != nil {
+	if l.offline {
+		_, err = values.PerIP()
+	} else {
+		c.PerIPOverrides, err = perIP(context.Background(), values)
+	}
+	if err != nil {
 		l.problem(dynamicconfig.PerIPOverrides, "%w", err)
 	}
 }

@@ -30,6 +30,15 @@ const (
 	brokersListener     = "LAB_BROKERS"
 )
 
+// KafkaListenerNames are the names of the listeners of a node of kind kafka, with those that the lab adds.
+func KafkaListenerNames(n *topology.Node) []string {
+	names := []string{controllersListener, brokersListener}
+	for _, l := range allListeners(n) {
+		names = append(names, l.Name)
+	}
+	return names
+}
+
 // kafkaServes is what Kafka logs once it serves. Its ports are open before: until then the cluster has no broker that a
 // topic could be put on.
 const kafkaServes = "Kafka Server started"

@@ -55,11 +55,15 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read client properties: %w", err)
 	}
+	var warnings []string // like the others, without the file's name
+	for _, w := range p.Warnings {
+		warnings = append(warnings, "line "+strings.TrimPrefix(w, path+":"))
+	}
 	c, err := NewClientConfig(p.Map())
 	if err != nil {
-		return nil, fmt.Errorf("client properties %s:\n%w", path, withWarnings(err, p.Warnings))
+		return nil, fmt.Errorf("client properties %s:\n%w", path, withWarnings(err, warnings))
 	}
-	c.Warnings = append(slices.Clone(p.Warnings), c.Warnings...)
+	c.Warnings = slices.Concat(warnings, c.Warnings)
 	return c, nil
 }
 

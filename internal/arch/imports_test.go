@@ -21,6 +21,7 @@ func parts() map[string][]string {
 		"examples":              {"scenarios"}, // as a module of somebody else has it
 		"internal/kernel":       {"bpf"},
 		"internal/kernelsource": {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
+		"internal/labconfig":    {"broker", "netlab"},
 		"internal/reconcile":    {"broker"},
 		"internal/kafkaversion": {"broker"},
 		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -77,6 +78,29 @@ func (o *benchProducts) lab(name string, p stage.Product) (*topology.Lab, error)
 	return file.Resolve("")
 }
 
+// check prints the warnings about --config, and refuses what a product would refuse, before anything is measured.
+func (o *benchProducts) check(env cli.Env, products []stage.Product) error {
+	for _, p := range products {
+		lab, err := o.lab("bench", p)
+		if err != nil {
+			return err
+		}
+		if source := lab.Nodes[0].ConfigSource; source != nil {
+			for key := range source.Places {
+				source.Places[key] = "--config"
+			}
+		}
+		warnings, err := labconfig.Check(lab)
+		for _, w := range warnings {
+			fmt.Fprintf(env.Stderr, "brokerlab: warning: --target %s: %s\n", p, cli.Shown(w))
+		}
+		if err != nil {
+			return &cli.ExitError{Code: 2, Err: fmt.Errorf("--target %s cannot start:\n%w", p, err)}
+		}
+	}
+	return nil
+}
+
 // benchLab is the name of a lab that a process made for its measurement.
 func benchLab(pid, i int) string { return fmt.Sprintf("bench-%d-%d", pid, i) }
 
@@ -111,6 +135,9 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 	}
 	if o.Servers != "" || o.benchTarget.lab != "" {
 		return cli.Usage("--target brings up a lab of its own: --bootstrap-server and --lab are other targets")
+	}
+	if err := o.benchProducts.check(env, products); err != nil {
+		return err
 	}
 	if err := netlab.Privileges(); err != nil {
 		return err

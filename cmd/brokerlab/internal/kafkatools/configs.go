@@ -164,7 +164,7 @@ func (o *configsOptions) do(ctx context.Context, env cli.Env, cl *cli.Cluster, t
 	if o.describe {
 		return o.runDescribe(ctx, env, cl, types, names)
 	}
-	set, err := o.toSet()
+	set, err := o.toSet(env)
 	if err != nil {
 		return err
 	}

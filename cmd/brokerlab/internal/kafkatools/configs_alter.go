@@ -11,26 +11,28 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/magiconair/properties"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
 )
 
 // scramIterations is what a SCRAM credential gets when none are given, and what it must have at least.
 const scramIterations = 4096
 
 // toSet is what --add-config and --add-config-file say.
-func (o *configsOptions) toSet() (map[string]string, error) {
+func (o *configsOptions) toSet(env cli.Env) (map[string]string, error) {
 	set := map[string]string{}
 	for _, file := range o.addFile {
-		p, err := properties.LoadFile(file, properties.UTF8)
+		p, err := javaprops.Load(file)
 		if err != nil {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
-		p.DisableExpansion = true
+		for _, w := range p.Warnings {
+			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", w)
+		}
 		maps.Copy(set, p.Map())
 	}
 	for _, text := range o.add {

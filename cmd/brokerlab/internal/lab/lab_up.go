@@ -51,6 +51,9 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
 	}
+	if err = checkConfigs(env, topo); err != nil {
+		return err
+	}
 	for i := range topo.Nodes {
 		n := &topo.Nodes[i]
 		if n.Kind != topology.Kafka || n.Home != "" {

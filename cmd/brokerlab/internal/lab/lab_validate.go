@@ -19,6 +19,9 @@ func newLabValidate(env cli.Env) *cobra.Command {
 		Long: `Check a lab file without building anything; needs no root. With --format json it prints the lab as it would be
 built, every default applied.
 
+The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
+is a warning on standard error. Key stores and host names are checked only when the broker starts.
+
 Exit status: 0 when the file can be built, 2 when it is wrong.`,
 		Example: "  brokerlab lab validate examples/quickstart.yaml",
 		Args:    cobra.ExactArgs(1),
@@ -26,6 +29,9 @@ Exit status: 0 when the file can be built, 2 when it is wrong.`,
 			lab, err := topology.Load(args[0])
 			if err != nil {
 				return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
+			}
+			if err = checkConfigs(env, lab); err != nil {
+				return err
 			}
 			if f == cli.FormatJSON {
 				return cli.PrintJSON(env.Stdout, lab)

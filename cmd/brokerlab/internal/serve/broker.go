@@ -33,7 +33,8 @@ func NewBroker(env cli.Env) *cobra.Command {
 		Long: `Run a Kafka broker until it gets SIGINT or SIGTERM.
 
 The configuration is Kafka's server.properties, by Kafka's names. Every problem of it is printed at once, with its
-place, and nothing is started then. The log goes to standard error.
+place, and nothing is started then. A file that is not a broker configuration, such as an environment file, a client's
+properties or an empty file, is refused too. The log goes to standard error.
 
 Exit status: 0 after a clean stop, 1 when the broker failed, 2 when it could not start.`,
 		Example: `  brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092

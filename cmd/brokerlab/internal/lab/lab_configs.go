@@ -1,0 +1,24 @@
+//go:build linux
+
+package lab
+
+import (
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// checkConfigs prints the warnings about the broker properties of a lab to standard error. Properties that a broker would refuse
+// are an error with exit status 2.
+func checkConfigs(env cli.Env, lab *topology.Lab) error {
+	warnings, err := labconfig.Check(lab)
+	for _, w := range warnings {
+		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
+	}
+	if err != nil {
+		return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
+	}
+	return nil
+}
