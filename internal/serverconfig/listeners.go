@@ -153,13 +153,7 @@ func (r *reading) security(name, protocol string) principal.Listener {
 func (r *reading) rules(key string) *principal.Rules {
 	rules, err := principal.ParseRules(r.value(key))
 	if err != nil {
-		text := err.Error()
-		if secretAssignment.MatchString(text) {
-			text = "invalid rule; the value runs into the next property (is there a backslash at the end of the line?)"
-		}
-		r.problem(key, "%s", text)
+		r.problem(key, "%v", err)
 	}
 	return rules
 }
-
-var secretAssignment = regexp.MustCompile(`(?i)(password|secret|jaas\.config|\.key)\s*[=:]`)

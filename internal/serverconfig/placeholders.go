@@ -21,15 +21,21 @@ var (
 	anyPlaceholder  = regexp.MustCompile(sureForms + "|" + likelyForms)
 	providerForm    = regexp.MustCompile(`\A\$\{[\w.-]+:[^-=?+]`)
 	namedGroup      = regexp.MustCompile(`\(\?<([A-Za-z][A-Za-z0-9]*)>`)
+	// secretAssignment is a line with a secret that a stray backslash has joined to a value.
+	secretAssignment = regexp.MustCompile(`\.(password|secret|jaas\.config|secret\.key|keystore\.key)\s*=`)
 	// maskedHost is the host of a listener with a placeholder in it, which is replaced by NUL.
 	maskedHost = regexp.MustCompile(`://[^,/\x00]*\x00[^,/]*(:\d+\s*(?:,|\z))`)
 )
 
-// checkPlaceholders refuses values that decide access and are known only where the broker runs.
+// checkPlaceholders refuses values that decide access and are known only where the broker runs, or contain a secret.
 func (r *reading) checkPlaceholders() {
 	for _, key := range slices.Sorted(maps.Keys(r.Properties)) {
 		listener, name, prefixed := kafkaconfig.SplitListener(key)
 		if !decidesAccess(name) || prefixed && (!perListener(name) || r.isController(listener)) {
+			continue
+		}
+		if secretAssignment.MatchString(r.Properties[key]) {
+			r.problem(key, "the value runs into the next property; remove the backslash at the end of its line")
 			continue
 		}
 		found := r.placeholder(key, name)

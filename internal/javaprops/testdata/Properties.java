@@ -18,11 +18,11 @@ public class Properties {
     }
 
     public static void main(String[] args) throws Exception {
-        String[] pieces = {"a", "b", "key", "value", "=", ":", " ", "\t", "\n", "\n", "\r\n", "\r", "\\", "\\\n", "\\\r\n", "#", "!", "\\u0041", "\\n", "\\t", "\\=", "\\:", "\\ ", "\\\\", "\u00e9", "${x}", "\f", "\\#", "x.y=z\n", "  ", "\\q"};
+        String[] pieces = {"a", "b", "key", "value", "=", ":", " ", "\t", "\n", "\n", "\r\n", "\r", "\\", "\\\n", "\\\r\n", "#", "!", "\\u0041", "\\n", "\\t", "\\=", "\\:", "\\ ", "\\\\", "\u00e9", "${x}", "\f", "\\#", "x.y=z\n", "  ", "\\q", "\\u00", "\\u", "\\ud83d\\ude00", "\\u00Eb", "\u00ef\u00bb\u00bf", "\u00c3\u00a0", "\u0085", "\\\r", "\\r", "\\f", "====="};
         Random r = new Random(3);
         List<String> out = new ArrayList<>();
-        List<String> texts = new ArrayList<>(List.of("", "\n", "#", "a", "a=b", "a b", "a : b", " a = b ", "a\\\n  b=c", "a=b\\\n\n", "a=b\\\n#c\nd=e", "#a\\\nb=c", "=a", " = a", "a=\\\n", "a==b", "a=:b", "a := b", "\\=a=b", "a=b\\\\\nc=d", "a=b\\", "a=1\na=2"));
-        for (int i = 0; i < 1500; i++) {
+        List<String> texts = new ArrayList<>(List.of("", "\n", "#", "a", "a=b", "a b", "a : b", " a = b ", "a\\\n  b=c", "a=b\\\n\n", "a=b\\\n#c\nd=e", "#a\\\nb=c", "=a", " = a", "a=\\\n", "a==b", "a=:b", "a := b", "\\=a=b", "a=b\\\\\nc=d", "a=b\\", "a=1\na=2", "\\", "\\\n", "\\\r\n", "\\\n\n", "\\\n#a", "a=\\u+041", "a=\\u0_41", "a=\\u00\\\n 41", "a=\\u004"));
+        for (int i = 0; i < 2000; i++) {
             StringBuilder b = new StringBuilder();
             for (int n = 1 + r.nextInt(10); n > 0; n--) b.append(pieces[r.nextInt(pieces.length)]);
             texts.add(b.toString());
@@ -32,6 +32,7 @@ public class Properties {
             try {
                 p.load(new ByteArrayInputStream(text.getBytes(StandardCharsets.ISO_8859_1)));
             } catch (IllegalArgumentException e) {
+                out.add("{\"text\":" + q(text) + ",\"properties\":null}");
                 continue;
             }
             StringJoiner j = new StringJoiner(",", "{", "}");
