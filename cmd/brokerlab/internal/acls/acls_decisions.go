@@ -3,13 +3,16 @@ package acls
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 )
@@ -47,6 +50,36 @@ func (w wrapped) line(lead, text string) {
 	if text != "" {
 		_ = cli.PrintHanging(w, lead, text) // Flush has the error
 	}
+}
+
+// heading prints a principal and resources: on one line if they fit, else with the resources indented below.
+func (w wrapped) heading(indent, principal, resources string) {
+	who := principalText(principal) + " on"
+	if utf8.RuneCountInString(indent+who+" "+resources) <= cli.HelpWidth {
+		w.line(indent, who+" "+resources)
+		return
+	}
+	w.line(indent, who)
+	w.line(indent+"    ", resources)
+}
+
+// printJSONRows prints an array as [cli.PrintJSON] does, without holding it in memory.
+func printJSONRows[T any](out io.Writer, n int, row func(i int) T) error {
+	if n == 0 {
+		return cli.PrintJSON(out, []T{})
+	}
+	w := bufio.NewWriter(out)
+	separator := "["
+	for i := range n {
+		text, err := json.MarshalIndent(row(i), "  ", "  ")
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "%s\n  %s", separator, aclfile.EscapeJSON(text))
+		separator = ","
+	}
+	fmt.Fprint(w, "\n]\n")
+	return w.Flush()
 }
 
 // cidrNote says how a Kafka version treats CIDR hosts.

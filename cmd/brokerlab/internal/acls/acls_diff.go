@@ -145,7 +145,8 @@ func (o *aclsDiffOptions) compareSets(ctx context.Context, env cli.Env, args []s
 		if err != nil {
 			return nil, err
 		}
-		if r.compareWithEarlier(earlier); !r.differs {
+		r.compareWithEarlier(earlier)
+		if !r.differs {
 			return r, nil
 		}
 	}

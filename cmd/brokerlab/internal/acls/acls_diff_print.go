@@ -131,7 +131,7 @@ func printChangeGroup(w wrapped, indent string, g audit.ChangeGroup) {
 	for i := range g.Listed {
 		names[i] = changedName(&g.Listed[i])
 	}
-	w.line(indent, principalText(c.Principal)+" on "+c.Resource.Type.String()+" "+strings.Join(names, ", "))
+	w.heading(indent, c.Principal, c.Resource.Type.String()+" "+strings.Join(names, ", "))
 	field := func(label, text string) { w.line(indent+"  "+cli.Pad(label, changeLabelWidth), text) }
 	field("allowed now", operationsText(c.Allowed))
 	field("denied now", operationsText(c.Denied))
@@ -207,5 +207,5 @@ func (r *diffReport) printJSON(env cli.Env) error {
 		notes.line("", r.earlierNote()+" Use --kafka-version 4.3 for that result.")
 	}
 	_ = notes.Flush() // there is nobody to tell
-	return cli.PrintJSON(env.Stdout, rows)
+	return printJSONRows(env.Stdout, len(rows), func(i int) jsonDecision { return rows[i] })
 }

@@ -73,7 +73,7 @@ func printMatrix(out io.Writer, m *matrixReport) error {
 	w := newWrapped(out)
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		w.line("", principalText(e.Principal)+" on "+resourcesText(e.Resources))
+		w.heading("", e.Principal, resourcesText(e.Resources))
 		printGrants(w, "  ", e.Grants)
 		if e.Differs {
 			printGrants(w, "  before Kafka 4.4: ", e.Before44)
@@ -104,7 +104,7 @@ type jsonCell struct {
 	From         []string     `json:"from"`
 	Witness      string       `json:"witness"` // as Kafka prints it
 	Allowed      []string     `json:"allowed"`
-	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // if there are CIDR hosts
+	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // if CIDR hosts may decide the row
 	Before44     []jsonGrant  `json:"before44,omitempty"`     // if the version is assumed and earlier ones decide otherwise
 }
 
@@ -114,20 +114,19 @@ type jsonGrant struct {
 }
 
 func printMatrixJSON(w io.Writer, cells []audit.Cell, s *aclsource.Setup) error {
-	var version *JSONVersion
-	if acl.CountCIDR(s.ACLs) > 0 {
-		version = new(versionOf(s.Version))
-	}
-	rows := make([]jsonCell, len(cells))
-	for i := range cells {
+	version, stated := versionOf(s.Version), s.Version.Known && acl.CountCIDR(s.ACLs) > 0
+	return printJSONRows(w, len(cells), func(i int) jsonCell {
 		c := &cells[i]
-		rows[i] = jsonCell{
+		row := jsonCell{
 			Principal: c.Principal, ResourceType: c.Resource.Type.String(), ResourceName: c.Resource.Name, StandsFor: c.Resource.Others,
-			From: rangeTexts(c.Ranges), Witness: acl.HostText(c.Witness), Allowed: operationNames(c.Allowed), KafkaVersion: version,
+			From: rangeTexts(c.Ranges), Witness: acl.HostText(c.Witness), Allowed: operationNames(c.Allowed),
+		}
+		if stated || c.Before44 != nil {
+			row.KafkaVersion = &version
 		}
 		for _, g := range c.Before44 {
-			rows[i].Before44 = append(rows[i].Before44, jsonGrant{rangeTexts(g.Ranges), operationNames(g.Allowed)})
+			row.Before44 = append(row.Before44, jsonGrant{rangeTexts(g.Ranges), operationNames(g.Allowed)})
 		}
-	}
-	return cli.PrintJSON(w, rows)
+		return row
+	})
 }
