@@ -37,7 +37,8 @@ func (p *reading) jsonLines(text []byte) {
 	}
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; p.stopped() {
+		number++
+		if p.stopped() {
 			return
 		}
 		if line = bytes.TrimSpace(line); len(line) > 0 {

@@ -36,7 +36,8 @@ func (p *reading) kafkaACLs(text string) {
 	l := listReader{reading: p, listed: map[listKey]*listBlock{}}
 	number := 0
 	for line := range strings.Lines(text) {
-		if number++; p.stopped() {
+		number++
+		if p.stopped() {
 			return
 		}
 		l.line(number, strings.Trim(line, " \t\r\n"+bom))

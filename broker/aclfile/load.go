@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"unicode/utf8"
 
@@ -105,17 +106,24 @@ func load(r io.Reader, name string, f Format) (*reading, error) {
 		_, err = ParseFormat(string(f))
 		return nil, err
 	}
-	return p, p.err(f)
+	err = p.err(f)
+	return p, err
 }
 
 // readText returns the UTF-8 text of a file without a byte order mark.
 func readText(r io.Reader, name string) ([]byte, error) {
+	tooLarge := fmt.Errorf("%s: the file is larger than the limit of %d MiB: %s", name, MaxBytes>>20, splitFile)
+	if file, ok := r.(fs.File); ok {
+		if info, err := file.Stat(); err == nil && info.Size() > MaxBytes {
+			return nil, tooLarge
+		}
+	}
 	text, err := io.ReadAll(io.LimitReader(r, MaxBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	case len(text) > MaxBytes:
-		return nil, fmt.Errorf("%s: the file is larger than the limit of %d MiB: %s", name, MaxBytes>>20, splitFile)
+		return nil, tooLarge
 	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
 		return nil, fmt.Errorf("%s:1: the file is UTF-16, not UTF-8: convert it with `iconv -f UTF-16 -t UTF-8`", name)
 	case !utf8.Valid(text):

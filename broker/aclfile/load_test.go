@@ -3,6 +3,8 @@ package aclfile
 import (
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -223,7 +225,16 @@ func TestAFileBeyondALimitIsRefused(t *testing.T) {
 	for i := range MaxACLs / 1000 {
 		fmt.Fprintf(&aliases, "  u%d: {topics: {t: *p}}\n", i)
 	}
+	sparse, err := os.Create(filepath.Join(t.TempDir(), "large"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sparse.Close()
+	if err = sparse.Truncate(MaxBytes + 1); err != nil {
+		t.Fatal(err)
+	}
 	for want, r := range map[string]io.Reader{
+		"larger than the limit of 256 MiB: split it":   sparse,
 		"more than the limit of 500000 ACLs: split it": strings.NewReader(aliases.String()),
 		"lines and list items: split it":               strings.NewReader("users: [" + strings.Repeat("1,", maxYAMLItems)),
 	} {

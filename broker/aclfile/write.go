@@ -35,14 +35,14 @@ func Write(w io.Writer, f Format, rules []acl.Binding) error {
 	return err
 }
 
-// Export writes ACLs in a format, or nothing: then the error names each ACL that the format cannot keep. Callers print the
-// warnings on standard error.
-func Export(w io.Writer, f Format, rules []acl.Binding, o Options) (warnings []string, err error) {
-	_, err = ParseFormat(string(f))
-	if err = errors.Join(err, o.Validate()); err != nil {
+// Export writes ACLs in a format, or nothing: then the error names each ACL that the format cannot keep. It returns
+// warnings, which callers print on standard error.
+func Export(w io.Writer, f Format, rules []acl.Binding, o Options) ([]string, error) {
+	_, unknown := ParseFormat(string(f))
+	if err := errors.Join(unknown, o.Validate()); err != nil {
 		return nil, err
 	}
-	if err = allKept(f, rules); err != nil {
+	if err := allKept(f, rules); err != nil {
 		return nil, err
 	}
 	switch f {

@@ -72,7 +72,8 @@ func isNull(n *yaml.Node) bool { return n == nil || n.Kind == yaml.ScalarNode &&
 
 // visit resolves an alias and counts the work. It returns nil once the file is refused.
 func (y *yamlReader) visit(n *yaml.Node) *yaml.Node {
-	if y.visits++; y.visits > maxYAMLVisits {
+	y.visits++
+	if y.visits > maxYAMLVisits {
 		y.fatal = fmt.Errorf("%s: its YAML aliases expand to more than %d values: %s", y.name, maxYAMLVisits, splitFile)
 	}
 	switch {

@@ -122,11 +122,11 @@ func TestChangesThatOneACLDecidesAreListedOnce(t *testing.T) {
 	members := 0
 	for _, g := range GroupChanges(changes) {
 		members += len(g.Members)
-		text := fmt.Sprint(g.Listed[0].Principal, g.Listed[0].Denied)
+		words := []string{fmt.Sprint(g.Listed[0].Principal, g.Listed[0].Denied)}
 		for _, l := range g.Listed {
-			text += fmt.Sprintf(" %s+%d", l.Resource, l.Within)
+			words = append(words, fmt.Sprintf("%s+%d", l.Resource, l.Within))
 		}
-		got = append(got, text)
+		got = append(got, strings.Join(words, " "))
 	}
 	want := []string{
 		"User:mirror[READ DESCRIBE] TOPIC (any other)+99", "User:mirror[DESCRIBE] TOPIC t7+0",
