@@ -16,6 +16,14 @@ func NeedRoot(tb testing.TB) {
 	}
 }
 
+// Long skips tb unless BROKERLAB_LONG=1, which make test-long sets. The reason says what makes the test slow.
+func Long(tb testing.TB, reason string) {
+	tb.Helper()
+	if os.Getenv("BROKERLAB_LONG") != "1" {
+		tb.Skipf("long test (%s): run make test-long, or set BROKERLAB_LONG=1", reason)
+	}
+}
+
 // NeedFiles raises the soft limit of open files to the hard one, and skips tb where that is below n.
 func NeedFiles(tb testing.TB, n uint64) {
 	tb.Helper()

@@ -4,6 +4,7 @@ package kit
 
 import (
 	"bytes"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,14 @@ const Patience = 5 * time.Minute
 
 // Told is how many lines of what a process said a failed test prints: its own message must be found beside them.
 const Told = 25
+
+// Long skips tb unless BROKERLAB_LONG=1, which make test-long sets. The reason says what makes the test slow.
+func Long(tb testing.TB, reason string) {
+	tb.Helper()
+	if os.Getenv("BROKERLAB_LONG") != "1" {
+		tb.Skipf("long test (%s): run make test-long, or set BROKERLAB_LONG=1", reason)
+	}
+}
 
 // Eventually polls until ok says so, and fails tb with what it waited for when that takes longer than [Patience].
 func Eventually(tb testing.TB, what string, ok func() bool) {
