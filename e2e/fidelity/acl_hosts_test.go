@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // hostsFile has a line for each host of the table of KIP-1276 and of its neighbours: the host in JSON, and what Kafka once said.
@@ -244,8 +246,8 @@ func judgeHosts(t *testing.T, p *peer, hosts []string, principal string) map[str
 }
 
 // Below 4.4-IV1 a host with a slash is refused, whatever it is; a cluster that is raised takes ranges at once.
-func TestRangesWaitForTheirLevelAlike(t *testing.T) { //nolint:tparallel // its steps follow each other
-	t.Parallel()
+func TestRangesWaitForTheirLevelAlike(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka of its own")
 	b := pair(t, "metadata.version=4.3-IV0")
 	hosts := append(tableHosts(t), madeUpHosts(100)...)
 	hosts = slices.DeleteFunc(hosts, foreignDigit)

@@ -193,9 +193,7 @@ func TestRulesAreTakenAndRefusedAlike(t *testing.T) {
 		}
 		return seen
 	})
-	if err := b.each(func(p *peer) error { p.clearRules(t); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	b.prepare(t, func(p *peer) { p.clearRules(t) })
 }
 
 // filtered are the rules that filters choose among.
@@ -322,9 +320,7 @@ func TestFiltersFindAlike(t *testing.T) {
 		seen["left"] = p.describeRules(t, func(*kmsg.DescribeACLsRequest) {})
 		return seen
 	})
-	if err := b.each(func(p *peer) error { p.clearRules(t); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	b.prepare(t, func(p *peer) { p.clearRules(t) })
 }
 
 // Who may ask, and what others are told.
@@ -370,7 +366,5 @@ func TestWhoMayNotKeepRulesIsToldAlike(t *testing.T) {
 			return seen
 		})
 	}
-	if err := b.each(func(p *peer) error { p.clearRules(t); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	b.prepare(t, func(p *peer) { p.clearRules(t) })
 }

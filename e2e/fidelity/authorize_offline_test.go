@@ -158,7 +158,6 @@ type decided struct {
 
 // Kafka's own class, without a broker, and the offline command of ours, which goes by the broker's index.
 func TestDecisionsAreThoseOfKafkasAuthorizer(t *testing.T) {
-	t.Parallel()
 	needKafka(t)
 	r := rand.New(rand.NewPCG(11, 290))
 	sets := make([]decisionSet, decisionSets)
@@ -192,7 +191,11 @@ logger.authorizer.appenderRef.out.ref=out
 `), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	all := append(javaOptions(), "-Dfile.encoding=UTF-8", "-Dlog4j2.configurationFile="+log4j, "-cp", filepath.Join(theKafka, "libs", "*"), "../java/Authorize.java")
+	classes, err := theClasses()
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := append(javaOptions(), "-Dfile.encoding=UTF-8", "-Dlog4j2.configurationFile="+log4j, "-cp", classes, "Authorize")
 	return exec.CommandContext(ctx, "java", append(all, args...)...)
 }
 

@@ -279,16 +279,13 @@ func TestRequestsAreAuthorizedAlike(t *testing.T) {
 	for _, q := range questions {
 		rules = append(rules, q.rulesOf(t)...)
 	}
-	if err := b.each(func(p *peer) error {
+	b.prepare(t, func(p *peer) {
 		p.putRules(t, rules...)
 		p.makeTopics(t, 1, "one", "two")
 		p.coordinators(t)
 		p.commitOffsets(t)
 		p.beginTransactions(t)
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	var apis []string
 	for _, q := range questions {
 		if !slices.Contains(apis, q.api) {
@@ -331,9 +328,7 @@ func TestRequestsAreAuthorizedAlike(t *testing.T) {
 			return seen
 		})
 	}
-	if err := b.each(func(p *peer) error { p.clearRules(t); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	b.prepare(t, func(p *peer) { p.clearRules(t) })
 }
 
 // withoutInternal leaves Kafka's internal topics out of a view: brokerlab keeps offsets and transactions elsewhere.

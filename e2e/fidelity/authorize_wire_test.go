@@ -66,7 +66,7 @@ func TestOperationsAreAuthorizedAlikeFromRealAddresses(t *testing.T) {
 
 // Where everyone may do what no rule is about, one rule about it changes that, whoever it is for.
 func TestWhatNoRuleIsAboutIsAllowedAlike(t *testing.T) {
-	t.Parallel()
+	kit.Long(t, "it starts an Apache Kafka of its own")
 	authorizedAlike(t, pair(t, "allow.everyone.if.no.acl.found=true"), "authorize/everyone", 431)
 }
 
@@ -88,14 +88,11 @@ func authorizedAlike(t *testing.T, b *both, name string, seed uint64) {
 	for range 6 {
 		rules = append(rules, wireRule(r, "User:*"))
 	}
-	if err := b.each(func(p *peer) error {
+	b.prepare(t, func(p *peer) {
 		p.putRules(t, rules...)
 		p.makeTopics(t, 2, wireTopics...)
 		p.coordinators(t)
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	b.compare(t, name, func(t *testing.T, p *peer) any {
 		seen := map[string]any{}
 		for i, user := range who {
@@ -116,9 +113,7 @@ func authorizedAlike(t *testing.T, b *both, name string, seed uint64) {
 		}
 		return seen
 	})
-	if err := b.each(func(p *peer) error { p.clearRules(t); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	b.prepare(t, func(p *peer) { p.clearRules(t) })
 }
 
 // operations asks what a connection may do to each topic, group and the cluster, in a version that its number chooses.
@@ -165,13 +160,10 @@ func TestProducersAreAuthorizedByAnyTopicAlike(t *testing.T) {
 			rules = append(rules, one)
 		}
 	}
-	if err := b.each(func(p *peer) error {
+	b.prepare(t, func(p *peer) {
 		p.putRules(t, rules...)
 		kit.Eventually(t, "there are ids for producers", func() bool { return producerID(t, p.dial(t, "SASL_PLAINTEXT", how{}), 5).ErrorCode == 0 })
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
 	b.compare(t, "authorize/any-topic", func(t *testing.T, p *peer) any {
 		seen := map[string]any{}
 		for i := range users {
@@ -184,9 +176,7 @@ func TestProducersAreAuthorizedByAnyTopicAlike(t *testing.T) {
 		}
 		return seen
 	})
-	if err := b.each(func(p *peer) error { p.clearRules(t); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	b.prepare(t, func(p *peer) { p.clearRules(t) })
 }
 
 // producerID asks for an idempotent producer's id.

@@ -335,6 +335,7 @@ func TestConfigsAreDescribedAlike(t *testing.T) {
 
 // Every config that Kafka says may be altered, and every value that anybody might try.
 func TestValuesOfConfigsAreJudgedAlike(t *testing.T) {
+	kit.Long(t, "it tries many values of each config")
 	b := shared(t)
 	for _, p := range b.peers() {
 		p.makeTopics(t, 1, "configs.t")

@@ -13,12 +13,14 @@ import (
 	"io"
 	"net"
 	"os"
+	"reflect"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -207,6 +209,9 @@ func (c *conn) read(within time.Duration) ([]byte, string) {
 // receive reads the answer to a request that was sent last. The second result is "" or what came instead.
 func (c *conn) receive(req kmsg.Request, within time.Duration) (kmsg.Response, string) {
 	b, end := c.read(within)
+	if end == "timeout" && within >= patience {
+		c.peer.timeouts.Add(1)
+	}
 	if end != "" {
 		return nil, end
 	}
@@ -225,7 +230,32 @@ func (c *conn) receive(req kmsg.Request, within time.Duration) (kmsg.Response, s
 	if err := resp.ReadFrom(b); err != nil {
 		return nil, fmt.Sprintf("an answer that cannot be read: %v: %x", err, b[:min(len(b), 64)])
 	}
+	if timedOut(reflect.ValueOf(resp)) {
+		c.peer.timeouts.Add(1)
+	}
 	return resp, ""
+}
+
+// timedOut reports whether a response has the error REQUEST_TIMED_OUT at any depth.
+func timedOut(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return !v.IsNil() && timedOut(v.Elem())
+	case reflect.Slice:
+		for i := 0; i < v.Len() && v.Type().Elem().Kind() == reflect.Struct; i++ {
+			if timedOut(v.Index(i)) {
+				return true
+			}
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.Name == "ErrorCode" && value.CanInt() && value.Int() == int64(kerr.RequestTimedOut.Code) || timedOut(value) {
+				return true
+			}
+		}
+	default:
+	}
+	return false
 }
 
 // exchange sends a request and reads its answer. The second result is "" or what came instead.

@@ -34,6 +34,7 @@ func behindTLS(kafka *peer, ca, password string) []string {
 // No case compares here: Kafka is what a broker of ours stands before, as in production, with certificates, passwords, and
 // sessions that end.
 func TestKafkaBehindTLSAndPasswordsIsAnEngine(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka of its own")
 	needKafka(t)
 	kafka := newPeer("kafka", t.TempDir())
 	t.Cleanup(func() { _ = kafka.stop() })

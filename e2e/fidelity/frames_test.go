@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // header is that of a request: of v2, with tags, where flexible.
@@ -151,8 +153,8 @@ func TestMalformedRequestsEndAlike(t *testing.T) {
 }
 
 // A frame's length, and what comes in place of one.
-func TestLengthsOfFramesAreJudgedAlike(t *testing.T) { //nolint:tparallel // its steps follow each other
-	t.Parallel()
+func TestLengthsOfFramesAreJudgedAlike(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka of its own")
 	b := pair(t, "socket.request.max.bytes=2000")
 	whole := bare(apiVersions(3, "fidelity", "1"))
 	sized := func(n int32, body []byte) []byte {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -14,6 +15,8 @@ import (
 // both is brokerlab and Kafka, which run with the same properties.
 type both struct {
 	ours, kafka *peer
+	// stalled is set once Kafka has timed out. It may still be working on that request, so its state is unknown.
+	stalled atomic.Bool
 }
 
 // pair starts brokerlab and Kafka, both at once, and ends them with t. Properties are lines of server.properties. They come
@@ -41,9 +44,10 @@ func shared(t *testing.T) *both {
 
 var theShared kept
 
-// kept is a pair that is started when it is first asked for and lives until TestMain ends it.
+// kept is a pair that is started when it is first asked for and lives until TestMain ends it. After a timeout of Kafka, the next
+// test gets a new pair.
 type kept struct {
-	once       sync.Once
+	mu         sync.Mutex // guards the fields below
 	properties []string
 	both       *both
 	dir        string
@@ -53,11 +57,19 @@ type kept struct {
 func (k *kept) get(t *testing.T) *both {
 	t.Helper()
 	needKafka(t)
-	k.once.Do(func() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.both != nil && k.both.stalled.Load() {
+		if err := k.end(); err != nil {
+			t.Error(err)
+		}
+		k.both = nil
+	}
+	if k.both == nil && k.err == nil {
 		if k.dir, k.err = os.MkdirTemp("", "brokerlab-fidelity-"); k.err == nil { //nolint:usetesting // it outlives the test
 			k.both, k.err = startBoth(k.dir, k.properties)
 		}
-	})
+	}
 	if k.err != nil {
 		t.Fatal(k.err)
 	}
@@ -121,11 +133,14 @@ func (b *both) stop(t *testing.T) {
 // compare runs a case as a subtest of t: run is called with each peer, for both at the same time, and what it returns, as
 // JSON, is compared. Name is the case's in differences.txt, so it has to be one of a kind: area/what. What must differ has to be
 // taken out or put in order by run; [peer.view] does so for answers.
+//
+// If Kafka times out, the case has no reference result. It fails with that reason and t ends, since later cases depend on its state.
 func (b *both) compare(t *testing.T, name string, run func(t *testing.T, p *peer) any) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
 		var seen [2]any
 		var done [2]bool
+		before := b.timeouts()
 		t.Run("seen", func(t *testing.T) {
 			for i, p := range b.peers() {
 				t.Run(p.name, func(t *testing.T) {
@@ -135,18 +150,58 @@ func (b *both) compare(t *testing.T, name string, run func(t *testing.T, p *peer
 				})
 			}
 		})
-		if done != [2]bool{true, true} {
+		complete := done == [2]bool{true, true}
+		if b.kafkaTimedOut(before) && (!complete || len(theList.odd(name, seen[0], seen[1])) > 0) {
+			b.stalled.Store(true)
+			theList.incomplete.Store(true)
+			t.Fatalf("%s: %s", name, referenceTimedOut)
+		}
+		if !complete {
 			theList.incomplete.Store(true)
 			return
 		}
 		theList.judge(t, name, seen[0], seen[1])
 	})
+	if b.stalled.Load() {
+		t.FailNow()
+	}
+}
+
+// referenceTimedOut is the failure of a case for which Kafka gave no result.
+const referenceTimedOut = "the reference (Apache Kafka) timed out, so nothing was compared. This is not a difference of brokerlab: " +
+	"check whether other work is using the CPU"
+
+// timeouts returns how many requests have timed out so far, at brokerlab and at Kafka.
+func (b *both) timeouts() [2]int64 { return [2]int64{b.ours.timeouts.Load(), b.kafka.timeouts.Load()} }
+
+// kafkaTimedOut reports whether more requests have timed out at Kafka than at brokerlab since before. A case may provoke a timeout
+// at both.
+func (b *both) kafkaTimedOut(before [2]int64) bool {
+	now := b.timeouts()
+	return now[1]-before[1] > now[0]-before[0]
+}
+
+// prepare runs a step between cases, such as set-up or clean-up, on each peer. If the step ends t because Kafka timed out, prepare
+// reports that as the cause.
+func (b *both) prepare(t *testing.T, step func(*peer)) {
+	t.Helper()
+	before, finished := b.timeouts(), false
+	defer func() {
+		if !finished && b.kafkaTimedOut(before) {
+			b.stalled.Store(true)
+			t.Error(referenceTimedOut)
+		}
+	}()
+	for _, p := range b.peers() {
+		step(p)
+	}
+	finished = true
 }
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// Pairs of their own are at work side by side, and most of their time is waiting.
-	if err := flag.Set("test.parallel", "8"); err != nil {
+	// Tests run one after another, so that Kafka gets the CPU that it needs. Only the two peers of a case run in parallel.
+	if err := flag.Set("test.parallel", "2"); err != nil {
 		panic(err)
 	}
 	begun := time.Now()
@@ -157,10 +212,10 @@ func TestMain(m *testing.M) {
 			code = max(code, 1)
 		}
 	}
-	if binaryDir != "" {
-		_ = os.RemoveAll(binaryDir)
-	}
-	whole := code == 0 && flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
+	_ = os.RemoveAll(binaryDir)
+	_ = os.RemoveAll(classesDir)
+	whole := code == 0 && os.Getenv("BROKERLAB_LONG") == "1" &&
+		flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
 	if gone := theList.gone(whole); len(gone) > 0 {
 		for _, line := range gone {
 			fmt.Fprintln(os.Stderr, line)

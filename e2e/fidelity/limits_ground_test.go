@@ -78,8 +78,7 @@ type limitCase struct {
 	last bool // the brokers are gone after it
 }
 
-// runLimits runs cases one after another, each on both peers at the same time, and compares what was seen. It does not count
-// on the number of tests that may run in parallel, as several pairs are at work at once.
+// runLimits runs cases one after another, each on both peers at the same time, and compares what was seen.
 func runLimits(t *testing.T, b *both, cases []limitCase) {
 	t.Helper()
 	desks := map[*peer]*desk{}
@@ -92,8 +91,13 @@ func runLimits(t *testing.T, b *both, cases []limitCase) {
 		t.Run(name, func(t *testing.T) {
 			const tries = 3
 			for try := range tries {
+				before := b.timeouts()
 				ours, kafka := c.on(t, b.ours, desks[b.ours]), c.on(t, b.kafka, desks[b.kafka])
 				one, other := <-ours, <-kafka
+				if b.kafkaTimedOut(before) {
+					theList.incomplete.Store(true)
+					t.Fatalf("%s: %s", name, referenceTimedOut)
+				}
 				if one == nil || other == nil {
 					theList.incomplete.Store(true)
 					return

@@ -84,7 +84,11 @@ type reader struct {
 
 // newReader starts a reader of the JVM that is process pid.
 func newReader(pid int) (*reader, error) {
-	cmd := exec.Command("java", append(javaOptions(), "testdata/Beans.java", strconv.Itoa(pid))...)
+	classes, err := theClasses()
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.Command("java", append(javaOptions(), "-cp", classes, "Beans", strconv.Itoa(pid))...)
 	var said kit.Log
 	cmd.Stderr = &said
 	in, err := cmd.StdinPipe()

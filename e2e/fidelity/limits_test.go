@@ -3,8 +3,9 @@ package fidelity
 import (
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // hall is the listeners of a pair for cases about limits. PLAINTEXT is the one between brokers, and the desk's.
@@ -29,12 +30,11 @@ func hall(more ...string) []string {
 	}, more...)
 }
 
-// TestLimits is about connections that are too many or come too fast: who waits, who is ended, and how. Its pairs are at
-// work side by side; the cases of one come one after another, as most limits are of a whole broker.
+// TestLimits is about connections that are too many or come too fast: who waits, who is ended, and how. Its cases run one
+// after another: they measure time, and most limits apply to a whole broker.
 func TestLimits(t *testing.T) {
-	t.Parallel()
+	kit.Long(t, "it waits at limits for minutes")
 	needKafka(t)
-	var all sync.WaitGroup
 	for name, group := range map[string]struct {
 		properties []string
 		cases      []limitCase
@@ -46,9 +46,6 @@ func TestLimits(t *testing.T) {
 		"rates": {ratesOf(), rateCases()},
 		"life":  {lifeOf(), lifeCases()},
 	} {
-		all.Go(func() {
-			t.Run(name, func(t *testing.T) { runLimits(t, pair(t, group.properties...), group.cases) })
-		})
+		t.Run(name, func(t *testing.T) { runLimits(t, pair(t, group.properties...), group.cases) })
 	}
-	all.Wait()
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/fstest"
@@ -45,6 +46,8 @@ type peer struct {
 	process    *exec.Cmd
 	ended      chan struct{}
 	said       *kit.Log
+
+	timeouts atomic.Int64 // requests that got REQUEST_TIMED_OUT, or no response within [patience]
 
 	mu       sync.Mutex
 	topics   map[[16]byte]string // by id, for [peer.view]
@@ -417,6 +420,9 @@ func findKafka() (folder, reason string) {
 	if _, err := exec.LookPath("java"); err != nil {
 		return "", "Kafka cannot run: java is not installed (make deps installs it)"
 	}
+	if _, err := exec.LookPath("javac"); err != nil {
+		return "", "javac is not installed: the comparison with Kafka needs a JDK"
+	}
 	var tried []string
 	candidates := []string{os.Getenv("BROKERLAB_KAFKA_DIR")}
 	if candidates[0] == "" {
@@ -439,14 +445,37 @@ func findKafka() (folder, reason string) {
 	return "", "there is no Kafka " + kafkaVersion + " in " + strings.Join(tried, " or ") + " (make kafka gets it)"
 }
 
-// needKafka skips t where Kafka cannot be started here.
+// needKafka skips t where Kafka cannot be started here. Its first call builds every program that a case runs, so that no compiler
+// runs beside a broker.
 func needKafka(t *testing.T) {
 	t.Helper()
 	if noKafka != "" {
 		theList.incomplete.Store(true)
 		t.Skip(noKafka)
 	}
+	for _, build := range []func() (string, error){theBinary, theClasses} {
+		if _, err := build(); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
+
+// theClasses is the class path of the Java programs Authorize and Beans, which are compiled once.
+var (
+	classesDir string
+	theClasses = sync.OnceValues(func() (string, error) {
+		var err error
+		if classesDir, err = os.MkdirTemp("", "brokerlab-fidelity-java-"); err != nil {
+			return "", err
+		}
+		libs := filepath.Join(theKafka, "libs", "*")
+		javac := exec.Command("javac", "-proc:none", "-encoding", "UTF-8", "-d", classesDir, "-cp", libs, "../java/Authorize.java", "testdata/Beans.java")
+		if out, err := javac.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("compile the Java programs: %w\n%s", err, out)
+		}
+		return classesDir + string(os.PathListSeparator) + libs, nil
+	})
+)
 
 // theBinary is the path of the brokerlab under test: that of BROKERLAB_BINARY, or built once.
 var (

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 func handshake(version int16, mechanism string) *kmsg.SASLHandshakeRequest {
@@ -203,6 +205,7 @@ func aclsOfAll() *kmsg.DescribeACLsRequest {
 }
 
 func TestAuthenticationsEndAlike(t *testing.T) {
+	kit.Long(t, "it waits for each failed authentication")
 	b := shared(t)
 	for _, p := range b.peers() {
 		p.scram(t, "sasl-sam")
@@ -243,8 +246,8 @@ func TestAuthenticationsEndAlike(t *testing.T) {
 }
 
 // A session that ends: connections.max.reauth.ms.
-func TestSessionsAreRenewedAlike(t *testing.T) { //nolint:tparallel // its steps follow each other
-	t.Parallel()
+func TestSessionsAreRenewedAlike(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka of its own")
 	b := pair(t, "connections.max.reauth.ms=6000", "listener.name.sasl_ssl.plain.connections.max.reauth.ms=60000",
 		"listener.name.sasl_plaintext.scram-sha-512.connections.max.reauth.ms=0")
 	for _, p := range b.peers() {

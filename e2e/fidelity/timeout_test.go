@@ -1,0 +1,54 @@
+package fidelity
+
+import (
+	"encoding/binary"
+	"net"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// respond has p receive a CreateAcls response with these error codes.
+func respond(t *testing.T, p *peer, codes ...int16) {
+	t.Helper()
+	req, resp := kmsg.NewPtrCreateACLsRequest(), kmsg.NewPtrCreateACLsResponse()
+	req.Version, resp.Version = 1, 1
+	for _, code := range codes {
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code})
+	}
+	body := resp.AppendTo(make([]byte, 4)) // after correlation ID 0
+	client, server := net.Pipe()
+	defer client.Close()
+	go func() {
+		defer server.Close()
+		_, _ = server.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
+	}()
+	if _, end := (&conn{Conn: client, peer: p}).receive(req, patience); end != "" {
+		t.Fatalf("receive: %s", end)
+	}
+}
+
+func TestATimeoutOfKafkaAloneIsRecognized(t *testing.T) {
+	timeout, refused := kerr.RequestTimedOut.Code, kerr.PolicyViolation.Code
+	for name, c := range map[string]struct {
+		ours, kafka int16
+		want        bool
+	}{
+		"Kafka times out":     {refused, timeout, true},
+		"brokerlab times out": {timeout, refused, false},
+		"both time out":       {timeout, timeout, false},
+		"another error":       {0, refused, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := &both{ours: newPeer("ours", ""), kafka: newPeer("kafka", "")}
+			respond(t, b.kafka, timeout) // in an earlier case
+			before := b.timeouts()
+			respond(t, b.ours, 0, c.ours)
+			respond(t, b.kafka, 0, c.kafka)
+			if got := b.kafkaTimedOut(before); got != c.want {
+				t.Errorf("kafkaTimedOut = %v, want %v", got, c.want)
+			}
+		})
+	}
+}
