@@ -50,11 +50,10 @@ func tree() string {
 	return dir
 }
 
-// run runs a command of a build, and returns what it printed. A build may have to fetch, so it gets minutes.
+// run runs a command of a build and returns its output. Only the timeout of go test limits it, since the time of a build depends on
+// the caches.
 func (w *workshop) run(dir string, environment []string, command ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(w.ctx, 5*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd := exec.CommandContext(w.ctx, command[0], command[1:]...)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, append(os.Environ(), environment...), time.Second
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out

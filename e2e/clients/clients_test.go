@@ -99,9 +99,11 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
 			if why := c.leftOut(); why != "" {
 				t.Skip(why)
+			}
+			if c.long && !*matrix && *only == "" {
+				kit.Long(t, "each client needs several brokers")
 			}
 			command, err := c.build(w)
 			if why, missing := unavailable(err); missing {
@@ -111,6 +113,7 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			t.Parallel() // only now: every client is built, one after another, before the first one runs
 			said := (&program{command: command}).ask(t, request{Op: "version", TimeoutMS: 60_000})
 			if said.Version == "" {
 				t.Fatalf("%s version = %+v, want a line with its version", c.name, said)

@@ -13,6 +13,8 @@ type client struct {
 	patience int
 	// Alone is why a run that is not the whole matrix leaves the client out, unless it is named; "" for those that it tries.
 	alone string
+	// Long is whether only make test-long tries the client, unless it is named or the run is the whole matrix.
+	long bool
 	// Serves is whether its program goes on with another request after one.
 	serves bool
 }
@@ -29,17 +31,17 @@ func (c client) leftOut() string {
 func list() []client {
 	return []client{
 		{name: "kafka-clients", language: "Java", build: javaProgram, serves: true},
-		{name: "kafka-tools", language: "command line", build: kafkaTools, patience: 4},
+		{name: "kafka-tools", language: "command line", build: kafkaTools, patience: 4, long: true},
 		{name: "kcat", language: "command line", build: kcat},
 		{name: "franz-go", language: "Go", build: goProgram("franz")},
-		{name: "sarama", language: "Go", build: goProgram("sarama")},
-		{name: "kafka-go", language: "Go", build: goProgram("segmentio")},
+		{name: "sarama", language: "Go", build: goProgram("sarama"), long: true},
+		{name: "kafka-go", language: "Go", build: goProgram("segmentio"), long: true},
 		{name: "confluent-kafka", language: "Python", build: pythonProgram("confluent")},
-		{name: "aiokafka", language: "Python", build: pythonProgram("aiokafka")},
+		{name: "aiokafka", language: "Python", build: pythonProgram("aiokafka"), long: true},
 		{
 			name: "kafka-python", language: "Python", build: pythonProgram("kafkapython"),
 			alone: "on a busy machine it may join a group before it knows the topic, and then waits for minutes: make clients tries it",
 		},
-		{name: "kafkajs", language: "JavaScript", build: nodeProgram("kafkajs")},
+		{name: "kafkajs", language: "JavaScript", build: nodeProgram("kafkajs"), long: true},
 	}
 }

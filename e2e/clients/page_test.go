@@ -15,7 +15,7 @@ func (r *results) page() string {
 	p.line("# Real clients")
 	p.line("")
 	p.line("What clients that people use do against a brokerlab broker, and what they do when it gives them trouble. This page is made by")
-	p.line("`make clients`, which runs every client over every protocol and family; `make test` holds each client to a part of it. Clients that")
+	p.line("`make clients`, which runs every client over every protocol and family; `make test` and `make test-long` check a part of it. Clients that")
 	p.line("could not be had on the machine of a run keep what an earlier one saw. Their programs are in `e2e/clients/programs`.")
 	p.line("")
 	p.line("Whether Apache Kafka 4.4.0 treats a client alike is seen by `go test ./e2e/clients -kafka -only CLIENT`, which tries the same there and")
