@@ -69,6 +69,7 @@ func TestABenchBringsUpWhatItMeasuresAndRemovesIt(t *testing.T) {
 }
 
 func TestABenchLaysKafkaBesideTheBroker(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
 	needRoot(t)
 	needKafka(t, "4.4.0")
 	folder := t.TempDir()

@@ -71,6 +71,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) { //nolint:tparallel // besi
 				needPython(t)
 			}
 			for _, version := range kafkaVersions(text) {
+				kit.Long(t, "it starts Apache Kafka")
 				needKafka(t, version)
 			}
 			t.Cleanup(func() { brokerlab(t, "lab", "down", file) }) // where a command fails

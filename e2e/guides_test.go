@@ -13,6 +13,19 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+// longGuides are the guides that only make test-long runs, each with the reason.
+func longGuides() map[string]string {
+	return map[string]string{
+		"benchmark-limits.md":  "it runs benchmarks",
+		"distributed.md":       "it runs several fleets",
+		"guide-cluster.md":     "it kills and restarts brokers",
+		"guide-kafka.md":       "it starts Apache Kafka",
+		"guide-own-suites.md":  "it compiles the suites again, in another module",
+		"guide-suites.md":      "it runs a whole suite",
+		"in-front-of-kafka.md": "it starts a cluster of Apache Kafka",
+	}
+}
+
 // A guide's commands are its ```sh blocks. They run in order, in one shell, in the root of the tree, with the binary
 // under test first in PATH: what the reader pastes is what is tested.
 func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside each other, not beside tests that build the same labs
@@ -43,6 +56,9 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 	waiting := regexp.MustCompile(`timeout \d+ bash -c `)    // a reader's machine does nothing else meanwhile
 	for _, guide := range guides {
 		t.Run(filepath.Base(guide), func(t *testing.T) {
+			if reason, ok := longGuides()[filepath.Base(guide)]; ok {
+				kit.Long(t, reason)
+			}
 			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
 			for _, version := range kafkaVersions(read(t, guide)) {
 				needKafka(t, version)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // A pipeline must be able to tell what was kept from what could not be tried.
@@ -44,6 +46,7 @@ func TestARunEndsWithThreeWhereTheKernelLacksWhatPromisesNeed(t *testing.T) {
 
 // A promise is worth something if Kafka, where it has the feature, keeps it too: a few of each suite.
 func TestApacheKafkaKeepsThePromisesThatItCan(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka for each spec")
 	needRoot(t)
 	needKafka(t, "4.4.0")
 	folder := t.TempDir()
