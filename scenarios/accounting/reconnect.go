@@ -47,6 +47,10 @@ func comeBack(ctx SpecContext, backlog, count int, busy time.Duration) comeback 
 	})
 	timer := time.NewTimer(busy)
 	defer timer.Stop()
+	Eventually(func() bool {
+		now, _ := s.Overflows(ctx)
+		return now > overflows || again.Stats().Connected >= min(count, plan.Parallel)
+	}).WithContext(ctx).WithTimeout(20*time.Second).Should(BeTrue(), "the accept queue has overflowed, or holds every client that has started")
 	select {
 	case <-timer.C:
 	case <-ctx.Done():

@@ -55,6 +55,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		})).To(Succeed())
 		Eventually(f.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		connected := f.Stats().Connected
+		Expect(connected).To(BeNumerically(">", 0))
 		report.Attach(report.Figure{Name: "connections", Value: float64(connected)})
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Eventually(func() int64 { return s.Port(ctx, "SSL").Gauge.Established }).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeZero())

@@ -17,7 +17,7 @@ import (
 )
 
 var _ = Describe("Clients that ask for very much", Label("hostile"), func() {
-	It("get it, or an error, and nobody else pays for it", func(ctx SpecContext) {
+	It("get it, or an error, and nobody else pays for it", Label(stage.Long), func(ctx SpecContext) {
 		f := newField(ctx, "auto.create.topics.enable=false")
 		f.CreateTopic(ctx, "big", 1)
 		f.fill(ctx, "big", 32)

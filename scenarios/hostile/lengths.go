@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
-	It("cost one connection each and no memory for what they claim", func(ctx SpecContext) {
+	It("cost one connection each and no memory for what they claim", Label(stage.Long), func(ctx SpecContext) {
 		f := newField(ctx)
 		const hundred = 100
 		metadata := func(version int16, body ...byte) []byte {

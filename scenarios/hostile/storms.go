@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("Clients that come in storms", Label("hostile"), func() {
-	It("leave nothing behind and keep nobody from being served", func(ctx SpecContext) {
+	It("leave nothing behind and keep nobody from being served", Label(stage.Long), func(ctx SpecContext) {
 		f := newField(ctx)
 		shake := kmsg.NewPtrSASLHandshakeRequest()
 		shake.Version, shake.Mechanism = 1, "PLAIN"

@@ -41,8 +41,7 @@ var _ = Describe("A listener that is added and removed while TLS clients have al
 			var held *fleet.Fleet
 			if protocol == ssl {
 				held = g.come(ctx, fleet.Plan{Groups: []fleet.Group{partners(ssl, "alice", 1)}})
-				Eventually(func() int { return held.Stats().Connected }).WithContext(ctx).WithTimeout(patience).Should(Equal(1))
-				unanswered(held)
+				unanswered(ctx, held, 1)
 			}
 			g.Unset(ctx, "listeners")
 			Eventually(there.UpCount).WithContext(ctx).WithTimeout(patience).Should(BeZero(), "its connections end with it")

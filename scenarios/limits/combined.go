@@ -22,14 +22,14 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		leave(clean, 1, fleet.FIN)
 		g.counts(ctx, counts{4, 2})
 		again := g.in(ctx, g.Group(otherNet, plain, "", 1)) // there is a place, and not for TLS
-		unanswered(next)
+		unanswered(ctx, next, 1)
 
 		By("the other way round: a place that TLS frees is anybody's who may have it")
 		late := g.waiter(ctx, otherNet, plain, "")
 		g.held(ctx, plain)
 		leave(again, 1, fleet.FIN)
 		admitted(ctx, late, 1)
-		unanswered(next)
+		unanswered(ctx, next, 1)
 		leave(tls, 1, fleet.FIN)
 		admitted(ctx, next, 1)
 		g.counts(ctx, counts{5, 2})

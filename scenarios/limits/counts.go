@@ -47,7 +47,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		single.Count = 3
 		refused := g.Fleet(ctx, single)
 		Expect(refused.Records()).To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
-		Expect(g.Closed(ctx)).To(HaveKeyWithValue("per_ip_limit", 3))
+		g.closed(ctx, "per_ip_limit", 3)
 		g.counts(ctx, counts{7, 4})
 		leave(first, 0, fleet.FIN)
 		g.counts(ctx, counts{6, 3})
@@ -70,7 +70,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			return s.Up + s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
 		}).WithContext(ctx).WithTimeout(patience).Should(Equal(8), "each is in, or was held and closed")
 		Expect(in).To(BeNumerically("<=", 2), "at 1 a second with two windows")
-		Expect(g.Closed(ctx)).To(HaveKeyWithValue("per_ip_rate", 8-in))
+		g.closed(ctx, "per_ip_rate", 8-in)
 		g.counts(ctx, counts{6 + in, 3 + in})
 
 		for _, f := range []*fleet.Fleet{tls, clean, crowd} {

@@ -47,7 +47,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 				Eventually(next.FirstError).WithContext(ctx).WithTimeout(patience).Should(HaveOccurred())
 			} else {
 				g.held(ctx, limit.listener)
-				unanswered(next)
+				unanswered(ctx, next, 1)
 			}
 			Expect(g.counted(ctx).total).To(Equal(n))
 			leave(inside, 1, fleet.FIN)

@@ -129,14 +129,18 @@ func (g *ground) held(ctx context.Context, listener string) {
 		Should(BeNumerically("==", 1), "the acceptor of %s holds a client", listener)
 }
 
-// unanswered fails the spec if a client that waits in f was answered.
-func unanswered(f *fleet.Fleet) {
+// unanswered waits until all n clients of f have a TCP connection, and fails the spec if any of them has had a response.
+func unanswered(ctx context.Context, f *fleet.Fleet, n int) {
 	GinkgoHelper()
-	records := f.Records()
+	var records []fleet.Record
+	Eventually(func() []fleet.Record {
+		records = f.Records()
+		return records
+	}).WithContext(ctx).WithTimeout(patience).Should(And(HaveLen(n), HaveEach(HaveField("Connect", BeNumerically(">", 0)))),
+		"all %d clients have a TCP connection", n)
 	for i := range records {
 		r := &records[i]
 		Expect(r.Outcome).To(Equal(fleet.Opening), "%+v", r)
-		Expect(r.Connect).To(BeNumerically(">", 0), "TCP connects: %+v", r)
 		Expect(r.TLS).To(BeZero(), "no handshake yet: %+v", r)
 		Expect(r.Requests).To(BeZero(), "%+v", r)
 	}
@@ -189,6 +193,20 @@ func (g *ground) own(ctx context.Context) int64 {
 func (g *ground) counts(ctx context.Context, want counts) {
 	GinkgoHelper()
 	Eventually(g.counted).WithContext(ctx).WithTimeout(patience).Should(Equal(want))
+}
+
+// agrees waits until the broker's gauges count exactly the clients that are up in these fleets. Use it after evictions, which a
+// client notices later than the broker counts them.
+func (g *ground) agrees(ctx context.Context, fleets ...*fleet.Fleet) {
+	GinkgoHelper()
+	Eventually(func(eventually Gomega) {
+		var up counts
+		for _, f := range fleets {
+			records := f.Up()
+			up.total, up.ssl = up.total+len(records), up.ssl+tlsOf(records)
+		}
+		eventually.Expect(g.counted(ctx)).To(Equal(up))
+	}).WithContext(ctx).WithTimeout(patience).Should(Succeed())
 }
 
 // blocked is for how long the acceptor of a listener has been blocked, in ns.

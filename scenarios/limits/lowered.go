@@ -28,7 +28,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		w := g.watch(ctx, 1, ssl, saslSSL)
 		next := g.waiter(ctx, otherNet, ssl, "bob")
 		g.held(ctx, ssl)
-		unanswered(next)
+		unanswered(ctx, next, 1)
 		g.counts(ctx, counts{11, 1})
 		w.end(ctx, "")
 
@@ -51,7 +51,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		g.Set(ctx, "listener.name.ssl.max.connections=20")
 		next := g.waiter(ctx, otherNet, ssl, "bob")
 		g.held(ctx, ssl)
-		unanswered(next)
+		unanswered(ctx, next, 1)
 		stage.AllUp(f)
 		g.counts(ctx, counts{100, 60})
 		g.Unset(ctx, "listener.name.ssl.max.connections")
@@ -63,7 +63,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		own := int(g.own(ctx))
 		g.Set(ctx, "max.connections=50")
 		Eventually(f.UpCount).WithContext(ctx).WithTimeout(patience).Should(BeNumerically("<=", 50-own))
-		g.counts(ctx, counts{f.UpCount(), tlsOf(f.Up())})
+		g.agrees(ctx, f)
 		// Threads of several listeners can each close one for the last that is too many, in Kafka as here.
 		Expect(f.UpCount()).To(BeNumerically(">", 50-own-4*3), "no more are evicted than there are threads")
 		g.closed(ctx, "evicted_max_connections", 100-f.UpCount())

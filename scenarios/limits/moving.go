@@ -33,7 +33,7 @@ func (g *ground) flood(ctx context.Context, churn fleet.Churn, timeout time.Dura
 }
 
 var _ = Describe("A limit that moves in a storm", Label("limits"), func() {
-	It("is never exceeded but by those whom it found inside, and these go at once", func(ctx SpecContext) {
+	It("is never exceeded but by those whom it found inside, and these go at once", Label(stage.Long), func(ctx SpecContext) {
 		// A listener's own limit lets those stay whom it finds inside.
 		g := newGround(ctx, "listener.name.internal.max.connections=1000")
 		key, own, listeners := "max.ssl.connections", 0, []string{ssl, saslSSL}
@@ -70,7 +70,7 @@ var _ = Describe("A limit that moves in a storm", Label("limits"), func() {
 		g.fits(ctx, g.Group(otherNet, ssl, "alice", 40))
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 
-	It("is one of two values to each client, when max.connections.per.ip changes 20 times a second", func(ctx SpecContext) {
+	It("is one of two values to each client, when max.connections.per.ip changes 20 times a second", Label(stage.Long), func(ctx SpecContext) {
 		g := newGround(ctx, "max.connections.per.ip=100")
 		group := g.Group(clientNet, plain, "", 1)
 		group.Source = g.Network(clientNet).At("10.1.0.10")
@@ -94,6 +94,7 @@ var _ = Describe("A limit that moves in a storm", Label("limits"), func() {
 				refused++
 			}
 		}
+		Expect(refused).To(BeNumerically(">", 0), "clients that were refused")
 		g.closed(ctx, "per_ip_limit", BeNumerically(">=", refused))
 		maximums := g.logged(`address already has the configured maximum of (\d+) connections`)
 		Expect(maximums).NotTo(BeEmpty())

@@ -15,19 +15,23 @@ import (
 
 var _ = Describe("Clients that say nothing", Label("limits"), func() {
 	It("hold their slots until they idle out, and those that half-close give them back at once", func(ctx SpecContext) {
-		g := newGround(ctx, tlsLimit()+"=30", "connections.max.idle.ms=3000")
+		const idle = 5 * time.Second
+		g := newGround(ctx, tlsLimit()+"=30", "connections.max.idle.ms="+text(int(idle.Milliseconds())))
 		w := g.watch(ctx, 30, tlsListeners()...)
 
 		By("silent ones, and ones that stop in the middle of a ClientHello")
 		silent, half := g.Group(clientNet, ssl, "", 15), g.Group(clientNet, otherTLS(), "alice", 15)
 		silent.Behaviour, half.Behaviour = fleet.Silent, fleet.HalfHello
+		begin := time.Now()
 		quiet := g.in(ctx, silent, half)
 		g.counts(ctx, counts{30, 30})
 		next := g.come(ctx, fleet.Plan{Groups: []fleet.Group{g.Group(otherNet, ssl, "bob", 20)}})
 		g.held(ctx, ssl)
-		unanswered(next)
+		unanswered(ctx, next, 20)
 		admitted(ctx, next, 20)
-		Expect(quiet.UpCount()).To(BeNumerically("<=", 10))
+		for _, r := range next.Records() {
+			Expect(r.Started.Add(r.TLS).Sub(begin)).To(BeNumerically(">=", idle), "admitted before a slot was free: %+v", r)
+		}
 		Eventually(quiet.UpCount).WithContext(ctx).WithTimeout(patience).Should(BeZero())
 		g.closed(ctx, "idle", BeNumerically(">=", 30))
 		leave(next, 0, fleet.FIN)

@@ -62,14 +62,15 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 			early := g.in(ctx, groups...)
 			leave(early, 0, how)
 		}
-		Expect(g.Listener(ctx, ssl).Queue).To(BeNumerically("==", 40), "nobody was accepted")
+		Eventually(func() int64 { return g.Listener(ctx, ssl).Queue }).WithContext(ctx).WithTimeout(patience).
+			Should(BeNumerically("==", 40), "nobody was accepted")
 		thaw()
 		g.atRest(ctx)
-		Expect(g.CloseWait(ctx)).To(BeZero())
+		Eventually(g.CloseWait).WithContext(ctx).WithTimeout(patience).Should(BeZero())
 		g.fits(ctx, g.Group(otherNet, ssl, "alice", 5))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("by the thousand keep nobody else from being served, nor from being closed", func(ctx SpecContext) {
+	It("by the thousand keep nobody else from being served, nor from being closed", Label(stage.Long), func(ctx SpecContext) {
 		g := newGround(ctx, tlsLimit()+"="+text(stage.Scale(3000)), "socket.listen.backlog.size=4096", "connections.max.idle.ms=5000")
 		others := g.steadily(ctx, "steady clients'", ssl, "alice", 100)
 		w := g.watch(ctx, stage.Scale(3000), tlsListeners()...)

@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("A broker that comes back", Label("limits"), func() {
-	It("loses nobody of those who all come back at once, and turns away the fewer the larger its backlog is", func(ctx SpecContext) {
+	It("loses nobody of those who all come back at once, and turns away the fewer the larger its backlog is", Label(stage.Long), func(ctx SpecContext) {
 		crowd := stage.Scale(2000)
 		table := report.Table{
 			Name:    "All clients reconnect while the broker does not accept yet",

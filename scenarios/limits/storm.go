@@ -46,7 +46,7 @@ func (s *steady) served() {
 }
 
 var _ = Describe("A storm of TLS clients", Label("limits"), func() {
-	It("gets 1,000 of 10,000 in, as the limit says, while plaintext clients and brokers keep their service", func(ctx SpecContext) {
+	It("gets 1,000 of 10,000 in, as the limit says, while plaintext clients and brokers keep their service", Label(stage.Long), func(ctx SpecContext) {
 		const processes = 4
 		step := 6 * time.Second
 		if stage.Target().IsKafka() {

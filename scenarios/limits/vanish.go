@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() {
-	It("hold their slots, with their age in the list, until they idle out; then others have them, and counts are exact", func(ctx SpecContext) {
+	It("hold their slots, with their age in the list, until they idle out; then others have them, and counts are exact", Label(stage.Long), func(ctx SpecContext) {
 		crowd := stage.Scale(2000)
 		g := newGround(ctx, tlsLimit()+"="+text(crowd), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
 		w := g.watch(ctx, crowd, tlsListeners()...)

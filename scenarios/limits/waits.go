@@ -21,7 +21,7 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 			others := g.in(ctx, g.Group(clientNet, plain, "", 20), g.Group(otherNet, saslPlain, "alice", 20))
 			leave(others, 0, fleet.FIN)
 		}
-		unanswered(third)
+		unanswered(ctx, third, 1)
 		g.counts(ctx, counts{2, 2})
 
 		By("one leaves")

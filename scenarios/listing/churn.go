@@ -62,7 +62,7 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 }
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("differs from clients and kernel only by what comes and goes, under 300 connections a second", func(ctx SpecContext) {
+	It("differs from clients and kernel only by what comes and goes, under 300 connections a second", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		steady := s.Fleet(ctx, mix(ctx, s, stage.Scale(200))...)
 		stage.AllUp(steady)

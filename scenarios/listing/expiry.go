@@ -30,7 +30,8 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		stage.AllUp(others)
-		Expect(s.Closed(ctx)).To(HaveKeyWithValue("session_expired", 100))
+		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(HaveKeyWithValue("session_expired", 100))
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(time.Minute))
 })

@@ -33,7 +33,8 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		stage.AllUp(working)
-		Expect(s.Closed(ctx)).To(HaveKeyWithValue("idle", BeNumerically(">=", 30)))
+		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(HaveKeyWithValue("idle", BeNumerically(">=", 30)))
 	}, SpecTimeout(2*time.Minute))
 
 	It("goes by idle expiry when its client vanished without a packet", func(ctx SpecContext) {
@@ -57,7 +58,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		Expect(closed["idle"]).To(BeNumerically(">", 0), "%v", closed)
 	}, SpecTimeout(2*time.Minute))
 
-	It("stays with its age when the whole network of its client is cut off, until idle expiry", func(ctx SpecContext) {
+	It("stays with its age when the whole network of its client is cut off, until idle expiry", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24"),
 			stage.Broker("connections.max.idle.ms=6000", "socket.listen.backlog.size=4096"))
 		count := stage.Scale(2000)
@@ -71,9 +72,13 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		Expect(differences(append(clients, others.Up()...), s.Connections(ctx))).To(BeEmpty())
 		cut := time.Now()
 		Eventually(func() int64 {
+			rows := s.Describe(ctx, admin.DescribeFilter{Address: new("10.1.0.0/24")})
+			if len(rows) == 0 {
+				return 0
+			}
 			youngest := int64(math.MaxInt64)
-			for _, row := range s.Describe(ctx, admin.DescribeFilter{Address: new("10.1.0.0/24")}) {
-				youngest = min(youngest, row.IdleMillis)
+			for i := range rows {
+				youngest = min(youngest, rows[i].IdleMillis)
 			}
 			return youngest
 		}).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically(">", 1000), "each is shown with its age")
@@ -86,6 +91,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 			By("brokerlab kernel reconcile, which has a name for what the broker has closed and nobody acknowledges")
 			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).To(ContainSubstring("CLOSING"))
 		}
-		Expect(s.Closed(ctx)).To(HaveKeyWithValue("idle", BeNumerically(">=", count)))
+		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(HaveKeyWithValue("idle", BeNumerically(">=", count)))
 	}, SpecTimeout(3*time.Minute))
 })

@@ -63,7 +63,7 @@ func ask(ctx context.Context, f *fleet.Fleet, id int, until time.Time) (answers 
 }
 
 var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("goes at each lifetime of a client that cannot re-authenticate (SaslAuthenticate v0), and stays with one that can", func(ctx SpecContext) {
+	It("goes at each lifetime of a client that cannot re-authenticate (SaslAuthenticate v0), and stays with one that can", Label(stage.Long), func(ctx SpecContext) {
 		const lifetimes, lifetime = 5, 1500 * time.Millisecond
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=1500"))
 		group := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 1)
@@ -99,6 +99,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		}
 		report.Attach(table)
 		stage.AllUp(able)
-		Expect(s.Closed(ctx)).To(HaveKeyWithValue("session_expired", lifetimes), "one disconnect a lifetime")
+		Eventually(s.Closed).WithContext(ctx).WithTimeout(20*time.Second).
+			Should(HaveKeyWithValue("session_expired", lifetimes), "one disconnect a lifetime")
 	}, SpecTimeout(time.Minute))
 })

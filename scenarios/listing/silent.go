@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("shows 5,000 sockets that never finish a handshake until they idle out, while others are served", func(ctx SpecContext) {
+	It("shows 5,000 sockets that never finish a handshake until they idle out, while others are served", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "10.2.0.0/24"),
 			stage.Broker("connections.max.idle.ms=8000", "socket.listen.backlog.size=4096"))
 		steady := s.Group("10.2.0.0/24", "SSL", "alice", 20)
@@ -42,7 +42,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		for _, r := range hostile.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}
-		Expect(s.Closed(ctx)).To(HaveKeyWithValue("idle", BeNumerically(">=", hostile.Stats().Connected)))
+		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(HaveKeyWithValue("idle", BeNumerically(">=", hostile.Stats().Connected)))
 		Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(30 * time.Second).
 			Should(BeNumerically("<=", 40))
 	}, SpecTimeout(3*time.Minute))

@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("Clients that are made anew for each question", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("are counted one by one: 100 a second, how long they live and who keeps their TIME_WAIT", func(ctx SpecContext) {
+	It("are counted one by one: 100 a second, how long they live and who keeps their TIME_WAIT", Label(stage.Long), func(ctx SpecContext) {
 		const network, lasting = "10.1.0.0/16", 5 * time.Second
 		s := stage.New(ctx, stage.Subnet(network), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
@@ -40,6 +40,8 @@ var _ = Describe("Clients that are made anew for each question", Label("listing"
 			lifetimes = append(lifetimes, r.Ended.Sub(r.Started))
 		}
 		slices.Sort(lifetimes)
+		Eventually(func() uint64 { return s.Port(ctx, "SASL_PLAINTEXT").Gauge.Closed - before.Gauge.Closed }).
+			WithContext(ctx).WithTimeout(20*time.Second).Should(BeNumerically(">=", len(lifetimes)), "closed, as the kernel counts")
 		after := s.Port(ctx, "SASL_PLAINTEXT")
 		opened, closed := after.Gauge.Opened-before.Gauge.Opened, after.Gauge.Closed-before.Gauge.Closed
 		Expect(after.Broker).NotTo(BeNil())

@@ -44,7 +44,7 @@ func forged(trusted string) (certificate, key string) {
 }
 
 var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("are served and listed while others try an untrusted certificate again and again", func(ctx SpecContext) {
+	It("are served and listed while others try an untrusted certificate again and again", Label(stage.Long), func(ctx SpecContext) {
 		const lasting = 5 * time.Second
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.9.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		good := s.Group("10.1.0.0/24", "SSL", "alice", 20)
@@ -84,7 +84,8 @@ var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), f
 			Expect(delays.RecordValue(r.Ended.Sub(r.Started).Microseconds())).To(Succeed())
 		}
 		Expect(len(refused)).To(BeNumerically(">", stage.Scale(100)))
-		Expect(s.Closed(ctx)["tls_failed"]).To(Equal(len(refused)), "each has its reason")
+		Eventually(s.Closed).WithContext(ctx).WithTimeout(20*time.Second).
+			Should(HaveKeyWithValue("tls_failed", len(refused)), "each has its reason")
 		stage.AllUp(working)
 		Expect(working.Stats().Failures).To(BeZero())
 		Expect(busy.TotalCount()).To(BeNumerically(">", quiet.TotalCount()), "they were served all the time")

@@ -8,11 +8,13 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // examples/own-suites is a module of its own, as somebody has it who does not work in this tree.
 func TestASuiteOutsideThisTreeCompilesAndRuns(t *testing.T) {
+	testenv.Long(t, "it compiles the suites again, in another module")
 	g := NewWithT(t)
 	root, err := filepath.Abs("../..")
 	g.Expect(err).NotTo(HaveOccurred())
@@ -26,7 +28,7 @@ func TestASuiteOutsideThisTreeCompilesAndRuns(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "go", args...)
 		cmd.Dir = folder
 		// To complete go.mod, go reads go.mod files that a build of this tree never needs: it may have to fetch them.
-		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off", "BROKERLAB_SCALE=0.2", "BROKERLAB_REPORT_DIR="+reports)
+		cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", "GOWORK=off", "BROKERLAB_SCALE=0.2", "BROKERLAB_REPORT_DIR="+reports)
 		out, failed := cmd.CombinedOutput()
 		g.Expect(failed).NotTo(HaveOccurred(), "go %v\n%s", args, out)
 	}

@@ -184,11 +184,12 @@ func newFleet(label string, timeout time.Duration) *fleet.Fleet {
 	return f
 }
 
-// AllUp fails the spec unless every client of f is up.
+// AllUp fails the spec unless f has clients and every one of them is up.
 func AllUp(f *fleet.Fleet) {
 	GinkgoHelper()
 	Expect(f.FirstError()).NotTo(HaveOccurred())
 	stats := f.Stats()
+	Expect(stats.Begun).To(BeNumerically(">", 0), "the fleet has no clients")
 	Expect(stats.Up).To(Equal(stats.Begun), "%v", stats.Outcomes)
 }
 

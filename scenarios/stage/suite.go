@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Long is the label of specs that take a minute and more, as starts of Apache Kafka do. `go test` leaves them out unless
+// Long is the label of slow specs, such as those with thousands of clients or with Apache Kafka. `go test` skips them unless
 // BROKERLAB_LONG is set; `brokerlab run` runs them unless its label filter says otherwise.
 const Long = "long"
 
@@ -22,7 +22,7 @@ const LongVariable = "BROKERLAB_LONG"
 // skipLong skips the spec that runs if it takes long and nobody asked for that.
 func skipLong() {
 	if os.Getenv(LongVariable) == "" && slices.Contains(CurrentSpecReport().Labels(), Long) {
-		Skip("it takes long: set " + LongVariable + "=1, or use brokerlab run")
+		Skip("long spec: set " + LongVariable + "=1, or use make test-long or brokerlab run")
 	}
 }
 

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// Go runs this test before TestCluster, which is in the external test package. The specs then find the program compiled.
+func TestTheJavaLoadProgramIsCompiledAndKept(t *testing.T) {
+	if _, err := kafkahome.Find(stage.EngineVersion); err != nil {
+		t.Skip(err)
+	}
+	if _, err := exec.LookPath(jdk("javac")); err != nil {
+		t.Skip(err)
+	}
+	line, err := javaProgram(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const option = "-XX:SharedArchiveFile="
+	i := slices.IndexFunc(line, func(arg string) bool { return strings.HasPrefix(arg, option) })
+	if i < 0 {
+		t.Fatalf("javaProgram = %q, want a command line with %s", line, option)
+	}
+	if _, err := os.Stat(strings.TrimPrefix(line[i], option)); err != nil {
+		t.Errorf("the class archive was not kept: %v", err)
+	}
+}
