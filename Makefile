@@ -2,15 +2,23 @@
 
 GO ?= go
 BIN := bin/brokerlab
-LINT := $(GO) tool -modfile=golangci-lint.mod golangci-lint
 # Root is needed to make namespaces and load BPF programs. SUDO is empty for root and where there is no sudo.
 SUDO := $(shell [ "$$(id -u)" = 0 ] || ! command -v sudo >/dev/null 2>&1 || echo "sudo -E env PATH=$$PATH")
 # Where Apache Kafka is that tests and benchmarks compare with: see make kafka.
 export BROKERLAB_KAFKA_DIR ?= $(CURDIR)/build/kafka
-export CGO_ENABLED ?= $(shell command -v gcc >/dev/null 2>&1 && echo 1 || echo 0)
+# Each combination of build settings compiles all dependencies again, which takes minutes. The binary, the linter's input, the tests
+# and the programs that tests build therefore share one. Only the race detector has its own. go test does not vet: make vet does.
+export CGO_ENABLED ?= 0
+export GOFLAGS := $(filter-out -trimpath -vet=off,$(GOFLAGS) $(if $(GOFLAGS),,$(shell $(GO) env GOFLAGS 2>/dev/null))) -trimpath -vet=off
+RACE := -race -trimpath=false
+# Compiles packages with their tests into the build cache.
+COMPILE := $(GO) list -export -deps -test
+# With -p 1, go test runs one package at a time and compiles or links nothing beside it.
+SERIAL := -p 1 -count=1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps kafka build demo test quick lint generate fresh unit root scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
+.PHONY: help deps kafka client-libraries build demo test test-long quick lint vet generate fresh compat compat-baseline compile
+.PHONY: unit root scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
 
 help: ## print the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{ line = sprintf("  make %-17s", $$1); n = split($$2, word, " "); \
@@ -23,6 +31,9 @@ deps: ## install what the tests and the demo need (Debian packages)
 kafka: build ## get Apache Kafka with Maven, for what compares with it; without Maven it says so and goes on
 	@$(BIN) kafka fetch --dir $(BROKERLAB_KAFKA_DIR) 4.4.0 4.3.0 || echo "kafka: SKIPPED, for the reason above: so is what needs Apache Kafka"
 
+client-libraries: ## install the Python and Node clients that tests use, into build/clients
+	@scripts/clients.sh
+
 build: $(BIN) ## build bin/brokerlab
 
 $(BIN): FORCE
@@ -34,20 +45,31 @@ FORCE:
 demo: deps build ## run the quickstart lab and its suites, print a summary and where the report is
 	@$(SUDO) scripts/demo.sh $(BIN)
 
-# The fuzz targets of what strangers send come with every test; all of them are make fuzz, and their seeds are unit tests.
-STRANGERS := ^\./broker(/protocol|/internal/(wire|sasl|network))? Fuzz
+# Only downloads run beside another part. Everything is compiled before the first test, and test parts run one after another.
+test: ## what CI runs, and how long each part took; slow tests are in test-long
+	@scripts/test.sh deps build lint+kafka+client-libraries vet fresh compat compile unit root scenarios peers e2e
 
-# Scenarios mostly wait, but compare what is seen within a time: beside them runs what needs no more than it gets. The black-box tests
-# wait for minutes, and run side by side.
-test: ## everything that CI runs, and how long each part of it took
-	@FUZZTIME="$${FUZZTIME:-2s}" FUZZ="$${FUZZ:-$(STRANGERS)}" scripts/test.sh deps lint fresh kafka unit root scenarios+cross+fuzz peers+e2e
+# The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
+UNTRUSTED := ^\./broker(/protocol|/internal/(wire|sasl|network))? Fuzz
+LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
-quick: build ## the two-minute subset: vet and short unit tests
-	$(GO) vet ./...
+test-long: deps build kafka client-libraries ## the slow tests, cross builds and a short fuzz run (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
+	@scripts/as-root.sh "test-long" env BROKERLAB_LONG=1 BROKERLAB_BINARY=$(CURDIR)/$(BIN) \
+		$(GO) test $(SERIAL) -timeout 3h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
+ifeq ($(PKG)$(value RUN),)
+	@$(MAKE) --no-print-directory cross
+	@FUZZTIME="$${FUZZTIME:-2s}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" $(MAKE) --no-print-directory fuzz
+endif
+
+quick: build vet ## the two-minute subset: vet and short unit tests
 	$(GO) test -short $$(scripts/packages.sh unit)
 
 lint: ## the lint set, with its own module file
-	$(LINT) run ./...
+	$$(scripts/tool.sh golangci-lint) run ./...
+
+vet: ## go vet on all packages
+	$(GO) vet ./...
 
 generate: ## rebuild generated code: BPF objects (needs clang-14), references in docs/
 	$(GO) generate ./...
@@ -56,24 +78,34 @@ generate: ## rebuild generated code: BPF objects (needs clang-14), references in
 fresh: build ## check that committed generated files are what the code generates
 	@scripts/fresh.sh
 
+compat: ## check that the commands, flags and exported Go API of the last release still exist
+	@scripts/compat.sh
+
+compat-baseline: ## at a release: write the baseline in compat/ from this tree
+	@scripts/compat.sh renew
+
+compile: build ## compile all tests, with and without the race detector, and run none
+	@scripts/tool.sh gotestsum >/dev/null
+	@$(COMPILE) ./... >/dev/null
+	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh unit) >/dev/null
+
 unit: ## unit tests with the race detector; those that need root run when root runs them
 	@scripts/gotest.sh -- $$(scripts/packages.sh arithmetic)
-	@scripts/gotest.sh -race -- $$(scripts/packages.sh unit)
+	@CGO_ENABLED=1 scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh unit)
 
 root: ## the same packages as root, where unit tests ran without it
 	@if [ "$$(id -u)" = 0 ]; then echo "root tests: ran with the unit tests"; \
 	elif sudo -n true 2>/dev/null; then scripts/gotest.sh -exec "$(SUDO)" -- $$(scripts/packages.sh root); \
 	else echo "root tests: SKIPPED, neither root nor sudo without a password"; fi
 
-scenarios: build ## the scenario suites, each against real brokers in a lab of namespaces (root)
-	@scripts/clients.sh
-	@scripts/as-root.sh "scenarios" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh -count=1 -timeout 20m -- $$(scripts/packages.sh scenarios)
+scenarios: build client-libraries ## the scenario suites, each against real brokers in a lab of namespaces (root)
+	@scripts/as-root.sh "scenarios" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh scenarios)
 
-peers: build ## the same cases on Apache Kafka, compared, and clients of ten kinds against the broker (root)
-	@scripts/as-root.sh "peers" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh -count=1 -timeout 25m -- ./e2e/clients ./e2e/fidelity
+peers: build ## the same cases on Apache Kafka, compared, then real clients against the broker (root)
+	@scripts/as-root.sh "peers" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
 e2e: build ## black-box tests of the binary, the guides and the examples, with kcat (root)
-	@scripts/as-root.sh "e2e" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh -count=1 -timeout 25m -- ./e2e ./e2e/internal/...
+	@scripts/as-root.sh "e2e" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/internal/...
 
 clients: build kafka ## every client over every protocol and family, each trouble; writes docs/clients.md (20 minutes)
 	BROKERLAB_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update

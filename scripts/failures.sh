@@ -17,7 +17,7 @@ function follow(n) { left = n }
 building && /^(\.\/|vet: )?[^ ]+\.go:[0-9]+/ { show($0); next }
 { building = 0 }
 /^[^ ]+\.go:[0-9]+:[0-9]+: / { show($0); next }                                          # the linter
-/^(differences\.txt:[0-9]+|fresh|cross|kafka|deps): / { show($0); next }
+/^(differences\.txt:[0-9]+|fresh|compat|cross|kafka|deps): / { show($0); next }
 /^ *\[FAILED\] [^i]/ { show($0); follow(12); next }                                      # Ginkgo: the message, up to its place
 /^ *In \[/ { if (left) show($0); left = 0; next }
 /^Summarizing / { show($0); follow(30); next }

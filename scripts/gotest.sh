@@ -9,5 +9,5 @@ shift
 [ -n "${RERUNS:-}" ] || exec "$go" test "${flags[@]}" "$@"
 report=$(mktemp)
 trap 'cat "$report" >>"$RERUNS"; rm -f "$report"' EXIT
-"$go" tool -modfile=gotestsum.mod gotestsum --format standard-quiet --hide-summary skipped --rerun-fails=1 --rerun-fails-max-failures=10 \
+"$(scripts/tool.sh gotestsum)" --format standard-quiet --hide-summary skipped --rerun-fails=1 --rerun-fails-max-failures=10 \
 	--rerun-fails-abort-on-data-race --rerun-fails-report="$report" --packages="$*" -- "${flags[@]}"

@@ -9,4 +9,5 @@ done
 command -v java >/dev/null 2>&1 || echo "skipped: what needs Apache Kafka (Java is not installed)"
 [ -d "${BROKERLAB_KAFKA_DIR:-build/kafka}/4.4.0/libs" ] || echo "skipped: what compares with Apache Kafka (make kafka says why it is not here)"
 [ ! -e build/clients/skipped.txt ] || sed 's/^/skipped: client /' build/clients/skipped.txt
+echo "skipped: long tests, cross builds and fuzzing (make test-long runs them)"
 echo "make test: done"
