@@ -56,10 +56,10 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 	waiting := regexp.MustCompile(`timeout \d+ bash -c `)    // a reader's machine does nothing else meanwhile
 	for _, guide := range guides {
 		t.Run(filepath.Base(guide), func(t *testing.T) {
+			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
 			if reason, ok := longGuides()[filepath.Base(guide)]; ok {
 				kit.Long(t, reason)
 			}
-			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
 			for _, version := range kafkaVersions(read(t, guide)) {
 				needKafka(t, version)
 			}

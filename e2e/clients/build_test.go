@@ -2,12 +2,12 @@ package clients
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,7 +22,6 @@ func (e unavailableError) Error() string { return e.why }
 
 // workshop is where programs are built: one folder a run, and one that outlives runs for what registries gave.
 type workshop struct {
-	ctx context.Context
 	// dir is removed after the run.
 	dir string
 	// kept is build/clients of the tree: virtual environments, node modules.
@@ -34,11 +33,29 @@ type workshop struct {
 	broker string
 	pki    kit.PKI
 
+	// built has each client that this run tries, by name.
+	built map[string]built
+
 	goOnce sync.Once
 	goErr  error
 
 	registryOnce sync.Once
 	registryErr  error
+}
+
+// built is the result of a client's build: its command line, or why there is none.
+type built struct {
+	command []string
+	err     error
+}
+
+// command returns the command line of a client, or why there is none.
+func (w *workshop) command(c client) ([]string, error) {
+	b, ok := w.built[c.name]
+	if !ok {
+		return nil, unavailableError{c.leftOut()}
+	}
+	return slices.Clone(b.command), b.err
 }
 
 // tree is the root of the source tree.
@@ -50,10 +67,10 @@ func tree() string {
 	return dir
 }
 
-// run runs a command of a build and returns its output. Only the timeout of go test limits it, since the time of a build depends on
+// runBuild runs a command of a build and returns its output. Only the timeout of go test limits it, since the time of a build depends on
 // the caches.
-func (w *workshop) run(dir string, environment []string, command ...string) (string, error) {
-	cmd := exec.CommandContext(w.ctx, command[0], command[1:]...)
+func runBuild(dir string, environment []string, command ...string) (string, error) {
+	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = dir, append(os.Environ(), environment...), time.Second
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -82,7 +99,7 @@ func goProgram(name string, arguments ...string) func(*workshop) ([]string, erro
 		}
 		module := filepath.Join(w.programs, "go")
 		w.goOnce.Do(func() {
-			out, err := w.run(module, nil, "go", "mod", "download")
+			out, err := runBuild(module, nil, "go", "mod", "download")
 			if err != nil {
 				w.goErr = unavailableError{"its Go modules cannot be had: " + lastLine(out)}
 			}
@@ -91,7 +108,7 @@ func goProgram(name string, arguments ...string) func(*workshop) ([]string, erro
 			return nil, w.goErr
 		}
 		binary := filepath.Join(w.dir, name)
-		if _, err := w.run(module, []string{"CGO_ENABLED=0"}, "go", "build", "-o", binary, "./"+name); err != nil {
+		if _, err := runBuild(module, []string{"CGO_ENABLED=0"}, "go", "build", "-o", binary, "./"+name); err != nil {
 			return nil, err
 		}
 		return append([]string{binary}, arguments...), nil
@@ -134,7 +151,7 @@ func javaProgram(w *workshop) ([]string, error) {
 		return nil, err
 	}
 	classes := filepath.Join(w.dir, "java")
-	if _, err := w.run(filepath.Join(w.programs, "java"), nil, "javac", "-d", classes, "-cp", libs+"/*", "Client.java"); err != nil {
+	if _, err := runBuild(filepath.Join(w.programs, "java"), nil, "javac", "-d", classes, "-cp", libs+"/*", "Client.java"); err != nil {
 		return nil, err
 	}
 	log := filepath.Join(w.programs, "java", "log4j2.properties")
@@ -157,7 +174,7 @@ func kafkaTools(w *workshop) ([]string, error) {
 	}
 	command := append(java(), "-XX:ArchiveClassesAtExit="+archive, "-Xlog:disable", "-cp", libs+"/*", "org.apache.kafka.tools.TopicCommand",
 		"--bootstrap-server", "127.0.0.1:1", "--command-config", config, "--list")
-	if out, err := w.run(w.dir, nil, command...); err == nil {
+	if out, err := runBuild(w.dir, nil, command...); err == nil {
 		return nil, fmt.Errorf("kafka-topics found a broker on port 1: %s", out)
 	}
 	return goProgram("tools", libs, archive)(w)

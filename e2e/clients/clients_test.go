@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
@@ -30,7 +31,9 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", side); err != nil {
 		panic(err)
 	}
-	os.Exit(m.Run())
+	code := m.Run()
+	_ = os.RemoveAll(workshopDir)
+	os.Exit(code)
 }
 
 // tried are the pairs that this run tries: of those a client must work over, and of those over which it must survive.
@@ -58,27 +61,48 @@ func tried(c client) (works, survives []pair) {
 	return works, survives
 }
 
-func newWorkshop(t *testing.T) *workshop {
+// workshopDir holds the programs of this run. TestMain removes it.
+var workshopDir string
+
+// theWorkshop builds the broker and every client that this run tries, once and one after another.
+var theWorkshop = sync.OnceValues(func() (*workshop, error) {
+	var err error
+	if workshopDir, err = os.MkdirTemp("", "brokerlab-clients-"); err != nil {
+		return nil, err
+	}
+	w := &workshop{
+		dir: workshopDir, kept: filepath.Join(tree(), "build", "clients"), programs: filepath.Join(tree(), "e2e", "clients", "programs"),
+		built: map[string]built{},
+	}
+	if w.broker, err = brokerBinary(w.dir); err != nil {
+		return nil, err
+	}
+	if w.pki, err = kit.NewPKI(w.dir, "clients"); err != nil {
+		return nil, err
+	}
+	for _, c := range list() {
+		if why := c.leftOut(); why == "" || why == c.alone { // a client that is tried only alone still writes for others to read
+			command, failed := c.build(w)
+			w.built[c.name] = built{command, failed}
+		}
+	}
+	return w, nil
+})
+
+// readyWorkshop returns when everything is built. Every test calls it before it starts a broker, so no build runs beside a client.
+func readyWorkshop(t *testing.T) *workshop {
 	t.Helper()
-	dir := t.TempDir()
-	binary, err := brokerBinary(dir)
+	w, err := theWorkshop()
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, err := kit.NewPKI(dir, "clients")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &workshop{
-		ctx: t.Context(), dir: dir, kept: filepath.Join(tree(), "build", "clients"), programs: filepath.Join(tree(), "e2e", "clients", "programs"),
-		broker: binary, pki: made,
-	}
+	return w
 }
 
 // Every client does what the committed page says of it over each pair that is tried, and goes on after each trouble.
 func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 	t.Parallel()
-	w, run := newWorkshop(t), &results{}
+	w, run := readyWorkshop(t), &results{}
 	t.Cleanup(func() {
 		name := "results.json"
 		if *kafka {
@@ -99,13 +123,11 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			if why := c.leftOut(); why != "" {
 				t.Skip(why)
 			}
-			if c.long && !*matrix && *only == "" {
-				kit.Long(t, "each client needs several brokers")
-			}
-			command, err := c.build(w)
+			command, err := w.command(c)
 			if why, missing := unavailable(err); missing {
 				run.skip(c.name, why)
 				t.Skipf("%s: %s", c.name, why)
@@ -113,7 +135,6 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Parallel() // only now: every client is built, one after another, before the first one runs
 			said := (&program{command: command}).ask(t, request{Op: "version", TimeoutMS: 60_000})
 			if said.Version == "" {
 				t.Fatalf("%s version = %+v, want a line with its version", c.name, said)

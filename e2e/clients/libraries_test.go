@@ -45,13 +45,10 @@ func libraries() []library {
 // program returns the command line of a client, or skips t with the reason why there is none.
 func (c client) program(t *testing.T, w *workshop) []string {
 	t.Helper()
-	if *only != "" && !slices.Contains(strings.Split(*only, ","), c.name) {
-		t.Skipf("%s: not asked for", c.name)
-	}
 	if why := c.leftOut(); why != "" {
 		t.Skipf("%s: %s", c.name, why)
 	}
-	command, err := c.build(w)
+	command, err := w.command(c)
 	if why, missing := unavailable(err); missing {
 		t.Skipf("%s: %s", c.name, why)
 	}
@@ -72,7 +69,7 @@ func (b *broker) asAdmin(op, topic string) request {
 // Kafka answers.
 func TestAdminCallsOfLibrariesAreAnsweredAsByKafka(t *testing.T) {
 	t.Parallel()
-	w := newWorkshop(t)
+	w := readyWorkshop(t)
 	b := startBroker(t, w)
 	if *kafka { // or it has no coordinator of transactions yet
 		b.topics("first")
@@ -161,13 +158,13 @@ func compact(t *testing.T, raw json.RawMessage) string {
 // What one library writes with any codec, each reads; what is larger than max.message.bytes is refused by name.
 func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 	t.Parallel()
-	w := newWorkshop(t)
+	w := readyWorkshop(t)
 	b := startBroker(t, w)
 	b.topics("codecs", "large")
 	const codecs, each = "none,gzip,snappy,lz4,zstd", 3
 	written := 0
 	for _, l := range libraries() {
-		command, err := l.build(w)
+		command, err := w.command(l.client)
 		if err != nil {
 			continue // its own part below says why
 		}
@@ -204,7 +201,7 @@ func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 // Two members of a group share its partitions, and the one that stays gets all of them back.
 func TestMembersOfLibrariesShareAndHandBack(t *testing.T) {
 	t.Parallel()
-	w := newWorkshop(t)
+	w := readyWorkshop(t)
 	b := startBroker(t, w)
 	for _, l := range libraries() {
 		for _, protocol := range l.protocol {
@@ -232,7 +229,7 @@ func TestMembersOfLibrariesShareAndHandBack(t *testing.T) {
 // A static member that is killed and comes back has its partitions again, and the others notice nothing.
 func TestAStaticMemberOfALibraryComesBackUnnoticed(t *testing.T) {
 	t.Parallel()
-	w := newWorkshop(t)
+	w := readyWorkshop(t)
 	b := startBroker(t, w)
 	for _, l := range libraries() {
 		if !l.static {
@@ -325,7 +322,7 @@ func TestANameOfBothFamiliesIsReachedByTheOneThatListens(t *testing.T) {
 	if !hasIPv6() {
 		t.Skip("there is no IPv6 here")
 	}
-	w := newWorkshop(t)
+	w := readyWorkshop(t)
 	b := startBroker(t, w)
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(hosts, []byte("127.0.0.1 localhost\n::1 both.test six.test\n127.0.0.1 both.test\n"), 0o600); err != nil {

@@ -1,5 +1,12 @@
 package clients
 
+import (
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
 // client is one real client: how it is made here, and what to know of it beside what the run finds out.
 type client struct {
 	// Name is the key of the client in results; also the name of its subtest.
@@ -21,8 +28,13 @@ type client struct {
 
 // leftOut is why this run does not try a client; "" where it does.
 func (c client) leftOut() string {
-	if *matrix || *only != "" {
+	switch {
+	case *only != "" && !slices.Contains(strings.Split(*only, ","), c.name):
+		return "not named by -only"
+	case *only != "" || *matrix:
 		return ""
+	case c.long && !kit.RunsLong():
+		return "long test (each client needs several brokers): run make test-long, or set BROKERLAB_LONG=1"
 	}
 	return c.alone
 }

@@ -32,7 +32,7 @@ func nodeProgram(name string) func(*workshop) ([]string, error) {
 // those that it makes below build/clients, is not there after it.
 func (w *workshop) install(folder string) error {
 	w.registryOnce.Do(func() {
-		if out, err := w.run(tree(), nil, "scripts/clients.sh"); err != nil {
+		if out, err := runBuild(tree(), nil, "scripts/clients.sh"); err != nil {
 			w.registryErr = fmt.Errorf("install clients: %w\n%s", err, out)
 		}
 	})

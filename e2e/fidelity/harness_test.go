@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // both is brokerlab and Kafka, which run with the same properties.
@@ -214,8 +216,7 @@ func TestMain(m *testing.M) {
 	}
 	_ = os.RemoveAll(binaryDir)
 	_ = os.RemoveAll(classesDir)
-	whole := code == 0 && os.Getenv("BROKERLAB_LONG") == "1" &&
-		flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
+	whole := code == 0 && kit.RunsLong() && flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
 	if gone := theList.gone(whole); len(gone) > 0 {
 		for _, line := range gone {
 			fmt.Fprintln(os.Stderr, line)

@@ -18,10 +18,13 @@ const Patience = 5 * time.Minute
 // Told is how many lines of what a process said a failed test prints: its own message must be found beside them.
 const Told = 25
 
+// RunsLong reports whether this run includes the long tests.
+func RunsLong() bool { return os.Getenv("BROKERLAB_LONG") == "1" }
+
 // Long skips tb unless BROKERLAB_LONG=1, which make test-long sets. The reason says what makes the test slow.
 func Long(tb testing.TB, reason string) {
 	tb.Helper()
-	if os.Getenv("BROKERLAB_LONG") != "1" {
+	if !RunsLong() {
 		tb.Skipf("long test (%s): run make test-long, or set BROKERLAB_LONG=1", reason)
 	}
 }
