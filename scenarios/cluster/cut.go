@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("fences a broker that is cut off from its engine and log, and takes it back once it has caught up", func(ctx SpecContext) {
+	It("fences a broker that is cut off from its engine and log, and takes it back once it has caught up", Label(stage.Long), func(ctx SpecContext) {
 		s := three(ctx)
 		l := begin(ctx, s)
 		lone := s.Broker(3)

@@ -7,6 +7,6 @@
 // the kernel agrees. Clients of franz-go are in the process of the specs; those of Java and librdkafka are programs (in the folder of that
 // name) in the clients' network, where they are on the machine; a spec that says so is skipped where they are not.
 //
-// Importing the package registers its specs; `brokerlab run cluster` and `go test` run them, the latter without those that start Apache
-// Kafka (see [stage.Long]).
+// Importing the package registers its specs; `brokerlab run cluster` and `go test` run them, the latter without the slow ones
+// (see [stage.Long]).
 package cluster

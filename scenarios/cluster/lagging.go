@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("allows nothing any more that was denied elsewhere, a moment after a broker that lagged behind its log has read on", func(ctx SpecContext) {
+	It("allows nothing any more that was denied elsewhere, a moment after a broker that lagged behind its log has read on", Label(stage.Long), func(ctx SpecContext) {
 		s := three(ctx)
 		l := begin(ctx, s)
 		s.Grant(ctx, "allow carol READ Topic:"+topic)

@@ -13,7 +13,7 @@ import (
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	names := map[kind]string{java: "apache-kafka-java", librdkafka: "confluent-kafka-python"}
 	for _, k := range []kind{java, librdkafka} {
-		It("serves clients of "+string(k)+" by themselves, and lists them by the name of their library", func(ctx SpecContext) {
+		It("serves clients of "+string(k)+" by themselves, and lists them by the name of their library", Label(stage.Long), func(ctx SpecContext) {
 			if _, err := k.command(ctx); err != nil {
 				stage.Without(string(k), err)
 			}

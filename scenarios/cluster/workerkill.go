@@ -17,7 +17,7 @@ import (
 const branch = "10.2.0.0/24"
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("is loaded by workers in two networks, and the clients of one that is killed are told of as lost", func(ctx SpecContext) {
+	It("is loaded by workers in two networks, and the clients of one that is killed are told of as lost", Label(stage.Long), func(ctx SpecContext) {
 		const meet, load, connections = "fleet", "load", 60
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet(office), stage.Subnet(branch))
 		binary, err := stage.Binary(ctx)
