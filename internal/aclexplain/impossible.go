@@ -17,7 +17,7 @@ func Impossible(c *serverconfig.Config, who string) (why, instead string) {
 	if !isUser || name == "*" || who == principal.Anonymous || hasCustomBuilder(c) {
 		return "", ""
 	}
-	_, err := principal.Canonical(name)
+	_, _, err := readSubject(name)
 	isDN := err == nil
 	if !isDN && (!c.ListenersSet || slices.ContainsFunc(c.Listeners, serverconfig.Listener.SASL)) {
 		return "", ""
@@ -59,7 +59,7 @@ func mappingRules(c *serverconfig.Config) (rules []*principal.Rules) {
 
 // certificatePrincipal returns the principal of a certificate with the subject dn, or "" if there is none.
 func certificatePrincipal(rules *principal.Rules, dn string) string {
-	subject, err := principal.Canonical(dn)
+	subject, _, err := readSubject(dn)
 	if err != nil {
 		return ""
 	}

@@ -106,8 +106,11 @@ func identifySubject(c *serverconfig.Config, who string, chosen []serverconfig.L
 	id := Identity{Subject: subject, Notes: notes}
 	if !c.ListenersSet {
 		name, err := c.Rules.Map(subject)
+		if err != nil {
+			return Identity{}, err
+		}
 		id.Principal = "User:" + name
-		return id, err
+		return id, nil
 	}
 	if len(chosen) == 0 {
 		chosen = slices.DeleteFunc(slices.Clone(c.Listeners), func(l serverconfig.Listener) bool { return l.Protocol != "SSL" })

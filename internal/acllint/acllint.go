@@ -43,7 +43,10 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) Resul
 
 // listensOnBothFamilies reports whether a listener is bound to every address, which includes IPv6.
 func listensOnBothFamilies(c *serverconfig.Config) bool {
-	return c.ListenersSet && slices.ContainsFunc(c.Listeners, func(l serverconfig.Listener) bool { return l.Host == "" || l.Host == "::" })
+	listeners := strings.ToUpper(c.Properties["listeners"]) // Host is also "" for a placeholder
+	return slices.ContainsFunc(c.Listeners, func(l serverconfig.Listener) bool {
+		return l.Host == "::" || l.Host == "" && strings.Contains(listeners, l.Name+"://:")
+	})
 }
 
 // principalCheck returns a cached check for principals that no client can have.

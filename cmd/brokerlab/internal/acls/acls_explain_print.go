@@ -59,9 +59,12 @@ func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) 
 		rows = append(rows, textRow{"listener", cli.Shown(strings.Join(id.Listeners, ", "))})
 	}
 	if id.Subject != "" {
-		text := cli.Shown(id.Subject) + " gets the principal " + cli.Shown(id.Principal)
+		text := cli.Shown(id.Subject)
+		if id.Principal != "User:"+id.Subject {
+			text += " gets the principal " + cli.Shown(id.Principal)
+		}
 		if len(id.Listeners) == 0 {
-			text += ", on an SSL listener that asks for client certificates"
+			text += " (assuming an SSL listener that asks for client certificates)"
 		}
 		rows = append(rows, textRow{"subject", text})
 	}

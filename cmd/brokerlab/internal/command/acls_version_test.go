@@ -1,0 +1,161 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+const aclCSVHeader = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host"
+
+func fileOfLines(t *testing.T, name string, lines ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// expectACLs runs an acls command. Its output, however it is wrapped, must have each text, and none of those that start with "!".
+func expectACLs(t *testing.T, line string, status int, texts ...string) {
+	t.Helper()
+	code, out, errs := runIn(t, append([]string{"acls"}, strings.Fields(line)...)...)
+	if code != status {
+		t.Errorf("%s: status %d, want %d\n%s%s", line, code, status, out, errs)
+	}
+	flat := strings.Join(strings.Fields(out+errs), " ")
+	for _, text := range texts {
+		if text, absent := strings.CutPrefix(text, "!"); strings.Contains(flat, text) == absent {
+			t.Errorf("%s: has %q: %t\n%s%s", line, text, absent, out, errs)
+		}
+	}
+	for row := range strings.Lines(out) {
+		if !strings.Contains(line, "json") && utf8.RuneCountInString(row) > cli.HelpWidth+1 {
+			t.Errorf("%s: line is too wide: %s", line, row)
+		}
+	}
+}
+
+func cidrDenyFile(t *testing.T) string {
+	t.Helper()
+	return fileOfLines(t, "acls.csv", aclCSVHeader, "User:bob,Topic,LITERAL,orders,Write,Allow,*", "User:bob,Topic,LITERAL,orders,Write,Deny,10.20.99.0/24")
+}
+
+func TestExplainNamesTheVersionWhenACIDRHostDecides(t *testing.T) {
+	t.Parallel()
+	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:bob --operation Write --topic orders --host "
+	old := fileOfLines(t, "server.properties", "inter.broker.protocol.version=3.7")
+	expectACLs(t, explain+"10.20.99.1", 1, "Kafka 4.4 (assumed)", "before 4.4 ALLOWED by ALLOW User:bob from *")
+	expectACLs(t, explain+"10.20.99.1 --kafka-version 4.4", 1, "Kafka 4.4 (from --kafka-version)", "!before 4.4")
+	expectACLs(t, explain+"10.20.99.1 --kafka-version 4.3.0", 0, "CIDR hosts match nobody", "from 4.4 DENIED by DENY", "diff --upgrade", "!(no match")
+	expectACLs(t, explain+"10.20.99.1 --properties "+old, 0, "Kafka 3.7 (from inter.broker.protocol.version)")
+	expectACLs(t, explain+"10.20.99.1 --override zookeeper.connect=zk:2181", 0, "before 4.0")
+	expectACLs(t, explain+"10.20.1.1", 0, "!version")
+	expectACLs(t, explain+"10.20.99.1 --format json", 1, `"known": false`, `"before44": { "allowed": true`)
+	expectACLs(t, explain+"10.20.99.1 --format json --kafka-version 3.9", 0, `"cidr": false`, `"from44": { "allowed": false`)
+	expectACLs(t, explain+"10.20.99.1 --kafka-version 7.6", 2, "Confluent")
+}
+
+func TestExplainBatchUsesEachRowsListener(t *testing.T) {
+	t.Parallel()
+	explain := "explain --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,t,Read,Allow,*") + " --properties " +
+		fileOfLines(t, "server.properties", "listeners=A://:1,B://:2", "listener.security.protocol.map=A:SSL,B:SSL",
+			"listener.name.a.ssl.client.auth=required", "listener.name.a.ssl.principal.mapping.rules=RULE:^CN=([^,]*).*$/$1/") + " --batch "
+	const header = "principal,host,operation,resourceType,resourceName"
+	batch := fileOfLines(t, "batch.csv", header+",listener", `"CN=ann, O=x",::1,Read,Topic,t,A`, `"CN=ann, O=x",::1,Read,Topic,t,`)
+	code, out, errs := runIn(t, strings.Fields("acls "+explain+batch+" --listener b --format json")...)
+	var answers []acls.JSONExplanation
+	if err := json.Unmarshal([]byte(out), &answers); err != nil || code != 1 || len(answers) != 2 || !strings.Contains(errs, "no authorizer.class.name") {
+		t.Fatalf("status %d, %v\n%s%s", code, err, out, errs)
+	}
+	for i, want := range []string{"A CN=ann,O=x User:ann true", "B CN=ann,O=x User:ANONYMOUS false"} {
+		if a := answers[i]; fmt.Sprintf("%s %s %s %t", a.Listener, a.Subject, a.Principal, a.Allowed) != want {
+			t.Errorf("answer %d = %+v, want %s", i, a, want)
+		}
+	}
+	expectACLs(t, explain+batch+" --listener B", 1, "listener: A", "gets the principal User:ANONYMOUS")
+	expectACLs(t, explain+batch, 2, "batch.csv:3: ", "--listener", "!ALLOWED")
+	expectACLs(t, explain+fileOfLines(t, "b.csv", header+",listener", "User:ann,::1,Read,Topic,t,B"), 2, `b.csv:2: no client is "User:ann"`)
+	expectACLs(t, explain+fileOfLines(t, "b.csv", header+",listner", "User:ann,::1,Read,Topic,t,B"), 2, `unknown column "listner"`)
+	expectACLs(t, explain+fileOfLines(t, "b.csv", header), 2, "no requests")
+}
+
+func TestExplainDoesNotGuessAProvidersValue(t *testing.T) {
+	t.Parallel()
+	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:alice --host ::1 --operation Write --topic orders --properties " +
+		fileOfLines(t, "server.properties", "super.users=User:${env:BOSS}")
+	expectACLs(t, explain, 2, "--override super.users=")
+	expectACLs(t, explain+" --override super.users=User:alice", 0, "SuperUser")
+}
+
+func TestLintFailsForCIDRHostsBeforeKafka44(t *testing.T) {
+	t.Parallel()
+	lint := "lint --acls " + cidrDenyFile(t)
+	expectACLs(t, lint, 0, "Kafka 4.4 (assumed)")
+	expectACLs(t, lint+" --format json", 0, "[]", "Kafka 4.4 (assumed)")
+	expectACLs(t, lint+" --kafka-version 4.3", 1, "range-inactive", "this DENY denies nothing", "diff --upgrade")
+}
+
+func TestLintRemarkDoesNotFail(t *testing.T) {
+	t.Parallel()
+	lint := "lint --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Write,Allow,*", "User:a,Topic,LITERAL,t,Describe,Allow,*")
+	expectACLs(t, lint, 0, "remark", "Findings: 0 in 2 ACLs.", "!remove it")
+	expectACLs(t, lint+" --format json", 0, `"remark": true`)
+}
+
+func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
+	t.Parallel()
+	const n = 5000
+	lines := []string{aclCSVHeader}
+	for i := range n {
+		lines = append(lines, fmt.Sprintf("User:u%d,Topic,LITERAL,t,Read,Allow,10.0.0.0/8", i))
+	}
+	lint := "lint --kafka-version 3.9 --acls " + fileOfLines(t, "acls.csv", append(lines, "User:a,Topic,LITERAL,t,Read,Allow,localhost")...)
+	expectACLs(t, lint, 1, "User:u9 ", "!User:u10 ", "localhost", "1 host-name, 5000 range-inactive", "the other 4990")
+	for _, flags := range []string{" --all", " --format json"} {
+		if _, out, _ := runIn(t, strings.Fields("acls "+lint+flags)...); strings.Count(out, "range-inactive") != n {
+			t.Errorf("%s shows %d findings, want %d", flags, strings.Count(out, "range-inactive"), n)
+		}
+	}
+}
+
+func TestFoldAndExpandClaimEqualityOnlyWhereItHolds(t *testing.T) {
+	t.Parallel()
+	fold := "fold --to jsonl --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.0", "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.1")
+	expectACLs(t, fold+" --kafka-version 3.9.1", 2, "match nobody", "!equal", "!10.0.0.0/31")
+	expectACLs(t, fold, 0, "10.0.0.0/31", "on Kafka 4.4 (assumed)", "warning: the result needs Kafka 4.4")
+	expectACLs(t, fold+" --kafka-version 4.4", 0, "10.0.0.0/31", "equal", "!warning")
+	expectACLs(t, "expand --to jsonl --kafka-version 4.3 --acls "+cidrDenyFile(t), 0, "10.20.99.255", "on Kafka 4.4 only", "changes the decisions")
+}
+
+func TestImportWarnsWhereCIDRHostsDoNotWork(t *testing.T) {
+	t.Parallel()
+	for level, warns := range map[int16]bool{0: true, 21: true, 30: true, 33: false} {
+		server := admintest.Start(t, &admintest.Broker{
+			NodeID: 1, MaxMetadataVersion: level, Keys: []int16{int16(kmsg.DescribeACLs)},
+			Handle: func(r kmsg.Request) kmsg.Response { return r.ResponseKind() },
+		}).Addr(0)
+		warning := "!warning"
+		if warns {
+			warning = "warning: the ACLs with a CIDR host (0 ALLOW, 1 DENY) match nobody"
+		}
+		expectACLs(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "2 to create", warning)
+	}
+	server := admintest.Real(t, []string{
+		"listeners=PLAINTEXT://127.0.0.1:0", "metadata.version=4.3", "super.users=User:ANONYMOUS",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+	}).Addr("PLAINTEXT").String()
+	expectACLs(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "cannot be created at metadata.version 4.3-IV0")
+	expectACLs(t, "lint --bootstrap-server "+server+" --kafka-version 4.3", 2, "contradicts")
+}
