@@ -3,7 +3,6 @@ package aclexplain
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -153,63 +152,4 @@ func describeListeners(listeners []serverconfig.Listener) string {
 		texts[i] = l.Name + ":" + l.Protocol
 	}
 	return strings.Join(texts, ", ")
-}
-
-var (
-	// certificateOrder matches a subject that starts with its most general attribute and has a common name later.
-	certificateOrder = regexp.MustCompile(`^(C|DC|ST|L|O|OU)=.*[^\\],CN=`)
-	// toolDependent matches an attribute that Kafka prints in hexadecimal, other than those with a fixed string type.
-	toolDependent = regexp.MustCompile(`(^|[,+])2\.5\.4\.([0-46-9]|[0-35-9]\d|4[0-57-9])=#`)
-)
-
-// readSubject returns a distinguished name as Kafka prints it. It accepts the order of RFC 2253 and keytool, and the form of
-// openssl's -subj option.
-func readSubject(text string) (subject string, notes []string, err error) {
-	if strings.HasPrefix(text, "subject=") {
-		return "", nil, fmt.Errorf("the order of the attributes in %q depends on openssl's options: give what follows \"subject=\" "+
-			"in the output of \"openssl x509 -noout -subject -nameopt RFC2253\"", text)
-	}
-	slashed := strings.HasPrefix(text, "/")
-	if slashed {
-		text = fromSlashes(text)
-	}
-	if subject, err = principal.Canonical(text); err != nil {
-		return "", nil, err
-	}
-	if !slashed && certificateOrder.MatchString(subject) {
-		notes = append(notes, "the attributes are taken in the order given; openssl prints them in reverse unless it gets -nameopt RFC2253")
-	}
-	if !strings.Contains(text, "#") && toolDependent.MatchString(subject) {
-		notes = append(notes, "the #hex value includes the attribute's string type, which depends on the tool that made the certificate: "+
-			"compare it with the principal in the broker's authorizer log")
-	}
-	return subject, notes, nil
-}
-
-// fromSlashes converts /O=Example/CN=ann to CN=ann,O=Example.
-func fromSlashes(text string) string {
-	var names []string
-	var name strings.Builder
-	for i := 1; i < len(text); i++ {
-		c := text[i]
-		escaped := c == '\\' && i+1 < len(text)
-		if escaped {
-			i++
-			c = text[i]
-		}
-		switch {
-		case c == '/' && !escaped:
-			names = append(names, name.String())
-			name.Reset()
-		case strings.IndexByte(`,;"\<># `, c) >= 0, c == '+' && escaped:
-			name.Write([]byte{'\\', c})
-		default:
-			name.WriteByte(c)
-		}
-	}
-	if name.Len() > 0 {
-		names = append(names, name.String())
-	}
-	slices.Reverse(names)
-	return strings.Join(names, ",")
 }

@@ -29,6 +29,8 @@ func TestSubjectsArePutInKafkasForm(t *testing.T) {
 		"CN=spiffe://example/ann":     {"CN=spiffe://example/ann", ""},
 		"O = Example, CN = ann":       {"O=Example,CN=ann", "in reverse"},
 		"CN=ann,SERIALNUMBER=7":       {"CN=ann,2.5.4.5=#130137", ""},
+		"/CN=ann/title=Dr":            {"2.5.4.12=#0c024472,CN=ann", ""},
+		"/DC=com/UID=7+CN=ann/":       {"CN=ann+UID=7,DC=com", ""},
 		"CN=ann,T=Dr":                 {"CN=ann,2.5.4.12=#13024472", "string type"},
 	} {
 		id, err := aclexplain.Identify(config(t), given, "")
