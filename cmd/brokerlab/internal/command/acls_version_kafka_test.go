@@ -55,25 +55,25 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 			if allowed {
 				status = 0
 			}
-			expectACLs(t, "explain --allow-everyone --principal User:ANONYMOUS --host 127.0.0.1 --operation Describe --topic "+topic+live, status)
+			checkACLCommand(t, "explain --allow-everyone --principal User:ANONYMOUS --host 127.0.0.1 --operation Describe --topic "+topic+live, status)
 		}
 	}
 
 	stop := serveKafka(t, old, properties)
 	agree(map[string]bool{"other": true})
-	expectACLs(t, "import --yes --acls "+file+live, 0, "match nobody on Kafka 4.3", "4 created")
+	checkACLCommand(t, "import --yes --acls "+file+live, 0, "match nobody on Kafka 4.3", "4 created")
 	agree(map[string]bool{"denied": true, "allowed": false, "elsewhere": false, "other": true})
-	expectACLs(t, "lint"+live, 1, "Findings: 3 in 4 ACLs")
-	expectACLs(t, "fold"+live, 2, "match nobody")
-	expectACLs(t, "lint --kafka-version 4.4"+live, 2, "contradicts")
+	checkACLCommand(t, "lint"+live, 1, "Findings: 3 in 4 ACLs")
+	checkACLCommand(t, "fold"+live, 2, "match nobody")
+	checkACLCommand(t, "lint --kafka-version 4.4"+live, 2, "contradicts")
 	stop()
 
 	serveKafka(t, current, properties)
 	upgraded := map[string]bool{"denied": false, "allowed": true, "elsewhere": false, "other": true}
 	agree(upgraded)
-	expectACLs(t, "lint"+live, 0, "Checked for Kafka 4.4 (from the cluster")
+	checkACLCommand(t, "lint"+live, 0, "Checked for Kafka 4.4 (from the cluster")
 	more := fileOfLines(t, "more.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Allow,10.0.0.0/8")
-	expectACLs(t, "import --yes --acls "+more+live, 1, "cannot be created at metadata.version 4.3-IV0", "1 refused")
+	checkACLCommand(t, "import --yes --acls "+more+live, 1, "cannot be created at metadata.version 4.3-IV0", "1 refused")
 
 	if code, out, errs := runIn(t, "features", "--bootstrap-server", server, "upgrade", "--metadata", "4.4"); code != 0 {
 		t.Fatalf("upgrade metadata.version: %s%s", out, errs)
@@ -82,7 +82,7 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 		_, _, errs := runIn(t, "acls", "import", "--acls", more, "--bootstrap-server", server)
 		return errs
 	}).WithTimeout(time.Minute).Should(gomega.BeEmpty())
-	expectACLs(t, "import --yes --acls "+more+live, 0, "1 created", "!warning")
+	checkACLCommand(t, "import --yes --acls "+more+live, 0, "1 created", "!warning")
 	agree(upgraded)
 }
 

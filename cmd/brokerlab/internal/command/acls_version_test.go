@@ -27,8 +27,8 @@ func fileOfLines(t *testing.T, name string, lines ...string) string {
 	return path
 }
 
-// expectACLs runs an acls command. Its output, however it is wrapped, must have each text, and none of those that start with "!".
-func expectACLs(t *testing.T, line string, status int, texts ...string) {
+// checkACLCommand runs an acls command. Its output, however it is wrapped, must have each text, and none of those that start with "!".
+func checkACLCommand(t *testing.T, line string, status int, texts ...string) {
 	t.Helper()
 	code, out, errs := runIn(t, append([]string{"acls"}, strings.Fields(line)...)...)
 	if code != status {
@@ -56,15 +56,15 @@ func TestExplainNamesTheVersionWhenACIDRHostDecides(t *testing.T) {
 	t.Parallel()
 	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:bob --operation Write --topic orders --host "
 	old := fileOfLines(t, "server.properties", "inter.broker.protocol.version=3.7")
-	expectACLs(t, explain+"10.20.99.1", 1, "Kafka 4.4 (assumed)", "before 4.4 ALLOWED by ALLOW User:bob from *")
-	expectACLs(t, explain+"10.20.99.1 --kafka-version 4.4", 1, "Kafka 4.4 (from --kafka-version)", "!before 4.4")
-	expectACLs(t, explain+"10.20.99.1 --kafka-version 4.3.0", 0, "CIDR hosts match nobody", "from 4.4 DENIED by DENY", "diff --upgrade", "!(no match")
-	expectACLs(t, explain+"10.20.99.1 --properties "+old, 0, "Kafka 3.7 (from inter.broker.protocol.version)")
-	expectACLs(t, explain+"10.20.99.1 --override zookeeper.connect=zk:2181", 0, "before 4.0")
-	expectACLs(t, explain+"10.20.1.1", 0, "!version")
-	expectACLs(t, explain+"10.20.99.1 --format json", 1, `"known": false`, `"before44": { "allowed": true`)
-	expectACLs(t, explain+"10.20.99.1 --format json --kafka-version 3.9", 0, `"cidr": false`, `"from44": { "allowed": false`)
-	expectACLs(t, explain+"10.20.99.1 --kafka-version 7.6", 2, "Confluent")
+	checkACLCommand(t, explain+"10.20.99.1", 1, "Kafka 4.4 (assumed)", "before 4.4 ALLOWED by ALLOW User:bob from *")
+	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.4", 1, "Kafka 4.4 (from --kafka-version)", "!before 4.4")
+	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.3.0", 0, "CIDR hosts match nobody", "from 4.4 DENIED by DENY", "diff --upgrade", "!(no match")
+	checkACLCommand(t, explain+"10.20.99.1 --properties "+old, 0, "Kafka 3.7 (from inter.broker.protocol.version)")
+	checkACLCommand(t, explain+"10.20.99.1 --override zookeeper.connect=zk:2181", 0, "before 4.0")
+	checkACLCommand(t, explain+"10.20.1.1", 0, "!version")
+	checkACLCommand(t, explain+"10.20.99.1 --format json", 1, `"known": false`, `"before44": { "allowed": true`)
+	checkACLCommand(t, explain+"10.20.99.1 --format json --kafka-version 3.9", 0, `"cidr": false`, `"from44": { "allowed": false`)
+	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 7.6", 2, "Confluent")
 }
 
 func TestExplainBatchUsesEachRowsListener(t *testing.T) {
@@ -84,34 +84,34 @@ func TestExplainBatchUsesEachRowsListener(t *testing.T) {
 			t.Errorf("answer %d = %+v, want %s", i, a, want)
 		}
 	}
-	expectACLs(t, explain+batch+" --listener B", 1, "listener: A", "gets the principal User:ANONYMOUS")
-	expectACLs(t, explain+batch, 2, "batch.csv:3: ", "--listener", "!ALLOWED")
-	expectACLs(t, explain+fileOfLines(t, "b.csv", header+",listener", "User:ann,::1,Read,Topic,t,B"), 2, `b.csv:2: no client is "User:ann"`)
-	expectACLs(t, explain+fileOfLines(t, "b.csv", header+",listner", "User:ann,::1,Read,Topic,t,B"), 2, `unknown column "listner"`)
-	expectACLs(t, explain+fileOfLines(t, "b.csv", header), 2, "no requests")
+	checkACLCommand(t, explain+batch+" --listener B", 1, "listener: A", "gets the principal User:ANONYMOUS")
+	checkACLCommand(t, explain+batch, 2, "batch.csv:3: ", "--listener", "!ALLOWED")
+	checkACLCommand(t, explain+fileOfLines(t, "b.csv", header+",listener", "User:ann,::1,Read,Topic,t,B"), 2, `b.csv:2: no client is "User:ann"`)
+	checkACLCommand(t, explain+fileOfLines(t, "b.csv", header+",listner", "User:ann,::1,Read,Topic,t,B"), 2, `unknown column "listner"`)
+	checkACLCommand(t, explain+fileOfLines(t, "b.csv", header), 2, "no requests")
 }
 
 func TestExplainDoesNotGuessAProvidersValue(t *testing.T) {
 	t.Parallel()
 	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:alice --host ::1 --operation Write --topic orders --properties " +
 		fileOfLines(t, "server.properties", "super.users=User:${env:BOSS}")
-	expectACLs(t, explain, 2, "--override super.users=")
-	expectACLs(t, explain+" --override super.users=User:alice", 0, "SuperUser")
+	checkACLCommand(t, explain, 2, "--override super.users=")
+	checkACLCommand(t, explain+" --override super.users=User:alice", 0, "SuperUser")
 }
 
 func TestLintFailsForCIDRHostsBeforeKafka44(t *testing.T) {
 	t.Parallel()
 	lint := "lint --acls " + cidrDenyFile(t)
-	expectACLs(t, lint, 0, "Kafka 4.4 (assumed)")
-	expectACLs(t, lint+" --format json", 0, "[]", "Kafka 4.4 (assumed)")
-	expectACLs(t, lint+" --kafka-version 4.3", 1, "range-inactive", "this DENY denies nothing", "diff --upgrade")
+	checkACLCommand(t, lint, 0, "Kafka 4.4 (assumed)")
+	checkACLCommand(t, lint+" --format json", 0, "[]", "Kafka 4.4 (assumed)")
+	checkACLCommand(t, lint+" --kafka-version 4.3", 1, "range-inactive", "this DENY denies nothing", "diff --upgrade")
 }
 
 func TestLintRemarkDoesNotFail(t *testing.T) {
 	t.Parallel()
 	lint := "lint --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Write,Allow,*", "User:a,Topic,LITERAL,t,Describe,Allow,*")
-	expectACLs(t, lint, 0, "remark", "Findings: 0 in 2 ACLs.", "!remove it")
-	expectACLs(t, lint+" --format json", 0, `"remark": true`)
+	checkACLCommand(t, lint, 0, "remark", "Findings: 0 in 2 ACLs.", "!remove it")
+	checkACLCommand(t, lint+" --format json", 0, `"remark": true`)
 }
 
 func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
@@ -122,7 +122,7 @@ func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("User:u%d,Topic,LITERAL,t,Read,Allow,10.0.0.0/8", i))
 	}
 	lint := "lint --kafka-version 3.9 --acls " + fileOfLines(t, "acls.csv", append(lines, "User:a,Topic,LITERAL,t,Read,Allow,localhost")...)
-	expectACLs(t, lint, 1, "User:u9 ", "!User:u10 ", "localhost", "1 host-name, 5000 range-inactive", "the other 4990")
+	checkACLCommand(t, lint, 1, "User:u9 ", "!User:u10 ", "localhost", "1 host-name, 5000 range-inactive", "the other 4990")
 	for _, flags := range []string{" --all", " --format json"} {
 		if _, out, _ := runIn(t, strings.Fields("acls "+lint+flags)...); strings.Count(out, "range-inactive") != n {
 			t.Errorf("%s shows %d findings, want %d", flags, strings.Count(out, "range-inactive"), n)
@@ -133,10 +133,10 @@ func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
 func TestFoldAndExpandClaimEqualityOnlyWhereItHolds(t *testing.T) {
 	t.Parallel()
 	fold := "fold --to jsonl --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.0", "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.1")
-	expectACLs(t, fold+" --kafka-version 3.9.1", 2, "match nobody", "!equal", "!10.0.0.0/31")
-	expectACLs(t, fold, 0, "10.0.0.0/31", "on Kafka 4.4 (assumed)", "warning: the result needs Kafka 4.4")
-	expectACLs(t, fold+" --kafka-version 4.4", 0, "10.0.0.0/31", "equal", "!warning")
-	expectACLs(t, "expand --to jsonl --kafka-version 4.3 --acls "+cidrDenyFile(t), 0, "10.20.99.255", "on Kafka 4.4 only", "changes the decisions")
+	checkACLCommand(t, fold+" --kafka-version 3.9.1", 2, "match nobody", "!equal", "!10.0.0.0/31")
+	checkACLCommand(t, fold, 0, "10.0.0.0/31", "on Kafka 4.4 (assumed)", "warning: the result needs Kafka 4.4")
+	checkACLCommand(t, fold+" --kafka-version 4.4", 0, "10.0.0.0/31", "equal", "!warning")
+	checkACLCommand(t, "expand --to jsonl --kafka-version 4.3 --acls "+cidrDenyFile(t), 0, "10.20.99.255", "on Kafka 4.4 only", "changes the decisions")
 }
 
 func TestImportWarnsWhereCIDRHostsDoNotWork(t *testing.T) {
@@ -150,12 +150,12 @@ func TestImportWarnsWhereCIDRHostsDoNotWork(t *testing.T) {
 		if warns {
 			warning = "warning: the ACLs with a CIDR host (0 ALLOW, 1 DENY) match nobody"
 		}
-		expectACLs(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "2 to create", warning)
+		checkACLCommand(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "2 to create", warning)
 	}
 	server := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "metadata.version=4.3", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	}).Addr("PLAINTEXT").String()
-	expectACLs(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "cannot be created at metadata.version 4.3-IV0")
-	expectACLs(t, "lint --bootstrap-server "+server+" --kafka-version 4.3", 2, "contradicts")
+	checkACLCommand(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "cannot be created at metadata.version 4.3-IV0")
+	checkACLCommand(t, "lint --bootstrap-server "+server+" --kafka-version 4.3", 2, "contradicts")
 }
