@@ -14,7 +14,7 @@ var (
 	// certificateOrder matches a subject that starts with its most general attribute and has a common name later.
 	certificateOrder = regexp.MustCompile(`^(C|DC|ST|L|O|OU)=.*[^\\],CN=`)
 	// toolDependent matches an attribute that Kafka prints in hexadecimal, other than those with a fixed string type.
-	toolDependent = regexp.MustCompile(`(^|[,+])2\.5\.4\.([0-46-9]|[0-35-9]\d|4[0-57-9])=#`)
+	toolDependent = regexp.MustCompile(`(^|[,+])2\.5\.4\.([0-46-9]|[0-35-9]\d|4[0-5789])=#`)
 )
 
 // readSubject returns a distinguished name as Kafka prints it. It accepts the order of RFC 2253 and keytool, and the form of

@@ -211,7 +211,7 @@ func explanationOf(v kafkaversion.Version, a *aclexplain.Answer) JSONExplanation
 	j := JSONExplanation{
 		Principal: a.Principal, Subject: a.Identity.Subject, Listener: strings.Join(a.Identity.Listeners, ","), Notes: a.Identity.Notes,
 		Address: acl.HostText(a.Client), Operation: a.Operation.String(), ResourceType: a.Type.String(), ResourceName: a.Name,
-		Allowed: a.Allowed, Rule: a.Reason.String(), Version: versionOf(v), More: a.More,
+		Allowed: a.Allowed, Rule: a.String(), Version: versionOf(v), More: a.More,
 	}
 	if a.Deciding != nil {
 		row := aclRowOf(*a.Deciding)

@@ -86,10 +86,10 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return fmt.Errorf("ask %s for its ACLs: %w", o.Servers, err)
 	}
 	cidrWarnings, err := o.checkCIDR(ctx, cl, rules)
-	if err != nil {
-		return err
+	if err == nil {
+		err = warn(env, slices.Concat(warnings, cidrWarnings)...)
 	}
-	if err := warn(env, slices.Concat(warnings, cidrWarnings)...); err != nil {
+	if err != nil {
 		return err
 	}
 	has := make(map[acl.Binding]struct{}, len(present))

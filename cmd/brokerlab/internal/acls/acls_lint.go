@@ -113,7 +113,8 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 		if f.Code.IsRemark() {
 			continue
 		}
-		if counts[f.Code]++; counts[f.Code] > findingsPerKind && !o.all {
+		counts[f.Code]++
+		if counts[f.Code] > findingsPerKind && !o.all {
 			omitted++
 			continue
 		}

@@ -36,8 +36,8 @@ func checkACLCommand(t *testing.T, line string, status int, texts ...string) {
 	}
 	flat := strings.Join(strings.Fields(out+errs), " ")
 	for _, text := range texts {
-		if text, absent := strings.CutPrefix(text, "!"); strings.Contains(flat, text) == absent {
-			t.Errorf("%s: has %q: %t\n%s%s", line, text, absent, out, errs)
+		if words, absent := strings.CutPrefix(text, "!"); strings.Contains(flat, words) == absent {
+			t.Errorf("%s: has %q: %t\n%s%s", line, words, absent, out, errs)
 		}
 	}
 	for row := range strings.Lines(out) {

@@ -495,6 +495,7 @@ func DescribeACLs(ctx context.Context, cl *cli.Cluster, resource *acl.Pattern) (
 	return admin.DescribedACLs(resp), javaError(resp.ErrorCode, resp.ErrorMessage)
 }
 
+// CreateACLs creates ACLs in one request and returns the first error.
 func CreateACLs(ctx context.Context, cl *cli.Cluster, rules []acl.Binding) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range rules {
