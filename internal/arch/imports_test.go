@@ -26,7 +26,7 @@ func parts() map[string][]string {
 		"internal/kafkaversion": {"broker"},
 		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
 		"internal/aclexplain":   {"broker", "internal/aclsource", "internal/serverconfig", "internal/principal"},
-		"internal/acllint":      {"broker", "internal/aclsource", "internal/aclexplain", "internal/serverconfig"},
+		"internal/acllint":      {"broker", "internal/aclsource", "internal/aclexplain", "internal/kafkaversion", "internal/serverconfig"},
 		"internal/testenv":      {},
 		"internal/reference":    {"broker/protocol"},
 		"internal/javaprops":    {},
