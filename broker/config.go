@@ -139,6 +139,16 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 	return c, nil
 }
 
+// loading is one run of [LoadConfig]: the settings, and what was found about
+// them.
+type loading struct {
+	file     string
+	settings map[string]setting
+	problems []*PropertyError
+	warnings []string
+	offline  bool // host names are not looked up
+}
+
 // load makes a Config of the settings. It is usable only if there are no problems afterwards.
 func (l *loading) load(strict bool) *Config {
 	c := &Config{Properties: l.values()}
@@ -206,16 +216,6 @@ func (c *Config) apply(l *loading, p properties) {
 	c.ListClientConnectionsKey = l.apiKey("list.client.connections.api.key", p.ListClientConnectionsKey)
 	c.PushConfigKey = l.apiKey("push.config.api.key", p.PushConfigKey)
 	c.configPush(l, p)
-}
-
-// loading is one run of [LoadConfig]: the settings, and what was found about
-// them.
-type loading struct {
-	file     string
-	settings map[string]setting
-	problems []*PropertyError
-	warnings []string
-	offline  bool // host names are not looked up
 }
 
 // values is the settings without their places.

@@ -5,9 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/google/go-cmp/cmp"
 )
 
 // prepared gives the server.properties of the first node of a lab file.

@@ -167,8 +167,8 @@ func checkEncoding(name string, content []byte) error {
 		return &SyntaxError{File: name, Reason: "the file is encoded in UTF-16, and Kafka reads properties as ISO 8859-1; " +
 			"convert it, for example with iconv -f UTF-16 -t ISO-8859-1"}
 	}
-	if at := bytes.IndexByte(content, 0); at >= 0 {
-		return &SyntaxError{name, 1 + bytes.Count(content[:at], []byte("\n")), "a NUL byte: this is a binary or damaged file, not a properties file"}
+	if before, _, found := bytes.Cut(content, []byte{0}); found {
+		return &SyntaxError{name, 1 + bytes.Count(before, []byte("\n")), "a NUL byte: this is a binary or damaged file, not a properties file"}
 	}
 	return nil
 }

@@ -146,7 +146,8 @@ func parseDER(digits string) (asn1.RawValue, error) {
 	if err != nil {
 		return raw, err
 	}
-	if trailing, err := asn1.Unmarshal(der, new(string)); err != nil || len(trailing) > 0 {
+	trailing, err := asn1.Unmarshal(der, new(string))
+	if err != nil || len(trailing) > 0 {
 		return raw, errors.New("it is not a DER string")
 	}
 	_, err = asn1.Unmarshal(der, &raw)

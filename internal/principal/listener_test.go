@@ -16,6 +16,7 @@ func TestTheListenerDecidesWhichCredentialCounts(t *testing.T) {
 	const subject = "CN=Alice,OU=apps"
 	credentials := []principal.Credential{{}, {Subject: subject}, {Subject: "CN=other"}, {User: "bob"}, {Subject: subject, User: "bob"}}
 	// For each credential its name, or behind ! a part of the refusal.
+	//nolint:dupword // columns
 	for listener, want := range map[string]string{
 		"PLAINTEXT required":      "ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS",
 		"SSL none":                "ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS ANONYMOUS",

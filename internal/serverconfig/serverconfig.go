@@ -106,7 +106,8 @@ type reading struct {
 
 func (r *reading) resolve() (*Config, error) {
 	// Values with placeholders would only add misleading problems.
-	if r.checkPlaceholders(); len(r.problems) > 0 {
+	r.checkPlaceholders()
+	if len(r.problems) > 0 {
 		return nil, errors.Join(r.problems...)
 	}
 	if roles := kafkaconfig.SplitList(r.Properties[keyRoles]); slices.Equal(roles, []string{"controller"}) {
@@ -115,6 +116,9 @@ func (r *reading) resolve() (*Config, error) {
 		return nil, r.problems[0]
 	}
 	r.SuperUsers, r.Authorizer = r.Properties[keySuperUsers], r.Properties[keyAuthorizer]
+	if strings.HasPrefix(r.SuperUsers, `"`) || strings.HasPrefix(r.SuperUsers, "'") || strings.Contains(r.SuperUsers, " #") {
+		r.warn(keySuperUsers, "in a properties file, quotes and a comment on the same line are part of the value")
+	}
 	allow, given := r.Properties[keyAllowEveryone]
 	if r.AllowEveryone = strings.EqualFold(allow, "true"); given && !r.AllowEveryone && !strings.EqualFold(allow, "false") {
 		r.warn(keyAllowEveryone, "Kafka reads %.40q as false (allowed: true, false)", allow)

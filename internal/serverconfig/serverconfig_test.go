@@ -33,7 +33,7 @@ func load(t *testing.T, text string, overrides ...string) (*serverconfig.Config,
 func describe(c *serverconfig.Config) string {
 	var all []string
 	for _, l := range c.Listeners {
-		all = append(all, fmt.Sprintf("%s %s %s:%d %s %s %v", l.Name, l.Protocol, l.Host, l.Port, l.ClientAuth, l.Rules, l.Mechanisms))
+		all = append(all, fmt.Sprintf("%s=%s %s:%d %s %s %v", l.Name, l.Protocol, l.Host, l.Port, l.ClientAuth, l.Rules, l.Mechanisms))
 	}
 	return strings.Join(all, "; ")
 }
@@ -42,29 +42,31 @@ func TestListenersAreResolvedAsKafkaResolvesThem(t *testing.T) {
 	t.Parallel()
 	const ssl, sasl = "listeners=SSL://:1\n", "listeners=SASL_SSL://:1\n"
 	for _, c := range []struct{ text, want, warning string }{
-		{"super.users=User:a", "PLAINTEXT PLAINTEXT :9092 none DEFAULT []", ""},
-		{ssl, "SSL SSL :1 none DEFAULT []", ""},
-		{sasl, "SASL_SSL SASL_SSL :1 none DEFAULT [GSSAPI]", ""},
-		{ssl + "ssl.client.auth=required ", "SSL SSL :1 required DEFAULT []", ""},
-		{ssl + "ssl.client.auth=required\nlistener.name.ssl.ssl.client.auth=none", "SSL SSL :1 none DEFAULT []", ""},
-		{ssl + "listener.name.SSL.ssl.client.auth=required", "SSL SSL :1 none DEFAULT []", "must be in lower case"},
-		{ssl + "listener.name.tls.ssl.client.auth=required", "SSL SSL :1 none DEFAULT []", "there is no listener TLS"},
-		{ssl + "listener.name.ssl.super.users=User:a", "SSL SSL :1 none DEFAULT []", "cannot be set for one listener"},
-		{ssl + "ssl.client.auht=required", "SSL SSL :1 none DEFAULT []", "did you mean ssl.client.auth?"},
-		{ssl + "listener.name.ssl.ssl.principal.mapping.rules=RULE:a/b/", "SSL SSL :1 none RULE:a/b/ []", ""},
-		{ssl + "ssl.principal.mapping.rules=RULE:CN=(?<cn>.*)/${cn}/", "SSL SSL :1 none RULE:CN=(?<cn>.*)/${cn}/ []", ""},
-		{ssl + "principal.builder.class=com.example.Mine", "SSL SSL :1 none DEFAULT []", ":2: principal.builder.class: the custom"},
-		{ssl + "listener.name.ssl.principal.builder.class=a.B", "SSL SSL :1 none DEFAULT []", "a.B is not reproduced"},
-		{ssl + "allow.everyone.if.no.acl.found=yes", "SSL SSL :1 none DEFAULT []", "as false"},
-		{sasl + "ssl.client.auth=required", "SASL_SSL SASL_SSL :1 none DEFAULT [GSSAPI]", "only listener.name.sasl_ssl.ssl.client.auth counts"},
-		{sasl + "listener.name.sasl_ssl.ssl.client.auth=required", "SASL_SSL SASL_SSL :1 required DEFAULT [GSSAPI]", ""},
-		{sasl + "sasl.enabled.mechanisms=A\nlistener.name.sasl_ssl.sasl.enabled.mechanisms=B, C", "SASL_SSL SASL_SSL :1 none DEFAULT [B C]", ""},
-		{"listeners=apps://[::1]:1\nlistener.security.protocol.map=Apps : ssl,", "APPS SSL ::1:1 none DEFAULT []", ""},
-		{"listeners=SSL://:1,C://:2\ncontroller.listener.names=c\nlistener.name.c.ssl.client.auth=${env:X}", "SSL SSL :1 none DEFAULT []", ""},
-		{"listeners=SSL://${env:HOST}:1,PLAINTEXT://b-{{ x | default('a', 1) }}.lan:2", "SSL SSL :1 none DEFAULT []; PLAINTEXT PLAINTEXT :2 none DEFAULT []", ""},
-		{ssl + "ssl.keystore.password=${file:/p:k}\nlog.dirs={{ dirs }}", "SSL SSL :1 none DEFAULT []", ""},
-		{"\ufeff" + ssl + "super.users=User:a", "PLAINTEXT PLAINTEXT :9092 none DEFAULT []", "byte order mark"},
-		{"num.io.threads=2", "PLAINTEXT PLAINTEXT :9092 none DEFAULT []", "defaults are assumed"},
+		{"super.users=User:a", "PLAINTEXT=PLAINTEXT :9092 none DEFAULT []", ""},
+		{ssl, "SSL=SSL :1 none DEFAULT []", ""},
+		{sasl, "SASL_SSL=SASL_SSL :1 none DEFAULT [GSSAPI]", ""},
+		{ssl + "ssl.client.auth=required ", "SSL=SSL :1 required DEFAULT []", ""},
+		{ssl + "ssl.client.auth=required\nlistener.name.ssl.ssl.client.auth=none", "SSL=SSL :1 none DEFAULT []", ""},
+		{ssl + "listener.name.SSL.ssl.client.auth=required", "SSL=SSL :1 none DEFAULT []", "must be in lower case"},
+		{ssl + "listener.name.tls.ssl.client.auth=required", "SSL=SSL :1 none DEFAULT []", "there is no listener TLS"},
+		{ssl + "listener.name.ssl.super.users=User:a", "SSL=SSL :1 none DEFAULT []", "cannot be set for one listener"},
+		{ssl + "ssl.client.auht=required", "SSL=SSL :1 none DEFAULT []", "did you mean ssl.client.auth?"},
+		{ssl + "listener.name.ssl.ssl.principal.mapping.rules=RULE:a/b/", "SSL=SSL :1 none RULE:a/b/ []", ""},
+		{ssl + "ssl.principal.mapping.rules=RULE:CN=(?<cn>.*)/${cn}/", "SSL=SSL :1 none RULE:CN=(?<cn>.*)/${cn}/ []", ""},
+		{ssl + "principal.builder.class=com.example.Mine", "SSL=SSL :1 none DEFAULT []", ":2: principal.builder.class: the custom"},
+		{ssl + "listener.name.ssl.principal.builder.class=a.B", "SSL=SSL :1 none DEFAULT []", "a.B is not reproduced"},
+		{ssl + "allow.everyone.if.no.acl.found=yes", "SSL=SSL :1 none DEFAULT []", "as false"},
+		{sasl + "ssl.client.auth=required", "SASL_SSL=SASL_SSL :1 none DEFAULT [GSSAPI]", "only listener.name.sasl_ssl.ssl.client.auth counts"},
+		{sasl + "listener.name.sasl_ssl.ssl.client.auth=required", "SASL_SSL=SASL_SSL :1 required DEFAULT [GSSAPI]", ""},
+		{sasl + "sasl.enabled.mechanisms=A\nlistener.name.sasl_ssl.sasl.enabled.mechanisms=B, C", "SASL_SSL=SASL_SSL :1 none DEFAULT [B C]", ""},
+		{"listeners=apps://[::1]:1\nlistener.security.protocol.map=Apps : ssl,", "APPS=SSL ::1:1 none DEFAULT []", ""},
+		{"listeners=SSL://:1,C://:2\ncontroller.listener.names=c\nlistener.name.c.ssl.client.auth=${env:X}", "SSL=SSL :1 none DEFAULT []", ""},
+		{"listeners=SSL://${env:HOST}:1,PLAINTEXT://b-{{ x | default('a', 1) }}.lan:2", "SSL=SSL :1 none DEFAULT []; PLAINTEXT=PLAINTEXT :2 none DEFAULT []", ""},
+		{ssl + "ssl.keystore.password=${file:/p:k}\nlog.dirs={{ dirs }}", "SSL=SSL :1 none DEFAULT []", ""},
+		{"\ufeff" + ssl + "super.users=User:a", "PLAINTEXT=PLAINTEXT :9092 none DEFAULT []", "byte order mark"},
+		{`super.users="User:a"`, "PLAINTEXT=PLAINTEXT :9092 none DEFAULT []", "are part of the value"},
+		{"super.users=User:a # ops", "PLAINTEXT=PLAINTEXT :9092 none DEFAULT []", "are part of the value"},
+		{"num.io.threads=2", "PLAINTEXT=PLAINTEXT :9092 none DEFAULT []", "defaults are assumed"},
 	} {
 		got, err := load(t, c.text)
 		if err != nil {

@@ -78,8 +78,8 @@ func (o *benchProducts) lab(name string, p stage.Product) (*topology.Lab, error)
 	return file.Resolve("")
 }
 
-// check prints the warnings about --config, and refuses what a product would refuse, before anything is measured.
-func (o *benchProducts) check(env cli.Env, products []stage.Product) error {
+// checkConfigs prints the warnings about --config, and refuses what a product would refuse, before anything is measured.
+func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) error {
 	for _, p := range products {
 		lab, err := o.lab("bench", p)
 		if err != nil {
@@ -136,7 +136,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 	if o.Servers != "" || o.benchTarget.lab != "" {
 		return cli.Usage("--target brings up a lab of its own: --bootstrap-server and --lab are other targets")
 	}
-	if err := o.benchProducts.check(env, products); err != nil {
+	if err := o.checkConfigs(env, products); err != nil {
 		return err
 	}
 	if err := netlab.Privileges(); err != nil {

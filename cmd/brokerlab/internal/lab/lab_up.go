@@ -51,7 +51,8 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
 	}
-	if err = checkConfigs(env, topo); err != nil {
+	err = checkConfigs(env, topo)
+	if err != nil {
 		return err
 	}
 	for i := range topo.Nodes {
