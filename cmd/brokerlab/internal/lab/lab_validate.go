@@ -30,7 +30,8 @@ Exit status: 0 when the file can be built, 2 when it is wrong.`,
 			if err != nil {
 				return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
 			}
-			if err := checkConfigs(env, lab); err != nil {
+			err = checkConfigs(env, lab)
+			if err != nil {
 				return err
 			}
 			if f == cli.FormatJSON {
