@@ -136,29 +136,15 @@ func (a *Authorizer) Reason(q Query) Reason {
 
 // deciding finds the first DENY and the last ALLOW that apply to a query.
 func (x *Index) deciding(q Query) (covered bool, deny, allow *Binding) {
-	if q.Type < 0 || int(q.Type) >= len(x.types) {
-		return false, nil, nil
-	}
-	allows, denies := allowedBy(q.Operation), deniedBy(q.Operation)
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	own, everybody := x.caller(q.Principal)
-	x.types[q.Type].covering(q.Name, func(p *pattern) bool {
-		covered = true
-		for _, who := range []*principal{own, everybody} {
-			for _, r := range p.grants[who].matching(q.Client, allows|denies) {
-				b := r.binding(p, who)
-				switch {
-				case b.Permission == Deny:
-					if maskOf(b.Operation)&denies != 0 && (deny == nil || compareAsKafka(b, *deny) < 0) {
-						deny = &b
-					}
-				case allow == nil || compareAsKafka(b, *allow) > 0:
-					allow = &b
-				}
+	covered = x.applying(q, func(b Binding) {
+		switch {
+		case b.Permission == Deny:
+			if deny == nil || compareAsKafka(b, *deny) < 0 {
+				deny = &b
 			}
+		case allow == nil || compareAsKafka(b, *allow) > 0:
+			allow = &b
 		}
-		return true
 	})
 	return covered, deny, allow
 }
