@@ -89,7 +89,11 @@ func (h home) serverDefaults(lab *topology.Lab, n *topology.Node) map[string]str
 	var plain strings.Builder
 	plain.WriteString(plainModule + " required")
 	for _, u := range lab.Users {
-		fmt.Fprintf(&plain, " user_%s=%s", u.Name, quote(u.Password))
+		option := "user_" + u.SASLName()
+		if strings.Contains(u.Name, "@") || u.Login != "" { // not a word to the JAAS parser
+			option = quote(option)
+		}
+		fmt.Fprintf(&plain, " %s=%s", option, quote(u.Password))
 	}
 	for _, l := range allListeners(n) {
 		prefix := "listener.name." + strings.ToLower(l.Name) + "."

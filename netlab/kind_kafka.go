@@ -141,6 +141,9 @@ func scramUsers(lab *topology.Lab) ([]string, error) {
 	const iterations, saltBytes = 4096, 16
 	var args []string
 	for _, u := range lab.Users {
+		if u.Login != "" || lab.UserFile != "" {
+			continue // the tool cannot parse every name, nor take thousands: these users get credentials once the lab is up
+		}
 		for _, m := range []struct {
 			name string
 			new  func() hash.Hash

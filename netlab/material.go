@@ -166,7 +166,7 @@ func (h home) writeClientProperties(lab *topology.Lab) error {
 		for _, l := range allListeners(n) {
 			g := groups[l.Name]
 			if g == nil {
-				g = &group{access: access{l.Protocol, Mechanism(n, l)}, first: n}
+				g = &group{access: accessTo(n, l), first: n}
 				groups[l.Name] = g
 			}
 			if n.Kind != g.first.Kind || n.ClusterName() != g.first.ClusterName() {
@@ -191,8 +191,14 @@ func (h home) writeClientProperties(lab *topology.Lab) error {
 
 // access is how clients reach a listener.
 type access struct {
-	protocol  string
-	mechanism string // for SASL
+	protocol    string
+	mechanism   string // for SASL
+	certificate bool   // clients present one
+}
+
+func accessTo(n *topology.Node, l topology.Listener) access {
+	clientAuth := n.Config["listener.name."+strings.ToLower(l.Name)+".ssl.client.auth"]
+	return access{l.Protocol, Mechanism(n, l), l.Protocol == "SSL" || l.Protocol == "SASL_SSL" && strings.EqualFold(clientAuth, "required")}
 }
 
 // Mechanism is the SASL mechanism by which a lab's users log in at a listener: PLAIN, or where the broker is told to do
@@ -255,12 +261,12 @@ func (h home) clientProperties(a access, servers string, u topology.User, storeT
 			module = scramModule
 		}
 		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", a.mechanism,
-			property(fmt.Sprintf(`%s required username=%s password=%s;`, module, quote(u.Name), quote(u.Password))))
+			property(fmt.Sprintf(`%s required username=%s password=%s;`, module, quote(u.SASLName()), quote(u.Password))))
 	}
 	if encrypted(a.protocol) {
 		store("truststore", trust)
 	}
-	if a.protocol == "SSL" {
+	if a.certificate {
 		store("keystore", key)
 	}
 	return b.String()
@@ -271,12 +277,12 @@ func (h home) kcatConfig(a access, servers string, u topology.User) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "bootstrap.servers=%s\nsecurity.protocol=%s\n", servers, a.protocol)
 	if strings.HasPrefix(a.protocol, "SASL") {
-		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n", a.mechanism, u.Name, u.Password)
+		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n", a.mechanism, u.SASLName(), u.Password)
 	}
 	if encrypted(a.protocol) {
 		fmt.Fprintf(&b, "ssl.ca.location=%s\n", h.path("tls", "ca.pem"))
 	}
-	if a.protocol == "SSL" {
+	if a.certificate {
 		file := h.path("tls", userPEM(u.Name))
 		fmt.Fprintf(&b, "ssl.certificate.location=%s\nssl.key.location=%s\n", file, file)
 	}

@@ -21,14 +21,24 @@ type File struct {
 	Subnets map[string]FileSubnet `json:"subnets,omitempty"`
 	// People and programs that log in, by name: each gets a client certificate (CN=name), a password, and ready client.properties. Without this key: admin, alice and bob.
 	Users map[string]FileUser `json:"users,omitempty"`
+	// A file of further users, relative to the lab file: one JSON object per line, with name and the keys of a user.
+	UserFile string `json:"user-file,omitempty"`
 	// Topics that brokers have once the lab is up, by name.
 	Topics map[string]FileTopic `json:"topics,omitempty"`
 	// Rules (ACLs) that brokers have once the lab is up. They count from 1, before those of acl-file.
 	ACLs []FileACL `json:"acls,omitempty"`
 	// A file of further rules, relative to the lab file: what kafka-acls.sh --list prints, or another format that brokerlab acls import reads.
 	ACLFile string `json:"acl-file,omitempty"`
+	// ACLs of the reproduced cluster that match no client there and are not created in the lab: those with CIDR hosts before Kafka 4.4. brokerlab check names them as not exercised. As in Kafka, they still turn allow.everyone.if.no.acl.found off for their resources.
+	OmittedACLs []FileACL `json:"omitted-acls,omitempty"`
+	// A file of further omitted ACLs, in a format of acl-file.
+	OmittedACLFile string `json:"omitted-acl-file,omitempty"`
 	// What the rules should come to, for brokerlab check: who may do what to what, from where.
 	Expect []FileExpectation `json:"expect,omitempty"`
+	// A file of further expectations, relative to the lab file: one JSON object per line, with the keys of an entry of expect.
+	ExpectFile string `json:"expect-file,omitempty"`
+	// Assumptions, and how the lab differs from the reproduced cluster. brokerlab check repeats them in its summary and reports.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // FileNode is one machine.
@@ -79,6 +89,8 @@ type FileUser struct {
 	Password string `json:"password,omitempty"`
 	// The subject of the certificate, as Kafka writes it: CN=alice,OU=billing,O=Example. Without it: CN=NAME.
 	DN string `json:"dn,omitempty"`
+	// The SASL user name, for one that cannot be a user's name, such as etl/worker1@EXAMPLE.COM. Without it: NAME.
+	Login string `json:"login,omitempty"`
 }
 
 // FileTopic is one topic.

@@ -17,6 +17,12 @@ type Lab struct {
 	ACLs    []ACL    `json:"acls,omitempty"`    // of the lab file itself
 	ACLFile string   `json:"aclFile,omitempty"` // the path of a file with more
 
+	UserFile       string `json:"userFile,omitempty"`       // the path of the file that some of Users are from
+	OmittedACLs    []ACL  `json:"omittedAcls,omitempty"`    // match no client; not created
+	OmittedACLFile string `json:"omittedAclFile,omitempty"` // the path of a file with more of those
+
+	// Notes are what brokerlab check repeats in its reports.
+	Notes []string `json:"-"`
 	// Expect is what brokerlab check asks for, in the order of the file. It changes nothing in what is built.
 	Expect []Expectation `json:"-"`
 }
@@ -107,7 +113,8 @@ type Subnet struct {
 type User struct {
 	Name     string `json:"name"`
 	Password string `json:"password"`
-	DN       string `json:"dn,omitempty"` // "": CN=Name
+	DN       string `json:"dn,omitempty"`    // "": CN=Name
+	Login    string `json:"login,omitempty"` // the SASL user name; "": Name
 }
 
 // Topic is a topic that brokers have.
@@ -139,7 +146,8 @@ type Expectation struct {
 	Resource   Resource
 	Listener   string // "": any
 	Operations []ExpectedOperation
-	Line       int // in the lab file, from 1; 0 for a File that was not parsed from text
+	File       string // the path of expect-file; "": the lab file
+	Line       int    // in that file, from 1; 0 for a File that was not parsed from text
 }
 
 // ExpectedOperation is what is expected of one operation.

@@ -78,8 +78,14 @@ func (r *report) err() error {
 	if len(r.problems) == 0 {
 		return nil
 	}
+	sideFile := func(p Problem) string { // "" for the lab file, whose problems come first
+		if p.File == r.file {
+			return ""
+		}
+		return p.File
+	}
 	slices.SortStableFunc(r.problems, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
+		return cmp.Or(cmp.Compare(sideFile(a), sideFile(b)), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
 	r.problems = slices.Compact(r.problems) // what is wrong with a default is wrong with each node that has it
 	if len(r.problems) > maxProblems {

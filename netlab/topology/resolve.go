@@ -48,10 +48,14 @@ func (f *File) resolve(r *report, folder string) *Lab {
 	res.explicit(f)
 	lab.Subnets = res.subnets(f)
 	lab.Nodes = res.nodes(f)
-	lab.Users = res.users(f)
+	lab.UserFile = res.sideFile("user-file", f.UserFile)
+	lab.Users = res.users(f, lab.UserFile)
 	lab.Topics = res.topics(f)
-	lab.ACLs = res.acls(f)
-	lab.ACLFile = res.aclFile(f)
+	lab.ACLs = res.acls("acls", f.ACLs)
+	lab.ACLFile = res.sideFile("acl-file", f.ACLFile)
+	lab.OmittedACLs = res.acls("omitted-acls", f.OmittedACLs)
+	lab.OmittedACLFile = res.sideFile("omitted-acl-file", f.OmittedACLFile)
+	lab.Notes = f.Notes
 	lab.Expect = res.expect(f, lab)
 	return lab
 }
@@ -450,31 +454,6 @@ func (r *resolver) expose(path string, n FileNode, node *Node) {
 		node.Expose = append(node.Expose, Expose{uint16(e.Port), protocol})
 		node.Ports = append(node.Ports, uint16(e.Port))
 	}
-}
-
-func (r *resolver) users(f *File) []User {
-	users := f.Users
-	if users == nil {
-		users = map[string]FileUser{"admin": {}, "alice": {}, "bob": {}}
-	}
-	all := make([]User, 0, len(users))
-	for _, name := range natural(users) {
-		path := "users." + name
-		if !regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]*$`).MatchString(name) || len(name) > maxName {
-			r.at(path, "user %q: want at most %d letters, digits and _ . @ -", name, maxName)
-		}
-		password := cmp.Or(users[name].Password, name+"-secret")
-		if strings.ContainsFunc(password, func(c rune) bool { return c < ' ' }) {
-			r.at(path+".password", "the password has control characters")
-		}
-		if dn := users[name].DN; dn != "" {
-			if _, err := ParseDN(dn); err != nil {
-				r.at(path+".dn", "%v", err)
-			}
-		}
-		all = append(all, User{name, password, users[name].DN})
-	}
-	return all
 }
 
 func texts(m map[string]Text) map[string]string {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -48,9 +46,10 @@ func allOperations() []string {
 
 // word finds which of the known words is meant, whatever its case and what joins its parts.
 func word(text string, known []string) (string, bool) {
-	plain := strings.NewReplacer("_", "", "-", "")
+	plain := func(s string) string { return strings.ReplaceAll(strings.ReplaceAll(s, "_", ""), "-", "") }
+	text = plain(text)
 	for _, k := range known {
-		if strings.EqualFold(plain.Replace(text), plain.Replace(k)) {
+		if strings.EqualFold(text, plain(k)) {
 			return k, true
 		}
 	}
@@ -72,10 +71,10 @@ func (r *resolver) topics(f *File) []Topic {
 	return all
 }
 
-func (r *resolver) acls(f *File) []ACL {
+func (r *resolver) acls(key string, given []FileACL) []ACL {
 	var all []ACL
-	for i := range f.ACLs {
-		path, a := fmt.Sprintf("acls[%d]", i), &f.ACLs[i]
+	for i := range given {
+		path, a := fmt.Sprintf("%s[%d]", key, i), &given[i]
 		rule := ACL{Principal: a.Principal, Host: a.Host, Permission: "ALLOW", Pattern: "LITERAL"}
 		r.principal(path, a.Principal)
 		if a.Host == "" {
@@ -95,35 +94,31 @@ func (r *resolver) acls(f *File) []ACL {
 	return all
 }
 
-// aclFile is the path of the file that acl-file names, which has to be there.
-func (r *resolver) aclFile(f *File) string {
-	name := f.ACLFile
-	if name == "" {
-		return ""
-	}
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(r.folder, name)
-	}
-	if info, err := os.Stat(name); err != nil {
-		r.at("acl-file", "read rules: %v", err)
-	} else if !info.Mode().IsRegular() {
-		r.at("acl-file", "%s is not a file", name)
-	}
-	return name
-}
-
+// expect resolves the key expect, and then the entries of expect-file.
 func (r *resolver) expect(f *File, lab *Lab) []Expectation {
 	var all []Expectation
 	for i := range f.Expect {
-		path, e := fmt.Sprintf("expect[%d]", i), &f.Expect[i]
-		r.principal(path, e.Principal)
-		one := Expectation{Principal: e.Principal, Resource: r.resource(path, e.Resource), Line: r.places[path].line}
-		one.From = r.from(path, e.From, lab)
-		one.Listener = r.listener(path, e.Listener, lab)
-		one.Operations = r.expectedOperations(path, f, e, one.Resource.Type)
+		path := fmt.Sprintf("expect[%d]", i)
+		one := r.expectation(path, &f.Expect[i], f, lab)
+		one.Line = r.places[path].line
 		all = append(all, one)
 	}
+	file := r.sideFile("expect-file", f.ExpectFile)
+	readLines(r, "expect-file", file, maxExpectLines, func(at *resolver, line int, e *FileExpectation) {
+		one := at.expectation("", e, f, lab)
+		one.File, one.Line = file, line
+		all = append(all, one)
+	})
 	return all
+}
+
+func (r *resolver) expectation(path string, e *FileExpectation, f *File, lab *Lab) Expectation {
+	r.principal(path, e.Principal)
+	one := Expectation{Principal: e.Principal, Resource: r.resource(path, e.Resource)}
+	one.From = r.from(path, e.From, lab)
+	one.Listener = r.listener(path, e.Listener, lab)
+	one.Operations = r.expectedOperations(path, f, e, one.Resource.Type)
+	return one
 }
 
 // from reads an address that a client of the lab can have.

@@ -269,7 +269,7 @@ expect:
 	want := []Expectation{{
 		"User:alice", netip.MustParseAddr("10.1.0.7"), orders, "SSL",
 		[]ExpectedOperation{{"DESCRIBE_CONFIGS", false, 0}, {"READ", true, 1}},
-		11,
+		"", 11,
 	}}
 	if diff := cmp.Diff(want, lab.Expect, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("expect (-want +got):\n%s", diff)

@@ -1,0 +1,100 @@
+package topology
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+)
+
+// Limits of one JSON-lines file.
+const (
+	maxUserLines   = 50_000
+	maxExpectLines = 2_000_000
+	maxLineBytes   = 64 << 10
+)
+
+// sideFile returns the path of the file that a key names, or "" if there is none or it cannot be used.
+func (r *resolver) sideFile(key, name string) string {
+	if name == "" {
+		return ""
+	}
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(r.folder, name)
+	}
+	info, err := os.Stat(name)
+	switch {
+	case err != nil:
+		r.at(key, "read %s: %v", key, err)
+	case !info.Mode().IsRegular():
+		r.at(key, "%s is not a file", name)
+	default:
+		return name
+	}
+	return ""
+}
+
+// readLines decodes each line of a JSON-lines file and calls use with a resolver that reports problems at that line.
+func readLines[T any](r *resolver, key, path string, limit int, use func(at *resolver, line int, value *T)) {
+	if path == "" {
+		return
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		r.at(key, "read %s: %v", key, err)
+		return
+	}
+	defer file.Close() //nolint:errcheck // it is only read
+	at := &resolver{report: &report{file: path, places: map[string]place{}}}
+	lines := bufio.NewScanner(file)
+	lines.Buffer(nil, maxLineBytes)
+	line, entries := 1, 0
+	for ; lines.Scan() && len(at.problems) <= maxProblems; line++ {
+		at.places[""] = place{line, 1}
+		text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
+		if len(text) == 0 {
+			continue
+		}
+		if entries++; entries > limit {
+			at.at("", "%s has more than %d entries", key, limit)
+			break
+		}
+		if !utf8.Valid(text) {
+			at.at("", "the line is not UTF-8: save the file as UTF-8 text")
+			break
+		}
+		var value T
+		if err := decodeLine(text, &value); err != nil {
+			at.at("", "%s: want one JSON object per line", strings.TrimPrefix(err.Error(), "json: "))
+			continue
+		}
+		use(at, line, &value)
+	}
+	at.places[""] = place{line, 1}
+	switch err := lines.Err(); {
+	case errors.Is(err, bufio.ErrTooLong):
+		at.at("", "the line is longer than %d bytes: want one JSON object per line", maxLineBytes)
+	case err != nil:
+		at.at("", "read %s: %v", key, err)
+	case entries == 0:
+		r.at(key, "%s is empty", path)
+	}
+	r.problems = append(r.problems, at.problems...)
+}
+
+func decodeLine(text []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("text follows the object")
+	}
+	return nil
+}
