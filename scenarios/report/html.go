@@ -14,7 +14,7 @@ var pages embed.FS
 
 // HTML is report.html.
 func (r *Report) HTML() ([]byte, error) {
-	return fill("report.gohtml", r, template.FuncMap{"share": r.share, "suites": r.suites, "broken": r.broken})
+	return fill("report.gohtml", r, template.FuncMap{"share": r.share(), "suites": r.suites, "broken": r.broken})
 }
 
 // fill executes the page of this name; own are functions beside those that all pages have.
@@ -47,16 +47,18 @@ func seconds(s float64) string {
 	return fmt.Sprintf("%.1f s", s)
 }
 
-// share is a spec's time in hundredths of the longest spec's.
-func (r *Report) share(s float64) int {
+// share returns a function that gives a spec's time in hundredths of the longest spec's.
+func (r *Report) share() func(seconds float64) int {
 	longest := 0.0
 	for i := range r.Specs {
 		longest = max(longest, r.Specs[i].Seconds)
 	}
-	if longest == 0 {
-		return 0
+	return func(s float64) int {
+		if longest == 0 {
+			return 0
+		}
+		return int(100 * s / longest)
 	}
-	return int(100 * s / longest)
 }
 
 // suite is the specs of one suite, in the order in which they ran.

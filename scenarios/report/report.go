@@ -32,6 +32,7 @@ type Report struct {
 	Filter    string    `json:"labelFilter,omitempty"`
 	Target    string    `json:"target,omitempty"`   // the product that the specs ran against, as people call it
 	Problems  []string  `json:"problems,omitempty"` // of the run as a whole
+	Notes     []string  `json:"notes,omitempty"`    // what a reader must know to interpret the results
 	Host      Host      `json:"host"`
 	Totals    Totals    `json:"totals"`
 	Specs     []Spec    `json:"specs"`
@@ -226,9 +227,11 @@ func cleanAll(texts []string) []string {
 	return texts
 }
 
+var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
+
 // Clean takes ginkgo's colours and every other control character out of text, which may quote what a client sent.
 func Clean(text string) string {
-	text = regexp.MustCompile("\x1b\\[[0-9;]*m").ReplaceAllString(text, "")
+	text = colours.ReplaceAllString(text, "")
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t':
