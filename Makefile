@@ -50,7 +50,7 @@ test: ## what CI runs, and how long each part took; slow tests are in test-long
 	@scripts/test.sh deps build lint+kafka+client-libraries vet fresh compat compile unit root scenarios peers e2e
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
-UNTRUSTED := ^\./broker(/protocol|/internal/(wire|sasl|network))? Fuzz
+UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
 LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
 test-long: deps build kafka client-libraries ## the slow tests, cross builds and a short fuzz run (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags

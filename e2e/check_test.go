@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // reproduced writes the lab file that examples/acls comes to, under a name of this test's own.
@@ -124,5 +126,56 @@ func TestCheckAndInitRefuseWrongInputAndSayAllThatIsWrong(t *testing.T) {
 	}
 	if r = brokerlab(t, "lab", "validate", file); r.code != 0 {
 		t.Errorf("lab validate = %d, %s, want 0", r.code, r.stderr)
+	}
+}
+
+func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
+	dir := t.TempDir()
+	more := writeFile(t, dir, "more.csv", "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:*,Topic,LITERAL,news,Read,Allow,*\n")
+	args := []string{"lab", "init", "--from-acls", "../examples/acls/acls.txt", "--from-acls", more, "--properties", "../examples/acls/server.properties", "--force", "-o"}
+	file := filepath.Join(dir, "my lab (1).yaml")
+	if out := mustRun(t, "", path(t), append(args, file)...); !strings.Contains(out, "15 ACLs") || !strings.Contains(out, "brokerlab check '"+file+"'") {
+		t.Errorf("lab init prints %s, want 15 ACLs and a quoted path", out)
+	}
+	if r := brokerlab(t, append(args, more)...); r.code != 2 || !strings.Contains(r.stderr, "is an input") {
+		t.Errorf("lab init over its input = %d, %s, want 2", r.code, r.stderr)
+	}
+}
+
+func TestInitDoesNotGuessAValueFromAConfigProvider(t *testing.T) {
+	properties := writeFile(t, t.TempDir(), "server.properties", "listeners=SASL_SSL://:9093\nconfig.providers=env\nsuper.users=User:${env:BOSS}\n")
+	args := []string{"lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", properties}
+	if r := brokerlab(t, args...); r.code != 2 || !strings.Contains(r.stderr, "--override super.users=") {
+		t.Errorf("lab init = %d, %s, want 2 and the key", r.code, r.stderr)
+	}
+	if out := mustRun(t, "", path(t), append(args, "--override", "super.users=User:boss")...); !strings.Contains(out, `"User:boss;User:lab-admin"`) {
+		t.Errorf("the lab file lacks the overridden super user:\n%s", out)
+	}
+}
+
+func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
+	dir := t.TempDir()
+	server := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
+	properties := writeFile(t, dir, "server.properties", "listeners=PLAINTEXT://"+server+"\n"+
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n")
+	start(t, "broker", "--config", properties)
+	kit.Eventually(t, "the broker creates an ACL", func() bool {
+		return brokerlab(t, "acls", "--bootstrap-server", server, "--add", "--allow-principal", "User:ann", "--operation", "Read", "--topic", "orders").code == 0
+	})
+	file := filepath.Join(dir, "live.yaml")
+	mustRun(t, "", path(t), "lab", "init", "--bootstrap-server", server, "--properties", properties, "-o", file)
+	for _, test := range []struct {
+		flags []string
+		code  int
+		want  string
+	}{
+		{nil, 0, "0 of 1 ACLs exercised"},
+		{[]string{"--require-coverage"}, 2, "--require-coverage needs all"},
+		{[]string{"--principal", "User:nobody"}, 2, "no decision was proven"},
+	} {
+		r := brokerlab(t, append([]string{"check", file, "--bootstrap-server", server}, test.flags...)...)
+		if r.code != test.code || !strings.Contains(r.stdout+r.stderr, test.want) {
+			t.Errorf("check %v = %d, want %d and %q:\n%s%s", test.flags, r.code, test.code, test.want, r.stdout, r.stderr)
+		}
 	}
 }

@@ -40,6 +40,8 @@ type File struct {
 	Entries []Entry
 	// Warnings are complete messages that name the file, such as that it has no ACLs. Callers print them on standard error.
 	Warnings []string
+	// Partial is true if a warning says that Entries may lack permissions that the cluster has.
+	Partial bool
 }
 
 // Load reads a whole file, or refuses it. An empty format means that the format is detected from the name and the content.
@@ -56,7 +58,7 @@ func Load(r io.Reader, name string, format Format) (*File, error) {
 	if len(p.entries) == 0 {
 		warnings = append(warnings, name+" has no ACLs")
 	}
-	return &File{Entries: p.entries, Warnings: warnings}, nil
+	return &File{Entries: p.entries, Warnings: warnings, Partial: len(p.omitted) > 0}, nil
 }
 
 // Read is [Load] for a known format. It cannot return warnings, so it refuses a file of which Load would warn that permissions

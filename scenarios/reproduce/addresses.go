@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // class is a set of addresses that no rule tells apart, and one of them.
@@ -25,31 +26,99 @@ type plot struct {
 
 // land is the lab's addresses: an example of each class, networks that have them, and addresses for a node.
 type land struct {
-	classes []class
+	classes []class // in the order of their examples
 	plots   []plot
 	nodes   []netip.Addr
 	notes   []string
+
+	example map[netip.Prefix]netip.Addr // of each range: an address that is in no narrower one
+	shared  bool                        // all plots are one subnet
 }
+
+// maxOwnSubnets is the number of ranges up to which each gets a subnet, and so a namespace, of its own.
+const maxOwnSubnets = 100
 
 // survey divides both families' addresses by the ranges of the hosts.
 func survey(hosts []string) *land {
-	l := &land{}
 	var ranges []netip.Prefix
 	for _, host := range hosts {
-		p, note := rangeOf(host)
-		if note != "" {
-			l.notes = append(l.notes, note)
-		}
-		if p.IsValid() {
+		if p, _ := rangeOf(host); p.IsValid() {
 			ranges = append(ranges, p)
 		}
 	}
+	l := &land{example: map[netip.Prefix]netip.Addr{}, shared: len(ranges) > maxOwnSubnets}
 	for _, whole := range []string{"0.0.0.0/0", "::/0"} {
 		root := &span{prefix: netip.MustParsePrefix(whole)}
 		root.nest(ranges)
 		l.divide(root)
 	}
+	for _, c := range l.classes {
+		l.example[c.within] = c.example
+	}
+	if a, ok := l.example[netip.MustParsePrefix("0.0.0.0/0")]; ok {
+		l.example[netip.Prefix{}] = a
+	}
 	return l
+}
+
+// within returns the classes inside a range; the zero prefix, like the host *, has all.
+func (l *land) within(p netip.Prefix) []class {
+	if !p.IsValid() {
+		return l.classes
+	}
+	start, _ := slices.BinarySearchFunc(l.classes, p.Addr(), byExample)
+	rest := l.classes[start:]
+	return rest[:len(rest)-len(after(rest, lastOf(p)))]
+}
+
+func byExample(c class, a netip.Addr) int { return c.example.Compare(a) }
+
+// after returns those of the sorted classes whose example is above an address.
+func after(classes []class, a netip.Addr) []class {
+	i, found := slices.BinarySearchFunc(classes, a, byExample)
+	if found {
+		i++
+	}
+	return classes[i:]
+}
+
+// inside returns a client address in a range, or the zero address.
+func (l *land) inside(p netip.Prefix) netip.Addr {
+	if a, ok := l.example[p]; ok {
+		return a
+	}
+	if classes := l.within(p); len(classes) > 0 {
+		return classes[0].example
+	}
+	return netip.Addr{}
+}
+
+// outside returns a client address that is not in a range, from the narrowest range around it if possible; or the zero address.
+func (l *land) outside(p netip.Prefix) netip.Addr {
+	for bits := p.Bits() - 1; bits >= 0; bits-- {
+		if a, ok := l.example[netip.PrefixFrom(p.Addr(), bits).Masked()]; ok {
+			return a
+		}
+	}
+	for _, c := range []class{l.classes[0], l.classes[len(l.classes)-1]} {
+		if !p.Contains(c.example) {
+			return c.example
+		}
+	}
+	return netip.Addr{}
+}
+
+// subnets returns the lab's client networks.
+func (l *land) subnets() []topology.Subnet {
+	var all []topology.Subnet
+	for _, p := range l.plots {
+		if len(all) == 0 || !l.shared {
+			all = append(all, topology.Subnet{Name: p.name})
+		}
+		last := &all[len(all)-1]
+		last.Prefixes = append(last.Prefixes, p.prefix)
+	}
+	return all
 }
 
 // rangeOf is the addresses that a host is about, or none; note tells of a host that matches nobody.
@@ -60,19 +129,19 @@ func rangeOf(host string) (p netip.Prefix, note string) {
 	case acl.IsCIDR(host):
 		cidr, err := acl.ParseCIDR(host)
 		if err != nil {
-			return p, fmt.Sprintf("host %q matches nobody: %v", host, err)
+			return p, fmt.Sprintf("host %q matches no client: %v", host, err)
 		}
-		return cidr, ""
+		return cidr.Masked(), ""
 	}
 	a, err := netip.ParseAddr(host)
 	if err != nil {
-		return p, fmt.Sprintf("host %q matches nobody: it is no address", host)
+		return p, fmt.Sprintf("host %q matches no client: it is not an IP address, and Kafka does not resolve names", host)
 	}
-	a = a.WithZone("").Unmap()
+	a = a.Unmap()
 	if acl.HostText(a) != host {
-		note = fmt.Sprintf("host %q matches nobody: Kafka prints that address as %s", host, acl.HostText(a))
+		note = fmt.Sprintf("host %q matches no client: Kafka prints that address as %s", host, acl.HostText(a))
 	}
-	return netip.PrefixFrom(a, a.BitLen()), note
+	return netip.PrefixFrom(a.WithZone(""), a.BitLen()), note
 }
 
 // span is a range with the ranges inside it, in order.
@@ -125,28 +194,55 @@ func familiar(v6 bool) (elsewhere, node []string) {
 // divide finds networks and examples for all classes of a family.
 func (l *land) divide(root *span) {
 	v6 := root.prefix.Addr().Is6()
-	l.settle(root, merge(root))
-	l.examples(root, root)
-	elsewhere, node := familiar(v6)
-	taken := l.prefixes()
-	if a, ok := pick(root, elsewhere, append(slices.Clone(taken), reserved(v6)...)); ok {
-		l.classes = append(l.classes, class{a, root.prefix})
-		p := netip.PrefixFrom(a, a.BitLen())
-		for bits := a.BitLen(); bits >= blockBits(v6); bits-- {
-			wider := netip.PrefixFrom(a, bits).Masked()
-			if overlapsAny(wider, taken) || overlapsAny(wider, reserved(v6)) || overlapsAny(wider, prefixesOf(root.inside)) {
-				break
-			}
-			p = wider
-		}
-		l.plots = append(l.plots, plot{map[bool]string{false: "elsewhere", true: "elsewhere6"}[v6], p})
-	} else {
-		l.notes = append(l.notes, fmt.Sprintf("no %s address is outside of all ranges", family(v6)))
+	if !l.shared {
+		l.settle(root, merge(root))
 	}
-	if a, ok := pick(&span{prefix: root.prefix}, node, append(l.prefixes(), reserved(v6)...)); ok {
+	l.examples(root)
+	elsewhere, node := familiar(v6)
+	if a, ok := pick(root, elsewhere, append(l.prefixes(), reserved(v6)...)); ok {
+		l.classes = append(l.classes, class{a, root.prefix})
+		if !l.shared {
+			l.settleElsewhere(root, a)
+		}
+	}
+	slices.SortFunc(l.classes, func(a, b class) int { return byExample(a, b.example) })
+	taken := append(l.prefixes(), reserved(v6)...)
+	for _, c := range l.classes {
+		taken = append(taken, netip.PrefixFrom(c.example, c.example.BitLen()))
+	}
+	if a, ok := pick(&span{prefix: root.prefix}, node, taken); ok {
 		l.nodes = append(l.nodes, a)
 	} else {
 		l.notes = append(l.notes, fmt.Sprintf("the ranges leave no %s address for a broker", family(v6)))
+	}
+	if l.shared {
+		l.cover(root.prefix, append(l.prefixes(), reserved(v6)...))
+	}
+}
+
+// settleElsewhere makes a network around an address that is in no range.
+func (l *land) settleElsewhere(root *span, a netip.Addr) {
+	taken := slices.Concat(l.prefixes(), reserved(a.Is6()), prefixesOf(root.inside))
+	p := netip.PrefixFrom(a, a.BitLen())
+	for bits := a.BitLen(); bits >= blockBits(a.Is6()); bits-- {
+		wider := netip.PrefixFrom(a, bits).Masked()
+		if overlapsAny(wider, taken) {
+			break
+		}
+		p = wider
+	}
+	l.plots = append(l.plots, plot{map[bool]string{false: "elsewhere", true: "elsewhere6"}[a.Is6()], p})
+}
+
+// cover makes plots of the widest prefixes in p that have examples and overlap nothing to avoid.
+func (l *land) cover(p netip.Prefix, avoid []netip.Prefix) {
+	switch {
+	case len(l.within(p)) == 0:
+	case !overlapsAny(p, avoid):
+		l.plots = append(l.plots, plot{"clients", p})
+	case !p.IsSingleIP():
+		l.cover(netip.PrefixFrom(p.Addr(), p.Bits()+1), avoid)
+		l.cover(netip.PrefixFrom(lastOf(p), p.Bits()+1).Masked(), avoid)
 	}
 }
 
@@ -203,39 +299,34 @@ func (l *land) settle(s *span, blocks map[netip.Prefix]bool) {
 }
 
 // examples finds an example for every range below s, and a network where none has it.
-func (l *land) examples(root, s *span) {
-	v6 := root.prefix.Addr().Is6()
+func (l *land) examples(s *span) {
 	for _, one := range s.inside {
-		if a, ok := one.free(reserved(v6)); !ok {
-			l.notes = append(l.notes, fmt.Sprintf("no client of a lab can have an address of %s that is in no narrower range", one.prefix))
-		} else {
+		if a, ok := one.free(reserved(s.prefix.Addr().Is6())); ok {
 			l.classes = append(l.classes, class{a, one.prefix})
-			if !slices.ContainsFunc(l.plots, func(p plot) bool { return p.prefix.Contains(a) }) {
+			if !l.shared && !slices.ContainsFunc(l.plots, func(p plot) bool { return p.prefix.Contains(a) }) {
 				single := netip.PrefixFrom(a, a.BitLen())
 				l.plots = append(l.plots, plot{nameOf(single, len(l.plots)), single})
 			}
 		}
-		l.examples(root, one)
+		l.examples(one)
 	}
 }
 
 // free finds an address of s that is in no range inside it and in none of the others. The first one is left alone if that can be.
 func (s *span) free(others []netip.Prefix) (netip.Addr, bool) {
 	avoid := append(prefixesOf(s.inside), others...)
+	slices.SortFunc(avoid, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 	a := s.prefix.Addr()
-	for s.prefix.Contains(a) && a.IsValid() {
-		i := slices.IndexFunc(avoid, func(p netip.Prefix) bool { return p.Contains(a) })
-		if i < 0 {
-			next := a.Next()
-			if a == s.prefix.Addr() && s.prefix.Bits() < a.BitLen()-1 && s.prefix.Contains(next) &&
-				!slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(next) }) {
-				return next, true
-			}
-			return a, true
+	for _, p := range avoid {
+		if p.Contains(a) {
+			a = lastOf(p).Next()
 		}
-		a = lastOf(avoid[i]).Next()
 	}
-	return netip.Addr{}, false
+	if next := a.Next(); a == s.prefix.Addr() && s.prefix.Bits() < a.BitLen()-1 &&
+		!slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(next) }) {
+		return next, true
+	}
+	return a, s.prefix.Contains(a)
 }
 
 // pick takes the first of the known addresses that is in no range inside s and in none of the others, or else any.

@@ -43,10 +43,13 @@ type Result struct {
 	Outcome   Outcome    `json:"outcome"`
 	Why       string     `json:"why,omitempty"`     // of every outcome but kept
 	Request   string     `json:"request,omitempty"` // what was asked
-	Line      int        `json:"line,omitempty"`    // in the lab file
+	Line      int        `json:"line,omitempty"`    // in the lab file, or in File
+	File      string     `json:"file,omitempty"`    // the path of expect-file, for a decision from there
 
 	Started time.Time     `json:"-"`
 	Took    time.Duration `json:"-"`
+
+	query acl.Query
 }
 
 // String is the cell in one line.
@@ -61,11 +64,20 @@ func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress
 	if err != nil {
 		return nil, err
 	}
-	broker, err := lab.Node(book.Node.Name)
+	return book.CheckLab(ctx, lab, progress)
+}
+
+// CheckLab is the function [CheckLab] for a file that is open.
+func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done, of int)) ([]Result, error) {
+	broker, err := lab.Node(b.Node.Name)
 	if err != nil {
 		return nil, err
 	}
-	return book.check(ctx, &labPlace{lab: lab, broker: broker, book: book, id: nodeID(book.Node)}, progress)
+	p, err := newLabPlace(lab, broker, b.listeners)
+	if err != nil {
+		return nil, err
+	}
+	return b.check(ctx, p, progress)
 }
 
 // Cluster is a cluster that is not a lab, and who asks it.
@@ -82,12 +94,22 @@ func CheckCluster(ctx context.Context, c Cluster, file *topology.Lab, progress f
 	if err != nil {
 		return nil, err
 	}
-	p := &clusterPlace{seeds: c.Servers, principal: c.Principal, book: book}
-	p.options = append(slices.Clone(c.Config.Options), kgo.SeedBrokers(c.Servers...))
-	if _, err := p.address(ctx); err != nil {
+	return book.CheckCluster(ctx, c, progress)
+}
+
+// CheckCluster is the function [CheckCluster] for a file that is open.
+func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, of int)) ([]Result, error) {
+	self, err := localAddress(ctx, c.Servers)
+	if err != nil {
 		return nil, err
 	}
-	return book.check(ctx, p, progress)
+	p := &clusterPlace{options: append(slices.Clone(c.Config.Options), kgo.SeedBrokers(c.Servers...)), principal: c.Principal, self: self}
+	for _, one := range b.acls {
+		if one.Principal == c.Principal || one.Principal == acl.Everybody {
+			p.hosts = append(p.hosts, one.Host)
+		}
+	}
+	return b.check(ctx, p, progress)
 }
 
 // parallel is how many seats ask at the same time.
@@ -95,24 +117,28 @@ const parallel = 8
 
 // check asks all cells, those of one principal and address one after another.
 func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) ([]Result, error) {
-	answers, total := make([][]Result, len(b.Rows)), 0
+	first, total := make([]int, len(b.Rows)), 0 // the index of each row's first result
 	for i := range b.Rows {
-		answers[i] = make([]Result, len(b.Rows[i].Cells))
+		first[i] = total
 		total += len(b.Rows[i].Cells)
 	}
 	if total == 0 {
 		return nil, errors.New("the lab file expects nothing: it has no key expect")
 	}
+	results := make([]Result, total)
 	var done atomic.Int64
 	queue := make(chan []int)
 	var workers sync.WaitGroup
 	for range parallel {
 		workers.Go(func() {
 			for rows := range queue {
-				s := sit(ctx, p, &b.Rows[rows[0]])
+				s, err := p.take(&b.Rows[rows[0]])
+				if err != nil {
+					s = &seat{err: err}
+				}
 				for _, i := range rows {
-					b.askRow(ctx, p, s, i, answers[i])
-					if n := done.Add(int64(len(answers[i]))); progress != nil {
+					b.askRow(ctx, p, s, i, results[first[i]:])
+					if n := done.Add(int64(len(b.Rows[i].Cells))); progress != nil {
 						progress(int(n), total)
 					}
 				}
@@ -121,14 +147,16 @@ func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) 
 		})
 	}
 	for _, rows := range b.bySeat() {
-		queue <- rows
+		if ctx.Err() == nil {
+			queue <- rows
+		}
 	}
 	close(queue)
 	workers.Wait()
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	return slices.Concat(answers...), nil
+	return results, nil
 }
 
 // bySeat gives the rows of each principal, address and listener, in the order of the file.
@@ -152,18 +180,6 @@ func (b *Book) bySeat() [][]int {
 	return all
 }
 
-// sit takes a seat, or one at which nothing can be asked.
-func sit(ctx context.Context, p place, r *Row) *seat {
-	s, why, err := p.take(ctx, r)
-	switch {
-	case err != nil:
-		return &seat{err: err}
-	case why != "":
-		return &seat{err: unprovenError(why)}
-	}
-	return s
-}
-
 // unprovenError says why a cell cannot be proven.
 type unprovenError string
 
@@ -172,12 +188,13 @@ func (e unprovenError) Error() string { return string(e) }
 func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Result) {
 	row := &b.Rows[i]
 	for k, cell := range row.Cells {
-		allowed, e := b.explain(row.Principal, row.From, row.Type, row.Name, cell.Operation)
+		q := row.query(cell.Operation)
+		reason := b.reason(q)
 		r := Result{
 			Principal: row.Principal, From: row.From, Listener: row.Listener, Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
-			Expected: verdict(cell.Allow), Rule: b.ruleText(e), Line: b.Lines[i], Started: time.Now(),
+			Expected: verdict(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(), query: q,
 		}
-		seen, err := b.ask(ctx, p, s, row, cell.Operation, &r.Request)
+		seen, err := b.ask(ctx, p, s, q, &r.Request)
 		r.Took = time.Since(r.Started)
 		var unproven unprovenError
 		switch {
@@ -187,20 +204,20 @@ func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Re
 			r.Outcome, r.Why = Failed, err.Error()
 		default:
 			r.Seen = verdict(seen)
-			r.Outcome, r.Why = b.judge(cell, seen, allowed, e)
+			r.Outcome, r.Why = b.judge(cell, q, seen, reason.Allowed)
 		}
 		results[k] = r
 	}
 }
 
 // judge compares what was seen with what is expected, and says whose fault a difference is.
-func (b *Book) judge(cell Expected, seen, byRules bool, e *acl.Explanation) (Outcome, string) {
+func (b *Book) judge(cell Expected, q acl.Query, seen, byRules bool) (Outcome, string) {
 	switch {
 	case seen != cell.Allow && seen == byRules:
 		return Mismatch, "the rules say " + verdict(seen) + ", too: the expectation is wrong"
 	case seen != cell.Allow:
 		return Mismatch, "the rules say " + verdict(byRules) + ": the broker decides otherwise"
-	case cell.Rule > 0 && !b.decides(cell.Rule, e):
+	case cell.Rule > 0 && !b.decides(cell.Rule, q):
 		return Mismatch, fmt.Sprintf("rule %d does not decide", cell.Rule)
 	}
 	return Kept, ""
@@ -215,53 +232,31 @@ func verdict(allow bool) string {
 
 // ask finds out whether the broker allows an operation: by a request that needs it alone, or by the field in which the broker
 // says what is authorized. how is what was asked.
-func (b *Book) ask(ctx context.Context, p place, s *seat, row *Row, op acl.Operation, how *string) (bool, error) {
+func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, how *string) (bool, error) {
 	if s.err != nil {
 		return false, s.err
 	}
-	why := b.obscured(row, op)
-	one := probeOf(row.Type, row.Name, op, p.node())
-	if !p.changes() && (!harmless(row.Type, op) || row.Type == acl.Cluster && op == acl.DescribeConfigs) {
+	why := b.obscured(q)
+	one := probeOf(q.Type, q.Name, q.Operation, p.node())
+	if !p.changes() && (!harmless(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs) {
 		one, why = nil, "a request for it could change the cluster"
 	}
 	if one == nil || why != "" {
-		bits, told, err := s.authorized(ctx, row.Type, row.Name)
+		bits, told, err := s.authorized(ctx, q.Type, q.Name)
 		switch {
 		case err != nil:
 			return false, err
-		case !told:
-			return false, unprovenError(cmp.Or(why, "no request shows it") + ", and without DESCRIBE the broker does not say what is authorized")
+		case told:
+			*how = "authorized operations"
+			return bits&(1<<q.Operation) != 0, nil
+		case one == nil || !b.redundantlyAllowed(q):
+			return false, unprovenError(cmp.Or(why, "no request shows it") + withoutDescribe)
 		}
-		*how = "authorized operations"
-		return bits&(1<<op) != 0, nil
 	}
 	*how = one.name
 	resp, err := s.ask(ctx, one.request)
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", one.name, err)
 	}
-	switch code := one.code(resp); code {
-	case topicRefused, groupRefused, clusterRefused, transactionalIDRefused:
-		return false, nil
-	case unknownServerError, unsupportedVersion:
-		return false, fmt.Errorf("%s: the broker answers code %d", one.name, code)
-	}
-	return true, nil
-}
-
-// obscured says why the request for an operation would show something else: another right of the same principal is enough.
-func (b *Book) obscured(row *Row, op acl.Operation) string {
-	may := func(t acl.ResourceType, name string, op acl.Operation) bool {
-		allowed, _ := b.explain(row.Principal, row.From, t, name, op)
-		return allowed
-	}
-	switch {
-	case row.Type == acl.Topic && op == acl.Create && may(acl.Cluster, acl.ClusterName, acl.Create):
-		return "CREATE on the cluster is enough for every topic"
-	case row.Type == acl.Cluster && op == acl.Create && may(acl.Topic, probeTopic, acl.Create):
-		return "CREATE on all topics is enough"
-	case row.Type == acl.Cluster && op == acl.IdempotentWrite && b.authorizer != nil && b.authorizer.AuthorizeByType(row.Principal, row.From, acl.Write, acl.Topic):
-		return "WRITE on a topic is enough"
-	}
-	return ""
+	return one.decision(resp)
 }

@@ -1,9 +1,10 @@
-// Package reproduce makes a lab of a cluster's rules, and asks whether a lab or a cluster decides as a lab file expects.
+// Package reproduce builds a lab from a cluster's ACLs, and checks that a lab or cluster decides as a lab file expects.
 //
-// The way of a setup: [Plan] takes rules and a server.properties and decides which subnets, users, topics and listeners tell
-// the rules' decisions apart, and by [acl.Authorizer] what each decision should be; [Setup.YAML] is the lab file. [Seed] gives
-// a lab that is up its topics, rules and SCRAM users. [Check] asks every cell of a file's expectations over real connections
-// and gives a [Result] each: what was expected, what was seen, which rule decides.
+// [Plan] takes ACLs and broker properties. For each ACL it plans a request that the ACL decides and the nearest requests that
+// the ACL does not match, with the subnets, users and listeners that they need. [Setup.Files] is the lab file and its side
+// files. [Seed] gives a running lab its topics, ACLs and SCRAM users. [CheckLab] and [CheckCluster] send one request per
+// expected decision over real connections and return a [Result] for each. [Book.Coverage] counts the ACLs that those results
+// exercised, and explains the rest.
 //
-// The package decides nothing about access itself: what should be is the authorizer's word, what is the broker's.
+// The package decides nothing about access itself: expectations come from [acl.Authorizer], observations from the broker.
 package reproduce

@@ -4,84 +4,91 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Book is a lab file's rules and expectations in the authorizer's words.
 type Book struct {
+	*policy
+
 	Node  *topology.Node // the broker that is asked
 	Rules []acl.Binding  // the file's own first
 	Rows  []Row          // Line of each in Lines
 	Lines []int
 
-	authorizer *acl.Authorizer // nil for a broker without one
-	mapping    *mapping
-	super      map[string]struct{}
+	files   []string // of each row; "" is the lab file
+	foreign int      // ACLs that Seed found at Node and that the file lacks
 }
+
+// mostProblems bounds the problems that one error lists.
+const mostProblems = 100
 
 // Open reads what a lab file says about access. The error joins all problems.
 func Open(lab *topology.Lab) (*Book, error) {
-	b := &Book{}
-	var errs []error
-	for i := range lab.Nodes {
-		if n := &lab.Nodes[i]; n.Serves() && !lab.Behind(n) {
-			b.Node = &lab.Nodes[i]
-			break
-		}
-	}
-	if b.Node == nil {
+	i := slices.IndexFunc(lab.Nodes, func(n topology.Node) bool { return n.Serves() && !lab.Behind(&n) })
+	if i < 0 {
 		return nil, errors.New("the lab has no broker")
 	}
-	for i := range lab.ACLs {
-		rule, err := binding(&lab.ACLs[i])
-		errs = append(errs, err)
-		b.Rules = append(b.Rules, rule)
-	}
-	if lab.ACLFile != "" {
-		more, err := ReadRules(lab.ACLFile)
-		errs = append(errs, err)
-		b.Rules = append(b.Rules, more...)
-	}
-	errs = append(errs, b.configure(b.Node.Config))
-	for i := range lab.Expect {
-		row, err := rowOf(&lab.Expect[i])
-		errs = append(errs, err)
-		for _, c := range row.Cells {
-			if c.Rule > len(b.Rules) {
-				errs = append(errs, fmt.Errorf("line %d: %s: there is no rule %d: the last one is %d", lab.Expect[i].Line, c.Operation, c.Rule, len(b.Rules)))
-			}
-		}
-		b.Rows, b.Lines = append(b.Rows, row), append(b.Lines, lab.Expect[i].Line)
-	}
-	if err := errors.Join(errs...); err != nil {
+	b := &Book{Node: &lab.Nodes[i]}
+	var errRules, errPolicy error
+	b.Rules, errRules = bindings(lab.ACLs, lab.ACLFile)
+	omitted, errOmitted := bindings(lab.OmittedACLs, lab.OmittedACLFile)
+	b.policy, errPolicy = policyOf(lab, b.Node, b.Rules, omitted)
+	if err := errors.Join(errRules, errOmitted, errPolicy); err != nil {
 		return nil, err
+	}
+	var errs []error
+	for i := 0; i < len(lab.Expect) && len(errs) < mostProblems; i++ {
+		e := &lab.Expect[i]
+		row, err := rowOf(e, len(b.Rules))
+		b.Rows, b.Lines, b.files = append(b.Rows, row), append(b.Lines, e.Line), append(b.files, e.File)
+		if err != nil {
+			errs = append(errs, b.at(i, err))
+		}
+	}
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
 	}
 	return b, nil
 }
 
-// configure makes the authorizer of the broker's properties.
-func (b *Book) configure(config map[string]string) error {
-	super, errSuper := acl.ParseSuperUsers(cmp.Or(config["super.users"], netlab.SuperUsers))
-	mapping, errRules := newMapping(cmp.Or(config["ssl.principal.mapping.rules"], netlab.PrincipalRules))
-	if err := errors.Join(errSuper, errRules); err != nil {
-		return err
+// at puts the place of a row before an error.
+func (b *Book) at(row int, err error) error {
+	if b.files[row] != "" {
+		return fmt.Errorf("%s:%d: %w", b.files[row], b.Lines[row], err)
 	}
-	b.super, b.mapping = super, mapping
-	if config["authorizer.class.name"] == "" {
-		return nil
+	return fmt.Errorf("line %d: %w", b.Lines[row], err)
+}
+
+// policyOf reads the configuration that the lab gives a node, with the lab's defaults.
+func policyOf(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Binding) (*policy, error) {
+	config, err := serverconfig.FromMap(netlab.BrokerProperties(lab, node))
+	if err != nil {
+		return nil, fmt.Errorf("node %s: %w", node.Name, err)
 	}
-	index := acl.NewIndex()
-	index.Add(b.Rules...)
-	b.authorizer = &acl.Authorizer{
-		Index: index, SuperUsers: super,
-		AllowEveryone: strings.EqualFold(config["allow.everyone.if.no.acl.found"], "true"),
+	return newPolicy(config, acls, omitted)
+}
+
+// bindings returns the ACLs of a lab file's list, and then those of a file.
+func bindings(listed []topology.ACL, path string) ([]acl.Binding, error) {
+	var all []acl.Binding
+	var errs []error
+	for i := range listed {
+		b, err := binding(&listed[i])
+		all, errs = append(all, b), append(errs, err)
 	}
-	return nil
+	if path != "" {
+		more, err := ReadRules(path)
+		all, errs = append(all, more...), append(errs, err)
+	}
+	return all, errors.Join(errs...)
 }
 
 // binding is a lab file's rule in the authorizer's words.
@@ -96,62 +103,76 @@ func binding(a *topology.ACL) (acl.Binding, error) {
 	}, errors.Join(errT, errO, errK, errP)
 }
 
-func rowOf(e *topology.Expectation) (Row, error) {
+func rowOf(e *topology.Expectation, acls int) (Row, error) {
 	t, err := acl.ParseResourceType(e.Resource.Type)
 	errs := []error{err}
 	row := Row{Principal: e.Principal, From: e.From, Type: t, Name: e.Resource.Name, Listener: e.Listener}
 	for _, o := range e.Operations {
 		op, err := acl.ParseOperation(o.Operation)
 		errs = append(errs, err)
+		if o.Rule > acls {
+			errs = append(errs, fmt.Errorf("%s: there is no rule %d: the last one is %d", op, o.Rule, acls))
+		}
 		row.Cells = append(row.Cells, Expected{op, o.Allow, o.Rule})
 	}
 	return row, errors.Join(errs...)
 }
 
-// explain says what the rules come to.
-func (b *Book) explain(principal string, from netip.Addr, t acl.ResourceType, name string, op acl.Operation) (allowed bool, e *acl.Explanation) {
-	if b.authorizer == nil {
-		return true, nil
-	}
-	one := b.authorizer.Explain(acl.Query{Principal: principal, Client: from, Operation: op, Type: t, Name: name})
-	return one.Allowed, &one
+// login is how a principal connects in a lab.
+type login struct {
+	listener principal.Listener
+	user     *topology.User // nil: without credentials
 }
 
-// decides tells whether the rule of this number is among those that decide as e does: several may.
-func (b *Book) decides(number int, e *acl.Explanation) bool {
-	if e == nil {
-		return false
-	}
-	for i := range e.Candidates {
-		c := &e.Candidates[i]
-		if c.Mismatch == acl.Applies && c.Binding == b.Rules[number-1] && (c.Binding.Permission == acl.Allow) == e.Allowed {
-			return true
+// logins has a login for each principal and listener name; the listener "" is the first that has one.
+type logins map[[2]string]login
+
+// loginsOf finds the principal that each user gets on each listener.
+func loginsOf(listeners []principal.Listener, users []topology.User) logins {
+	all := logins{}
+	add := func(l principal.Listener, u *topology.User, c principal.Credential) {
+		name, err := l.Principal(c)
+		for _, key := range [][2]string{{name, l.Name}, {name, ""}} {
+			if _, taken := all[key]; err == nil && !taken {
+				all[key] = login{l, u}
+			}
 		}
 	}
-	return e.Deciding != nil && *e.Deciding == b.Rules[number-1]
+	credentials := make([]principal.Credential, len(users))
+	for i := range users {
+		subject, _ := principal.Canonical(cmp.Or(users[i].DN, "CN="+users[i].Name)) // package topology has checked it
+		credentials[i] = principal.Credential{Subject: subject, User: users[i].SASLName()}
+	}
+	for _, l := range listeners {
+		add(l, nil, principal.Credential{})
+		for i, c := range credentials {
+			add(l, &users[i], c)
+		}
+	}
+	return all
 }
 
-// ruleText says which rule decides, by its number.
-func (b *Book) ruleText(e *acl.Explanation) string {
+func (all logins) find(name, listener string) (login, error) {
+	l, ok := all[[2]string{name, strings.ToUpper(listener)}]
 	switch {
-	case e == nil:
-		return "no authorizer"
-	case e.Deciding == nil:
-		return e.String()
+	case ok:
+		return l, nil
+	case listener != "":
+		return l, fmt.Errorf("no user of the lab is %s at listener %s", name, listener)
 	}
-	for i, r := range b.Rules {
-		if r == *e.Deciding {
-			return fmt.Sprintf("%d: %s", i+1, short(r))
-		}
-	}
-	return short(*e.Deciding)
+	return l, fmt.Errorf("no user of the lab is %s at any listener", name)
 }
 
-// short is a rule in a few words.
-func short(r acl.Binding) string {
-	name := resourceText(r.Type, r.Name)
-	if r.Kind == acl.Prefixed {
-		name += "…"
+// LogIns returns all that is wrong with who asks in a lab: principals that no user of the file is, each with its line.
+func (b *Book) LogIns(users []topology.User) error {
+	all := loginsOf(b.listeners, users)
+	said := map[string]bool{}
+	var errs []error
+	for i := 0; i < len(b.Rows) && len(errs) < mostProblems; i++ {
+		if _, err := all.find(b.Rows[i].Principal, b.Rows[i].Listener); err != nil && !said[err.Error()] {
+			said[err.Error()] = true
+			errs = append(errs, b.at(i, err))
+		}
 	}
-	return fmt.Sprintf("%s %s %s on %s from %s", r.Permission, r.Principal, r.Operation, name, r.Host)
+	return errors.Join(errs...)
 }

@@ -58,37 +58,12 @@ func TestAllThatIsWrongWithASourceIsSaidAtOnce(t *testing.T) {
 		t.Fatal("Plan = nil, want an error")
 	}
 	for _, want := range []string{
-		"there are no rules", `"nonsense" is no listener`, "CLIENTS has no security protocol", "70000 is not a port", "PLAINTEXT is here twice",
+		"there are no ACLs", `unable to parse "nonsense"`, "no security protocol defined for listener CLIENTS", "70000 is out of range", "two of PLAINTEXT",
 		"super.users: expected a string in format principalType:principalName but got alice", "ssl.principal.mapping.rules: ",
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("Plan = %v, want also %q", err, want)
 		}
-	}
-}
-
-func TestWhoCannotLogInIsSaidAndLeftOut(t *testing.T) {
-	setup := planOf(t, Source{Name: "x", Rules: []acl.Binding{
-		rule("User:ANONYMOUS", "*", "a"), rule("Group:staff", "*", "a"), rule("User:CN=a, OU=b", "*", "a"), rule("User:has space", "*", "a"), rule("User:alice", "*", "a"),
-		rule("alice", "*", "a"), rule("User:*", "*", "a"),
-	}, Properties: map[string]string{"listeners": "SASL_SSL://:9092,SSL://:9093", "ssl.principal.mapping.rules": "RULE:^CN=(.*?),OU=x$/$1/,DEFAULT"}})
-	notes := strings.Join(setup.Notes, "\n")
-	for _, want := range []string{
-		"User:ANONYMOUS cannot be asked as: no listener lets anonymous clients in",
-		"Group:staff cannot be asked as: only principals of type User can log in",
-		"User:CN=a, OU=b cannot be asked as: no certificate has this name: Kafka prints such a subject as CN=a,OU=b",
-		"alice cannot be asked as",
-	} {
-		if !strings.Contains(notes, want) {
-			t.Errorf("notes = %s\nwant also %s", notes, want)
-		}
-	}
-	asked := map[string]bool{}
-	for _, r := range setup.Expect {
-		asked[r.Principal] = true
-	}
-	if !asked["User:alice"] || !asked["User:has space"] || !asked[stranger] || len(asked) != 3 {
-		t.Errorf("asked as %v, want alice, the one with a space by certificate, and a stranger", asked)
 	}
 }
 
@@ -109,22 +84,6 @@ func TestADeadHostIsAskedFromTheAddressThatWasMeant(t *testing.T) {
 	}
 }
 
-func TestManyRulesMakeAFileThatCanBeUsedOrAClearError(t *testing.T) {
-	var rules []acl.Binding
-	for i := range 200 {
-		rules = append(rules, rule(fmt.Sprintf("User:u%d", i%20), fmt.Sprintf("10.%d.0.0/16", i), fmt.Sprintf("t%d", i%40)))
-	}
-	if _, err := reread(rules, map[string]string{"listeners": "SASL_SSL://:9092"}); err != nil {
-		t.Error(err)
-	}
-	for i := range 5000 {
-		rules = append(rules, rule(fmt.Sprintf("User:v%d", i), "*", fmt.Sprintf("t%d", i)))
-	}
-	if _, err := reread(rules, map[string]string{"listeners": "SASL_SSL://:9092"}); err == nil || !strings.Contains(err.Error(), "take a part of the rules") {
-		t.Errorf("5200 rules = %v, want an error that says what to do", err)
-	}
-}
-
 // Any rule and any properties give a lab file that reads back as the same rules with the expectations that they come to, or an
 // error; never a panic.
 func FuzzPlan(f *testing.F) {
@@ -140,13 +99,13 @@ func FuzzPlan(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if host != "" && book.Rules[0] != r {
-			t.Fatalf("rule = %q, want %q", book.Rules[0], r)
+		if got := slices.Concat(book.Rules, book.omitted); got[0] != r {
+			t.Fatalf("rule = %q, want %q", got, r)
 		}
 		for i := range book.Rows {
 			row := &book.Rows[i]
 			for _, c := range row.Cells {
-				if allowed, _ := book.explain(row.Principal, row.From, row.Type, row.Name, c.Operation); allowed != c.Allow {
+				if allowed := book.reason(row.query(c.Operation)).Allowed; allowed != c.Allow {
 					t.Fatalf("%s %s on %s from %s: expected %v, the rules say %v", row.Principal, c.Operation, row.Name, row.From, c.Allow, allowed)
 				}
 			}
@@ -154,25 +113,14 @@ func FuzzPlan(f *testing.F) {
 	})
 }
 
-// To find out row by row what so many come to would take hours.
-func TestRulesThatALabFileHasNoRoomForAreRefusedBeforeTheyAreWorkedOut(t *testing.T) {
-	const many = 200_000
-	for what, one := range map[string]func(i int) acl.Binding{
-		"principals": func(i int) acl.Binding { return rule(fmt.Sprint("User:u", i), "*", "orders") },
-		"resources":  func(i int) acl.Binding { return rule("User:a", "*", fmt.Sprint("t", i)) },
-		"hosts": func(i int) acl.Binding {
-			return rule("User:a", fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), "orders")
-		},
-		"all of it": func(i int) acl.Binding {
-			return rule(fmt.Sprint("User:u", i), fmt.Sprintf("10.%d.%d.0/24", i>>8&255, i&255), fmt.Sprint("t", i))
-		},
-	} {
-		rules := make([]acl.Binding, many)
+func TestASourceBeyondTheLimitsIsRefusedWithTheLimit(t *testing.T) {
+	for n, want := range map[int]string{MaxPrincipals + 1: "principals, and a lab takes at most 20000", MaxACLs + 1: "ACLs, and a lab takes at most 200000"} {
+		rules := make([]acl.Binding, n)
 		for i := range rules {
-			rules[i] = one(i)
+			rules[i] = rule(fmt.Sprint("User:u", i), "*", "orders")
 		}
-		if _, err := Plan(Source{Name: "x", Rules: rules, Properties: map[string]string{"listeners": "SASL_SSL://:9092"}}); err == nil || !strings.Contains(err.Error(), "more rows of expectations") {
-			t.Errorf("very many %s: %v, want them refused", what, err)
+		if _, err := Plan(Source{Name: "x", Rules: rules}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%d ACLs: %v, want %q", n, err, want)
 		}
 	}
 }

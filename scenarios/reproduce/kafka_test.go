@@ -1,145 +1,332 @@
 package reproduce
 
 import (
-	"context"
-	"net"
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
-	"time"
+	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// kafkaPlace is a real Kafka, which may be changed, asked from addresses of this machine's loopback.
-type kafkaPlace struct{ server string }
-
-func (kafkaPlace) changes() bool { return true }
-func (kafkaPlace) node() int32   { return 1 }
-
-func (p kafkaPlace) take(_ context.Context, r *Row) (*seat, string, error) {
-	user := r.Principal[len("User:"):]
-	s, err := newSeat(kgo.SeedBrokers(p.server), kgo.SASL(plain.Auth{User: user, Pass: user + "-secret"}.AsMechanism()),
-		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			d := net.Dialer{LocalAddr: &net.TCPAddr{IP: r.From.AsSlice()}, Timeout: 10 * time.Second}
-			return d.DialContext(ctx, network, address)
-		}))
-	return s, "", err
+func TestExplainTheLabAndKafkaAgree(t *testing.T) {
+	t.Run("seed 1 on 4.4.0", func(t *testing.T) { differential(t, 1, "4.4.0") })
+	t.Run("seed 2 on 4.3.0", func(t *testing.T) { differential(t, 2, "4.3.0") })
 }
 
-// Each probe shows what Kafka itself decides. BROKERLAB_KAFKA is PLAINTEXT,SASL_PLAINTEXT: two listeners of a Kafka 4.4 on this
-// machine, the first for a super user, the second with users alice and bob (PLAIN, NAME-secret), with the StandardAuthorizer and without auto-creation.
-func TestProbesShowWhatKafkaDecides(t *testing.T) {
-	servers := os.Getenv("BROKERLAB_KAFKA")
-	plaintext, password, ok := strings.Cut(servers, ",")
-	if !ok {
-		t.Skip("BROKERLAB_KAFKA names no Kafka to compare with")
+func TestLongExplainTheLabAndKafkaAgree(t *testing.T) {
+	testenv.Long(t, "starts Kafka 60 times")
+	for seed := range uint64(30) {
+		for _, version := range []string{"4.4.0", "4.3.0"} {
+			t.Run(fmt.Sprintf("seed %d on %s", seed+1, version), func(t *testing.T) {
+				t.Parallel()
+				differential(t, seed+1, version)
+			})
+		}
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(plaintext))
-	if err != nil {
-		t.Fatal(err)
+}
+
+// differential starts Apache Kafka from generated properties, with only their paths replaced. Every decision of the lab that
+// lab init writes must hold on brokerlab and on that Kafka, and acls explain must agree with Kafka for random requests.
+func differential(t *testing.T, seed uint64, version string) {
+	t.Helper()
+	home := needKafka(t, version)
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip(err)
 	}
-	defer client.Close()
-	if err := seedTopics(t.Context(), client, []topology.Topic{{Name: "orders", Partitions: 1}, {Name: "audit-1", Partitions: 1}, {Name: "unnamed", Partitions: 1}}); err != nil {
-		t.Fatal(err)
+	g, properties := generate(seed)
+	defer func() {
+		if t.Failed() {
+			t.Log(properties)
+		}
+	}()
+	name := fmt.Sprintf("seed%d-%s", seed, strings.ReplaceAll(version, ".", ""))
+	in, _ := initLab(t, name, g.acls, properties, "--kafka-version", version)
+	coverage := checkLab(t, in.lab).Coverage
+	for _, gap := range coverage.NotExercised {
+		if gap.Kind == Untested {
+			t.Errorf("%s is not exercised: %s", gap.Title(), gap.Reason)
+		}
 	}
-	const near, far = "127.0.1.5", "127.0.2.5"
-	kinds := []acl.Pattern{
-		{Type: acl.Topic, Name: "orders", Kind: acl.Literal},
-		{Type: acl.Topic, Name: "audit-", Kind: acl.Prefixed},
-		{Type: acl.Topic, Name: "*", Kind: acl.Literal},
-		{Type: acl.Group, Name: "g", Kind: acl.Literal},
-		{Type: acl.TransactionalID, Name: "t", Kind: acl.Prefixed},
-		{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal},
-	}
-	things := []thing{
-		{acl.Topic, "orders"},
-		{acl.Topic, "audit-1"},
-		{acl.Topic, "unnamed"},
-		{acl.Group, "g"},
-		{acl.Group, "other"},
-		{acl.TransactionalID, "t1"},
-		{acl.Cluster, acl.ClusterName},
-	}
-	asked, unproven := 0, 0
-	for _, pattern := range kinds {
-		for _, op := range append(operations(pattern.Type), acl.All) {
-			for _, permission := range []acl.Permission{acl.Allow, acl.Deny} {
-				rules := []acl.Binding{{Pattern: pattern, Principal: "User:alice", Host: "127.0.1.0/24", Operation: op, Permission: permission}}
-				if permission == acl.Deny {
-					rules = append(rules, acl.Binding{Pattern: pattern, Principal: "User:alice", Host: "*", Operation: acl.All, Permission: acl.Allow})
-				}
-				book := &Book{Rules: rules, Node: &topology.Node{}}
-				if err := book.configure(map[string]string{"authorizer.class.name": broker.StandardAuthorizer, "super.users": anonymous}); err != nil {
-					t.Fatal(err)
-				}
-				if err := book.seedRules(t.Context(), client); err != nil {
-					t.Fatal(err)
-				}
-				for _, from := range []string{near, far} {
-					for _, principal := range []string{"User:alice", "User:bob"} {
-						for _, th := range things {
-							if th.kind != pattern.Type {
-								continue
-							}
-							row := Row{Principal: principal, From: netip.MustParseAddr(from), Type: th.kind, Name: th.name}
-							for _, o := range operations(th.kind) {
-								allowed, e := book.explain(principal, row.From, th.kind, th.name, o)
-								cell := Expected{Operation: o, Allow: allowed}
-								if allowed && e.Deciding != nil {
-									cell.Rule = 1
-									if *e.Deciding != rules[0] {
-										cell.Rule = 2
-									}
-								}
-								row.Cells = append(row.Cells, cell)
-							}
-							book.Rows, book.Lines = append(book.Rows, row), append(book.Lines, 0)
-						}
-					}
-				}
-				results, err := book.check(t.Context(), kafkaPlace{password}, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				for i := range results {
-					r := &results[i]
-					switch r.Outcome {
-					case Unproven:
-						unproven++
-					case Kept:
-					default:
-						t.Errorf("with %s: %s: expected %s, seen %s (%s): %s", short(rules[0]), r, r.Expected, r.Seen, r.Request, r.Why)
-					}
-				}
-				asked += len(results)
-				for _, rule := range rules {
-					dropRule(t, client, rule)
-				}
+
+	file := must(topology.Load(in.lab))(t)
+	book := must(Open(file))(t)
+	k := startOriginal(t, home, uniqueLab(t, "kafka-"+name), g, properties, file)
+	k.logins = loginsOf(book.listeners, file.Users)
+	results := must(book.check(t.Context(), k, nil))(t)
+	allKept(t, "Kafka with the original properties", results)
+
+	counts, identities := map[string]int{}, newFinder(book.policy, book.clientListeners())
+	for _, l := range g.listeners {
+		for _, c := range k.clientsOf(l) {
+			if got := k.compareExplain(in, version, l, c, counts); identities.refused[got] != nil {
+				t.Errorf("%+v is %s on listener %s, but the lab says: %s", c, got, l.name, identities.refused[got].Reason)
 			}
 		}
 	}
-	t.Logf("%d decisions, %d unproven", asked, unproven)
+	if counts["allow"] == 0 || counts["deny"] == 0 {
+		t.Errorf("explain's answers = %v, want both decisions", counts)
+	}
+	t.Logf("lab: %d decisions, %s; explain: %v", len(results), coverage, counts)
 }
 
-func dropRule(t *testing.T, client *kgo.Client, b acl.Binding) {
+// original is Apache Kafka with a generated configuration. The lab only provides its network.
+type original struct {
+	t      *testing.T
+	g      *generated
+	dir    string
+	lab    *netlab.Lab
+	roots  *x509.CertPool
+	logins logins
+
+	mu           sync.Mutex // guards certificates
+	certificates map[string]tls.Certificate
+}
+
+// client is a credential: a subject as openssl takes it, a SASL user, both or neither.
+type client struct{ subject, user string }
+
+func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generated, properties string, file *topology.Lab) *original {
 	t.Helper()
-	req := kmsg.NewPtrDeleteACLsRequest()
-	f := kmsg.NewDeleteACLsRequestFilter()
-	f.ResourceType, f.ResourceName = kmsg.ACLResourceType(b.Type), &b.Name
-	f.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
-	f.Principal, f.Host = &b.Principal, &b.Host
-	f.Operation, f.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-	req.Filters = append(req.Filters, f)
-	resp, err := req.RequestWith(t.Context(), client)
-	if err != nil || len(resp.Results) != 1 || resp.Results[0].ErrorCode != 0 {
-		t.Fatalf("remove %s = %+v, %v", short(b), resp, err)
+	k := &original{t: t, g: g, dir: t.TempDir(), roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
+	at := func(name string) string { return filepath.Join(k.dir, name) }
+	mustRun(t, "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", at("key.pem"))
+	mustRun(t, "openssl", "req", "-x509", "-key", at("key.pem"), "-subj", "/CN=ca", "-days", "2", "-out", at("ca.crt"))
+	k.roots.AppendCertsFromPEM(must(os.ReadFile(at("ca.crt")))(t))
+	addresses := file.Nodes[0].Addresses
+	server := must(k.issue("/CN=kafka", "-addext", fmt.Sprintf("subjectAltName=DNS:kafka1,IP:%s,IP:%s", addresses[0], addresses[1])))(t)
+	writeTo(t, k.dir, "server.pem", string(must(os.ReadFile(at("key.pem")))(t))+string(server))
+	path := writeTo(t, k.dir, "server.properties", strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", at("data")).Replace(properties))
+	if err := home.Format(t.Context(), path, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+		t.Fatal(err)
 	}
+	node := topology.Node{
+		Name: "kafka1", Kind: topology.Exec, Addresses: addresses,
+		Cmd: home.JavaWith([]string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}, kafkahome.Server, path),
+	}
+	for _, l := range g.listeners {
+		node.Ports = append(node.Ports, l.port)
+	}
+	k.lab = must(netlab.Up(t.Context(), &topology.Lab{Name: name, Nodes: []topology.Node{node}, Subnets: file.Subnets}, netlab.Options{Binary: binaryPath(t)}))(t)
+	t.Cleanup(func() { _ = k.lab.Close() })
+	k.seed()
+	return k
+}
+
+// seed creates the SCRAM users and all ACLs, those with CIDR hosts too, whatever the release.
+func (k *original) seed() {
+	t := k.t
+	options := must(k.connect(k.g.listeners[len(k.g.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
+	admin := must(kgo.NewClient(append(options, kgo.DisableClientMetrics())...))(t)
+	defer admin.Close()
+	err := await(t.Context(), "its own registration", func() (bool, error) {
+		brokers, _ := kadm.NewClient(admin).ListBrokers(t.Context()) // refused until it has started
+		return len(brokers) > 0, nil
+	})
+	var users []topology.User
+	for _, name := range k.g.names {
+		users = append(users, topology.User{Login: name, Password: "secret"})
+	}
+	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		err = cmp.Or(err, seedSCRAM(t.Context(), kadm.NewClient(admin), m, users))
+	}
+	p := must(newPolicy(&serverconfig.Config{Authorizer: broker.StandardAuthorizer}, k.g.acls, nil))(t)
+	if err = cmp.Or(err, p.seedRules(t.Context(), admin)); err != nil {
+		t.Fatal(err)
+	}
+	must(p.awaitRules(t.Context(), admin))(t)
+}
+
+// issue has openssl make a certificate, and so choose the string types of its subject.
+func (k *original) issue(subject string, flags ...string) ([]byte, error) {
+	key := filepath.Join(k.dir, "key.pem")
+	return exec.Command("openssl", append([]string{
+		"req", "-new", "-key", key, "-CA", filepath.Join(k.dir, "ca.crt"), "-CAkey", key, "-days", "2", "-utf8", "-subj", subject,
+		"-addext", "basicConstraints=CA:FALSE",
+	}, flags...)...).Output()
+}
+
+func (k *original) certificate(subject string) (tls.Certificate, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if c, ok := k.certificates[subject]; ok {
+		return c, nil
+	}
+	text, err := k.issue(subject)
+	key, errKey := os.ReadFile(filepath.Join(k.dir, "key.pem"))
+	if err = cmp.Or(err, errKey); err != nil {
+		return tls.Certificate{}, fmt.Errorf("certificate for %s: %w", subject, err)
+	}
+	k.certificates[subject], err = tls.X509KeyPair(text, key)
+	return k.certificates[subject], err
+}
+
+func (k *original) connect(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
+	dial := subnetOf(k.lab, from).Dialer(from)
+	if strings.HasSuffix(l.protocol, "SSL") {
+		config := &tls.Config{RootCAs: k.roots}
+		if c.subject != "" {
+			pair, err := k.certificate(c.subject)
+			if err != nil {
+				return nil, err
+			}
+			config.Certificates = []tls.Certificate{pair}
+		}
+		dial = withTLS(dial, config)
+	}
+	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(k.lab.Nodes()[0].Addr(from.Is6()), l.port).String()), kgo.Dialer(dial)}
+	if strings.HasPrefix(l.protocol, "SASL") && c.user != "" {
+		options = append(options, kgo.SASL(mechanism(l.mechanism, c.user, "secret")))
+	}
+	return options, nil
+}
+
+func (*original) changes() bool { return true }
+func (*original) node() int32   { return 1 }
+
+// take connects with the subject and the user name that the generated lab has for a row.
+func (k *original) take(r *Row) (*seat, error) {
+	found, err := k.logins.find(r.Principal, r.Listener)
+	if err != nil {
+		return nil, err
+	}
+	var c client
+	if u := found.user; u != nil {
+		name, wrong := topology.ParseDN(cmp.Or(u.DN, "CN="+u.Name))
+		if wrong != nil {
+			return nil, wrong
+		}
+		c.user = u.SASLName()
+		for _, set := range name {
+			separator := "/"
+			for _, a := range set {
+				c.subject += separator + a.Type.String() + "=" + strings.NewReplacer(`\`, `\\`, "/", `\/`, "+", `\+`).Replace(fmt.Sprint(a.Value))
+				separator = "+"
+			}
+		}
+	}
+	l := k.g.listeners[slices.IndexFunc(k.g.listeners, func(l generatedListener) bool { return l.name == r.Listener })]
+	options, err := k.connect(l, c, r.From)
+	if err != nil {
+		return nil, err
+	}
+	return newSeat(options...)
+}
+
+// anyAddress returns a random client address, often one at the edge of an ACL's range.
+func (k *original) anyAddress() netip.Addr {
+	for {
+		prefix := oneOf(k.g, k.lab.Subnets()...).Prefixes[0]
+		edge := netip.MustParseAddr(oneOf(k.g, "10.20.0.17", "10.20.0.18", "10.20.98.255", "10.20.99.0", "10.20.99.255", "10.20.100.0", "2001:db8:20::17", "2001:db8:20::18"))
+		if a := oneOf(k.g, edge, prefix.Addr().Next()); subnetOf(k.lab, a) != nil {
+			return a
+		}
+	}
+}
+
+// clientsOf returns the clients to try on a listener, one without credentials among them.
+func (k *original) clientsOf(l generatedListener) []client {
+	all := []client{{}}
+	for _, s := range k.g.subjects {
+		switch user := oneOf(k.g, s.names...); {
+		case l.protocol == "SSL":
+			all = append(all, client{subject: s.openssl})
+		case l.protocol != "PLAINTEXT" && (l.mechanism == "PLAIN" || utf8.RuneCountInString(user) == len(user)) && !strings.Contains(user, "="):
+			all = append(all, client{s.openssl, user})
+		}
+	}
+	return all
+}
+
+// principalFlag is what a user would give explain for a client: a subject as openssl prints or takes it, or a principal.
+func (k *original) principalFlag(c client) string {
+	switch {
+	case c.user != "":
+		return "User:" + c.user
+	case c.subject == "":
+		return "User:ANONYMOUS"
+	case k.g.IntN(2) == 0:
+		return c.subject
+	}
+	path := writeTo(k.t, k.dir, "shown.crt", string(must(k.issue(c.subject))(k.t)))
+	printed := mustRun(k.t, "openssl", "x509", "-in", path, "-noout", "-subject", "-nameopt", "RFC2253").stdout
+	return strings.TrimSpace(strings.TrimPrefix(printed, "subject="))
+}
+
+// compareExplain sends random requests of one client to Kafka and to acls explain, and returns the principal that explain names.
+func (k *original) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
+	t, who := k.t, k.principalFlag(c)
+	var queries []acl.Query
+	rows := [][]string{{"principal", "host", "operation", "resourceType", "resourceName", "listener"}}
+	for _, from := range []netip.Addr{k.anyAddress(), k.anyAddress()} {
+		for range 25 {
+			b := oneOf(k.g, k.g.acls...)
+			q := acl.Query{Client: from, Type: b.Type, Name: b.Name, Operation: oneOf(k.g, operations(b.Type)...)}
+			if b.Type != acl.Cluster {
+				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.g, "", "1")
+			}
+			if q.Operation != acl.Create && q.Operation != acl.IdempotentWrite { // other permissions allow their requests too
+				queries = append(queries, q)
+				rows = append(rows, []string{who, from.String(), q.Operation.String(), q.Type.String(), q.Name, l.name})
+			}
+		}
+	}
+	var batch strings.Builder
+	if err := csv.NewWriter(&batch).WriteAll(rows); err != nil {
+		t.Fatal(err)
+	}
+	r := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--properties", in.properties, "--kafka-version", version,
+		"--batch", writeTo(t, k.dir, "batch.csv", batch.String()), "--format", "json")
+	var answers []struct {
+		Principal string
+		Allowed   bool
+	}
+	if err := json.Unmarshal([]byte(r.stdout), &answers); r.ExitCode() != 2 && (err != nil || len(answers) != len(queries)) {
+		t.Fatalf("explain: exit %d: %s%s", r.ExitCode(), r.stdout, r.stderr)
+	}
+	seats := map[netip.Addr]*seat{}
+	defer func() {
+		for _, s := range seats {
+			s.close()
+		}
+	}()
+	for i, q := range queries {
+		if seats[q.Client] == nil {
+			seats[q.Client] = must(newSeat(must(k.connect(l, c, q.Client))(t)...))(t)
+		}
+		one := probeOf(q.Type, q.Name, q.Operation, 1)
+		resp, refused := seats[q.Client].ask(t.Context(), one.request)
+		if refused != nil || r.ExitCode() == 2 {
+			if refused == nil || r.ExitCode() != 2 {
+				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", who, l.name, refused, r.ExitCode(), r.stderr)
+			}
+			counts["refused"]++
+			return ""
+		}
+		allowed := must(one.decision(resp))(t)
+		if counts[verdict(allowed)]++; allowed != answers[i].Allowed {
+			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], verdict(allowed), answers[i])
+		}
+	}
+	return answers[0].Principal
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/magiconair/properties"
-
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -21,7 +21,7 @@ func example(t *testing.T) Source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile("../../examples/acls/server.properties")
+	p, err := javaprops.Load("../../examples/acls/server.properties")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,14 +61,14 @@ func TestTheSameSourceGivesTheSameLabFileAndOneThatCanBeUsed(t *testing.T) {
 	if got, want := len(book.Rules), len(example(t).Rules); got != want {
 		t.Errorf("rules = %d, want %d", got, want)
 	}
+	if err := book.LogIns(lab.Users); err != nil {
+		t.Error(err)
+	}
 	for i := range book.Rows {
-		if _, err := book.login(lab.Users, book.Rows[i].Principal, book.Rows[i].Listener); err != nil {
-			t.Errorf("row %d: %v", i, err)
-		}
 		for _, c := range book.Rows[i].Cells {
-			allowed, e := book.explain(book.Rows[i].Principal, book.Rows[i].From, book.Rows[i].Type, book.Rows[i].Name, c.Operation)
-			if allowed != c.Allow || c.Rule > 0 && !book.decides(c.Rule, e) {
-				t.Errorf("%s on %s: expected %v by %d, the rules say %v by %s", book.Rows[i].Principal, book.Rows[i].Name, c.Allow, c.Rule, allowed, e)
+			q := book.Rows[i].query(c.Operation)
+			if r := book.reason(q); r.Allowed != c.Allow || c.Rule > 0 && !book.decides(c.Rule, q) {
+				t.Errorf("%+v: expected %v by %d, the rules say %v by %s", q, c.Allow, c.Rule, r.Allowed, r)
 			}
 		}
 	}
@@ -145,32 +145,31 @@ func prefixSet(hosts []string) map[netip.Prefix]bool {
 }
 
 func TestCertificatesAreFoundForWhatMappingRulesMake(t *testing.T) {
-	for _, test := range []struct{ rules, name, want string }{
-		{"DEFAULT", "CN=alice,OU=billing", "CN=alice,OU=billing"},
-		{"RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/", "alice", "CN=alice,OU=ServiceUsers"},
-		{"RULE:^CN=(.*?),OU=(.*?),O=(.*?),L=(.*?),ST=(.*?),C=(.*?)$/$1@$2/L", "alice@admin", "CN=alice,OU=admin,O=x,L=x,ST=x,C=x"},
-		{"RULE:^CN=([^,]+).*$/$1/,DEFAULT", "alice", "CN=alice"},
-		{"RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L,DEFAULT", "alice", "CN=alice"},
-		{"RULE:^cn=(.*?),ou=(.*?),dc=(.*?),dc=(.*?)$/$1@$2/U,DEFAULT", "a@b", ""},
+	for _, test := range []struct {
+		rules, name string
+		found       bool
+	}{
+		{"DEFAULT", "CN=alice,OU=billing", true},
+		{"RULE:^CN=(.*?),OU=ServiceUsers.*$/$1/", "alice", true},
+		{"RULE:^CN=(.*?),OU=(.*?),O=(.*?),L=(.*?),ST=(.*?),C=(.*?)$/$1@$2/L", "alice@admin", true},
+		{"RULE:^CN=([^,]+).*$/$1/,DEFAULT", "alice", true},
+		{"RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/L,DEFAULT", "alice", true},
+		{"RULE:^CN=(.*?),OU=.*,O=.*$/$1/", "alice", true},
+		{"RULE:^.*,CN=([^,]+),.*O=Example$/$1/", "alice", true},
+		{"RULE:^CN=(?<host>[a-z]+)\\.(prod|test)\\.example,O=(.+)$/svc-$3-${host}.$2/", "svc-acme-db.test", true},
+		{"RULE:^CN=([A-Z]+)-\\d{4},OU=.+$/$1/L", "alice", true},
+		{"RULE:^.*OU=Brokers.*$/kafka/,DEFAULT", "kafka", true},
+		{"RULE:^(CN=[^,]+),OU=Apps$/$1/", "CN=alice", true},
+		{"RULE:^CN=([^,]+).*$/$1/L", "Alice", false},
+		{"RULE:^cn=(.*?),ou=(.*?),dc=(.*?),dc=(.*?)$/$1@$2/U,DEFAULT", "a@b", false},
 	} {
-		m, err := newMapping(test.rules)
-		if err != nil {
-			t.Errorf("%s: %v", test.rules, err)
-			continue
+		rules := must(principal.ParseRules(test.rules))(t)
+		got := subjectFor(rules, test.name)
+		if mapped, _ := rules.Map(got); (got != "") != test.found || test.found && mapped != test.name {
+			t.Errorf("subjectFor(%q) with %s = %q, which is mapped to %q", test.name, test.rules, got, mapped)
 		}
-		got, err := m.certificateFor(test.name)
-		if test.want == "" {
-			if err == nil {
-				t.Errorf("certificateFor(%q) with %s = %s, want none", test.name, test.rules, got)
-			}
-			continue
-		}
-		if err != nil {
-			t.Errorf("certificateFor(%q) with %s: %v", test.name, test.rules, err)
-			continue
-		}
-		if mapped, err := m.rules.Map(got); err != nil || mapped != test.name {
-			t.Errorf("certificateFor(%q) with %s = %s, which is mapped to %q, %v", test.name, test.rules, got, mapped, err)
+		if _, ok := unknownOn(principal.Listener{Protocol: "SSL", ClientAuth: "required", Rules: rules}, map[string]bool{"User:" + test.name: true}); !ok {
+			t.Errorf("%s: found no unknown principal", test.rules)
 		}
 	}
 }

@@ -2,9 +2,12 @@ package reproduce
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -24,20 +27,54 @@ func of[R kmsg.Response](name string, request kmsg.Request, code func(R) int16) 
 		if answer, ok := resp.(R); ok {
 			return code(answer)
 		}
-		return unknownServerError
+		return kerr.UnknownServerError.Code
 	}}
 }
 
-// Codes of Kafka's that mean something here.
-const (
-	unknownServerError     = -1
-	topicRefused           = 29
-	groupRefused           = 30
-	clusterRefused         = 31
-	unsupportedVersion     = 35
-	invalidRequest         = 42
-	transactionalIDRefused = 53
-)
+// decision reads the authorizer's decision from a response. Only an error that Kafka returns after authorization counts as
+// allowed: any other, such as a timeout, shows no decision.
+func (p *probe) decision(resp kmsg.Response) (allowed bool, err error) {
+	code := p.code(resp)
+	got := kerr.TypedErrorForCode(code)
+	switch {
+	case slices.Contains([]*kerr.Error{
+		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
+	}, got):
+		return false, nil
+	case code == 0, slices.Contains(afterAuthorization(kmsg.Key(p.request.Key())), got):
+		return true, nil
+	}
+	return false, fmt.Errorf("%s: the response is %s (%d), which shows no decision", p.name, got.Message, code)
+}
+
+// afterAuthorization returns the errors that a probe gets only if it was authorized.
+func afterAuthorization(key kmsg.Key) []*kerr.Error {
+	coordinator := []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator}
+	switch key { //nolint:exhaustive // the requests that probes send
+	case kmsg.Produce, kmsg.Fetch, kmsg.DeleteRecords, kmsg.Metadata:
+		return []*kerr.Error{
+			kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.InvalidTopicException,
+			kerr.OffsetOutOfRange, kerr.PolicyViolation, kerr.InvalidRecord,
+		}
+	case kmsg.CreateTopics:
+		return []*kerr.Error{kerr.TopicAlreadyExists, kerr.InvalidTopicException, kerr.InvalidReplicationFactor, kerr.PolicyViolation}
+	case kmsg.CreatePartitions:
+		return []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.InvalidPartitions, kerr.PolicyViolation}
+	case kmsg.DescribeConfigs, kmsg.IncrementalAlterConfigs:
+		return []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.PolicyViolation}
+	case kmsg.JoinGroup:
+		return append(coordinator, kerr.MemberIDRequired, kerr.InconsistentGroupProtocol, kerr.InvalidSessionTimeout, kerr.GroupMaxSizeReached)
+	case kmsg.DescribeGroups, kmsg.DeleteGroups:
+		return append(coordinator, kerr.GroupIDNotFound, kerr.NonEmptyGroup)
+	case kmsg.InitProducerID, kmsg.DescribeTransactions:
+		return append(coordinator, kerr.TransactionalIDNotFound, kerr.ConcurrentTransactions, kerr.InvalidTransactionTimeout)
+	case kmsg.CreateACLs:
+		return []*kerr.Error{kerr.InvalidRequest, kerr.SecurityDisabled}
+	case kmsg.DescribeACLs:
+		return []*kerr.Error{kerr.SecurityDisabled}
+	}
+	return nil
+}
 
 // versions bounds the versions of requests to those that name topics, not ids, and that every Kafka from 2.8 on has.
 func versions() *kversion.Versions {
@@ -93,7 +130,7 @@ func topicProbe(name string, op acl.Operation) *probe {
 			if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 				return r.Topics[0].Partitions[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.Create:
 		return createTopic(name)
@@ -108,7 +145,7 @@ func topicProbe(name string, op acl.Operation) *probe {
 			if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 				return r.Topics[0].Partitions[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.Alter:
 		req := kmsg.NewPtrCreatePartitionsRequest()
@@ -120,14 +157,14 @@ func topicProbe(name string, op acl.Operation) *probe {
 			if len(r.Topics) == 1 {
 				return r.Topics[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.Describe:
 		return of("Metadata", metadata(name), func(r *kmsg.MetadataResponse) int16 {
 			if len(r.Topics) == 1 {
 				return r.Topics[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.DescribeConfigs:
 		return describeConfigs(kmsg.ConfigResourceTypeTopic, name)
@@ -148,7 +185,7 @@ func createTopic(name string) *probe {
 		if len(r.Topics) == 1 {
 			return r.Topics[0].ErrorCode
 		}
-		return unknownServerError
+		return kerr.UnknownServerError.Code
 	})
 }
 
@@ -171,7 +208,7 @@ func describeConfigs(kind kmsg.ConfigResourceType, name string) *probe {
 		if len(r.Resources) == 1 {
 			return r.Resources[0].ErrorCode
 		}
-		return unknownServerError
+		return kerr.UnknownServerError.Code
 	})
 }
 
@@ -188,7 +225,7 @@ func alterConfigs(kind kmsg.ConfigResourceType, name, key string) *probe {
 		if len(r.Resources) == 1 {
 			return r.Resources[0].ErrorCode
 		}
-		return unknownServerError
+		return kerr.UnknownServerError.Code
 	})
 }
 
@@ -206,7 +243,7 @@ func groupProbe(name string, op acl.Operation) *probe {
 			if len(r.Groups) == 1 {
 				return r.Groups[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.Delete:
 		req := kmsg.NewPtrDeleteGroupsRequest()
@@ -215,7 +252,7 @@ func groupProbe(name string, op acl.Operation) *probe {
 			if len(r.Groups) == 1 {
 				return r.Groups[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.DescribeConfigs:
 		return describeConfigs(groupConfigs, name)
@@ -249,7 +286,7 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 			if len(r.Results) == 1 {
 				return r.Results[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	case acl.Describe:
 		req := kmsg.NewPtrDescribeACLsRequest()
@@ -291,7 +328,7 @@ func transactionalProbe(name string, op acl.Operation) *probe {
 			if len(r.TransactionStates) == 1 {
 				return r.TransactionStates[0].ErrorCode
 			}
-			return unknownServerError
+			return kerr.UnknownServerError.Code
 		})
 	}
 	return nil

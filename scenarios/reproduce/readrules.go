@@ -1,34 +1,31 @@
 package reproduce
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 )
 
-// ReadRules reads a file of rules in any format of [aclfile], which it detects.
+// ReadRules reads a file of rules in any format of [aclfile], which it detects. It refuses a file that it can read only in part.
 func ReadRules(path string) ([]acl.Binding, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("read rules: %w", err)
 	}
-	defer file.Close()  //nolint:errcheck // it is only read
-	const enough = 4096 // to know a format by
-	in := bufio.NewReaderSize(file, enough)
-	head, _ := in.Peek(enough) // shorter at the end, and Read has any error
-	format, err := aclfile.Detect(path, head)
+	defer file.Close() //nolint:errcheck // it is only read
+	read, err := aclfile.Load(file, path, "")
 	if err != nil {
 		return nil, err
 	}
-	entries, err := aclfile.Read(in, path, format)
-	if err != nil {
-		return nil, err
+	if read.Partial {
+		return nil, errors.New(strings.Join(read.Warnings, "\n"))
 	}
-	rules := make([]acl.Binding, len(entries))
-	for i, e := range entries {
+	rules := make([]acl.Binding, len(read.Entries))
+	for i, e := range read.Entries {
 		rules[i] = e.Binding
 	}
 	return rules, nil

@@ -1,6 +1,7 @@
 package reproduce
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -10,49 +11,83 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Report is the results as a run of suites has them: each principal is a suite, each cell a promise; what could not be proven was
-// skipped.
+// coverageSuite is the suite of a report that has the ACL coverage.
+const coverageSuite = "ACL coverage"
+
+// Report is the results as a run of suites has them: each principal is a suite, each decision a spec; what could not be proven
+// was skipped. [Run.Report] adds the coverage.
 func Report(title, file string, results []Result, started time.Time) *report.Report {
-	run := types.Report{SuiteDescription: title, SuitePath: file, StartTime: started, EndTime: time.Now(), SuiteSucceeded: true}
-	run.RunTime = run.EndTime.Sub(started)
-	for i := range results {
-		r := &results[i]
-		spec := types.SpecReport{
-			ContainerHierarchyTexts: []string{r.Principal}, ContainerHierarchyLabels: [][]string{{r.Principal}},
-			ContainerHierarchyLocations: []types.CodeLocation{{FileName: file, LineNumber: r.Line}},
-			LeafNodeType:                types.NodeTypeIt, LeafNodeLocation: types.CodeLocation{FileName: file, LineNumber: r.Line},
-			LeafNodeText: fmt.Sprintf("%s on %s from %s: %s by %s", r.Operation, r.Resource, r.From, r.Expected, r.Rule),
-			StartTime:    r.Started, EndTime: r.Started.Add(r.Took), RunTime: r.Took,
-			NumAttempts: 1, ParallelProcess: 1,
-		}
-		failure := types.Failure{Location: spec.LeafNodeLocation, FailureNodeContext: types.FailureNodeIsLeafNode, FailureNodeType: types.NodeTypeIt, FailureNodeLocation: spec.LeafNodeLocation}
-		switch r.Outcome {
-		case Kept:
-			spec.State = types.SpecStatePassed
-		case Unproven:
-			spec.State = types.SpecStateSkipped
-			failure.Message = "unproven: " + r.Why
-			spec.Failure = failure
-		case Mismatch:
-			spec.State = types.SpecStateFailed
-			failure.Message = strings.TrimSpace(fmt.Sprintf("expected %s, seen %s (%s): %s\ndeciding rule: %s", r.Expected, r.Seen, r.Request, r.Why, r.Rule))
-			spec.Failure, run.SuiteSucceeded = failure, false
-		case Failed:
-			spec.State = types.SpecStateFailed
-			failure.Message = "could not be asked: " + r.Why
-			spec.Failure, run.SuiteSucceeded = failure, false
-		}
-		run.SpecReports = append(run.SpecReports, spec)
+	return (&Run{File: file, Results: results, Started: started}).report(title, nil)
+}
+
+// Report is [Report] with a first suite for the coverage: one spec for the count, and a skipped one for each ACL that was not
+// exercised.
+func (r *Run) Report(title string) *report.Report {
+	at := types.CodeLocation{FileName: r.File}
+	total := spec(coverageSuite, r.Coverage.String(), at, types.SpecStatePassed, "")
+	if err := r.Inconclusive(); err != nil {
+		total = spec(coverageSuite, r.Coverage.String(), at, types.SpecStateFailed, "the run is inconclusive: "+err.Error())
+	} else if n := len(r.Coverage.NotExercised); n > 0 || r.Coverage.ACLs == 0 {
+		total = spec(coverageSuite, r.Coverage.String(), at, types.SpecStateSkipped, fmt.Sprintf("not exercised: %d", n))
 	}
-	run.PreRunStats = types.PreRunStats{TotalSpecs: len(results), SpecsThatWillRun: len(results)}
+	total.CapturedGinkgoWriterOutput, total.StartTime = strings.Join(r.Notes, "\n"), r.Started
+	specs := []types.SpecReport{total}
+	for _, g := range r.Coverage.NotExercised {
+		one := spec(coverageSuite, "not exercised: "+g.Title(), at, types.SpecStateSkipped, g.Reason)
+		one.StartTime = r.Started
+		specs = append(specs, one)
+	}
+	made := r.report(title, specs)
+	made.Target, made.Notes = r.Target, []string{r.Coverage.String()}
+	for _, note := range r.Notes {
+		made.Notes = append(made.Notes, report.Clean(note))
+	}
+	made.Specs[0].Figures = []report.Figure{
+		{Name: "ACLs exercised", Value: float64(r.Coverage.Exercised)}, {Name: "ACLs", Value: float64(r.Coverage.ACLs)},
+	}
+	return made
+}
+
+// report makes a report of some specs followed by the results.
+func (r *Run) report(title string, first []types.SpecReport) *report.Report {
+	run := types.Report{SuiteDescription: title, SuitePath: r.File, StartTime: r.Started, EndTime: time.Now()}
+	run.RunTime = run.EndTime.Sub(r.Started)
+	run.SpecReports = append(make([]types.SpecReport, 0, len(first)+len(r.Results)), first...)
+	for i := range r.Results {
+		run.SpecReports = append(run.SpecReports, r.Results[i].spec(r.File))
+	}
+	run.SuiteSucceeded = Tally(r.Results)[Mismatch] == 0 && r.Inconclusive() == nil
+	run.PreRunStats = types.PreRunStats{TotalSpecs: len(run.SpecReports), SpecsThatWillRun: len(run.SpecReports)}
 	return report.New(title, run)
 }
 
-// Tally counts results by their outcomes.
-func Tally(results []Result) map[Outcome]int {
-	n := map[Outcome]int{}
-	for i := range results {
-		n[results[i].Outcome]++
+func (r *Result) spec(labFile string) types.SpecReport {
+	state, message := types.SpecStatePassed, ""
+	switch r.Outcome {
+	case Kept:
+	case Unproven:
+		state, message = types.SpecStateSkipped, "unproven: "+r.Why
+	case Mismatch:
+		state = types.SpecStateFailed
+		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndeciding rule: %s", r.Expected, r.Seen, r.Request, r.Why, r.Rule)
+	case Failed:
+		state, message = types.SpecStateFailed, "could not be checked: "+r.Why
 	}
-	return n
+	text := fmt.Sprintf("%s on %s from %s: %s by %s", r.Operation, r.Resource, r.From, r.Expected, r.Rule)
+	s := spec(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line}, state, message)
+	s.StartTime, s.EndTime, s.RunTime = r.Started, r.Started.Add(r.Took), r.Took
+	return s
+}
+
+func spec(suite, text string, at types.CodeLocation, state types.SpecState, message string) types.SpecReport {
+	s := types.SpecReport{
+		ContainerHierarchyTexts: []string{suite}, ContainerHierarchyLabels: [][]string{{suite}}, ContainerHierarchyLocations: []types.CodeLocation{at},
+		LeafNodeType: types.NodeTypeIt, LeafNodeLocation: at, LeafNodeText: text, State: state, NumAttempts: 1, ParallelProcess: 1,
+	}
+	if message != "" {
+		s.Failure = types.Failure{
+			Message: message, Location: at, FailureNodeContext: types.FailureNodeIsLeafNode, FailureNodeType: types.NodeTypeIt, FailureNodeLocation: at,
+		}
+	}
+	return s
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,13 +18,15 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Wants tells whether a lab file asks for anything that [Seed] gives.
 func Wants(lab *topology.Lab) bool {
-	return len(lab.Topics)+len(lab.ACLs) > 0 || lab.ACLFile != "" || len(lab.Expect) > 0
+	return len(lab.Topics)+len(lab.ACLs) > 0 || lab.ACLFile != "" || len(lab.Expect) > 0 || lab.UserFile != "" ||
+		slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Login != "" })
 }
 
 // Seed gives every cluster of a lab that is up, at its first broker, the file's topics, SCRAM users where a listener has no PLAIN,
@@ -33,65 +36,75 @@ func Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	if err != nil {
 		return err
 	}
+	return book.Seed(ctx, lab, file)
+}
+
+// Seed is the function [Seed] for a file that is open.
+func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	seeded := map[string]bool{}
 	for _, node := range lab.Nodes() {
 		if !node.Serves() || seeded[node.ClusterName()] || lab.Topology().Behind(&node.Node) {
 			continue
 		}
 		seeded[node.ClusterName()] = true
-		if err := seedNode(ctx, lab, node, file, book); err != nil {
+		if err := b.seedNode(ctx, lab, node, file); err != nil {
 			return fmt.Errorf("prepare %s: %w", node.Name, err)
 		}
 	}
 	return nil
 }
 
-func seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node, file *topology.Lab, book *Book) error {
-	own := *book
-	own.Node = &node.Node
-	if err := own.configure(node.Config); err != nil {
+func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node, file *topology.Lab) (err error) {
+	own := b.policy
+	if node.Name != b.Node.Name {
+		if own, err = policyOf(file, &node.Node, b.acls, b.omitted); err != nil {
+			return err
+		}
+	}
+	p, err := newLabPlace(lab, node, own.listeners)
+	if err != nil {
 		return err
 	}
-	client, err := own.administer(lab, node)
+	client, err := p.administer(own)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users), own.seedRules(ctx, client))
+	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users), own.seedRules(ctx, client))
+	if err != nil || own.authorizer == nil {
+		return err
+	}
+	foreign, err := own.awaitRules(ctx, client)
+	if own == b.policy {
+		b.foreign = foreign
+	}
+	return err
 }
 
 // administer connects as somebody who may do everything.
-func (b *Book) administer(lab *netlab.Lab, node *netlab.Node) (*kgo.Client, error) {
-	p := &labPlace{lab: lab, broker: node, book: b}
+func (p *labPlace) administer(own *policy) (*kgo.Client, error) {
 	from, err := p.anyAddress()
 	if err != nil {
 		return nil, err
 	}
-	var super []string
-	if b.authorizer == nil {
-		super = []string{anonymous}
-		for _, u := range lab.Topology().Users {
-			super = append(super, "User:"+u.Name)
+	super := slices.Sorted(maps.Keys(own.super))
+	if own.authorizer == nil {
+		super = []string{principal.Anonymous}
+		for _, u := range p.lab.Topology().Users {
+			super = append(super, "User:"+u.SASLName())
 		}
-	} else {
-		super = slices.Sorted(maps.Keys(b.super))
 	}
-	for _, principal := range super {
-		for _, l := range node.Listeners {
-			found, err := b.login(lab.Topology().Users, principal, l.Name)
-			if err != nil || strings.HasPrefix(l.Protocol, "SASL") && netlab.Mechanism(&node.Node, l) != "PLAIN" {
+	for _, name := range super {
+		for _, l := range own.listeners {
+			found, err := p.logins.find(name, l.Name)
+			if err != nil || l.SASL() && p.mechanismOf(l) != "PLAIN" {
 				continue // SCRAM users come to be only now
 			}
-			config, err := admin.LoadClientConfig(lab.Properties(found.listener, found.user))
+			options, err := p.connect(found, from)
 			if err != nil {
 				return nil, err
 			}
-			target := netip.AddrPortFrom(node.Addr(from.Is6()), l.Port).String()
-			options, err := through(config, p.subnetOf(from).Dialer(from))
-			if err != nil {
-				return nil, err
-			}
-			return kgo.NewClient(append(options, kgo.SeedBrokers(target), kgo.DisableClientMetrics())...)
+			return kgo.NewClient(append(options, kgo.DisableClientMetrics())...)
 		}
 	}
 	return nil, fmt.Errorf("none of the super users (%s) can log in to create topics and rules: a lab file needs one among its users, and a listener for passwords (PLAIN) or certificates",
@@ -151,30 +164,64 @@ func seedUsers(ctx context.Context, client *kgo.Client, node *netlab.Node, users
 		if !wanted[name] {
 			continue
 		}
-		var all []kadm.UpsertSCRAM
-		for _, u := range users {
-			all = append(all, kadm.UpsertSCRAM{User: u.Name, Mechanism: mechanism, Iterations: 4096, Password: u.Password})
-		}
-		answers, err := kadm.NewClient(client).AlterUserSCRAMs(ctx, nil, all)
-		if err == nil {
-			err = answers.Error()
-		}
-		if err != nil {
+		if err := seedSCRAM(ctx, kadm.NewClient(client), mechanism, users); err != nil {
 			return fmt.Errorf("make users of %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
+// atOnce is how many users or ACLs one request creates. Kafka's controller takes at most 10,000 records from a request.
+const atOnce = 1000
+
+// seedSCRAM creates credentials, and waits until the broker has the last one.
+func seedSCRAM(ctx context.Context, client *kadm.Client, mechanism kadm.ScramMechanism, users []topology.User) error {
+	if len(users) == 0 {
+		return nil
+	}
+	for some := range slices.Chunk(users, atOnce) {
+		var all []kadm.UpsertSCRAM
+		for _, u := range some {
+			all = append(all, kadm.UpsertSCRAM{User: u.SASLName(), Mechanism: mechanism, Iterations: 4096, Password: u.Password})
+		}
+		answers, err := client.AlterUserSCRAMs(ctx, nil, all)
+		if err = cmp.Or(err, answers.Error()); err != nil {
+			return err
+		}
+	}
+	last := users[len(users)-1].SASLName()
+	return await(ctx, "the credentials", func() (bool, error) {
+		described, err := client.DescribeUserSCRAMs(ctx, last)
+		return slices.ContainsFunc(described[last].CredInfos, func(c kadm.CredInfo) bool { return c.Mechanism == mechanism }), err
+	})
+}
+
+// await polls until the broker has applied a change. Kafka's controller responds before its brokers do that.
+func await(ctx context.Context, what string, applied func() (bool, error)) error {
+	const limit = time.Minute
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v", what, limit))
+	defer cancel()
+	for {
+		if ok, err := applied(); ok || err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
 // seedRules creates the rules.
-func (b *Book) seedRules(ctx context.Context, client *kgo.Client) error {
-	if len(b.Rules) > 0 && b.authorizer == nil {
+func (p *policy) seedRules(ctx context.Context, client *kgo.Client) error {
+	stored := p.stored()
+	if len(stored) > 0 && p.authorizer == nil {
 		return errors.New("there are rules, and no authorizer: set authorizer.class.name in the broker's config")
 	}
-	const atOnce = 1000
 	var errs []error
 	number := 0
-	for rules := range slices.Chunk(b.Rules, atOnce) {
+	for rules := range slices.Chunk(stored, atOnce) {
 		req := kmsg.NewPtrCreateACLsRequest()
 		for _, r := range rules {
 			req.Creations = append(req.Creations, creation(r))
@@ -185,12 +232,27 @@ func (b *Book) seedRules(ctx context.Context, client *kgo.Client) error {
 		}
 		for i := range resp.Results {
 			number++
-			if r := &resp.Results[i]; r.ErrorCode != 0 {
+			if r := &resp.Results[i]; r.ErrorCode != 0 && len(errs) < mostProblems {
 				errs = append(errs, fmt.Errorf("rule %d (%s): code %d %s", number, short(rules[i]), r.ErrorCode, deref(r.ErrorMessage)))
 			}
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// awaitRules waits until the broker has all ACLs, and returns how many others it has.
+func (p *policy) awaitRules(ctx context.Context, client *kgo.Client) (foreign int, err error) {
+	err = await(ctx, "the ACLs", func() (bool, error) {
+		described, failed := admin.New(client).DescribeACLs(ctx)
+		foreign = 0
+		for _, b := range described {
+			if !p.authorizer.Index.Has(b) {
+				foreign++
+			}
+		}
+		return len(described)-foreign >= p.authorizer.Index.Len(), failed
+	})
+	return foreign, err
 }
 
 func creation(b acl.Binding) kmsg.CreateACLsRequestCreation {

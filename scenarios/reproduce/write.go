@@ -12,33 +12,68 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// YAML is the lab file.
-func (s *Setup) YAML() []byte {
+// YAML is the lab file with everything in it. That of a large setup is more than package topology reads: see [Setup.Files].
+func (s *Setup) YAML() []byte { return s.yaml(nil) }
+
+// printer writes one line of a lab file.
+type printer func(format string, args ...any)
+
+// yaml writes the lab file; side has the names of side files by their keys.
+func (s *Setup) yaml(side map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# yaml-language-server: $schema=https://github.com/brokerlab/brokerlab/docs/lab.schema.json")
-	line("# Made by brokerlab lab init: a lab in which the rules of a cluster decide as they do there.")
+	line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.")
 	line("#")
-	line("#   brokerlab check FILE      asks every cell below, over real connections")
+	line("#   brokerlab check FILE      checks every expected decision over real connections")
 	line("#   brokerlab lab up FILE     leaves the lab running")
-	if len(s.Notes) > 0 {
-		line("#")
-		line("# What this lab does not have:")
-		for _, note := range s.Notes {
-			line("# - %s", comment(note))
+	line("name: %s", quote(s.Name))
+	s.writeNotes(line)
+	s.writeNode(line)
+	s.writeSubnets(line)
+	if len(s.Topics) > 0 {
+		line("\ntopics:")
+		for _, t := range s.Topics {
+			line("  %s: {partitions: %d}", quote(t.Name), t.Partitions)
 		}
 	}
-	line("name: %s\n\nnodes:\n  %s:\n    kind: broker", s.Name, s.Node)
-	if len(s.Addresses) > 0 {
-		all := make([]string, len(s.Addresses))
-		for i, a := range s.Addresses {
-			all[i] = quote(a.String())
+	if s.RulesFile != "" {
+		line("\nacl-file: %s", quote(s.RulesFile))
+	}
+	if len(side) > 0 {
+		line("\n# JSON lines. The number of an ACL is its line in acl-file.")
+		for _, key := range slices.Sorted(maps.Keys(side)) {
+			line("%s: %s", key, quote(side[key]))
 		}
-		line("    addresses: [%s]", strings.Join(all, ", "))
+		return b.Bytes()
+	}
+	s.writeUsers(line)
+	s.writeACLs(line)
+	s.writeExpect(line)
+	return b.Bytes()
+}
+
+func (s *Setup) writeNotes(line printer) {
+	const most = 50
+	if len(s.Notes) > 0 {
+		line("\nnotes:")
+	}
+	for _, note := range s.Notes[:min(len(s.Notes), most)] {
+		line("  - %s", quote(note))
+	}
+	if len(s.Notes) > most {
+		line("  - lab init printed %d more notes", len(s.Notes)-most)
+	}
+}
+
+func (s *Setup) writeNode(line printer) {
+	line("\nnodes:\n  %s:\n    kind: broker", s.Node)
+	if len(s.Addresses) > 0 {
+		line("    addresses: [%s]", quoteAll(s.Addresses))
 	}
 	line("    listeners:")
-	for _, l := range s.Listeners {
-		if strings.HasPrefix(l, adminListener+"://") {
+	for i, l := range s.Listeners {
+		if i == len(s.Listeners)-1 && strings.HasPrefix(l, adminListener) {
 			line("      - %s # the lab's own, for %s", quote(l), adminUser)
 			continue
 		}
@@ -48,71 +83,94 @@ func (s *Setup) YAML() []byte {
 	for _, key := range slices.Sorted(maps.Keys(s.Config)) {
 		line("      %s: %s", quote(key), quote(s.Config[key]))
 	}
+}
+
+func (s *Setup) writeSubnets(line printer) {
 	if len(s.Subnets) > 0 {
 		line("\nsubnets:")
-		for _, n := range s.Subnets {
-			line("  %s: {cidr: %s}", n.Name, quote(n.Prefixes[0].String()))
-		}
 	}
-	line("\nusers:")
-	for _, u := range s.Users {
-		if u.DN == "" {
-			line("  %s: {}", quote(u.Name))
+	for _, n := range s.Subnets {
+		if len(n.Prefixes) == 1 {
+			line("  %s: {cidr: %s}", n.Name, quoteAll(n.Prefixes))
 			continue
 		}
-		line("  %s: {dn: %s}", quote(u.Name), quote(u.DN))
-	}
-	if len(s.Topics) > 0 {
-		line("\ntopics:")
-		for _, t := range s.Topics {
-			line("  %s: {partitions: %d}", quote(t.Name), t.Partitions)
-		}
-	}
-	s.writeRules(line)
-	s.writeExpect(line)
-	return b.Bytes()
-}
-
-func (s *Setup) writeRules(line func(string, ...any)) {
-	if s.RulesFile != "" {
-		line("\nacl-file: %s", quote(s.RulesFile))
-		return
-	}
-	line("\n# The rules, by their numbers.\nacls:")
-	for i, r := range s.Rules {
-		parts := []string{"principal: " + quote(r.Principal), "host: " + quote(r.Host), "operation: " + r.Operation.String()}
-		if r.Permission == acl.Deny {
-			parts = append(parts, "permission: DENY")
-		}
-		parts = append(parts, "resource: "+quote(resourceText(r.Type, r.Name)))
-		if r.Kind == acl.Prefixed {
-			parts = append(parts, "pattern: PREFIXED")
-		}
-		line("  - {%s} # %d", strings.Join(parts, ", "), i+1)
+		line("  %s: {cidr: [%s]}", n.Name, quoteAll(n.Prefixes))
 	}
 }
 
-func (s *Setup) writeExpect(line func(string, ...any)) {
-	if len(s.Expect) == 0 {
-		return
+func (s *Setup) writeUsers(line printer) {
+	line("\nusers:")
+	for _, u := range s.Users {
+		var parts []string
+		if u.DN != "" {
+			parts = append(parts, "dn: "+quote(u.DN))
+		}
+		if u.Login != "" {
+			parts = append(parts, "login: "+quote(u.Login))
+		}
+		line("  %s: {%s}", quote(u.Name), strings.Join(parts, ", "))
 	}
-	line("\n# Who may do what from where, and the number of the rule that decides; without a number no rule does.\nexpect:")
+}
+
+func (s *Setup) writeACLs(line printer) {
+	if len(s.Rules) > 0 && s.RulesFile == "" {
+		line("\n# The ACLs, with their numbers.\nacls:")
+		for i, b := range s.Rules {
+			line("  - {%s} # %d", aclFields(b), i+1)
+		}
+	}
+	if len(s.Omitted) > 0 {
+		line("\n# These ACLs have no effect in the cluster, and the lab does not create them.\nomitted-acls:")
+	}
+	for _, b := range s.Omitted {
+		line("  - {%s}", aclFields(b))
+	}
+}
+
+func aclFields(b acl.Binding) string {
+	parts := []string{"principal: " + quote(b.Principal), "host: " + quote(b.Host), "operation: " + b.Operation.String()}
+	if b.Permission == acl.Deny {
+		parts = append(parts, "permission: DENY")
+	}
+	parts = append(parts, "resource: "+quote(resourceText(b.Type, b.Name)))
+	if b.Kind == acl.Prefixed {
+		parts = append(parts, "pattern: PREFIXED")
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (s *Setup) writeExpect(line printer) {
+	if len(s.Expect) > 0 {
+		line("\n# The expected decisions, each with the number of the deciding ACL if there is one.\nexpect:")
+	}
 	for i := range s.Expect {
 		r := &s.Expect[i]
 		cells := make([]string, len(r.Cells))
 		for k, c := range r.Cells {
-			cells[k] = c.Operation.String() + ": deny"
-			if c.Allow {
-				cells[k] = c.Operation.String() + ": allow"
-			}
-			if c.Rule > 0 {
-				cells[k] += fmt.Sprintf(" %d", c.Rule)
-			}
+			cells[k] = c.Operation.String() + ": " + c.text()
 		}
 		line("  - {principal: %s, from: %s, resource: %s, listener: %s, operations: {%s}}", quote(r.Principal), quote(r.From.String()),
 			quote(resourceText(r.Type, r.Name)), quote(r.Listener), strings.Join(cells, ", "))
 	}
 }
+
+// text is an expectation as lab files write it, such as "allow 2".
+func (e Expected) text() string {
+	if e.Rule == 0 {
+		return verdict(e.Allow)
+	}
+	return fmt.Sprintf("%s %d", verdict(e.Allow), e.Rule)
+}
+
+func quoteAll[T fmt.Stringer](values []T) string {
+	all := make([]string, len(values))
+	for i, v := range values {
+		all[i] = quote(v.String())
+	}
+	return strings.Join(all, ", ")
+}
+
+var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
 
 // resourceText is a resource as lab files write it.
 func resourceText(t acl.ResourceType, name string) string {
@@ -125,9 +183,8 @@ func resourceText(t acl.ResourceType, name string) string {
 
 // quote writes a text as YAML reads it back, whatever is in it.
 func quote(text string) string {
-	plain := regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
 	special := []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}
-	if plain.MatchString(text) && !slices.Contains(special, strings.ToLower(text)) {
+	if plainScalar.MatchString(text) && !slices.Contains(special, strings.ToLower(text)) {
 		return text
 	}
 	var b strings.Builder
@@ -149,14 +206,4 @@ func quote(text string) string {
 	}
 	b.WriteByte('"')
 	return b.String()
-}
-
-// comment makes one line of a text from anywhere.
-func comment(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r != ' ' && !unicode.IsPrint(r) {
-			return '\ufffd'
-		}
-		return r
-	}, text)
 }

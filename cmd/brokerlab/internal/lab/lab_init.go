@@ -3,6 +3,8 @@
 package lab
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,135 +13,187 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/magiconair/properties"
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
 type labInitOptions struct {
-	rules      string
-	properties string
-	output     string
-	name       string
-	force      bool
+	cli.BootstrapOptions
+
+	source aclsource.Options
+	output string
+	name   string
+	force  bool
 }
 
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
 		Use:   "init --from-acls FILE --properties FILE",
-		Short: "Write a lab file that reproduces a cluster's rules (ACLs)",
-		Long: `Write a lab file that reproduces a cluster's rules: what kafka-acls.sh --list printed, or another format that acls import
-reads, and the server.properties of one of its brokers. The lab has
+		Short: "Write a lab file that reproduces a cluster's ACLs",
+		Long: fmt.Sprintf(`Write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
+files (the output of kafka-acls.sh --list, or another format that acls import reads) or from the cluster itself. The lab has:
 
-- subnets cut from the rules' hosts, so that for each kind of address that the rules tell apart there is one in the lab, and
-  one elsewhere;
-- a user for each principal: a certificate of which ssl.principal.mapping.rules make it, or a password;
-- the broker's listeners, with their names, protocols and ports, and the properties that decide about access; key stores and
-  all the rest are the lab's own;
-- the topics that rules name, one for each prefix, and one that no rule names;
-- the rules, and below expect: what they come to, with the number of the rule that decides. brokerlab check asks for each.
+- the broker's listeners, with their protocols, client authentication and principal mapping rules. Passwords replace Kerberos
+  and OAUTHBEARER. No secret is copied;
+- a user for each principal, with a password or with a certificate that the listener maps to that principal;
+- subnets for the ACLs' hosts;
+- expected decisions for brokerlab check: for each ACL a request that it decides and the nearest requests that it does not
+  match, and requests of an unknown principal, of anonymous clients and of the super users.
 
-The same input gives the same file. What cannot be reproduced is said, and stands at the head of the file.
+Before Kafka 4.4 a CIDR host matches no client, so for such a version those ACLs are omitted and named. A live cluster is asked
+for its version. For files it is --kafka-version, else what the properties imply, else 4.4.
 
-Exit status: 0 when the file was written, 2 when the input is wrong.`,
-		Example: "  brokerlab lab init --from-acls examples/acls/acls.txt --properties examples/acls/server.properties",
+Assumptions and the ACLs that no request can exercise are printed on standard error. A large lab keeps its ACLs, users and
+expectations in JSON-lines files beside the lab file. The limits are %d ACLs and %d principals. The same input gives the same
+files.
+
+Exit status: 0 when the file was written, 2 when the input is wrong.`, reproduce.MaxACLs, reproduce.MaxPrincipals),
+		Example: `  brokerlab lab init --from-acls examples/acls/acls.txt --properties examples/acls/server.properties`,
 		Args:    cobra.NoArgs,
-		RunE:    func(*cobra.Command, []string) error { return labInit(env, o) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := o.run(c.Context(), env); err != nil {
+				return &cli.ExitError{Code: 2, Err: err}
+			}
+			return nil
+		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.rules, "from-acls", "", "the `FILE` of rules")
-	f.StringVar(&o.properties, "properties", "", "the server.properties `FILE` of a broker")
+	f.StringArrayVar(&o.source.Files, "from-acls", nil, "read the ACLs from `FILE`, - is standard input; may be repeated")
+	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
+	f.StringVar(&o.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
+	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")
+	f.StringVar(&o.source.Properties, "properties", "", "the server.properties `FILE` of a broker")
+	f.StringArrayVar(&o.source.Overrides, "override", nil, "replace a property, `KEY=VALUE`, such as one from a config provider; may be repeated")
+	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `release` that the cluster runs, such as 3.9.1")
 	f.StringVarP(&o.output, "output", "o", "", "write the lab file to `FILE` instead of standard output")
 	f.StringVar(&o.name, "name", "", "the lab's name; without it that of the output file, or reproduced")
-	f.BoolVar(&o.force, "force", false, "replace the output file if it is there")
-	for _, required := range []string{"from-acls", "properties"} {
-		if err := c.MarkFlagRequired(required); err != nil {
-			panic(err) // the flag was added above
-		}
+	f.BoolVar(&o.force, "force", false, "replace the output files if they exist")
+	if err := c.MarkFlagRequired("properties"); err != nil {
+		panic(err) // the flag was added above
 	}
 	return c
 }
 
-// rulesWithin is how many rules are written into the lab file; more stay in a file of their own.
-const rulesWithin = 500
-
-func labInit(env cli.Env, o labInitOptions) error {
-	wrong := func(err error) error { return &cli.ExitError{Code: 2, Err: err} }
-	rules, errRules := reproduce.ReadRules(o.rules)
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, errProperties := loader.LoadFile(o.properties)
-	if errProperties != nil {
-		errProperties = fmt.Errorf("read properties %s: %w", o.properties, errProperties)
+func (o *labInitOptions) run(ctx context.Context, env cli.Env) error {
+	if (o.Servers == "") == (len(o.source.Files) == 0) {
+		return errors.New("give the ACLs with either --from-acls FILE or --bootstrap-server HOST:PORT")
 	}
-	if err := errors.Join(errRules, errProperties); err != nil {
-		return wrong(err)
-	}
-	source := reproduce.Source{Name: o.name, Rules: rules, Properties: p.Map()}
-	if source.Name == "" {
-		source.Name = nameFromFile(o.output)
-	}
-	if len(rules) > rulesWithin {
-		path, err := relative(o.rules, o.output)
-		if err != nil {
-			return wrong(err)
-		}
-		source.RulesFile = path
-	}
-	setup, err := reproduce.Plan(source)
+	p := cli.NewProgress(env.Stderr)
+	setup, files, err := o.plan(ctx, env, p)
+	p.Stop()
 	if err != nil {
-		return wrong(fmt.Errorf("%s, %s:\n%w", o.rules, o.properties, err))
+		return err
 	}
-	text := setup.YAML()
-	place := o.output
-	if place == "" {
-		place = "reproduced.yaml"
+	if err = o.write(env, files); err != nil {
+		return err
 	}
-	if _, err = topology.Parse(place, text); err != nil {
-		return wrong(fmt.Errorf("the lab file that these rules come to cannot be used:\n%w", err))
+	var text strings.Builder
+	addNotes(&text, setup.Notes)
+	total := len(setup.Rules) + len(setup.Omitted)
+	if len(setup.Gaps) > 0 {
+		fmt.Fprintf(&text, "%d of %s cannot be exercised:\n", len(setup.Gaps), cli.Plural(total, "ACL"))
+		addGaps(&text, setup.Gaps, briefly, "brokerlab check --details lists all")
 	}
-	if err = o.write(env, text); err != nil {
-		return wrong(err)
+	for _, f := range files[1:] {
+		fmt.Fprintf(&text, "wrote %s\n", cli.Shown(o.path(f)))
 	}
-	cells := 0
+	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil || o.output == "" {
+		return err
+	}
+	decisions := 0
 	for i := range setup.Expect {
-		cells += len(setup.Expect[i].Cells)
+		decisions += len(setup.Expect[i].Cells)
 	}
-	for _, note := range setup.Notes {
-		if _, err = fmt.Fprintf(env.Stderr, "note: %s\n", note); err != nil {
-			return err
-		}
-	}
-	if o.output == "" {
-		return nil
-	}
-	_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nAsk for each:  brokerlab check %s\n", o.output, setup.Name,
-		cli.Plural(len(setup.Rules), "rule"), cli.Plural(len(setup.Users), "user"), cli.Plural(len(setup.Subnets), "subnet"), cells, o.output)
+	_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nCheck them:  brokerlab check %s\n", o.output, setup.Name,
+		cli.Plural(total, "ACL"), cli.Plural(len(setup.Users), "user"), cli.Plural(len(setup.Subnets), "subnet"), decisions, shellPath(o.output))
 	return err
 }
 
-// write puts the lab file where it was asked for, and replaces nothing unasked.
-func (o *labInitOptions) write(env cli.Env, text []byte) error {
-	if o.output == "" {
-		_, err := env.Stdout.Write(text)
-		return err
-	}
-	flags := os.O_WRONLY | os.O_CREATE | os.O_EXCL
-	if o.force {
-		flags = os.O_WRONLY | os.O_CREATE | os.O_TRUNC
-	}
-	f, err := os.OpenFile(o.output, flags, 0o644) //nolint:gosec // a lab file is for everybody, and has no secrets but the lab's
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s is there already: --force replaces it", o.output)
-	}
+func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress) (*reproduce.Setup, []reproduce.File, error) {
+	p.Set("reading the ACLs")
+	loaded, err := o.load(ctx, env)
 	if err != nil {
+		return nil, nil, err
+	}
+	p.Set(fmt.Sprintf("planning requests for %d ACLs", len(loaded.ACLs)))
+	source := reproduce.Source{Name: cmp.Or(o.name, nameFromFile(o.output)), Rules: loaded.ACLs, Properties: loaded.Config.Properties}
+	setup, err := reproduce.PlanFor(source, loaded.Version, loaded.Warnings)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s, %s:\n%w", loaded.From, o.source.Properties, err)
+	}
+	p.Set("writing the lab file")
+	files, err := setup.Files(filepath.Base(cmp.Or(o.output, source.Name+".yaml")))
+	return setup, files, err
+}
+
+func (o *labInitOptions) load(ctx context.Context, env cli.Env) (loaded *aclsource.Setup, err error) {
+	options := o.source
+	options.Stdin = env.Stdin
+	if o.Servers == "" {
+		return aclsource.Load(ctx, options)
+	}
+	cl, err := o.Open(env)
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Kgo.Close()
+	options.Cluster, options.ClusterName = cl.Kgo, o.Servers
+	err = cl.Call(ctx, func(ctx context.Context) (err error) {
+		loaded, err = aclsource.Load(ctx, options)
+		return err
+	})
+	return loaded, err
+}
+
+// path is where a file is written: beside the output file, or in the working directory.
+func (o *labInitOptions) path(f reproduce.File) string {
+	return filepath.Join(filepath.Dir(o.output), f.Name)
+}
+
+// write writes the lab file and its side files. It writes nothing if that would replace an input, or any file without --force.
+func (o *labInitOptions) write(env cli.Env, files []reproduce.File) error {
+	onDisk := files
+	if o.output == "" {
+		onDisk = files[1:]
+	}
+	for _, f := range onDisk {
+		if err := o.mayWrite(o.path(f)); err != nil {
+			return err
+		}
+	}
+	for _, f := range onDisk {
+		if err := os.WriteFile(o.path(f), f.Content, 0o644); err != nil { //nolint:gosec // a lab file has no secrets
+			return err
+		}
+	}
+	if o.output != "" {
+		return nil
+	}
+	_, err := env.Stdout.Write(files[0].Content)
+	return err
+}
+
+func (o *labInitOptions) mayWrite(path string) error {
+	existing, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
 		return err
 	}
-	_, err = f.Write(text)
-	return errors.Join(err, f.Close())
+	for _, input := range append([]string{o.source.Properties, o.Config}, o.source.Files...) {
+		if info, err := os.Stat(input); err == nil && os.SameFile(existing, info) {
+			return fmt.Errorf("%s is an input and would be replaced: choose another name with --output", path)
+		}
+	}
+	if !o.force {
+		return fmt.Errorf("%s is there already: --force replaces it", path)
+	}
+	return nil
 }
 
 // nameFromFile makes a lab's name of a file's.
@@ -153,15 +207,13 @@ func nameFromFile(path string) string {
 	return strings.Trim(name[:min(len(name), most)], "-")
 }
 
-// relative is how a file in the folder of output calls path.
-func relative(path, output string) (string, error) {
-	here, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
+// shellPath writes a path as one argument of a POSIX shell command.
+func shellPath(path string) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
 	}
-	there, err := filepath.Abs(filepath.Dir(output))
-	if err != nil {
-		return "", err
+	if regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`).MatchString(path) {
+		return path
 	}
-	return filepath.Rel(there, here)
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

@@ -55,14 +55,8 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return err
 	}
-	for i := range topo.Nodes {
-		n := &topo.Nodes[i]
-		if n.Kind != topology.Kafka || n.Home != "" {
-			continue
-		}
-		if _, err = haveKafka(ctx, env, n.Version); err != nil {
-			return fmt.Errorf("node %s: %w", n.Name, err)
-		}
+	if err = haveKafkas(ctx, env, topo); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
 	defer cancel()
@@ -88,6 +82,20 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 		return cli.PrintJSON(env.Stdout, st)
 	}
 	return printUp(env.Stdout, lab, st)
+}
+
+// haveKafkas fetches the Kafka releases that a lab's nodes run and this machine lacks.
+func haveKafkas(ctx context.Context, env cli.Env, lab *topology.Lab) error {
+	for i := range lab.Nodes {
+		n := &lab.Nodes[i]
+		if n.Kind != topology.Kafka || n.Home != "" {
+			continue
+		}
+		if _, err := haveKafka(ctx, env, n.Version); err != nil {
+			return fmt.Errorf("node %s: %w", n.Name, err)
+		}
+	}
+	return nil
 }
 
 // printUp says what is there and how to reach it.

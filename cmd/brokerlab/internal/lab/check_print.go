@@ -1,0 +1,166 @@
+//go:build linux
+
+package lab
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+)
+
+// briefly is how many failures, and how many ACLs that were not exercised, a summary lists.
+const briefly = 20
+
+// print writes the run as JSON, or its decisions, failures and summary.
+func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
+	n := reproduce.Tally(run.Results)
+	if o.format == cli.FormatJSON {
+		return cli.PrintJSON(w, struct {
+			File     string                    `json:"file"`
+			Target   string                    `json:"target"`
+			Results  []reproduce.Result        `json:"results"`
+			Totals   map[reproduce.Outcome]int `json:"totals"`
+			Coverage reproduce.Coverage        `json:"coverage"`
+			Notes    []string                  `json:"notes,omitempty"`
+		}{run.File, run.Target, run.Results, n, run.Coverage, run.Notes})
+	}
+	text, most := bufio.NewWriter(w), briefly
+	if o.details {
+		most = math.MaxInt
+		addResults(text, run.Results)
+	}
+	addFailures(text, run, most)
+	if gaps := run.Coverage.NotExercised; len(gaps) > 0 {
+		fmt.Fprint(text, "\nACLs that were not exercised:\n")
+		addGaps(text, gaps, most, "--details lists all")
+	}
+	if reasons := run.Unproven(); len(reasons) > 0 {
+		fmt.Fprint(text, "\nUnproven decisions:\n")
+		for _, r := range reasons {
+			hang(text, fmt.Sprintf("%7d  ", r.Count), r.Text)
+		}
+	}
+	if len(run.Notes) > 0 {
+		fmt.Fprintln(text)
+		addNotes(text, run.Notes)
+	}
+	parts := []string{fmt.Sprintf("%d as expected", n[reproduce.Kept])}
+	for _, p := range []struct {
+		outcome reproduce.Outcome
+		text    string
+	}{{reproduce.Mismatch, "NOT as expected"}, {reproduce.Unproven, "unproven"}, {reproduce.Failed, "could not be checked"}} {
+		if n[p.outcome] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n[p.outcome], p.text))
+		}
+	}
+	fmt.Fprintf(text, "\n%s in %.1f s: %s\n%s on %s\n", cli.Plural(len(run.Results), "decision"), time.Since(run.Started).Seconds(),
+		strings.Join(parts, ", "), run.Coverage, run.Target)
+	if o.folder != "" {
+		fmt.Fprintf(text, "report: %s\n", filepath.Join(o.folder, report.HTMLFile))
+	}
+	if o.keep && o.servers == "" {
+		fmt.Fprintf(text, "the lab is up: brokerlab lab down %s removes it\n", shellPath(run.File))
+	}
+	return text.Flush()
+}
+
+// hang writes users' text after a lead, wrapped. The writer keeps any error.
+func hang(w io.Writer, lead, text string) { _ = cli.PrintHanging(w, lead, cli.Shown(text)) }
+
+func addNotes(w io.Writer, notes []string) {
+	for _, note := range notes {
+		hang(w, "note: ", note)
+	}
+}
+
+// addGaps lists up to most ACLs under their reasons. When it must cut the list, it takes some of each reason.
+func addGaps(w io.Writer, gaps []reproduce.Gap, most int, rest string) {
+	var reasons []string
+	byReason := map[string][]reproduce.Gap{}
+	for _, g := range gaps {
+		if byReason[g.Reason] == nil {
+			reasons = append(reasons, g.Reason)
+		}
+		byReason[g.Reason] = append(byReason[g.Reason], g)
+	}
+	each, listed := most, 0
+	if len(gaps) > most {
+		each = max(most/len(reasons), 1)
+	}
+	for _, reason := range reasons[:min(len(reasons), most)] {
+		same := byReason[reason]
+		for _, g := range same[:min(len(same), each)] {
+			hang(w, "  ", g.Title())
+			listed++
+		}
+		if len(same) > each {
+			fmt.Fprintf(w, "  and %d more\n", len(same)-each)
+		}
+		hang(w, "      ", reason)
+	}
+	if listed < len(gaps) {
+		fmt.Fprintf(w, "  %d of these %d are listed; %s\n", listed, len(gaps), rest)
+	}
+}
+
+// addFailures lists up to most decisions that are not as expected or could not be checked.
+func addFailures(w io.Writer, run *reproduce.Run, most int) {
+	failures := 0
+	for i := range run.Results {
+		r := &run.Results[i]
+		if r.Outcome != reproduce.Mismatch && r.Outcome != reproduce.Failed {
+			continue
+		}
+		if failures++; failures > most {
+			continue
+		}
+		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, cli.Shown(r.String()))
+		hang(w, "  ", fmt.Sprintf("expected %s, seen %s: %s", r.Expected, cmp.Or(r.Seen, "nothing"), r.Why))
+		hang(w, "  ", "decided by "+r.Rule)
+	}
+	if failures > most {
+		fmt.Fprintf(w, "\nand %d more failures; --details lists all\n", failures-most)
+	}
+}
+
+// addResults writes a table for each principal and address.
+func addResults(w io.Writer, results []reproduce.Result) {
+	mark := map[reproduce.Outcome]string{reproduce.Kept: "✓", reproduce.Mismatch: "✗", reproduce.Unproven: "–", reproduce.Failed: "!"}
+	const resourceWidth, operationWidth = 26, 16
+	sorted := make([]*reproduce.Result, len(results))
+	for i := range results {
+		sorted[i] = &results[i]
+	}
+	slices.SortStableFunc(sorted, func(a, b *reproduce.Result) int {
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), a.From.Compare(b.From), cmp.Compare(a.Listener, b.Listener))
+	})
+	head := ""
+	for _, r := range sorted {
+		h := fmt.Sprintf("%s from %s", r.Principal, r.From)
+		if r.Listener != "" {
+			h += " on listener " + r.Listener
+		}
+		if h != head {
+			head = h
+			fmt.Fprintf(w, "\n%s\n", cli.Shorten(cli.Shown(h), cli.SummaryWidth))
+			fmt.Fprintf(w, "  %-*s %-*s %-8s %-8s %s\n", resourceWidth, "RESOURCE", operationWidth, "OPERATION", "EXPECTED", "SEEN", "DECIDED BY")
+		}
+		rule := r.Rule
+		if r.Outcome == reproduce.Unproven {
+			rule = "unproven: " + r.Why
+		}
+		line := fmt.Sprintf("%s %-*s %-*s %-8s %-8s %s", mark[r.Outcome], resourceWidth, cli.Shorten(cli.Shown(r.Resource), resourceWidth), operationWidth, r.Operation,
+			r.Expected, cmp.Or(r.Seen, "–"), cli.Shown(rule))
+		fmt.Fprintln(w, cli.Shorten(line, cli.SummaryWidth))
+	}
+}

@@ -1,0 +1,117 @@
+package reproduce
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// Coverage says how many of a lab file's ACLs a run exercised. An ACL is exercised when a request that it matches was observed
+// with its permission, even if another ACL gives the same decision.
+type Coverage struct {
+	ACLs         int   `json:"acls"` // with the omitted ones
+	Exercised    int   `json:"exercised"`
+	NotExercised []Gap `json:"notExercised"`
+}
+
+// String is "N of M ACLs exercised".
+func (c Coverage) String() string { return fmt.Sprintf("%d of %d ACLs exercised", c.Exercised, c.ACLs) }
+
+// GapKind classifies why an ACL is not exercised.
+type GapKind string
+
+// The kinds of gaps.
+const (
+	Unmatchable  GapKind = "unmatchable"  // no request can match the ACL, in the cluster either
+	Overridden   GapKind = "overridden"   // a DENY or super.users decides every request that it matches
+	Unobservable GapKind = "unobservable" // it may have an effect in the cluster, but a lab cannot show that
+	Untested     GapKind = "untested"     // a request could exercise it, but this run observed none
+)
+
+// Gap is an ACL that is not exercised, and the reason.
+type Gap struct {
+	Number int     `json:"number,omitempty"` // of the ACL in the lab file, from 1; 0 for an omitted one
+	ACL    string  `json:"acl"`
+	Kind   GapKind `json:"kind"`
+	Reason string  `json:"reason"`
+}
+
+// Title is the ACL with its number.
+func (g Gap) Title() string {
+	if g.Number == 0 {
+		return "omitted: " + g.ACL
+	}
+	return fmt.Sprintf("%d: %s", g.Number, g.ACL)
+}
+
+func unmatchable(reason string) *Gap  { return &Gap{Kind: Unmatchable, Reason: reason} }
+func unobservable(reason string) *Gap { return &Gap{Kind: Unobservable, Reason: reason} }
+
+// of applies a reason to one ACL.
+func (g Gap) of(number int, b acl.Binding) Gap {
+	g.Number, g.ACL = number, short(b)
+	return g
+}
+
+func omittedGap(b acl.Binding) Gap {
+	reason := "has no effect: a CIDR host matches no client before Kafka 4.4"
+	if _, dead := rangeOf(b.Host); dead != "" {
+		reason = "has no effect: " + dead
+	} else if !b.HasRange() {
+		return Gap{Kind: Untested, Reason: "the lab file omits it"}.of(0, b)
+	}
+	return unmatchable(reason).of(0, b)
+}
+
+// Coverage counts the ACLs that the results of [CheckLab] or [CheckCluster] exercised, and explains each of the others.
+func (b *Book) Coverage(results []Result) Coverage {
+	exercised, missed := b.exercised(results)
+	c := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}
+	var f *finder
+	for i, one := range b.acls {
+		if exercised[one] {
+			c.Exercised++
+			continue
+		}
+		if f == nil {
+			f = newFinder(b.policy, b.clientListeners())
+		}
+		_, gap := f.witness(one)
+		if gap == nil {
+			gap = &Gap{Kind: Untested, Reason: "the lab file expects no decision with its permission that it matches"}
+			if why := missed[one]; why != "" {
+				gap.Reason = why
+			}
+		}
+		c.NotExercised = append(c.NotExercised, gap.of(i+1, one))
+	}
+	for _, one := range b.omitted {
+		c.NotExercised = append(c.NotExercised, omittedGap(one))
+	}
+	return c
+}
+
+// exercised returns the ACLs that the results exercised, and for others why an expected decision did not.
+func (b *Book) exercised(results []Result) (exercised map[acl.Binding]bool, missed map[acl.Binding]string) {
+	exercised, missed = map[acl.Binding]bool{}, map[acl.Binding]string{}
+	if b.authorizer == nil {
+		return exercised, missed
+	}
+	for i := range results {
+		r := &results[i]
+		matching := b.authorizer.Index.Matching(r.query)
+		if b.isSuper(r.Principal) { // its requests say nothing about ACLs for everyone
+			matching = slices.DeleteFunc(matching, func(one acl.Binding) bool { return one.Principal != r.Principal })
+		}
+		for _, one := range matching {
+			switch verdict(one.Permission == acl.Allow) {
+			case r.Seen:
+				exercised[one] = true
+			case r.Expected:
+				missed[one] = fmt.Sprintf("its request was not observed with its permission (%s): %s", r.Outcome, r.Why)
+			}
+		}
+	}
+	return exercised, missed
+}

@@ -1,0 +1,243 @@
+package reproduce
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+func must[T any](value T, err error) func(testing.TB) T {
+	return func(tb testing.TB) T {
+		tb.Helper()
+		if err != nil {
+			tb.Fatal(err)
+		}
+		return value
+	}
+}
+
+// on is an ALLOW for every host.
+func on(t acl.ResourceType, name, principal string, op acl.Operation) acl.Binding {
+	return acl.Binding{Pattern: acl.Pattern{Type: t, Name: name, Kind: acl.Literal}, Principal: principal, Host: "*", Operation: op, Permission: acl.Allow}
+}
+
+func deny(b acl.Binding) acl.Binding {
+	b.Permission = acl.Deny
+	return b
+}
+
+func prefixed(b acl.Binding) acl.Binding {
+	b.Kind = acl.Prefixed
+	return b
+}
+
+// opened plans a lab, writes its files and opens them.
+func opened(t *testing.T, properties string, acls ...acl.Binding) (*Setup, *Book) {
+	t.Helper()
+	setup := planOf(t, Source{Name: "x", Rules: acls, Properties: must(javaprops.Parse("p", []byte(properties)))(t).Map()})
+	dir := t.TempDir()
+	for _, f := range must(setup.Files("x.yaml"))(t) {
+		writeTo(t, dir, f.Name, string(f.Content))
+	}
+	return setup, must(Open(must(topology.Load(filepath.Join(dir, "x.yaml")))(t)))(t)
+}
+
+// asExpected returns the results of a run in which every decision is seen as the file expects it.
+func asExpected(b *Book) []Result {
+	var all []Result
+	for i := range b.Rows {
+		for _, c := range b.Rows[i].Cells {
+			all = append(all, Result{Principal: b.Rows[i].Principal, Expected: verdict(c.Allow), Seen: verdict(c.Allow), Outcome: Kept, query: b.Rows[i].query(c.Operation)})
+		}
+	}
+	return all
+}
+
+func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {
+	const mutual, plain = "listeners=SSL://:9093\nssl.client.auth=required\n", productionProperties
+	read := func(name string) acl.Binding { return rule("User:"+name, "*", "orders") }
+	for name, test := range map[string]struct {
+		properties string
+		acls       []acl.Binding // the first is the one in question
+		kind       GapKind       // "": exercised
+		reason     string
+	}{
+		"a prefix whose first sample is denied": {plain, []acl.Binding{prefixed(rule("User:ann", "*", "app")), deny(on(acl.Topic, "app1", "User:ann", acl.All))}, "", ""},
+		"a range with a denied part":            {plain, []acl.Binding{rule("User:ann", "10.0.0.0/8", "a"), deny(rule("User:*", "10.0.0.0/9", "a"))}, "", ""},
+		"only the implied DESCRIBE is left":     {plain, []acl.Binding{read("ann"), deny(read("ann"))}, "", ""},
+		"redundant":                             {plain, []acl.Binding{read("ann"), on(acl.Topic, "*", "User:*", acl.All)}, "", ""},
+		"of a super user":                       {plain, []acl.Binding{read("kafka")}, "", ""},
+		"a name and the subject with that name": {plain, []acl.Binding{read("CN=ann"), read("ann")}, "", ""},
+		"a subject with an e-mail address":      {mutual, []acl.Binding{read("1.2.840.113549.1.9.1=#160d61406578616d706c652e636f6d,CN=ann")}, "", ""},
+		"mapped by the listener's own rules":    {mutual + "listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=([^,]*).*$/$1/", []acl.Binding{read("ann")}, "", ""},
+		"everyone, with certificates only":      {mutual, []acl.Binding{read("*")}, "", ""},
+		"anonymous on SSL without client auth":  {"listeners=SSL://:9093", []acl.Binding{read("ANONYMOUS")}, "", ""},
+		"a subject on SSL without client auth":  {"listeners=SSL://:9093", []acl.Binding{read("CN=ann")}, Unmatchable, "ssl.client.auth"},
+		"anonymous without such a listener":     {plain, []acl.Binding{read("ANONYMOUS")}, Unmatchable, "anonymous"},
+		"a subject with spaces":                 {plain, []acl.Binding{read("CN=a, OU=b")}, Unmatchable, "CN=a,OU=b"},
+		"a bare name without mapping rules":     {mutual, []acl.Binding{read("ann")}, Unmatchable, "DEFAULT"},
+		"a group principal":                     {plain, []acl.Binding{rule("Group:developers", "*", "a")}, Unmatchable, "type User"},
+		"an impossible topic":                   {plain, []acl.Binding{rule("User:ann", "*", "salaries ")}, Unmatchable, "no topic"},
+		"a host name":                           {plain, []acl.Binding{rule("User:ann", "example.com", "a")}, Unmatchable, "not an IP address"},
+		"an invalid range":                      {plain, []acl.Binding{rule("User:ann", "10.0.0.0/33", "a")}, Unmatchable, "no effect"},
+		"a range before 4.4":                    {plain + "inter.broker.protocol.version=3.7", []acl.Binding{rule("User:ann", "10.0.0.0/8", "a")}, Unmatchable, "before Kafka 4.4"},
+		"a meaningless operation":               {plain, []acl.Binding{on(acl.Group, "g", "User:ann", acl.Create)}, Unmatchable, "no request needs"},
+		"a loopback host":                       {plain, []acl.Binding{rule("User:ann", "127.0.0.1", "a")}, Unobservable, "loopback"},
+		"a delegation token":                    {plain, []acl.Binding{on(acl.DelegationToken, "t", "User:ann", acl.Describe)}, Unobservable, "no request for"},
+		"a DENY of a super user":                {plain, []acl.Binding{deny(read("kafka"))}, Overridden, "super.users"},
+		"under a wider DENY":                    {plain, []acl.Binding{read("ann"), deny(prefixed(on(acl.Topic, "ord", "User:*", acl.All)))}, Overridden, "by ACL 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			setup, book := opened(t, test.properties, test.acls...)
+			c := book.Coverage(asExpected(book))
+			if !slices.Equal(setup.Gaps, c.NotExercised) || c.ACLs != len(test.acls) || c.Exercised+len(c.NotExercised) != c.ACLs {
+				t.Errorf("lab init names %v, but check has %+v", setup.Gaps, c)
+			}
+			switch gaps := c.NotExercised; {
+			case test.kind == "" && len(gaps) > 0, test.kind != "" && (len(gaps) != 1 || gaps[0].Kind != test.kind || !strings.Contains(gaps[0].Reason, test.reason)):
+				t.Errorf("not exercised: %+v, want kind %q with %q", gaps, test.kind, test.reason)
+			}
+		})
+	}
+}
+
+// The planner's search is compared with trying every request of a small universe.
+func TestAnACLIsCalledOverriddenOnlyIfItAlwaysIs(t *testing.T) {
+	overridden := 0
+	for seed := range uint64(100) {
+		g := &generated{Rand: rand.New(rand.NewPCG(seed, 0))}
+		var acls []acl.Binding
+		for range 8 {
+			acls = append(acls, acl.Binding{
+				Pattern:   acl.Pattern{Type: acl.Topic, Name: oneOf(g, "a", "a1", "ab", "*"), Kind: oneOf(g, acl.Literal, acl.Prefixed)},
+				Principal: oneOf(g, "User:ann", "User:*"), Host: oneOf(g, "*", "10.0.0.0/30", "10.0.0.0/31", "10.0.0.2/31", "10.0.0.1", "0.0.0.0/0", "::/0"),
+				Operation: oneOf(g, acl.All, acl.All, acl.Read, acl.Describe), Permission: oneOf(g, acl.Allow, acl.Deny),
+			})
+		}
+		_, book := opened(t, productionProperties, acls...)
+		for _, gap := range book.Coverage(asExpected(book)).NotExercised {
+			b := acls[gap.Number-1]
+			if gap.Kind == Overridden {
+				overridden++
+			} else if b.Name != "*" {
+				t.Errorf("seed %d: %+v, want it exercised or overridden", seed, gap)
+			}
+			for _, name := range []string{"a", "a1", "a1z", "ab", "abz", "az", "z"} {
+				for _, from := range []string{"10.0.0.0", "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "2001:db8::1"} {
+					for _, who := range []string{"User:ann", "User:bob"} {
+						for _, op := range operations(acl.Topic) {
+							if q := (acl.Query{Principal: who, Client: netip.MustParseAddr(from), Operation: op, Type: acl.Topic, Name: name}); book.decides(gap.Number, q) {
+								t.Fatalf("seed %d: %+v, but it decides %+v", seed, gap, q)
+							}
+						}
+					}
+				}
+			}
+		}
+	}
+	if overridden < 20 {
+		t.Errorf("only %d ACLs were overridden: the test shows little", overridden)
+	}
+}
+
+func TestUnknownAnonymousAndSuperUsersAreAlwaysChecked(t *testing.T) {
+	setup, _ := opened(t, "listeners=PLAINTEXT://:9092,SSL://:9093,SASL_SSL://:9094\nssl.client.auth=requested\nsuper.users=User:ops", company(500)...)
+	for _, want := range []string{"User:ANONYMOUS PLAINTEXT", "User:ANONYMOUS SSL", "User:CN=stranger SSL", "User:stranger SASL_SSL", "User:ops SASL_SSL"} {
+		if !slices.ContainsFunc(setup.Expect, func(r Row) bool { return r.Principal+" "+r.Listener == want }) {
+			t.Errorf("no expectation for %s", want)
+		}
+	}
+}
+
+func TestADenyIsCheckedWhereAnAllowWouldOtherwiseDecide(t *testing.T) {
+	setup, _ := opened(t, productionProperties, deny(rule("User:*", "10.9.0.0/16", "*")), rule("User:ann", "*", "orders"))
+	if !slices.ContainsFunc(setup.Expect, func(r Row) bool {
+		return r.Principal == "User:ann" && r.Name == "orders" && slices.Contains(r.Cells, Expected{acl.Read, false, 1})
+	}) {
+		t.Errorf("no expectation in which ACL 1 denies ann READ on orders: %+v", setup.Expect)
+	}
+}
+
+func TestALargeLabUsesSideFilesAndGrowsWithItsACLs(t *testing.T) {
+	manyHosts := make([]acl.Binding, 5000)
+	for i := range manyHosts {
+		manyHosts[i] = rule("User:ann", fmt.Sprintf("%d.%d.0.7", 1+i%120, i/120), "orders")
+	}
+	for name, acls := range map[string][]acl.Binding{"a company": company(5000), "many hosts": manyHosts} {
+		setup, book := opened(t, productionProperties+"ssl.keystore.password=hunter2\n", acls...)
+		results := asExpected(book)
+		if c := book.Coverage(results); c.Exercised != len(acls) || len(results) > 8*len(acls) {
+			t.Errorf("%s: %s with %d decisions, want all with at most 8 each", name, c, len(results))
+		}
+		files := must(setup.Files("x.yaml"))(t)
+		if len(files) != 4 || slices.ContainsFunc(files, func(f File) bool { return strings.Contains(string(f.Content), "hunter2") }) {
+			t.Errorf("%s: %d files, want a lab file and three side files without the password", name, len(files))
+		}
+	}
+}
+
+func TestAssumptionsAreNoted(t *testing.T) {
+	ranged := rule("User:ann", "10.0.0.0/8", "orders")
+	for properties, want := range map[string]string{
+		"listeners=SASL_SSL://:1":                                      "Kerberos (GSSAPI) is reproduced with passwords",
+		"listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=OAUTHBEARER": "OAUTHBEARER is reproduced with passwords",
+		"principal.builder.class=com.example.Teams":                    "principal.builder.class",
+		"super.users=User:ANONYMOUS":                                   "ACLs do not restrict them",
+		"node.id=1":                                                    "the cluster ignores ACLs",
+		productionProperties:                                           "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
+		productionProperties + "inter.broker.protocol.version=3.7":     "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
+	} {
+		setup, _ := opened(t, properties, ranged)
+		if notes := strings.Join(parsed(t, setup.YAML()).Notes, "\n"); !strings.Contains(notes, want) {
+			t.Errorf("%q: notes = %s\nwant %q", properties, notes, want)
+		}
+	}
+}
+
+func TestOnlyAnErrorAfterAuthorizationCountsAsAllowed(t *testing.T) {
+	for code, want := range map[int16]string{
+		0: "allow", kerr.TopicAlreadyExists.Code: "allow", kerr.TopicAuthorizationFailed.Code: "deny",
+		kerr.RequestTimedOut.Code: "", kerr.NotController.Code: "", kerr.InvalidRequest.Code: "", 9999: "",
+	} {
+		allowed, err := createTopic("a").decision(&kmsg.CreateTopicsResponse{Topics: []kmsg.CreateTopicsResponseTopic{{ErrorCode: code}}})
+		if (err != nil) != (want == "") || err == nil && verdict(allowed) != want {
+			t.Errorf("error code %d = %t, %v, want %q", code, allowed, err, want)
+		}
+	}
+}
+
+func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
+	_, book := opened(t, productionProperties, rule("User:ann", "*", "a"), rule("Group:developers", "*", "a"))
+	r := &Run{File: "x.yaml", Results: asExpected(book)}
+	r.Coverage = book.Coverage(r.Results)
+	dir := t.TempDir()
+	if err := r.Report("check").Write(dir); err != nil || r.Inconclusive() != nil {
+		t.Fatal(err, r.Inconclusive())
+	}
+	for _, name := range []string{report.HTMLFile, report.JSONFile, report.JUnitFile} {
+		text := string(must(os.ReadFile(filepath.Join(dir, name)))(t))
+		if !strings.Contains(text, "1 of 2 ACLs exercised") || !strings.Contains(text, "not exercised: 2: ALLOW Group:developers") {
+			t.Errorf("%s lacks the coverage", name)
+		}
+	}
+	unproven := &Run{Results: []Result{{Outcome: Unproven, Why: "another principal"}}}
+	r.RequireCoverage = true
+	for _, one := range []*Run{r, unproven} {
+		if made := one.Report("check"); one.Inconclusive() == nil || made.Succeeded || made.Totals.Failed != 1 {
+			t.Errorf("%v, %+v, want an inconclusive run and a failed report", one.Inconclusive(), made.Totals)
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package reproduce
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// identity is a principal, and the credential and listener that give a client this principal.
+type identity struct {
+	principal.Credential
+
+	principal string
+	listener  string
+}
+
+// identify finds a credential and a listener for a principal: a password where a listener has SASL, and otherwise a
+// certificate that the listener's rules map to the name. A distinguished name is taken for a certificate's if any listener has
+// the protocol SSL. The gap says why there is no credential.
+func identify(listeners []principal.Listener, name string) (identity, *Gap) {
+	kind, user, _ := acl.SplitPrincipal(name)
+	if kind != "User" {
+		return identity{}, unmatchable("Kafka's default principal builder gives every client a principal of type User")
+	}
+	if name == principal.Anonymous {
+		if i := slices.IndexFunc(listeners, principal.Listener.AdmitsAnonymous); i >= 0 {
+			return identity{principal: name, listener: listeners[i].Name}, nil
+		}
+		return identity{}, unmatchable("no listener admits anonymous clients")
+	}
+	printed, err := principal.Canonical(user)
+	needsCertificate := err == nil && slices.ContainsFunc(listeners, func(l principal.Listener) bool { return l.Protocol == "SSL" })
+	for _, l := range listeners {
+		if l.SASL() && !needsCertificate && canLogIn(l, user) {
+			return identity{principal.Credential{User: user}, name, l.Name}, nil
+		}
+	}
+	for _, l := range listeners {
+		if !l.UsesCertificate() {
+			continue
+		}
+		if subject := subjectFor(l.Rules, user); subject != "" {
+			return identity{principal.Credential{Subject: subject}, name, l.Name}, nil
+		}
+	}
+	return identity{}, whyNoIdentity(listeners, user, printed)
+}
+
+// whyNoIdentity explains why no client is user; printed is the name as a certificate subject, if it is one.
+func whyNoIdentity(listeners []principal.Listener, user, printed string) *Gap {
+	certificates := slices.ContainsFunc(listeners, principal.Listener.UsesCertificate)
+	switch {
+	case printed == "" && slices.ContainsFunc(listeners, principal.Listener.SASL):
+		return unobservable("no SASL mechanism of the lab accepts this user name")
+	case !certificates && printed != "":
+		return unmatchable("the principal is a certificate subject, and no SSL listener asks for client certificates (ssl.client.auth)")
+	case !certificates:
+		return unmatchable("no listener authenticates its clients: every client is " + principal.Anonymous)
+	case printed != "" && printed != user:
+		return unmatchable("no certificate has this name: Kafka prints such a subject as " + printed)
+	}
+	if !slices.ContainsFunc(listeners, func(l principal.Listener) bool { return l.UsesCertificate() && l.Rules.String() != "DEFAULT" }) {
+		return unmatchable("with the mapping rule DEFAULT a principal is a whole certificate subject, such as User:CN=name")
+	}
+	for _, l := range listeners {
+		if !l.UsesCertificate() || printed == "" {
+			continue
+		}
+		if got, err := l.Principal(principal.Credential{Subject: printed}); err == nil {
+			return unmatchable(fmt.Sprintf("ssl.principal.mapping.rules of listener %s map this subject to %s", l.Name, got))
+		}
+	}
+	return unobservable("found no certificate subject that ssl.principal.mapping.rules map to this name")
+}
+
+// canLogIn reports whether a SASL listener of the lab can authenticate a user name. Kafka's SCRAM takes only ASCII names.
+func canLogIn(l principal.Listener, user string) bool {
+	ascii := !strings.ContainsFunc(user, func(r rune) bool { return r >= utf8.RuneSelf })
+	return topology.ValidLogin(user) && (ascii || slices.Contains(labMechanisms(l), "PLAIN"))
+}
+
+// labMechanisms returns the mechanisms of the lab's listener. PLAIN replaces those that a lab lacks, as it takes any user name.
+func labMechanisms(l principal.Listener) []string {
+	var all []string
+	for _, m := range l.Mechanisms {
+		if m != "SCRAM-SHA-256" && m != "SCRAM-SHA-512" {
+			m = "PLAIN"
+		}
+		if !slices.Contains(all, m) {
+			all = append(all, m)
+		}
+	}
+	if len(all) == 0 {
+		return []string{"PLAIN"}
+	}
+	return all
+}
+
+// unknownOn returns an authenticated client of a listener whose principal is not taken.
+func unknownOn(l principal.Listener, taken map[string]bool) (identity, bool) {
+	const tries = 100
+	for i := 1; i <= tries; i++ {
+		word := "stranger"
+		if i > 1 {
+			word += fmt.Sprint(i)
+		}
+		if l.SASL() && !taken["User:"+word] {
+			return identity{principal.Credential{User: word}, "User:" + word, l.Name}, true
+		}
+		if !l.UsesCertificate() {
+			continue
+		}
+		for subject := range sampleSubjects(l.Rules, word) {
+			c := principal.Credential{Subject: subject}
+			if name, err := l.Principal(c); err == nil && !taken[name] && name != acl.Everybody {
+				return identity{c, name, l.Name}, true
+			}
+		}
+	}
+	return identity{}, false
+}
+
+// labUsers returns a user for each credential.
+func labUsers(identities []identity) []topology.User {
+	users := []topology.User{{Name: adminUser}}
+	taken := map[string]bool{adminUser: true}
+	done := map[principal.Credential]bool{{}: true, {User: adminUser}: true}
+	// Users that are called as they log in come first, so that no invented name is one of theirs.
+	for _, id := range identities {
+		if !done[id.Credential] && topology.ValidUserName(id.User) {
+			done[id.Credential], taken[id.User] = true, true
+			users = append(users, topology.User{Name: id.User})
+		}
+	}
+	next := map[string]int{}
+	for _, id := range identities {
+		if done[id.Credential] {
+			continue
+		}
+		base := fileName(id)
+		name := base
+		for taken[name] {
+			next[base]++
+			name = fmt.Sprintf("%s-%d", base, next[base]+1)
+		}
+		done[id.Credential], taken[name] = true, true
+		users = append(users, topology.User{Name: name, DN: id.Subject, Login: id.User})
+	}
+	slices.SortFunc(users[1:], func(a, b topology.User) int { return strings.Compare(a.Name, b.Name) })
+	return users
+}
+
+// fileName derives a valid user name, with room for a number, from the common name or the SASL user name.
+func fileName(id identity) string {
+	const longest = 32
+	text := id.User
+	if id.Subject != "" {
+		text = id.Subject
+		if _, rest, found := strings.Cut(text, "CN="); found {
+			text, _, _ = strings.Cut(rest, ",")
+		}
+	}
+	words := strings.FieldsFunc(text, func(r rune) bool { return !topology.ValidUserName("x" + string(r)) })
+	name := strings.Join(words, "-")
+	if name = strings.Trim(name[:min(len(name), longest)], "-.@"); name == "" {
+		return "user"
+	}
+	return name
+}

@@ -1,0 +1,231 @@
+package reproduce
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// ran is a finished command.
+type ran struct {
+	stdout, stderr string
+	*os.ProcessState
+}
+
+func run(tb testing.TB, name string, args ...string) ran {
+	tb.Helper()
+	var stdout, stderr bytes.Buffer
+	cmd := exec.Command(name, args...)
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		tb.Fatal(err)
+	}
+	return ran{stdout.String(), stderr.String(), cmd.ProcessState}
+}
+
+func binaryPath(tb testing.TB) string {
+	tb.Helper()
+	path, err := stage.Binary(tb.Context())
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return path
+}
+
+func mustRun(tb testing.TB, name string, args ...string) ran {
+	tb.Helper()
+	r := run(tb, name, args...)
+	if r.ExitCode() != 0 {
+		tb.Fatalf("%s %s: exit %d\n%.3000s\n%s", name, strings.Join(args, " "), r.ExitCode(), r.stdout, r.stderr)
+	}
+	return r
+}
+
+func writeTo(tb testing.TB, dir, name, text string) string {
+	tb.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		tb.Fatal(err)
+	}
+	return path
+}
+
+func needKafka(tb testing.TB, version string) kafkahome.Home {
+	tb.Helper()
+	home, err := kafkahome.Find(version)
+	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
+		tb.Skip(err)
+	}
+	return home
+}
+
+// uniqueLab returns a lab name that no other test has, and removes that lab after the test.
+func uniqueLab(tb testing.TB, name string) string {
+	tb.Helper()
+	testenv.NeedRoot(tb)
+	name = fmt.Sprintf("%s-%d", name, os.Getpid())
+	tb.Cleanup(func() {
+		if err := netlab.Down(context.WithoutCancel(tb.Context()), name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
+			tb.Error(err)
+		}
+	})
+	return name
+}
+
+// inputs are the files of one run of lab init.
+type inputs struct{ acls, properties, lab string }
+
+// initLab runs lab init on ACLs, as kafka-acls.sh lists them, and the text of a server.properties.
+func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, flags ...string) (inputs, ran) {
+	tb.Helper()
+	var listing bytes.Buffer
+	if err := aclfile.Write(&listing, aclfile.KafkaACLs, acls); err != nil {
+		tb.Fatal(err)
+	}
+	dir := tb.TempDir()
+	in := inputs{writeTo(tb, dir, "acls.txt", listing.String()), writeTo(tb, dir, "server.properties", properties), filepath.Join(dir, uniqueLab(tb, name)+".yaml")}
+	return in, mustRun(tb, binaryPath(tb), append([]string{"lab", "init", "--from-acls", in.acls, "--properties", in.properties, "-o", in.lab}, flags...)...)
+}
+
+// checked is the JSON of brokerlab check.
+type checked struct {
+	Target   string
+	Results  []Result
+	Coverage Coverage
+}
+
+// checkLab runs brokerlab check, and fails unless every decision was proven as expected.
+func checkLab(tb testing.TB, path string, flags ...string) checked {
+	tb.Helper()
+	r := run(tb, binaryPath(tb), append([]string{"check", path, "--format", "json"}, flags...)...)
+	var doc checked
+	if err := json.Unmarshal([]byte(r.stdout), &doc); err != nil {
+		tb.Fatalf("check: exit %d: %s", r.ExitCode(), r.stderr)
+	}
+	allKept(tb, doc.Target, doc.Results)
+	if r.ExitCode() != 0 {
+		tb.Errorf("check: exit %d: %s", r.ExitCode(), r.stderr)
+	}
+	return doc
+}
+
+func allKept(tb testing.TB, where string, results []Result) {
+	tb.Helper()
+	wrong := 0
+	for i := range results {
+		if r := &results[i]; r.Outcome != Kept && wrong < 20 {
+			wrong++
+			tb.Errorf("%s: %s on listener %s: %s: expected %s by %s, seen %q: %s", where, r, r.Listener, r.Outcome, r.Expected, r.Rule, r.Seen, r.Why)
+		}
+	}
+	if len(results) == 0 {
+		tb.Errorf("%s: no results", where)
+	}
+}
+
+const productionProperties = `listeners=CLIENTS://:9094,MACHINES://:9095
+listener.security.protocol.map=CLIENTS:SASL_SSL,MACHINES:SSL
+ssl.client.auth=required
+sasl.enabled.mechanisms=SCRAM-SHA-512
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:kafka
+`
+
+// everyOperation has an ALLOW, and a DENY under a wider ALLOW, for each operation on each kind of pattern.
+func everyOperation() []acl.Binding {
+	var all []acl.Binding
+	for _, pattern := range []acl.Pattern{
+		{Type: acl.Topic, Name: "orders", Kind: acl.Literal},
+		{Type: acl.Topic, Name: "__consumer_offsets", Kind: acl.Literal},
+		{Type: acl.Topic, Name: "audit-", Kind: acl.Prefixed},
+		{Type: acl.Topic, Name: "*", Kind: acl.Literal},
+		{Type: acl.Group, Name: "a group", Kind: acl.Literal},
+		{Type: acl.TransactionalID, Name: "tx", Kind: acl.Prefixed},
+		{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal},
+	} {
+		for _, op := range append(operations(pattern.Type), acl.All) {
+			allowed, denied := fmt.Sprint("User:allowed", len(all)), fmt.Sprint("User:CN=denied", len(all))
+			all = append(all,
+				acl.Binding{Pattern: pattern, Principal: allowed, Host: "10.1.0.0/24", Operation: op, Permission: acl.Allow},
+				acl.Binding{Pattern: pattern, Principal: denied, Host: "2001:db8:1::/64", Operation: op, Permission: acl.Deny},
+				acl.Binding{Pattern: pattern, Principal: denied, Host: "*", Operation: acl.All, Permission: acl.Allow})
+		}
+	}
+	// What kafka-acls.sh --producer --idempotent adds, and CREATE both on a topic and on the cluster.
+	for _, op := range []acl.Operation{acl.IdempotentWrite, acl.Create} {
+		all = append(all, on(acl.Cluster, acl.ClusterName, "User:producer", op))
+	}
+	return append(all, on(acl.Topic, "orders", "User:producer", acl.Write), on(acl.Topic, "*", "User:producer", acl.Create))
+}
+
+func exercisesAll(t *testing.T, acls []acl.Binding, properties, target string) {
+	t.Helper()
+	in, _ := initLab(t, "all-"+target, acls, properties)
+	c := checkLab(t, in.lab, "--target", target, "--require-coverage").Coverage
+	if c.Exercised != len(acls) || c.ACLs != len(acls) {
+		t.Errorf("%s, want all %d: %.5v", c, len(acls), c.NotExercised)
+	}
+}
+
+func TestEveryOperationIsExercised(t *testing.T) {
+	exercisesAll(t, everyOperation(), productionProperties, "broker")
+}
+
+func TestLongEveryOperationIsExercisedOnKafka(t *testing.T) {
+	testenv.Long(t, "starts Kafka")
+	needKafka(t, kafkahome.Default)
+	exercisesAll(t, everyOperation(), productionProperties, "kafka")
+}
+
+func TestLongAProductionDumpIsExercised(t *testing.T) {
+	testenv.Long(t, "checks 5,000 ACLs on brokerlab and on Kafka")
+	for _, target := range []string{"broker", "kafka"} {
+		t.Run(target, func(t *testing.T) {
+			if target == "kafka" {
+				needKafka(t, kafkahome.Default)
+			}
+			exercisesAll(t, company(5000), productionProperties, target)
+		})
+	}
+}
+
+func TestKerberosPrincipalsLogInByPassword(t *testing.T) {
+	var acls []acl.Binding
+	for _, name := range []string{"etl/worker1@EXAMPLE.COM", "ann@example.com", strings.Repeat("long-", 20), "Zoë", `a "b\c`, "anonymous", "1:2+3=4"} {
+		acls = append(acls, on(acl.Topic, "orders", "User:"+name, acl.Read))
+	}
+	exercisesAll(t, acls, "listeners=SASL_SSL://:9093\nlistener.name.sasl_ssl.ssl.client.auth=required\nsuper.users=User:Zo\\u00eb2\n", "broker")
+}
+
+func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
+	ranged := on(acl.Topic, "orders", "User:ann", acl.Read)
+	ranged.Host = "10.0.0.0/8"
+	in, _ := initLab(t, "omitted", []acl.Binding{ranged}, productionProperties+"allow.everyone.if.no.acl.found=true\ninter.broker.protocol.version=3.7\n")
+	doc := checkLab(t, in.lab)
+	seen := map[string]string{}
+	for _, r := range doc.Results {
+		if r.Operation == "READ" && r.Principal != "User:kafka" {
+			seen[r.Resource] = r.Seen
+		}
+	}
+	if seen["Topic:orders"] != "deny" || seen["Topic:unnamed"] != "allow" {
+		t.Errorf("READ = %v, want orders denied and other topics allowed", seen)
+	}
+	if c := doc.Coverage; c.Exercised != 0 || c.ACLs != 1 || !strings.Contains(c.NotExercised[0].Reason, "before Kafka 4.4") {
+		t.Errorf("coverage = %+v, want the CIDR ACL named as having no effect", c)
+	}
+}

@@ -1,0 +1,89 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+)
+
+// The listener and the super user with which the lab creates its ACLs.
+const (
+	adminListener = "LAB"
+	adminUser     = "lab-admin"
+)
+
+// takeConfig writes the settings that decide access, each listener's as they are in effect. It copies no other property, so no
+// secret reaches the lab file.
+func (s *Setup) takeConfig(config *serverconfig.Config) {
+	s.Config = map[string]string{
+		"authorizer.class.name": broker.StandardAuthorizer,
+		"super.users":           strings.TrimPrefix(strings.TrimRight(config.SuperUsers, "; ")+";User:"+adminUser, ";"),
+	}
+	if config.AllowEveryone {
+		s.Config["allow.everyone.if.no.acl.found"] = "true"
+	}
+	for _, key := range []string{"auto.create.topics.enable", "metadata.version"} {
+		if value := config.Properties[key]; value != "" && !strings.ContainsAny(value, "${") {
+			s.Config[key] = value
+		}
+	}
+	if config.Authorizer != broker.StandardAuthorizer && !slices.ContainsFunc(s.Notes, func(n string) bool { return strings.Contains(n, "authorizer.class.name") }) {
+		s.note("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer", cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
+	}
+	admin := serverconfig.Listener{Listener: principal.Listener{Name: adminListener, Protocol: "SASL_PLAINTEXT"}, Port: 9999}
+	for slices.ContainsFunc(config.Listeners, func(l serverconfig.Listener) bool { return l.Name == admin.Name }) {
+		admin.Name += "_"
+	}
+	var protocols []string
+	ports := map[int]bool{0: true}
+	for _, l := range append(slices.Clone(config.Listeners), admin) {
+		for ports[l.Port] {
+			l.Port = max((l.Port+1)%(1<<16), 9092)
+		}
+		ports[l.Port] = true
+		s.Listeners = append(s.Listeners, fmt.Sprintf("%s://:%d", l.Name, l.Port))
+		protocols = append(protocols, l.Name+":"+l.Protocol)
+		s.takeListener(l.Listener)
+	}
+	s.Config["listener.security.protocol.map"] = strings.Join(protocols, ",")
+}
+
+func (s *Setup) takeListener(l principal.Listener) {
+	prefix := serverconfig.Prefix(l.Name)
+	if l.TLS() {
+		s.Config[prefix+"ssl.client.auth"] = cmp.Or(l.ClientAuth, principal.ClientAuthNone)
+	}
+	if l.UsesCertificate() {
+		s.Config[prefix+"ssl.principal.mapping.rules"] = cmp.Or(l.Rules.String(), ",") // an empty value would mean the lab's default
+	}
+	if !l.SASL() {
+		return
+	}
+	mechanisms := labMechanisms(l)
+	s.Config[prefix+"sasl.enabled.mechanisms"] = strings.Join(mechanisms, ",")
+	for _, m := range l.Mechanisms {
+		switch {
+		case m == "GSSAPI":
+			s.note("listener %s: Kerberos (GSSAPI) is reproduced with passwords (PLAIN) and the same principals. The lab assumes that "+
+				"sasl.kerberos.principal.to.local.rules yield the names in the ACLs", l.Name)
+		case !slices.Contains(mechanisms, m):
+			s.note("listener %s: %.40s is reproduced with passwords (PLAIN) and the same principals. The lab assumes that the "+
+				"mechanism yields the names in the ACLs", l.Name, m)
+		}
+	}
+}
+
+// clientListeners returns the listeners without the one that [Plan] adds for the lab's own use.
+func (p *policy) clientListeners() []principal.Listener {
+	for i, l := range slices.Backward(p.listeners) {
+		if p.isSuper("User:"+adminUser) && strings.TrimRight(l.Name, "_") == adminListener {
+			return slices.Delete(slices.Clone(p.listeners), i, i+1)
+		}
+	}
+	return p.listeners
+}

@@ -1,0 +1,71 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Run is one check of a lab file.
+type Run struct {
+	File     string // the path of the lab file
+	Target   string // what was checked, as people call it
+	Results  []Result
+	Coverage Coverage
+	Notes    []string // assumptions that the results rest on
+	Started  time.Time
+
+	RequireCoverage bool // an ACL that is not exercised makes the run inconclusive
+}
+
+// Inconclusive returns why a run cannot pass even if no decision differs from its expectation; nil if it can.
+func (r *Run) Inconclusive() error {
+	switch n := Tally(r.Results); {
+	case n[Failed] > 0:
+		return fmt.Errorf("%d of %d decisions could not be checked", n[Failed], len(r.Results))
+	case n[Kept]+n[Mismatch] == 0:
+		var reason Reason
+		if all := r.Unproven(); len(all) > 0 {
+			reason = all[0]
+		}
+		return fmt.Errorf("no decision was proven; for %d of %d the reason is: %s", reason.Count, len(r.Results), reason.Text)
+	case r.RequireCoverage && r.Coverage.Exercised < r.Coverage.ACLs:
+		return fmt.Errorf("%s, and --require-coverage needs all", r.Coverage)
+	case r.RequireCoverage && r.Coverage.ACLs == 0:
+		return fmt.Errorf("%s has no ACLs, and --require-coverage needs some", r.File)
+	}
+	return nil
+}
+
+// Reason is why decisions are unproven, and how many.
+type Reason struct {
+	Text  string
+	Count int
+}
+
+// Unproven returns the reasons of the unproven decisions, the most frequent first.
+func (r *Run) Unproven() []Reason {
+	counts := map[string]int{}
+	for i := range r.Results {
+		if r.Results[i].Outcome == Unproven {
+			counts[r.Results[i].Why]++
+		}
+	}
+	var all []Reason
+	for _, text := range slices.Sorted(maps.Keys(counts)) {
+		all = append(all, Reason{text, counts[text]})
+	}
+	slices.SortStableFunc(all, func(a, b Reason) int { return cmp.Compare(b.Count, a.Count) })
+	return all
+}
+
+// Tally counts results by their outcomes.
+func Tally(results []Result) map[Outcome]int {
+	n := map[Outcome]int{}
+	for i := range results {
+		n[results[i].Outcome]++
+	}
+	return n
+}

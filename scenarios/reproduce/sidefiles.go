@@ -1,0 +1,138 @@
+package reproduce
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// File is a lab file or one of its side files.
+type File struct {
+	Name    string // without a directory: all files of a lab are in one
+	Content []byte
+}
+
+// The size up to which a lab is one file: half of what package topology reads, which leaves room for edits.
+const (
+	maxInlineBytes = 256 << 10
+	maxInlineRows  = 2000
+)
+
+// Files returns the lab file, under the given name, and then its side files. A large lab keeps its ACLs, users and expectations
+// in JSON-lines files that are named after the lab file. Files reads its result back, and returns an error if it cannot be used.
+func (s *Setup) Files(name string) ([]File, error) {
+	files := []File{{Name: name}}
+	if len(s.Expect)+len(s.Rules)+len(s.Omitted) <= maxInlineRows {
+		files[0].Content = s.YAML()
+	}
+	if n := len(files[0].Content); n == 0 || n > maxInlineBytes {
+		side, err := s.sideFiles(strings.TrimSuffix(name, filepath.Ext(name)))
+		if err != nil {
+			return nil, err
+		}
+		names := map[string]string{}
+		for _, f := range side {
+			files, names[f.key] = append(files, f.File), f.Name
+		}
+		files[0].Content = s.yaml(names)
+	}
+	if s.RulesFile != "" { // relative to a directory that only the caller knows
+		return files, nil
+	}
+	if err := readBack(files); err != nil {
+		return nil, fmt.Errorf("the lab file for these ACLs cannot be used:\n%w", err)
+	}
+	return files, nil
+}
+
+// sideFile is a file and the key of the lab file that names it.
+type sideFile struct {
+	File
+
+	key string
+}
+
+func (s *Setup) sideFiles(base string) ([]sideFile, error) {
+	var files []sideFile
+	var errs []error
+	add := func(key, suffix string, write func(*bytes.Buffer) error) {
+		var b bytes.Buffer
+		if errs = append(errs, write(&b)); b.Len() > 0 {
+			files = append(files, sideFile{File{base + suffix + ".jsonl", b.Bytes()}, key})
+		}
+	}
+	acls := func(all []acl.Binding) func(*bytes.Buffer) error {
+		return func(b *bytes.Buffer) error { return aclfile.Write(b, aclfile.JSONLines, all) }
+	}
+	if s.RulesFile == "" {
+		add("acl-file", ".acls", acls(s.Rules))
+	}
+	add("omitted-acl-file", ".omitted", acls(s.Omitted))
+	add("user-file", ".users", s.userLines)
+	add("expect-file", ".expect", s.expectLines)
+	return files, errors.Join(errs...)
+}
+
+func (s *Setup) userLines(b *bytes.Buffer) error {
+	type line struct {
+		Name  string `json:"name"`
+		DN    string `json:"dn,omitempty"`
+		Login string `json:"login,omitempty"`
+	}
+	e := json.NewEncoder(b)
+	for _, u := range s.Users {
+		if err := e.Encode(line{u.Name, u.DN, u.Login}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Setup) expectLines(b *bytes.Buffer) error {
+	e := json.NewEncoder(b)
+	for i := range s.Expect {
+		r := &s.Expect[i]
+		line := topology.FileExpectation{
+			Principal: r.Principal, From: r.From.String(), Resource: resourceText(r.Type, r.Name), Listener: r.Listener,
+			Operations: map[string]topology.Text{},
+		}
+		for _, c := range r.Cells {
+			line.Operations[c.Operation.String()] = topology.Text(c.text())
+		}
+		if err := e.Encode(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readBack reads the files as check will, from a temporary directory.
+func readBack(files []File) (err error) {
+	dir, err := os.MkdirTemp("", "brokerlab-init-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	for _, f := range files {
+		if err = os.WriteFile(filepath.Join(dir, f.Name), f.Content, 0o600); err != nil {
+			return err
+		}
+	}
+	lab, err := topology.Load(filepath.Join(dir, files[0].Name))
+	if err != nil {
+		return err
+	}
+	book, err := Open(lab)
+	if err != nil {
+		return err
+	}
+	return book.LogIns(lab.Users)
+}

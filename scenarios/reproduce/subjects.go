@@ -1,0 +1,246 @@
+package reproduce
+
+import (
+	"iter"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/principal"
+)
+
+// maxSamples bounds the subjects that are tried for one mapping rule and name.
+const maxSamples = 300
+
+// subjectFor returns a certificate subject, as Kafka prints it, that the rules map to name; "" if none was found.
+func subjectFor(rules *principal.Rules, name string) string {
+	maps := func(text string) string {
+		subject, err := principal.Canonical(text)
+		if err != nil {
+			return ""
+		}
+		if mapped, err := rules.Map(subject); err != nil || mapped != name {
+			return ""
+		}
+		return subject
+	}
+	for _, text := range []string{name, "CN=" + escapeDN(name)} {
+		if subject := maps(text); subject != "" {
+			return subject
+		}
+	}
+	for _, rule := range rules.List() {
+		for text := range inversions(rule, name) {
+			if subject := maps(text); subject != "" {
+				return subject
+			}
+		}
+	}
+	return ""
+}
+
+// sampleSubjects yields subjects, as Kafka prints them, that contain word and that a rule may match.
+func sampleSubjects(rules *principal.Rules, word string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if !yield("CN=" + word) {
+			return
+		}
+		for _, rule := range rules.List() {
+			pattern := syntaxOf(rule)
+			if pattern == nil {
+				continue
+			}
+			for _, text := range slices.Concat(samples(pattern, map[int]string{1: word}), samples(pattern, nil)) {
+				if subject, err := principal.Canonical(text); err == nil && !yield(subject) {
+					return
+				}
+			}
+		}
+	}
+}
+
+var dnSpecial = regexp.MustCompile(`[,+"\\<>;=#]`)
+
+func escapeDN(text string) string { return dnSpecial.ReplaceAllString(text, `\$0`) }
+
+// syntaxOf returns the pattern of a rule, or nil for DEFAULT.
+func syntaxOf(rule principal.Rule) *syntax.Regexp {
+	if rule.Default {
+		return nil
+	}
+	pattern, err := syntax.Parse(rule.Pattern.String(), syntax.Perl)
+	if err != nil {
+		return nil
+	}
+	return pattern
+}
+
+// inversions yields texts that a rule may map to name: samples of its pattern, with the groups that the replacement prints
+// filled from the name.
+func inversions(rule principal.Rule, name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		pattern := syntaxOf(rule)
+		if pattern == nil || rule.Lower && name != strings.ToLower(name) || rule.Upper && name != strings.ToUpper(name) {
+			return
+		}
+		for _, spelling := range slices.Compact([]string{strings.ToLower(name), name, strings.ToUpper(name)}) {
+			if spelling != name && !rule.Lower && !rule.Upper {
+				continue
+			}
+			groups, ok := groupsOf(rule, pattern, spelling)
+			if !ok {
+				continue
+			}
+			for _, text := range samples(pattern, groups) {
+				if !yield(text) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// replacementPart matches an escaped character, a reference to a group, or other text in Java's replacement syntax.
+var replacementPart = regexp.MustCompile(`(?s)\\(.)|\$(\d)|\$\{(\w+)\}|([^\\$]+)`)
+
+// groupsOf returns what the groups of a rule's pattern must match for its replacement to be name.
+func groupsOf(rule principal.Rule, pattern *syntax.Regexp, name string) (map[int]string, bool) {
+	var expression strings.Builder
+	for _, part := range replacementPart.FindAllStringSubmatch(rule.Replacement, -1) {
+		if literal := part[1] + part[4]; literal != "" {
+			expression.WriteString("(?i:" + regexp.QuoteMeta(literal) + ")")
+			continue
+		}
+		number, err := strconv.Atoi(part[2])
+		if err != nil {
+			number = rule.Pattern.SubexpIndex(part[3])
+		}
+		group := findGroup(pattern, number)
+		if group == nil {
+			return nil, false
+		}
+		expression.WriteString("(?P<group" + strconv.Itoa(number) + ">" + group.String() + ")")
+	}
+	inverse, err := regexp.Compile(`\A` + expression.String() + `\z`)
+	if err != nil {
+		return nil, false
+	}
+	match := inverse.FindStringSubmatch(name)
+	groups := map[int]string{}
+	for i := range match {
+		if number, err := strconv.Atoi(strings.TrimPrefix(inverse.SubexpNames()[i], "group")); err == nil {
+			groups[number] = match[i]
+		}
+	}
+	return groups, match != nil
+}
+
+// findGroup returns the expression inside a capturing group; group 0 is the whole pattern.
+func findGroup(p *syntax.Regexp, number int) *syntax.Regexp {
+	switch {
+	case number == 0:
+		return p
+	case p.Op == syntax.OpCapture && p.Cap == number:
+		return p.Sub[0]
+	}
+	for _, sub := range p.Sub {
+		if found := findGroup(sub, number); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// samples returns short texts in the shape of a pattern, with the given groups filled in. Not all of them match.
+func samples(p *syntax.Regexp, groups map[int]string) []string {
+	if whole, ok := groups[0]; ok {
+		return []string{whole}
+	}
+	switch p.Op { //nolint:exhaustive // the others match the empty text
+	case syntax.OpLiteral:
+		return []string{string(p.Rune)}
+	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return []string{character(p)}
+	case syntax.OpCapture:
+		if text, ok := groups[p.Cap]; ok {
+			return []string{text}
+		}
+		return samples(p.Sub[0], groups)
+	case syntax.OpStar, syntax.OpPlus, syntax.OpQuest, syntax.OpRepeat:
+		return repeated(p, groups)
+	case syntax.OpAlternate:
+		var all []string
+		for _, sub := range p.Sub {
+			all = append(all, samples(sub, groups)...)
+		}
+		return all
+	case syntax.OpConcat:
+		return concatenated(p.Sub, groups)
+	}
+	return []string{""}
+}
+
+// repeated returns samples of a repetition. A gap such as .* may stand for nothing, a value, or whole attributes.
+func repeated(p *syntax.Regexp, groups map[int]string) []string {
+	once := samples(p.Sub[0], groups)
+	switch {
+	case p.Op == syntax.OpRepeat && p.Min > 0:
+		return []string{strings.Repeat(once[0], p.Min)}
+	case p.Op != syntax.OpPlus:
+		once = append([]string{""}, once...)
+	}
+	if p.Op != syntax.OpQuest && len(p.Sub[0].Sub) == 0 && inClass(p.Sub[0], ',') {
+		return append(once, ",OU=x", "OU=x,", "OU=x")
+	}
+	return once
+}
+
+// concatenated returns samples of a sequence. While there is a choice it drops texts that cannot begin a subject.
+func concatenated(parts []*syntax.Regexp, groups map[int]string) []string {
+	all := []string{""}
+	for _, part := range parts {
+		ends := samples(part, groups)
+		var longer []string
+		for _, start := range all {
+			for _, end := range ends {
+				longer = append(longer, start+end)
+			}
+		}
+		if usable := slices.DeleteFunc(slices.Clone(longer), hasEmptyPart); len(usable) > 0 {
+			longer = usable
+		}
+		all = longer[:min(len(longer), maxSamples)]
+	}
+	return all
+}
+
+func hasEmptyPart(text string) bool {
+	return strings.Contains(text, "=,") || strings.Contains(text, ",,")
+}
+
+// character returns a character of a class, a letter or digit if there is one.
+func character(p *syntax.Regexp) string {
+	for _, c := range "xX1 " {
+		if inClass(p, c) {
+			return string(c)
+		}
+	}
+	if len(p.Rune) == 0 {
+		return ""
+	}
+	return string(p.Rune[0])
+}
+
+func inClass(p *syntax.Regexp, c rune) bool {
+	if p.Op != syntax.OpCharClass {
+		return p.Op == syntax.OpAnyChar || p.Op == syntax.OpAnyCharNotNL
+	}
+	for bounds := range slices.Chunk(p.Rune, 2) {
+		if bounds[0] <= c && c <= bounds[1] {
+			return true
+		}
+	}
+	return false
+}

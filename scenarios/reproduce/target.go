@@ -1,0 +1,57 @@
+package reproduce
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// Retarget returns the lab with each of its brokers replaced by a product: brokerlab's broker, or a release of Apache Kafka.
+// It refuses a lab in which brokerlab brokers share an engine or are proxies, and a Kafka cluster that would become such brokers.
+func Retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
+	changed := *lab
+	changed.Nodes = slices.Clone(lab.Nodes)
+	for i := range changed.Nodes {
+		n := &changed.Nodes[i]
+		if !n.Serves() || n.Kind == topology.Broker && !product.IsKafka() {
+			continue
+		}
+		if n.Fronts() || n.Cluster != "" && !product.IsKafka() {
+			return nil, fmt.Errorf("node %s is part of a cluster and cannot be replaced by %s: change the lab file instead", n.Name, product.Title())
+		}
+		config := map[string]topology.Text{}
+		for key, value := range n.Config {
+			config[key] = topology.Text(value)
+		}
+		if n.Release != "" {
+			config["metadata.version"] = topology.Text(n.Release)
+		}
+		replaced := product.Node(config, nil)
+		n.Kind, n.Version, n.Release, n.Home, n.Config = replaced.Kind, replaced.Version, replaced.Release, "", map[string]string{}
+		for key, value := range replaced.Config {
+			n.Config[key] = string(value)
+		}
+	}
+	return &changed, nil
+}
+
+// LabNotes says where the broker of a seeded lab is known to differ from the lab file.
+func (b *Book) LabNotes() []string {
+	var notes []string
+	release, _, _ := strings.Cut(b.Node.Version, "-")
+	version, err := kafkaversion.ForFiles(release, nil)
+	if n := acl.CountCIDR(b.acls); err == nil && !version.CIDR && n > 0 {
+		notes = append(notes, fmt.Sprintf("ACLs with CIDR hosts (%d) match no client on Kafka %s: "+
+			"lab init --kafka-version %s writes the expectations for this release", n, release, release))
+	}
+	if b.foreign > 0 {
+		notes = append(notes, fmt.Sprintf("the lab was already up, and has ACLs that are not in the lab file (%d): "+
+			"the results include their effect. Run brokerlab lab down first to check the file alone", b.foreign))
+	}
+	return notes
+}
