@@ -122,12 +122,16 @@ func (e *PropertyError) Unwrap() error { return e.Err }
 //
 // The error joins all problems, each a [*PropertyError] with its file, line and
 // key; a file that is not a broker configuration, such as an environment file or an
-// empty one, is one error that says what it seems to be. Key and trust stores are loaded, so that a broker made of the result does
+// empty one without overrides, is one error that says what it seems to be.
+// Key and trust stores are loaded, so that a broker made of the result does
 // not find out later that one is missing. Values of passwords are in no error.
 func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 	l := &loading{settings: map[string]setting{}}
 	if path != "" {
-		if err := l.readFile(path); err != nil {
+		err := l.readFile(path)
+		if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty && len(overrides) > 0 {
+			l.warnings = append(l.warnings, l.file+" has no properties: only the overrides and the defaults apply")
+		} else if err != nil {
 			return nil, err
 		}
 	}

@@ -325,7 +325,6 @@ func TestAFileOfAnotherKindNeverMakesAnOpenBroker(t *testing.T) {
 	for text, want := range map[string]string{
 		"KAFKA_LISTENERS=SASL_PLAINTEXT://127.0.0.1:9092\nKAFKA_SUPER_USERS=User:alice\n": "an environment file",
 		"security.protocol=SSL\nssl.truststore.location=ca.jks\n":                         "a client's properties",
-		"# nothing\n":        "empty",
 		"\xff\xfen\x00o\x00": "UTF-16",
 	} {
 		c, err := broker.LoadConfig(write(t, text), []string{"listeners=PLAINTEXT://127.0.0.1:0"}, false)
@@ -364,5 +363,16 @@ func TestALineThatFellOutOfASecretIsNotShown(t *testing.T) {
 	c := load(t, "node.id=1\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBg+kqhkiG9w0\n")
 	if len(c.Warnings) != 1 || strings.Contains(c.Warnings[0], "MIIE") || !strings.HasPrefix(c.Warnings[0], "server.properties:3: ") {
 		t.Errorf("Warnings = %q, want line 3 without its text", c.Warnings)
+	}
+}
+
+func TestAnEmptyFileIsAConfigurationOnlyWithOverrides(t *testing.T) {
+	t.Parallel()
+	if _, err := broker.LoadConfig(write(t, "# nothing\n"), nil, false); err == nil || !strings.Contains(err.Error(), "empty") {
+		t.Errorf("LoadConfig = %v, want an error that says empty", err)
+	}
+	c, err := broker.LoadConfig(os.DevNull, []string{"node.id=7"}, false)
+	if err != nil || c.NodeID != 7 || len(c.Warnings) == 0 {
+		t.Errorf("LoadConfig = %+v, %v, want node 7 and a warning", c, err)
 	}
 }
