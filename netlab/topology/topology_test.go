@@ -30,7 +30,7 @@ func TestBrokerGetsFourListenersAndAnAddressOfEachFamily(t *testing.T) {
 	if diff := cmp.Diff(want, lab.Nodes, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
-	if got, want := fmt.Sprint(lab.Users), "[{admin admin-secret } {alice alice-secret } {bob bob-secret }]"; got != want {
+	if got, want := fmt.Sprint(lab.Users), "[{admin admin-secret  } {alice alice-secret  } {bob bob-secret  }]"; got != want {
 		t.Errorf("users = %s, want %s", got, want)
 	}
 }
@@ -191,7 +191,7 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 			"4:3: principal is missing", "4:3: resource is missing", "4:3: operation is missing",
 			`5:4: principal "alice"`, `5:22: unknown operation "REED": did you mean "READ"?`, `5:39: unknown resource type "topik": did you mean "TOPIC"?`,
 			`5:58: unknown permission "no"`, `5:74: unknown pattern "glob"`,
-			`6:41: resource "Topic" has no name`, "7:54: the only name of the cluster is kafka-cluster", "8:1: read rules: ",
+			`6:41: resource "Topic" has no name`, "7:54: the only name of the cluster is kafka-cluster", "8:1: read acl-file: ",
 		}},
 		{"expectations", "name: x\nnodes: {b: {kind: broker}}\nsubnets: {s: {cidr: 10.1.0.0/24}}\nacls: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]\nexpect:\n- {}\n- {principal: 'User:a', from: 10.2.0.1, resource: 'Topic:t', listener: SLL, operations: {READ: maybe, WRITE: allow 2, CREATE: deny x, TWO_PHASE_COMMIT: deny}}\n- {principal: 'User:a', from: ten, resource: 'Group:g', operations: {WRITE: deny}}", []string{
 			"6:3: principal is missing", "6:3: resource is missing", "6:3: from is missing", "6:3: operations is missing",
