@@ -118,7 +118,7 @@ func needPython(t *testing.T) {
 // kafkaVersions are the versions of Apache Kafka that an example or a guide names.
 func kafkaVersions(text string) []string {
 	var all []string
-	for _, m := range regexp.MustCompile(`(?:version: |--version |kafka path )(\d+\.\d+\.\d+)`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`(?:version: |--version |kafka path |--target kafka:)(\d+\.\d+\.\d+)`).FindAllStringSubmatch(text, -1) {
 		all = append(all, m[1])
 	}
 	slices.Sort(all)
