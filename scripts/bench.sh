@@ -18,6 +18,7 @@ bench ./broker AuthorizedRequest 5000x
 bench ./broker/internal/metadata Rules 1x
 bench ./broker/internal/metadata Join 3x
 bench ./broker/internal/metadata Propagation 1000x
+[ "$(id -u)" != 0 ] || bench ./scenarios/reproduce . 1x
 [ "$(id -u)" != 0 ] || bench ./bpf/sockacct . 40x
 
 echo

@@ -60,7 +60,8 @@ func readLines[T any](r *resolver, key, path string, limit int, use func(at *res
 		if len(text) == 0 {
 			continue
 		}
-		if entries++; entries > limit {
+		entries++
+		if entries > limit {
 			at.at("", "%s has more than %d entries", key, limit)
 			break
 		}

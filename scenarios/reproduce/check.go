@@ -132,10 +132,7 @@ func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) 
 	for range parallel {
 		workers.Go(func() {
 			for rows := range queue {
-				s, err := p.take(&b.Rows[rows[0]])
-				if err != nil {
-					s = &seat{err: err}
-				}
+				s := sit(p, &b.Rows[rows[0]])
 				for _, i := range rows {
 					b.askRow(ctx, p, s, i, results[first[i]:])
 					if n := done.Add(int64(len(b.Rows[i].Cells))); progress != nil {
@@ -178,6 +175,15 @@ func (b *Book) bySeat() [][]int {
 		all[n] = append(all[n], i)
 	}
 	return all
+}
+
+// sit takes a seat, or one at which nothing can be asked.
+func sit(p place, r *Row) *seat {
+	s, err := p.take(r)
+	if err != nil {
+		return &seat{err: err}
+	}
+	return s
 }
 
 // unprovenError says why a cell cannot be proven.

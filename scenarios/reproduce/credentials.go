@@ -3,6 +3,7 @@ package reproduce
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -107,7 +108,7 @@ func unknownOn(l principal.Listener, taken map[string]bool) (identity, bool) {
 	for i := 1; i <= tries; i++ {
 		word := "stranger"
 		if i > 1 {
-			word += fmt.Sprint(i)
+			word += strconv.Itoa(i)
 		}
 		if l.SASL() && !taken["User:"+word] {
 			return identity{principal.Credential{User: word}, "User:" + word, l.Name}, true

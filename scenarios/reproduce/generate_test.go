@@ -101,9 +101,9 @@ func (g *generated) generateListeners() {
 	g.lines = append(g.lines, "listener.name.internal.ssl.client.auth=required", "listener.name.internal.ssl.principal.mapping.rules=DEFAULT",
 		"inter.broker.listener.name=INTERNAL", "sasl.mechanism.inter.broker.protocol=PLAIN",
 		"controller.listener.names=CONTROLLER", "sasl.mechanism.controller.protocol=PLAIN")
-	jaas := `org.apache.kafka.common.security.plain.PlainLoginModule required username="kafka" password="secret"`
+	jaas := []string{`org.apache.kafka.common.security.plain.PlainLoginModule required username="kafka" password="secret"`}
 	for _, name := range g.names {
-		jaas += ` "user_` + strings.ReplaceAll(name, `\`, `\\`) + `"="secret"`
+		jaas = append(jaas, `"user_`+strings.ReplaceAll(name, `\`, `\\`)+`"="secret"`)
 	}
 	var listeners, advertised, protocols []string
 	for _, l := range append(slices.Clone(g.listeners), generatedListener{"CONTROLLER", "SASL_PLAINTEXT", "PLAIN", 9090}) {
@@ -112,7 +112,7 @@ func (g *generated) generateListeners() {
 		protocols = append(protocols, l.name+oneOf(g, ":", ": ")+l.protocol)
 		entry := "org.apache.kafka.common.security.scram.ScramLoginModule required"
 		if l.mechanism == "PLAIN" {
-			entry = jaas
+			entry = strings.Join(jaas, " ")
 		}
 		g.set("listener.name."+strings.ToLower(l.name+"."+l.mechanism)+".sasl.jaas.config", javaprops.EscapeValue(entry+";"))
 	}

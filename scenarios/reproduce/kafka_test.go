@@ -36,6 +36,7 @@ func TestExplainTheLabAndKafkaAgree(t *testing.T) {
 
 func TestLongExplainTheLabAndKafkaAgree(t *testing.T) {
 	testenv.Long(t, "starts Kafka 60 times")
+	t.Parallel()
 	for seed := range uint64(30) {
 		for _, version := range []string{"4.4.0", "4.3.0"} {
 			t.Run(fmt.Sprintf("seed %d on %s", seed+1, version), func(t *testing.T) {
@@ -324,7 +325,8 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 			return ""
 		}
 		allowed := must(one.decision(resp))(t)
-		if counts[verdict(allowed)]++; allowed != answers[i].Allowed {
+		counts[verdict(allowed)]++
+		if allowed != answers[i].Allowed {
 			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], verdict(allowed), answers[i])
 		}
 	}

@@ -185,7 +185,8 @@ func seedSCRAM(ctx context.Context, client *kadm.Client, mechanism kadm.ScramMec
 			all = append(all, kadm.UpsertSCRAM{User: u.SASLName(), Mechanism: mechanism, Iterations: 4096, Password: u.Password})
 		}
 		answers, err := client.AlterUserSCRAMs(ctx, nil, all)
-		if err = cmp.Or(err, answers.Error()); err != nil {
+		err = cmp.Or(err, answers.Error())
+		if err != nil {
 			return err
 		}
 	}

@@ -122,7 +122,8 @@ func readBack(files []File) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	for _, f := range files {
-		if err = os.WriteFile(filepath.Join(dir, f.Name), f.Content, 0o600); err != nil {
+		err = os.WriteFile(filepath.Join(dir, f.Name), f.Content, 0o600)
+		if err != nil {
 			return err
 		}
 	}

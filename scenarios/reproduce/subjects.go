@@ -32,7 +32,7 @@ func subjectFor(rules *principal.Rules, name string) string {
 		}
 	}
 	for _, rule := range rules.List() {
-		for text := range inversions(rule, name) {
+		for _, text := range inversions(rule, name) {
 			if subject := maps(text); subject != "" {
 				return subject
 			}
@@ -77,29 +77,24 @@ func syntaxOf(rule principal.Rule) *syntax.Regexp {
 	return pattern
 }
 
-// inversions yields texts that a rule may map to name: samples of its pattern, with the groups that the replacement prints
+// inversions returns texts that a rule may map to name: samples of its pattern, with the groups that the replacement prints
 // filled from the name.
-func inversions(rule principal.Rule, name string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		pattern := syntaxOf(rule)
-		if pattern == nil || rule.Lower && name != strings.ToLower(name) || rule.Upper && name != strings.ToUpper(name) {
-			return
-		}
-		for _, spelling := range slices.Compact([]string{strings.ToLower(name), name, strings.ToUpper(name)}) {
-			if spelling != name && !rule.Lower && !rule.Upper {
-				continue
-			}
-			groups, ok := groupsOf(rule, pattern, spelling)
-			if !ok {
-				continue
-			}
-			for _, text := range samples(pattern, groups) {
-				if !yield(text) {
-					return
-				}
-			}
+func inversions(rule principal.Rule, name string) []string {
+	pattern := syntaxOf(rule)
+	if pattern == nil || rule.Lower && name != strings.ToLower(name) || rule.Upper && name != strings.ToUpper(name) {
+		return nil
+	}
+	spellings := []string{name}
+	if rule.Lower || rule.Upper {
+		spellings = []string{strings.ToLower(name), strings.ToUpper(name)}
+	}
+	var all []string
+	for _, spelling := range spellings {
+		if groups, ok := groupsOf(rule, pattern, spelling); ok {
+			all = append(all, samples(pattern, groups)...)
 		}
 	}
+	return all
 }
 
 // replacementPart matches an escaped character, a reference to a group, or other text in Java's replacement syntax.

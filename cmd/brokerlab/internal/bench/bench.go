@@ -8,6 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
+// New returns the command brokerlab bench.
 func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "bench",

@@ -271,8 +271,8 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *target) error
 }
 
 // userOf is who connects: the first user of the lab unless there is a word.
-func (o *benchTarget) userOf(lab *netlab.Lab) string {
-	if users := lab.Topology().Users; o.user == "" && len(users) > 0 {
+func (o *benchTarget) userOf(opened *netlab.Lab) string {
+	if users := opened.Topology().Users; o.user == "" && len(users) > 0 {
 		return users[0].Name
 	}
 	return o.user
@@ -308,7 +308,7 @@ func (o *benchTarget) choose(status *netlab.Status) (*netlab.NodeStatus, *netlab
 }
 
 // fromLab lets connections come from the lab's subnets.
-func (o *benchTarget) fromLab(t *target, lab *netlab.Lab, status *netlab.Status, v6 bool) error {
+func (o *benchTarget) fromLab(t *target, opened *netlab.Lab, status *netlab.Status, v6 bool) error {
 	var names []string
 	for i := range status.Subnets {
 		s := &status.Subnets[i]
@@ -324,7 +324,7 @@ func (o *benchTarget) fromLab(t *target, lab *netlab.Lab, status *netlab.Status,
 			if t.dial != nil {
 				continue
 			}
-			subnet, err := lab.Subnet(s.Name)
+			subnet, err := opened.Subnet(s.Name)
 			if err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
+// NewFleet returns the command brokerlab fleet.
 func NewFleet(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "fleet",

@@ -58,6 +58,7 @@ type JSONError struct {
 	Error   string `json:"error"`
 }
 
+// JSONErrors converts the errors of brokers for --format json.
 func JSONErrors(err error) []JSONError {
 	all := []JSONError{} // an empty list, not null
 	for _, b := range admin.BrokerErrors(err) {

@@ -143,6 +143,7 @@ func (o *OwnConnections) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, 
 	}
 }
 
+// Has reports whether a listed connection is one of this command's own.
 func (o *OwnConnections) Has(port int32) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

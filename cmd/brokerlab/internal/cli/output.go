@@ -17,6 +17,7 @@ import (
 // Format is the value of --format.
 type Format string
 
+// The values of --format.
 const (
 	FormatTable Format = "table"
 	FormatJSON  Format = "json"

@@ -21,12 +21,14 @@ type Progress struct {
 	text string
 }
 
+// NewProgress starts a progress line on w. The caller must call Stop.
 func NewProgress(w io.Writer) *Progress {
 	p := &Progress{w: w, terminal: IsTerminal(w), done: make(chan struct{})}
 	p.ended.Go(p.run)
 	return p
 }
 
+// Set replaces the text.
 func (p *Progress) Set(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,6 +67,7 @@ func (p *Progress) run() {
 	}
 }
 
+// Stop clears the line, and waits until nothing more is written.
 func (p *Progress) Stop() {
 	close(p.done)
 	p.ended.Wait()

@@ -45,6 +45,7 @@ func PrintHanging(w io.Writer, lead, text string) error {
 // Unknown is printed for what a broker does not know.
 const Unknown = "-"
 
+// Pad appends spaces to s up to width, and at least one.
 func Pad(s string, width int) string {
 	return s + strings.Repeat(" ", max(width-utf8.RuneCountInString(s), 1))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
+// NewClients returns the command brokerlab clients.
 func NewClients(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "clients",

@@ -18,6 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
+// NewCluster returns the command brokerlab cluster.
 func NewCluster(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cluster",

@@ -34,6 +34,7 @@ type connectionsOptions struct {
 	script        bool // the table is to be the KIP's, whatever brokers there are
 }
 
+// NewConnections returns the command brokerlab connections.
 func NewConnections(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "connections",

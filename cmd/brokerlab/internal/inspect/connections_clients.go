@@ -244,6 +244,7 @@ type JSONPerClient struct {
 	Errors  []cli.JSONError   `json:"errors"`
 }
 
+// JSONClientSum is the total of connections clients --format json.
 type JSONClientSum struct {
 	Clients int `json:"clients"`
 	Actual  int `json:"actual"`

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
+// NewLimits returns the command brokerlab limits.
 func NewLimits(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limits",

@@ -34,6 +34,7 @@ type checkOptions struct {
 	format          cli.Format
 }
 
+// NewCheck returns the command brokerlab check.
 func NewCheck(env cli.Env) *cobra.Command {
 	var o checkOptions
 	c := &cobra.Command{
@@ -189,7 +190,8 @@ func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *r
 		err = errors.Join(err, lab.Down(down))
 	}()
 	p.Set("creating users and ACLs")
-	if err = book.Seed(ctx, lab, file); err != nil {
+	err = book.Seed(ctx, lab, file)
+	if err != nil {
 		return nil, err
 	}
 	return book.CheckLab(ctx, lab, tell)

@@ -121,7 +121,8 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 		if r.Outcome != reproduce.Mismatch && r.Outcome != reproduce.Failed {
 			continue
 		}
-		if failures++; failures > most {
+		failures++
+		if failures > most {
 			continue
 		}
 		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, cli.Shown(r.String()))

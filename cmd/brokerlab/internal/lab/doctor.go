@@ -18,6 +18,7 @@ import (
 // ExitDegraded is doctor's exit code when something is missing.
 const ExitDegraded = 3
 
+// NewDoctor returns the command brokerlab doctor.
 func NewDoctor(env cli.Env) *cobra.Command {
 	var f cli.Format
 	c := &cobra.Command{

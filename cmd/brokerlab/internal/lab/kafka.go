@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
+// NewKafka returns the command brokerlab kafka.
 func NewKafka(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kafka",

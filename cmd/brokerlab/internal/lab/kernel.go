@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 )
 
+// NewKernel returns the command brokerlab kernel.
 func NewKernel(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kernel",

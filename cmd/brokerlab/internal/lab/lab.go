@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
+// New returns the command brokerlab lab.
 func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lab",

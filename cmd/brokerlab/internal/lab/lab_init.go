@@ -88,7 +88,8 @@ func (o *labInitOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	if err = o.write(env, files); err != nil {
+	err = o.write(env, files)
+	if err != nil {
 		return err
 	}
 	var text strings.Builder

@@ -210,6 +210,7 @@ func section(b *strings.Builder, rows [][]string) {
 	}
 }
 
+// Joined formats values as one list.
 func Joined[T fmt.Stringer](all []T) string {
 	texts := make([]string, len(all))
 	for i := range all {

@@ -55,7 +55,8 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return err
 	}
-	if err = haveKafkas(ctx, env, topo); err != nil {
+	err = haveKafkas(ctx, env, topo)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))

@@ -47,6 +47,7 @@ type runOptions struct {
 	workers, workersConfig string
 }
 
+// New returns the command brokerlab run.
 func New(env cli.Env) *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{

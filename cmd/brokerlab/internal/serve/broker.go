@@ -25,6 +25,7 @@ type brokerOptions struct {
 	json      bool
 }
 
+// NewBroker returns the command brokerlab broker.
 func NewBroker(env cli.Env) *cobra.Command {
 	var o brokerOptions
 	c := &cobra.Command{

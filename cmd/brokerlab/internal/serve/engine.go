@@ -22,6 +22,7 @@ type engineOptions struct {
 	json      bool
 }
 
+// NewEngine returns the command brokerlab engine.
 func NewEngine(env cli.Env) *cobra.Command {
 	var o engineOptions
 	c := &cobra.Command{
