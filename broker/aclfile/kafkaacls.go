@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -17,7 +18,11 @@ type listReader struct {
 	principal string // the line "ACLs for principal …" above, if any
 	block     *listBlock
 	listed    map[listKey]*listBlock
+	foreign   int // lines that are not part of a listing
 }
+
+// oldListing matches the lines of a listing by the ZooKeeper-based kafka-acls.sh of Kafka 2.x and earlier.
+var oldListing = regexp.MustCompile("^\\S.* has (Allow|Deny) permission for operations: |^Current ACLs for resource `(Topic|Group|Cluster|TransactionalId|DelegationToken):")
 
 // listBlock is a resource and the entries below it.
 type listBlock struct {
@@ -43,11 +48,20 @@ func (p *reading) kafkaACLs(text string) {
 		l.line(number, strings.Trim(line, " \t\r\n"+bom))
 	}
 	l.endBlock()
+	if l.foreign > 0 && len(p.entries) > 0 {
+		p.problems = append(p.problems, fmt.Errorf("%s: delete the lines that are not part of the listing (%d), such as prompts and log messages. "+
+			"If one is an error of kafka-acls.sh, or is cut off, list the ACLs again", p.name, l.foreign))
+	}
 }
 
 func (l *listReader) line(number int, line string) {
 	switch {
 	case line == "":
+	case !strings.HasPrefix(line, "(principal=") && oldListing.MatchString(line):
+		if l.once("old") {
+			l.refuse(number, "this is the listing of an old kafka-acls.sh, which is not supported: list the ACLs with the kafka-acls.sh of Kafka 3.0 or later, "+
+				"or read them from the cluster with --bootstrap-server")
+		}
 	case strings.HasPrefix(line, "("):
 		entry, ok := parseEntry(line)
 		switch {
@@ -67,7 +81,10 @@ func (l *listReader) line(number int, line string) {
 		l.endBlock()
 		l.principal = line
 	default:
-		l.problem(number, "is no line that kafka-acls.sh --list prints: %q", shorten(line))
+		l.foreign++
+		if l.foreign <= maxUnreadProblems {
+			l.problem(number, "is no line that kafka-acls.sh --list prints: %q", shorten(line))
+		}
 	}
 }
 
