@@ -17,10 +17,11 @@ import (
 
 // Values of [Version.Source]. That of a live cluster is "the cluster at " and its name.
 const (
-	FromFlag      = "--kafka-version"
-	FromProtocol  = "inter.broker.protocol.version"
-	FromZooKeeper = "zookeeper.connect"
-	FromDefault   = "default"
+	FromFlag       = "--kafka-version"
+	FromProtocol   = "inter.broker.protocol.version"
+	FromZooKeeper  = "zookeeper.connect"
+	FromAuthorizer = "authorizer.class.name"
+	FromDefault    = "default"
 )
 
 // Names of versions for which only a bound is known.
@@ -104,6 +105,8 @@ func ForFiles(flag string, properties map[string]string) (Version, error) {
 		return Version{Name: release, CIDR: matchesCIDR(major, minor), Known: true, Source: FromProtocol}, nil
 	case zooKeeper:
 		return Version{Name: before40, Known: true, Source: FromZooKeeper}, nil
+	case strings.HasPrefix(strings.TrimSpace(properties[FromAuthorizer]), "kafka.security.auth"): // the ZooKeeper authorizers
+		return Version{Name: before40, Known: true, Source: FromAuthorizer}, nil
 	case strings.Contains(protocol, "${"): // the value is unknown, but Kafka 4.0 removed the key
 		return Version{Name: before40, Known: true, Source: FromProtocol}, nil
 	case protocol != "":

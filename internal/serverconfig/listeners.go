@@ -112,7 +112,12 @@ func (r *reading) listeners() {
 	}
 	for _, e := range endpoints {
 		protocol, ok := protocols[e.Name]
-		if !ok && len(mapProblems) == 0 {
+		switch {
+		case ok || len(mapProblems) > 0:
+		case !r.ListenersSet:
+			r.problem(keyListeners, "not set, and %s lacks Kafka's default listener %s (a container image may derive the value): "+
+				"give it with %s listeners=NAME://:PORT,…", keyProtocolMap, e.Name, overrideFlag)
+		default:
 			r.problem(keyListeners, "no security protocol defined for listener %[1]s: add %[1]s:PROTOCOL to %[2]s", excerpt(e.Name), keyProtocolMap)
 		}
 		r.Listeners = append(r.Listeners, Listener{Listener: r.security(e.Name, protocol), Host: e.Host, Port: e.Port})

@@ -119,6 +119,9 @@ func (r *reading) resolve() (*Config, error) {
 	if strings.HasPrefix(r.SuperUsers, `"`) || strings.HasPrefix(r.SuperUsers, "'") || strings.Contains(r.SuperUsers, " #") {
 		r.warn(keySuperUsers, "in a properties file, quotes and a comment on the same line are part of the value")
 	}
+	if strings.Contains(strings.ReplaceAll(r.SuperUsers, " ", ""), ",User:") {
+		r.warn(keySuperUsers, "entries are separated by semicolons: Kafka reads a comma as part of a name")
+	}
 	allow, given := r.Properties[keyAllowEveryone]
 	if r.AllowEveryone = strings.EqualFold(allow, "true"); given && !r.AllowEveryone && !strings.EqualFold(allow, "false") {
 		r.warn(keyAllowEveryone, "Kafka reads %.40q as false (allowed: true, false)", allow)

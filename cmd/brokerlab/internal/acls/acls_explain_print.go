@@ -77,7 +77,7 @@ func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) 
 	default:
 		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses; --kafka-version sets another"}, textRow{"before 4.4", otherText(a)})
 	}
-	for _, note := range id.Notes {
+	for _, note := range a.Notes {
 		rows = append(rows, textRow{"note", cli.Shown(note)})
 	}
 	return rows
@@ -209,7 +209,7 @@ type jsonCandidate struct {
 
 func explanationOf(v kafkaversion.Version, a *aclexplain.Answer) JSONExplanation {
 	j := JSONExplanation{
-		Principal: a.Principal, Subject: a.Identity.Subject, Listener: strings.Join(a.Identity.Listeners, ","), Notes: a.Identity.Notes,
+		Principal: a.Principal, Subject: a.Identity.Subject, Listener: strings.Join(a.Identity.Listeners, ","), Notes: a.Notes,
 		Address: acl.HostText(a.Client), Operation: a.Operation.String(), ResourceType: a.Type.String(), ResourceName: a.Name,
 		Allowed: a.Allowed, Rule: a.String(), Version: versionOf(v), More: a.More,
 	}
