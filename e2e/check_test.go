@@ -178,4 +178,15 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 			t.Errorf("check %v = %d, want %d and %q:\n%s%s", test.flags, r.code, test.code, test.want, r.stdout, r.stderr)
 		}
 	}
+	head, _, _ := strings.Cut(read(t, file), "expect:")
+	other := writeFile(t, dir, "other.yaml", strings.Replace(head, "User:ann", "User:ANONYMOUS", 1)+
+		"expect: [{principal: 'User:ANONYMOUS', from: 203.0.113.1, resource: 'Topic:orders', operations: {DESCRIBE: allow}}]\n")
+	out := mustRun(t, "", path(t), "check", other, "--bootstrap-server", server, "--report-dir", dir)
+	if !strings.Contains(out, "0 of 1 ACLs exercised") || !strings.Contains(out, "the cluster does not have this ACL") || !strings.Contains(out, "came from 127.0.0.1") {
+		t.Errorf("check credits an ACL that the cluster lacks, or hides its address:\n%s", out)
+	}
+	brokerlab(t, "check", filepath.Join(dir, "missing.yaml"), "--report-dir", dir)
+	if _, err := os.Stat(filepath.Join(dir, "junit.xml")); err == nil {
+		t.Error("a run that failed to start left the report of the one before")
+	}
 }

@@ -182,7 +182,7 @@ func (h home) complete(ctx context.Context, lab *topology.Lab, o Options) (faile
 		return false, err
 	}
 	if !bytes.Equal(was, want) {
-		return false, fmt.Errorf("lab %s is up, built from another lab file: take it down first (brokerlab lab down %s)", lab.Name, lab.Name)
+		return false, fmt.Errorf("lab %s is up, built from another lab file or for another target: take it down first (brokerlab lab down %s)", lab.Name, lab.Name)
 	}
 	st, err := h.call(ctx, request{Op: opUp}, o.Progress)
 	if err != nil {

@@ -5,9 +5,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -97,5 +99,29 @@ func decodeLine(text []byte, into any) error {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("text follows the object")
 	}
-	return nil
+	return uniqueKeys(json.NewDecoder(bytes.NewReader(text)))
+}
+
+// uniqueKeys reads one value without arrays, and refuses an object with a repeated key: Decode would keep only the last.
+func uniqueKeys(d *json.Decoder) error {
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return err
+	}
+	var keys []string
+	for d.More() {
+		t, err := d.Token()
+		if err != nil {
+			return err
+		}
+		key := strings.ToLower(fmt.Sprint(t))
+		if slices.Contains(keys, key) {
+			return fmt.Errorf("the key %q is repeated", t)
+		}
+		keys = append(keys, key)
+		if err := uniqueKeys(d); err != nil {
+			return err
+		}
+	}
+	_, err := d.Token()
+	return err
 }

@@ -260,10 +260,24 @@ const (
 	HTMLFile  = "report.html"
 )
 
-// Write makes the three files in folder, which is made if it is missing.
-func (r *Report) Write(folder string) error {
+// Reset makes folder if it is missing, and removes an earlier report from it. A run that ends without a report then leaves
+// none that could be taken for its own.
+func Reset(folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
 		return fmt.Errorf("make the report's folder: %w", err)
+	}
+	for _, name := range []string{JSONFile, JUnitFile, HTMLFile} {
+		if err := os.Remove(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("remove the earlier report: %w", err)
+		}
+	}
+	return nil
+}
+
+// Write makes the three files in folder, which is made if it is missing.
+func (r *Report) Write(folder string) error {
+	if err := Reset(folder); err != nil {
+		return err
 	}
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {

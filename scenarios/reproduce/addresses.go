@@ -47,6 +47,11 @@ func survey(hosts []string) *land {
 		}
 	}
 	l := &land{example: map[netip.Prefix]netip.Addr{}, shared: len(ranges) > maxOwnSubnets}
+	for _, p := range ranges {
+		if p.Bits() > 0 {
+			ranges = append(ranges, neighbour(p))
+		}
+	}
 	for _, whole := range []string{"0.0.0.0/0", "::/0"} {
 		root := &span{prefix: netip.MustParsePrefix(whole)}
 		root.nest(ranges)
@@ -59,6 +64,17 @@ func survey(hosts []string) *land {
 		l.example[netip.Prefix{}] = a
 	}
 	return l
+}
+
+// neighbour returns a single address in the other half of the next wider range. Every range that is wider than p has it.
+func neighbour(p netip.Prefix) netip.Prefix {
+	bytes := p.Addr().AsSlice()
+	bytes[(p.Bits()-1)/8] ^= 1 << (7 - (p.Bits()-1)%8)
+	a, _ := netip.AddrFromSlice(bytes)
+	if !p.IsSingleIP() {
+		a = a.Next()
+	}
+	return netip.PrefixFrom(a, a.BitLen())
 }
 
 // within returns the classes inside a range; the zero prefix, like the host *, has all.
@@ -93,8 +109,13 @@ func (l *land) inside(p netip.Prefix) netip.Addr {
 	return netip.Addr{}
 }
 
-// outside returns a client address that is not in a range, from the narrowest range around it if possible; or the zero address.
+// outside returns a client address that is not in a range, its neighbour if possible; or the zero address.
 func (l *land) outside(p netip.Prefix) netip.Addr {
+	if p.Bits() > 0 {
+		if a, ok := l.example[neighbour(p)]; ok {
+			return a
+		}
+	}
 	for bits := p.Bits() - 1; bits >= 0; bits-- {
 		if a, ok := l.example[netip.PrefixFrom(p.Addr(), bits).Masked()]; ok {
 			return a

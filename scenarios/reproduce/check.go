@@ -1,12 +1,12 @@
 package reproduce
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -77,6 +78,10 @@ func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done
 	if err != nil {
 		return nil, err
 	}
+	release, _, _ := strings.Cut(b.Node.Version, "-")
+	if version, wrong := kafkaversion.ForFiles(release, nil); wrong == nil {
+		b.observeVersion(version)
+	}
 	return b.check(ctx, p, progress)
 }
 
@@ -108,6 +113,9 @@ func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, 
 		if one.Principal == c.Principal || one.Principal == acl.Everybody {
 			p.hosts = append(p.hosts, one.Host)
 		}
+	}
+	if err := b.observeCluster(ctx, p, strings.Join(c.Servers, ",")); err != nil {
+		return nil, err
 	}
 	return b.check(ctx, p, progress)
 }
@@ -200,7 +208,7 @@ func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Re
 			Principal: row.Principal, From: row.From, Listener: row.Listener, Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
 			Expected: verdict(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(), query: q,
 		}
-		seen, err := b.ask(ctx, p, s, q, &r.Request)
+		seen, err := b.ask(ctx, p, s, q, cell.Allow, &r.Request)
 		r.Took = time.Since(r.Started)
 		var unproven unprovenError
 		switch {
@@ -238,16 +246,22 @@ func verdict(allow bool) string {
 
 // ask finds out whether the broker allows an operation: by a request that needs it alone, or by the field in which the broker
 // says what is authorized. how is what was asked.
-func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, how *string) (bool, error) {
+func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, expected bool, how *string) (bool, error) {
 	if s.err != nil {
 		return false, s.err
 	}
-	why := b.obscured(q)
-	one := probeOf(q.Type, q.Name, q.Operation, p.node())
-	if !p.changes() && (!harmless(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs) {
-		one, why = nil, "a request for it could change the cluster"
+	one, bypass := probeOf(q.Type, q.Name, q.Operation, p.node()), b.bypassed(q)
+	var unsent string // why the request cannot be sent
+	switch {
+	case !hasProbe(q):
+		unsent = "check has no request for it"
+	case !p.changes() && (!harmless(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
+		unsent = "a request for it could change the cluster"
 	}
-	if one == nil || why != "" {
+	if bypass != "" && (!expected || unsent != "") {
+		return false, unprovenError(bypass)
+	}
+	if unsent != "" || bypass == "" && b.obscured(q) != "" {
 		bits, told, err := s.authorized(ctx, q.Type, q.Name)
 		switch {
 		case err != nil:
@@ -255,8 +269,8 @@ func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, how *stri
 		case told:
 			*how = "authorized operations"
 			return bits&(1<<q.Operation) != 0, nil
-		case one == nil || !b.redundantlyAllowed(q):
-			return false, unprovenError(cmp.Or(why, "no request shows it") + withoutDescribe)
+		case unsent != "":
+			return false, unprovenError(unsent + ", and the broker returned no authorized operations (it does so only for topics, groups and the cluster, with DESCRIBE)")
 		}
 	}
 	*how = one.name

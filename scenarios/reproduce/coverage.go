@@ -70,6 +70,10 @@ func (b *Book) Coverage(results []Result) Coverage {
 	c := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}
 	var f *finder
 	for i, one := range b.acls {
+		if gap := b.seen.inactive[one]; gap != nil {
+			c.NotExercised = append(c.NotExercised, gap.of(i+1, one))
+			continue
+		}
 		if exercised[one] {
 			c.Exercised++
 			continue
@@ -105,10 +109,10 @@ func (b *Book) exercised(results []Result) (exercised map[acl.Binding]bool, miss
 			matching = slices.DeleteFunc(matching, func(one acl.Binding) bool { return one.Principal != r.Principal })
 		}
 		for _, one := range matching {
-			switch verdict(one.Permission == acl.Allow) {
-			case r.Seen:
+			switch permission := verdict(one.Permission == acl.Allow); {
+			case permission == r.Seen && r.Seen == verdict(b.authorizer.Authorize(r.query)):
 				exercised[one] = true
-			case r.Expected:
+			case permission == r.Expected && r.Why != "":
 				missed[one] = fmt.Sprintf("its request was not observed with its permission (%s): %s", r.Outcome, r.Why)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -89,7 +90,7 @@ func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {
 		"anonymous without such a listener":     {plain, []acl.Binding{read("ANONYMOUS")}, Unmatchable, "anonymous"},
 		"a subject with spaces":                 {plain, []acl.Binding{read("CN=a, OU=b")}, Unmatchable, "CN=a,OU=b"},
 		"a bare name without mapping rules":     {mutual, []acl.Binding{read("ann")}, Unmatchable, "DEFAULT"},
-		"a group principal":                     {plain, []acl.Binding{rule("Group:developers", "*", "a")}, Unmatchable, "type User"},
+		"a group principal":                     {plain, []acl.Binding{rule("Group:developers", "*", "a")}, Unobservable, "type User"},
 		"an impossible topic":                   {plain, []acl.Binding{rule("User:ann", "*", "salaries ")}, Unmatchable, "no topic"},
 		"a host name":                           {plain, []acl.Binding{rule("User:ann", "example.com", "a")}, Unmatchable, "not an IP address"},
 		"an invalid range":                      {plain, []acl.Binding{rule("User:ann", "10.0.0.0/33", "a")}, Unmatchable, "no effect"},
@@ -97,6 +98,7 @@ func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {
 		"a meaningless operation":               {plain, []acl.Binding{on(acl.Group, "g", "User:ann", acl.Create)}, Unmatchable, "no request needs"},
 		"a loopback host":                       {plain, []acl.Binding{rule("User:ann", "127.0.0.1", "a")}, Unobservable, "loopback"},
 		"a delegation token":                    {plain, []acl.Binding{on(acl.DelegationToken, "t", "User:ann", acl.Describe)}, Unobservable, "no request for"},
+		"CREATE denied on a topic only":         {plain, []acl.Binding{deny(on(acl.Topic, "pay", "User:ops", acl.Create)), on(acl.Topic, "pay", "User:ops", acl.Describe), on(acl.Cluster, acl.ClusterName, "User:ops", acl.Create)}, Overridden, "CREATE on the cluster"},
 		"a DENY of a super user":                {plain, []acl.Binding{deny(read("kafka"))}, Overridden, "super.users"},
 		"under a wider DENY":                    {plain, []acl.Binding{read("ann"), deny(prefixed(on(acl.Topic, "ord", "User:*", acl.All)))}, Overridden, "by ACL 2"},
 	} {
@@ -129,7 +131,7 @@ func TestAnACLIsCalledOverriddenOnlyIfItAlwaysIs(t *testing.T) {
 		}
 		_, book := opened(t, productionProperties, acls...)
 		for _, gap := range book.Coverage(asExpected(book)).NotExercised {
-			b := acls[gap.Number-1]
+			b := book.Rules[gap.Number-1]
 			if gap.Kind == Overridden {
 				overridden++
 			} else if b.Name != "*" {
@@ -192,13 +194,15 @@ func TestALargeLabUsesSideFilesAndGrowsWithItsACLs(t *testing.T) {
 func TestAssumptionsAreNoted(t *testing.T) {
 	ranged := rule("User:ann", "10.0.0.0/8", "orders")
 	for properties, want := range map[string]string{
-		"listeners=SASL_SSL://:1":                                      "Kerberos (GSSAPI) is reproduced with passwords",
-		"listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=OAUTHBEARER": "OAUTHBEARER is reproduced with passwords",
-		"principal.builder.class=com.example.Teams":                    "principal.builder.class",
-		"super.users=User:ANONYMOUS":                                   "ACLs do not restrict them",
-		"node.id=1":                                                    "the cluster ignores ACLs",
-		productionProperties:                                           "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
-		productionProperties + "inter.broker.protocol.version=3.7":     "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
+		"listeners=SASL_SSL://:1":                                       "Kerberos (GSSAPI) is reproduced with passwords",
+		"listeners=SASL_SSL://:1\nsasl.enabled.mechanisms=OAUTHBEARER":  "OAUTHBEARER is reproduced with passwords",
+		"principal.builder.class=com.example.Teams":                     "principal.builder.class",
+		"super.users=User:ANONYMOUS":                                    "ACLs do not restrict them",
+		"super.users=User:a, User:b":                                    "separated by semicolons",
+		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer": "Kafka before 4.0 (from authorizer.class.name)",
+		"node.id=1":          "the cluster ignores ACLs",
+		productionProperties: "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
+		productionProperties + "inter.broker.protocol.version=3.7": "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
 	} {
 		setup, _ := opened(t, properties, ranged)
 		if notes := strings.Join(parsed(t, setup.YAML()).Notes, "\n"); !strings.Contains(notes, want) {
@@ -239,5 +243,42 @@ func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
 		if made := one.Report("check"); one.Inconclusive() == nil || made.Succeeded || made.Totals.Failed != 1 {
 			t.Errorf("%v, %+v, want an inconclusive run and a failed report", one.Inconclusive(), made.Totals)
 		}
+	}
+}
+
+func TestAdvertisedListenersAreNotDroppedSilently(t *testing.T) {
+	for _, protocols := range []string{"APPS:SSL", "APPS:SSL,PLAINTEXT:PLAINTEXT"} {
+		_, err := Plan(Source{Name: "x", Rules: []acl.Binding{rule("User:ann", "*", "a")}, Properties: map[string]string{
+			"advertised.listeners": "APPS://kafka:9093", "listener.security.protocol.map": protocols,
+		}})
+		if err == nil || !strings.Contains(err.Error(), "--override listeners=") {
+			t.Errorf("%s: %v, want an error that asks for listeners", protocols, err)
+		}
+	}
+}
+
+func TestARepeatedACLCountsOnce(t *testing.T) {
+	_, book := opened(t, productionProperties, rule("User:ann", "*", "a"), rule("User:ann", "*", "a"))
+	if c := book.Coverage(asExpected(book)); c.ACLs != 1 || c.Exercised != 1 {
+		t.Errorf("%s, want 1 of 1", c)
+	}
+}
+
+func TestWideningARangeByOneBitChangesAnExpectedDecision(t *testing.T) {
+	for host, wider := range map[string]string{"10.1.0.0/24": "10.1.0.0/23", "10.1.1.0/24": "10.1.0.0/23", "10.1.0.7": "10.1.0.6/31", "10.1.0.2/31": "10.1.0.0/30", "2001:db8:1::/64": "2001:db8:1::/63"} {
+		setup, _ := opened(t, productionProperties, rule("User:ann", host, "a"))
+		if !slices.ContainsFunc(setup.Expect, func(r Row) bool {
+			return r.Principal == "User:ann" && r.Name == "a" && acl.Matches(wider, r.From) && slices.Contains(r.Cells, Expected{Operation: acl.Read})
+		}) {
+			t.Errorf("%s: no denial is expected inside %s", host, wider)
+		}
+	}
+}
+
+func TestACIDRACLIsNotExercisedOnAReleaseThatIgnoresIt(t *testing.T) {
+	_, book := opened(t, productionProperties, rule("User:ann", "*", "a"), deny(rule("User:eve", "10.1.5.0/24", "a")))
+	book.observeVersion(kafkaversion.Version{Name: "4.3.0"})
+	if c := book.Coverage(asExpected(book)); c.Exercised != 1 || c.NotExercised[0].Kind != Unmatchable || len(book.Notes()) != 1 {
+		t.Errorf("coverage = %+v, notes = %q, want the DENY named as unmatchable", c, book.Notes())
 	}
 }

@@ -26,7 +26,7 @@ type identity struct {
 func identify(listeners []principal.Listener, name string) (identity, *Gap) {
 	kind, user, _ := acl.SplitPrincipal(name)
 	if kind != "User" {
-		return identity{}, unmatchable("Kafka's default principal builder gives every client a principal of type User")
+		return identity{}, unobservable("every client of a lab has a principal of type User; only a custom principal builder or authorizer matches other types")
 	}
 	if name == principal.Anonymous {
 		if i := slices.IndexFunc(listeners, principal.Listener.AdmitsAnonymous); i >= 0 {

@@ -64,9 +64,9 @@ func planProbes(f *finder) (*probes, []Gap) {
 	return p, gaps
 }
 
-// add plans a request, unless no response would show its decision.
+// add plans a request, unless it succeeds in spite of a denial, or has no probe.
 func (p *probes) add(r request) {
-	if r.Client.IsValid() && r.Name != "" && p.unobservable(r.Query) == "" {
+	if r.Client.IsValid() && r.Name != "" && p.bypassed(r.Query) == "" && hasProbe(r.Query) {
 		p.planned[rowKey{r.by, r.Client, r.Type, r.Name}] |= 1 << r.Operation
 	}
 }

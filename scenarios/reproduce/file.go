@@ -23,8 +23,8 @@ type Book struct {
 	Rows  []Row          // Line of each in Lines
 	Lines []int
 
-	files   []string // of each row; "" is the lab file
-	foreign int      // ACLs that Seed found at Node and that the file lacks
+	files []string // of each row; "" is the lab file
+	seen  observed
 }
 
 // mostProblems bounds the problems that one error lists.

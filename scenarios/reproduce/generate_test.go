@@ -129,12 +129,15 @@ func (g *generated) generateACLs() {
 				acl.Pattern{Type: acl.Topic, Name: oneOf(g, "app", "orders.", "o"), Kind: acl.Prefixed},
 				acl.Pattern{Type: oneOf(g, acl.Group, acl.TransactionalID), Name: oneOf(g, "app", "*"), Kind: oneOf(g, acl.Literal, acl.Prefixed)},
 				acl.Pattern{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal}),
-			Principal: "User:" + oneOf(g, "*", "ANONYMOUS", oneOf(g, g.names...), oneOf(g, g.names...), oneOf(g, g.subjects...).names[0]),
+			Principal: "User:" + oneOf(g, "*", "*", "ANONYMOUS", oneOf(g, g.names...), oneOf(g, g.names...), oneOf(g, g.subjects...).names[0]),
 			Host: oneOf(g, "*", "*", "*", "10.20.0.0/16", "10.20.99.0/24", "10.20.0.17", "0.0.0.0/0",
 				"2001:db8:20::/48", "2001:db8:20:0:0:0:0:17", "2001:db8:20::18"),
 			Permission: oneOf(g, acl.Allow, acl.Allow, acl.Allow, acl.Deny),
 		}
 		b.Operation = oneOf(g, append(operations(b.Type), acl.All, acl.All)...)
+		if b.Permission == acl.Deny && b.Principal == acl.Everybody && b.Operation == acl.All {
+			b.Host = "10.20.99.0/24" // a wider one would leave little to compare
+		}
 		if !slices.Contains(g.acls, b) {
 			g.acls = append(g.acls, b)
 		}

@@ -245,9 +245,15 @@ func (k *original) anyAddress() netip.Addr {
 	}
 }
 
-// clientsOf returns the clients to try on a listener, one without credentials among them.
+// clientsOf returns the clients to try on a listener, among them one without credentials, and a super user.
 func (k *original) clientsOf(l generatedListener) []client {
 	all := []client{{}}
+	switch {
+	case l.name == "INTERNAL" && l.protocol == "SSL":
+		all = append(all, client{subject: "/CN=kafka"})
+	case l.name == "INTERNAL":
+		all = append(all, client{user: "kafka"})
+	}
 	for _, s := range k.g.subjects {
 		switch user := oneOf(k.g, s.names...); {
 		case l.protocol == "SSL":
@@ -286,7 +292,7 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 			if b.Type != acl.Cluster {
 				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.g, "", "1")
 			}
-			if q.Operation != acl.Create && q.Operation != acl.IdempotentWrite { // other permissions allow their requests too
+			if q.Type != acl.Cluster || q.Operation != acl.Create && q.Operation != acl.IdempotentWrite { // other permissions allow their requests too
 				queries = append(queries, q)
 				rows = append(rows, []string{who, from.String(), q.Operation.String(), q.Type.String(), q.Name, l.name})
 			}

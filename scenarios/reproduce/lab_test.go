@@ -229,3 +229,23 @@ func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
 		t.Errorf("coverage = %+v, want the CIDR ACL named as having no effect", c)
 	}
 }
+
+func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
+	acls := []acl.Binding{on(acl.Cluster, acl.ClusterName, "User:ops", acl.Create), on(acl.Topic, "pay", "User:ops", acl.Describe), deny(on(acl.Topic, "pay", "User:ops", acl.Create))}
+	in, _ := initLab(t, "bypass", acls, productionProperties)
+	text := string(must(os.ReadFile(in.lab))(t))
+	for expected, want := range map[string]Outcome{"deny": Unproven, "allow": Kept} {
+		writeTo(t, "", in.lab, text+"  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {CREATE: "+expected+"}}\n")
+		var doc checked
+		if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
+			t.Fatal(err)
+		}
+		if last := doc.Results[len(doc.Results)-1]; last.Outcome != want || doc.Coverage.Exercised != 2 {
+			t.Errorf("CREATE expected as %s: %+v, %s, want %s and the DENY not exercised", expected, last, doc.Coverage, want)
+		}
+	}
+	r := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--principal", "User:ops", "--host", "10.0.0.1", "--operation", "Create", "--topic", "pay")
+	if r.ExitCode() != 0 || !strings.Contains(r.stdout, "CREATE on the cluster allows") {
+		t.Errorf("explain = %d, %s, want it allowed by the cluster's ACL", r.ExitCode(), r.stdout)
+	}
+}

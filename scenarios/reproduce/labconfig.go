@@ -2,6 +2,7 @@ package reproduce
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,15 @@ const (
 
 // takeConfig writes the settings that decide access, each listener's as they are in effect. It copies no other property, so no
 // secret reaches the lab file.
-func (s *Setup) takeConfig(config *serverconfig.Config) {
+func (s *Setup) takeConfig(config *serverconfig.Config) error {
+	if !config.ListenersSet {
+		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
+		if advertised != "" && (!strings.HasPrefix(advertised, "PLAINTEXT://") || strings.Count(advertised, "://") > 1) {
+			return errors.New("advertised.listeners names listeners, but listeners is not set (a container image may derive it): " +
+				"give it with --override listeners=NAME://:PORT,…")
+		}
+		s.note("listeners is not set: the lab has Kafka's default, one PLAINTEXT listener")
+	}
 	s.Config = map[string]string{
 		"authorizer.class.name": broker.StandardAuthorizer,
 		"super.users":           strings.TrimPrefix(strings.TrimRight(config.SuperUsers, "; ")+";User:"+adminUser, ";"),
@@ -51,6 +60,7 @@ func (s *Setup) takeConfig(config *serverconfig.Config) {
 		s.takeListener(l.Listener)
 	}
 	s.Config["listener.security.protocol.map"] = strings.Join(protocols, ",")
+	return nil
 }
 
 func (s *Setup) takeListener(l principal.Listener) {

@@ -102,7 +102,10 @@ func PlanFor(source Source, version kafkaversion.Version, warnings []string) (*S
 		}
 	}
 	s.takeACLs(source, version)
-	s.takeConfig(config)
+	err = s.takeConfig(config)
+	if err != nil {
+		return nil, err
+	}
 	config.Authorizer = broker.StandardAuthorizer
 	p, err := newPolicy(config, s.Rules, s.Omitted)
 	if err != nil {
@@ -162,14 +165,21 @@ func checkACLs(acls []acl.Binding) error {
 
 // takeACLs omits the ACLs whose host has a slash and matches no client. The lab's broker would obey or refuse them.
 func (s *Setup) takeACLs(source Source, version kafkaversion.Version) {
+	seen := make(map[acl.Binding]bool, len(source.Rules))
 	for _, b := range source.Rules {
-		if acl.IsCIDR(b.Host) && (!version.CIDR || !b.HasRange()) {
+		switch {
+		case seen[b]: // a cluster stores it once
+		case acl.IsCIDR(b.Host) && (!version.CIDR || !b.HasRange()):
 			s.Omitted = append(s.Omitted, b)
-		} else {
+		default:
 			s.Rules = append(s.Rules, b)
 		}
+		seen[b] = true
 	}
-	if len(s.Omitted) == 0 {
+	if repeated := len(source.Rules) - len(seen); repeated > 0 {
+		s.note("repeated ACLs (%d) count once", repeated)
+	}
+	if len(s.Rules) == len(source.Rules) {
 		s.RulesFile = source.RulesFile
 	}
 }

@@ -95,8 +95,6 @@ func (p *policy) reasonText(r acl.Reason) string {
 // It returns "" if the request shows the decision.
 func (p *policy) obscured(q acl.Query) string {
 	switch {
-	case q.Type == acl.Topic && q.Operation == acl.Create && q.Name == metadataTopic:
-		return "Kafka refuses to create " + metadataTopic + " before it checks ACLs"
 	case q.Type == acl.Topic && q.Operation == acl.Create && p.may(q, acl.Create, acl.Cluster, acl.ClusterName):
 		return "CREATE on the cluster is enough for every topic"
 	case q.Type == acl.Cluster && q.Operation == acl.Create && p.may(q, acl.Create, acl.Topic, probeTopic):
@@ -108,24 +106,13 @@ func (p *policy) obscured(q acl.Query) string {
 	return ""
 }
 
-// metadataTopic is the log of a KRaft cluster.
-const metadataTopic = "__cluster_metadata"
-
-// redundantlyAllowed reports whether the ACLs allow an obscured q in its own right, so that its request must succeed.
-func (p *policy) redundantlyAllowed(q acl.Query) bool {
-	return q.Name != metadataTopic && p.may(q, q.Operation, q.Type, q.Name)
-}
-
-// unobservable explains why no response shows the decision on q, or returns "".
-func (p *policy) unobservable(q acl.Query) string {
-	why := p.obscured(q)
-	if why == "" || p.redundantlyAllowed(q) || p.may(q, acl.Describe, q.Type, q.Name) {
-		return ""
+// bypassed explains why a q that its own ACLs deny succeeds all the same, or returns "". Such a denial must never pass a check.
+func (p *policy) bypassed(q acl.Query) string {
+	if why := p.obscured(q); why != "" && !p.may(q, q.Operation, q.Type, q.Name) {
+		return "the denial has no effect: " + why
 	}
-	return why + withoutDescribe
+	return ""
 }
-
-const withoutDescribe = ", and without DESCRIBE the broker does not return the authorized operations"
 
 // short is an ACL in a few words.
 func short(b acl.Binding) string {

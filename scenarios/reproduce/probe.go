@@ -88,6 +88,12 @@ func versions() *kversion.Versions {
 	return v
 }
 
+// hasProbe reports whether a request shows the decision on q.
+func hasProbe(q acl.Query) bool {
+	// Kafka refuses to create its metadata log before it checks ACLs.
+	return slices.Contains(operations(q.Type), q.Operation) && (q.Operation != acl.Create || q.Name != "__cluster_metadata")
+}
+
 // probeOf is the request that shows a decision in a lab, or nil where the operation is shown by no request of its own. It
 // changes nothing but the lab's own resources, and of them as little as can be.
 func probeOf(t acl.ResourceType, name string, op acl.Operation, node int32) *probe {

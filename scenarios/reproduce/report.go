@@ -33,7 +33,7 @@ func (r *Run) Report(title string) *report.Report {
 	total.CapturedGinkgoWriterOutput, total.StartTime = strings.Join(r.Notes, "\n"), r.Started
 	specs := []types.SpecReport{total}
 	for _, g := range r.Coverage.NotExercised {
-		one := spec(coverageSuite, "not exercised: "+g.Title(), at, types.SpecStateSkipped, g.Reason)
+		one := spec(coverageSuite, "not exercised: "+g.Title(), at, types.SpecStateSkipped, string(g.Kind)+": "+g.Reason)
 		one.StartTime = r.Started
 		specs = append(specs, one)
 	}

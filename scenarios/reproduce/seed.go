@@ -75,8 +75,9 @@ func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node,
 		return err
 	}
 	foreign, err := own.awaitRules(ctx, client)
-	if own == b.policy {
-		b.foreign = foreign
+	if foreign > 0 {
+		b.seen.note("the lab was already up, and %s has ACLs that are not in the lab file (%d): the results include their effect. "+
+			"Run brokerlab lab down first to check the file alone", node.Name, foreign)
 	}
 	return err
 }

@@ -3,10 +3,7 @@ package reproduce
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -38,20 +35,4 @@ func Retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
 		}
 	}
 	return &changed, nil
-}
-
-// LabNotes says where the broker of a seeded lab is known to differ from the lab file.
-func (b *Book) LabNotes() []string {
-	var notes []string
-	release, _, _ := strings.Cut(b.Node.Version, "-")
-	version, err := kafkaversion.ForFiles(release, nil)
-	if n := acl.CountCIDR(b.acls); err == nil && !version.CIDR && n > 0 {
-		notes = append(notes, fmt.Sprintf("ACLs with CIDR hosts (%d) match no client on Kafka %s: "+
-			"lab init --kafka-version %s writes the expectations for this release", n, release, release))
-	}
-	if b.foreign > 0 {
-		notes = append(notes, fmt.Sprintf("the lab was already up, and has ACLs that are not in the lab file (%d): "+
-			"the results include their effect. Run brokerlab lab down first to check the file alone", b.foreign))
-	}
-	return notes
 }

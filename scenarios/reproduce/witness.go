@@ -152,7 +152,7 @@ func (f *finder) outOfReach(b acl.Binding) *Gap {
 	case b.Permission == acl.Deny && f.isSuper(b.Principal):
 		return &Gap{Kind: Overridden, Reason: "the principal is in super.users, which ACLs do not restrict"}
 	case len(f.land.within(prefix)) == 0:
-		return unobservable("a lab client cannot have a loopback, link-local, multicast or reserved address")
+		return unobservable("no client of a lab file can have a loopback, link-local, multicast or reserved address")
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ type search struct {
 
 	acl        acl.Binding
 	overriding map[int]bool // numbers of DENY ACLs
-	obscured   string
+	bypass     string       // why a DENY has no effect
 }
 
 // anyAddress completes a request with an address that the ACL's host matches. It skips the range of each DENY that it meets.
@@ -194,19 +194,19 @@ func (s *search) try(r request) (ok bool, skip netip.Prefix) {
 		skip, _ = rangeOf(reason.Deciding.Host)
 		return false, skip
 	}
-	why := s.unobservable(r.Query)
+	why := s.bypassed(r.Query)
 	if why != "" {
-		s.obscured = why
+		s.bypass = why
 	}
-	return why == "" && acl.WhyNot(s.acl, r.Query) == acl.Applies, netip.PrefixFrom(r.Client, r.Client.BitLen())
+	return why == "" && hasProbe(r.Query) && acl.WhyNot(s.acl, r.Query) == acl.Applies, netip.PrefixFrom(r.Client, r.Client.BitLen())
 }
 
 func (s *search) gap() *Gap {
 	const listed = 5
 	numbers := slices.Sorted(maps.Keys(s.overriding))
 	switch {
-	case s.obscured != "":
-		return unobservable(s.obscured)
+	case s.bypass != "":
+		return &Gap{Kind: Overridden, Reason: s.bypass}
 	case len(numbers) == 0:
 		return unobservable("found no request that it matches")
 	case len(numbers) == 1:

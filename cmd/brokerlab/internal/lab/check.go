@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -100,6 +100,11 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 
 // check fills in the run and writes its report.
 func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Run) error {
+	if o.folder != "" {
+		if err := report.Reset(o.folder); err != nil {
+			return err
+		}
+	}
 	file, book, err := o.open(ctx, env, run.File)
 	if err != nil {
 		return err
@@ -107,19 +112,17 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	tell := func(done, of int) { p.Set(fmt.Sprintf("%d of %d decisions checked", done, of)) }
-	run.Notes = file.Notes
 	if o.servers != "" {
 		run.Target = "the cluster at " + o.servers
 		run.Results, err = o.checkCluster(ctx, env, book, tell)
 	} else {
 		run.Target = stage.Product{Kafka: book.Node.Version}.Title()
 		run.Results, err = o.checkLab(ctx, file, book, p, tell)
-		run.Notes = append(run.Notes, book.LabNotes()...)
 	}
 	if err != nil {
 		return err
 	}
-	run.Coverage = book.Coverage(run.Results)
+	run.Coverage, run.Notes = book.Coverage(run.Results), slices.Concat(file.Notes, book.Notes())
 	if o.folder == "" {
 		return nil
 	}
@@ -159,9 +162,6 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 		if err = checkConfigs(env, file); err == nil {
 			err = haveKafkas(ctx, env, file)
 		}
-	}
-	if err == nil && o.folder != "" {
-		err = os.MkdirAll(o.folder, 0o755) //nolint:gosec // a report is for everyone to read
 	}
 	return file, book, err
 }
@@ -205,6 +205,9 @@ func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *repr
 	name, err := o.whom(config)
 	if err != nil {
 		return nil, err
+	}
+	if config.User != "" && name != "User:"+config.User {
+		hang(env.Stderr, "warning: ", fmt.Sprintf("--principal is %s, but %s logs in as %s", name, o.config, config.User))
 	}
 	return book.CheckCluster(ctx, reproduce.Cluster{Servers: seeds, Config: config, Principal: name}, tell)
 }
