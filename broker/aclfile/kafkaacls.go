@@ -48,7 +48,7 @@ func (p *reading) kafkaACLs(text string) {
 		l.line(number, strings.Trim(line, " \t\r\n"+bom))
 	}
 	l.endBlock()
-	if l.foreign > 0 && len(p.entries) > 0 {
+	if l.foreign > 0 && len(p.entries) > 0 && !p.advised {
 		p.problems = append(p.problems, fmt.Errorf("%s: delete the lines that are not part of the listing (%d), such as prompts and log messages. "+
 			"If one is an error of kafka-acls.sh, or is cut off, list the ACLs again", p.name, l.foreign))
 	}
@@ -62,6 +62,8 @@ func (l *listReader) line(number int, line string) {
 			l.refuse(number, "this is the listing of an old kafka-acls.sh, which is not supported: list the ACLs with the kafka-acls.sh of Kafka 3.0 or later, "+
 				"or read them from the cluster with --bootstrap-server")
 		}
+	case strings.HasPrefix(line, "Are you sure you want to"):
+		l.refuse(number, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s", listInstead)
 	case strings.HasPrefix(line, "("):
 		entry, ok := parseEntry(line)
 		switch {

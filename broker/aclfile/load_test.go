@@ -247,6 +247,7 @@ func TestAFileBeyondALimitIsRefused(t *testing.T) {
 func TestAListingWithOtherLinesIsRefusedBrieflyWithANextStep(t *testing.T) {
 	for text, want := range map[string]string{
 		"Current ACLs for resource `Topic:LITERAL:orders`:\n\tUser:ann has Allow permission for operations: Read from hosts: *\n": "an old kafka-acls.sh",
+		ordersHeader + annReads + "Are you sure you want to remove ACLs:\n" + benReads:                                            "--remove",
 		ordersHeader + annReads + strings.Repeat("[2020-05-12 12:20:57,354] WARN unknown config\n", 60):                           "delete the lines that are not part of the listing (60)",
 	} {
 		_, err := Load(strings.NewReader(text), "acls.txt", "")
