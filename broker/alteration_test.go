@@ -60,8 +60,8 @@ func alterable(t *testing.T) (*broker.Broker, *strings.Replacer) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = taken.Close() })
-	free := freePort(t)
 	b := start(t, load(t, alterableProperties(stores, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")))
+	free := freePort(t) // only now: the broker could have been given the same port
 	port := func(listener string) string { return strconv.Itoa(int(b.Addr(listener).Port())) }
 	return b, strings.NewReplacer(
 		"$PLAINTEXT", port("PLAINTEXT"), "$CONTROLLER", "19311", "$SECURE", port("SECURE"), "$INTERNAL", port("INTERNAL"),

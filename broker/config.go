@@ -81,6 +81,7 @@ type Config struct {
 	Properties map[string]string // every key as given, overrides applied
 	Ignored    []string          // keys of Kafka that have no use here, sorted
 	Warnings   []string          // to be logged at the start
+	EmptyFile  bool              // the file has no properties
 }
 
 // ListenerConfig is one listener with its listener.name. overrides resolved.
@@ -121,15 +122,16 @@ func (e *PropertyError) Unwrap() error { return e.Err }
 // warnings.
 //
 // The error joins all problems, each a [*PropertyError] with its file, line and
-// key; a file that is not a broker configuration, such as an environment file or an
-// empty one without overrides, is one error that says what it seems to be.
+// key; a file that is not a broker configuration, such as an environment file,
+// is one error that says what it seems to be.
 // Key and trust stores are loaded, so that a broker made of the result does
 // not find out later that one is missing. Values of passwords are in no error.
 func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
-	l := &loading{settings: map[string]setting{}}
+	l, empty := &loading{settings: map[string]setting{}}, false
 	if path != "" {
 		err := l.readFile(path)
-		if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty && len(overrides) > 0 {
+		if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty {
+			empty = true
 			l.warnings = append(l.warnings, l.file+" has no properties: only the overrides and the defaults apply")
 		} else if err != nil {
 			return nil, err
@@ -140,6 +142,7 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 	if len(l.problems) > 0 {
 		return nil, l.joined()
 	}
+	c.EmptyFile = empty
 	return c, nil
 }
 

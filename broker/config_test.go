@@ -366,13 +366,10 @@ func TestALineThatFellOutOfASecretIsNotShown(t *testing.T) {
 	}
 }
 
-func TestAnEmptyFileIsAConfigurationOnlyWithOverrides(t *testing.T) {
+func TestAnEmptyFileLoadsWithAWarning(t *testing.T) {
 	t.Parallel()
-	if _, err := broker.LoadConfig(write(t, "# nothing\n"), nil, false); err == nil || !strings.Contains(err.Error(), "empty") {
-		t.Errorf("LoadConfig = %v, want an error that says empty", err)
-	}
 	c, err := broker.LoadConfig(os.DevNull, []string{"node.id=7"}, false)
-	if err != nil || c.NodeID != 7 || len(c.Warnings) == 0 {
+	if err != nil || c.NodeID != 7 || !c.EmptyFile || len(c.Warnings) == 0 {
 		t.Errorf("LoadConfig = %+v, %v, want node 7 and a warning", c, err)
 	}
 }

@@ -72,3 +72,9 @@ func TestARealKRaftConfigStarts(t *testing.T) {
 		return brokerlab(t, "connections", "list", "--bootstrap-server", "127.0.0.1:"+port).code == 0
 	})
 }
+
+func TestAnEmptyFileStartsNoOpenBroker(t *testing.T) {
+	if r := brokerlab(t, "broker", "--config", writeFile(t, t.TempDir(), "server.properties", "# nothing\n")); r.code != 2 || !strings.Contains(r.stderr, "is empty") {
+		t.Errorf("broker = %d, %s, want 2 and the cause", r.code, r.stderr)
+	}
+}

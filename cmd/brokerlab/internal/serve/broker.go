@@ -35,7 +35,7 @@ func NewBroker(env cli.Env) *cobra.Command {
 
 The configuration is Kafka's server.properties, by Kafka's names. Every problem of it is printed at once, with its
 place, and nothing is started then. A file that is not a broker configuration, such as an environment file, a client's
-properties or an empty file, is refused too. The log goes to standard error.
+properties or an empty file without -o, is refused too. The log goes to standard error.
 
 Exit status: 0 after a clean stop, 1 when the broker failed, 2 when it could not start.`,
 		Example: `  brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092
@@ -54,6 +54,9 @@ Exit status: 0 after a clean stop, 1 when the broker failed, 2 when it could not
 
 func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	cfg, err := broker.LoadConfig(o.config, o.overrides, o.strict) //nolint:contextcheck // the start waits for names of hosts, for a while
+	if err == nil && cfg.EmptyFile && len(o.overrides) == 0 {
+		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --config if you want the defaults", o.config)
+	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: listed("configuration cannot be used", err)}
 	}
