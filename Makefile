@@ -7,12 +7,16 @@ SUDO := $(shell [ "$$(id -u)" = 0 ] || ! command -v sudo >/dev/null 2>&1 || echo
 # Where Apache Kafka is that tests and benchmarks compare with: see make kafka.
 export BROKERLAB_KAFKA_DIR ?= $(CURDIR)/build/kafka
 # Each combination of build settings compiles all dependencies again, which takes minutes. The binary, the linter's input, the tests
-# and the programs that tests build therefore share one. Only the race detector has its own. go test does not vet: make vet does.
+# and the programs that tests build therefore share one. Only the race detector has its own. go test does not vet: the linter does.
+# Debug information is left out; build with plain go build for a debugger.
 export CGO_ENABLED ?= 0
-export GOFLAGS := $(filter-out -trimpath -vet=off,$(GOFLAGS) $(if $(GOFLAGS),,$(shell $(GO) env GOFLAGS 2>/dev/null))) -trimpath -vet=off
+SETTINGS := -trimpath -vet=off -gcflags=all=-dwarf=false
+export GOFLAGS := $(filter-out $(SETTINGS),$(GOFLAGS) $(if $(GOFLAGS),,$(shell $(GO) env GOFLAGS 2>/dev/null))) $(SETTINGS)
+# The compiler and the linter are faster with fewer garbage collections. Tests keep the default.
+FEWER_GCS := GOGC=400 GOMEMLIMIT=3GiB
 RACE := -race -trimpath=false
 # Compiles packages with their tests into the build cache.
-COMPILE := $(GO) list -export -deps -test
+COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 # With -p 1, go test runs one package at a time and compiles or links nothing beside it.
 SERIAL := -p 1 -count=1
 
@@ -38,7 +42,7 @@ build: $(BIN) ## build bin/brokerlab
 
 $(BIN): FORCE
 	@mkdir -p bin
-	CGO_ENABLED=0 $(GO) build -trimpath -o $@ ./cmd/brokerlab
+	CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o $@ ./cmd/brokerlab
 
 FORCE:
 
@@ -47,7 +51,7 @@ demo: deps build ## run the quickstart lab and its suites, print a summary and w
 
 # Only downloads run beside another part. Everything is compiled before the first test, and test parts run one after another.
 test: ## what CI runs, and how long each part took; slow tests are in test-long
-	@scripts/test.sh deps build lint+kafka+client-libraries vet fresh compat compile unit root scenarios peers e2e
+	@scripts/test.sh deps build lint+kafka+client-libraries fresh compat compile unit root scenarios peers e2e
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
@@ -63,10 +67,10 @@ ifeq ($(PKG)$(value RUN),)
 endif
 
 quick: build vet ## the two-minute subset: vet and short unit tests
-	$(GO) test -short $$(scripts/packages.sh unit)
+	$(GO) test -short $$(scripts/packages.sh unit) ./internal/arch
 
 lint: ## the lint set, with its own module file
-	$$(scripts/tool.sh golangci-lint) run ./...
+	$(FEWER_GCS) $$($(FEWER_GCS) scripts/tool.sh golangci-lint) run ./...
 
 vet: ## go vet on all packages
 	$(GO) vet ./...
