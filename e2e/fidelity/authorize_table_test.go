@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -214,9 +215,10 @@ func batchOf(kind string) []byte {
 		return nil
 	}
 	record := kmsg.Record{Length: 7, Value: []byte("v")}
+	now := time.Now().UnixMilli() // Kafka deletes older records when it first checks retention, 30 s after its start
 	batch := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: record.AppendTo(nil),
-		FirstTimestamp: 1_700_000_000_000, MaxTimestamp: 1_700_000_000_000,
+		FirstTimestamp: now, MaxTimestamp: now,
 	}
 	if kind == "transactional" {
 		batch.Attributes = 1 << 4
