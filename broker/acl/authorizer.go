@@ -62,6 +62,19 @@ func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Ope
 	return a.Index.any(principal, client, op, t)
 }
 
+// Bypass names another permission of the principal that makes Kafka serve the request for q whatever the decision on q is. It
+// returns "" if there is none.
+func (a *Authorizer) Bypass(q Query) string {
+	switch {
+	case q.Type == Topic && q.Operation == Create &&
+		a.Authorize(Query{Principal: q.Principal, Client: q.Client, Operation: Create, Type: Cluster, Name: ClusterName}):
+		return "CREATE on the cluster is enough for every topic"
+	case q.Type == Cluster && q.Operation == IdempotentWrite && a.AuthorizeByType(q.Principal, q.Client, Write, Topic):
+		return "WRITE on a topic is enough for an idempotent producer"
+	}
+	return ""
+}
+
 // AuthorizedOperations is the bit field of what a principal may do to one resource: bit n is the operation of code n.
 func (a *Authorizer) AuthorizedOperations(principal string, client netip.Addr, t ResourceType, name string) int32 {
 	var bits int32

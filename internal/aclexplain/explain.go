@@ -107,32 +107,17 @@ func (e *Explainer) Explain(q Query) Answer { return e.answer(q, e.own.Explain(q
 
 func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
 	a := Answer{Query: q, Explanation: own, Notes: slices.Clone(q.Identity.Notes)}
-	switch a.Reason = withClusterCreate(e.own, q.Query, own.Reason); {
-	case a.Allowed != own.Allowed:
-		a.Notes = append(a.Notes, "CREATE on the cluster allows creating every topic, even one on which CREATE is denied")
-	case !a.Allowed && q.Operation == acl.IdempotentWrite && e.own.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic):
-		a.Notes = append(a.Notes, "an idempotent producer works all the same: from Kafka 2.8 on, WRITE on any topic is enough")
+	if why := e.own.Bypass(q.Query); !own.Allowed && why != "" {
+		a.Notes = append(a.Notes, "the request succeeds all the same: "+why)
 	}
 	if e.other == nil {
 		return a
 	}
-	other := withClusterCreate(e.other, q.Query, e.other.Reason(q.Query))
-	if byRange(a.Reason) || byRange(other) {
+	other := e.other.Reason(q.Query)
+	if byRange(own.Reason) || byRange(other) {
 		a.Other = &other
 	}
 	return a
-}
-
-// withClusterCreate returns the reason for CREATE on the cluster if that allows a topic's creation which its own ACLs deny.
-func withClusterCreate(authorizer *acl.Authorizer, q acl.Query, own acl.Reason) acl.Reason {
-	if own.Allowed || q.Type != acl.Topic || q.Operation != acl.Create {
-		return own
-	}
-	q.Type, q.Name = acl.Cluster, acl.ClusterName
-	if cluster := authorizer.Reason(q); cluster.Allowed {
-		return cluster
-	}
-	return own
 }
 
 func byRange(r acl.Reason) bool { return r.Deciding != nil && r.Deciding.HasRange() }

@@ -292,7 +292,7 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 			if b.Type != acl.Cluster {
 				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.g, "", "1")
 			}
-			if q.Type != acl.Cluster || q.Operation != acl.Create && q.Operation != acl.IdempotentWrite { // other permissions allow their requests too
+			if q.Type != acl.Cluster || q.Operation != acl.Create { // its probe also succeeds with CREATE on all topics
 				queries = append(queries, q)
 				rows = append(rows, []string{who, from.String(), q.Operation.String(), q.Type.String(), q.Name, l.name})
 			}
@@ -307,6 +307,7 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 	var answers []struct {
 		Principal string
 		Allowed   bool
+		Notes     []string
 	}
 	if err := json.Unmarshal([]byte(r.stdout), &answers); r.ExitCode() != 2 && (err != nil || len(answers) != len(queries)) {
 		t.Fatalf("explain: exit %d: %s%s", r.ExitCode(), r.stdout, r.stderr)
@@ -332,7 +333,7 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 		}
 		allowed := must(one.decision(resp))(t)
 		counts[verdict(allowed)]++
-		if allowed != answers[i].Allowed {
+		if allowed != (answers[i].Allowed || strings.Contains(strings.Join(answers[i].Notes, " "), "succeeds all the same")) {
 			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], verdict(allowed), answers[i])
 		}
 	}

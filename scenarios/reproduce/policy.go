@@ -95,15 +95,12 @@ func (p *policy) reasonText(r acl.Reason) string {
 // It returns "" if the request shows the decision.
 func (p *policy) obscured(q acl.Query) string {
 	switch {
-	case q.Type == acl.Topic && q.Operation == acl.Create && p.may(q, acl.Create, acl.Cluster, acl.ClusterName):
-		return "CREATE on the cluster is enough for every topic"
+	case p.authorizer == nil:
+		return ""
 	case q.Type == acl.Cluster && q.Operation == acl.Create && p.may(q, acl.Create, acl.Topic, probeTopic):
 		return "CREATE on all topics is enough"
-	case q.Type == acl.Cluster && q.Operation == acl.IdempotentWrite && p.authorizer != nil &&
-		p.authorizer.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic):
-		return "WRITE on a topic is enough"
 	}
-	return ""
+	return p.authorizer.Bypass(q)
 }
 
 // bypassed explains why a q that its own ACLs deny succeeds all the same, or returns "". Such a denial must never pass a check.
