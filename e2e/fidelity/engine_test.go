@@ -108,8 +108,7 @@ func waitsInVain(t *testing.T, p *peer, file, what string) string {
 	return p.log()
 }
 
-// carriesBulk writes requests so large that they go to Kafka in halves, for longer than a session, and wants each record back once and in
-// its place.
+// carriesBulk writes large requests for longer than a SASL session, and expects each record back once and in order.
 func carriesBulk(t *testing.T, face *peer, topic string, opts ...kgo.Opt) {
 	t.Helper()
 	const partitions, burst, size = 4, 400, 16 << 10

@@ -100,3 +100,32 @@ func TestAKafkaThatLeavesAFollowerUnreadIsNotTakenToBeCutOff(t *testing.T) {
 		t.Errorf("%d bytes wait at the end, want 0", n)
 	}
 }
+
+// Kafka processes the requests of one connection in order only if each arrives whole over that connection.
+func TestALargeProduceReachesKafkaAsOneRequest(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	var whole atomic.Int32
+	cluster.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		if len(req.(*kmsg.ProduceRequest).Topics[0].Partitions) == 2 {
+			whole.Add(1)
+		}
+		return nil, nil, false
+	})
+	client := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs()}).Client(netip.AddrPort{}, "")
+	defer client.Close()
+	const requests = 20
+	for range requests {
+		req := produceOfSize(300 << 10)
+		second := kmsg.ProduceRequestTopicPartition{Partition: 1, Records: make([]byte, 300<<10)}
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, second)
+		do(t, client, req)
+	}
+	if n := whole.Load(); n != requests {
+		t.Errorf("%d of %d requests arrived with both partitions", n, requests)
+	}
+}

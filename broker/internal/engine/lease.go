@@ -71,7 +71,13 @@ func (p *leases) take(c *Client) (link, error) {
 		}
 		c.lease.link = nil
 	}
-	if l := p.pop(); l != nil {
+	for n := len(p.idle); n > 0; n = len(p.idle) {
+		l := p.idle[n-1].link
+		p.idle[n-1] = idleLink{}
+		p.idle = p.idle[:n-1]
+		if !l.alive() {
+			continue
+		}
 		c.lease.link = l
 		p.mu.Unlock()
 		return l, nil
@@ -92,25 +98,6 @@ func (p *leases) take(c *Client) (link, error) {
 	}
 	c.lease.link = l
 	return l, nil
-}
-
-// pop takes the newest idle link that is alive; nil where there is none. p.mu is held.
-func (p *leases) pop() link {
-	for n := len(p.idle); n > 0; n-- {
-		l := p.idle[n-1].link
-		p.idle = slices.Delete(p.idle, n-1, n)
-		if l.alive() {
-			return l
-		}
-	}
-	return nil
-}
-
-// takeIdle is an idle link, or nil, for who is no client; it is for giveBack.
-func (p *leases) takeIdle() link {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.pop()
 }
 
 // join gives c, for one more request, the link on which it has one in flight; nil where there is none that takes two.

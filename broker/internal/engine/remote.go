@@ -119,7 +119,6 @@ type remotePlane struct {
 	frames   wire.Buffers
 	bodies   wire.Buffers
 	pipes    pipes
-	spares   spares
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -148,7 +147,7 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	e.topics.hidden = o.Remote.Hidden
 	e.versions.Store(new(map[int16]VersionRange{}))
 	p := &remotePlane{
-		nodeID: o.NodeID, o: o.Remote, log: o.Log, learnt: e.offered, follow: e.topics.follow, spares: spares{leases: &e.leases},
+		nodeID: o.NodeID, o: o.Remote, log: o.Log, learnt: e.offered, follow: e.topics.follow,
 		dialling: make(chan struct{}, maxDialling), first: make(chan struct{}), links: map[*tcpLink]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))

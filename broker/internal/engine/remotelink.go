@@ -27,7 +27,6 @@ type tcpLink struct {
 
 	mu      sync.Mutex
 	last    *flight         // the newest request, while it has no answer
-	fork    *fork           // while requests are in flight in halves
 	ctx     context.Context // ends with the link; made with the first request
 	cancel  context.CancelFunc
 	made    *remoteConn // conn, for who closes the link
@@ -56,38 +55,19 @@ type flight struct {
 // errAlone is why a request cannot follow another.
 var errAlone = errors.New("no request is in flight")
 
-// place is where among those of its link a request may be sent.
-type place int
-
-const (
-	alone  place = iota // with none in flight
-	behind              // behind one
-	either
-)
-
 func (l *tcpLink) send(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
-	if l.sendForked(from, req, answer) {
-		return
-	}
-	if err := l.launch(&flight{from: from, req: req, answer: answer}, alone); err != nil {
+	if err := l.launch(&flight{from: from, req: req, answer: answer}, false); err != nil {
 		go answer(nil, err)
 	}
 }
 
 // follow is send behind the request in flight. False: it was not taken, and gets no answer.
-func (l *tcpLink) follow(from lessee, req *kmsg.ProduceRequest, answer func(kmsg.Response, error)) bool {
-	l.mu.Lock()
-	f := l.fork
-	l.mu.Unlock()
-	if f != nil {
-		return f.follow(from, req, answer)
-	}
-	// Behind a whole request its partitions are bound to this link, and so would be those of all that follow: it is better to wait once.
-	return !l.wouldFork(req) && l.launch(&flight{from: from, req: req, answer: answer}, behind) == nil
+func (l *tcpLink) follow(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) bool {
+	return l.launch(&flight{from: from, req: req, answer: answer}, true) == nil
 }
 
 // launch encodes a request and starts its goroutine.
-func (l *tcpLink) launch(f *flight, at place) (err error) {
+func (l *tcpLink) launch(f *flight, follows bool) (err error) {
 	p := l.plane
 	f.out, f.patience = newOutgoing(&p.frames, f.from.clientID, f.req), patience(f.req)
 	waiting := p.waiting.Add(int64(f.out.size))
@@ -96,11 +76,11 @@ func (l *tcpLink) launch(f *flight, at place) (err error) {
 	switch {
 	case l.closed:
 		err = l.why
-	case at == behind && l.last == nil:
+	case follows && l.last == nil:
 		err = errAlone
-	case at == alone && l.last != nil:
+	case !follows && l.last != nil:
 		err = errBusy
-	case waiting > maxWaiting, at == behind && waiting > maxFollowing:
+	case waiting > maxWaiting, follows && waiting > maxFollowing:
 		err = fmt.Errorf("%w: %d MB of requests wait for it", ErrUnavailable, maxWaiting>>20)
 	}
 	if err != nil {
@@ -324,16 +304,13 @@ func (l *tcpLink) shut(err error) {
 	if f := l.last; f != nil && f.sent {
 		answer, f.answer = f.answer, nil
 	}
-	made, fork := l.made, l.fork
+	made := l.made
 	if l.cancel != nil {
 		l.cancel()
 	}
 	l.mu.Unlock()
 	if made != nil {
 		_ = made.conn.Close()
-	}
-	if fork != nil {
-		fork.links[1].shut(err)
 	}
 	if answer != nil {
 		go answer(nil, unanswered(err)) // it was sent
