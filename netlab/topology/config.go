@@ -29,7 +29,8 @@ func (r *resolver) config(path string, n FileNode, node *Node) {
 	}
 }
 
-// configFile reads a server.properties file as Kafka does. An empty file adds nothing to the lab's defaults.
+// configFile reads a server.properties file as Kafka does, after converting one in UTF-16, which Kafka cannot read.
+// An empty file adds nothing to the lab's defaults.
 func (r *resolver) configFile(name string, node *Node) error {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(r.folder, name)
@@ -37,6 +38,12 @@ func (r *resolver) configFile(name string, node *Node) error {
 	content, err := javaprops.ReadFile(name)
 	if err != nil {
 		return err
+	}
+	if isUTF16(content) {
+		var line int
+		if content, line, err = decodeText(content); err != nil {
+			return fmt.Errorf("%s:%d: %w", name, line, err)
+		}
 	}
 	file, err := serverconfig.ParseFile(name, content)
 	if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty {

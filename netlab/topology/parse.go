@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/agnivade/levenshtein"
 	"github.com/goccy/go-yaml"
@@ -21,10 +20,11 @@ import (
 
 // Limits that keep a hostile file from costing more than it weighs.
 const (
-	maxFile  = 512 << 10 // bytes
-	maxLines = 10_000    // of the file: the YAML parser takes time with the square of a mapping
-	maxDepth = 16        // nesting of what is decoded; a lab file needs 4
-	maxOpen  = 64        // nesting of what the YAML parser gets, which takes time with the square of it
+	maxFile  = 512 << 10   // bytes, as UTF-8 with LF line ends
+	maxSaved = 4 * maxFile // bytes as saved: UTF-16 and CRLF each can double them
+	maxLines = 10_000      // of the file: the YAML parser takes time with the square of a mapping
+	maxDepth = 16          // nesting of what is decoded; a lab file needs 4
+	maxOpen  = 64          // nesting of what the YAML parser gets, which takes time with the square of it
 )
 
 // Load reads and resolves the lab file at path. A wrong file gives [InvalidError].
@@ -37,7 +37,7 @@ func Load(path string) (*Lab, error) {
 }
 
 // Parse reads and resolves the text of a lab file; path names it in problems, and files it names are relative to its
-// folder. A wrong text gives [InvalidError].
+// folder. The text is UTF-8, or UTF-16 with a byte order mark, with any line ends. A wrong text gives [InvalidError].
 func Parse(path string, text []byte) (*Lab, error) {
 	file, r := read(path, text)
 	if len(r.problems) > 0 && file == nil {
@@ -51,18 +51,24 @@ func Parse(path string, text []byte) (*Lab, error) {
 }
 
 // read makes a File of the text. It is nil when the text is no YAML mapping at all.
-func read(path string, text []byte) (*File, *report) {
+func read(path string, content []byte) (*File, *report) {
 	r := &report{file: path, places: map[string]place{"": {1, 1}}}
+	text := content
+	if len(content) <= maxSaved {
+		var line int
+		var err error
+		if text, line, err = decodeText(content); err != nil {
+			r.places["encoding"] = place{line, 1}
+			r.at("encoding", "%v", err)
+			return nil, r
+		}
+	}
 	if len(text) > maxFile {
 		r.at("", "is %d bytes long: a lab file has at most %d", len(text), maxFile)
 		return nil, r
 	}
 	if lines := bytes.Count(text, []byte{'\n'}); lines > maxLines {
 		r.at("", "has %d lines: a lab file has at most %d", lines, maxLines)
-		return nil, r
-	}
-	if !utf8.Valid(text) {
-		r.at("", "is not UTF-8 text")
 		return nil, r
 	}
 	if line := tooDeep(text); line > 0 {

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // Limits of one JSON-lines file.
@@ -53,12 +52,13 @@ func readLines[T any](r *resolver, key, path string, limit int, use func(at *res
 	}
 	defer file.Close() //nolint:errcheck // it is only read
 	at := &resolver{report: &report{file: path, places: map[string]place{}}}
-	lines := bufio.NewScanner(file)
+	in := newTextReader(file)
+	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxLineBytes)
 	line, entries := 1, 0
 	for ; lines.Scan() && len(at.problems) <= maxProblems; line++ {
 		at.places[""] = place{line, 1}
-		text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
+		text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff"))) // files that were joined have more marks
 		if len(text) == 0 {
 			continue
 		}
@@ -67,8 +67,8 @@ func readLines[T any](r *resolver, key, path string, limit int, use func(at *res
 			at.at("", "%s has more than %d entries", key, limit)
 			break
 		}
-		if !utf8.Valid(text) {
-			at.at("", "the line is not UTF-8: save the file as UTF-8 text")
+		if err := in.check(text); err != nil {
+			at.at("", "%v", err)
 			break
 		}
 		var value T

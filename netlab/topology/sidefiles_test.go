@@ -25,15 +25,18 @@ func withSideFiles(t *testing.T, users, expect string) (*Lab, error) {
 }
 
 func TestSideFilesAreReadAsWindowsSavesThem(t *testing.T) {
-	lab, err := withSideFiles(t, "\ufeff"+userEntry+"\r\n", "\ufeff"+expectEntry+"\r\n\r\n"+expectEntry)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(lab.Users) != 2 || lab.Users[1].SASLName() != "etl/worker1@EXAMPLE.COM" || lab.Users[1].Password != "etl-secret" {
-		t.Errorf("users = %+v, want ann and etl with its login", lab.Users)
-	}
-	if len(lab.Expect) != 2 || lab.Expect[1].Line != 3 || filepath.Base(lab.Expect[1].File) != "expect.jsonl" {
-		t.Errorf("expect = %+v, want two, the second at expect.jsonl:3", lab.Expect)
+	users := savedOnWindows(userEntry + "\n")
+	for form, expect := range savedOnWindows(expectEntry + "\n\n" + expectEntry) {
+		lab, err := withSideFiles(t, users[form], expect)
+		if err != nil {
+			t.Fatalf("%s: %v", form, err)
+		}
+		if len(lab.Users) != 2 || lab.Users[1].SASLName() != "etl/worker1@EXAMPLE.COM" || lab.Users[1].Password != "etl-secret" {
+			t.Errorf("%s: users = %+v, want ann and etl with its login", form, lab.Users)
+		}
+		if len(lab.Expect) != 2 || lab.Expect[1].Line != 3 || filepath.Base(lab.Expect[1].File) != "expect.jsonl" {
+			t.Errorf("%s: expect = %+v, want two, the second at expect.jsonl:3", form, lab.Expect)
+		}
 	}
 }
 
@@ -47,7 +50,8 @@ func TestProblemsInSideFilesNameFileAndLine(t *testing.T) {
 		{userEntry, expectEntry + expectEntry, "expect.jsonl:1:1: text follows the object"},
 		{userEntry, strings.Replace(expectEntry, "10.1.", "10.2.", 1), "expect.jsonl:1:1: 10.2.0.1 is in no subnet"},
 		{userEntry, strings.Repeat("x", maxLineBytes+1), "expect.jsonl:1:1: the line is longer"},
-		{userEntry, "\xff\xfe{", "expect.jsonl:1:1: the line is not UTF-8"},
+		{userEntry, "{\xfc", "expect.jsonl:1:1: the line is not UTF-8"},
+		{userEntry, "\xff\xfe{", "expect.jsonl:1:1: the line is not valid UTF-16"},
 		{userEntry, strings.Replace(expectEntry, `"deny"`, `"deny", "READ": "allow"`, 1), `the key "READ" is repeated`},
 		{userEntry, "\n", "expect.jsonl is empty"},
 	} {
