@@ -10,11 +10,11 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// checkConfigs prints the warnings about the broker properties of a lab to standard error. Properties that a broker would refuse
-// are an error with exit status 2.
+// checkConfigs prints the warnings about the node names and broker properties of a lab to standard error. Properties that a
+// broker would refuse are an error with exit status 2.
 func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	warnings, err := labconfig.Check(lab)
-	for _, w := range warnings {
+	for _, w := range append(lab.NameWarnings(), warnings...) {
 		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
 	}
 	if err != nil {

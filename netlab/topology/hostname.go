@@ -1,0 +1,50 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// readsAsAddress reports whether the C library or Java takes a name for an IPv4 address, and so never looks it up. Names have no
+// dots, which leaves a single 32-bit number: decimal, octal or hexadecimal. Java also reads up to 15 digits with leading zeros as
+// decimal.
+func readsAsAddress(name string) bool {
+	fits := func(digits string, base int) bool {
+		_, err := strconv.ParseUint(digits, base, 32)
+		return err == nil
+	}
+	if hex, ok := strings.CutPrefix(strings.ToLower(name), "0x"); ok {
+		return fits(hex, 16)
+	}
+	return strings.HasPrefix(name, "0") && fits(name, 8) || len(name) <= len("255.255.255.255") && fits(name, 10)
+}
+
+func addressNameText(name string) string {
+	return fmt.Sprintf("clients read the name %q as an IPv4 address, so they cannot reach the node by name: use a name such as %q", name, "node"+name)
+}
+
+// hostNames refuses the brokers that no client can use because they advertise only a name that reads as an address. A lab with
+// expectations is still of use: brokerlab check connects without a resolver.
+func (r *resolver) hostNames(lab *Lab) {
+	ownHost := func(l Listener) bool { return l.Host != "" && l.Host != "0.0.0.0" && l.Host != "::" }
+	for i := range lab.Nodes {
+		n := &lab.Nodes[i]
+		usable := !n.Serves() || len(n.Expose) > 0 || n.Config["advertised.listeners"] != "" || slices.ContainsFunc(n.Listeners, ownHost)
+		if readsAsAddress(n.Name) && !usable && len(lab.Expect) == 0 {
+			r.at("nodes."+n.Name, "%s", addressNameText(n.Name))
+		}
+	}
+}
+
+// NameWarnings returns a warning for each node that programs in the lab cannot reach by its name.
+func (l *Lab) NameWarnings() []string {
+	var warnings []string
+	for i := range l.Nodes {
+		if name := l.Nodes[i].Name; readsAsAddress(name) {
+			warnings = append(warnings, addressNameText(name))
+		}
+	}
+	return warnings
+}
