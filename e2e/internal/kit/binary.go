@@ -1,0 +1,23 @@
+package kit
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Binary returns the path of the brokerlab under test: BROKERLAB_BINARY, or else one that it builds in dir.
+func Binary(dir string) (string, error) {
+	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
+		return filepath.Abs(path)
+	}
+	path := filepath.Join(dir, "brokerlab")
+	build := exec.CommandContext(context.Background(), "go", "build", "-o", path, "github.com/brokerlab/brokerlab/cmd/brokerlab") //nolint:gosec // dir is the test's own
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build brokerlab: %w\n%s", err, out)
+	}
+	return path, nil
+}
