@@ -75,6 +75,14 @@ func (c cgroup) makeIn() error {
 // file opens the cgroup for a process to be born in.
 func (c cgroup) file() (*os.File, error) { return os.Open(string(c)) }
 
+// join moves the calling process into the cgroup.
+func (c cgroup) join() error {
+	if err := os.WriteFile(filepath.Join(string(c), "cgroup.procs"), []byte("0"), 0); err != nil {
+		return fmt.Errorf("join cgroup: %w", err)
+	}
+	return nil
+}
+
 // all lists the cgroup and those below it, the deepest first.
 func (c cgroup) all() ([]cgroup, error) {
 	var all []cgroup

@@ -3,9 +3,11 @@ package netlab
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
 
@@ -24,32 +26,15 @@ type Command struct {
 	Started func(*os.Process)
 }
 
-// Exec runs a program in the namespace of a node, a subnet or the router, with the lab's hosts, and waits for its end.
-// A program that ended with a code other than 0 gives an [exec.ExitError]. When ctx ends the program is asked to end too, and
-// killed if it has not in five seconds. A program that cannot be found gives [exec.ErrNotFound] or [os.ErrNotExist].
+// Exec runs a program in the namespace of a node, a subnet or the router, with the lab's hosts and the namespace's /sys, and
+// waits for its end. A program that ended with a code other than 0 gives an [exec.ExitError]. When ctx ends the program
+// gets SIGTERM, and SIGKILL five seconds later. A program that cannot be found gives [exec.ErrNotFound] or [os.ErrNotExist].
 func (l *Lab) Exec(ctx context.Context, in string, c Command) error {
-	if len(c.Args) == 0 {
-		return errors.New("no program to run")
-	}
-	known := in == routerName
-	for _, n := range l.nodes {
-		known = known || n.Name == in
-	}
-	if !known {
-		if _, err := l.Subnet(in); err != nil {
-			return l.noPlace(in)
-		}
-	}
-	ns, err := netns.Open(l.home.netns(in))
+	ns, group, err := l.prepareExec(in, c.Args)
 	if err != nil {
 		return err
 	}
 	defer ns.Close() //nolint:errcheck // entered for this program only
-	group := l.state.Cgroup.node(execCgroup)
-	err = group.makeIn()
-	if err != nil {
-		return err
-	}
 	into, err := group.file()
 	if err != nil {
 		return err
@@ -68,4 +53,46 @@ func (l *Lab) Exec(ctx context.Context, in string, c Command) error {
 		c.Started(cmd.Process)
 	}
 	return cmd.Wait()
+}
+
+// ReplaceProcess is [Lab.Exec] in the manner of execve(2): the program takes over the calling process, with its ID, open files and
+// terminal, so signals and the exit status need no forwarding. It returns only on failure. The process may then be in the lab's
+// cgroup, where [Down] kills it.
+func (l *Lab) ReplaceProcess(in string, args []string) error {
+	ns, group, err := l.prepareExec(in, args)
+	if err != nil {
+		return err
+	}
+	defer ns.Close() //nolint:errcheck // entered for this program only
+	path, err := exec.LookPath(args[0])
+	if err != nil {
+		return err
+	}
+	if err := group.join(); err != nil {
+		return err
+	}
+	return ns.Start(l.home.view(l.state.Lab, in), func() error {
+		return fmt.Errorf("run %s: %w", path, syscall.Exec(path, args, os.Environ())) //nolint:gosec // running what the caller says is the purpose
+	})
+}
+
+// prepareExec opens the namespace and creates the cgroup in which a program is to run.
+func (l *Lab) prepareExec(in string, args []string) (*netns.Handle, cgroup, error) {
+	if len(args) == 0 {
+		return nil, "", errors.New("no program to run")
+	}
+	if in != routerName && !slices.Contains(names(l.nodes), in) {
+		if _, err := l.Subnet(in); err != nil {
+			return nil, "", l.noPlace(in)
+		}
+	}
+	ns, err := l.home.openNetns(in)
+	if err != nil {
+		return nil, "", err
+	}
+	group := l.state.Cgroup.node(execCgroup)
+	if err := group.makeIn(); err != nil {
+		return nil, "", errors.Join(err, ns.Close())
+	}
+	return ns, group, nil
 }

@@ -16,7 +16,8 @@ import (
 
 // place is a namespace of the lab, entered by this process when first needed.
 type place struct {
-	path string
+	home home
+	name string
 	mu   sync.Mutex // guards ns
 	ns   *netns.Handle
 }
@@ -29,7 +30,7 @@ func (p *place) Netns() (*netns.Handle, error) {
 		return p.ns, nil
 	}
 	var err error
-	p.ns, err = netns.Open(p.path)
+	p.ns, err = p.home.openNetns(p.name)
 	return p.ns, err
 }
 

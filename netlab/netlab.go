@@ -360,10 +360,10 @@ func open(h home, o Options) (*Lab, error) {
 	}
 	l := &Lab{home: h, state: s, options: o}
 	for i := range s.Lab.Nodes {
-		l.nodes = append(l.nodes, &Node{lab: l, Node: s.Lab.Nodes[i], place: place{path: h.netns(s.Lab.Nodes[i].Name)}})
+		l.nodes = append(l.nodes, &Node{lab: l, Node: s.Lab.Nodes[i], place: place{home: h, name: s.Lab.Nodes[i].Name}})
 	}
 	for _, subnet := range s.Lab.Subnets {
-		l.subnets = append(l.subnets, &Subnet{lab: l, Subnet: subnet, place: &place{path: h.netns(subnet.Name)}})
+		l.subnets = append(l.subnets, &Subnet{lab: l, Subnet: subnet, place: &place{home: h, name: subnet.Name}})
 	}
 	return l, nil
 }
@@ -446,6 +446,7 @@ func (l *Lab) Inspect(ctx context.Context) (*Status, error) {
 	if err != nil {
 		return st, err
 	}
+	l.home.locateNamespaces(st)
 	st.Cuts, err = l.cuts()
 	return st, err
 }

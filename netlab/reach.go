@@ -10,7 +10,6 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -105,7 +104,7 @@ func (l *Lab) between(ctx context.Context, what, a, b string, do func(*netlink.R
 	if a == b {
 		return fmt.Errorf("%s %s and %s: want two of them", what, a, b)
 	}
-	router, err := netns.Open(l.home.netns(routerName))
+	router, err := l.home.openNetns(routerName)
 	if err != nil {
 		return err
 	}
@@ -126,7 +125,7 @@ func (l *Lab) between(ctx context.Context, what, a, b string, do func(*netlink.R
 
 // cuts is what is cut at this moment, in the order of the lab's members: the router's rules tell.
 func (l *Lab) cuts() ([]Cut, error) {
-	router, err := netns.Open(l.home.netns(routerName))
+	router, err := l.home.openNetns(routerName)
 	if err != nil {
 		return nil, nil // a lab that goes up or down has no router, and nothing that is cut
 	}

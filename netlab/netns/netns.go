@@ -184,8 +184,8 @@ type View struct {
 	Hide string
 }
 
-// Start calls start, which starts a process, on a thread of its own in the namespace; the process has mounts of its own
-// where it needs a view. The handle's own thread is free meanwhile.
+// Start calls start, which starts a process or replaces this one, on a thread of its own in the namespace. Unless the view is
+// empty, the process has private mounts, and its /sys shows the namespace's interfaces. The handle's own thread is free meanwhile.
 func (h *Handle) Start(view View, start func() error) error {
 	h.mu.RLock() // the namespace stays open
 	defer h.mu.RUnlock()
@@ -234,7 +234,7 @@ func (v View) apply() error {
 			return fmt.Errorf("bind %s over %s: %w", file, target, err)
 		}
 	}
-	return nil
+	return mountSysfs()
 }
 
 // ThreadCookie is the cookie of the namespace that the calling thread is in; for use inside [Handle.Do] and [Create].

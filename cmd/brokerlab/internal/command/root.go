@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +17,18 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 )
+
+// Main runs the command line of this process and returns the exit code. SIGINT and SIGTERM cancel the command, except lab exec:
+// its program replaces the process, and must find these signals as the caller left them.
+func Main() int {
+	ctx := context.Background()
+	if len(os.Args) < 3 || os.Args[1] != "lab" || os.Args[2] != "exec" {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer stop()
+	}
+	return Run(ctx, os.Args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr})
+}
 
 // Run executes the command line args (args[0] is the name the binary was called by) and returns the exit code:
 // 0 done, 1 failed, 2 could not run; commands document codes of their own.

@@ -3,11 +3,10 @@
 package lab
 
 import (
-	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"os/exec"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -22,13 +21,16 @@ func newLabExec(env cli.Env) *cobra.Command {
 		Long: `Run a program in the network namespace of a node or subnet, where it finds the nodes by name; there is no
 DNS. A lab's router is called router. The lab may be left out where only one is up.
 
-Exit status: that of the program; 126 when it cannot be run, 127 when it is not found, 128 and the signal's number
-when a signal ended it.`,
+As with ip netns exec, the program replaces this process: it receives every signal itself, and /sys/class/net shows the
+interfaces of the node or subnet. lab down kills the program and its children.
+
+Exit status: that of the program; 126 when it cannot be run, 127 when it is not found. If a signal ends the program, a
+shell reports 128 plus the signal's number.`,
 		Example: "  sudo brokerlab lab exec quickstart office -- kcat -L -b broker1:9092\n  sudo brokerlab lab exec broker1 -- ss -ltn",
 		Args:    cobra.MinimumNArgs(2),
-		RunE: func(c *cobra.Command, args []string) error {
+		RunE: func(_ *cobra.Command, args []string) error {
 			where, program := splitExec(args)
-			return labExec(c.Context(), env, where, program)
+			return labExec(env, where, program)
 		},
 	}
 	c.Flags().SetInterspersed(false) // flags of the program are the program's
@@ -50,7 +52,8 @@ func splitExec(args []string) (where, program []string) {
 	return args[:n], args[n:]
 }
 
-func labExec(ctx context.Context, env cli.Env, where, program []string) error {
+// labExec returns only if the program could not be started.
+func labExec(env cli.Env, where, program []string) error {
 	if err := netlab.Privileges(); err != nil {
 		return &cli.ExitError{Code: 126, Err: err}
 	}
@@ -68,31 +71,12 @@ func labExec(ctx context.Context, env cli.Env, where, program []string) error {
 	if err != nil {
 		return &cli.ExitError{Code: 126, Err: err}
 	}
-	if cli.IsTerminal(env.Stdout) { // the terminal tells the program itself; when it ends is the program's business
-		ctx = context.WithoutCancel(ctx)
+	if env.Stdout != os.Stdout { // the command runs inside another program, which must not be replaced
+		return &cli.ExitError{Code: 126, Err: errors.New("lab exec needs a process of its own")}
 	}
-	err = lab.Exec(ctx, where[1], netlab.Command{Args: program, Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr})
-	return exitOf(err)
-}
-
-// exitOf passes a program's exit status on, in the way of shells.
-func exitOf(err error) error {
-	var exit *exec.ExitError
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &exit):
-		return &cli.ExitError{Code: statusOf(exit)}
-	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
+	err = lab.ReplaceProcess(where[1], program)
+	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		return &cli.ExitError{Code: 127, Err: err}
 	}
 	return &cli.ExitError{Code: 126, Err: err}
-}
-
-// statusOf is a program's exit status as shells give it.
-func statusOf(exit *exec.ExitError) int {
-	if w, ok := exit.Sys().(syscall.WaitStatus); ok && w.Signaled() {
-		return 128 + int(w.Signal())
-	}
-	return exit.ExitCode()
 }

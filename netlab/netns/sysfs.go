@@ -1,0 +1,77 @@
+package netns
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// mountSysfs makes /sys show the interfaces of the calling thread's network namespace: a sysfs shows those of the namespace in
+// which it was mounted. The mounts below /sys, such as cgroup2, are carried over. The thread must have private mounts.
+func mountSysfs() error {
+	var old unix.Statfs_t
+	if unix.Statfs("/sys", &old) != nil || old.Type != unix.SYSFS_MAGIC {
+		return nil // there is no sysfs that could show the wrong interfaces
+	}
+	inner, err := openMountsInSysfs()
+	defer func() {
+		for _, f := range inner {
+			_ = f.Close() // a path only
+		}
+	}()
+	if err != nil {
+		return err
+	}
+	const kept = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC // statfs has the same bits
+	err = unix.Mount("sysfs", "/sys", "sysfs", uintptr(old.Flags&kept), "")
+	if errors.Is(err, unix.EPERM) { // a container may forbid it: no interfaces are better than the host's
+		if err = unix.Mount("none", "/sys/class/net", "tmpfs", kept, ""); err == nil {
+			return nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("mount /sys: %w", err)
+	}
+	for _, f := range inner {
+		from := fmt.Sprintf("/proc/thread-self/fd/%d", f.Fd())
+		err := unix.Mount(from, f.Name(), "", unix.MS_MOVE, "")
+		if errors.Is(err, unix.EINVAL) { // a user namespace cannot move the mounts that it inherited
+			err = unix.Mount(from, f.Name(), "", unix.MS_BIND|unix.MS_REC, "")
+		}
+		if err != nil && !errors.Is(err, unix.ENOENT) {
+			return fmt.Errorf("keep the mount %s: %w", f.Name(), err)
+		}
+	}
+	return nil
+}
+
+// openMountsInSysfs opens the outermost mounts below /sys, so that they can be reached once /sys is covered. The caller closes
+// them, also after an error.
+func openMountsInSysfs() ([]*os.File, error) {
+	points, err := MountsBelow("/sys")
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(points)
+	var open []*os.File
+	for _, point := range points {
+		within := func(f *os.File) bool { return strings.HasPrefix(point+"/", f.Name()+"/") }
+		if point == "/sys" || point == "/sys/devices/virtual/net" || slices.ContainsFunc(open, within) { // LXC mounts its interfaces there
+			continue
+		}
+		f, err := os.OpenFile(point, unix.O_PATH, 0)
+		if errors.Is(err, fs.ErrNotExist) { // covered by a later mount
+			continue
+		}
+		if err != nil {
+			return open, err
+		}
+		open = append(open, f)
+	}
+	return open, nil
+}
