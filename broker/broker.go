@@ -180,7 +180,7 @@ func (b *Broker) openStores(ctx context.Context) (cluster string, err error) {
 	}
 	b.engine, err = engine.Open(ctx, engine.Options{
 		Dir: b.dir.sub("data"), NodeID: b.cfg.NodeID, ClusterID: cluster, SyncWrites: b.cfg.SyncWrites,
-		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.engineConfigs(), Log: b.log,
+		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.cfg.Properties, Dynamic: b.storedConfigs(), Log: b.log,
 	})
 	if err != nil {
 		return "", fmt.Errorf("open topics: %w", err)
@@ -218,15 +218,13 @@ func newClusterLevel(name string) (int16, error) {
 	return feature.Parse(name)
 }
 
-// engineConfigs are the properties that the data plane obeys.
-func (b *Broker) engineConfigs() map[string]string {
-	obeyed := map[string]string{}
-	for _, name := range engine.Obeys() {
-		if v, ok := b.cfg.Properties[name]; ok {
-			obeyed[name] = v
-		}
+// storedConfigs returns the dynamic broker configs of an earlier run.
+func (b *Broker) storedConfigs() engine.DynamicConfigs {
+	image := b.meta.Image()
+	return engine.DynamicConfigs{
+		ClusterWide: image.Configs(metadata.Resource{Type: metadata.ResourceBroker}),
+		PerBroker:   image.Configs(metadata.Resource{Type: metadata.ResourceBroker, Name: fmt.Sprint(b.cfg.NodeID)}),
 	}
-	return obeyed
 }
 
 // openListeners binds every listener and makes what serves them.

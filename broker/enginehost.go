@@ -44,6 +44,9 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	properties, durable, err := flushed(cfg.Properties)
+	if err == nil {
+		err = engine.CheckBrokerConfigs(properties)
+	}
 	if err != nil {
 		return fmt.Errorf("engine: %w", err)
 	}

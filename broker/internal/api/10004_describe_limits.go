@@ -144,10 +144,10 @@ func limitName(l quota.Limit) string {
 func (b *brokerConfigs) setBy(listener, name string) (source, config string) {
 	var from []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 	if listener != "" {
-		from = b.synonyms(dynamicconfig.Prefix(listener)+name, false)
+		from = b.levels().Synonyms(dynamicconfig.Prefix(listener)+name, false)
 	}
 	if len(from) == 0 {
-		from = b.synonyms(name, false)
+		from = b.levels().Synonyms(name, false)
 	}
 	if len(from) == 0 {
 		return protocol.SourceDefault, ""

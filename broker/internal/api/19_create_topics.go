@@ -28,23 +28,16 @@ func createTopics() through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRespons
 		},
 		after: func(q *call, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
 			const configsFrom = 5
-			given := map[string][]kmsg.CreateTopicsRequestTopicConfig{}
-			for i := range req.Topics {
-				given[req.Topics[i].Topic] = req.Topics[i].Configs
-			}
-			configs := q.server.topicConfigs()
 			for i := range resp.Topics {
 				t := &resp.Topics[i]
-				t.Configs = []kmsg.CreateTopicsResponseTopicConfig{} // Java's admin client does not take null
-				if t.ErrorCode == 0 && t.TopicID == [16]byte{} {     // of one that was only validated: nobody will know it again
+				if t.ErrorCode == 0 && t.TopicID == [16]byte{} { // of one that was only validated: nobody will know it again
 					_, _ = rand.Read(t.TopicID[:]) // never fails
 				}
-				switch {
-				case t.ErrorCode != 0 || req.Version < configsFrom:
-				case !q.mayQuietly(acl.DescribeConfigs, acl.Topic, t.Topic):
-					t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor = kerr.TopicAuthorizationFailed.Code, -1, -1
-				default:
-					t.Configs = configs.ofNew(given[t.Topic])
+				if t.ErrorCode == 0 && req.Version >= configsFrom && !q.mayQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
+					t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = kerr.TopicAuthorizationFailed.Code, -1, -1, nil
+				}
+				if t.Configs == nil { // Java's admin client does not take null
+					t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 				}
 			}
 		},
@@ -89,21 +82,4 @@ func (q *call) uniqueTopics(req *kmsg.CreateTopicsRequest) bool {
 		return false
 	}
 	return true
-}
-
-// ofNew lists the configs of a topic that was made with those given.
-func (r resourceConfigs) ofNew(given []kmsg.CreateTopicsRequestTopicConfig) []kmsg.CreateTopicsResponseTopicConfig {
-	described := make([]kmsg.DescribeConfigsResponseResourceConfig, 0, len(given))
-	for _, g := range given {
-		c := kmsg.NewDescribeConfigsResponseResourceConfig()
-		c.Name, c.Value, c.Source = g.Name, g.Value, r.own
-		described = append(described, c)
-	}
-	var out []kmsg.CreateTopicsResponseTopicConfig
-	for _, c := range r.describe(described, nil, false, false) {
-		one := kmsg.NewCreateTopicsResponseTopicConfig()
-		one.Name, one.Value, one.Source = c.Name, c.Value, int8(c.Source)
-		out = append(out, one)
-	}
-	return out
 }

@@ -66,7 +66,6 @@ func describeConfigs(q *call, req *kmsg.DescribeConfigsRequest) {
 				break
 			}
 			resp.Resources[place] = described[i]
-			q.server.complete(&resp.Resources[place], req, &req.Resources[place])
 		}
 		answerDescribed(q, resp)
 	})
@@ -94,17 +93,6 @@ func describable(kind kmsg.ConfigResourceType) bool {
 		return true
 	default:
 		return false
-	}
-}
-
-// complete makes what the data plane said of a resource Kafka's answer.
-func (s *Server) complete(out *kmsg.DescribeConfigsResponseResource, req *kmsg.DescribeConfigsRequest, asked *kmsg.DescribeConfigsRequestResource) {
-	switch {
-	case out.ErrorCode != 0:
-	case out.ResourceType == kmsg.ConfigResourceTypeTopic:
-		out.Configs = s.topicConfigs().describe(out.Configs, asked.ConfigNames, req.IncludeSynonyms, req.IncludeDocumentation)
-	default:
-		out.Configs = s.groupConfigs().describe(out.Configs, asked.ConfigNames, req.IncludeSynonyms, req.IncludeDocumentation)
 	}
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -277,7 +278,7 @@ func (s *Server) acts(name string) bool {
 	case known.Security:
 		return true
 	case slices.Contains(engine.Obeys(), known.Name) && known.Listener == "" && known.Name != "log.cleaner.backoff.ms":
-		return !s.o.Engine.Remote()
+		return !s.o.Engine.Kafka()
 	}
 	switch known.Name {
 	case dynamicconfig.MaxConnections, dynamicconfig.ConnectionRate, dynamicconfig.MaxPerIP, dynamicconfig.PerIPOverrides, dynamicconfig.MaxSSL,
@@ -310,7 +311,7 @@ func (a *alteration) change(r *changed) error {
 	if err != nil {
 		return err
 	}
-	if err := s.refuseUnderELR(r, records); a.validateOnly || err != nil {
+	if err := cmp.Or(s.refuseUnderELR(r, records), s.refuseForSharedEngine(now, next)); a.validateOnly || err != nil {
 		prepared.Discard()
 		return err
 	}
@@ -320,6 +321,20 @@ func (a *alteration) change(r *changed) error {
 	}
 	a.finish = append(a.finish, prepared.Commit())
 	s.inForce = next
+	return nil
+}
+
+// refuseForSharedEngine refuses a new per-broker default for topics in front of brokerlab engine, which stores all partitions under
+// one set of defaults.
+func (s *Server) refuseForSharedEngine(now, next *brokerConfigs) error {
+	if !s.o.Engine.Remote() || s.o.Engine.Kafka() {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(next.perBroker)) {
+		if was, had := now.perBroker[name]; (!had || was != next.perBroker[name]) && engine.Uses(name) {
+			return invalidRequest("Cannot set %s for one broker: brokerlab engine has one value for all brokers. Set it as a cluster-wide default.", name)
+		}
+	}
 	return nil
 }
 

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -76,44 +78,8 @@ func (s *Server) brokerConfigs() *brokerConfigs {
 	}
 }
 
-// synonyms lists where a value could come from, in Kafka's order; the first is where it does.
-func (b *brokerConfigs) synonyms(name string, sensitive bool) []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym {
-	var out []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
-	add := func(from map[string]string, source kmsg.ConfigSource) {
-		for _, n := range dynamicconfig.Synonyms(name) {
-			v, set := from[n]
-			if !set {
-				continue
-			}
-			s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			s.Name, s.Source = n, source
-			if !sensitive {
-				s.Value = &v
-			}
-			out = append(out, s)
-		}
-	}
-	add(b.perBroker, kmsg.ConfigSourceDynamicBrokerConfig)
-	add(b.clusterWide, kmsg.ConfigSourceDynamicDefaultBrokerConfig)
-	add(b.static, kmsg.ConfigSourceStaticBrokerConfig)
-	for _, n := range dynamicconfig.Synonyms(name) {
-		c, ok := kafkaconfig.Lookup(n)
-		if !ok || c.Default == nil {
-			continue
-		}
-		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		s.Name, s.Source = n, kmsg.ConfigSourceDefaultConfig
-		if !sensitive {
-			s.Value = c.Default
-		}
-		out = append(out, s)
-	}
-	// Kafka begins with the config itself: log.retention.ms above log.retention.hours is none of the latter's.
-	own := slices.IndexFunc(out, func(s kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) bool { return s.Name == name })
-	if own < 0 {
-		return nil
-	}
-	return out[own:]
+func (b *brokerConfigs) levels() dynamicconfig.Levels {
+	return dynamicconfig.Levels{Static: b.static, ClusterWide: b.clusterWide, PerBroker: b.perBroker}
 }
 
 // describe lists the configs of one resource: all of this broker's, or those that are set
@@ -158,7 +124,7 @@ func (b *brokerConfigs) entry(name string, perBroker, synonyms, documentation bo
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name = name
 	out.IsSensitive = !ok || known.Sensitive()
-	all := b.synonyms(name, out.IsSensitive)
+	all := b.levels().Synonyms(name, out.IsSensitive)
 	if !perBroker {
 		all = slices.DeleteFunc(all, func(s kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) bool {
 			return s.Source != kmsg.ConfigSourceDynamicDefaultBrokerConfig
@@ -178,7 +144,7 @@ func (b *brokerConfigs) entry(name string, perBroker, synonyms, documentation bo
 		out.ConfigSynonyms = all
 	}
 	if ok {
-		out.ConfigType = configType(known.Type)
+		out.ConfigType = dynamicconfig.ConfigType(known.Type)
 	}
 	if documentation && ok && known.Listener == "" { // Kafka looks it up by the whole name
 		out.Documentation = &known.Doc
@@ -197,23 +163,13 @@ func (b *brokerConfigs) valueInForce(c kafkaconfig.Config) *string {
 	return &value
 }
 
-func configType(t kafkaconfig.Type) kmsg.ConfigType {
-	return map[kafkaconfig.Type]kmsg.ConfigType{
-		kafkaconfig.Boolean: kmsg.ConfigTypeBoolean, kafkaconfig.String: kmsg.ConfigTypeString, kafkaconfig.Int: kmsg.ConfigTypeInt,
-		kafkaconfig.Short: kmsg.ConfigTypeShort, kafkaconfig.Long: kmsg.ConfigTypeLong, kafkaconfig.Double: kmsg.ConfigTypeDouble,
-		kafkaconfig.List: kmsg.ConfigTypeList, kafkaconfig.Class: kmsg.ConfigTypeClass, kafkaconfig.Password: kmsg.ConfigTypePassword,
-	}[t]
-}
-
 // inForce is the dynamic values, the broker's own over those of all.
 func (b *brokerConfigs) inForce() map[string]string {
 	return dynamicconfig.Merge(nil, b.clusterWide, b.perBroker)
 }
 
 // whole is every value that was given, dynamic ones over static ones.
-func (b *brokerConfigs) whole() dynamicconfig.Values {
-	return dynamicconfig.Merge(b.static, b.clusterWide, b.perBroker)
-}
+func (b *brokerConfigs) whole() dynamicconfig.Values { return b.levels().Whole() }
 
 // Config is the value in force of a broker config, as listener (upper case) sees it when that is not "": what is
 // dynamic over what is static, a listener's own over that of all; else Kafka's default.
@@ -231,9 +187,9 @@ func (s *Server) prepare(now, next *brokerConfigs, named map[string]bool) (Prepa
 	if err := change.Check(); err != nil {
 		return Prepared{}, invalidRequest("%s", err)
 	}
-	plane, err := dataPlaneConfigs(change.Next)
+	err := engine.CheckBrokerConfigs(engine.Obeyed(change.Next))
 	if err != nil {
-		return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable(err.Error()))
+		return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable("the data plane: "+err.Error()))
 	}
 	parts := Prepared{Commit: func() func() { return func() {} }, Discard: func() {}}
 	if s.o.Properties.Prepare != nil {
@@ -247,7 +203,7 @@ func (s *Server) prepare(now, next *brokerConfigs, named map[string]bool) (Prepa
 			if change.Now.Int(threadsConfig) != change.Next.Int(threadsConfig) {
 				s.pool.resize(max(workers, 1))
 			}
-			s.commitDataPlane(change.Now, plane)
+			s.commitDataPlane(next)
 			return parts.Commit()
 		},
 		Discard: parts.Discard,
@@ -273,27 +229,15 @@ func (s *Server) ReloadStores(listener string) error {
 
 const threadsConfig = "num.io.threads"
 
-// dataPlaneConfigs are the given values that the data plane obeys.
-func dataPlaneConfigs(values dynamicconfig.Values) (map[string]string, error) {
-	obeyed := map[string]string{}
-	for _, name := range engine.Obeys() {
-		if v, ok := values[name]; ok {
-			obeyed[name] = v
-		}
-	}
-	if err := engine.CheckBrokerConfigs(obeyed); err != nil {
-		return nil, fmt.Errorf("the data plane: %w", err)
-	}
-	return obeyed, nil
-}
-
-// commitDataPlane tells the data plane its configs, if they are others than before.
-func (s *Server) commitDataPlane(before dynamicconfig.Values, obeyed map[string]string) {
-	if was, err := dataPlaneConfigs(before); err == nil && maps.Equal(was, obeyed) || s.o.Engine.Remote() {
-		return // one somewhere else has configs of its own
-	}
-	if err := s.o.Engine.SetBrokerConfigs(s.ctx, obeyed); err != nil {
-		s.o.Log.Error("the data plane keeps its former configs until a restart", slog.Any("error", err))
+// commitDataPlane passes the dynamic configs to the engine. While a remote engine is unavailable, [Server.catchUp] retries every second.
+func (s *Server) commitDataPlane(b *brokerConfigs) {
+	err := s.o.Engine.SetDynamicConfigs(s.ctx, engine.DynamicConfigs{ClusterWide: b.clusterWide, PerBroker: b.perBroker})
+	s.unsent = errors.Is(err, engine.ErrUnavailable)
+	switch {
+	case s.unsent:
+		time.AfterFunc(time.Second, s.Changed)
+	case err != nil && s.ctx.Err() == nil:
+		s.o.Log.Error("the engine keeps its former configs", slog.Any("error", err))
 	}
 }
 
@@ -302,12 +246,7 @@ func (s *Server) commitDataPlane(before dynamicconfig.Values, obeyed map[string]
 func (s *Server) applyStored() {
 	stored := s.brokerConfigs()
 	s.inForce = stored
-	if plane, err := dataPlaneConfigs(stored.whole()); err != nil {
-		s.o.Log.Error("dynamic configs of the data plane cannot be used", slog.Any("error", err))
-	} else if s.o.Engine.Remote() { // it has configs of its own
-	} else if err := s.o.Engine.SetBrokerConfigs(s.ctx, plane); err != nil { // it may have kept others
-		s.o.Log.Error("dynamic configs of the data plane cannot be used", slog.Any("error", err))
-	}
+	s.commitDataPlane(stored)
 	inForce := stored.inForce()
 	if workers := dynamicconfig.Values(inForce).Int(threadsConfig); inForce[threadsConfig] != "" && workers > 0 {
 		s.pool.resize(int(workers))

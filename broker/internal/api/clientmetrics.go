@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
@@ -157,7 +158,7 @@ func (s *Server) describeSubscription(out *kmsg.DescribeConfigsResponseResource,
 			continue
 		}
 		c := kmsg.NewDescribeConfigsResponseResourceConfig()
-		c.Name, c.ConfigType, c.Value, c.Source, c.IsDefault = known.Name, configType(known.Type), known.Default, kmsg.ConfigSourceDefaultConfig, true
+		c.Name, c.ConfigType, c.Value, c.Source, c.IsDefault = known.Name, dynamicconfig.ConfigType(known.Type), known.Default, kmsg.ConfigSourceDefaultConfig, true
 		if value, set := own[known.Name]; set {
 			c.Value, c.Source, c.IsDefault = new(canonicalSubscription(*known, value)), clientMetricsSource, false
 			completeSynonyms(&c, synonyms)

@@ -32,6 +32,9 @@ func (s *Server) follow() {
 // left, as at a start: whoever altered it has other listeners, or other files.
 func (s *Server) catchUp() {
 	now, next := s.inForce, s.brokerConfigs()
+	if s.unsent {
+		s.commitDataPlane(next)
+	}
 	if now == nil || maps.Equal(now.clusterWide, next.clusterWide) && maps.Equal(now.perBroker, next.perBroker) {
 		return
 	}

@@ -117,6 +117,7 @@ type Server struct {
 	incarnation int64          // names this run of the broker: positions in its listings mean nothing to the next
 	altering    sync.Mutex     // held while broker configs are altered
 	inForce     *brokerConfigs // as they were put to work last; guarded by altering
+	unsent      bool           // the engine lacks the dynamic configs in force; guarded by altering
 	changed     chan struct{}  // full when the metadata may have others
 	large       sync.Mutex     // held while a large request is decoded and passed on
 }

@@ -66,6 +66,7 @@ func admitCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (passage, error
 func (e *Engine) created(t *kmsg.CreateTopicsResponseTopic, validated bool) {
 	switch t.ErrorCode {
 	case 0:
+		t.Configs = e.newTopicConfigs(t.Configs)
 		if !validated {
 			e.policies.forget(t.Topic)
 			e.topics.add(t.Topic, t.TopicID, int(t.NumPartitions))

@@ -11,6 +11,9 @@ import (
 
 // admitAlterConfigs checks names and values of topics' and groups' configs, which the data plane takes on trust.
 func admitAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (passage, error) {
+	if resp := e.takeClusterConfigs(req); resp != nil {
+		return passage{answer: resp}, nil
+	}
 	out := *req
 	out.Resources = make([]kmsg.AlterConfigsRequestResource, 0, len(req.Resources))
 	refused := map[int]kmsg.AlterConfigsResponseResource{}

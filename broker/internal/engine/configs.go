@@ -9,9 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
@@ -37,6 +34,10 @@ func brokerConfigRules() map[string]configRule {
 		"log.message.timestamp.type":             oneOf("CreateTime", "LogAppendTime"),
 		"log.retention.bytes":                    within(math.MinInt64, math.MaxInt64),
 		"log.retention.ms":                       within(math.MinInt64, math.MaxInt64),
+		"log.retention.minutes":                  within(math.MinInt32, maxInt),
+		"log.retention.hours":                    within(math.MinInt32, maxInt),
+		"log.cleanup.policy":                     likeTopicConfig(policyConfig),
+		"log.roll.hours":                         within(1, maxInt),
 		"log.segment.bytes":                      within(1<<20, maxInt),
 		"log.roll.ms":                            within(1, math.MaxInt64/1_000_000),
 		"log.cleaner.backoff.ms":                 within(0, math.MaxInt64/1_000_000),
@@ -78,6 +79,11 @@ func configsByName(rows []kafkaconfig.ResourceConfig) map[string]kafkaconfig.Res
 }
 
 func anything(string) string { return "" }
+
+// likeTopicConfig accepts the values that a topic config accepts.
+func likeTopicConfig(name string) configRule {
+	return func(value string) string { return checkTopicConfig(name, &value) }
+}
 
 func within(low, high int64) configRule {
 	return func(value string) string {
@@ -139,38 +145,8 @@ func checkOptions(o *Options) error {
 	if o.DefaultPartitions < 0 || o.DefaultPartitions > maxNewPartitions {
 		errs = append(errs, fmt.Errorf("%d default partitions are not between 1 and %d", o.DefaultPartitions, maxNewPartitions))
 	}
-	errs = append(errs, CheckBrokerConfigs(o.BrokerConfigs))
+	errs = append(errs, CheckBrokerConfigs(Obeyed(o.BrokerConfigs)))
 	return errors.Join(errs...)
-}
-
-type resourceKey struct {
-	kind kmsg.ConfigResourceType
-	name string
-}
-
-// admitDescribeConfigs refuses to describe the same resources again and again: an answer is much larger than its
-// question. Brokers' configs are the front door's.
-func admitDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (passage, error) {
-	const fewEnough = 1000
-	once := distinct(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) resourceKey {
-		return resourceKey{r.ResourceType, r.ResourceName}
-	})
-	if len(req.Resources) > fewEnough && len(once) < len(req.Resources) {
-		return passage{}, refuse(req, kerr.InvalidRequest, "resources are named twice")
-	}
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
-		r, _ := resp.(*kmsg.DescribeConfigsResponse)
-		for i := range r.Resources {
-			c := &r.Resources[i]
-			if c.ResourceType == kmsg.ConfigResourceTypeGroupConfig && c.ErrorCode == 0 {
-				e.groups.describe(c)
-			}
-			if why := CheckTopicName(c.ResourceName); c.ResourceType == kmsg.ConfigResourceTypeTopic && why != "" && c.ErrorCode != 0 {
-				c.ErrorCode, c.ErrorMessage = kerr.InvalidTopicException.Code, &why
-			}
-		}
-		return r, nil
-	}}, nil
 }
 
 // interleave puts n answers in the order of their questions: those refused at their places, the others between them.

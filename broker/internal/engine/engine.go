@@ -39,8 +39,10 @@ type Options struct {
 	// MaxPartitions bounds the partitions of all topics together: each that has records holds two files open. 0 means
 	// an eighth of the files that this process may open, and any number without Dir.
 	MaxPartitions int
-	// BrokerConfigs are Kafka broker properties that the data plane obeys; see [Obeys]. Others are an error.
+	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those in [Obeys].
 	BrokerConfigs map[string]string
+	// Dynamic overrides BrokerConfigs from the start, so that retention never runs on a value that was replaced.
+	Dynamic DynamicConfigs
 	// Log gets the engine's own lines; nil drops them.
 	Log *slog.Logger
 	// Remote is where the data plane is when it is not in this process; of the others only NodeID and Log mean anything
@@ -72,6 +74,7 @@ type Engine struct {
 	windows    windows
 	groups     groupConfigs
 	policies   policies
+	configs    brokerConfigs
 	rebalances rebalances
 	rules      map[int16]rule
 	versions   atomic.Pointer[map[int16]VersionRange]
@@ -121,7 +124,9 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	if len(o.hosted) > 0 {
 		e.host(plane)
 	}
-	err = e.learn(ctx)
+	if err = e.openConfigs(ctx, &o); err == nil {
+		err = e.learn(ctx)
+	}
 	if err == nil && len(o.hosted) > 0 {
 		e.placeAll()
 	}

@@ -2,12 +2,8 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -41,15 +37,8 @@ type groupConfigs struct {
 // load reads the file, if there is one.
 func (g *groupConfigs) load(dir string) error {
 	g.path = filepath.Join(dir, groupConfigsFile)
-	raw, err := os.ReadFile(g.path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
+	if err := readState(g.path, &g.values); err != nil {
 		return fmt.Errorf("read group configs: %w", err)
-	}
-	if err := json.Unmarshal(raw, &g.values); err != nil {
-		return fmt.Errorf("read group configs from %s: %w", g.path, err)
 	}
 	return nil
 }
@@ -69,22 +58,10 @@ func (g *groupConfigs) alter(req *kmsg.IncrementalAlterConfigsRequest, resp *kms
 			g.apply(r)
 		}
 	}
-	return g.write(changed)
-}
-
-// write saves what is kept, where there is a file and something has changed. It wants g.mu.
-func (g *groupConfigs) write(changed bool) error {
-	if !changed || g.path == "" {
+	if !changed {
 		return nil
 	}
-	raw, err := json.Marshal(g.values)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(g.path+".tmp", raw, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(g.path+".tmp", g.path)
+	return writeState(g.path, g.values)
 }
 
 func (g *groupConfigs) apply(r *kmsg.IncrementalAlterConfigsRequestResource) {

@@ -505,7 +505,7 @@ func TestConfigsAreChecked(t *testing.T) {
 	if want := []int16{kerr.InvalidConfig.Code, 0, kerr.InvalidConfig.Code, 0}; !slices.Equal(got, want) {
 		t.Errorf("answers = %v, want %v in the order of the resources", got, want)
 	}
-	if _, err := Open(t.Context(), Options{BrokerConfigs: map[string]string{"log.cleaner.backoff.ms": "0", "nonsense": "1"}}); err == nil {
+	if _, err := Open(t.Context(), Options{BrokerConfigs: map[string]string{"log.retention.hours": "0"}}); err == nil {
 		t.Error("Open took a property that it would not survive")
 	}
 }

@@ -62,13 +62,7 @@ func startKfake(o Options) (*kfakePlane, error) {
 	if o.SyncWrites {
 		opts = append(opts, kfake.SyncWrites())
 	}
-	if len(o.BrokerConfigs) > 0 {
-		values := make(map[string]string, len(o.BrokerConfigs))
-		for name, value := range o.BrokerConfigs {
-			values[name] = ticking(name, value)
-		}
-		opts = append(opts, kfake.BrokerConfigs(values))
-	}
+	opts = append(opts, kfake.BrokerConfigs(kfakeConfigs(o.levels())))
 	cluster, err := kfake.NewCluster(opts...)
 	if err != nil {
 		return nil, fmt.Errorf("start the data plane: %w", err)

@@ -11,9 +11,10 @@ import (
 // compaction would take it away. What is not known is asked of the data plane once. The zero value knows nothing; safe
 // for concurrent use.
 type policies struct {
-	mu      sync.RWMutex
-	topics  map[string]bool // compacted or not
-	changes uint64          // how often something was forgotten
+	mu        sync.RWMutex
+	topics    map[string]bool // compacted or not
+	inherited string          // log.cleanup.policy
+	changes   uint64          // how often something was forgotten
 }
 
 const policyConfig = "cleanup.policy"
@@ -45,6 +46,16 @@ func (p *policies) forget(topic string) {
 	p.changes++
 }
 
+// inherit sets the policy of topics that have none of their own, and drops what is known.
+func (p *policies) inherit(policy string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if policy != p.inherited {
+		p.inherited, p.topics = policy, nil
+		p.changes++
+	}
+}
+
 // learn takes in what the data plane said, unless something has changed since it was asked.
 func (p *policies) learn(since uint64, described *kmsg.DescribeConfigsResponse) {
 	p.mu.Lock()
@@ -60,11 +71,13 @@ func (p *policies) learn(since uint64, described *kmsg.DescribeConfigsResponse) 
 		if r.ErrorCode != 0 {
 			continue
 		}
-		compacted := false
+		policy := p.inherited
 		for _, c := range r.Configs {
-			compacted = compacted || c.Name == policyConfig && c.Value != nil && strings.Contains(*c.Value, "compact")
+			if c.Name == policyConfig && c.Value != nil && c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				policy = *c.Value
+			}
 		}
-		p.topics[r.ResourceName] = compacted
+		p.topics[r.ResourceName] = strings.Contains(policy, "compact")
 	}
 }
 

@@ -1,0 +1,109 @@
+package dynamicconfig
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+)
+
+// Levels holds a broker's configs by where they were set. The maps are read only.
+type Levels struct {
+	Static      map[string]string // from the properties file
+	ClusterWide map[string]string // dynamic, the default of all brokers
+	PerBroker   map[string]string // dynamic, of this broker
+}
+
+// Whole returns every value that was given, dynamic ones over static ones.
+func (l Levels) Whole() Values { return Merge(l.Static, l.ClusterWide, l.PerBroker) }
+
+// level is one of the three with the source that Kafka reports for it.
+type level struct {
+	values map[string]string
+	source kmsg.ConfigSource
+}
+
+// ordered lists the levels, the strongest first.
+func (l Levels) ordered() []level {
+	return []level{
+		{l.PerBroker, kmsg.ConfigSourceDynamicBrokerConfig},
+		{l.ClusterWide, kmsg.ConfigSourceDynamicDefaultBrokerConfig},
+		{l.Static, kmsg.ConfigSourceStaticBrokerConfig},
+	}
+}
+
+// Synonym is one place that a config's value could come from.
+type Synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
+
+// Synonyms lists where a broker config's value could come from, in Kafka's order. The first entry is the reported source.
+func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
+	var out []Synonym
+	add := func(name string, value *string, source kmsg.ConfigSource) {
+		if sensitive {
+			value = nil
+		}
+		out = append(out, Synonym{Name: name, Value: value, Source: source})
+	}
+	for _, from := range l.ordered() {
+		for _, n := range Synonyms(name) {
+			if v, set := from.values[n]; set {
+				add(n, &v, from.source)
+			}
+		}
+	}
+	for _, n := range Synonyms(name) {
+		if c, ok := kafkaconfig.Lookup(n); ok && c.Default != nil {
+			add(n, c.Default, kmsg.ConfigSourceDefaultConfig)
+		}
+	}
+	// Kafka begins with the config itself: log.retention.ms above log.retention.hours is none of the latter's.
+	own := slices.IndexFunc(out, func(s Synonym) bool { return s.Name == name })
+	if own < 0 {
+		return nil
+	}
+	return out[own:]
+}
+
+// Inherited returns the value that a broker config passes on to topics or groups, and the level that it comes from. A value given in
+// hours or minutes is converted to milliseconds. ok is false if no level sets the config.
+func (l Levels) Inherited(name string) (value string, source kmsg.ConfigSource, ok bool) {
+	for _, from := range l.ordered() {
+		for _, n := range Synonyms(name) {
+			if v, set := from.values[n]; set {
+				return inMilliseconds(n, v), from.source, true
+			}
+		}
+	}
+	return "", kmsg.ConfigSourceDefaultConfig, false
+}
+
+// inMilliseconds converts the value of a synonym in hours or minutes. Other values are returned unchanged.
+func inMilliseconds(name, value string) string {
+	var unit time.Duration
+	switch name {
+	case "log.retention.hours", "log.roll.hours", "log.roll.jitter.hours":
+		unit = time.Hour
+	case "log.retention.minutes":
+		unit = time.Minute
+	default:
+		return value
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
+	if err != nil {
+		return value
+	}
+	return strconv.FormatInt(n*unit.Milliseconds(), 10)
+}
+
+// ConfigType is a config's type as DescribeConfigs reports it.
+func ConfigType(t kafkaconfig.Type) kmsg.ConfigType {
+	return map[kafkaconfig.Type]kmsg.ConfigType{
+		kafkaconfig.Boolean: kmsg.ConfigTypeBoolean, kafkaconfig.String: kmsg.ConfigTypeString, kafkaconfig.Int: kmsg.ConfigTypeInt,
+		kafkaconfig.Short: kmsg.ConfigTypeShort, kafkaconfig.Long: kmsg.ConfigTypeLong, kafkaconfig.Double: kmsg.ConfigTypeDouble,
+		kafkaconfig.List: kmsg.ConfigTypeList, kafkaconfig.Class: kmsg.ConfigTypeClass, kafkaconfig.Password: kmsg.ConfigTypePassword,
+	}[t]
+}
