@@ -79,6 +79,7 @@ func read(path string, content []byte) (*File, *report) {
 	root, err := parseYAML(text)
 	if err != nil {
 		r.syntax(err)
+		r.noBreakSpace(text)
 		return nil, r
 	}
 	if root == nil {
@@ -150,6 +151,14 @@ func (r *report) syntax(err error) {
 		return
 	}
 	r.at("", "%s", strings.SplitN(err.Error(), "\n", 2)[0])
+}
+
+// noBreakSpace names a likely cause of a syntax error that editors do not show. Text copied from a web page often has it.
+func (r *report) noBreakSpace(text []byte) {
+	if before, _, found := bytes.Cut(text, []byte("\u00a0")); found {
+		r.places["space"] = place{1 + bytes.Count(before, []byte{'\n'}), 1}
+		r.at("space", "the line has a no-break space (U+00A0), which YAML does not treat as a space")
+	}
 }
 
 // decoder fills a File from YAML nodes. It notes where each thing stands and goes on after a problem.

@@ -60,18 +60,19 @@ func TestLabFilesSavedOnWindowsHaveTheSameLineNumbers(t *testing.T) {
 	}
 }
 
-func TestOtherEncodingsAreRefusedWithTheirLine(t *testing.T) {
+func TestUnreadableCharactersAreNamedWithTheirLine(t *testing.T) {
 	const text = "name: x\nnodes: {b: {kind: broker}}\n"
 	wide := inUTF16("\ufeff"+text, binary.LittleEndian)
 	for saved, want := range map[string]string{
 		text + "# gr\xfc\xdf\n":            "lab.yaml:3:1: the line is not UTF-8",
+		"name:\u00a0x\nnodes: {}\n":        "lab.yaml:1:1: the line has a no-break space",
 		"\ufeff" + text + "# \xfc\n":       "lab.yaml:3:1: the line is not UTF-8",
 		wide[:len(wide)-1]:                 "lab.yaml:2:1: the line is not valid UTF-16",
 		wide + "#\x00\x00\xd8\n\x00":       "lab.yaml:3:1: the line is not valid UTF-16",
 		inUTF16(text, binary.LittleEndian): "lab.yaml:1:1: the line has a zero byte",
 		"\xff\xfe\x00\x00n\x00\x00\x00":    "lab.yaml:1:1: the line has a zero byte",
 	} {
-		if _, err := Parse("lab.yaml", []byte(saved)); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if _, err := Parse("lab.yaml", []byte(saved)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse(%q) = %v, want %q", saved, err, want)
 		}
 	}
