@@ -51,7 +51,7 @@ func options() []option {
 	of := func(fs ...any) []any { return fs }
 	return []option{
 		{"client.id", text, everyone, of(kgo.ClientID), "kgo", maybe(kgo.ClientID)},
-		{"client.rack", text, everyone, of(kgo.Rack), "", plain(kgo.Rack)},
+		{"client.rack", text, everyone, of(kgo.Rack), "", rack},
 		{"connections.max.idle.ms", long, everyone, of(kgo.ConnIdleTimeout), "30000", millis(kgo.ConnIdleTimeout)},
 		{"metadata.max.age.ms", long, everyone, of(kgo.MetadataMaxAge), "300000", millis(kgo.MetadataMaxAge)},
 		{"request.timeout.ms", integer, everyone, of(kgo.RequestTimeoutOverhead), "10000", millis(kgo.RequestTimeoutOverhead)},
@@ -73,7 +73,7 @@ func options() []option {
 		{"retries", integer, producer, of(kgo.RecordRetries), strconv.Itoa(math.MaxInt32), clamped(number(kgo.RecordRetries))},
 		{"transaction.timeout.ms", integer, producer, of(kgo.TransactionTimeout), "40000", millis(kgo.TransactionTimeout)},
 
-		{"allow.auto.create.topics", boolean, consumer, of(kgo.AllowAutoTopicCreation), "false", plain(kgo.AllowAutoTopicCreation)},
+		{"allow.auto.create.topics", boolean, consumer, of(kgo.AllowAutoTopicCreation), "false", flag(kgo.AllowAutoTopicCreation)},
 		{"auto.commit.interval.ms", integer, consumer, of(kgo.AutoCommitInterval), "5000", millis(kgo.AutoCommitInterval)},
 		{"auto.offset.reset", text, consumer, of(kgo.ConsumeResetOffset), "", offsetReset},
 		{"check.crcs", boolean, consumer, of(kgo.DisableFetchCRCValidation), "true", not(kgo.DisableFetchCRCValidation)},
@@ -198,17 +198,18 @@ func find(all []option, key string, is []list) *option {
 
 type valueOf = func(*kgo.Client, *Config) (string, bool)
 
-// plain is an option that is a string or a bool.
-func plain(opt any) valueOf {
+// flag is an option that is a bool.
+func flag(opt any) valueOf {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
-		switch v := cl.OptValue(opt).(type) {
-		case string:
-			return v, true
-		case bool:
-			return strconv.FormatBool(v), true
-		}
-		return "", false
+		v, ok := cl.OptValue(opt).(bool)
+		return strconv.FormatBool(v), ok
 	}
+}
+
+// rack is null unless it is set.
+func rack(cl *kgo.Client, _ *Config) (string, bool) {
+	v, _ := cl.OptValue(kgo.Rack).(string)
+	return v, v != ""
 }
 
 // maybe is a string that may be unset.

@@ -208,3 +208,10 @@ func kgoName(f any) string {
 	name := runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
 	return name[strings.LastIndexByte(name, '.')+1:]
 }
+
+func TestAnUnsetRackIsNotPushed(t *testing.T) {
+	entries, _ := collect(newClient(t, kgo.ProducerLinger(10*time.Millisecond)), &Config{AllowedKeys: []string{"client.rack", "linger.ms"}})
+	if len(entries) != 1 || entries[0].Key != "linger.ms" || !entries[0].Default {
+		t.Errorf("entries = %+v, want only linger.ms, as a default because it has the default's value", entries)
+	}
+}
