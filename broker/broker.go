@@ -442,7 +442,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.stopping.Do(func() {
 		close(b.stop)
 		go func() {
-			b.closeErr = b.close(context.WithoutCancel(ctx))
+			b.closeErr = b.close(ctx)
 			b.log.Info("shut down completed")
 			close(b.stopped)
 		}()
@@ -455,8 +455,10 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	}
 }
 
-// close gives back whatever open has taken so far, last to first.
-func (b *Broker) close(ctx context.Context) error {
+// close gives back whatever open has taken so far, last to first. deadline bounds only the wait for the policy, which is
+// foreign code; the stores are closed before that wait.
+func (b *Broker) close(deadline context.Context) error {
+	ctx := context.WithoutCancel(deadline)
 	var errs []error
 	if b.metrics != nil {
 		errs = append(errs, b.metrics.close(ctx))
@@ -468,7 +470,6 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.api != nil {
 		b.api.Close()
 	}
-	errs = append(errs, b.closePolicy())
 	if b.engine != nil {
 		errs = append(errs, b.engine.Close())
 	}
@@ -478,7 +479,7 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.kernel != nil {
 		errs = append(errs, b.kernel.Close())
 	}
-	errs = append(errs, b.dir.release())
+	errs = append(errs, b.closePolicy(deadline), b.dir.release())
 	return errors.Join(errs...)
 }
 

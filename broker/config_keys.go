@@ -9,6 +9,7 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
+	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
@@ -45,7 +46,7 @@ func (l *loading) classify(c *Config, controllers []string, strict bool) {
 			l.warn(key, "%s", note)
 		case known == useless:
 			c.Ignored = append(c.Ignored, key)
-		case known == unknown:
+		case known == unknown && !slices.Contains(configpush.DeclaredKeys(), key):
 			l.unknown(key, strict)
 		}
 	}
@@ -195,7 +196,7 @@ func unknownText(key string) string {
 
 // nearestName is the known property whose name is closest to this one, or "" if none is close.
 func nearestName(name string) string {
-	var candidates []string
+	candidates := configpush.DeclaredKeys()
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {
 		for _, p := range propertiesOf(t) {
 			candidates = append(candidates, p.name)

@@ -144,7 +144,7 @@ type properties struct {
 	APIsEnabled bool `property:"brokerlab.apis.enable" default:"true"`
 	// ConfigPolicy is what is done with the configurations that clients push (KIP-1324): log writes each to the broker's
 	// log, store keeps the latest of each client, fault fails on purpose, to test clients with, and a program with a broker
-	// of its own may have others. Without it the request is not there.
+	// of its own may have others. Without it, or with null, the request is not there.
 	ConfigPolicy string `property:"client.config.policy.class.name"`
 	// ConfigMaxBytes is how many bytes of keys and values a client may push; a larger push is refused before the policy
 	// sees it.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -32,6 +33,9 @@ const policyDir = store.Dir
 // configPush reads what is done with the configurations that clients push.
 func (c *Config) configPush(l *loading, p properties) {
 	c.ConfigPolicy = strings.TrimSpace(p.ConfigPolicy)
+	if _, registered := configpush.Lookup(c.ConfigPolicy); c.ConfigPolicy == "null" && !registered { // KIP-1324's word for off
+		c.ConfigPolicy = ""
+	}
 	if c.ConfigPolicy != "" && !slices.Contains(configpush.Names(), c.ConfigPolicy) {
 		l.problem(configPolicy, "%q is no policy here (allowed: empty, %s)", c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
 	}
@@ -110,10 +114,21 @@ func (b *Broker) observe() {
 	}
 }
 
-// closePolicy ends the policy after its last push.
-func (b *Broker) closePolicy() error {
+// closePolicy closes the policy after its last push. If ctx ends first, the policy is never closed. A ctx without a deadline gets
+// that of [Broker.Serve], so that a policy that hangs cannot keep the data directory locked.
+func (b *Broker) closePolicy(ctx context.Context) error {
 	if b.policy == nil {
 		return nil
+	}
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, shutdownPatience)
+		defer cancel()
+	}
+	if b.api != nil {
+		if err := b.api.WaitForPolicy(ctx); err != nil {
+			return fmt.Errorf("the policy for client configurations is not closed because it is still processing a push: %w", err)
+		}
 	}
 	if err := api.Guarded(b.policy.Close); err != nil {
 		return fmt.Errorf("close the policy for client configurations: %w", err)

@@ -507,21 +507,82 @@ func TestAPolicyThatTakesSeveralPushesIsGivenThoseThatWait(t *testing.T) {
 	}
 }
 
-func TestABrokerStopsThoughItsPolicyHangs(t *testing.T) {
-	t.Parallel()
-	rec := policy(t)
-	wake := make(chan struct{})
-	t.Cleanup(func() { close(wake) })
-	rec.behave(func(context.Context, *configpush.Push) error { <-wake; return nil })
+// stuckInProcess starts a broker whose policy stays in Process, whatever its context says, until release is called. stopping is
+// closed when that context ends.
+func stuckInProcess(t *testing.T) (b *broker.Broker, rec *recorder, stopping <-chan struct{}, release func()) {
+	t.Helper()
+	rec = policy(t)
+	wake, ended := make(chan struct{}), make(chan struct{})
+	rec.behave(func(ctx context.Context, _ *configpush.Push) error {
+		<-ctx.Done()
+		close(ended)
+		<-wake
+		return nil
+	})
 	cfg := plainConfig()
-	cfg.ConfigPolicy = rec.name
-	b := start(t, cfg)
-	r := dial(t, b.Addr("PLAINTEXT"))
-	r.request(pushing("acks", "all"))
+	cfg.ConfigPolicy, cfg.ConfigPolicyTimeout = rec.name, time.Hour
+	b, err := broker.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var served sync.WaitGroup
+	served.Go(func() { _ = b.Serve(t.Context()) }) // it returns what Shutdown does
+	release = sync.OnceFunc(func() { close(wake) })
+	t.Cleanup(func() { release(); served.Wait() })
+	<-b.Ready()
+	dial(t, b.Addr("PLAINTEXT")).request(pushing("acks", "all"))
 	eventually(t, "the policy has the push", func() bool { return rec.calls() == 1 })
-	stopsWithin(t, b, 9*time.Second)
-	if closed, _, _ := rec.told(); closed != 1 {
-		t.Errorf("the policy was closed %d times, want once", closed)
+	return b, rec, ended, release
+}
+
+func TestAPolicyIsClosedOnlyAfterItsLastProcess(t *testing.T) {
+	t.Parallel()
+	b, rec, stopping, release := stuckInProcess(t)
+	stopped := make(chan error, 1)
+	go func() { stopped <- b.Shutdown(limit(t)) }()
+	<-stopping
+	select {
+	case err := <-stopped:
+		t.Fatalf("Shutdown = %v during Process, want it to wait", err)
+	case <-time.After(2500 * time.Millisecond):
+	}
+	during, _, _ := rec.told()
+	release()
+	err := <-stopped
+	if after, _, _ := rec.told(); err != nil || during != 0 || after != 1 {
+		t.Errorf("Shutdown = %v with %d calls of Close during Process and %d in all, want nil, 0 and 1", err, during, after)
+	}
+}
+
+func TestAPolicyThatOutlastsTheShutdownIsNeverClosed(t *testing.T) {
+	t.Parallel()
+	b, rec, _, _ := stuckInProcess(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := b.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Shutdown = %v, want %v", err, context.DeadlineExceeded)
+	}
+	err := b.Shutdown(limit(t)) // waits for the rest of the first
+	if closed, _, _ := rec.told(); closed != 0 || err == nil || !strings.Contains(err.Error(), "still processing a push") {
+		t.Errorf("Shutdown = %v with %d calls of Close, want an error that names the policy, and none", err, closed)
+	}
+}
+
+func TestThePolicyNullTurnsPushesOff(t *testing.T) {
+	t.Parallel()
+	b := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=null\n"))
+	if advertised(ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
+		t.Error("PushConfig is advertised, want it off")
+	}
+}
+
+func TestOnlyDeclaredKeysOfAPolicyAreKnown(t *testing.T) {
+	t.Parallel()
+	configpush.DeclareKeys("declared.policy.url")
+	_, err := broker.LoadConfig("", []string{"declared.policy.url=a", "declared.policy.uri=b"}, true)
+	const want = "declared.policy.uri: unknown property; did you mean declared.policy.url?"
+	if err == nil || !strings.HasSuffix(err.Error(), want) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("LoadConfig = %v, want only %q", err, want)
 	}
 }
 

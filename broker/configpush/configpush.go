@@ -6,7 +6,7 @@
 //
 // Three policies come with the broker: log (package configpush/log) writes each push to the broker's log, store (package
 // configpush/store) keeps the latest one of each client, and fault (package configpush/fault) fails as clients are to be tested
-// with. A program with a broker of its own adds others by [Register].
+// with. A program with a broker of its own adds others by [Register], and their properties by [DeclareKeys].
 //
 // What a client pushes is what it says of itself. Nothing here believes it, interprets it or acts on it.
 package configpush
@@ -77,7 +77,8 @@ func (c *Context) Identity() Identity {
 }
 
 // Policy is what is done with pushes. The broker makes one when it starts, calls Configure once before anything else, and
-// Close once after the last Process. Process is called by several goroutines at a time, and Reconfigure beside it.
+// Close once after the last Process has returned. If the deadline of the shutdown passes first, Close is never called. Process is
+// called by several goroutines at a time, and Reconfigure beside it.
 type Policy interface {
 	// Configure gets the broker's properties, log.dirs and client.config.* always among them. An error fails the start.
 	Configure(properties map[string]string) error

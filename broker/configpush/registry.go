@@ -23,6 +23,7 @@ var registered = struct { //nolint:gochecknoglobals // see above
 	sync.Mutex
 
 	byName map[string]func() Policy
+	keys   []string
 }{byName: map[string]func() Policy{}}
 
 // Register adds a policy under a name for client.config.policy.class.name, before [broker.LoadConfig] reads that. Like
@@ -34,6 +35,21 @@ func Register(name string, policy func() Policy) {
 		panic(fmt.Sprintf("configpush: Register of %q: the name is taken, or it or the function is missing", name))
 	}
 	registered.byName[name] = policy
+}
+
+// DeclareKeys names broker properties that a registered policy reads, so that [broker.LoadConfig] does not report them as
+// unknown. Call it beside [Register]. The policy checks their values, in Configure.
+func DeclareKeys(keys ...string) {
+	registered.Lock()
+	defer registered.Unlock()
+	registered.keys = append(registered.keys, keys...)
+}
+
+// DeclaredKeys returns the properties that [DeclareKeys] was given.
+func DeclaredKeys() []string {
+	registered.Lock()
+	defer registered.Unlock()
+	return slices.Clone(registered.keys)
 }
 
 // Lookup finds what [Register] added under a name.

@@ -35,8 +35,6 @@ const (
 	// client pushes once in its life.
 	pushBurst = 100
 	pushRest  = time.Second
-	// pushPatience is how long an end waits for pushes that the policy has.
-	pushPatience = 2 * time.Second
 )
 
 // DefaultPolicyTimeout is client.config.policy.timeout.ms unless it is set.
@@ -59,6 +57,7 @@ type pushes struct {
 	ctx    context.Context
 	stop   context.CancelFunc
 	done   sync.WaitGroup
+	busy   atomic.Int32 // workers that are in the policy, or about to be
 }
 
 // pushed is one push that the policy is to see.
@@ -182,6 +181,11 @@ func (p *pushes) gather(batch []*pushed, first *pushed) []*pushed {
 
 // work gives pushes to the policy and answers them.
 func (p *pushes) work(batch []*pushed) {
+	p.busy.Add(1) // before the check, so that WaitForPolicy sees every call that can still begin
+	defer p.busy.Add(-1)
+	if p.ctx.Err() != nil {
+		return
+	}
 	begun := time.Now()
 	errs := p.process(batch)
 	p.metrics.took(time.Since(begun), len(batch))
@@ -267,20 +271,22 @@ func (p *pushes) reconfigure(properties map[string]string) {
 	}
 }
 
-// close waits for the workers, but not for ever: a policy may hang.
-func (p *pushes) close() {
-	p.stop()
+// WaitForPolicy waits, after [Server.Close], until the policy for client configurations has returned from its last push. It
+// returns ctx's error if ctx ends first.
+func (s *Server) WaitForPolicy(ctx context.Context) error {
+	if s.pushes == nil || s.pushes.busy.Load() == 0 {
+		return nil
+	}
 	ended := make(chan struct{})
 	go func() {
-		p.done.Wait()
+		s.pushes.done.Wait()
 		close(ended)
 	}()
-	patience := time.NewTimer(pushPatience)
-	defer patience.Stop()
 	select {
 	case <-ended:
-	case <-patience.C:
-		p.log.Error("the policy for client configurations does not end")
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

@@ -166,14 +166,14 @@ func (s *Server) Start() {
 // SetListeners replaces what is known of listeners; the map is not changed after it.
 func (s *Server) SetListeners(listeners map[string]Listener) { s.listeners.Store(&listeners) }
 
-// Close waits until no request is being worked on. The network is shut down before it, so that none
-// arrives any more.
+// Close waits until no request is being worked on, except by the policy: see [Server.WaitForPolicy]. The network is shut down
+// before it, so that none arrives any more.
 func (s *Server) Close() {
 	s.cancel()
 	s.following.Wait()
 	s.pool.close()
 	if s.pushes != nil {
-		s.pushes.close()
+		s.pushes.stop()
 	}
 }
 
