@@ -112,11 +112,13 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 
 func TestAMovedKeyIsFollowed(t *testing.T) {
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "list.client.connections.api.key=20093"})
-	args := []string{"brokerlab", "connections", "list", "--bootstrap-server", b.Addr("PLAINTEXT").String()}
-	if got := run(t, args...); got.code != 1 || !strings.Contains(got.errout, "key 93") {
-		t.Errorf("list by the usual key = %+v, want that it is not offered", got)
-	}
-	if got := run(t, append(args, "--api-key", "20093")...); got.code != 0 || !strings.Contains(got.out, "User:ANONYMOUS") {
-		t.Errorf("list by the moved key = %+v", got)
+	for _, command := range []string{"brokerlab connections list", "kafka-client-connections.sh --list"} {
+		args := append(strings.Fields(command), "--bootstrap-server", b.Addr("PLAINTEXT").String())
+		if got := run(t, args...); got.code != 1 || !strings.Contains(got.errout, "key 93") || !strings.Contains(got.errout, "--api-key") {
+			t.Errorf("%s by the usual key = %+v, want that it is not offered, and the flag", command, got)
+		}
+		if got := run(t, append(args, "--api-key", "20093")...); got.code != 0 || !strings.Contains(got.out, "User:ANONYMOUS") {
+			t.Errorf("%s by the moved key = %+v", command, got)
+		}
 	}
 }

@@ -101,12 +101,13 @@ printed, and an error of each that did not goes to standard error.`,
 	return c
 }
 
-// addListFilters gives c the filters of KIP-1329.
+// addListFilters gives c the filters of KIP-1329, and the key of its request.
 func addListFilters(c *cobra.Command, o *connectionsOptions) {
 	f := c.Flags()
 	f.StringVar(&o.principal, "principal", "", "only connections of this `Type:name`, such as User:alice")
 	f.StringVar(&o.clientAddress, "client-address", "", "only connections from this IP `address`")
 	f.StringVar(&o.listener, "listener", "", "only connections to the listener of this `NAME`")
+	f.Int16Var(&o.ListKey, "api-key", 0, "the API `key` of ListClientConnections on brokers that moved it (list.client.connections.api.key)")
 }
 
 // addOwnFilters gives c the filters of brokerlab's own lists, with a note on when they can be used, and which broker to ask.
@@ -116,7 +117,6 @@ func addOwnFilters(c *cobra.Command, o *connectionsOptions, note string) {
 	f.StringVar(&o.protocol, "protocol", "", "only connections of this security `protocol`"+note)
 	f.StringVar(&o.software, "software", "", "only clients of this software `name`"+note)
 	cli.AddNodes(c, &o.nodes)
-	f.Int16Var(&o.ListKey, "api-key", 0, "the API `key` of ListClientConnections on brokers that moved it (list.client.connections.api.key)")
 }
 
 // widePage is how many connections a page of --wide asks for: each page costs the broker a look at every socket.

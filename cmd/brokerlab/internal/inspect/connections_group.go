@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -225,7 +226,13 @@ func (o *connectionsOptions) runGroups(c *cobra.Command, env cli.Env) error {
 // openConnections asks for open connections by KIP-1329's request, or by brokerlab's own where a filter needs that.
 func openConnections(ctx context.Context, cl *admin.Client, f admin.DescribeFilter) ([]admin.ClientConnection, error) {
 	if f.Protocol == nil && f.Software == nil && (f.Address == nil || !strings.Contains(*f.Address, "/")) {
-		return cl.ListClientConnections(ctx, admin.ListFilter{Principal: f.Principal, ClientAddress: f.Address, Listener: f.Listener, Nodes: f.Nodes})
+		rows, err := cl.ListClientConnections(ctx, admin.ListFilter{Principal: f.Principal, ClientAddress: f.Address, Listener: f.Listener, Nodes: f.Nodes})
+		for _, failed := range admin.BrokerErrors(err) {
+			if errors.Is(failed, admin.ErrNotOffered) {
+				failed.Err = fmt.Errorf("%w; if the broker sets list.client.connections.api.key, pass that number with --api-key", failed.Err)
+			}
+		}
+		return rows, err
 	}
 	f.PageSize = widePage
 	described, err := cl.DescribeConnections(ctx, f)

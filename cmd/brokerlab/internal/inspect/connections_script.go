@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// NewConnectionsScript is KIP-1329's kafka-client-connections.sh, with exactly its command line.
+// NewConnectionsScript is KIP-1329's kafka-client-connections.sh, with exactly its command line and --api-key.
 func NewConnectionsScript(env cli.Env) *cobra.Command {
 	o := connectionsOptions{format: cli.FormatTable, script: true}
 	var list bool
