@@ -11,7 +11,6 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/aclsource"
-	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 )
 
 // importOptions are the flags of brokerlab acls import.
@@ -32,8 +31,9 @@ func newACLsImport(env cli.Env) *cobra.Command {
 		Long: `Create the ACLs of files that a cluster does not have yet. Without --yes it only shows what it would do. ACLs of the
 cluster that are in no file stay, and are counted. Hosts are kept byte for byte.
 
-A warning comes first if the files have CIDR hosts that will not work. Kafka before 4.4 stores them, but they match nobody. Kafka
-4.4 refuses them below metadata.version 4.4-IV1. "acls expand" rewrites them as exact hosts.
+A warning comes first for each host that can never match, such as 2001:db8::1 or a host name, and for CIDR hosts that will
+not work. Kafka before 4.4 stores CIDR hosts, but they match nobody. Kafka 4.4 refuses them below metadata.version 4.4-IV1.
+"acls expand" rewrites them as exact hosts.
 
 Needs DESCRIBE on the cluster, with --yes also ALTER. Exit status: 0 when the cluster has all the ACLs or, without --yes,
 could be asked for them; 1 when it refused some; 2 when files cannot be read.`,
@@ -58,7 +58,7 @@ type jsonImport struct {
 	Others   int                 `json:"others"` // rules of the cluster that are in no file
 	Refused  []jsonRefused       `json:"refused"`
 	Previews bool                `json:"preview"`
-	Warnings []string            `json:"warnings,omitempty"` // about CIDR hosts; also on standard error
+	Warnings []string            `json:"warnings,omitempty"` // about hosts that match no client; also on standard error
 }
 
 type jsonRefused struct {
@@ -85,9 +85,9 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return fmt.Errorf("ask %s for its ACLs: %w", o.Servers, err)
 	}
-	cidrWarnings, err := o.checkCIDR(ctx, cl, rules)
+	hostWarnings, err := kafkatools.HostWarnings(ctx, cl, o.Servers, rules)
 	if err == nil {
-		err = warn(env, slices.Concat(warnings, cidrWarnings)...)
+		err = warn(env, slices.Concat(warnings, hostWarnings)...)
 	}
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	})
 	known := len(rules) - len(missing)
 	done := jsonImport{Created: []kafkatools.ACLRow{}, Present: known, Others: len(present) - known, Refused: []jsonRefused{}, Previews: !o.yes}
-	done.Warnings = cidrWarnings
+	done.Warnings = hostWarnings
 	created, refused := missing, []error{}
 	if o.yes {
 		created, refused = o.create(ctx, cl, missing, &done)
@@ -122,25 +122,6 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return &cli.ExitError{Code: 1}
 	}
 	return err
-}
-
-// checkCIDR returns warnings if the ACLs have CIDR hosts that do not work on the cluster.
-func (o *importOptions) checkCIDR(ctx context.Context, cl *cli.Cluster, acls []acl.Binding) (warnings []string, err error) {
-	if acl.CountCIDR(acls) == 0 {
-		return nil, nil
-	}
-	var v kafkaversion.Version
-	err = cl.Call(ctx, func(ctx context.Context) error {
-		v, warnings, err = kafkaversion.ForCluster(ctx, cl.Kgo, o.Servers, "")
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	if text := v.CIDRWarning(acls); text != "" {
-		warnings = append(warnings, text)
-	}
-	return warnings, nil
 }
 
 // manyRules is how many rules a request creates: Kafka takes 10,000 and no more.

@@ -42,6 +42,7 @@ func NewACLsScript(env cli.Env) *cobra.Command {
 		Short: "This tool helps to manage acls on kafka.",
 		Long: `Add, remove and list the rules (ACLs) of a cluster, with the command line and the output of kafka-acls.sh. A host is
 "*", an address as Java prints it, or, from metadata.version 4.4-IV1 on, a range such as 10.0.0.0/8.
+As in Kafka, --add also stores a host that can never match; it then prints a warning on standard error.
 
 Needs DESCRIBE on the cluster, to add and remove also ALTER. Exit status: 0 when done, else 1.`,
 		Example: `  kafka-acls.sh --bootstrap-server localhost:9092 --list
@@ -353,7 +354,10 @@ func entryLines(entries []acl.Binding) string {
 	return strings.Join(lines, "\n")
 }
 
-func (*aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
+func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
+	if err := o.warnOfHosts(ctx, env, cl, rules); err != nil {
+		return err
+	}
 	for _, r := range rules {
 		present, err := DescribeACLs(ctx, cl, &r.resource)
 		if err != nil {
