@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
@@ -41,7 +42,7 @@ func (b *Broker) reachEngine(ctx context.Context) (cluster string, err error) {
 	client := b.cfg.Engine.Client
 	b.engine, err = engine.Open(ctx, engine.Options{
 		NodeID: b.cfg.NodeID, Log: b.log,
-		Remote: &engine.Remote{
+		Remote: &upstream.Config{
 			Seeds: b.cfg.Engine.Servers, TLS: client.Security.TLS, SASL: client.SASL,
 			Hidden: b.cfg.hides, Changed: b.engineChanged,
 		},

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
@@ -33,7 +33,7 @@ const (
 // away answers a request that did not reach the data plane, or whose answer did not come back. A request for which Kafka has no
 // error that clients try again after ends its connection, and so does one whose answer has begun.
 func (q *call) away(req kmsg.Request, err error) {
-	sent := errors.Is(err, engine.ErrUnanswered)
+	sent := errors.Is(err, link.ErrUnanswered)
 	code := q.awayCode(req, sent)
 	if code == nil || q.relayed != nil {
 		q.drop(network.ReasonEngineUnavailable, err)

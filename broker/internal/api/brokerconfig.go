@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
@@ -232,7 +233,7 @@ const threadsConfig = "num.io.threads"
 // commitDataPlane passes the dynamic configs to the engine. While a remote engine is unavailable, [Server.catchUp] retries every second.
 func (s *Server) commitDataPlane(b *brokerConfigs) {
 	err := s.o.Engine.SetDynamicConfigs(s.ctx, engine.DynamicConfigs{ClusterWide: b.clusterWide, PerBroker: b.perBroker})
-	s.unsent = errors.Is(err, engine.ErrUnavailable)
+	s.unsent = errors.Is(err, link.ErrUnavailable)
 	switch {
 	case s.unsent:
 		time.AfterFunc(time.Second, s.Changed)

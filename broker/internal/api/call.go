@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
@@ -159,10 +160,10 @@ func (q *call) fail(req kmsg.Request, err error) {
 		unacknowledged *engine.AcksError
 	)
 	switch {
-	case errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, link.ErrClosed):
 		q.drop(network.ReasonShutdown, err)
 		return
-	case errors.Is(err, engine.ErrUnavailable):
+	case errors.Is(err, link.ErrUnavailable):
 		q.away(req, err)
 		return
 	case err == errUnreadable: //nolint:errorlint // handlers return it as it is

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // What a member of a group subscribes to by a regular expression is known here alone: a data plane somewhere else has the topics in
@@ -31,7 +31,7 @@ func (q *call) recall(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 	client.Do(ask, func(resp kmsg.Response, err error) {
 		defer q.survive()
 		switch {
-		case errors.Is(err, engine.ErrUnavailable), errors.Is(err, engine.ErrClosed):
+		case errors.Is(err, link.ErrUnavailable), errors.Is(err, link.ErrClosed):
 			q.fail(req, err)
 		case err == nil && hasExpression(resp, req.MemberID):
 			q.refuse(req, kerr.FencedMemberEpoch, "")

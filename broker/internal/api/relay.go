@@ -6,16 +6,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // relay sends the answer to a Fetch on while it arrives, where nothing has to be taken out of it or put into it.
 type relay struct{ *call }
 
-var _ engine.Relay = relay{}
+var _ link.Relay = relay{}
 
 // relay is who takes the answer of q while it arrives; nil for another API than Fetch.
-func (q *call) relay() engine.Relay {
+func (q *call) relay() link.Relay {
 	if q.row.key != kmsg.Fetch.Int16() {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (r relay) Begin(frame []byte, sent func()) bool {
 	if q.closing || len(q.refused) > 0 || q.rulesChanged() || q.server.o.Unsent()+int64(len(frame)) > unsentMost {
 		return false
 	}
-	binary.BigEndian.PutUint32(frame[engine.CorrelationAt:], uint32(q.header.CorrelationID))
+	binary.BigEndian.PutUint32(frame[link.CorrelationAt:], uint32(q.header.CorrelationID))
 	q.relayed = frame
 	q.conn.ReplyInParts(frame, sent)
 	return true

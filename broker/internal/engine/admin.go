@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // admitCreateTopics checks what the data plane takes on trust (names, counts, assignments, configs) and follows which
@@ -355,7 +357,7 @@ func admitElectLeaders(_ *Engine, req *kmsg.ElectLeadersRequest) (passage, error
 	}
 	topics := kmsg.NewPtrMetadataRequest()
 	topics.Version = 9
-	for _, t := range distinct(req.Topics, func(t *kmsg.ElectLeadersRequestTopic) string { return t.Topic }) {
+	for _, t := range link.Distinct(req.Topics, func(t *kmsg.ElectLeadersRequestTopic) string { return t.Topic }) {
 		asked := kmsg.NewMetadataRequestTopic()
 		asked.Topic = &t.Topic
 		topics.Topics = append(topics.Topics, asked)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
 // The round trip of a request through guard, lease, link and data plane, without a network.
@@ -13,7 +15,7 @@ func BenchmarkDo(b *testing.B) {
 	createTopic(b, e, "t", 1)
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Version, beat.Group, beat.MemberID = 4, "g", "m"
-	batch := makeBatch(100, -1, -1, -1)
+	batch := batchtest.Make(100, -1, -1, -1)
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version, metadata.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: new("t")}}
 	for name, req := range map[string]kmsg.Request{
@@ -31,27 +33,6 @@ func BenchmarkDo(b *testing.B) {
 				c.Do(req, func(_ kmsg.Response, err error) { got <- err })
 				if err := <-got; err != nil {
 					b.Fatal(err)
-				}
-			}
-		})
-	}
-}
-
-// The part of a Produce that runs on the caller's goroutine.
-func BenchmarkGuardProduce(b *testing.B) {
-	records := makeBatch(1000, -1, -1, -1)[batchHeader:]
-	var judge batches
-	for codec, name := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
-		b.Run(name, func(b *testing.B) {
-			batch := makeBatch(1000, -1, -1, -1)
-			if codec != codecNone {
-				batch = pack(b, codec, records, 1000)
-			}
-			b.SetBytes(int64(len(records)))
-			b.ReportAllocs()
-			for b.Loop() {
-				if v := judge.check(batch, 9, new(int64(maxInflatedRequest))); v.err != nil {
-					b.Fatal(v.why)
 				}
 			}
 		})

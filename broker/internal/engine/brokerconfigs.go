@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // CheckBrokerConfigs tells whether the data plane can obey values of [Obeys].
@@ -164,7 +165,7 @@ func alteredBroker(resp kmsg.Response, err error) error {
 	answer, _ := resp.(*kmsg.AlterConfigsResponse)
 	for i := range answer.Resources {
 		if r := &answer.Resources[i]; r.ErrorCode != 0 {
-			return fmt.Errorf("%s: %w", deref(r.ErrorMessage), kerr.ErrorForCode(r.ErrorCode))
+			return fmt.Errorf("%s: %w", link.Deref(r.ErrorMessage), kerr.ErrorForCode(r.ErrorCode))
 		}
 	}
 	return nil

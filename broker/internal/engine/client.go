@@ -2,15 +2,13 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// errBusy refuses a second request of a [Client] before the first was answered.
-var errBusy = errors.New("a client has one request in flight at a time")
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+)
 
 // Client is the engine as one front-door connection sees it. While no request is in flight it costs nothing but
 // itself. Its methods are safe for concurrent use, but it takes one request at a time, [Client.Follow] aside.
@@ -18,13 +16,13 @@ type Client struct {
 	engine *Engine
 	node   int32 // of a data plane that serves several brokers
 	leases *leases
-	from   lessee
+	from   link.Lessee
 	lease  lease               // guarded by leases.mu
 	shares map[string]struct{} // open share sessions; touched by the request in flight alone
 }
 
 // SetClientID changes the client id of the requests that follow. Not to be called while one other than a Produce is in flight.
-func (c *Client) SetClientID(id string) { c.from.clientID = id }
+func (c *Client) SetClientID(id string) { c.from.ClientID = id }
 
 // Do hands req over and returns at once. done is called exactly once, on another goroutine, which it must not hold up;
 // the next Do may come from within it. req is not changed, but must not be changed before done was called either: the
@@ -39,7 +37,7 @@ func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay
 
 // Relay is Do for a Fetch whose answer to may take while it arrives. Where to.Begin did, what done gets has no records, and the whole
 // frame may be read once it gets that; after an error the answer goes no further.
-func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, error)) {
+func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response, error)) {
 	e := c.engine
 	pass, err := e.admit(req)
 	switch {
@@ -50,9 +48,9 @@ func (c *Client) Relay(req kmsg.Request, to Relay, done func(kmsg.Response, erro
 		go done(finishAcks(req, pass.answer))
 		return
 	}
-	before := e.plane.unsaved()
+	before := e.plane.Unsaved()
 	if pass.controller && e.separateController {
-		sendOver(func() (link, error) { return e.plane.open(true) }, c.from, pass.req, func(resp kmsg.Response, err error) {
+		sendOver(func() (link.Link, error) { return e.plane.Open(true) }, c.from, pass.req, func(resp kmsg.Response, err error) {
 			if err == nil {
 				resp, err = pass.finish(resp)
 			}
@@ -93,7 +91,7 @@ func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error
 	}
 	pass, err := c.engine.admit(req)
 	unchanged := err == nil && pass.req == req
-	follows := unchanged && l.follow(c.from, req, func(resp kmsg.Response, err error) {
+	follows := unchanged && l.Follow(c.from, req, func(resp kmsg.Response, err error) {
 		c.leases.answered(c, err != nil, len(c.shares))
 		done(resp, err)
 	})
@@ -106,22 +104,22 @@ func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error
 // checkKept refuses an answer that a kill would make untrue: something could not be written since before. It may have
 // been another's; on a full disk that is no matter.
 func (e *Engine) checkKept(req kmsg.Request, before uint64) error {
-	if e.rules[req.Key()].kept && e.plane.unsaved() != before {
+	if e.rules[req.Key()].kept && e.plane.Unsaved() != before {
 		return refuse(req, kerr.KafkaStorageError, "the disk did not take it")
 	}
 	return nil
 }
 
 // forward sends what the guard let pass, over the link that the client leases until the last answer.
-func (c *Client) forward(l link, req kmsg.Request, pass passage, done func(kmsg.Response, error)) {
-	send := l.send
+func (c *Client) forward(l link.Link, req kmsg.Request, pass passage, done func(kmsg.Response, error)) {
+	send := l.Send
 	if pass.about != "" && len(c.engine.hosted) > 1 {
-		send = func(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+		send = func(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
 			sendOver(c.engine.coordinator(pass.about), from, req, answer)
 		}
 	}
 	from := c.from
-	from.relay = pass.relay
+	from.Relay = pass.relay
 	send(from, pass.req, func(resp kmsg.Response, err error) {
 		if err == nil && pass.then != nil {
 			next, nextErr := pass.then(resp)
@@ -211,7 +209,7 @@ func (e *Engine) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		err  error
 	}
 	c := e.Client(netip.AddrPort{}, "")
-	c.from.passing = false
+	c.from.Passing = false
 	got := make(chan outcome, 1)
 	c.Do(req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
 	defer c.Close()

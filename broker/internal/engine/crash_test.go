@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
 // Environment of the child process that is killed.
@@ -198,7 +200,7 @@ func TestProducerWindowsAreRebuiltAfterKill(t *testing.T) {
 	}
 	send := func(sequence int32) (code int16, offset int64) {
 		t.Helper()
-		req := produce(13, "log", 0, makeBatch(10, id.ProducerID, id.ProducerEpoch, sequence))
+		req := produce(13, "log", 0, batchtest.Make(10, id.ProducerID, id.ProducerEpoch, sequence))
 		req.Topics[0].TopicID = created.Topics[0].TopicID
 		resp, err := req.RequestWith(ctx, p)
 		if err != nil {
@@ -320,7 +322,7 @@ func TestPropertiesThatWereTakenOutAreForgotten(t *testing.T) {
 		if _, ok := e.TopicID("t"); !ok {
 			createTopic(t, e, "t", 1)
 		}
-		code := ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, goodBatch(10))).Topics[0].Partitions[0].ErrorCode
+		code := ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(10))).Topics[0].Partitions[0].ErrorCode
 		if want := map[bool]int16{true: kerr.MessageTooLarge.Code}[configs != nil]; code != want {
 			t.Errorf("with %v a produce = error %d, want %d", configs, code, want)
 		}
@@ -344,7 +346,7 @@ func TestADataDirectoryServesOneBrokerOfItsCluster(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(dir, cleanFile)); err != nil {
+	if _, err := os.Stat(filepath.Join(dir, "engine.clean")); err != nil {
 		t.Errorf("after a clean stop: %v", err)
 	}
 	o.ClusterID = "other"

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // admitMetadata never creates topics (that is CreateTopics' work, by the front door), answers unknown topic ids, of
@@ -151,14 +153,14 @@ func groupState(s string) string {
 
 func admitDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (passage, error) {
 	out := *req
-	out.Groups = distinct(req.Groups, same)
+	out.Groups = link.Distinct(req.Groups, link.Same)
 	return passage{req: &out}, nil
 }
 
 // admitConsumerGroupDescribe gives assigned topics their names, which the data plane knows by id only.
 func admitConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (passage, error) {
 	out := *req
-	out.Groups = distinct(req.Groups, same)
+	out.Groups = link.Distinct(req.Groups, link.Same)
 	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range r.Groups {
@@ -182,25 +184,25 @@ func (e *Engine) nameAssigned(topics []kmsg.AssignmentTopicPartition) {
 
 func admitShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (passage, error) {
 	out := *req
-	out.GroupIDs = distinct(req.GroupIDs, same)
+	out.GroupIDs = link.Distinct(req.GroupIDs, link.Same)
 	return passage{req: &out}, nil
 }
 
 func admitDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (passage, error) {
 	out := *req
-	out.Groups = distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
+	out.Groups = link.Distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	return passage{req: &out}, nil
 }
 
 func admitDescribeTransactions(_ *Engine, req *kmsg.DescribeTransactionsRequest) (passage, error) {
 	out := *req
-	out.TransactionalIDs = distinct(req.TransactionalIDs, same)
+	out.TransactionalIDs = link.Distinct(req.TransactionalIDs, link.Same)
 	return passage{req: &out}, nil
 }
 
 func admitFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (passage, error) {
 	out := *req
-	out.CoordinatorKeys = distinct(req.CoordinatorKeys, same)
+	out.CoordinatorKeys = link.Distinct(req.CoordinatorKeys, link.Same)
 	return passage{req: &out}, nil
 }
 
@@ -208,7 +210,7 @@ func admitFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (passage,
 func admitDescribeLogDirs(e *Engine, req *kmsg.DescribeLogDirsRequest) (passage, error) {
 	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeLogDirsResponse)
-		path, total, usable := e.dir.disk()
+		path, total, usable := e.dir.Disk()
 		if len(r.Dirs) == 0 { // a directory without partitions is one all the same
 			r.Dirs = append(r.Dirs, kmsg.NewDescribeLogDirsResponseDir())
 		}

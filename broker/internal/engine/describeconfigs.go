@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
@@ -23,7 +24,7 @@ type resourceKey struct {
 // response is much larger than the request. Brokers' configs are described by package api.
 func admitDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (passage, error) {
 	const fewEnough = 1000
-	once := distinct(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) resourceKey {
+	once := link.Distinct(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) resourceKey {
 		return resourceKey{r.ResourceType, r.ResourceName}
 	})
 	if len(req.Resources) > fewEnough && len(once) < len(req.Resources) {

@@ -1,12 +1,3 @@
-// Package engine is the broker's data plane behind one narrow door: topics, records, groups and transactions.
-//
-// An [Engine] is opened once and gives each front-door connection a [Client]. A request passes the guard, which
-// resolves topic ids, checks record batches, bounds what a request may ask for and answers itself what the data plane
-// would get wrong; then it leases a link to the data plane for as long as the request is unanswered and a moment
-// longer; its answer is corrected where the data plane differs from Kafka, and given to the caller's function.
-//
-// Authorization is not done here, addresses in answers are the front door's to fill in, and nothing that the data
-// plane can't take ever reaches it: a panic in there would end the broker.
 package engine
 
 import (
@@ -21,6 +12,12 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
 // Options say how an [Engine] is opened.
@@ -47,7 +44,7 @@ type Options struct {
 	Log *slog.Logger
 	// Remote is where the data plane is when it is not in this process; of the others only NodeID and Log mean anything
 	// then. nil: it is in this process.
-	Remote *Remote
+	Remote *upstream.Config
 
 	// hosted are the addresses of the nodes 1, 2 … of a data plane that serves several brokers, see [Listen].
 	hosted []net.Addr
@@ -65,12 +62,12 @@ type Engine struct {
 	// separateController tells that topics are made over links of their own, see [kfakePlane].
 	separateController bool
 
-	plane      plane
-	remote     *remotePlane // the same as plane, where that is somewhere else
+	plane      link.Plane
+	remote     *upstream.Plane // the same as plane, where that is somewhere else
 	leases     leases
 	hosted     map[int32]*leases // those of each node, where there are several
 	topics     topics
-	batches    batches
+	batches    batch.Validator
 	windows    windows
 	groups     groupConfigs
 	policies   policies
@@ -79,8 +76,8 @@ type Engine struct {
 	rules      map[int16]rule
 	versions   atomic.Pointer[map[int16]VersionRange]
 
-	dir       *dataDir // nil without Options.Dir
-	recovered bool     // Open succeeded: a stop after that is clean
+	dir       *datadir.Dir // nil without Options.Dir
+	recovered bool         // Open succeeded: a stop after that is clean
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -106,7 +103,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		rules:              rules(),
 	}
 	if o.Dir != "" {
-		dir, err := openDataDir(o.Dir, o.ClusterID, o.Log)
+		dir, err := datadir.Open(o.Dir, o.ClusterID, o.Log)
 		if err != nil {
 			return nil, err
 		}
@@ -117,10 +114,10 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	}
 	plane, err := startKfake(o)
 	if err != nil {
-		return nil, errors.Join(err, e.dir.release())
+		return nil, errors.Join(err, e.dir.Release())
 	}
 	e.plane = plane
-	e.leases.open, e.leases.linger, e.leases.maxIdle = plane.open, linger, maxIdleLinks
+	e.leases.open, e.leases.linger, e.leases.maxIdle = plane.Open, linger, maxIdleLinks
 	if len(o.hosted) > 0 {
 		e.host(plane)
 	}
@@ -142,9 +139,9 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 
 // restore brings back what the data plane does not keep itself.
 func (e *Engine) restore(ctx context.Context, o Options) error {
-	e.windows.load(e.dir.windows, e.topics.id)
-	e.dir.windows = nil
-	if err := e.abortOrphans(ctx, e.dir.orphans, o.Log); err != nil {
+	e.windows.load(e.dir.Windows, e.topics.id)
+	e.dir.Windows = nil
+	if err := e.abortOrphans(ctx, e.dir.Orphans, o.Log); err != nil {
 		return fmt.Errorf("abort the transactions that were open: %w", err)
 	}
 	if err := e.groups.load(o.Dir); err != nil {
@@ -184,16 +181,16 @@ func (e *Engine) learn(ctx context.Context) error {
 
 // ask makes one unguarded request and waits for its answer.
 func (e *Engine) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return askOver(ctx, func() (link, error) { return e.plane.open(false) }, req)
+	return askOver(ctx, func() (link.Link, error) { return e.plane.Open(false) }, req)
 }
 
-func askOver(ctx context.Context, open func() (link, error), req kmsg.Request) (kmsg.Response, error) {
+func askOver(ctx context.Context, open func() (link.Link, error), req kmsg.Request) (kmsg.Response, error) {
 	type outcome struct {
 		resp kmsg.Response
 		err  error
 	}
 	got := make(chan outcome, 1)
-	sendOver(open, lessee{}, req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
+	sendOver(open, link.Lessee{}, req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
 	select {
 	case o := <-got:
 		return o.resp, o.err
@@ -203,14 +200,14 @@ func askOver(ctx context.Context, open func() (link, error), req kmsg.Request) (
 }
 
 // sendOver makes one unguarded request over a link of its own.
-func sendOver(open func() (link, error), from lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+func sendOver(open func() (link.Link, error), from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
 	l, err := open()
 	if err != nil {
 		go answer(nil, err)
 		return
 	}
-	l.send(from, req, func(resp kmsg.Response, err error) {
-		l.close()
+	l.Send(from, req, func(resp kmsg.Response, err error) {
+		l.Disconnect()
 		answer(resp, err)
 	})
 }
@@ -222,11 +219,11 @@ func (e *Engine) Close() error {
 		for _, l := range e.hosted {
 			l.close()
 		}
-		e.closeErr = e.plane.close()
+		e.closeErr = e.plane.Close()
 		if e.closeErr == nil && e.recovered {
-			e.closeErr = e.dir.markClean()
+			e.closeErr = e.dir.MarkClean()
 		}
-		e.closeErr = errors.Join(e.closeErr, e.dir.release())
+		e.closeErr = errors.Join(e.closeErr, e.dir.Release())
 	})
 	return e.closeErr
 }
@@ -237,7 +234,7 @@ func (e *Engine) Versions() map[int16]VersionRange { return maps.Clone(*e.versio
 
 // Client returns the engine for one front-door connection from remote, which group members are described with.
 func (e *Engine) Client(remote netip.AddrPort, clientID string) *Client {
-	return &Client{engine: e, leases: &e.leases, from: lessee{remote: remote, clientID: clientID, passing: true}}
+	return &Client{engine: e, leases: &e.leases, from: link.Lessee{Addr: remote, ClientID: clientID, Passing: true}}
 }
 
 // TopicName resolves a topic id, without blocking. Of a data plane somewhere else it knows what it last saw; who wants to know
@@ -249,7 +246,7 @@ func (e *Engine) TopicName(id [16]byte) (string, bool) { return e.topics.name(id
 func (e *Engine) TopicID(name string) ([16]byte, bool) {
 	id, ok := e.topics.id(name)
 	if !ok && e.remote != nil {
-		e.remote.lookForTopic()
+		e.remote.LookForTopic()
 	}
 	return id, ok
 }
@@ -272,6 +269,16 @@ func (e *Engine) LogDir() string {
 	if e.remote != nil {
 		return ""
 	}
-	path, _, _ := e.dir.disk()
+	path, _, _ := e.dir.Disk()
 	return path
+}
+
+// partitionsByFiles is how many partitions leave most of the files that this process may open to others.
+func partitionsByFiles() int {
+	const share = 8
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		return maxNewPartitions
+	}
+	return int(min(limit.Cur, 1<<30) / share)
 }

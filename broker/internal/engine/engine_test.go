@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 func TestAClientProducesAndConsumesInAGroup(t *testing.T) {
@@ -135,7 +138,7 @@ func TestAClientThatAsksAgainKeepsItsLink(t *testing.T) {
 	e.leases.linger = time.Hour
 	c := e.Client(netip.AddrPort{}, "c")
 	defer c.Close()
-	var first link
+	var first link.Link
 	for i := range 10 {
 		do(t, c, kmsg.NewPtrListGroupsRequest())
 		if i == 0 {
@@ -162,16 +165,16 @@ func TestAVanishedClientCancelsItsLongPoll(t *testing.T) {
 	c.Close()
 	select {
 	case err := <-got:
-		if !errors.Is(err, ErrClosed) {
-			t.Errorf("done got %v, want %v", err, ErrClosed)
+		if !errors.Is(err, link.ErrClosed) {
+			t.Errorf("done got %v, want %v", err, link.ErrClosed)
 		}
 	case <-timeout(t).Done():
 		t.Fatal("the fetch was not cancelled")
 	}
 	eventually(t, "its link is closed", func() bool { return plane.count() == e.leases.idleLinks() })
 	c.Do(kmsg.NewPtrListGroupsRequest(), func(_ kmsg.Response, err error) { got <- err })
-	if err := <-got; !errors.Is(err, ErrClosed) {
-		t.Errorf("Do() after Close = %v, want %v", err, ErrClosed)
+	if err := <-got; !errors.Is(err, link.ErrClosed) {
+		t.Errorf("Do() after Close = %v, want %v", err, link.ErrClosed)
 	}
 }
 
@@ -218,7 +221,7 @@ func TestALinkThatCarriedMuchIsNotKept(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
-	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, makeBatch(10_000, -1, -1, -1)))
+	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Make(10_000, -1, -1, -1)))
 	eventually(t, "the producer's link is idle", func() bool { return e.leases.idleLinks() == 1 })
 	resp := ask[*kmsg.FetchResponse](t, e, fetch("t", 0))
 	if n := len(resp.Topics[0].Partitions[0].RecordBatches); n < bulkyAnswer {
@@ -251,7 +254,7 @@ func TestAClientMayAskAgainFromItsCallback(t *testing.T) {
 	c.Do(fetch("missing", 0), func(_ kmsg.Response, err error) { got <- err })
 	c.Do(fetch("missing", 0), func(_ kmsg.Response, err error) { got <- err })
 	first, second := <-got, <-got
-	if !errors.Is(first, errBusy) && !errors.Is(second, errBusy) && (first != nil || second != nil) {
+	if !errors.Is(first, link.ErrBusy) && !errors.Is(second, link.ErrBusy) && (first != nil || second != nil) {
 		t.Errorf("two requests at once = %v and %v, want the second answered or refused", first, second)
 	}
 }
@@ -294,7 +297,7 @@ func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
 		}
 		return do(t, c, req).(*kmsg.ShareFetchResponse).ErrorCode
 	}
-	held := func() link {
+	held := func() link.Link {
 		e.leases.mu.Lock()
 		defer e.leases.mu.Unlock()
 		return c.lease.link
@@ -377,7 +380,7 @@ func TestAcksZeroTellsItsFailure(t *testing.T) {
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "there", 1)
 	for topic, want := range map[string]int16{"there": 0, "missing": kerr.UnknownTopicOrPartition.Code} {
-		req := produce(11, topic, 0, goodBatch(1))
+		req := produce(11, topic, 0, batchtest.Plain(1))
 		req.Acks = 0
 		_, err := e.Request(t.Context(), req)
 		var acks *AcksError
@@ -423,8 +426,8 @@ func TestCloseAnswersWhatIsInFlight(t *testing.T) {
 			t.Fatal("a fetch in flight was not answered")
 		}
 	}
-	if _, err := e.Request(t.Context(), kmsg.NewPtrListGroupsRequest()); !errors.Is(err, ErrClosed) {
-		t.Errorf("Request() after Close = %v, want %v", err, ErrClosed)
+	if _, err := e.Request(t.Context(), kmsg.NewPtrListGroupsRequest()); !errors.Is(err, link.ErrClosed) {
+		t.Errorf("Request() after Close = %v, want %v", err, link.ErrClosed)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
 func TestAnEpochThatNothingFollowedEndsWithTheLog(t *testing.T) {
@@ -18,7 +20,7 @@ func TestAnEpochThatNothingFollowedEndsWithTheLog(t *testing.T) {
 	}
 	e := open()
 	createTopic(t, e, "t", 1)
-	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, goodBatch(3)))
+	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(3)))
 	for range 3 { // each start is an epoch
 		if err := e.Close(); err != nil {
 			t.Fatal(err)

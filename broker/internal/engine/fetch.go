@@ -3,11 +3,11 @@ package engine
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 const (
-	// maxFetchBytes is the most that one answer holds beyond its first batch.
-	maxFetchBytes = 8 << 20
 	// maxWait bounds a long poll. The data plane goes on remembering one whose client vanished.
 	maxWait = 60_000
 	// maxShareRecords bounds what a share fetch acquires at once.
@@ -34,9 +34,9 @@ func admitFetch(_ *Engine, req *kmsg.FetchRequest) (passage, error) {
 	out.ReplicaState = kmsg.NewFetchRequestReplicaState()
 	out.SessionID, out.SessionEpoch, out.ForgottenTopics = 0, -1, nil
 	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWait)
-	out.MaxBytes = min(max(out.MaxBytes, 0), maxFetchBytes)
+	out.MaxBytes = min(max(out.MaxBytes, 0), link.MaxFetchBytes)
 	if req.Version < 3 {
-		out.MaxBytes = maxFetchBytes
+		out.MaxBytes = link.MaxFetchBytes
 	}
 	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.FetchResponse)
@@ -50,7 +50,7 @@ func admitFetch(_ *Engine, req *kmsg.FetchRequest) (passage, error) {
 func admitShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (passage, error) {
 	out := *req
 	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWait)
-	out.MaxBytes = min(max(out.MaxBytes, 0), maxFetchBytes)
+	out.MaxBytes = min(max(out.MaxBytes, 0), link.MaxFetchBytes)
 	out.MaxRecords = min(out.MaxRecords, maxShareRecords)
 	var span acknowledged
 	for i := range req.Topics {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
 func produceOfSize(n int) *kmsg.ProduceRequest {
@@ -16,7 +18,7 @@ func produceOfSize(n int) *kmsg.ProduceRequest {
 }
 
 func TestNothingFollowsARequestThatHasEnded(t *testing.T) {
-	client := openFace(t, 1, Remote{Seeds: []string{hostEngine(t, 1).Addr()}}).Client(netip.AddrPort{}, "")
+	client := openFace(t, 1, upstream.Config{Seeds: []string{hostEngine(t, 1).Addr()}}).Client(netip.AddrPort{}, "")
 	defer client.Close()
 	done := make(chan error, 1)
 	answered := func(_ kmsg.Response, err error) { done <- err }
@@ -79,7 +81,7 @@ func TestAKafkaThatLeavesAFollowerUnreadIsNotTakenToBeCutOff(t *testing.T) {
 		<-followed
 		return nil, nil, false
 	})
-	face := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs()})
+	face := openFace(t, 0, upstream.Config{Seeds: cluster.ListenAddrs()})
 	client := face.Client(netip.AddrPort{}, "")
 	defer client.Close()
 	done := make(chan error, 2)
@@ -87,7 +89,7 @@ func TestAKafkaThatLeavesAFollowerUnreadIsNotTakenToBeCutOff(t *testing.T) {
 	client.Do(produceOfSize(10), answered)
 	follows := client.Follow(produceOfSize(48<<20), answered) // more than the kernel keeps
 	close(followed)
-	time.AfterFunc(unackedMost+3*time.Second, func() { close(over) })
+	time.AfterFunc(13*time.Second, func() { close(over) }) // a cut is noticed after 10 s
 	if !follows {
 		t.Fatal("Follow = false, want true")
 	}
@@ -96,7 +98,7 @@ func TestAKafkaThatLeavesAFollowerUnreadIsNotTakenToBeCutOff(t *testing.T) {
 			t.Errorf("Produce = %v, want an answer", err)
 		}
 	}
-	if n := face.remote.waiting.Load(); n != 0 {
+	if n := face.remote.PendingBytes(); n != 0 {
 		t.Errorf("%d bytes wait at the end, want 0", n)
 	}
 }
@@ -116,7 +118,7 @@ func TestALargeProduceReachesKafkaAsOneRequest(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	client := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs()}).Client(netip.AddrPort{}, "")
+	client := openFace(t, 0, upstream.Config{Seeds: cluster.ListenAddrs()}).Client(netip.AddrPort{}, "")
 	defer client.Close()
 	const requests = 20
 	for range requests {

@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
 // FuzzNoRequestEndsTheEngine sends requests of every served API and version, valid in form and random in content. The
@@ -274,13 +277,13 @@ func (g *generator) plausible(name string, v reflect.Value) bool {
 	case name == "Records":
 		n := int32(1 + g.IntN(4))
 		if g.IntN(3) > 0 {
-			v.SetBytes(makeBatch(n, -1, -1, -1))
+			v.SetBytes(batchtest.Make(n, -1, -1, -1))
 			break
 		}
-		b := makeBatch(n, g.producer.id, g.producer.epoch, g.producer.sequence)
+		b := batchtest.Make(n, g.producer.id, g.producer.epoch, g.producer.sequence)
 		if g.IntN(2) == 0 {
-			b[batchAttributesAt+1] |= attrTransaction
-			b = seal(b)
+			b[batch.AttributesAt+1] |= batch.AttrTransactional
+			b = batchtest.Seal(b)
 		}
 		g.producer.sequence += n
 		v.SetBytes(b)
@@ -459,12 +462,12 @@ func (g *generator) bytes() []byte {
 		m.Topics = []string{"t0", "t1"}
 		return m.AppendTo(nil)
 	case 3:
-		return makeBatch(int32(1+g.IntN(3)), int64(g.IntN(3)), int16(g.IntN(2)), int32(g.IntN(3)))
+		return batchtest.Make(int32(1+g.IntN(3)), int64(g.IntN(3)), int16(g.IntN(2)), int32(g.IntN(3)))
 	default:
-		b := goodBatch(int32(1 + g.IntN(3)))
+		b := batchtest.Plain(int32(1 + g.IntN(3)))
 		if g.IntN(3) == 0 {
 			b[g.IntN(len(b))] ^= byte(g.Uint32())
-			return seal(b)
+			return batchtest.Seal(b)
 		}
 		return b
 	}

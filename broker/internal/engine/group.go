@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // maxOffsetMetadata is how many characters a committed offset may carry: Kafka's default of offset.metadata.max.bytes.
@@ -25,7 +27,7 @@ func admitJoinGroup(_ *Engine, req *kmsg.JoinGroupRequest) (passage, error) {
 		return passage{answer: resp}, nil
 	}
 	out := *req
-	out.Protocols = distinct(req.Protocols, func(p *kmsg.JoinGroupRequestProtocol) string { return p.Name })
+	out.Protocols = link.Distinct(req.Protocols, func(p *kmsg.JoinGroupRequestProtocol) string { return p.Name })
 	return passage{req: &out}, nil
 }
 
@@ -82,7 +84,7 @@ func unknownMember(code int16) int16 {
 func admitOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (passage, error) {
 	const groupsFrom, idsFrom = 8, 10
 	out := *req
-	out.Groups = distinct(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	out.Groups = link.Distinct(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
 		if req.Version < groupsFrom {

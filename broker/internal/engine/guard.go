@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 const (
@@ -19,6 +21,12 @@ const (
 	codeShareSessionNotFound = 122
 )
 
+// verdict is why an element of a request is refused, in Kafka's words. The zero value means that it is valid.
+type verdict struct {
+	err *kerr.Error
+	why string
+}
+
 // passage is what the guard made of a request.
 type passage struct {
 	req        kmsg.Request  // what goes to the data plane
@@ -29,7 +37,7 @@ type passage struct {
 	then func(kmsg.Response) (passage, error)
 	// correct completes the data plane's answer; nil when that is right as it is.
 	correct func(kmsg.Response) (kmsg.Response, error)
-	relay   Relay // see [Client.Relay]
+	relay   link.Relay // see [Client.Relay]
 }
 
 func (p *passage) finish(resp kmsg.Response) (kmsg.Response, error) {
@@ -115,30 +123,3 @@ func elements(v reflect.Value) int {
 	}
 	return 0
 }
-
-// distinct returns s without the elements whose key came before, s itself when there are none. A request that names
-// one thing a million times would be answered a million times.
-func distinct[T any, K comparable](s []T, key func(*T) K) []T {
-	if len(s) < 2 {
-		return s
-	}
-	seen := make(map[K]struct{}, len(s))
-	for i := range s {
-		seen[key(&s[i])] = struct{}{}
-	}
-	if len(seen) == len(s) {
-		return s
-	}
-	clear(seen)
-	out := make([]T, 0, len(s))
-	for i := range s {
-		k := key(&s[i])
-		if _, ok := seen[k]; !ok {
-			seen[k] = struct{}{}
-			out = append(out, s[i])
-		}
-	}
-	return out
-}
-
-func same[T any](v *T) T { return *v }

@@ -13,16 +13,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
 func TestUnknownTopicIDsAreAnsweredEach(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	id := createTopic(t, e, "known", 1)
-	req := produce(13, "", 0, goodBatch(2))
+	req := produce(13, "", 0, batchtest.Plain(2))
 	req.Topics[0].TopicID = id
 	for i := range byte(2) {
-		more := produce(13, "", 0, goodBatch(1)).Topics[0]
+		more := produce(13, "", 0, batchtest.Plain(1)).Topics[0]
 		more.TopicID = [16]byte{0xff, i}
 		req.Topics = append(req.Topics, more)
 	}
@@ -41,11 +44,11 @@ func TestARefusedBatchSpoilsNeitherItsPartitionNorItsRequest(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
-	bad := goodBatch(3)
-	copy(bad[batchCountAt:], []byte{0xff, 0xff, 0xff, 0xfe})
-	copy(bad[batchLastDeltaAt:], []byte{0xff, 0xff, 0xff, 0xfd})
-	req := produce(9, "t", 0, seal(bad))
-	req.Topics[0].Partitions = append(req.Topics[0].Partitions, produce(9, "t", 1, goodBatch(1)).Topics[0].Partitions...)
+	bad := batchtest.Plain(3)
+	copy(bad[batch.CountAt:], []byte{0xff, 0xff, 0xff, 0xfe})
+	copy(bad[batch.LastDeltaAt:], []byte{0xff, 0xff, 0xff, 0xfd})
+	req := produce(9, "t", 0, batchtest.Seal(bad))
+	req.Topics[0].Partitions = append(req.Topics[0].Partitions, produce(9, "t", 1, batchtest.Plain(1)).Topics[0].Partitions...)
 	resp := ask[*kmsg.ProduceResponse](t, e, req)
 	got := map[int32]int16{}
 	for _, topic := range resp.Topics {
@@ -59,7 +62,7 @@ func TestARefusedBatchSpoilsNeitherItsPartitionNorItsRequest(t *testing.T) {
 	if len(req.Topics[0].Partitions) != 2 {
 		t.Error("the request was changed")
 	}
-	resp = ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, goodBatch(1)))
+	resp = ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(1)))
 	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != 0 {
 		t.Errorf("the next batch = error %d at %d, want it at 0", p.ErrorCode, p.BaseOffset)
 	}
@@ -432,7 +435,7 @@ func TestFetchSessionsEndHere(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
-	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, goodBatch(3)))
+	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(3)))
 	full := fetch("t", time.Minute)
 	full.SessionEpoch = 0
 	resp := ask[*kmsg.FetchResponse](t, e, full)
@@ -611,12 +614,12 @@ func TestProducerIDsThatWriteNothingCostNothing(t *testing.T) {
 		}
 		seen[resp.ProducerID] = true
 	}
-	if info, err := os.Stat(filepath.Join(dir, pidsFile)); err == nil && info.Size() > 0 {
+	if info, err := os.Stat(filepath.Join(dir, "pids.log")); err == nil && info.Size() > 0 {
 		t.Errorf("%d bytes were kept for producers that wrote nothing", info.Size())
 	}
 	for id := range seen {
 		for i, sequence := range []int32{0, 10, 10} {
-			p := ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, makeBatch(10, id, 0, sequence))).Topics[0].Partitions[0]
+			p := ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Make(10, id, 0, sequence))).Topics[0].Partitions[0]
 			if want := int64(min(i, 1) * 10); p.ErrorCode != 0 || p.BaseOffset != want {
 				t.Errorf("batch %d = error %d at %d, want it at %d", i, p.ErrorCode, p.BaseOffset, want)
 			}

@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
@@ -132,7 +134,8 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 type nodeAddr string
 
 // Network is "tcp".
-func (nodeAddr) Network() string  { return "tcp" }
+func (nodeAddr) Network() string { return "tcp" }
+
 func (a nodeAddr) String() string { return string(a) }
 
 // host gives each node its leases.
@@ -142,18 +145,18 @@ func (e *Engine) host(plane *kfakePlane) {
 	for i, l := range plane.hosted {
 		id := int32(i + 1)
 		e.nodes = append(e.nodes, id)
-		e.hosted[id] = &leases{open: func(bool) (link, error) { return plane.openTo(l) }, linger: linger, maxIdle: maxIdleLinks}
+		e.hosted[id] = &leases{open: func(bool) (link.Link, error) { return plane.openTo(l) }, linger: linger, maxIdle: maxIdleLinks}
 	}
 }
 
 // coordinator opens links to the node that coordinates a group or a transactional id.
-func (e *Engine) coordinator(id string) func() (link, error) {
+func (e *Engine) coordinator(id string) func() (link.Link, error) {
 	if len(e.hosted) == 0 {
-		return func() (link, error) { return e.plane.open(false) }
+		return func() (link.Link, error) { return e.plane.Open(false) }
 	}
 	plane, _ := e.plane.(*kfakePlane)
 	of := e.hosted[plane.cluster.CoordinatorFor(id)]
-	return func() (link, error) { return of.open(false) }
+	return func() (link.Link, error) { return of.open(false) }
 }
 
 // Addr is where the nodes are asked for.
@@ -224,9 +227,9 @@ func (h *Host) Close() error {
 // serve answers one connection's requests one after another. Its reader is one ahead, so that it notices when the other
 // end is gone while a request waits.
 func (h *Host) serve(conn net.Conn, node int32) {
-	noticeCuts(conn)
+	upstream.NoticeCuts(conn)
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-	client := &Client{engine: h.engine, node: node, leases: h.engine.hosted[node], from: lessee{remote: remote}}
+	client := &Client{engine: h.engine, node: node, leases: h.engine.hosted[node], from: link.Lessee{Addr: remote}}
 	frames, gone, quit := make(chan []byte), make(chan struct{}), make(chan struct{})
 	var reading sync.WaitGroup
 	reading.Go(func() {
@@ -265,7 +268,7 @@ func (h *Host) serve(conn net.Conn, node int32) {
 
 // readFrames reads requests until there are no more, or quit is closed.
 func readFrames(conn net.Conn, frames chan<- []byte, quit <-chan struct{}) {
-	read := bufio.NewReaderSize(conn, readBuffer)
+	read := bufio.NewReaderSize(conn, upstream.ReadBuffer)
 	for {
 		frame, err := readFrame(read)
 		if err != nil {
@@ -289,7 +292,7 @@ func readFrame(read *bufio.Reader) ([]byte, error) {
 	if size < 0 || size > maxRequest {
 		return nil, fmt.Errorf("a request of %d bytes", size)
 	}
-	frame := make([]byte, min(size, believed))
+	frame := make([]byte, min(size, upstream.TrustedLength))
 	at := 0
 	for {
 		n, err := io.ReadFull(read, frame[at:])
@@ -325,7 +328,7 @@ func (h *Host) answer(client *Client, frame, out []byte, gone <-chan struct{}) (
 	if err := req.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("decode key %d version %d: %w", header.Key, header.Version, err)
 	}
-	client.SetClientID(deref(header.ClientID))
+	client.SetClientID(link.Deref(header.ClientID))
 	type outcome struct {
 		resp kmsg.Response
 		err  error
@@ -394,9 +397,9 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 	}
 	resp.ApiKeys = append(own, resp.ApiKeys...)
 	if version >= namesFeatures {
-		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: Sign, MinVersion: 1, MaxVersion: 1}}
+		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: upstream.Sign, MinVersion: 1, MaxVersion: 1}}
 		if h.alone {
-			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: logSign, MinVersion: 1, MaxVersion: 1})
+			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: upstream.LogSign, MinVersion: 1, MaxVersion: 1})
 		}
 	}
 	resp.FinalizedFeaturesEpoch = -1

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
 // hostClient talks to the nodes themselves.
@@ -52,8 +54,8 @@ func TestAHostTellsNewerClientsHowToAskForItsVersions(t *testing.T) {
 	req := kmsg.NewPtrApiVersionsRequest() // the client asks in the highest version that it knows, which the host does not
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
 	resp, err := req.RequestWith(timeout(t), hostClient(t, h))
-	if err != nil || resp.Version != 4 || len(resp.ApiKeys) < 40 || !signed(resp, Sign) {
-		t.Errorf("ApiVersions = %+v, %v, want version 4 with all APIs and the feature %s", resp, err, Sign)
+	if err != nil || resp.Version != 4 || len(resp.ApiKeys) < 40 || len(resp.SupportedFeatures) != 1 || resp.SupportedFeatures[0].Name != upstream.Sign {
+		t.Errorf("ApiVersions = %+v, %v, want version 4 with all APIs and the feature %s", resp, err, upstream.Sign)
 	}
 }
 
@@ -105,7 +107,7 @@ func TestTransactionsCommitOffsetsOfGroupsOnOtherNodes(t *testing.T) {
 	}
 	all := 0
 	for node := range int32(3) {
-		face := openFace(t, node+1, Remote{Seeds: []string{h.Addr()}})
+		face := openFace(t, node+1, upstream.Config{Seeds: []string{h.Addr()}})
 		req := kmsg.NewPtrListTransactionsRequest()
 		all += len(ask[*kmsg.ListTransactionsResponse](t, face, req).TransactionStates)
 	}

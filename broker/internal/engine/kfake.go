@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // kfakePlane is franz-go's kfake in this process, reached over [memLink].
@@ -76,14 +78,14 @@ func startKfake(o Options) (*kfakePlane, error) {
 			err = cluster.RemoveNode(0)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("name the data plane's node %d: %w", o.NodeID, err), p.close())
+			return nil, errors.Join(fmt.Errorf("name the data plane's node %d: %w", o.NodeID, err), p.Close())
 		}
 	}
 	p.data, p.hosted = made[len(made)-1], made[1:]
 	return p, nil
 }
 
-func (p *kfakePlane) open(controller bool) (link, error) {
+func (p *kfakePlane) Open(controller bool) (link.Link, error) {
 	if controller {
 		return p.openTo(p.controller)
 	}
@@ -91,25 +93,25 @@ func (p *kfakePlane) open(controller bool) (link, error) {
 }
 
 // openTo makes a link to one node.
-func (p *kfakePlane) openTo(to *memListener) (link, error) {
+func (p *kfakePlane) openTo(to *memListener) (link.Link, error) {
 	var l *memLink
 	l = newMemLink(&p.frames, func() { p.forget(l) })
 	p.mu.Lock()
 	if p.down {
 		p.mu.Unlock()
-		return nil, ErrClosed
+		return nil, link.ErrClosed
 	}
 	p.links[l] = struct{}{}
 	p.gone.Add(1)
 	p.mu.Unlock()
 	if err := to.dial(l); err != nil {
-		l.close()
+		l.Disconnect()
 		return nil, err
 	}
 	return l, nil
 }
 
-func (p *kfakePlane) unsaved() uint64 { return p.log.unsaved.Load() }
+func (p *kfakePlane) Unsaved() uint64 { return p.log.unsaved.Load() }
 
 func (p *kfakePlane) forget(l *memLink) {
 	p.mu.Lock()
@@ -125,7 +127,7 @@ func (p *kfakePlane) count() int {
 	return len(p.links)
 }
 
-func (p *kfakePlane) close() error {
+func (p *kfakePlane) Close() error {
 	p.mu.Lock()
 	p.down = true
 	p.mu.Unlock()
@@ -146,7 +148,7 @@ func (p *kfakePlane) close() error {
 	}
 	p.mu.Unlock()
 	for _, l := range left {
-		l.shut(ErrClosed)
+		l.shut(link.ErrClosed)
 	}
 	p.gone.Wait()
 	if failed != nil {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 const (
@@ -15,7 +17,7 @@ const (
 
 // idleLink is a link that waits for a lessee.
 type idleLink struct {
-	link  link
+	link  link.Link
 	since time.Time
 }
 
@@ -25,7 +27,7 @@ type idleLink struct {
 // waits for another client. A link whose client vanished in the middle is closed, which cancels what it waited for.
 // Safe for concurrent use; it guards the lease fields of every [Client].
 type leases struct {
-	open    func(controller bool) (link, error)
+	open    func(controller bool) (link.Link, error)
 	linger  time.Duration
 	maxIdle int           // links that wait for a lessee
 	life    time.Duration // how long one waits at most; 0: for ever
@@ -42,7 +44,7 @@ type leases struct {
 
 // lease is the part of a Client that its leases guard.
 type lease struct {
-	link   link
+	link   link.Link
 	busy   int  // requests in flight
 	gone   bool // the client vanished
 	pinned int  // share sessions, which are tied to the link
@@ -52,20 +54,20 @@ type lease struct {
 }
 
 // take gives c a link for one request.
-func (p *leases) take(c *Client) (link, error) {
+func (p *leases) take(c *Client) (link.Link, error) {
 	p.mu.Lock()
 	switch {
 	case p.closed || c.lease.gone:
 		p.mu.Unlock()
-		return nil, ErrClosed
+		return nil, link.ErrClosed
 	case c.lease.busy > 0:
 		p.mu.Unlock()
-		return nil, errBusy
+		return nil, link.ErrBusy
 	}
 	c.lease.busy++
 	if l := c.lease.link; l != nil {
 		p.unlinger(c)
-		if l.alive() {
+		if l.Alive() {
 			p.mu.Unlock()
 			return l, nil
 		}
@@ -75,7 +77,7 @@ func (p *leases) take(c *Client) (link, error) {
 		l := p.idle[n-1].link
 		p.idle[n-1] = idleLink{}
 		p.idle = p.idle[:n-1]
-		if !l.alive() {
+		if !l.Alive() {
 			continue
 		}
 		c.lease.link = l
@@ -93,18 +95,18 @@ func (p *leases) take(c *Client) (link, error) {
 	}
 	if p.closed || c.lease.gone {
 		c.lease.busy--
-		go l.close()
-		return nil, ErrClosed
+		go l.Disconnect()
+		return nil, link.ErrClosed
 	}
 	c.lease.link = l
 	return l, nil
 }
 
 // join gives c, for one more request, the link on which it has one in flight; nil where there is none that takes two.
-func (p *leases) join(c *Client) *tcpLink {
+func (p *leases) join(c *Client) link.Follower {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l, remote := c.lease.link.(*tcpLink)
+	l, remote := c.lease.link.(link.Follower)
 	if !remote || c.lease.busy == 0 {
 		return nil
 	}
@@ -118,7 +120,7 @@ func (p *leases) answered(c *Client, failed bool, pins int) {
 	l := c.lease.link
 	c.lease.busy--
 	c.lease.pinned = pins
-	var discard link
+	var discard link.Link
 	switch {
 	case l == nil: // closed meanwhile
 	case failed || p.closed || c.lease.gone:
@@ -129,7 +131,7 @@ func (p *leases) answered(c *Client, failed bool, pins int) {
 	}
 	p.mu.Unlock()
 	if discard != nil {
-		discard.close()
+		discard.Disconnect()
 	}
 }
 
@@ -146,15 +148,15 @@ func (p *leases) drop(c *Client) {
 	p.mu.Unlock()
 	switch {
 	case reusable:
-		l.whenIdle(func() { p.giveBack(l) })
+		l.WhenIdle(func() { p.giveBack(l) })
 	case l != nil:
-		l.close()
+		l.Disconnect()
 	}
 }
 
 // giveBack makes l wait for another client, or closes it.
-func (p *leases) giveBack(l link) {
-	fit := l.alive() && !l.dear()
+func (p *leases) giveBack(l link.Link) {
+	fit := l.Alive() && !l.Costly()
 	p.mu.Lock()
 	keep := fit && !p.closed && len(p.idle) < p.maxIdle
 	if keep {
@@ -165,7 +167,7 @@ func (p *leases) giveBack(l link) {
 	}
 	p.mu.Unlock()
 	if !keep {
-		l.close()
+		l.Disconnect()
 	}
 }
 
@@ -218,7 +220,7 @@ func (p *leases) arm(d time.Duration) {
 func (p *leases) sweep() {
 	p.mu.Lock()
 	p.armed = false
-	var free, old []link
+	var free, old []link.Link
 	for c := p.oldest; c != nil && !p.closed; c = p.oldest {
 		if wait := p.linger - time.Since(c.lease.since); wait > 0 {
 			p.arm(wait)
@@ -238,10 +240,10 @@ func (p *leases) sweep() {
 	}
 	p.mu.Unlock()
 	for _, l := range old {
-		l.close()
+		l.Disconnect()
 	}
 	for _, l := range free {
-		l.whenIdle(func() { p.giveBack(l) })
+		l.WhenIdle(func() { p.giveBack(l) })
 	}
 }
 

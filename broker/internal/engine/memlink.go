@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
@@ -49,8 +49,8 @@ type memLink struct {
 }
 
 var (
-	_ link     = (*memLink)(nil)
-	_ net.Conn = (*memLink)(nil)
+	_ link.Link = (*memLink)(nil)
+	_ net.Conn  = (*memLink)(nil)
 )
 
 func newMemLink(frames *sync.Pool, onClosed func()) *memLink {
@@ -59,13 +59,13 @@ func newMemLink(frames *sync.Pool, onClosed func()) *memLink {
 	return l
 }
 
-func (l *memLink) send(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+func (l *memLink) Send(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
 	frame, _ := l.frames.Get().(*[]byte)
 	l.mu.Lock()
 	if l.closed || l.leaving || l.answer != nil {
-		err := ErrClosed
+		err := link.ErrClosed
 		if !l.closed && !l.leaving {
-			err = errBusy
+			err = link.ErrBusy
 		}
 		l.mu.Unlock()
 		l.frames.Put(frame)
@@ -73,60 +73,36 @@ func (l *memLink) send(from lessee, req kmsg.Request, answer func(kmsg.Response,
 		return
 	}
 	l.corr++
-	*frame = appendRequest((*frame)[:0], l.corr, from.clientID, req)
+	*frame = link.AppendRequest((*frame)[:0], l.corr, from.ClientID, req)
 	l.frame, l.unread = frame, *frame
-	l.remote = from.remote
+	l.remote = from.Addr
 	l.resp = req.ResponseKind()
 	l.answer = answer
 	l.wake.Signal()
 	l.mu.Unlock()
 }
 
-// appendRequest appends a request with its length prefix and header.
-func appendRequest(dst []byte, corr int32, clientID string, req kmsg.Request) []byte {
-	begin := len(dst)
-	dst = append(dst, 0, 0, 0, 0)
-	dst = binary.BigEndian.AppendUint16(dst, uint16(req.Key()))
-	dst = binary.BigEndian.AppendUint16(dst, uint16(req.GetVersion()))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(corr))
-	clientID = clientID[:min(len(clientID), 1<<15-1)]
-	dst = binary.BigEndian.AppendUint16(dst, uint16(len(clientID)))
-	dst = append(dst, clientID...)
-	if req.IsFlexible() {
-		dst = append(dst, 0)
-	}
-	dst = req.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[begin:], uint32(len(dst)-begin-4))
-	return dst
-}
-
-// putCorrelation changes the correlation id of a request that appendRequest has made.
-func putCorrelation(frame []byte, corr int32) {
-	const at = 4 + 2 + 2
-	binary.BigEndian.PutUint32(frame[at:], uint32(corr))
-}
-
-func (l *memLink) alive() bool {
+func (l *memLink) Alive() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.closed && !l.leaving
 }
 
-func (l *memLink) dear() bool {
+func (l *memLink) Costly() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.large
 }
 
-// close lets a Produce be answered first: kfake may have written it already, and only the answer tells where. That is
+// Disconnect lets a Produce be answered first: kfake may have written it already, and only the answer tells where. That is
 // soon, as kfake makes no Produce wait.
-func (l *memLink) close() {
+func (l *memLink) Disconnect() {
 	l.mu.Lock()
 	_, writing := l.resp.(*kmsg.ProduceResponse)
 	l.leaving = l.leaving || writing
 	l.mu.Unlock()
 	if !writing {
-		l.shut(ErrClosed)
+		l.shut(link.ErrClosed)
 	}
 }
 
@@ -198,12 +174,12 @@ func (l *memLink) Write(p []byte) (int, error) {
 		idle()
 	}
 	if leaving {
-		l.shut(ErrClosed)
+		l.shut(link.ErrClosed)
 	}
 	return len(p), nil
 }
 
-func (l *memLink) whenIdle(f func()) {
+func (l *memLink) WhenIdle(f func()) {
 	l.mu.Lock()
 	if l.calling {
 		l.idle = f
@@ -220,26 +196,7 @@ func readResponse(p []byte, corr int32, resp kmsg.Response) error {
 	if len(p) < prefix {
 		return fmt.Errorf("answer to key %d is cut off", resp.Key())
 	}
-	return decodeResponse(append([]byte(nil), p[prefix:]...), corr, resp)
-}
-
-// decodeResponse decodes a response without its length prefix. resp keeps parts of p.
-func decodeResponse(p []byte, corr int32, resp kmsg.Response) error {
-	const header = 4
-	if len(p) < header || int32(binary.BigEndian.Uint32(p)) != corr {
-		return fmt.Errorf("answer to key %d does not belong to its request", resp.Key())
-	}
-	body := p[header:]
-	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
-		if len(body) == 0 {
-			return fmt.Errorf("answer to key %d is cut off", resp.Key())
-		}
-		body = body[1:]
-	}
-	if err := resp.ReadFrom(body); err != nil {
-		return fmt.Errorf("decode answer to key %d version %d: %w", resp.Key(), resp.GetVersion(), err)
-	}
-	return nil
+	return link.DecodeResponse(append([]byte(nil), p[prefix:]...), corr, resp)
 }
 
 // Close is kfake's: it gave up the connection.
@@ -327,6 +284,6 @@ func (l *memListener) dial(c net.Conn) error {
 	case l.conns <- c:
 		return nil
 	case <-l.done:
-		return ErrClosed
+		return link.ErrClosed
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // policies remembers which topics are compacted: a record without a key must not get into one, since the first
@@ -86,7 +88,7 @@ func (e *Engine) askPolicies(req *kmsg.ProduceRequest) (question *kmsg.DescribeC
 	names := make([]string, 0, len(req.Topics))
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
-		if req.Version >= firstProduceByID {
+		if req.Version >= link.FirstProduceByID {
 			name, _ = e.topics.name(req.Topics[i].TopicID)
 		}
 		if _, there := e.topics.id(name); there {

@@ -1,10 +1,11 @@
 package engine
 
 import (
-	"fmt"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // admitProduce lets the good batches of a request pass.
@@ -36,13 +37,13 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 	if out.Acks == 0 {
 		out.Acks = 1
 	}
-	byID := req.Version >= firstProduceByID
+	byID := req.Version >= link.FirstProduceByID
 	if byID {
-		out.Version = firstProduceByID - 1
+		out.Version = link.FirstProduceByID - 1
 	}
 	out.Topics = make([]kmsg.ProduceRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.ProduceResponseTopic
-	budget := int64(maxInflatedRequest)
+	budget := int64(batch.MaxInflatedRequest)
 	var ids map[string][16]byte // of the topics that were asked for by id
 	if byID {
 		ids = make(map[string][16]byte, len(req.Topics))
@@ -60,7 +61,7 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 		} else {
 			t.TopicID, _ = e.topics.id(t.Topic) // not sent, but the windows go by it
 		}
-		good, bad := e.batches.sift(&t, req.Version, &budget, e.policies.compacted(t.Topic))
+		good, bad := e.batches.Sift(&t, req.Version, &budget, e.policies.compacted(t.Topic))
 		if len(bad) > 0 {
 			refused = append(refused, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: ids[t.Topic], Partitions: bad})
 		}
@@ -85,47 +86,12 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 	}}, nil
 }
 
-// firstProduceByID is the version of Produce that names topics by id.
-const firstProduceByID = 13
-
-// sift parts the batches that may pass from the answers to the others. It allocates nothing when all are good.
-func (j *batches) sift(t *kmsg.ProduceRequestTopic, version int16, budget *int64, compacted bool) (good []kmsg.ProduceRequestTopicPartition, bad []kmsg.ProduceResponseTopicPartition) {
-	all := t.Partitions
-	good = all
-	for i := range all {
-		v := j.check(all[i].Records, version, budget)
-		if compacted && v.err == nil && !j.keyed(all[i].Records) {
-			v = verdict{kerr.InvalidRecord, fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", t.Topic, all[i].Partition)}
-		}
-		if v.err == nil {
-			if bad != nil {
-				good = append(good, all[i])
-			}
-			continue
-		}
-		if bad == nil {
-			good = append(make([]kmsg.ProduceRequestTopicPartition, 0, len(all)-1), all[:i]...)
-		}
-		bad = append(bad, refusePartition(all[i].Partition, v.err, v.why))
-	}
-	return good, bad
-}
-
 func refuseTopic(t *kmsg.ProduceRequestTopic, err *kerr.Error) kmsg.ProduceResponseTopic {
 	out := kmsg.NewProduceResponseTopic()
 	out.Topic, out.TopicID = t.Topic, t.TopicID
 	for i := range t.Partitions {
-		out.Partitions = append(out.Partitions, refusePartition(t.Partitions[i].Partition, err, err.Description))
+		out.Partitions = append(out.Partitions, batch.RefusePartition(t.Partitions[i].Partition, err, err.Description))
 	}
-	return out
-}
-
-func refusePartition(partition int32, err *kerr.Error, why string) kmsg.ProduceResponseTopicPartition {
-	out := kmsg.NewProduceResponseTopicPartition()
-	out.Partition = partition
-	out.ErrorCode = err.Code
-	out.ErrorMessage = &why
-	out.BaseOffset, out.LogStartOffset, out.LogAppendTime = -1, -1, -1
 	return out
 }
 

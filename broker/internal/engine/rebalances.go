@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 const (
@@ -105,7 +107,7 @@ func (r *rebalances) keepAlive(m memberKey, req kmsg.Request, l *memLink, node *
 		r.mu.Lock()
 		beat := &kmsg.HeartbeatRequest{Version: 4, Group: m.group, MemberID: m.id, Generation: r.generations[m.group].number}
 		r.mu.Unlock()
-		sendOver(func() (link, error) { return node.open(false) }, lessee{}, beat, answered)
+		sendOver(func() (link.Link, error) { return node.open(false) }, link.Lessee{}, beat, answered)
 	})
 	if r.waiting == nil {
 		r.waiting = map[memberKey]*time.Timer{}

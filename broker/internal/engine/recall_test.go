@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
 // halting is a connection that takes half of what is written once it is told to.
@@ -73,7 +76,7 @@ func (g *gate) open() {
 func TestWhatWasNotSentWholeIsNotUnanswered(t *testing.T) {
 	h := hostEngine(t, 1)
 	var halt, unreachable atomic.Bool
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		if unreachable.Load() {
 			return nil, errors.New("no route")
 		}
@@ -89,11 +92,11 @@ func TestWhatWasNotSentWholeIsNotUnanswered(t *testing.T) {
 		broken.Store(true)
 		face.leases.mu.Lock()
 		for _, l := range face.leases.idle { // so that it has to connect
-			go l.link.close()
+			go l.link.Disconnect()
 		}
 		face.leases.idle = nil
 		face.leases.mu.Unlock()
-		if _, err := face.Request(timeout(t), req); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnanswered) {
+		if _, err := face.Request(timeout(t), req); !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) {
 			t.Errorf("a request %s = %v, want ErrUnavailable and not ErrUnanswered", what, err)
 		}
 		broken.Store(false)
@@ -106,9 +109,9 @@ func TestWhatWasNotSentWholeIsNotUnanswered(t *testing.T) {
 
 func TestWhatIsKnownOfTopicsIsToldWhileTheirEngineIsAway(t *testing.T) {
 	h := hostEngine(t, 2)
-	other := openFace(t, 2, Remote{Seeds: []string{h.Addr()}})
+	other := openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
 	id, secret := createTopic(t, other, "t", 6), createTopic(t, other, "__secret", 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
 
 	told := ask[*kmsg.MetadataResponse](t, face, metadataRequest()).Topics
 	recalled := func(topics ...kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTopic {
@@ -162,7 +165,7 @@ func TestTheOtherNodesTellWhoLeadsWhileOursIsAway(t *testing.T) {
 	}
 	defer kafka.Close()
 	way := &gate{only: kafka.ListenAddrs()[0]}
-	face := openFace(t, 0, Remote{Seeds: []string{way.only}, Dial: way.dial})
+	face := openFace(t, 0, upstream.Config{Seeds: []string{way.only}, Dial: way.dial})
 	for partition := range int32(4) {
 		if err = kafka.MoveTopicPartition("t", partition, 1); err != nil {
 			t.Fatal(err)
@@ -200,18 +203,10 @@ func TestTheOtherNodesTellWhoLeadsWhileOursIsAway(t *testing.T) {
 	})
 }
 
-func TestKeysHaveJavasHash(t *testing.T) {
-	for key, want := range map[string]int32{"": 0, "g": 103, "hello": 99162322, "\U0001F600": 1772899, "polygenelubricants": -2147483648} {
-		if got := javaHash(key); got != want {
-			t.Errorf("javaHash(%q) = %d, want %d", key, got, want)
-		}
-	}
-}
-
 func TestWhoWaitsForTheEngineIsWokenOnce(t *testing.T) {
 	h := hostEngine(t, 1)
 	way := &gate{}
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Dial: way.dial})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: way.dial})
 	woken := make(chan string, 10)
 	wait := func(who string, most time.Duration) { face.WhenBack(most, func() { woken <- who }) }
 	wait("at once", time.Hour)

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
 // hostEngine serves a data plane of n nodes on the loopback.
@@ -38,14 +40,14 @@ func hostEngine(tb testing.TB, n int) *Host {
 	return h
 }
 
-func openFace(tb testing.TB, node int32, r Remote) *Engine {
+func openFace(tb testing.TB, node int32, r upstream.Config) *Engine {
 	tb.Helper()
 	return openEngine(tb, Options{NodeID: node, Remote: &r})
 }
 
 func TestAFaceReachesItsNodeOnly(t *testing.T) {
 	h := hostEngine(t, 3)
-	face := openFace(t, 2, Remote{Seeds: []string{h.Addr()}})
+	face := openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
 	if !face.Remote() || face.Kafka() || face.ClusterID() != "test-cluster" || fmt.Sprint(face.Nodes()) != "[1 2 3]" {
 		t.Errorf("Remote, Kafka, ClusterID, Nodes = %t, %t, %q, %v, want true, false, test-cluster, [1 2 3]",
 			face.Remote(), face.Kafka(), face.ClusterID(), face.Nodes())
@@ -57,7 +59,7 @@ func TestAFaceReachesItsNodeOnly(t *testing.T) {
 
 func TestRecordsPassThroughAFace(t *testing.T) {
 	h := hostEngine(t, 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
 	b := newBridge(t, face)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -90,7 +92,7 @@ func TestRecordsPassThroughAFace(t *testing.T) {
 
 func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 	h := hostEngine(t, 2)
-	one, two := openFace(t, 1, Remote{Seeds: []string{h.Addr()}}), openFace(t, 2, Remote{Seeds: []string{h.Addr()}})
+	one, two := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}}), openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, one, "t", 3)
 	eventually(t, "the other face sees the topic", func() bool { _, ok := two.TopicID("t"); return ok })
 	if got := two.Partitions("t"); got != 3 {
@@ -102,45 +104,16 @@ func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 		t.Fatalf("DeleteTopics(t) = error %d, want 0", got)
 	}
 	eventually(t, "the other face sees that it is gone", func() bool {
-		two.remote.lookAgain()
+		two.remote.LookAgain()
 		_, ok := two.TopicID("t")
 		return !ok
 	})
 }
 
-// Names and ids that no topic has cost nothing to make up, and a look at all topics may cost the far end much.
-func TestWhatNobodyKnowsIsLookedForSeldom(t *testing.T) {
-	h := hostEngine(t, 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
-	p := face.remote
-	last := func() (looked time.Time, waits bool) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return p.looked, p.watcher != nil && !p.again
-	}
-	for what, look := range map[string]func(){
-		"an id":                              func() { face.TopicName([16]byte{1, 2, 3}) },
-		"a name, where a look takes an hour": func() { face.TopicID("nope") },
-	} {
-		eventually(t, "nothing is looked for because of "+what, func() bool { // but every five seconds
-			p.mu.Lock()
-			p.took = time.Hour
-			p.mu.Unlock()
-			before, waits := last()
-			if !waits || time.Since(before) < lookAgainAfter {
-				return false
-			}
-			look()
-			after, waits := last()
-			return waits && after.Equal(before)
-		})
-	}
-}
-
 func TestWithoutAnEngineOpenSaysWhereItLooked(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err := Open(ctx, Options{NodeID: 1, Remote: &Remote{Seeds: []string{"127.0.0.1:1"}}})
+	_, err := Open(ctx, Options{NodeID: 1, Remote: &upstream.Config{Seeds: []string{"127.0.0.1:1"}}})
 	if err == nil {
 		t.Fatal("Open without an engine succeeded")
 	}
@@ -181,7 +154,7 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 			if refused != nil {
 				return
 			}
-			_, _ = c.Write([]byte{tlsAlert, tlsMajor, 3, 0, 2, 2, 10})
+			_, _ = c.Write([]byte{21, 3, 3, 0, 2, 2, 10}) // a TLS alert
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}()
@@ -204,7 +177,7 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 			var said lines
 			opened := make(chan error, 1)
 			go func() {
-				_, err := Open(ctx, Options{NodeID: 7, Remote: &Remote{Seeds: []string{seed}}, Log: slog.New(slog.NewTextHandler(&said, nil))})
+				_, err := Open(ctx, Options{NodeID: 7, Remote: &upstream.Config{Seeds: []string{seed}}, Log: slog.New(slog.NewTextHandler(&said, nil))})
 				opened <- err
 			}()
 			eventually(t, "the reason is logged: "+want, func() bool { return said.have("waiting for the engine") && said.have(want) })
@@ -214,11 +187,4 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 			}
 		})
 	}
-}
-
-// count tells how many links are open.
-func (p *remotePlane) count() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.links)
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
 // line is a network between a face and its engine that can be cut, as one whose cable was pulled: nothing arrives any more, and
@@ -132,22 +135,22 @@ func TestRequestsEndWhenTheEngineIsGoneAndGoOnWhenItIsBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, face, "t", 1)
 	polled := make(chan error, 1)
 	go func() {
 		_, failed := face.Request(t.Context(), longPoll())
 		polled <- failed
 	}()
-	eventually(t, "the poll is on its way", func() bool { return face.remote.waiting.Load() > 0 })
+	eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
 	if err = h.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err = <-polled; !errors.Is(err, ErrUnavailable) || !errors.Is(err, ErrUnanswered) {
+	if err = <-polled; !errors.Is(err, link.ErrUnavailable) || !errors.Is(err, link.ErrUnanswered) {
 		t.Errorf("the poll = %v, want ErrUnavailable and ErrUnanswered", err)
 	}
 	eventually(t, "the face knows", func() bool { return face.Available() != nil })
-	if _, err = face.Request(t.Context(), metadataRequest()); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnanswered) {
+	if _, err = face.Request(t.Context(), metadataRequest()); !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) {
 		t.Errorf("a request while it is gone = %v, want ErrUnavailable and not ErrUnanswered", err)
 	}
 	h, err = open(h.Addr())
@@ -164,23 +167,23 @@ func TestRequestsEndWhenTheEngineIsGoneAndGoOnWhenItIsBack(t *testing.T) {
 func TestACutLineEndsWhatIsOnItsWay(t *testing.T) {
 	h := hostEngine(t, 1)
 	wire := newLine(t)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Dial: wire.dial, patience: 300 * time.Millisecond})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: wire.dial, MetadataTimeout: 300 * time.Millisecond})
 	createTopic(t, face, "t", 1)
 	polled := make(chan error, 1)
 	go func() {
 		_, err := face.Request(t.Context(), longPoll())
 		polled <- err
 	}()
-	eventually(t, "the poll is on its way", func() bool { return face.remote.waiting.Load() > 0 })
+	eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
 	wire.pull()
 	eventually(t, "the face knows", func() bool {
-		face.remote.lookAgain()
+		face.remote.LookAgain()
 		return face.Available() != nil
 	})
-	if err := <-polled; !errors.Is(err, ErrUnanswered) {
+	if err := <-polled; !errors.Is(err, link.ErrUnanswered) {
 		t.Errorf("the poll over a cut line = %v, want ErrUnanswered", err)
 	}
-	if _, err := face.Request(t.Context(), metadataRequest()); !errors.Is(err, ErrUnavailable) {
+	if _, err := face.Request(t.Context(), metadataRequest()); !errors.Is(err, link.ErrUnavailable) {
 		t.Errorf("a request over a cut line = %v, want ErrUnavailable", err)
 	}
 	wire.heal()
@@ -190,7 +193,7 @@ func TestACutLineEndsWhatIsOnItsWay(t *testing.T) {
 
 func TestAVanishedClientEndsItsPollAtTheEngine(t *testing.T) {
 	h := hostEngine(t, 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, face, "t", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	polled := make(chan error, 1)
@@ -200,7 +203,7 @@ func TestAVanishedClientEndsItsPollAtTheEngine(t *testing.T) {
 	}()
 	plane := h.engine.plane.(*kfakePlane)
 	busy := func() int { return plane.count() - h.engine.hosted[1].idleLinks() }
-	eventually(t, "the engine has the poll", func() bool { return face.remote.waiting.Load() > 0 && busy() > 0 })
+	eventually(t, "the engine has the poll", func() bool { return face.remote.PendingBytes() > 0 && busy() > 0 })
 	cancel()
 	if err := <-polled; !errors.Is(err, context.Canceled) {
 		t.Errorf("the poll = %v, want it cancelled", err)
@@ -210,14 +213,14 @@ func TestAVanishedClientEndsItsPollAtTheEngine(t *testing.T) {
 
 func TestALongPollHoldsUpNobodyElse(t *testing.T) {
 	h := hostEngine(t, 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, face, "t", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for range 20 {
 		go func() { _, _ = face.Request(ctx, longPoll()) }()
 	}
-	eventually(t, "the polls are on their way", func() bool { return face.remote.waiting.Load() >= 20*60 })
+	eventually(t, "the polls are on their way", func() bool { return face.remote.PendingBytes() >= 20*60 })
 	for range 100 {
 		ask[*kmsg.MetadataResponse](t, face, metadataRequest())
 	}
@@ -227,12 +230,12 @@ func TestALongPollHoldsUpNobodyElse(t *testing.T) {
 func TestTheMemoryOfRequestsThatWaitIsBounded(t *testing.T) {
 	h := hostEngine(t, 1)
 	wire := newLine(t)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Dial: wire.dial})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: wire.dial})
 	createTopic(t, face, "t", 1)
 	wire.pull()
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks = 9, -1
-	records := make([]byte, maxWaiting/4)
+	records := make([]byte, upstream.MaxPendingBytes/4)
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -240,18 +243,18 @@ func TestTheMemoryOfRequestsThatWaitIsBounded(t *testing.T) {
 	for range fit {
 		go func() { _, _ = face.Request(ctx, req) }()
 	}
-	eventually(t, "three are on their way", func() bool { return face.remote.waiting.Load() > fit*int64(len(records)) })
+	eventually(t, "three are on their way", func() bool { return face.remote.PendingBytes() > fit*int64(len(records)) })
 	for range 10 {
 		_, err := face.Request(ctx, req)
-		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnanswered) || !strings.Contains(fmt.Sprint(err), "256 MB of requests wait") {
+		if !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) || !strings.Contains(fmt.Sprint(err), "256 MB of requests wait") {
 			t.Errorf("a fourth = %v, want that 256 MB wait", err)
 		}
 	}
-	if got := face.remote.waiting.Load(); got > maxWaiting {
-		t.Errorf("%d bytes wait, want at most %d", got, maxWaiting)
+	if got := face.remote.PendingBytes(); got > upstream.MaxPendingBytes {
+		t.Errorf("%d bytes wait, want at most %d", got, upstream.MaxPendingBytes)
 	}
 	cancel()
-	eventually(t, "they wait no more", func() bool { return face.remote.waiting.Load() == 0 })
+	eventually(t, "they wait no more", func() bool { return face.remote.PendingBytes() == 0 })
 	wire.heal()
 	eventually(t, "requests pass again", func() bool {
 		_, err := face.Request(timeout(t), metadataRequest())
@@ -329,38 +332,22 @@ func TestAnswersThatCannotBeTrueEndTheirRequest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			face := openFace(t, 1, Remote{Seeds: []string{liar(t, answer)}})
+			face := openFace(t, 1, upstream.Config{Seeds: []string{liar(t, answer)}})
 			req := kmsg.NewPtrListOffsetsRequest()
 			req.Version = 1
-			if _, err := face.Request(timeout(t), req); !errors.Is(err, ErrUnavailable) || !errors.Is(err, ErrUnanswered) {
+			if _, err := face.Request(timeout(t), req); !errors.Is(err, link.ErrUnavailable) || !errors.Is(err, link.ErrUnanswered) {
 				t.Errorf("Request = %v, want ErrUnavailable and ErrUnanswered", err)
 			}
 		})
 	}
 }
 
-// A claimed length is believed as far as its bytes arrive.
-func TestAClaimedLengthTakesNoMemory(t *testing.T) {
-	claim := binary.BigEndian.AppendUint32(nil, maxAnswer)
-	near, far := net.Pipe()
-	defer func() { _ = near.Close() }()
-	go func() {
-		_, _ = far.Write(claim)
-		_ = far.Close()
-	}()
-	c := newRemoteConn(near, "")
-	body, err := c.receive()
-	if err == nil || cap(body) > 2*believed {
-		t.Errorf("receive = %d bytes, %v, want an error and no memory", cap(body), err)
-	}
-}
-
 func TestHiddenTopicsAreNotThere(t *testing.T) {
 	h := hostEngine(t, 1)
-	open := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
+	open := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
 	id := createTopic(t, open, "__secret", 1)
 	createTopic(t, open, "t", 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
 	if _, ok := face.TopicName(id); ok {
 		t.Error("TopicName knows a hidden topic's id")
 	}
@@ -404,10 +391,10 @@ func TestHiddenTopicsAreNotThere(t *testing.T) {
 // What clients of the far end itself do with a hidden topic is not told either.
 func TestNobodyIsToldWhatIsDoneWithHiddenTopics(t *testing.T) {
 	h := hostEngine(t, 1)
-	open := openFace(t, 1, Remote{Seeds: []string{h.Addr()}})
+	open := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, open, "__secret", 1)
 	createTopic(t, open, "t", 1)
-	face := openFace(t, 1, Remote{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
+	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Version, commit.Group = 8, "g"
 	for _, topic := range []string{"__secret", "t"} {
@@ -459,7 +446,7 @@ func TestARefusalOfKafkaTellsNoAddress(t *testing.T) {
 			return resp, nil, true
 		})
 	}
-	face := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs()})
+	face := openFace(t, 0, upstream.Config{Seeds: cluster.ListenAddrs()})
 	for _, req := range []kmsg.Request{
 		kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewPtrListPartitionReassignmentsRequest(),
 		&kmsg.ElectLeadersRequest{Version: 2, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "t", Partitions: []int32{0}}}},
@@ -487,11 +474,11 @@ func TestSessionsAreRenewedBeforeTheyEnd(t *testing.T) {
 		handshakes.Add(1)
 		return nil, nil, false
 	})
-	face := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs(), SASL: scram.Auth{User: "us", Pass: "secret"}.AsSha256Mechanism()})
+	face := openFace(t, 0, upstream.Config{Seeds: cluster.ListenAddrs(), SASL: scram.Auth{User: "us", Pass: "secret"}.AsSha256Mechanism()})
 	if !face.Kafka() {
 		t.Error("Kafka() = false before a cluster that is not ours")
 	}
-	client := face.Client(lessee{}.remote, "c")
+	client := face.Client(link.Lessee{}.Addr, "c")
 	defer client.Close()
 	face.leases.linger = time.Hour // one connection all the time
 	eventually(t, "the session was renewed twice", func() bool {
@@ -502,13 +489,13 @@ func TestSessionsAreRenewedBeforeTheyEnd(t *testing.T) {
 		}
 		return handshakes.Load() >= 4 // one of the watcher's, one of this connection
 	})
-	if n := face.remote.count(); n != 1 {
+	if n := face.remote.OpenLinks(); n != 1 {
 		t.Errorf("%d links, want one all the time", n)
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err = Open(ctx, Options{Remote: &Remote{Seeds: cluster.ListenAddrs(), SASL: scram.Auth{User: "us", Pass: "wrong"}.AsSha256Mechanism()}})
+	_, err = Open(ctx, Options{Remote: &upstream.Config{Seeds: cluster.ListenAddrs(), SASL: scram.Auth{User: "us", Pass: "wrong"}.AsSha256Mechanism()}})
 	if err == nil || !strings.Contains(err.Error(), "SASL SCRAM-SHA-256") {
 		t.Errorf("Open with a wrong password = %v, want what went wrong", err)
 	}
@@ -525,7 +512,7 @@ func TestVersionsFollowTheEngine(t *testing.T) {
 	old := start(0, kversion.V3_0_0())
 	addr := old.ListenAddrs()[0]
 	changed := make(chan struct{}, 1)
-	face := openFace(t, 0, Remote{Seeds: []string{addr}, Changed: func() { changed <- struct{}{} }})
+	face := openFace(t, 0, upstream.Config{Seeds: []string{addr}, Changed: func() { changed <- struct{}{} }})
 	before := face.Versions()
 	if _, ok := before[kmsg.ConsumerGroupHeartbeat.Int16()]; ok || before[kmsg.Fetch.Int16()].Max != 12 {
 		t.Errorf("Versions() before Kafka 3.0 = %v, want no ConsumerGroupHeartbeat, and Fetch up to 12", before)
@@ -553,7 +540,7 @@ func TestANodeThatOthersStillNameIsGoneAllTheSame(t *testing.T) {
 	var dead atomic.Bool
 	var mu sync.Mutex
 	var conns []net.Conn
-	face := openFace(t, 2, Remote{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	face := openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		if dead.Load() && address == ours {
 			return nil, errors.New("connection refused")
 		}
@@ -593,7 +580,7 @@ func TestALinkWhoseClientIsThrottledIsForNobodyElse(t *testing.T) {
 		return &kmsg.ListGroupsResponse{Version: req.GetVersion(), ThrottleMillis: wait.Load()}, nil, true
 	})
 	var dialled atomic.Int32
-	face := openFace(t, 0, Remote{Seeds: cluster.ListenAddrs(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	face := openFace(t, 0, upstream.Config{Seeds: cluster.ListenAddrs(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialled.Add(1)
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}})
@@ -604,10 +591,6 @@ func TestALinkWhoseClientIsThrottledIsForNobodyElse(t *testing.T) {
 		if dials := dialled.Load() - before; resp.ThrottleMillis != c.wait || dials != c.dials {
 			t.Errorf("request %d was told to wait for %d ms over %d new connections, want %d over %d", i, resp.ThrottleMillis, dials, c.wait, c.dials)
 		}
-		eventually(t, "its link is free or closed", func() bool {
-			face.remote.mu.Lock()
-			defer face.remote.mu.Unlock()
-			return len(face.remote.links) == face.leases.idleLinks()
-		})
+		eventually(t, "its link is free or closed", func() bool { return face.remote.OpenLinks() == face.leases.idleLinks() })
 	}
 }

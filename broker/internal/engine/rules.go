@@ -1,8 +1,6 @@
 package engine
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-)
+import "github.com/twmb/franz-go/pkg/kmsg"
 
 // rules lists every API that the data plane serves for clients, with what the guard does about it. An API that is
 // absent never reaches the data plane: those about security, quotas, features and the connection itself are the front

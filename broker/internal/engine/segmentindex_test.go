@@ -9,7 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
+
+// entrySize is the size of an entry in a segment index.
+const entrySize = 15
 
 // killed is a copy of a data directory in use: what a kill leaves.
 func killed(t *testing.T, dir string) string {
@@ -25,7 +30,7 @@ func killed(t *testing.T, dir string) string {
 func cuts() map[string]func(file string, size int64) error {
 	return map[string]func(string, int64) error{
 		"whole":    func(string, int64) error { return nil },
-		"an entry": func(file string, size int64) error { return os.Truncate(file, size-indexEntrySize) },
+		"an entry": func(file string, size int64) error { return os.Truncate(file, size-entrySize) },
 		"half one": func(file string, size int64) error { return os.Truncate(file, size-7) },
 		"all":      func(file string, _ int64) error { return os.Remove(file) },
 	}
@@ -169,7 +174,7 @@ func TestAnIndexIsMadeAsItWas(t *testing.T) {
 	if err := w.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
-	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, goodBatch(10)))
+	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(10)))
 	dir = killed(t, dir)
 	file := filepath.Join(dir, "partitions", "t-0", "0.idx")
 	was, err := os.ReadFile(file)
@@ -179,19 +184,16 @@ func TestAnIndexIsMadeAsItWas(t *testing.T) {
 	if err = os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	var found producers
-	if err = found.read(dir); err != nil {
-		t.Fatal(err)
-	}
+	openEngine(t, Options{NodeID: 1, Dir: dir})
 	is, err := os.ReadFile(file)
-	if err != nil || len(is) != len(was) || len(is) < 3*indexEntrySize {
+	if err != nil || len(is) != len(was) || len(is) < 3*entrySize {
 		t.Fatalf("the index has %d bytes, %v, want the %d of three batches or more", len(is), err, len(was))
 	}
-	const timestampAt = 6
-	for at := 0; at < len(was); at += indexEntrySize {
-		a, b := was[at:at+indexEntrySize], is[at:at+indexEntrySize]
+	const indexEpochAt, timestampAt, indexTransactedAt = 2, 6, 14
+	for at := 0; at < len(was); at += entrySize {
+		a, b := was[at:at+entrySize], is[at:at+entrySize]
 		if a[0] != b[0] || !bytes.Equal(a[indexEpochAt:timestampAt], b[indexEpochAt:timestampAt]) || a[indexTransactedAt] != b[indexTransactedAt] {
-			t.Errorf("entry %d = %x, want %x", at/indexEntrySize, b, a)
+			t.Errorf("entry %d = %x, want %x", at/entrySize, b, a)
 		}
 	}
 }

@@ -2,16 +2,13 @@ package engine
 
 import (
 	"encoding/binary"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 // maxWindows bounds what is remembered of producers, to some 15 MB.
@@ -28,7 +25,7 @@ const maxWindows = 1 << 16
 // Transactions have no part in this: there such an answer is the fence. The zero value is empty; safe for concurrent use.
 type windows struct {
 	mu  sync.Mutex
-	all map[windowKey]*seqWindow
+	all map[windowKey]*datadir.Window
 }
 
 // windowKey names one by the topic's id: a topic that is made again has none.
@@ -65,15 +62,13 @@ func (w *windows) settle(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 func idempotent(req *kmsg.ProduceRequest) bool {
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			if producerOf(req.Topics[i].Partitions[j].Records) >= 0 {
+			if batch.ProducerID(req.Topics[i].Partitions[j].Records) >= 0 {
 				return true
 			}
 		}
 	}
 	return false
 }
-
-func producerOf(batch []byte) int64 { return int64(binary.BigEndian.Uint64(batch[batchPIDAt:])) }
 
 // settleTopic wants w.mu.
 func (w *windows) settleTopic(t *kmsg.ProduceRequestTopic, answers []kmsg.ProduceResponseTopicPartition) {
@@ -83,18 +78,18 @@ func (w *windows) settleTopic(t *kmsg.ProduceRequestTopic, answers []kmsg.Produc
 	for i := range answers {
 		a, p := &answers[i], &t.Partitions[i]
 		told := a.ErrorCode == 0 || a.ErrorCode == kerr.InvalidProducerEpoch.Code
-		if pid := producerOf(p.Records); pid >= 0 && told && a.Partition == p.Partition {
+		if pid := batch.ProducerID(p.Records); pid >= 0 && told && a.Partition == p.Partition {
 			w.settleBatch(windowKey{pid, t.TopicID, p.Partition}, p.Records, a)
 		}
 	}
 }
 
 // settleBatch wants w.mu.
-func (w *windows) settleBatch(key windowKey, batch []byte, a *kmsg.ProduceResponseTopicPartition) {
-	epoch := int16(binary.BigEndian.Uint16(batch[batchEpochAt:]))
-	first := int32(binary.BigEndian.Uint32(batch[batchSequenceAt:]))
-	count := int32(binary.BigEndian.Uint32(batch[batchCountAt:]))
-	transactional := binary.BigEndian.Uint16(batch[batchAttributesAt:])&attrTransaction != 0
+func (w *windows) settleBatch(key windowKey, b []byte, a *kmsg.ProduceResponseTopicPartition) {
+	epoch := int16(binary.BigEndian.Uint16(b[batch.EpochAt:]))
+	first := int32(binary.BigEndian.Uint32(b[batch.SequenceAt:]))
+	count := int32(binary.BigEndian.Uint32(b[batch.CountAt:]))
+	transactional := binary.BigEndian.Uint16(b[batch.AttributesAt:])&batch.AttrTransactional != 0
 	written := a.ErrorCode == 0
 	known := w.all[key]
 	switch {
@@ -104,17 +99,17 @@ func (w *windows) settleBatch(key windowKey, batch []byte, a *kmsg.ProduceRespon
 		}
 	case known == nil:
 		if written {
-			known = &seqWindow{}
-			known.push(epoch, first, count, a.BaseOffset)
+			known = &datadir.Window{}
+			known.Push(epoch, first, count, a.BaseOffset)
 			w.put(key, known)
 		}
 	case epoch < known.Epoch: // an answer that another has overtaken, or a producer that is fenced here too
 	case written:
-		if _, again := known.find(epoch, first, count); !again {
-			known.push(epoch, first, count, a.BaseOffset)
+		if _, again := known.Find(epoch, first, count); !again {
+			known.Push(epoch, first, count, a.BaseOffset)
 		}
 	default:
-		if offset, again := known.find(epoch, first, count); again {
+		if offset, again := known.Find(epoch, first, count); again {
 			*a = kmsg.NewProduceResponseTopicPartition() // as kfake's own answer to what it knows
 			a.Partition, a.BaseOffset = key.part, offset
 		}
@@ -122,9 +117,9 @@ func (w *windows) settleBatch(key windowKey, batch []byte, a *kmsg.ProduceRespon
 }
 
 // put adds a window; some other one goes where there are too many. It wants w.mu.
-func (w *windows) put(key windowKey, window *seqWindow) {
+func (w *windows) put(key windowKey, window *datadir.Window) {
 	if w.all == nil {
-		w.all = map[windowKey]*seqWindow{}
+		w.all = map[windowKey]*datadir.Window{}
 	}
 	if len(w.all) >= maxWindows {
 		for other := range w.all {
@@ -136,32 +131,15 @@ func (w *windows) put(key windowKey, window *seqWindow) {
 }
 
 // load takes in what was kept of the topics that there are. It keeps the windows themselves.
-func (w *windows) load(kept []*seqWindow, id func(topic string) ([16]byte, bool)) {
+func (w *windows) load(kept []*datadir.Window, id func(topic string) ([16]byte, bool)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, window := range kept {
 		topic, there := id(window.Topic)
-		if !there || !window.Seen || window.Count > windowSlots || window.At >= windowSlots {
+		if !there || !window.Seen || window.Count > datadir.WindowSlots || window.At >= datadir.WindowSlots {
 			continue
 		}
 		window.Topic = "" // the key has its id
 		w.put(windowKey{window.PID, topic, window.Part}, window)
 	}
-}
-
-// readWindows reads what kfake kept at a clean stop.
-func readWindows(path string) ([]*seqWindow, error) {
-	file := filepath.Join(path, windowsFile)
-	raw, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the producers: %w", err)
-	}
-	var kept keptWindows
-	if err := json.Unmarshal(raw, &kept); err != nil {
-		return nil, fmt.Errorf("read the producers from %s: %w", file, err)
-	}
-	return kept.Windows, nil
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 const testPID = 77
@@ -24,7 +28,7 @@ var fenced = answered{kerr.InvalidProducerEpoch.Code, -1}
 // sendBatch sends one record of testPID.
 func sendBatch(tb testing.TB, e *Engine, topic string, partition int32, epoch int16, sequence int32) answered {
 	tb.Helper()
-	return sendRecords(tb, e, topic, partition, makeBatch(1, testPID, epoch, sequence))
+	return sendRecords(tb, e, topic, partition, batchtest.Make(1, testPID, epoch, sequence))
 }
 
 func sendRecords(tb testing.TB, e *Engine, topic string, partition int32, records []byte) answered {
@@ -60,7 +64,7 @@ func TestABatchOfTheEpochBeforeIsKnownWhereThatGoesOn(t *testing.T) {
 
 	wantBatch(t, e, "t", 1, 2, 0, answered{0, 1})
 	wantBatch(t, e, "t", 0, 1, 1, fenced)
-	if got := sendRecords(t, e, "t", 0, makeBatch(2, testPID, 1, 0)); got != fenced {
+	if got := sendRecords(t, e, "t", 0, batchtest.Make(2, testPID, 1, 0)); got != fenced {
 		t.Errorf("a batch with the first sequence of a known one, and more records = %+v, want %+v", got, fenced)
 	}
 }
@@ -94,7 +98,7 @@ func TestManyBatchesOfOneRequestAreToldApart(t *testing.T) {
 	createTopic(t, e, "elsewhere", 1)
 	for i, name := range topics { // so that no two batches have the same offset
 		for p := range int32(3) {
-			sendRecords(t, e, name, p, makeBatch(int32(10*i)+p+1, -1, -1, -1))
+			sendRecords(t, e, name, p, batchtest.Make(int32(10*i)+p+1, -1, -1, -1))
 		}
 	}
 	all := produce(13, "", 0, nil)
@@ -103,7 +107,7 @@ func TestManyBatchesOfOneRequestAreToldApart(t *testing.T) {
 		t := kmsg.NewProduceRequestTopic()
 		t.TopicID = ids[name]
 		for p := range int32(3) {
-			t.Partitions = append(t.Partitions, produce(13, "", p, makeBatch(1, testPID, 0, 0)).Topics[0].Partitions...)
+			t.Partitions = append(t.Partitions, produce(13, "", p, batchtest.Make(1, testPID, 0, 0)).Topics[0].Partitions...)
 		}
 		all.Topics = append(all.Topics, t)
 	}
@@ -129,8 +133,8 @@ func TestARequestThatNamesATopicTwiceTeachesNothing(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
-	twice := produce(9, "t", 0, makeBatch(1, testPID, 0, 0))
-	twice.Topics = append(twice.Topics, produce(9, "t", 0, makeBatch(1, testPID, 0, 5)).Topics...) // refused, answered as the first
+	twice := produce(9, "t", 0, batchtest.Make(1, testPID, 0, 0))
+	twice.Topics = append(twice.Topics, produce(9, "t", 0, batchtest.Make(1, testPID, 0, 5)).Topics...) // refused, answered as the first
 	ask[*kmsg.ProduceResponse](t, e, twice)
 	wantBatch(t, e, "t", 1, 1, 0, answered{0, 0})
 	wantBatch(t, e, "t", 0, 0, 5, fenced)
@@ -140,12 +144,12 @@ func TestAWrittenBatchIsKnownThoughItsClientWentAway(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
-	sendRecords(t, e, "t", 1, makeBatch(1, -1, -1, -1)) // nothing is to be asked about the topic after this
+	sendRecords(t, e, "t", 1, batchtest.Make(1, -1, -1, -1)) // nothing is to be asked about the topic after this
 	const n = 5
 	for i := range int32(n) {
 		gone := make(chan struct{})
 		c := e.Client(netip.AddrPort{}, "c")
-		c.Do(produce(9, "t", 0, makeBatch(1, testPID, 0, i)), func(kmsg.Response, error) { close(gone) })
+		c.Do(produce(9, "t", 0, batchtest.Make(1, testPID, 0, i)), func(kmsg.Response, error) { close(gone) })
 		c.Close()
 		<-gone
 	}
@@ -153,7 +157,7 @@ func TestAWrittenBatchIsKnownThoughItsClientWentAway(t *testing.T) {
 	for i := range int32(n) {
 		wantBatch(t, e, "t", 0, 0, i, answered{0, int64(i)})
 	}
-	if got := sendRecords(t, e, "t", 0, makeBatch(1, -1, -1, -1)); got != (answered{0, n}) {
+	if got := sendRecords(t, e, "t", 0, batchtest.Make(1, -1, -1, -1)); got != (answered{0, n}) {
 		t.Errorf("the next batch = %+v, want it at %d", got, n)
 	}
 	eventually(t, "the links of who went away are closed", func() bool {
@@ -183,7 +187,7 @@ func TestBatchesAreKnownAfterAStop(t *testing.T) {
 			}
 			send := func(partition int32, epoch int16, sequence int32, want answered) {
 				t.Helper()
-				req := produce(13, "t", partition, makeBatch(3, testPID, epoch, sequence))
+				req := produce(13, "t", partition, batchtest.Make(3, testPID, epoch, sequence))
 				req.Topics[0].TopicID = created.Topics[0].TopicID
 				resp, err := req.RequestWith(ctx, p)
 				if err != nil {
@@ -232,11 +236,11 @@ func TestATransactionOfTheEpochBeforeIsFenced(t *testing.T) {
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
 	producer, epoch := initProducer(t, e, "mine")
-	batch := makeBatch(1, producer, epoch, 0)
-	binary.BigEndian.PutUint16(batch[batchAttributesAt:], attrTransaction)
+	records := batchtest.Make(1, producer, epoch, 0)
+	binary.BigEndian.PutUint16(records[batch.AttributesAt:], batch.AttrTransactional)
 	send := func() answered {
 		t.Helper()
-		p := ask[*kmsg.ProduceResponse](t, e, produce(12, "t", 0, seal(batch))).Topics[0].Partitions[0]
+		p := ask[*kmsg.ProduceResponse](t, e, produce(12, "t", 0, batchtest.Seal(records))).Topics[0].Partitions[0]
 		return answered{p.ErrorCode, p.BaseOffset}
 	}
 	if got := send(); got != (answered{0, 0}) {
@@ -247,7 +251,9 @@ func TestATransactionOfTheEpochBeforeIsFenced(t *testing.T) {
 	}
 	// As if it had been written outside of one, which no order of requests can make sure of here.
 	id, _ := e.TopicID("t")
-	e.windows.load([]*seqWindow{{PID: producer, Topic: "t", Entries: [windowSlots]seqIn{{NextSeq: 1}}, Count: 1, At: 1, Epoch: epoch, Seen: true, NextSeq: 1}}, e.topics.id)
+	window := &datadir.Window{PID: producer, Topic: "t"}
+	window.Push(epoch, 0, 1, 0)
+	e.windows.load([]*datadir.Window{window}, e.topics.id)
 	if _, later := initProducer(t, e, "mine"); later <= epoch {
 		t.Fatalf("the epoch after %d = %d", epoch, later)
 	}
@@ -266,11 +272,11 @@ func TestTheWindowsOfProducersAreBounded(t *testing.T) {
 	req.Topics[0].TopicID = [16]byte{1}
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{{}}}}
-	batch := makeBatch(1, 0, 0, 0)
-	req.Topics[0].Partitions[0].Records = batch
+	records := batchtest.Make(1, 0, 0, 0)
+	req.Topics[0].Partitions[0].Records = records
 	const more = 100
 	for pid := range uint64(maxWindows + more) {
-		binary.BigEndian.PutUint64(batch[batchPIDAt:], pid)
+		binary.BigEndian.PutUint64(records[batch.PIDAt:], pid)
 		w.settle(req, resp)
 		if _, there := w.all[windowKey{int64(pid), [16]byte{1}, 0}]; !there {
 			t.Fatalf("the window of producer %d is not there", pid)
@@ -283,14 +289,14 @@ func TestTheWindowsOfProducersAreBounded(t *testing.T) {
 
 func BenchmarkSettle(b *testing.B) {
 	var w windows
-	req := produce(9, "t", 0, makeBatch(100, testPID, 0, 0))
+	req := produce(9, "t", 0, batchtest.Make(100, testPID, 0, 0))
 	req.Topics[0].TopicID = [16]byte{1}
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{{}}}}
 	records := req.Topics[0].Partitions[0].Records
 	for name, next := range map[string]func(uint64){
-		"known": func(i uint64) { binary.BigEndian.PutUint32(records[batchSequenceAt:], uint32(100*i)&(1<<31-1)) },
-		"new":   func(i uint64) { binary.BigEndian.PutUint64(records[batchPIDAt:], i) },
+		"known": func(i uint64) { binary.BigEndian.PutUint32(records[batch.SequenceAt:], uint32(100*i)&(1<<31-1)) },
+		"new":   func(i uint64) { binary.BigEndian.PutUint64(records[batch.PIDAt:], i) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

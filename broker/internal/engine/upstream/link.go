@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"context"
@@ -10,13 +10,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
 // tcpLink is a connection to a data plane somewhere else, made with its first request. Each request has a goroutine for
 // as long as it has no answer; between two there is none.
 type tcpLink struct {
-	plane *remotePlane
+	plane *Plane
 	reach *reach // when it was opened
 
 	// conn belongs to the goroutine of the request in flight; where one follows it, that one writes while the first reads.
@@ -36,14 +37,17 @@ type tcpLink struct {
 	idle    func()
 }
 
-var _ link = (*tcpLink)(nil)
+var (
+	_ link.Link     = (*tcpLink)(nil)
+	_ link.Follower = (*tcpLink)(nil)
+)
 
 // flight is one request on its way.
 type flight struct {
 	out      outgoing // of plane.frames
 	req      kmsg.Request
 	patience time.Duration
-	from     lessee
+	from     link.Lessee
 
 	answer func(kmsg.Response, error) // nil once somebody has taken it; guarded by tcpLink.mu
 	// sent: all of it was written. Until then its maker's memory is in use, and only its own goroutine answers it. Guarded by tcpLink.mu.
@@ -55,21 +59,21 @@ type flight struct {
 // errAlone is why a request cannot follow another.
 var errAlone = errors.New("no request is in flight")
 
-func (l *tcpLink) send(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+func (l *tcpLink) Send(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
 	if err := l.launch(&flight{from: from, req: req, answer: answer}, false); err != nil {
 		go answer(nil, err)
 	}
 }
 
-// follow is send behind the request in flight. False: it was not taken, and gets no answer.
-func (l *tcpLink) follow(from lessee, req kmsg.Request, answer func(kmsg.Response, error)) bool {
+// Follow is send behind the request in flight. False: it was not taken, and gets no answer.
+func (l *tcpLink) Follow(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) bool {
 	return l.launch(&flight{from: from, req: req, answer: answer}, true) == nil
 }
 
 // launch encodes a request and starts its goroutine.
 func (l *tcpLink) launch(f *flight, follows bool) (err error) {
 	p := l.plane
-	f.out, f.patience = newOutgoing(&p.frames, f.from.clientID, f.req), patience(f.req)
+	f.out, f.patience = newOutgoing(&p.frames, f.from.ClientID, f.req), patience(f.req)
 	waiting := p.waiting.Add(int64(f.out.size))
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,9 +83,9 @@ func (l *tcpLink) launch(f *flight, follows bool) (err error) {
 	case follows && l.last == nil:
 		err = errAlone
 	case !follows && l.last != nil:
-		err = errBusy
-	case waiting > maxWaiting, follows && waiting > maxFollowing:
-		err = fmt.Errorf("%w: %d MB of requests wait for it", ErrUnavailable, maxWaiting>>20)
+		err = link.ErrBusy
+	case waiting > MaxPendingBytes, follows && waiting > maxFollowing:
+		err = fmt.Errorf("%w: %d MB of requests wait for it", link.ErrUnavailable, MaxPendingBytes>>20)
 	}
 	if err != nil {
 		p.waiting.Add(-int64(f.out.size))
@@ -144,8 +148,8 @@ func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(
 	var pool *wire.Buffers
 	asked := 0
 	if fetch, ok := f.req.(*kmsg.FetchRequest); ok {
-		asked = int(min(max(fetch.MaxBytes, 0), maxFetchBytes))
-		if f.from.passing {
+		asked = int(min(max(fetch.MaxBytes, 0), link.MaxFetchBytes))
+		if f.from.Passing {
 			pool = &l.plane.bodies
 		}
 	}
@@ -169,7 +173,7 @@ func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(
 		used = func() { pool.Put(a.frame) }
 	}
 	resp = f.req.ResponseKind()
-	return resp, used, decodeResponse(body, corr, resp)
+	return resp, used, link.DecodeResponse(body, corr, resp)
 }
 
 // transmit writes the request, over a connection that is made or authenticated anew where that has to be.
@@ -206,7 +210,7 @@ func (l *tcpLink) transmit(f, before *flight) (int32, error) {
 		return 0, err
 	}
 	c.corr++
-	putCorrelation(f.out.text, c.corr)
+	link.PutCorrelation(f.out.text, c.corr)
 	return c.corr, c.write(&f.out)
 }
 
@@ -221,7 +225,7 @@ func (l *tcpLink) connect() error {
 	l.mu.Unlock()
 	if closed {
 		_ = c.conn.Close()
-		return ErrClosed
+		return link.ErrClosed
 	}
 	return nil
 }
@@ -231,16 +235,16 @@ func (l *tcpLink) fail(f *flight, err error) {
 	l.mu.Lock()
 	ours := !l.closed
 	l.mu.Unlock()
-	l.shut(fmt.Errorf("%w: %w", ErrUnavailable, err))
+	l.shut(fmt.Errorf("%w: %w", link.ErrUnavailable, err))
 	l.mu.Lock()
 	err = l.why
 	l.mu.Unlock()
 	if f.sent {
-		err = unanswered(err)
+		err = link.Unanswered(err)
 	}
 	l.deliver(f, nil, err)
 	if ours {
-		l.plane.lookAgain()
+		l.plane.LookAgain()
 	}
 }
 
@@ -269,7 +273,7 @@ func (l *tcpLink) deliver(f *flight, resp kmsg.Response, err error) {
 	}
 }
 
-func (l *tcpLink) whenIdle(f func()) {
+func (l *tcpLink) WhenIdle(f func()) {
 	l.mu.Lock()
 	if l.calling > 0 {
 		l.idle = f
@@ -280,17 +284,17 @@ func (l *tcpLink) whenIdle(f func()) {
 	f()
 }
 
-// alive is false also for a link of before the far end was lost, or moved: its connection may be half open.
-func (l *tcpLink) alive() bool {
+// Alive is false also for a link of before the far end was lost, or moved: its connection may be half open.
+func (l *tcpLink) Alive() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.closed && l.plane.reach.Load() == l.reach
 }
 
-// dear tells whether Kafka has the next request wait for what the last lessee did.
-func (l *tcpLink) dear() bool { return l.muted.Load() }
+// Costly tells whether Kafka has the next request wait for what the last lessee did.
+func (l *tcpLink) Costly() bool { return l.muted.Load() }
 
-func (l *tcpLink) close() { l.shut(ErrClosed) }
+func (l *tcpLink) Disconnect() { l.shut(link.ErrClosed) }
 
 // shut closes the link once; err answers the last request if it was sent, on a goroutine of its own. Any other notices by itself.
 func (l *tcpLink) shut(err error) {
@@ -313,7 +317,7 @@ func (l *tcpLink) shut(err error) {
 		_ = made.conn.Close()
 	}
 	if answer != nil {
-		go answer(nil, unanswered(err)) // it was sent
+		go answer(nil, link.Unanswered(err)) // it was sent
 	}
 	l.plane.forget(l)
 }

@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"math"
@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // outline is what a data plane somewhere else told last of all topics. It is not changed.
@@ -29,23 +31,8 @@ func newOutline(topics []kmsg.MetadataResponseTopic) *outline {
 	return o
 }
 
-// Recall answers a Metadata as a data plane somewhere else would have when it was last looked at, for while it is away: so does a
-// broker of Kafka that is cut off, and leaders are told apart by their epochs. Where only our node is away the others are asked. Of a
-// topic that is not known it is not known either whether there is one; clients ask for its leader again.
-func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	pass, err := e.admit(req)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := pass.finish(e.remote.recall(req))
-	if err != nil {
-		return nil, err
-	}
-	r, _ := resp.(*kmsg.MetadataResponse)
-	return r, nil
-}
-
-func (p *remotePlane) recall(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+// Recall builds a Metadata response from the last one that listed all topics.
+func (p *Plane) Recall(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp, seen := kmsg.NewPtrMetadataResponse(), p.seen.Load()
 	resp.Version = req.Version
 	if req.Topics == nil {
@@ -54,7 +41,7 @@ func (p *remotePlane) recall(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 		}
 		return resp
 	}
-	once := distinct(req.Topics, func(t *kmsg.MetadataRequestTopic) wanted { return wanted{deref(t.Topic), t.TopicID} })
+	once := link.Distinct(req.Topics, func(t *kmsg.MetadataRequestTopic) wanted { return wanted{link.Deref(t.Topic), t.TopicID} })
 	for i := range once {
 		asked := &once[i]
 		at, known := seen.ids[asked.TopicID]
@@ -103,11 +90,11 @@ func coordinating(kind int8) string {
 // RecallCoordinator is the node that looks after a group, transactional id or share partition, as far as that is known while a
 // data plane somewhere else is away; -1 where there is none. A node of ours is not known, so it is any, but the same whoever is
 // asked.
-func (e *Engine) RecallCoordinator(kind int8, key string) int32 {
-	seen, hash := e.remote.seen.Load(), int(javaHash(key)&math.MaxInt32)
+func (p *Plane) RecallCoordinator(kind int8, key string) int32 {
+	seen, hash := p.seen.Load(), int(javaHash(key)&math.MaxInt32)
 	at, known := seen.names[coordinating(kind)]
 	if !known {
-		nodes := e.remote.last.Load().nodes
+		nodes := p.last.Load().nodes
 		if len(nodes) == 0 {
 			return -1
 		}
@@ -138,8 +125,8 @@ type waiter struct {
 }
 
 // WhenBack calls then on a goroutine of its own: when a data plane somewhere else is there, but after most at the latest.
-func (e *Engine) WhenBack(most time.Duration, then func()) {
-	p, w := e.remote, &waiter{}
+func (p *Plane) WhenBack(most time.Duration, then func()) {
+	w := &waiter{}
 	w.wake = sync.OnceFunc(func() {
 		p.mu.Lock()
 		delete(p.waiters, w)
@@ -161,7 +148,7 @@ func (e *Engine) WhenBack(most time.Duration, then func()) {
 }
 
 // wakeWaiters has everybody go on who waits.
-func (p *remotePlane) wakeWaiters() {
+func (p *Plane) wakeWaiters() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for w := range p.waiters {

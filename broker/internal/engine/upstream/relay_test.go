@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
 
@@ -34,7 +35,7 @@ func (c *taker) Begin(frame []byte, _ func()) bool {
 		return false
 	}
 	c.frame = frame
-	binary.BigEndian.PutUint32(frame[CorrelationAt:], clientCorrelation)
+	binary.BigEndian.PutUint32(frame[link.CorrelationAt:], clientCorrelation)
 	return true
 }
 
@@ -143,12 +144,12 @@ func asClientsMayHaveIt(answer *kmsg.FetchResponse) {
 
 // framedAnswer is an answer with its length prefix and header.
 func framedAnswer(corr uint32, answer *kmsg.FetchResponse) []byte {
-	frame := binary.BigEndian.AppendUint32(make([]byte, sizePrefix), corr)
+	frame := binary.BigEndian.AppendUint32(make([]byte, link.SizePrefix), corr)
 	if answer.IsFlexible() {
 		frame = append(frame, 0)
 	}
 	frame = answer.AppendTo(frame)
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-sizePrefix))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-link.SizePrefix))
 	return frame
 }
 
@@ -157,7 +158,7 @@ func readAnswer(tb testing.TB, frame []byte, version int16) *kmsg.FetchResponse 
 	tb.Helper()
 	answer := kmsg.NewPtrFetchResponse()
 	answer.Version = version
-	if err := decodeResponse(frame[sizePrefix:], int32(binary.BigEndian.Uint32(frame[CorrelationAt:])), answer); err != nil {
+	if err := link.DecodeResponse(frame[link.SizePrefix:], int32(binary.BigEndian.Uint32(frame[link.CorrelationAt:])), answer); err != nil {
 		tb.Fatalf("the answer of version %d is none any more: %v", version, err)
 	}
 	var rest kmsg.Tags
@@ -188,7 +189,7 @@ func relayTo(t *testing.T, random *rand.Rand, frame []byte, version int16, to *t
 		}
 		_ = far.CloseWrite()
 	}()
-	plane := &remotePlane{}
+	plane := &Plane{}
 	defer plane.pipes.close()
 	c := newRemoteConn(near, "")
 	a, err := c.next(&plane.bodies, len(frame))
@@ -197,7 +198,7 @@ func relayTo(t *testing.T, random *rand.Rand, frame []byte, version int16, to *t
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = version
-	resp, err := (&tcpLink{plane: plane}).relay(&flight{req: req, from: lessee{relay: to}}, engineCorrelation, a)
+	resp, err := (&tcpLink{plane: plane}).relay(&flight{req: req, from: link.Lessee{Relay: to}}, engineCorrelation, a)
 	if resp != nil && err == nil {
 		to.More(len(a.frame))
 	}
@@ -250,7 +251,7 @@ func TestARelayedAnswerIsTheEnginesButForWhatClientsMustNotSee(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if len(client.got) != len(frame) || binary.BigEndian.Uint32(client.got[CorrelationAt:]) != clientCorrelation {
+					if len(client.got) != len(frame) || binary.BigEndian.Uint32(client.got[link.CorrelationAt:]) != clientCorrelation {
 						t.Fatalf("the client got %d bytes of %d, correlation %x", len(client.got), len(frame), client.got[:8])
 					}
 					if bytes.Contains(client.got, []byte(engineHost)) {
@@ -312,11 +313,11 @@ func TestABrokenAnswerIsAnError(t *testing.T) {
 	random := rand.New(rand.NewPCG(9, 9))
 	frame := framedAnswer(engineCorrelation, randomFetchAnswer(random, 16, 1<<20))
 	longer := append(bytes.Clone(frame), make([]byte, 100)...)
-	binary.BigEndian.PutUint32(longer, uint32(len(longer)-sizePrefix))
+	binary.BigEndian.PutUint32(longer, uint32(len(longer)-link.SizePrefix))
 	shorter := bytes.Clone(frame[:len(frame)-3])
-	binary.BigEndian.PutUint32(shorter, uint32(len(shorter)-sizePrefix))
+	binary.BigEndian.PutUint32(shorter, uint32(len(shorter)-link.SizePrefix))
 	garbage := bytes.Clone(frame)
-	for i := CorrelationAt + 4; i < len(garbage); i++ {
+	for i := link.CorrelationAt + 4; i < len(garbage); i++ {
 		garbage[i] = byte(random.Uint32())
 	}
 	for name, broken := range map[string][]byte{"cut off": frame[:700_000], "too long": longer, "too short": shorter, "garbage": garbage} {
@@ -370,7 +371,7 @@ func FuzzRelay(f *testing.F) {
 		}
 		got := kmsg.NewPtrFetchResponse()
 		got.Version = version
-		if err := decodeResponse(frame[sizePrefix:], 0, got); err != nil {
+		if err := link.DecodeResponse(frame[link.SizePrefix:], 0, got); err != nil {
 			return // kmsg also looks at what passes by
 		}
 		want := readAnswer(t, frame, version)
@@ -382,7 +383,7 @@ func FuzzRelay(f *testing.F) {
 	})
 }
 
-const relayHeader = CorrelationAt + 4
+const relayHeader = link.CorrelationAt + 4
 
 func TestAPipeMovesWhatThereIs(t *testing.T) {
 	var all pipes

@@ -1,4 +1,4 @@
-package engine
+package batch
 
 import (
 	"bufio"
@@ -27,10 +27,10 @@ const (
 
 const (
 	// maxInflated is how large a batch may become when it is unpacked. The data plane unpacks a whole batch in memory
-	// to look for a timestamp or to compact; MESSAGE_TOO_LARGE makes producers split the batch.
+	// to look for a timestamp; MESSAGE_TOO_LARGE makes producers split the batch.
 	maxInflated = 128 << 20
-	// maxInflatedRequest is the same for all batches of one request, for the sake of the processor.
-	maxInflatedRequest = 4 * maxInflated
+	// MaxInflatedRequest is the same for all batches of one request, for the sake of the processor.
+	MaxInflatedRequest = 4 * maxInflated
 )
 
 // errInflated says that a batch becomes larger than it may.
@@ -42,9 +42,9 @@ type inflaters struct {
 }
 
 // check judges packed records: whether they are what their batch says and no larger than budget, which it uses up.
-func (p *inflaters) check(packed []byte, codec uint16, count int32, budget *int64, good recordRule) verdict {
+func (p *inflaters) check(packed []byte, codec uint16, count int32, budget *int64, good recordRule) rejection {
 	if codec == codecLz4 && linkedBlocks(packed) {
-		return verdict{kerr.UnknownServerError, "Dependent block stream is unsupported."}
+		return rejection{kerr.UnknownServerError, "Dependent block stream is unsupported."}
 	}
 	src, done, err := p.open(packed, codec)
 	if err == nil {
@@ -53,11 +53,11 @@ func (p *inflaters) check(packed []byte, codec uint16, count int32, budget *int6
 	}
 	switch {
 	case err == nil:
-		return verdict{}
+		return rejection{}
 	case errors.Is(err, errInflated), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return verdict{kerr.MessageTooLarge, "The record batch is too large when it is unpacked."}
+		return rejection{kerr.MessageTooLarge, "The record batch is too large when it is unpacked."}
 	default:
-		return verdict{kerr.InvalidRecord, "The records do not match the batch that holds them."}
+		return rejection{kerr.InvalidRecord, "The records do not match the batch that holds them."}
 	}
 }
 

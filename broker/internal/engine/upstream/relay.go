@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"encoding/binary"
@@ -7,29 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 )
-
-// Relay sends the answer to a Fetch on while it arrives. Its methods are called one after another on a goroutine of the data plane;
-// where the data plane closes meanwhile, also after the request was answered with an error.
-type Relay interface {
-	// Begin offers an answer that has begun to arrive: frame is the memory that it will fill, its length prefix first. Nothing of it may
-	// be read yet, but the correlation id, at [CorrelationAt], is Begin's to set. sent is to be called once nobody reads the frame any
-	// more. False: the answer is wanted whole.
-	Begin(frame []byte, sent func()) bool
-	// More says that the first n bytes of the frame may be read: of all but the last ones, which may be once the request is answered.
-	More(n int)
-	// Splices tells whether Splice may be called, once Begin was.
-	Splices() bool
-	// Splice sends the next n bytes out of a pipe, for which it waits until then, and returns how many it has sent; no others of the
-	// frame come before the rest of them.
-	Splice(pipe, n int, until time.Time) int
-	// Leads tells whether clients may be led to a node.
-	Leads(node int32) bool
-}
-
-// CorrelationAt is where a frame has its correlation id.
-const CorrelationAt = sizePrefix
 
 const (
 	// relayFrom is the size from which an answer is offered to a [Relay]. What is smaller arrives at once.
@@ -59,7 +39,7 @@ var errRelayed = errors.New("the answer to a Fetch is malformed")
 type relaying struct {
 	*arriving
 
-	to       Relay
+	to       link.Relay
 	version  int16
 	flexible bool
 	at       int   // what is before it was read, or passes by
@@ -76,11 +56,11 @@ type relaying struct {
 // it has changed. What is returned has no records.
 func (l *tcpLink) relay(f *flight, corr int32, a *arriving) (*kmsg.FetchResponse, error) {
 	fetch, ok := f.req.(*kmsg.FetchRequest)
-	to := f.from.relay
+	to := f.from.Relay
 	if !ok || to == nil || fetch.Version < fetchAborted || a.size < relayFrom || len(a.frame) < a.size {
 		return nil, nil
 	}
-	r := &relaying{arriving: a, to: to, version: fetch.Version, flexible: fetch.IsFlexible(), at: CorrelationAt, pipes: &l.plane.pipes}
+	r := &relaying{arriving: a, to: to, version: fetch.Version, flexible: fetch.IsFlexible(), at: link.CorrelationAt, pipes: &l.plane.pipes}
 	if r.int32() != corr || !to.Begin(a.frame, func() { l.plane.bodies.Put(a.frame) }) {
 		return nil, r.err
 	}
@@ -253,7 +233,7 @@ func (r *relaying) take(n int) []byte {
 	for r.err == nil && r.have < r.at+n {
 		piece := r.piece()
 		if r.plain != nil {
-			piece = readBuffer // the rest need not be read
+			piece = ReadBuffer // the rest need not be read
 		}
 		r.err = r.more(piece)
 	}

@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"encoding/binary"
@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
@@ -30,8 +31,8 @@ type span struct {
 func newOutgoing(pool *wire.Buffers, clientID string, req kmsg.Request) outgoing {
 	const others, perPartition = 1 << 10, 64
 	produce, ok := req.(*kmsg.ProduceRequest)
-	if !ok || produce.Version < 3 || produce.Version > firstProduceByID {
-		text := appendRequest(pool.Get(others), 0, clientID, req)
+	if !ok || produce.Version < 3 || produce.Version > link.FirstProduceByID {
+		text := link.AppendRequest(pool.Get(others), 0, clientID, req)
 		return outgoing{text: text, size: len(text)}
 	}
 	size := others
@@ -45,16 +46,14 @@ func newOutgoing(pool *wire.Buffers, clientID string, req kmsg.Request) outgoing
 		}
 	}
 	split := &splitProduce{ProduceRequest: produce}
-	o := outgoing{text: appendRequest(pool.Get(size), 0, clientID, split), apart: split.apart}
+	o := outgoing{text: link.AppendRequest(pool.Get(size), 0, clientID, split), apart: split.apart}
 	o.size = len(o.text)
 	for _, s := range o.apart {
 		o.size += len(s.records)
 	}
-	binary.BigEndian.PutUint32(o.text, uint32(o.size-sizePrefix))
+	binary.BigEndian.PutUint32(o.text, uint32(o.size-link.SizePrefix))
 	return o
 }
-
-const sizePrefix = 4
 
 // pieces are all its bytes, in order.
 func (o *outgoing) pieces() net.Buffers {
@@ -87,7 +86,7 @@ func (s *splitProduce) AppendTo(dst []byte) []byte {
 	dst = count(dst, len(s.Topics))
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		if s.Version < firstProduceByID {
+		if s.Version < link.FirstProduceByID {
 			dst = text(dst, &t.Topic)
 		} else {
 			dst = append(dst, t.TopicID[:]...)

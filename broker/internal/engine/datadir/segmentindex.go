@@ -1,4 +1,4 @@
-package engine
+package datadir
 
 import (
 	"encoding/binary"
@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 )
 
 // kfake keeps an index beside each segment: for each batch, in order, an entry with the epoch of its leader and whether it is part of
@@ -50,9 +52,9 @@ func (x *segmentIndex) note(header []byte) {
 	}
 	var entry [indexEntrySize]byte
 	entry[0] = indexVersion
-	binary.LittleEndian.PutUint32(entry[indexEpochAt:], binary.BigEndian.Uint32(header[batchLeaderEpochAt:]))
-	attributes := binary.BigEndian.Uint16(header[batchAttributesAt:])
-	if attributes&attrTransaction != 0 && attributes&attrControl == 0 {
+	binary.LittleEndian.PutUint32(entry[indexEpochAt:], binary.BigEndian.Uint32(header[batch.LeaderEpochAt:]))
+	attributes := binary.BigEndian.Uint16(header[batch.AttributesAt:])
+	if attributes&batch.AttrTransactional != 0 && attributes&batch.AttrControl == 0 {
 		entry[indexTransactedAt] = 1
 	}
 	entry[indexChecksumAt] = byte(crc32.Checksum(entry[indexEpochAt:], crc32.MakeTable(crc32.Castagnoli)))

@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"bufio"
@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/nonblock"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
@@ -24,12 +25,12 @@ const (
 	unackedMost = 10 * time.Second
 	// maxAnswer is the largest answer that is read.
 	maxAnswer = 128 << 20
-	// believed is how much of a claimed length is allocated before its bytes are there.
-	believed = 1 << 20
+	// TrustedLength is how much of a claimed length is allocated before its bytes are there.
+	TrustedLength = 1 << 20
 	// wakeEvery is how much of a large answer is waited for at least.
 	wakeEvery = 256 << 10
-	// readBuffer holds most answers whole.
-	readBuffer = 4 << 10
+	// ReadBuffer holds most answers whole.
+	ReadBuffer = 4 << 10
 	// ownClientID is what the broker calls itself where it asks for itself.
 	ownClientID = "brokerlab"
 )
@@ -57,11 +58,11 @@ type remoteConn struct {
 func newRemoteConn(conn net.Conn, address string) *remoteConn {
 	conn = nonblock.New(conn)
 	socket, _ := conn.(*nonblock.Conn)
-	return &remoteConn{conn: conn, socket: socket, read: bufio.NewReaderSize(conn, readBuffer), host: address}
+	return &remoteConn{conn: conn, socket: socket, read: bufio.NewReaderSize(conn, ReadBuffer), host: address}
 }
 
 // connect dials and authenticates.
-func (p *remotePlane) connect(ctx context.Context, address string) (*remoteConn, error) {
+func (p *Plane) connect(ctx context.Context, address string) (*remoteConn, error) {
 	select {
 	case p.dialling <- struct{}{}:
 		defer func() { <-p.dialling }()
@@ -79,7 +80,7 @@ func (p *remotePlane) connect(ctx context.Context, address string) (*remoteConn,
 		return nil, err
 	}
 	c := newRemoteConn(conn, address)
-	noticeCuts(conn)
+	NoticeCuts(conn)
 	deadline, _ := ctx.Deadline()
 	if err = conn.SetDeadline(deadline); err == nil && p.o.TLS != nil {
 		err = c.encrypt(ctx, p.o.TLS, &p.frames)
@@ -96,8 +97,8 @@ func (p *remotePlane) connect(ctx context.Context, address string) (*remoteConn,
 	return c, nil
 }
 
-// noticeCuts has the kernel end a connection whose link is cut, which nobody else would tell.
-func noticeCuts(conn net.Conn) {
+// NoticeCuts has the kernel end a connection whose link is cut, which nobody else would tell.
+func NoticeCuts(conn net.Conn) {
 	if t, ok := conn.(*net.TCPConn); ok {
 		_ = t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: unackedMost / 2, Interval: unackedMost / 4, Count: 2})
 		setOption(t, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(unackedMost.Milliseconds()))
@@ -135,7 +136,7 @@ func (c *remoteConn) write(request *outgoing) error {
 func (c *remoteConn) expiring() bool { return !c.renewAt.IsZero() && !time.Now().Before(c.renewAt) }
 
 // authenticate runs one SASL exchange (KIP-152, KIP-368).
-func (p *remotePlane) authenticate(ctx context.Context, c *remoteConn) error {
+func (p *Plane) authenticate(ctx context.Context, c *remoteConn) error {
 	mechanism := p.o.SASL
 	begin := time.Now()
 	hello := kmsg.NewPtrSASLHandshakeRequest()
@@ -162,7 +163,7 @@ func (p *remotePlane) authenticate(ctx context.Context, c *remoteConn) error {
 		}
 		r, _ := resp.(*kmsg.SASLAuthenticateResponse)
 		if r.ErrorCode != 0 {
-			return fmt.Errorf("SASL %s: %w: %s", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
+			return fmt.Errorf("SASL %s: %w: %s", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), link.Deref(r.ErrorMessage))
 		}
 		var done bool
 		done, token, err = session.Challenge(r.SASLAuthBytes)
@@ -185,7 +186,7 @@ func (p *remotePlane) authenticate(ctx context.Context, c *remoteConn) error {
 // ask makes one of the broker's own requests. Who calls it has set a deadline.
 func (c *remoteConn) ask(req kmsg.Request) (kmsg.Response, error) {
 	c.corr++
-	if _, err := c.conn.Write(appendRequest(nil, c.corr, ownClientID, req)); err != nil {
+	if _, err := c.conn.Write(link.AppendRequest(nil, c.corr, ownClientID, req)); err != nil {
 		return nil, err
 	}
 	body, err := c.receive()
@@ -198,7 +199,7 @@ func (c *remoteConn) ask(req kmsg.Request) (kmsg.Response, error) {
 		int16(binary.BigEndian.Uint16(body[codeAt:])) == kerr.UnsupportedVersion.Code {
 		resp.SetVersion(0) // in which that is answered
 	}
-	if err := decodeResponse(body, c.corr, resp); err != nil {
+	if err := link.DecodeResponse(body, c.corr, resp); err != nil {
 		return nil, err
 	}
 	return resp, nil
@@ -221,7 +222,7 @@ type arriving struct {
 // next begins to read an answer, into memory of from where that is given. Of a length that is claimed only so much is believed as was
 // asked for.
 func (c *remoteConn) next(from *wire.Buffers, asked int) (*arriving, error) {
-	var prefix [sizePrefix]byte
+	var prefix [link.SizePrefix]byte
 	if _, err := io.ReadFull(c.read, prefix[:]); err != nil {
 		return nil, err
 	}
@@ -232,8 +233,8 @@ func (c *remoteConn) next(from *wire.Buffers, asked int) (*arriving, error) {
 		}
 		return nil, fmt.Errorf("an answer of %d bytes", size)
 	}
-	a := &arriving{conn: c, size: sizePrefix + int(size)}
-	first := min(a.size, asked+believed)
+	a := &arriving{conn: c, size: link.SizePrefix + int(size)}
+	first := min(a.size, asked+TrustedLength)
 	if from != nil {
 		a.frame = from.Get(first)[:first]
 	} else {
@@ -282,7 +283,7 @@ func (a *arriving) all() ([]byte, error) {
 			return nil, err
 		}
 	}
-	return a.frame[sizePrefix:], nil
+	return a.frame[link.SizePrefix:], nil
 }
 
 // receive reads one answer without its length prefix.

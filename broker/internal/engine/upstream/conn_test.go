@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"bytes"
@@ -56,5 +56,21 @@ func TestAnswersAreReadWholeHoweverTheyArrive(t *testing.T) {
 		if err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("receive = %d bytes, %v, want the %d that were sent", len(got), err, len(want))
 		}
+	}
+}
+
+// A claimed length is believed as far as its bytes arrive.
+func TestAClaimedLengthTakesNoMemory(t *testing.T) {
+	claim := binary.BigEndian.AppendUint32(nil, maxAnswer)
+	near, far := net.Pipe()
+	defer func() { _ = near.Close() }()
+	go func() {
+		_, _ = far.Write(claim)
+		_ = far.Close()
+	}()
+	c := newRemoteConn(near, "")
+	body, err := c.receive()
+	if err == nil || cap(body) > 2*TrustedLength {
+		t.Errorf("receive = %d bytes, %v, want an error and no memory", cap(body), err)
 	}
 }

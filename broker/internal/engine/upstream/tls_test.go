@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"bytes"
@@ -13,11 +13,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 func connectTLS(t *testing.T, config *tls.Config, address string) (*remoteConn, error) {
 	t.Helper()
-	return (&remotePlane{o: &Remote{TLS: config}, dialling: make(chan struct{}, 1)}).connect(t.Context(), address)
+	return (&Plane{o: &Config{TLS: config}, dialling: make(chan struct{}, 1)}).connect(t.Context(), address)
 }
 
 func TestAnEngineThatSpeaksNoTLSOrIsSignedByAnotherIsToldApart(t *testing.T) {
@@ -101,7 +103,7 @@ func TestOverTLSNothingIsHeldBackOrWaitedForBeyondTheEndOfAMessage(t *testing.T)
 					t.Fatal(err)
 				}
 				got, err := c.receive()
-				if want := bytes.Join(out.pieces(), nil)[sizePrefix:]; err != nil || !bytes.Equal(got, want) {
+				if want := bytes.Join(out.pieces(), nil)[link.SizePrefix:]; err != nil || !bytes.Equal(got, want) {
 					t.Fatalf("%s: receive = %d bytes, %v, want the %d that were sent", tls.VersionName(version), len(got), err, len(want))
 				}
 			}

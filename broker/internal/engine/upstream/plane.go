@@ -1,4 +1,4 @@
-package engine
+package upstream
 
 import (
 	"cmp"
@@ -19,12 +19,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// Remote is a data plane somewhere else: any cluster that speaks Kafka's protocol. The engine is the face of its node
+// Config is a data plane somewhere else: any cluster that speaks Kafka's protocol. The engine is the face of its node
 // [Options].NodeID, and asks nobody else but for addresses.
-type Remote struct {
+type Config struct {
 	// Seeds are addresses, host:port, at which the cluster is asked for the others.
 	Seeds []string
 	// Dial makes a connection; nil makes TCP connections.
@@ -38,7 +39,8 @@ type Remote struct {
 	// Changed is called on a goroutine of its own when [Engine.Versions] have changed.
 	Changed func()
 
-	patience time.Duration // how long an answer about topics may take before the far end is taken to be gone; 0: lookPatience
+	// MetadataTimeout is how long a Metadata request may take before the cluster counts as unreachable; 0 means 15 s.
+	MetadataTimeout time.Duration
 }
 
 const (
@@ -57,22 +59,20 @@ const (
 	// tellAfter is how long a first attempt to find it may take before its reason is told.
 	tellAfter = 2 * time.Second
 
-	// maxIdleRemote bounds the connections that wait for a lessee, idleLife how long they do: an idle client costs none.
-	maxIdleRemote = 128
-	idleLife      = 30 * time.Second
 	// maxDialling bounds the connections that are being made at once.
 	maxDialling = 64
-	// maxWaiting bounds the bytes of the requests that are on their way or wait for an answer.
-	maxWaiting = 256 << 20
 	// maxFollowing is up to how many of those bytes a request is sent behind another: the rest is for who has none under way.
-	maxFollowing = maxWaiting / 4
+	maxFollowing = MaxPendingBytes / 4
 )
+
+// MaxPendingBytes bounds the bytes of the requests that are being sent or wait for a response.
+const MaxPendingBytes = 256 << 20
 
 // Sign is the feature by which a data plane of ours says in ApiVersions that it is one; logSign says that it is there for a metadata
 // log alone.
 const (
 	Sign    = "brokerlab.engine"
-	logSign = "brokerlab.metadata"
+	LogSign = "brokerlab.metadata"
 )
 
 // reach is what is known of the far end while it is there. It is not changed.
@@ -100,11 +100,11 @@ func (r *reach) members(metadata *kmsg.MetadataResponse, ours int32) (address st
 	return address
 }
 
-// remotePlane is a data plane somewhere else. One goroutine looks after it: it finds our node, follows versions, topics and
+// Plane is a data plane somewhere else. One goroutine looks after it: it finds our node, follows versions, topics and
 // addresses, and says when it is gone. Everything else fails fast then.
-type remotePlane struct {
+type Plane struct {
 	nodeID int32
-	o      *Remote
+	o      *Config
 	log    *slog.Logger
 	// learnt takes in what the far end offers and has, before anybody can use it.
 	learnt func(*kmsg.ApiVersionsResponse)
@@ -136,33 +136,55 @@ type remotePlane struct {
 	again   bool          // look before it is time
 }
 
-var _ plane = (*remotePlane)(nil)
+var _ link.Plane = (*Plane)(nil)
 
-// openRemote waits until the far end was reached, or ctx ends.
-func openRemote(ctx context.Context, o *Options) (*Engine, error) {
-	if len(o.Remote.Seeds) == 0 {
-		return nil, errors.New("an engine somewhere else needs an address")
-	}
-	e := &Engine{nodeID: o.NodeID, rules: remoteRules()}
-	e.topics.hidden = o.Remote.Hidden
-	e.versions.Store(new(map[int16]VersionRange{}))
-	p := &remotePlane{
-		nodeID: o.NodeID, o: o.Remote, log: o.Log, learnt: e.offered, follow: e.topics.follow,
+// Observer is told what the upstream cluster offers and has, before any link can use it.
+type Observer struct {
+	Versions func(*kmsg.ApiVersionsResponse)
+	Topics   func(*kmsg.MetadataResponse)
+}
+
+// Start starts to look for node nodeID of the cluster and returns at once. The plane outlives ctx.
+func Start(ctx context.Context, nodeID int32, o *Config, log *slog.Logger, observer Observer) *Plane {
+	p := &Plane{
+		nodeID: nodeID, o: o, log: log, learnt: observer.Versions, follow: observer.Topics,
 		dialling: make(chan struct{}, maxDialling), first: make(chan struct{}), links: map[*tcpLink]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	e.plane, e.remote = p, p
-	e.leases.open, e.leases.linger, e.leases.maxIdle, e.leases.life = p.open, linger, maxIdleRemote, idleLife
 	p.done.Go(p.watch)
-	if err := p.await(ctx); err != nil {
-		return nil, errors.Join(err, e.Close())
-	}
-	e.recovered = true
-	return e, nil
+	return p
 }
 
-// await waits until the far end was reached, and says meanwhile, once for each reason, why it was not.
-func (p *remotePlane) await(ctx context.Context) error {
+// IsKafka reports whether the cluster is Apache Kafka rather than a brokerlab engine. Like clusterID and nodeIDs, it needs a
+// successful await.
+func (p *Plane) IsKafka() bool { return p.last.Load().kafka }
+
+// ClusterID returns the cluster's ID.
+func (p *Plane) ClusterID() string { return p.last.Load().cluster }
+
+// NodeIDs returns the sorted IDs of the nodes that were last seen.
+func (p *Plane) NodeIDs() []int32 { return slices.Clone(p.last.Load().nodes) }
+
+// Available returns nil while the node is reachable, and otherwise the reason.
+func (p *Plane) Available() error {
+	if p.reach.Load() != nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", link.ErrUnavailable, p.because())
+}
+
+// OpenLinks returns the number of open links.
+func (p *Plane) OpenLinks() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.links)
+}
+
+// PendingBytes returns the size of the requests that have no response yet.
+func (p *Plane) PendingBytes() int64 { return p.waiting.Load() }
+
+// Await waits until the far end was reached, and says meanwhile, once for each reason, why it was not.
+func (p *Plane) Await(ctx context.Context) error {
 	tick := time.NewTicker(tellAfter)
 	defer tick.Stop()
 	told, at := "", strings.Join(p.o.Seeds, ",")
@@ -181,101 +203,42 @@ func (p *remotePlane) await(ctx context.Context) error {
 	}
 }
 
-// offered takes in what the far end offers now.
-func (e *Engine) offered(has *kmsg.ApiVersionsResponse) {
-	now := e.offer(has)
-	before := *e.versions.Swap(&now)
-	if changed := e.remote.o.Changed; changed != nil && len(before) > 0 && !equalVersions(before, now) {
-		go changed()
-	}
-}
-
-func equalVersions(a, b map[int16]VersionRange) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for key, v := range a {
-		if w, ok := b[key]; !ok || v != w {
-			return false
-		}
-	}
-	return true
-}
-
-// Remote tells whether the data plane is somewhere else: answers name its nodes then, not only NodeID.
-func (e *Engine) Remote() bool { return e.remote != nil }
-
-// Kafka tells whether the data plane is somebody else's: then its faults are its own.
-func (e *Engine) Kafka() bool {
-	r := e.lastReach()
-	return r != nil && r.kafka
-}
-
-// ClusterID is the cluster's id as a data plane somewhere else tells it; "" of one in this process.
-func (e *Engine) ClusterID() string {
-	if r := e.lastReach(); r != nil {
-		return r.cluster
-	}
-	return ""
-}
-
-// Nodes are the nodes of the data plane that are there, by id, as they were last seen.
-func (e *Engine) Nodes() []int32 {
-	if r := e.lastReach(); r != nil {
-		return slices.Clone(r.nodes)
-	}
-	return slices.Clone(e.nodes)
-}
-
-// Available tells whether requests can be made now, and if not, why.
-func (e *Engine) Available() error {
-	if e.remote == nil || e.remote.reach.Load() != nil {
-		return nil
-	}
-	return fmt.Errorf("%w: %s", ErrUnavailable, e.remote.because())
-}
-
-func (e *Engine) lastReach() *reach {
-	if e.remote == nil {
-		return nil
-	}
-	return e.remote.last.Load()
-}
-
-func (p *remotePlane) because() string {
+func (p *Plane) because() string {
 	if why := p.why.Load(); why != nil {
 		return *why
 	}
 	return "no answer yet"
 }
 
-// open makes a link to our node: Kafka's nodes, and ours, pass on themselves what the controller is to do.
-func (p *remotePlane) open(bool) (link, error) {
+// Open makes a link to our node: Kafka's nodes, and ours, pass on themselves what the controller is to do.
+func (p *Plane) Open(bool) (link.Link, error) {
 	r := p.reach.Load()
 	if r == nil {
-		return nil, fmt.Errorf("%w: %s", ErrUnavailable, p.because())
+		return nil, fmt.Errorf("%w: %s", link.ErrUnavailable, p.because())
 	}
 	l := &tcpLink{plane: p, reach: r}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.down {
-		return nil, ErrClosed
+		return nil, link.ErrClosed
 	}
 	p.links[l] = struct{}{}
 	p.gone.Add(1)
 	return l, nil
 }
 
-func (*remotePlane) unsaved() uint64 { return 0 }
+// Unsaved returns 0: the upstream cluster reports its own storage errors.
+func (*Plane) Unsaved() uint64 { return 0 }
 
-func (p *remotePlane) forget(l *tcpLink) {
+func (p *Plane) forget(l *tcpLink) {
 	p.mu.Lock()
 	delete(p.links, l)
 	p.mu.Unlock()
 	p.gone.Done()
 }
 
-func (p *remotePlane) close() error {
+// Close fails the requests in flight and waits for all goroutines of the plane.
+func (p *Plane) Close() error {
 	p.mu.Lock()
 	p.down = true
 	p.mu.Unlock()
@@ -283,14 +246,14 @@ func (p *remotePlane) close() error {
 	p.wakeWaiters()
 	p.wake()
 	p.done.Wait()
-	p.hangUp(ErrClosed)
+	p.hangUp(link.ErrClosed)
 	p.gone.Wait()
 	p.pipes.close()
 	return nil
 }
 
 // hangUp ends every link; err answers what they have in flight.
-func (p *remotePlane) hangUp(err error) {
+func (p *Plane) hangUp(err error) {
 	p.mu.Lock()
 	left := make([]*tcpLink, 0, len(p.links))
 	for l := range p.links {
@@ -302,8 +265,8 @@ func (p *remotePlane) hangUp(err error) {
 	}
 }
 
-// lookAgain has the far end asked for its topics soon.
-func (p *remotePlane) lookAgain() {
+// LookAgain has the far end asked for its topics soon.
+func (p *Plane) LookAgain() {
 	p.mu.Lock()
 	soon := p.watcher != nil && !p.again && time.Since(p.looked) >= lookAgainAfter
 	p.again = p.again || soon
@@ -313,19 +276,19 @@ func (p *remotePlane) lookAgain() {
 	}
 }
 
-// lookForTopic does so where a topic is not known, which any client can make up: where there are many topics, seldom.
-func (p *remotePlane) lookForTopic() {
+// LookForTopic does so where a topic is not known, which any client can make up: where there are many topics, seldom.
+func (p *Plane) LookForTopic() {
 	const seldom = 10
 	p.mu.Lock()
 	early := time.Since(p.looked) < seldom*p.took
 	p.mu.Unlock()
 	if !early {
-		p.lookAgain()
+		p.LookAgain()
 	}
 }
 
 // wake ends the watcher's wait.
-func (p *remotePlane) wake() {
+func (p *Plane) wake() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.watcher != nil {
@@ -334,7 +297,7 @@ func (p *remotePlane) wake() {
 }
 
 // watch finds the far end, looks at it until it is gone, and begins anew, until the plane is closed.
-func (p *remotePlane) watch() {
+func (p *Plane) watch() {
 	wait := backOff
 	for p.ctx.Err() == nil {
 		c, err := p.find()
@@ -356,20 +319,20 @@ func (p *remotePlane) watch() {
 }
 
 // lost makes everything fail fast.
-func (p *remotePlane) lost(err error) {
+func (p *Plane) lost(err error) {
 	why := err.Error()
 	p.why.Store(&why)
 	if p.reach.Swap(nil) != nil {
 		p.log.Warn("the engine cannot be reached", slog.Int("node", int(p.nodeID)), slog.Any("error", err))
-		p.hangUp(fmt.Errorf("%w: %s", ErrUnavailable, why))
+		p.hangUp(fmt.Errorf("%w: %s", link.ErrUnavailable, why))
 	}
 }
 
 // find asks the addresses that are known for our node's, connects to it and learns what it offers.
-func (p *remotePlane) find() (*remoteConn, error) {
+func (p *Plane) find() (*remoteConn, error) {
 	addresses := p.o.Seeds
 	if last := p.last.Load(); last != nil {
-		addresses = distinct(slices.Concat([]string{last.address}, addresses, last.others), same)
+		addresses = link.Distinct(slices.Concat([]string{last.address}, addresses, last.others), link.Same)
 	}
 	var errs []error
 	for _, address := range addresses {
@@ -382,7 +345,7 @@ func (p *remotePlane) find() (*remoteConn, error) {
 	return nil, errors.Join(errs...)
 }
 
-func (p *remotePlane) findAt(address string) (_ *remoteConn, err error) {
+func (p *Plane) findAt(address string) (_ *remoteConn, err error) {
 	c, err := p.connect(p.ctx, address)
 	if err != nil {
 		return nil, err
@@ -396,14 +359,14 @@ func (p *remotePlane) findAt(address string) (_ *remoteConn, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if signed(offers, logSign) {
+	if signed(offers, LogSign) {
 		return nil, errors.New("it holds a metadata log and no topics: it is for metadata.bootstrap.servers")
 	}
 	metadata, err := p.metadata(c)
 	if err != nil {
 		return nil, err
 	}
-	found := reach{cluster: deref(metadata.ClusterID)}
+	found := reach{cluster: link.Deref(metadata.ClusterID)}
 	found.address = found.members(metadata, p.nodeID)
 	last := p.last.Load()
 	if last != nil {
@@ -438,7 +401,7 @@ func signed(offers *kmsg.ApiVersionsResponse, feature string) bool {
 }
 
 // reached lets the far end be used.
-func (p *remotePlane) reached(found *reach, offers *kmsg.ApiVersionsResponse, metadata *kmsg.MetadataResponse) {
+func (p *Plane) reached(found *reach, offers *kmsg.ApiVersionsResponse, metadata *kmsg.MetadataResponse) {
 	p.learnt(offers)
 	p.hear(metadata)
 	known := p.last.Swap(found) != nil
@@ -457,7 +420,7 @@ func (p *remotePlane) reached(found *reach, offers *kmsg.ApiVersionsResponse, me
 }
 
 // look asks for topics and nodes again and again, until an error tells that the far end is gone.
-func (p *remotePlane) look(c *remoteConn) error {
+func (p *Plane) look(c *remoteConn) error {
 	every := lookEvery
 	for {
 		if err := p.pause(c, every); err != nil {
@@ -481,13 +444,13 @@ func (p *remotePlane) look(c *remoteConn) error {
 }
 
 // hear takes in what topics there are.
-func (p *remotePlane) hear(metadata *kmsg.MetadataResponse) {
+func (p *Plane) hear(metadata *kmsg.MetadataResponse) {
 	p.follow(metadata)
 	p.seen.Store(newOutline(metadata.Topics))
 }
 
 // moved follows which nodes there are. An error tells that ours is somewhere else now.
-func (p *remotePlane) moved(metadata *kmsg.MetadataResponse) error {
+func (p *Plane) moved(metadata *kmsg.MetadataResponse) error {
 	now := *p.reach.Load()
 	address := now.members(metadata, p.nodeID)
 	if address != "" && address != now.address {
@@ -500,7 +463,7 @@ func (p *remotePlane) moved(metadata *kmsg.MetadataResponse) error {
 }
 
 // pause waits until it is time to look again. It notices at once when the far end hangs up.
-func (p *remotePlane) pause(c *remoteConn, d time.Duration) error {
+func (p *Plane) pause(c *remoteConn, d time.Duration) error {
 	p.mu.Lock()
 	p.looked = time.Now()
 	p.watcher, p.again = c, false
@@ -524,7 +487,7 @@ func (p *remotePlane) pause(c *remoteConn, d time.Duration) error {
 	return fmt.Errorf("the engine hung up: %w", err)
 }
 
-func (p *remotePlane) metadata(c *remoteConn) (*kmsg.MetadataResponse, error) {
+func (p *Plane) metadata(c *remoteConn) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = c.metadata, false
 	resp, err := p.askConn(c, req)
@@ -542,7 +505,7 @@ const (
 )
 
 // offers asks a node what it can do: first in the version that names all features, which Kafka has since 3.9.
-func (p *remotePlane) offers(c *remoteConn) (*kmsg.ApiVersionsResponse, error) {
+func (p *Plane) offers(c *remoteConn) (*kmsg.ApiVersionsResponse, error) {
 	for _, version := range []int16{4, 3, 0} {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "brokerlab", "1"
@@ -571,8 +534,8 @@ func (p *remotePlane) offers(c *remoteConn) (*kmsg.ApiVersionsResponse, error) {
 }
 
 // askConn makes one request over the watcher's connection.
-func (p *remotePlane) askConn(c *remoteConn, req kmsg.Request) (kmsg.Response, error) {
-	if err := c.conn.SetDeadline(time.Now().Add(cmp.Or(p.o.patience, lookPatience))); err != nil {
+func (p *Plane) askConn(c *remoteConn, req kmsg.Request) (kmsg.Response, error) {
+	if err := c.conn.SetDeadline(time.Now().Add(cmp.Or(p.o.MetadataTimeout, lookPatience))); err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(p.ctx, func() { _ = c.conn.SetDeadline(time.Now()) })
@@ -583,11 +546,4 @@ func (p *remotePlane) askConn(c *remoteConn, req kmsg.Request) (kmsg.Response, e
 		}
 	}
 	return c.ask(req)
-}
-
-func deref(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

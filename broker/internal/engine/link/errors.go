@@ -1,0 +1,27 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrBusy refuses a second request of a [Client] before the first was answered.
+var ErrBusy = errors.New("a client has one request in flight at a time")
+
+// ErrClosed answers requests of a closed [Engine] or [Client].
+var ErrClosed = errors.New("engine is closed")
+
+// ErrUnavailable answers requests for a data plane somewhere else that cannot be reached, or that did not answer in
+// time.
+var ErrUnavailable = errors.New("the engine cannot be reached")
+
+// ErrUnanswered is an [ErrUnavailable] of a request that was sent: whether it was carried out is not known. Without it nothing was.
+var ErrUnanswered = errors.New("the engine did not answer")
+
+// Unanswered makes err that of a request which was sent.
+func Unanswered(err error) error {
+	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnanswered) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrUnanswered, err)
+}

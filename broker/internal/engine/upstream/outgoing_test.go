@@ -1,0 +1,65 @@
+package upstream
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
+)
+
+// What goes out in pieces is what kmsg would have written.
+func TestAProduceInPiecesIsTheSameRequest(t *testing.T) {
+	large, small := bytes.Repeat([]byte("large"), apartFrom), []byte("small")
+	requests := map[string]func(*kmsg.ProduceRequest){
+		"one large":           func(r *kmsg.ProduceRequest) { r.Topics = produceTopics(large) },
+		"one small":           func(r *kmsg.ProduceRequest) { r.Topics = produceTopics(small) },
+		"null":                func(r *kmsg.ProduceRequest) { r.Topics = produceTopics(nil) },
+		"empty":               func(r *kmsg.ProduceRequest) { r.Topics = produceTopics([]byte{}) },
+		"none":                func(*kmsg.ProduceRequest) {},
+		"a topic without any": func(r *kmsg.ProduceRequest) { r.Topics = produceTopics() },
+		"many": func(r *kmsg.ProduceRequest) {
+			r.TransactionID, r.Acks, r.TimeoutMillis = new("t"), -1, 7
+			r.Topics = slices.Concat(produceTopics(large, small, nil, large, large), produceTopics(), produceTopics(small), produceTopics(large))
+			r.UnknownTags.Set(300, []byte("x"))
+			r.Topics[0].UnknownTags.Set(1, bytes.Repeat([]byte("y"), 200))
+			r.Topics[0].Partitions[0].UnknownTags.Set(5, nil)
+			r.Topics[0].Partitions[1].UnknownTags.Set(6, []byte("z"))
+		},
+	}
+	for name, fill := range requests {
+		for version := range int16(link.FirstProduceByID + 1) {
+			t.Run(fmt.Sprintf("%s/v%d", name, version), func(t *testing.T) {
+				req := kmsg.NewPtrProduceRequest()
+				fill(req)
+				req.Version = version
+				var pool wire.Buffers
+				o := newOutgoing(&pool, "client", req)
+				got := bytes.Join(o.pieces(), nil)
+				if want := link.AppendRequest(nil, 0, "client", req); !bytes.Equal(got, want) || o.size != len(want) {
+					t.Errorf("newOutgoing = %d bytes, size %d, want the %d of kmsg:\n%.200q\n%.200q", len(got), o.size, len(want), got, want)
+				}
+				if version >= 3 && len(o.text) > 2000 {
+					t.Errorf("%d bytes are copied, want those of large records left where they are", len(o.text))
+				}
+			})
+		}
+	}
+}
+
+func produceOfSize(n int) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: produceTopics(make([]byte, n))}
+}
+
+// produceTopics returns one topic with a partition for each of records.
+func produceTopics(records ...[]byte) []kmsg.ProduceRequestTopic {
+	topic := kmsg.ProduceRequestTopic{Topic: "topic", TopicID: [16]byte{1, 2, 3}}
+	for i, r := range records {
+		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: int32(i), Records: r})
+	}
+	return []kmsg.ProduceRequestTopic{topic}
+}

@@ -1,0 +1,40 @@
+package upstream
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Any client can name an unknown topic, so that must not cause a Metadata request where one is slow.
+func TestUnknownTopicsAreLookedForSeldomInALargeCluster(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	ignore := Observer{Versions: func(*kmsg.ApiVersionsResponse) {}, Topics: func(*kmsg.MetadataResponse) {}}
+	p := Start(t.Context(), 0, &Config{Seeds: cluster.ListenAddrs()}, slog.New(slog.DiscardHandler), ignore)
+	defer func() { _ = p.Close() }()
+	last := func() (looked time.Time, waits bool) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.took = time.Hour
+		return p.looked, p.watcher != nil && !p.again
+	}
+	tick := time.Tick(10 * time.Millisecond)
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-tick {
+		before, waits := last()
+		if !waits || time.Since(before) < lookAgainAfter {
+			continue
+		}
+		p.LookForTopic()
+		if after, waits := last(); waits && after.Equal(before) {
+			return // otherwise the periodic request may have come between
+		}
+	}
+	t.Error("every unknown topic caused a Metadata request")
+}
