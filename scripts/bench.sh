@@ -11,7 +11,7 @@ bench() { # package, benchmarks, how long each
 
 bench ./scenarios/bench . 1x
 bench ./broker/internal/network . 3s
-bench ./broker/internal/engine . 1s
+bench ./broker/internal/engine/... . 1s
 bench ./broker/acl . 1s
 bench ./broker/quota . 1s
 bench ./broker AuthorizedRequest 5000x
