@@ -57,6 +57,7 @@ func (f *File) resolve(r *report, folder string) *Lab {
 	lab.OmittedACLFile = res.sideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
 	lab.Expect = res.expect(f, lab)
+	res.hostNames(lab)
 	return lab
 }
 
@@ -362,7 +363,10 @@ func (r *resolver) broker(path string, n FileNode, node *Node, ids *ids) {
 func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
 	r.config(path, n, node)
 	at := path + ".listeners"
-	texts := []string(n.Listeners)
+	var texts []string
+	for _, list := range n.Listeners {
+		texts = append(texts, strings.Split(list, ",")...)
+	}
 	if own, set := node.Config["listeners"]; set {
 		if len(texts) > 0 {
 			r.at(at, "listeners are also in config or config-file: keep one of them")
