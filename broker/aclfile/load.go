@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
@@ -112,7 +114,7 @@ func load(r io.Reader, name string, f Format) (*reading, error) {
 	return p, err
 }
 
-// readText returns the UTF-8 text of a file without a byte order mark.
+// readText returns the UTF-8 text of a file without a byte order mark. It converts UTF-16, which Windows PowerShell writes.
 func readText(r io.Reader, name string) ([]byte, error) {
 	tooLarge := fmt.Errorf("%s: the file is larger than the limit of %d MiB: %s", name, MaxBytes>>20, splitFile)
 	if file, ok := r.(fs.File); ok {
@@ -127,7 +129,12 @@ func readText(r io.Reader, name string) ([]byte, error) {
 	case len(text) > MaxBytes:
 		return nil, tooLarge
 	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return nil, fmt.Errorf("%s:1: the file is UTF-16, not UTF-8: convert it with `iconv -f UTF-16 -t UTF-8`", name)
+		if text, err = unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Bytes(text); err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+		if i := bytes.IndexAny(text, "\x00\ufffd"); i >= 0 { // UTF-32, or the decoder's replacement for invalid input
+			return nil, fmt.Errorf("%s:%d: the line is not valid UTF-16: save the file as UTF-8 text", name, 1+bytes.Count(text[:i], []byte("\n")))
+		}
 	case !utf8.Valid(text):
 		return nil, fmt.Errorf("%s:%d: the line is not UTF-8: save the file as UTF-8 text", name, invalidAt(text))
 	}

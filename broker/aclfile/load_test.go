@@ -129,7 +129,7 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"other.json":         {`[{"a":1}]`, list},
 		"main.tf":            {`resource "kafka_acl" "a" {}`, "terraform state pull"},
 		"show.json":          {`{"terraform_version":"1.9.5","values":{}}`, "terraform state pull"},
-		"utf16.txt":          {"\xff\xfeC\x00", "iconv"},
+		"utf16.txt":          {"\xff\xfeC\x00\n\x00u", "utf16.txt:2: the line is not valid UTF-16"},
 		"clusters.yaml":      {ann + kafkaUser("ann", "staging"), `several Kafka clusters: "prod", "staging"`},
 		"namespaces.yaml":    {inNamespace(ann, "a") + inNamespace(kafkaUser("ben", "prod"), "b"), `several namespaces`},
 		"redefined.yaml":     {ann + strings.Replace(ann, "Read", "Write", 1), `:15: the KafkaUser "ann" is defined twice`},
@@ -254,5 +254,16 @@ func TestAListingWithOtherLinesIsRefusedBrieflyWithANextStep(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > maxUnreadProblems {
 			t.Errorf("Load = %v, want a short error with %q", err, want)
 		}
+	}
+}
+
+func TestAListThatPowerShellSavedIsRead(t *testing.T) {
+	saved := []byte("\xff\xfe")
+	for _, c := range []byte(strings.ReplaceAll(ordersHeader+annReads, "\n", "\r\n")) {
+		saved = append(saved, c, 0)
+	}
+	entries, err := Read(strings.NewReader(string(saved)), "acls.txt", KafkaACLs)
+	if err != nil || len(entries) != 1 || entries[0].Binding != readsOrders("User:ann") {
+		t.Errorf("Read of UTF-16 = %v, %v, want the ACL of User:ann", entries, err)
 	}
 }
