@@ -41,6 +41,7 @@ type run struct {
 	turn    int    // clients spread so far
 	short   string // why the clients' side cannot hold the next step
 	inside  *inside
+	batches []batch
 
 	mu   sync.Mutex // guards the rest, and what the sampler adds to the result
 	live Live
@@ -211,6 +212,7 @@ func (r *run) measure(ctx context.Context) error {
 			break
 		}
 	}
+	r.total(ctx)
 	r.conclude(ctx)
 	if r.o.AtLimit && ctx.Err() == nil {
 		r.atLimit(ctx)
@@ -308,6 +310,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	spent := r.clock()
+	r.batches = append(r.batches, batch{clock.at, spent.at, want - before})
 	s.Storm = r.memory(ctx, false)
 	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, spent.at.Sub(clock.at).Seconds()
 	s.New = max(0, s.Connections-before)

@@ -2,9 +2,6 @@ package connbench
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
-	"os"
 	"time"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -25,6 +22,7 @@ type Result struct {
 	Limits   []LimitValue `json:"limits"` // those that are set
 	Baseline *Memory      `json:"baseline,omitempty"`
 	Steps    []Step       `json:"steps"`
+	Totals   *Totals      `json:"totals,omitempty"` // absent in runs saved by the first release
 	Verdict  Verdict      `json:"verdict"`
 	AtLimit  *AtLimit     `json:"atLimit,omitempty"`
 	After    *Memory      `json:"after,omitempty"` // once all connections were closed
@@ -119,22 +117,6 @@ type Sample struct {
 	Resident    int64         `json:"residentBytes,omitempty"`
 	TargetCores float64       `json:"targetCores,omitempty"`
 	ClientCores float64       `json:"clientCores,omitempty"`
-}
-
-// Read reads a result that was written as JSON.
-func Read(path string) (*Result, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read a result: %w", err)
-	}
-	var r Result
-	if err := json.Unmarshal(text, &r); err != nil {
-		return nil, fmt.Errorf("read result %s: %w", path, err)
-	}
-	if r.Schema != Schema {
-		return nil, fmt.Errorf("read result %s: its schema is %.60q, not %s", path, r.Schema, Schema)
-	}
-	return &r, nil
 }
 
 // Peak is the step with the most connections; nil where no step came to any.

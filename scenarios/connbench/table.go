@@ -34,11 +34,12 @@ func (r *Result) Table() [][]string {
 
 // field is a figure of a step. value is NaN where it is not known.
 type field struct {
+	id    string // in comparisons and tolerances
 	name  string
 	unit  string
 	value func(*Step) float64
 	print func(float64) string
-	also  func(*Step) string // after the value
+	p99   func(*Step) float64 // of a latency, whose value is the p50
 }
 
 func (f *field) text(s *Step) string {
@@ -47,8 +48,8 @@ func (f *field) text(s *Step) string {
 		return unknown
 	}
 	text := f.print(v)
-	if f.also != nil {
-		text += f.also(s)
+	if f.p99 != nil {
+		text += " / " + f.print(f.p99(s))
 	}
 	return text
 }
@@ -56,46 +57,47 @@ func (f *field) text(s *Step) string {
 func stepFields() []field {
 	whole := func(v float64) string { return number(int(math.Round(v))) }
 	micros := func(v float64) string { return report.Micros(int64(math.Round(v))) }
-	latency := func(of func(*Step) *report.Latency) (func(*Step) float64, func(*Step) string) {
-		return func(s *Step) float64 {
+	latency := func(of func(*Step) *report.Latency) (p50, p99 func(*Step) float64) {
+		percentile := func(pick func(*report.Latency) int64) func(*Step) float64 {
+			return func(s *Step) float64 {
 				if l := of(s); l != nil && l.Count > 0 {
-					return float64(l.P50)
+					return float64(pick(l))
 				}
 				return math.NaN()
-			}, func(s *Step) string {
-				return " / " + report.Micros(of(s).P99)
 			}
+		}
+		return percentile(func(l *report.Latency) int64 { return l.P50 }), percentile(func(l *report.Latency) int64 { return l.P99 })
 	}
 	connect, connect99 := latency(func(s *Step) *report.Latency { return &s.Connect })
 	tls, tls99 := latency(func(s *Step) *report.Latency { return s.TLS })
 	sasl, sasl99 := latency(func(s *Step) *report.Latency { return s.SASL })
 	first, first99 := latency(func(s *Step) *report.Latency { return &s.First })
 	return []field{
-		{name: "connections", value: func(s *Step) float64 { return float64(s.Connections) }, print: whole},
-		{name: "failed", value: func(s *Step) float64 {
+		{id: "connected", name: "connections", value: func(s *Step) float64 { return float64(s.Connections) }, print: whole},
+		{id: "unconnected", name: "failed", value: func(s *Step) float64 {
 			if s.Failed == 0 {
 				return math.NaN()
 			}
 			return float64(s.Failed)
 		}, print: whole},
-		{name: "connections/s", value: func(s *Step) float64 { return s.PerSecond }, print: whole},
-		{name: "connect p50 / p99", unit: "µs", value: connect, print: micros, also: connect99},
-		{name: "tls handshake p50 / p99", unit: "µs", value: tls, print: micros, also: tls99},
-		{name: "sasl exchange p50 / p99", unit: "µs", value: sasl, print: micros, also: sasl99},
-		{name: "first response p50 / p99", unit: "µs", value: first, print: micros, also: first99},
-		{name: "target cpu by connection", unit: "µs", value: func(s *Step) float64 {
+		{id: "rate", name: "connections/s", value: func(s *Step) float64 { return s.PerSecond }, print: whole},
+		{id: "connect", name: "connect p50 / p99", unit: "µs", value: connect, print: micros, p99: connect99},
+		{id: "handshake", name: "tls handshake p50 / p99", unit: "µs", value: tls, print: micros, p99: tls99},
+		{id: "sasl", name: "sasl exchange p50 / p99", unit: "µs", value: sasl, print: micros, p99: sasl99},
+		{id: "response", name: "first response p50 / p99", unit: "µs", value: first, print: micros, p99: first99},
+		{id: "broker.cpu", name: "target cpu by connection", unit: "µs", value: func(s *Step) float64 {
 			if s.CPU == nil || s.CPU.TargetMicros == 0 {
 				return math.NaN()
 			}
 			return s.CPU.TargetMicros
 		}, print: micros},
-		{name: "client cpu by connection", unit: "µs", value: func(s *Step) float64 {
+		{id: "client.cpu", name: "client cpu by connection", unit: "µs", value: func(s *Step) float64 {
 			if s.CPU == nil || s.CPU.ClientMicros == 0 {
 				return math.NaN()
 			}
 			return s.CPU.ClientMicros
 		}, print: micros},
-		{name: "target memory, idle", unit: "B", value: func(s *Step) float64 {
+		{id: "broker.rss", name: "target memory, idle", unit: "B", value: func(s *Step) float64 {
 			switch {
 			case s.Settled != nil:
 				return float64(s.Settled.Resident)
@@ -104,17 +106,17 @@ func stepFields() []field {
 			}
 			return math.NaN()
 		}, print: FormatSize},
-		{name: "bytes by connection, storm", unit: "B", value: pointed(func(s *Step) *float64 { return s.StormBytes }), print: whole},
-		{name: "bytes by connection, idle", unit: "B", value: pointed(func(s *Step) *float64 { return s.SettledBytes }), print: whole},
-		{name: "live heap by connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.HeapBytes }), print: whole},
-		{name: "kernel bytes by connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.KernelBytes }), print: whole},
-		{name: "accept queue overflows", value: func(s *Step) float64 {
+		{id: "bytes.storm", name: "bytes by connection, storm", unit: "B", value: pointed(func(s *Step) *float64 { return s.StormBytes }), print: whole},
+		{id: "bytes.idle", name: "bytes by connection, idle", unit: "B", value: pointed(func(s *Step) *float64 { return s.SettledBytes }), print: whole},
+		{id: "bytes.heap", name: "live heap by connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.HeapBytes }), print: whole},
+		{id: "bytes.kernel", name: "kernel bytes by connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.KernelBytes }), print: whole},
+		{id: "overflows", name: "accept queue overflows", value: func(s *Step) float64 {
 			if s.Overflows == nil {
 				return math.NaN()
 			}
 			return float64(*s.Overflows)
 		}, print: whole},
-		{name: "list of all connections", unit: "µs", value: func(s *Step) float64 {
+		{id: "list", name: "list of all connections", unit: "µs", value: func(s *Step) float64 {
 			if s.Listing == nil {
 				return math.NaN()
 			}

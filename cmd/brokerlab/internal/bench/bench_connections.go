@@ -293,3 +293,40 @@ func writeTo(path string, write func(*os.File) error) error {
 	}
 	return errors.Join(write(f), f.Close())
 }
+
+// finish writes what was measured. failure is why the benchmark ended early, or nil.
+func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failure error) error {
+	return errors.Join(failure, o.writeRuns(env, runs, others))
+}
+
+// writeRuns prints what was measured and writes the files that were asked for.
+// writeRuns prints what was measured and writes the files that were asked for.
+func (o *benchOptions) writeRuns(env cli.Env, runs, others []connbench.Named) error {
+	switch len(runs) {
+	case 0:
+		return nil
+	case 1:
+		return o.write(env, runs[0].Result, others)
+	}
+	var errs []error
+	if o.save != "" {
+		for _, r := range runs {
+			errs = append(errs, writeTo(saveName(o.save, r.Name), func(f *os.File) error { return cli.PrintJSON(f, r.Result) }))
+		}
+	}
+	if o.format == cli.FormatJSON && o.report == "" {
+		results := make([]*connbench.Result, len(runs))
+		for i := range runs {
+			results[i] = runs[i].Result
+		}
+		return errors.Join(append(errs, cli.PrintJSON(env.Stdout, results))...)
+	}
+	return errors.Join(append(errs, o.printCompared(env, append(slices.Clone(runs), others...)))...)
+}
+
+// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
+// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
+func saveName(path, run string) string {
+	ext := filepath.Ext(path)
+	return strings.TrimSuffix(path, ext) + "-" + strings.ReplaceAll(run, ":", "-") + ext
+}

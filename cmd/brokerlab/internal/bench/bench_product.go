@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -152,13 +151,13 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 			runs = append(runs, connbench.Named{Name: p.String(), Result: result})
 		}
 		if err != nil {
-			return errors.Join(err, o.writeRuns(env, runs, others))
+			return o.finish(env, runs, others, err)
 		}
 		if result.Verdict.Kind == connbench.EndInterrupted {
-			return errors.Join(&cli.ExitError{Code: 1}, o.writeRuns(env, runs, others))
+			return o.finish(env, runs, others, &cli.ExitError{Code: 1})
 		}
 	}
-	return o.writeRuns(env, runs, others)
+	return o.finish(env, runs, others, nil)
 }
 
 // inLab measures one product. Its lab is removed whatever happens.
@@ -196,34 +195,4 @@ func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, 
 	options.Product = p.String()
 	options.Watch = func(l connbench.Live) { say(liveText(&l)) }
 	return connbench.Run(ctx, options)
-}
-
-// writeRuns prints what was measured and writes the files that were asked for.
-func (o *benchOptions) writeRuns(env cli.Env, runs, others []connbench.Named) error {
-	switch len(runs) {
-	case 0:
-		return nil
-	case 1:
-		return o.write(env, runs[0].Result, others)
-	}
-	var errs []error
-	if o.save != "" {
-		for _, r := range runs {
-			errs = append(errs, writeTo(saveName(o.save, r.Name), func(f *os.File) error { return cli.PrintJSON(f, r.Result) }))
-		}
-	}
-	if o.format == cli.FormatJSON && o.report == "" {
-		results := make([]*connbench.Result, len(runs))
-		for i := range runs {
-			results[i] = runs[i].Result
-		}
-		return errors.Join(append(errs, cli.PrintJSON(env.Stdout, results))...)
-	}
-	return errors.Join(append(errs, o.printCompared(env, append(slices.Clone(runs), others...)))...)
-}
-
-// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
-func saveName(path, run string) string {
-	ext := filepath.Ext(path)
-	return strings.TrimSuffix(path, ext) + "-" + strings.ReplaceAll(run, ":", "-") + ext
 }

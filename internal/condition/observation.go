@@ -1,0 +1,54 @@
+package condition
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Observation is what is known about a metric. The zero Observation is not measured.
+type Observation struct {
+	Measured bool
+	// Low and High enclose the value, in the base unit of the metric. They are equal for an exact value. High may be +Inf.
+	Low, High float64
+	// Name is the value of a metric that has names, see [Metric.Names].
+	Name string
+	// Note is the source of the value, or the reason why there is none.
+	Note string
+}
+
+// Exactly is a value that was measured by source.
+func Exactly(v float64, source string) Observation { return Between(v, v, source) }
+
+// AtLeast is a lower bound.
+func AtLeast(v float64, source string) Observation { return Between(v, math.Inf(1), source) }
+
+// Between is a value from low to high, both included.
+func Between(low, high float64, source string) Observation {
+	return Observation{Measured: true, Low: low, High: high, Note: source}
+}
+
+// Unavailable is a metric that could not be measured.
+func Unavailable(reason string) Observation { return Observation{Note: reason} }
+
+// Samples are the times that clients took for one thing, such as a handshake.
+type Samples struct {
+	Finished []time.Duration
+	// Waiting are the waits so far of the clients that have not finished.
+	Waiting []time.Duration
+}
+
+// Percentile is the nearest-rank percentile of all samples, in seconds; 100 is the maximum. Its Low counts each waiting client with its
+// wait so far. Its High assumes that they never finish.
+func (s *Samples) Percentile(percent int) Observation {
+	all := slices.Concat(s.Finished, s.Waiting)
+	if len(all) == 0 {
+		return Unavailable("no samples")
+	}
+	slices.Sort(all)
+	rank := max(1, (len(all)*percent+99)/100)
+	if rank > len(s.Finished) {
+		return AtLeast(all[rank-1].Seconds(), "clients")
+	}
+	return Between(all[rank-1].Seconds(), slices.Sorted(slices.Values(s.Finished))[rank-1].Seconds(), "clients")
+}

@@ -1,0 +1,66 @@
+package connbench
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// maxSavedBytes bounds a saved run. A run grows by about 3 MB an hour.
+const maxSavedBytes = 256 << 20
+
+// Read reads a result that was written as JSON, in UTF-8 or, with a byte order mark, in UTF-16.
+func Read(path string) (*Result, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read a result: %w", err)
+	}
+	defer f.Close() //nolint:errcheck // only read
+	text, err := io.ReadAll(io.LimitReader(transform.NewReader(f, unicode.BOMOverride(transform.Nop)), maxSavedBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("read result %s: %w", path, err)
+	}
+	r, err := decodeResult(text)
+	if err != nil {
+		return nil, fmt.Errorf("read result %s: %w", path, err)
+	}
+	return r, nil
+}
+
+func decodeResult(text []byte) (*Result, error) {
+	const want = "want one run as written by --save"
+	switch trimmed := bytes.TrimSpace(text); {
+	case len(text) > maxSavedBytes:
+		return nil, fmt.Errorf("the file is larger than %s", FormatSize(maxSavedBytes))
+	case len(trimmed) == 0:
+		return nil, errors.New("the file is empty: " + want)
+	case trimmed[0] == '[':
+		return nil, errors.New("the file holds a JSON array: " + want)
+	}
+	var r Result
+	if err := json.Unmarshal(text, &r); err != nil {
+		line := func(offset int64) int { return 1 + bytes.Count(text[:min(offset, int64(len(text)))], []byte("\n")) }
+		if e, ok := errors.AsType[*json.SyntaxError](err); ok {
+			return nil, fmt.Errorf("line %d: invalid JSON: %w", line(e.Offset), err)
+		}
+		if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			return nil, fmt.Errorf("line %d: unexpected %s in %q: %s", line(e.Offset), e.Value, e.Field, want)
+		}
+		return nil, err
+	}
+	switch {
+	case r.Schema != Schema:
+		return nil, fmt.Errorf("its schema is %.60q, not %s", r.Schema, Schema)
+	case len(r.Target.Programs) != len(r.Target.PIDs):
+		return nil, errors.New("target.pids and target.programs differ in length: " + want)
+	case r.AtLimit != nil && r.AtLimit.Rate != nil && (len(r.AtLimit.Rate.Admitted) == 0 || len(r.AtLimit.Rate.Admitted) != len(r.AtLimit.Rate.Predicted)):
+		return nil, errors.New("atLimit.rate lacks the count of some seconds: " + want)
+	}
+	return &r, nil
+}
