@@ -97,7 +97,7 @@ subnets: {face: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, client: {cidr: [10.2.0.0/2
 `, Options{})
 	// The same network, with web as an engine whose one broker is where the subnet face is.
 	as := &topology.Lab{Nodes: []topology.Node{{Name: "web", Kind: topology.Engine, Cluster: "c"}, {Name: "face", Kind: topology.Broker, Cluster: "c"}}}
-	router := &place{path: lab.home.netns(routerName)}
+	router := &place{home: lab.home, name: routerName}
 	ns, err := router.Netns()
 	if err != nil {
 		t.Fatal(err)

@@ -138,7 +138,8 @@ func runTool(t *testing.T, line, server string) toolRun {
 	var stdout, stderr bytes.Buffer
 	args := splitShell(strings.NewReplacer("BS", server, "BC", "127.0.0.1:1").Replace(line))
 	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr})
-	return toolRun{line, toolLines(stdout.String(), server), toolLines(stderr.String(), server), string(rune('0' + code))}
+	asKafka, _, _ := strings.Cut(stderr.String(), "warning: host ") // brokerlab's addition to --add, printed last
+	return toolRun{line, toolLines(stdout.String(), server), toolLines(asKafka, server), string(rune('0' + code))}
 }
 
 func toolLines(text, server string) []string {

@@ -68,7 +68,7 @@ func misspelledHosts(acls []acl.Binding, noCIDRAdvice bool) []string {
 	return warnings
 }
 
-// warnOfHosts prints the [HostWarnings] of --add. Kafka's tool has no such check, so its failure does not fail the command.
+// warnOfHosts prints the [HostWarnings] of the ACLs that --add has stored. If the check fails, the command still succeeds.
 func (o *aclsOptions) warnOfHosts(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
 	var acls []acl.Binding
 	for _, r := range rules {

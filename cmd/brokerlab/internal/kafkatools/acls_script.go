@@ -355,9 +355,6 @@ func entryLines(entries []acl.Binding) string {
 }
 
 func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
-	if err := o.warnOfHosts(ctx, env, cl, rules); err != nil {
-		return err
-	}
 	for _, r := range rules {
 		present, err := DescribeACLs(ctx, cl, &r.resource)
 		if err != nil {
@@ -383,7 +380,7 @@ func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, 
 			return err
 		}
 	}
-	return nil
+	return o.warnOfHosts(ctx, env, cl, rules)
 }
 
 func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
