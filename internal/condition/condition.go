@@ -1,0 +1,117 @@
+package condition
+
+import (
+	"math"
+	"strings"
+)
+
+// Op compares an observed value with the expected one.
+type Op string
+
+// The operators.
+const (
+	Less           Op = "<"
+	LessOrEqual    Op = "<="
+	Greater        Op = ">"
+	GreaterOrEqual Op = ">="
+	Equal          Op = "="
+	NotEqual       Op = "!="
+)
+
+// Condition is one comparison of a metric with a value. A [Scope] makes it.
+type Condition struct {
+	Metric Metric
+	Prefix string // a client group or a node; "": all of them
+	Op     Op
+	Value  float64 // in the base unit of the metric
+	Name   string  // instead of Value, see [Metric.Names]
+
+	operand string // as it was written
+}
+
+// String is c in a form that [Scope.Parse] reads.
+func (c *Condition) String() string {
+	return strings.TrimPrefix(c.Prefix+"."+c.Metric.Name, ".") + " " + string(c.Op) + " " + c.operand
+}
+
+// Outcome is how a check ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Passed      Outcome = "passed"
+	Failed      Outcome = "failed"
+	NotMeasured Outcome = "not measured"
+)
+
+// Result is the outcome of a condition and what it rests on.
+type Result struct {
+	Outcome  Outcome
+	Observed string // for people; "" without an observation
+	Note     string // the source of the value, or why the condition was not measured
+}
+
+// Check evaluates c.
+func (c *Condition) Check(o Observation) Result {
+	if !o.Measured || math.IsNaN(o.Low) || math.IsNaN(o.High) || c.Name != "" && o.Name == "" {
+		return Result{Outcome: NotMeasured, Note: o.Note}
+	}
+	r := Result{Observed: c.observed(o), Note: o.Note}
+	switch always, never := c.holds(o); {
+	case always:
+		r.Outcome = Passed
+	case never:
+		r.Outcome = Failed
+	default:
+		r.Outcome, r.Note = NotMeasured, "only a bound is known, and it does not decide the condition; "+o.Note
+	}
+	return r
+}
+
+// holds reports whether c is true for every value that o allows, and whether it is for none.
+func (c *Condition) holds(o Observation) (always, never bool) {
+	below, above := o.High < c.Value, o.Low > c.Value
+	notAbove, notBelow := o.High <= c.Value, o.Low >= c.Value
+	same, different := notAbove && notBelow, below || above
+	if c.Name != "" {
+		same = strings.EqualFold(c.Name, o.Name)
+		different = !same
+	}
+	switch c.Op {
+	case Less:
+		return below, notBelow
+	case LessOrEqual:
+		return notAbove, above
+	case Greater:
+		return above, notAbove
+	case GreaterOrEqual:
+		return notBelow, below
+	case Equal:
+		return same, different
+	case NotEqual:
+		return different, same
+	}
+	return false, false
+}
+
+func (c *Condition) observed(o Observation) string {
+	if c.Name != "" {
+		return o.Name
+	}
+	format := func(v float64) string {
+		const usual, most = 3, 12
+		digits := usual // and more where rounding would make the value look like the threshold
+		for digits < most && v != c.Value && c.Metric.Unit.format(v, digits) == c.Metric.Unit.format(c.Value, digits) {
+			digits++
+		}
+		return c.Metric.Unit.format(v, digits)
+	}
+	low := format(o.Low)
+	switch {
+	case math.IsInf(o.High, 1):
+		return "at least " + low
+	case format(o.High) != low:
+		return low + " to " + format(o.High)
+	}
+	return low
+}

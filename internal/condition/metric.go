@@ -1,0 +1,122 @@
+package condition
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Unit is the kind of value that a metric has.
+type Unit int
+
+// The units. Values are held as plain numbers, seconds, bytes, and events per second.
+const (
+	Count Unit = iota
+	Duration
+	Bytes
+	PerSecond
+)
+
+// Prefix says what may stand in front of a metric.
+type Prefix int
+
+// Client metrics take the name of a client group, broker and kernel metrics that of a node.
+const (
+	NoPrefix Prefix = iota
+	GroupPrefix
+	NodePrefix
+)
+
+// Metric is something that a condition can be about.
+type Metric struct {
+	Name   string
+	Unit   Unit
+	Prefix Prefix
+	// Latency and Percent are set for a percentile: admission.p99 has "admission" and 99. The maximum has 100.
+	Latency string
+	Percent int
+	// Names, unless nil, are words that the metric can be compared with instead of a number. A * in one stands for any text.
+	Names []string
+}
+
+// Metrics are those that benchmarks and scenario files share.
+func Metrics() []Metric {
+	var all []Metric
+	for _, name := range []string{"connected", "waiting", "attempts", "refused", "dropped", "failed", "denied", "throttled"} {
+		all = append(all, Metric{Name: name, Prefix: GroupPrefix})
+	}
+	for _, latency := range []string{"connect", "handshake", "admission", "request"} {
+		for _, p := range []struct {
+			suffix  string
+			percent int
+		}{{".p50", 50}, {".p90", 90}, {".p99", 99}, {".max", 100}} {
+			all = append(all, Metric{Name: latency + p.suffix, Unit: Duration, Prefix: GroupPrefix, Latency: latency, Percent: p.percent})
+		}
+	}
+	all = append(all, Metric{Name: "broker.rss", Unit: Bytes, Prefix: NodePrefix})
+	for _, name := range []string{"broker.connections", "kernel.established", "kernel.tls", "kernel.served", "kernel.served.max", "kernel.overflows"} {
+		all = append(all, Metric{Name: name, Prefix: NodePrefix})
+	}
+	return all
+}
+
+// quantity is a number that is not negative, and its unit.
+var quantity = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([a-zA-Z/]*)$`)
+
+// parse reads a value in the base unit.
+func (u Unit) parse(text string) (float64, error) {
+	if u == Duration {
+		d, err := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
+		if err != nil || d < 0 {
+			return 0, fmt.Errorf("invalid duration %q (examples: 500ms, 10s, 1m30s)", text)
+		}
+		return d.Seconds(), nil
+	}
+	factors, what := map[string]float64{"": 1}, "count %q (example: 1500)"
+	switch u {
+	case Bytes:
+		factors = map[string]float64{"b": 1, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}
+		what = "size %q (the units are B, KiB, MiB, GiB and TiB; example: 512MiB)"
+	case PerSecond:
+		factors, what = map[string]float64{"": 1, "/s": 1}, "rate %q (examples: 200, 200/s)"
+	case Count, Duration:
+	}
+	if m := quantity.FindStringSubmatch(text); m != nil && (u != Count || !strings.Contains(m[1], ".")) {
+		n, err := strconv.ParseFloat(m[1], 64)
+		if factor, ok := factors[strings.ToLower(m[2])]; ok && err == nil {
+			return n * factor, nil
+		}
+	}
+	return 0, fmt.Errorf("invalid "+what, text)
+}
+
+// format prints v with so many significant digits. Whole numbers are never rounded.
+func (u Unit) format(v float64, digits int) string {
+	suffix := ""
+	switch u {
+	case Duration:
+		suffix = "s"
+		if v > 0 && v < 1 {
+			v, suffix = v*1e3, "ms"
+		}
+	case Bytes:
+		suffix = "B"
+		for _, larger := range []string{"KiB", "MiB", "GiB"} {
+			if v >= 1<<10 {
+				v, suffix = v/(1<<10), larger
+			}
+		}
+	case PerSecond:
+		suffix = "/s"
+	case Count:
+	}
+	if v == math.Trunc(v) {
+		return strconv.FormatFloat(v, 'f', 0, 64) + suffix
+	}
+	decimals := max(0, digits-1-int(math.Floor(math.Log10(v))))
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'f', decimals, 64), 64) // it is a number
+	return strconv.FormatFloat(rounded, 'f', -1, 64) + suffix
+}
