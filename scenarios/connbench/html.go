@@ -10,13 +10,31 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// HTML is the run as one file that needs nothing else, laid beside others where there are any.
+// HTML is the run as one file that needs nothing else, compared with others where there are any.
 func (r *Result) HTML(others []Named) ([]byte, error) {
-	p := report.Page{
-		Title: "Connections: " + cmp.Or(r.Target.Product, strings.Join(r.Target.Servers, ", ")),
-		Lead: append(r.Describe(), fmt.Sprintf("%s, %.0f s, clients on Linux %s %s with %d processors",
-			r.Started.UTC().Format("2006-01-02 15:04:05 UTC"), r.Seconds, r.Host.Kernel, r.Host.Arch, r.Host.CPUs)),
+	return Page(append([]Named{{r.Name(), r}}, others...)).HTML()
+}
+
+// Page is the report of at least one run. Its first section holds the key figures. Several runs are compared first, and then shown
+// one by one.
+func Page(runs []Named) *report.Page {
+	if len(runs) > 1 {
+		return comparisonPage(runs)
 	}
+	r := runs[0].Result
+	p := &report.Page{Title: "Connections: " + cmp.Or(r.Target.Product, strings.Join(r.Target.Servers, ", ")), Lead: r.lead(), Sections: r.sections()}
+	p.Sections[0].Headlines = headlines(runs)
+	return p
+}
+
+// lead says what was measured, when and where.
+func (r *Result) lead() []string {
+	return append(r.Describe(), fmt.Sprintf("%s, %.0f s, clients on Linux %s %s with %d CPUs",
+		r.Started.UTC().Format("2006-01-02 15:04:05 UTC"), r.Seconds, r.Host.Kernel, r.Host.Arch, r.Host.CPUs))
+}
+
+// sections are the verdict and the details of one run.
+func (r *Result) sections() []report.Section {
 	rows := r.Table()
 	verdict := report.Section{Name: "Verdict", Text: []string{r.Verdict.Text}}
 	if len(r.Verdict.Failures) > 0 {
@@ -35,16 +53,50 @@ func (r *Result) HTML(others []Named) ([]byte, error) {
 	if peak := r.Peak(); peak != nil {
 		steps.Latencies = peak.shown()
 	}
-	p.Sections = append(p.Sections, verdict, steps)
+	sections := []report.Section{verdict, steps}
 	if a := r.AtLimit; a != nil {
-		p.Sections = append(p.Sections, a.section())
+		sections = append(sections, a.section())
 	}
-	if len(others) > 0 {
-		p.Sections = append(p.Sections, compared(append([]Named{{r.Name(), r}}, others...)))
+	return append(sections, report.Section{Name: "Notes", Text: r.Findings()})
+}
+
+// drawnLimits are the lines for charts of connections and of connections per second. A limit far above the run is left out, because
+// it would flatten the chart. The limits of several servers add up.
+func (r *Result) drawnLimits() (connections, rates []report.Limit) {
+	const headroom = 3
+	most, fastest := 0.0, 0.0
+	for i := range r.Steps {
+		most, fastest = max(most, float64(r.Steps[i].Want)), max(fastest, r.Steps[i].PerSecond)
 	}
-	notes := report.Section{Name: "Notes", Text: r.Findings()}
-	p.Sections = append(p.Sections, notes)
-	return p.HTML()
+	for _, l := range r.Limits {
+		line, servers := report.Limit{Name: l.Key}, 0
+		for _, same := range r.Limits {
+			if same.Key == l.Key {
+				line.Value, servers = line.Value+same.Value, servers+1
+			}
+		}
+		switch {
+		case servers != len(r.Target.Servers):
+		case (l.Name == MaxConnections || l.Name == MaxSSLConnections) && line.Value <= headroom*most:
+			connections = addLimits(connections, line)
+		case l.Name == CreationRate && line.Value <= headroom*fastest:
+			rates = addLimits(rates, line)
+		}
+	}
+	if l := r.Verdict.Limit; l != nil && l.Name == MaxPerIP { // its value is per address, so draw where it ended the ramp
+		connections = append(connections, report.Limit{Name: "reached " + MaxPerIP, Value: float64(r.Verdict.Connections)})
+	}
+	return connections, rates
+}
+
+// addLimits appends those of more that are not in all yet.
+func addLimits(all []report.Limit, more ...report.Limit) []report.Limit {
+	for _, l := range more {
+		if !slices.Contains(all, l) {
+			all = append(all, l)
+		}
+	}
+	return all
 }
 
 // bottlenecks says of each step what kept it from being faster.
@@ -100,18 +152,19 @@ func (r *Result) plots() []report.Plot {
 			return of(s.CPU)
 		}
 	}
+	_, rates := r.drawnLimits()
 	plots := []report.Plot{
 		{Name: "first response over connections", Unit: "ms", Lines: []report.Line{
 			line("p50", millis(func(s *Step) int64 { return s.First.P50 })),
 			line("p99", millis(func(s *Step) int64 { return s.First.P99 })),
 		}},
-		{Name: "connections a second", Unit: "1/s", Lines: []report.Line{line("came up", func(s *Step) float64 { return s.PerSecond })}},
-		{Name: "memory by connection", Unit: "bytes", Lines: []report.Line{
+		{Name: "connections per second", Limits: rates, Lines: []report.Line{line("connected", func(s *Step) float64 { return s.PerSecond })}},
+		{Name: "memory per connection", Unit: "bytes", Lines: []report.Line{
 			line("right after the storm", pointed(func(s *Step) *float64 { return s.StormBytes })),
 			line("idle", pointed(func(s *Step) *float64 { return s.SettledBytes })),
 			line("kernel", pointed(func(s *Step) *float64 { return s.KernelBytes })),
 		}, Note: "Growth of the target's resident memory since before the first step. The kernel's is of both ends where both are on this machine."},
-		{Name: "processor time by connection", Unit: "µs", Lines: []report.Line{
+		{Name: "CPU time per connection", Unit: "µs", Lines: []report.Line{
 			line("target", micros(func(c *CPU) float64 { return c.TargetMicros })),
 			line("clients", micros(func(c *CPU) float64 { return c.ClientMicros })),
 		}},
@@ -131,7 +184,8 @@ func empty(l report.Line) bool {
 // timelines are how the run went on.
 func (r *Result) timelines() []report.Timeline {
 	connections := report.Timeline{Name: "connections", Series: []report.Series{{Name: "up", Source: "clients"}}}
-	cores := report.Timeline{Name: "processor time", Unit: "% of one", Series: []report.Series{{Name: "clients", Source: "kernel"}}}
+	connections.Limits, _ = r.drawnLimits()
+	cores := report.Timeline{Name: "CPU usage", Unit: "% of one core", Series: []report.Series{{Name: "clients", Source: "kernel"}}}
 	resident := report.Timeline{Name: "resident memory of the target", Unit: "MiB", Series: []report.Series{{Name: "rss", Source: "kernel"}}}
 	target := report.Series{Name: "target", Source: "kernel"}
 	const percent = 100
@@ -146,6 +200,10 @@ func (r *Result) timelines() []report.Timeline {
 	}
 	if len(r.Samples) == 0 {
 		return nil
+	}
+	if !slices.ContainsFunc(r.Samples, func(s Sample) bool { return s.Connections >= r.Verdict.Connections }) { // it ended between two samples
+		up := &connections.Series[0]
+		up.Points = append(up.Points, report.Point{At: r.Samples[len(r.Samples)-1].At + sampleEvery, Value: float64(r.Verdict.Connections)})
 	}
 	if len(target.Points) == 0 {
 		return []report.Timeline{connections, cores}

@@ -54,7 +54,29 @@ func timelineChart(t Timeline) (template.HTML, error) {
 	opt.XAxis.LabelFontStyle.FontSize = fontSize
 	counting(opt.YAxis)
 	opt.Padding, opt.ValueFormatter = room(), number
+	addLimits(&opt, t.Limits)
 	return draw(func(p *charts.Painter) error { return p.LineChart(opt) })
+}
+
+// addLimits draws each limit as the mark line of a series with one point. The series gives it a colour and a legend entry, and extends
+// the axis to it.
+func addLimits(opt *charts.LineChartOption, limits []Limit) {
+	if len(limits) == 0 {
+		return
+	}
+	var colors []charts.Color
+	for i := range opt.SeriesList {
+		colors = append(colors, opt.Theme.GetSeriesColor(i))
+	}
+	dark := []string{"#c02b2b", "#1c2430", "#7b3fa0"}
+	for i, l := range limits {
+		colors = append(colors, charts.ColorFromHex(dark[i%len(dark)]))
+		values := slices.Repeat([]float64{charts.GetNullValue()}, len(opt.XAxis.Labels))
+		values[0] = l.Value
+		opt.SeriesList = append(opt.SeriesList, charts.LineSeries{Values: values, MarkLine: charts.NewMarkLine(charts.SeriesMarkTypeMax)})
+		opt.Legend.SeriesNames = append(opt.Legend.SeriesNames, l.Name)
+	}
+	opt.Theme = opt.Theme.WithSeriesColors(colors)
 }
 
 // resample reads points at n even times; a line holds its value until
@@ -100,6 +122,7 @@ func plotChart(p Plot) (template.HTML, error) {
 	opt.XAxis.LabelFontStyle.FontSize = fontSize
 	counting(opt.YAxis)
 	opt.Padding, opt.ValueFormatter = room(), measure
+	addLimits(&opt, p.Limits)
 	return draw(func(painter *charts.Painter) error { return painter.LineChart(opt) })
 }
 

@@ -89,6 +89,7 @@ type Timeline struct {
 	Name   string   `json:"name"`
 	Unit   string   `json:"unit,omitempty"`
 	Series []Series `json:"series"`
+	Limits []Limit  `json:"limits,omitempty"`
 }
 
 // Series is one line of a timeline.
@@ -109,6 +110,15 @@ type Table struct {
 	Name    string     `json:"name"`
 	Columns []string   `json:"columns"`
 	Rows    [][]string `json:"rows"`
+	States  []State    `json:"-"` // colour the rows of a page; may be shorter than Rows
+}
+
+// StateOf is the state of a row, or "".
+func (t Table) StateOf(row int) State {
+	if row < len(t.States) {
+		return t.States[row]
+	}
+	return ""
 }
 
 // Evidence is what was kept of a spec that failed.

@@ -12,11 +12,25 @@ type Section struct {
 	Name string
 	Text []string // paragraphs
 
+	Headlines []Headline
 	Figures   []Figure
 	Plots     []Plot
 	Timelines []Timeline
 	Latencies []Latency
 	Tables    []Table
+}
+
+// Headline is a key figure, shown in large type at the top of its section.
+type Headline struct {
+	Name  string
+	Value string
+	Note  string
+}
+
+// Limit is a dashed horizontal line in a chart.
+type Limit struct {
+	Name  string  `json:"name"`
+	Value float64 `json:"value"`
 }
 
 // Plot is lines over something else than time.
@@ -25,6 +39,7 @@ type Plot struct {
 	Unit   string
 	Labels []string // of the points
 	Lines  []Line
+	Limits []Limit
 	Note   string
 }
 

@@ -1,0 +1,123 @@
+package connbench
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+func comparisonPage(runs []Named) *report.Page {
+	c := NewComparison(runs)
+	overview := report.Section{Name: "Comparison", Headlines: headlines(runs)}
+	verdicts := report.Table{Name: "verdicts", Columns: []string{"run", "verdict"}}
+	var names []string
+	for _, r := range runs {
+		names = append(names, r.Name)
+		verdicts.Rows = append(verdicts.Rows, []string{r.Name, r.Result.Verdict.Text})
+	}
+	overview.Tables = append(overview.Tables, verdicts)
+	if len(c.Differences) > 0 {
+		t := report.Table{Name: "settings that differ", Columns: append([]string{"setting"}, names...)}
+		for _, d := range c.Differences {
+			t.Rows = append(t.Rows, append([]string{d.Setting}, d.Values...))
+		}
+		overview.Tables = append(overview.Tables, t)
+	}
+	p := &report.Page{Title: "Connections: " + strings.Join(names, " vs. "), Sections: []report.Section{overview, overlaid(runs, c)}}
+	for _, r := range runs {
+		sections := r.Result.sections()
+		sections[0].Text = append(sections[0].Text, r.Result.lead()...)
+		for i := range sections {
+			sections[i].Name = r.Name + ": " + strings.ToLower(sections[i].Name)
+		}
+		p.Sections = append(p.Sections, sections...)
+	}
+	return p
+}
+
+// headlines are the connections that each run reached, and the key figures of the largest step that all runs made.
+func headlines(runs []Named) []report.Headline {
+	const separator = " → "
+	var reached, names []string
+	for _, r := range runs {
+		reached, names = append(reached, number(r.Result.Verdict.Connections)), append(names, r.Name)
+	}
+	all := []report.Headline{{Name: "connections reached", Value: strings.Join(reached, separator)}}
+	if len(runs) > 1 {
+		all[0].Note = strings.Join(names, separator)
+	}
+	figures := NewComparison(runs).Figures
+	for _, name := range []string{"rate", "response.p50", "response.p99", "broker.cpu", "broker.rss"} {
+		for _, f := range slices.Backward(figures) {
+			if f.Name != name || f.known() < len(runs) {
+				continue
+			}
+			row, note := f.row(), "step to "+number(f.Step)
+			if len(runs) > 1 {
+				note = "ratio " + strings.Join(row[2+len(runs):], ", ") + "; " + note
+			}
+			all = append(all, report.Headline{Name: f.figure.label, Value: strings.Join(row[2:2+len(runs)], separator), Note: note})
+			break
+		}
+	}
+	return all
+}
+
+// overlaid has the charts with a line for each run, and the table of all figures.
+func overlaid(runs []Named, c *Comparison) report.Section {
+	s := report.Section{Name: "Side by side", Text: []string{"Each point is a step of the ramp, labelled with the connections that it asked for."}}
+	overTime := report.Timeline{Name: "connections over time"}
+	var rates []report.Limit
+	for _, r := range runs {
+		connections, perSecond := r.Result.drawnLimits()
+		overTime.Limits, rates = addLimits(overTime.Limits, connections...), addLimits(rates, perSecond...)
+		if lines := r.Result.timelines(); len(lines) > 0 {
+			overTime.Series = append(overTime.Series, report.Series{Name: r.Name, Source: "clients", Points: lines[0].Series[0].Points})
+		}
+	}
+	if len(overTime.Series) > 0 {
+		s.Timelines = []report.Timeline{overTime}
+	}
+	limits := map[string][]report.Limit{"connected": overTime.Limits, "rate": rates}
+	plotted := []string{"connected", "rate", "response.p50", "response.p99", "handshake.p99", "sasl.p99", "broker.cpu", "broker.rss", "bytes.idle"}
+	all := figures()
+	for _, name := range plotted {
+		f := all[slices.IndexFunc(all, func(f *figure) bool { return f.name == name })]
+		if p := overlay(runs, f); len(p.Lines) > 1 {
+			p.Limits = limits[name]
+			s.Plots = append(s.Plots, p)
+		}
+	}
+	rows := c.Rows()
+	rows[0][0], rows[0][1] = "connections", "figure"
+	s.Tables = []report.Table{{Name: "all figures", Columns: rows[0], Rows: rows[1:]}}
+	return s
+}
+
+// overlay is one figure of each run over the steps.
+func overlay(runs []Named, f *figure) report.Plot {
+	p, divisor := report.Plot{Name: f.label}, 1.0
+	switch {
+	case f.unit == "microseconds":
+		p.Unit, divisor = "ms", 1e3
+	case f.name == "broker.rss":
+		p.Unit, divisor = "MiB", 1<<20
+	}
+	steps := wants(runs)
+	for _, want := range steps {
+		p.Labels = append(p.Labels, number(want))
+	}
+	for _, r := range runs {
+		l := report.Line{Name: r.Name, Values: make([]*float64, len(steps))}
+		for i, want := range steps {
+			if v := f.at(r.Result, want); v != nil {
+				l.Values[i] = new(*v / divisor)
+			}
+		}
+		if !empty(l) {
+			p.Lines = append(p.Lines, l)
+		}
+	}
+	return p
+}

@@ -1,0 +1,119 @@
+package connbench
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Difference is a setting that changes the figures and is not the same in all compared runs.
+type Difference struct {
+	Setting string   `json:"setting"` // one of [SettingNames]
+	Values  []string `json:"values"`  // for each run
+}
+
+// NotRecorded is the value of a setting that a run does not state.
+const NotRecorded = "not recorded"
+
+// setting describes one aspect of a run. Its value is "" where the setting does not apply.
+type setting struct {
+	name  string
+	value func(*Result) string
+}
+
+// settings leave out addresses and process ids, which change from lab to lab.
+func settings() []setting {
+	return []setting{
+		{"product", func(r *Result) string { return r.Target.Product }},
+		{"servers", func(r *Result) string { return strconv.Itoa(len(r.Target.Servers)) }},
+		{"protocol", (*Result).protocolSetting},
+		{"limits", (*Result).limitsSetting},
+		{"steps", func(r *Result) string {
+			return strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Load.Steps), "[]"), " ", ",")
+		}},
+		{"load", func(r *Result) string {
+			return fmt.Sprintf("--rate %g --parallel %d --timeout %gs", r.Load.Rate, r.Load.Parallel, r.Load.TimeoutSecs)
+		}},
+		{"warm-up", func(r *Result) string { return strconv.Itoa(r.Load.WarmUp) }},
+		{"memory", (*Result).memorySetting},
+		{"host", func(r *Result) string { return fmt.Sprintf("%d CPUs, %s", r.Host.CPUs, r.Host.Arch) }},
+	}
+}
+
+// SettingNames are the settings that a [Difference] can be about.
+func SettingNames() []string {
+	var names []string
+	for _, s := range settings() {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+// UnrecordedSettings are the settings that apply to r and that it does not state.
+func (r *Result) UnrecordedSettings() []string {
+	var names []string
+	for _, s := range settings() {
+		if s.value(r) == NotRecorded {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
+func differences(runs []Named) []Difference {
+	all := []Difference{}
+	for _, s := range settings() {
+		d := Difference{Setting: s.name}
+		distinct := map[string]bool{}
+		for _, r := range runs {
+			v := s.value(r.Result)
+			if v != "" {
+				distinct[v] = true
+			}
+			d.Values = append(d.Values, cmp.Or(v, unknown))
+		}
+		if len(distinct) > 1 {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func (r *Result) protocolSetting() string {
+	text := r.Target.Protocol
+	if r.Target.MutualTLS {
+		text += " with client certificates"
+	}
+	return strings.TrimSpace(text + " " + r.Target.Mechanism)
+}
+
+// LimitsKnown reports whether [Result.Limits] is complete: all limits of the target could be read.
+func (r *Result) LimitsKnown() bool {
+	return !slices.ContainsFunc(r.Unknown, func(text string) bool { return strings.HasPrefix(text, "limits:") })
+}
+
+func (r *Result) limitsSetting() string {
+	var all []string
+	for _, l := range r.Limits {
+		all = append(all, l.Key+"="+strconv.FormatFloat(l.Value, 'f', -1, 64))
+	}
+	if len(all) == 0 && !r.LimitsKnown() {
+		return NotRecorded
+	}
+	slices.Sort(all)
+	return cmp.Or(strings.Join(all, ", "), "none")
+}
+
+func (r *Result) memorySetting() string {
+	switch s := r.Peak(); {
+	case s == nil || s.Storm == nil:
+		return ""
+	case s.Settled == nil:
+		return "read at the end of each step"
+	case s.Settled.Heap != nil:
+		return "read when idle, after a garbage collection"
+	}
+	return "read when idle"
+}
