@@ -4,9 +4,7 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,6 +20,7 @@ import (
 type benchOptions struct {
 	benchTarget
 	benchProducts
+	benchGate
 
 	steps      []int
 	most       int
@@ -38,6 +37,7 @@ type benchOptions struct {
 	save       string
 	report     string
 	compare    []string
+	numbers    bool
 }
 
 func newBenchConnections(env cli.Env) *cobra.Command {
@@ -68,11 +68,17 @@ With --at-limit it goes on there: how soon the next client is let in when a slot
 inside take meanwhile, and whether a creation rate lets through what Kafka's rule says (with its burst, see
 docs/benchmark-limits.md).
 
---compare lays runs side by side that were saved before; without a target it only does that. A target that is neither in
-a lab nor on the loopback needs --yes, or is asked for.
+--compare shows saved runs side by side, with a ratio for each figure; without a target it only does that. A target that is
+neither in a lab nor on the loopback needs --yes, or is asked for.
+
+--assert and --baseline make the command a gate for CI and write JUnit. They check each run that is measured or, without a
+target, each run of --compare. Metrics of --assert: connected, waiting, attempts, refused, dropped, failed, rate, limit (its
+value, its config name or none), broker.connections, broker.rss, kernel.overflows, and connect, handshake and admission with
+.p50, .p90, .p99 or .max. See docs/benchmark-ci.md.
 
 Needs the rights of a client that only connects; for the limits DESCRIBE_CONFIGS and for the list DESCRIBE on the cluster.
-Exit status: 0 the run came to a verdict; 1 it could not begin, or was interrupted.`,
+Exit status: 0 the run came to a verdict; 1 it could not begin, or was interrupted. With --assert or --baseline: 0 all checks
+passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
 		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000
   brokerlab bench connections --bootstrap-server localhost:9093 --command-config client.properties \
       --pid $(pgrep -f server.properties) --steps 100,1000,5000 --report run.html --save run.json
@@ -81,12 +87,16 @@ Exit status: 0 the run came to a verdict; 1 it could not begin, or was interrupt
   sudo brokerlab bench connections --target broker --target kafka --listener SSL --max 1000 \
       --gc --report run.html
   sudo brokerlab bench connections --target kafka --config max.connections=200 --at-limit
-  brokerlab bench connections --compare before.json --compare after.json`,
+  brokerlab bench connections --compare before.json --compare after.json
+  sudo brokerlab bench connections --target broker --listener SSL --max 1000 \
+      --assert 'connected=1000' --assert 'admission.p99<10s'
+  brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBenchConnections(c.Context(), env, &o) },
 	}
 	o.benchTarget.flags(c)
 	o.benchProducts.flags(c)
+	o.benchGate.flags(c)
 	f := c.Flags()
 	f.IntSliceVar(&o.steps, "steps", nil, "numbers of connections to stop and measure at, such as 100,1000,5000")
 	f.Lookup("steps").DefValue = "" // powers of ten
@@ -100,9 +110,10 @@ Exit status: 0 the run came to a verdict; 1 it could not begin, or was interrupt
 	f.BoolVar(&o.atLimit, "at-limit", false, "go on at the limit: admission, clients inside, rates")
 	f.BoolVar(&o.collect, "gc", false, "let a Java target collect its garbage before memory is read (jcmd; it stops for a moment)")
 	f.BoolVar(&o.yes, "yes", false, "load a target outside of labs and loopback without asking")
-	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare")
+	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare and --baseline")
 	f.StringVar(&o.report, "report", "", "write a report with plots to `FILE` (HTML)")
 	f.StringArrayVar(&o.compare, "compare", nil, "lay a saved run beside this one, `FILE`; may be repeated")
+	f.BoolVar(&o.numbers, "numbers", false, "print a comparison as a JSON object with named numbers; --format json prints its table")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -131,15 +142,37 @@ func (o *benchOptions) ramp() ([]int, error) {
 }
 
 func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) error {
+	if o.numbers {
+		o.format = cli.FormatJSON
+	}
+	if err := o.checkOutputsDiffer(); err != nil {
+		return err
+	}
+	if o.gating() {
+		return o.runGated(env, func() error { return o.run(ctx, env) })
+	}
+	if err := o.checkGateFlags(); err != nil {
+		return err
+	}
+	return o.run(ctx, env)
+}
+
+// measuring reports whether there is a target, and not just saved runs.
+func (o *benchOptions) measuring() bool { return o.given() || len(o.targets) > 0 }
+
+func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	others, err := loadRuns(o.compare)
 	if err != nil {
 		return err
 	}
-	if !o.given() && len(o.targets) == 0 {
+	if err = o.checkOutputsWritable(); err != nil {
+		return err
+	}
+	if !o.measuring() {
 		if len(others) == 0 {
 			return cli.Usage("what to measure: --bootstrap-server, --lab or --target (or --compare saved runs)")
 		}
-		return o.printCompared(env, others)
+		return o.finish(env, others, nil, nil)
 	}
 	steps, err := o.ramp()
 	if err != nil {
@@ -167,13 +200,10 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 	if result == nil {
 		return err
 	}
-	if written := o.write(env, result, others); written != nil || err != nil {
-		return errors.Join(err, written)
+	if err == nil && result.Verdict.Kind == connbench.EndInterrupted {
+		err = &cli.ExitError{Code: 1}
 	}
-	if result.Verdict.Kind == connbench.EndInterrupted {
-		return &cli.ExitError{Code: 1}
-	}
-	return nil
+	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
 }
 
 // fill puts what the flags say about the load into options.
@@ -207,68 +237,6 @@ func liveText(l *connbench.Live) string {
 	return text + fmt.Sprintf(", %.0f s", l.Elapsed.Seconds())
 }
 
-// write prints the run and writes the files that were asked for.
-func (o *benchOptions) write(env cli.Env, r *connbench.Result, others []connbench.Named) error {
-	var errs []error
-	if o.save != "" {
-		errs = append(errs, writeTo(o.save, func(f *os.File) error { return cli.PrintJSON(f, r) }))
-	}
-	if o.report != "" {
-		page, err := r.HTML(others)
-		errs = append(errs, err)
-		if err == nil {
-			errs = append(errs, writeTo(o.report, func(f *os.File) error { _, err := f.Write(page); return err }))
-		}
-	}
-	if o.format == cli.FormatJSON {
-		return errors.Join(append(errs, cli.PrintJSON(env.Stdout, r))...)
-	}
-	var text strings.Builder
-	text.WriteString(strings.Join(r.Describe(), "\n") + "\n\n")
-	cli.Columns(&text, r.Table(), 0)
-	if len(others) > 0 {
-		text.WriteByte('\n')
-		cli.Columns(&text, connbench.Compare(append([]connbench.Named{{Name: r.Name(), Result: r}}, others...)), 0)
-	}
-	text.WriteString("\n" + strings.Join(r.Findings(), "\n") + "\n")
-	if o.report != "" && errors.Join(errs...) == nil {
-		text.WriteString("report: " + o.report + "\n")
-	}
-	_, err := env.Stdout.Write([]byte(text.String()))
-	return errors.Join(append(errs, err)...)
-}
-
-// printCompared lays saved runs side by side.
-func (o *benchOptions) printCompared(env cli.Env, runs []connbench.Named) error {
-	rows := connbench.Compare(runs)
-	if o.report != "" {
-		page, err := runs[0].Result.HTML(runs[1:])
-		if err != nil {
-			return err
-		}
-		if err := writeTo(o.report, func(f *os.File) error { _, err := f.Write(page); return err }); err != nil {
-			return err
-		}
-	}
-	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, rows)
-	}
-	if len(rows) == 1 {
-		return errors.New("no two of these runs have a step in common")
-	}
-	var text strings.Builder
-	cli.Columns(&text, rows, 0)
-	for _, r := range runs {
-		what := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
-		text.WriteString("\n" + cli.Fold(what, cli.SummaryWidth) + "\n" + cli.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
-	}
-	if o.report != "" {
-		text.WriteString("\nreport: " + o.report + "\n")
-	}
-	_, err := env.Stdout.Write([]byte(text.String()))
-	return err
-}
-
 // loadRuns reads saved runs and calls them by their files.
 func loadRuns(paths []string) ([]connbench.Named, error) {
 	runs := make([]connbench.Named, 0, len(paths))
@@ -277,56 +245,16 @@ func loadRuns(paths []string) ([]connbench.Named, error) {
 		if err != nil {
 			return nil, err
 		}
-		name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
-		if slices.ContainsFunc(runs, func(n connbench.Named) bool { return n.Name == name }) {
-			name = path
-		}
-		runs = append(runs, connbench.Named{Name: name, Result: r})
+		runs = append(runs, connbench.Named{Name: runName(path, runs), Result: r})
 	}
 	return runs, nil
 }
 
-func writeTo(path string, write func(*os.File) error) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
+// runName is the name of the file without its extension or, if one of taken has that name, its path.
+func runName(path string, taken []connbench.Named) string {
+	name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
+	if slices.ContainsFunc(taken, func(n connbench.Named) bool { return n.Name == name }) {
+		name = path
 	}
-	return errors.Join(write(f), f.Close())
-}
-
-// finish writes what was measured. failure is why the benchmark ended early, or nil.
-func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failure error) error {
-	return errors.Join(failure, o.writeRuns(env, runs, others))
-}
-
-// writeRuns prints what was measured and writes the files that were asked for.
-// writeRuns prints what was measured and writes the files that were asked for.
-func (o *benchOptions) writeRuns(env cli.Env, runs, others []connbench.Named) error {
-	switch len(runs) {
-	case 0:
-		return nil
-	case 1:
-		return o.write(env, runs[0].Result, others)
-	}
-	var errs []error
-	if o.save != "" {
-		for _, r := range runs {
-			errs = append(errs, writeTo(saveName(o.save, r.Name), func(f *os.File) error { return cli.PrintJSON(f, r.Result) }))
-		}
-	}
-	if o.format == cli.FormatJSON && o.report == "" {
-		results := make([]*connbench.Result, len(runs))
-		for i := range runs {
-			results[i] = runs[i].Result
-		}
-		return errors.Join(append(errs, cli.PrintJSON(env.Stdout, results))...)
-	}
-	return errors.Join(append(errs, o.printCompared(env, append(slices.Clone(runs), others...)))...)
-}
-
-// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
-// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
-func saveName(path, run string) string {
-	ext := filepath.Ext(path)
-	return strings.TrimSuffix(path, ext) + "-" + strings.ReplaceAll(run, ":", "-") + ext
+	return cli.Shown(name)
 }

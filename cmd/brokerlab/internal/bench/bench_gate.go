@@ -1,0 +1,129 @@
+//go:build linux
+
+package bench
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/benchgate"
+	"github.com/brokerlab/brokerlab/internal/condition"
+)
+
+const defaultJUnit = "bench-junit.xml"
+
+// benchGate are the flags that make the benchmark a gate, and its state.
+type benchGate struct {
+	options benchgate.Options
+	junit   string
+	changed func(flag string) bool
+
+	gate    *benchgate.Gate   // nil without --assert and --baseline
+	checked *benchgate.Report // nil until runs were checked
+}
+
+func (o *benchGate) flags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringArrayVar(&o.options.Assertions, "assert", nil, "fail unless the `CONDITION` holds, such as 'admission.p99<10s'; may be repeated")
+	f.StringVar(&o.options.Baseline, "baseline", "", "fail if the run is worse than the one saved in `FILE`")
+	f.StringSliceVar(&o.options.Tolerances, "tolerance", nil, fmt.Sprintf(
+		"how much worse than the baseline a run may be: a `PERCENT` (default %d%%), FIGURE=PERCENT or FIGURE=off; may be repeated", benchgate.DefaultTolerance))
+	f.StringSliceVar(&o.options.AllowChanges, "allow-change", nil, "`SETTINGS` that may differ from the baseline's, such as product,limits")
+	f.StringVar(&o.junit, "junit", defaultJUnit, "with --assert or --baseline: write the checks as JUnit XML to `FILE`; '' writes none")
+	for _, name := range []string{"tolerance", "allow-change"} {
+		f.Lookup(name).DefValue = ""
+	}
+	o.changed = f.Changed
+}
+
+func (o *benchGate) gating() bool { return o.changed("assert") || o.changed("baseline") }
+
+// checkGateFlags refuses flags that would leave the command passing without the check that was meant.
+func (o *benchGate) checkGateFlags() error {
+	switch {
+	case o.changed("baseline") && o.options.Baseline == "":
+		return cli.Usage("--baseline is empty: give the file of a saved run")
+	case !o.changed("baseline") && (o.changed("tolerance") || o.changed("allow-change")):
+		return cli.Usage("--tolerance and --allow-change need --baseline")
+	case !o.gating() && o.changed("junit"):
+		return cli.Usage("--junit needs --assert or --baseline")
+	}
+	return nil
+}
+
+// runGated calls run, writes JUnit however that ends, and returns the gate's exit status.
+func (o *benchGate) runGated(env cli.Env, run func() error) error {
+	// Written first, so that a bad path is found at once and a run that is killed leaves no earlier result behind.
+	pending := &benchgate.Report{}
+	pending.Abort(errors.New("it is still running, or was killed"))
+	if err := o.writeJUnit(pending); err != nil {
+		return &cli.ExitError{Code: 2, Err: err}
+	}
+	err := o.checkGateFlags()
+	if err == nil {
+		o.gate, err = benchgate.New(&o.options)
+	}
+	if err == nil {
+		for _, w := range o.gate.Warnings() {
+			fmt.Fprintln(env.Stderr, "brokerlab: warning: "+w)
+		}
+		err = explained(run())
+	}
+	final := cmp.Or(o.checked, &benchgate.Report{})
+	if err != nil {
+		final.Abort(err)
+	}
+	switch err = errors.Join(err, o.writeJUnit(final)); {
+	case final.Outcome == condition.Failed:
+		return &cli.ExitError{Code: 1, Err: err}
+	case final.Outcome != condition.Passed || err != nil:
+		return &cli.ExitError{Code: 2, Err: err}
+	}
+	return nil
+}
+
+// explained gives a text to the bare exit status of an interrupted run.
+func explained(err error) error {
+	if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Err == nil {
+		return errors.New("interrupted")
+	}
+	return err
+}
+
+func (o *benchGate) writeJUnit(r *benchgate.Report) error {
+	if o.junit == "" {
+		return nil
+	}
+	text, err := r.JUnit()
+	if err != nil {
+		return err
+	}
+	return writeOutput("--junit", o.junit, text)
+}
+
+// printChecks prints a line for each check, under the name of its run where there are several.
+func printChecks(text *strings.Builder, r *benchgate.Report, severalRuns bool) {
+	const width = len(condition.NotMeasured) + 2
+	run := ""
+	for i := range r.Checks {
+		c := &r.Checks[i]
+		if severalRuns && c.Run != run && c.Run != "" {
+			run = c.Run
+			text.WriteString(run + ":\n")
+		}
+		outcome, line := string(c.Outcome), c.Name
+		if c.Outcome != condition.Passed {
+			outcome = strings.ToUpper(outcome)
+		}
+		if detail := c.Detail(); detail != "" {
+			line += ": " + detail
+		}
+		_ = cli.PrintHanging(text, cli.Pad(outcome, width), cli.Shown(strings.Join(strings.Fields(line), " "))) // a builder takes everything
+	}
+	text.WriteString("checks: " + r.Summary() + "\n")
+}

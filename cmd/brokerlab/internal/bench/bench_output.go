@@ -1,0 +1,273 @@
+//go:build linux
+
+package bench
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/benchgate"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// flagFile is a path and the flag that gave it.
+type flagFile struct{ flag, path string }
+
+// outputs are the files that the command will write.
+func (o *benchOptions) outputs() []flagFile {
+	all := []flagFile{{"--report", o.report}}
+	if o.gating() {
+		all = append(all, flagFile{"--junit", o.junit})
+	}
+	if o.measuring() {
+		all = append(all, flagFile{"--save", o.save})
+	}
+	for _, text := range o.targets {
+		if p, err := stage.ParseTarget(text); err == nil && len(o.targets) > 1 && o.save != "" {
+			all = append(all, flagFile{"--save", saveName(o.save, p.String())})
+		}
+	}
+	return slices.DeleteFunc(all, func(f flagFile) bool { return f.path == "" })
+}
+
+// checkOutputsDiffer refuses to overwrite an input or another output. --save may replace a run of --compare, which is read first.
+func (o *benchOptions) checkOutputsDiffer() error {
+	taken := []flagFile{{"--baseline", o.options.Baseline}}
+	for _, path := range o.compare {
+		taken = append(taken, flagFile{"--compare", path})
+	}
+	for _, out := range o.outputs() {
+		for _, other := range taken {
+			harmless := out.flag == "--save" && (other.flag == "--compare" || other.flag == "--save")
+			if !harmless && other.path != "" && sameFile(out.path, other.path) {
+				return cli.Usage(fmt.Sprintf("%s %s would overwrite the file of %s", out.flag, out.path, other.flag))
+			}
+		}
+		taken = append(taken, out)
+	}
+	return nil
+}
+
+// sameFile reports whether a and b are one regular file, or will be.
+func sameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA == nil && errB == nil {
+		return infoA.Mode().IsRegular() && os.SameFile(infoA, infoB)
+	}
+	a, errA = filepath.Abs(a)
+	b, errB = filepath.Abs(b)
+	return errA == nil && errB == nil && a == b
+}
+
+// checkOutputsWritable finds a bad path before the run. It changes no file.
+func (o *benchOptions) checkOutputsWritable() error {
+	var errs []error
+	for _, out := range o.outputs() {
+		if err := writable(out.path); err != nil {
+			errs = append(errs, outputError(out.flag, out.path, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func writable(path string) error {
+	if info, err := os.Stat(path); err == nil {
+		if info.IsDir() {
+			return unix.EISDIR
+		}
+		return unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS) // opening a pipe would end its reader
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil // a link to a file that is not there yet
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(path))
+}
+
+func writeOutput(flag, path string, content []byte) error {
+	if err := os.WriteFile(path, content, 0o666); err != nil { //nolint:gosec // the umask decides who may read a report
+		return outputError(flag, path, err)
+	}
+	return nil
+}
+
+func outputError(flag, path string, err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s %s: the directory %s does not exist", flag, path, filepath.Dir(path))
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = e.Err
+	}
+	return fmt.Errorf("%s %s: %w", flag, path, err)
+}
+
+// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
+func saveName(path, run string) string {
+	ext := filepath.Ext(path)
+	return strings.TrimSuffix(path, ext) + "-" + strings.ReplaceAll(run, ":", "-") + ext
+}
+
+// finish checks runs, writes the files that were asked for and prints the result. runs were measured or, without a target, read.
+// others are only shown beside them. failure is why the benchmark ended early, or nil; it is part of the error.
+func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failure error) error {
+	if len(runs) == 0 {
+		return failure
+	}
+	all := slices.Concat(runs, others)
+	if o.gate != nil {
+		o.checked = o.gate.Check(runs)
+		if base := o.gate.Baseline(); base != nil { // first, so that ratios are relative to it
+			all = slices.Insert(all, 0, connbench.Named{Name: runName(o.options.Baseline, all), Result: base})
+		}
+		if failure != nil {
+			o.checked.Abort(explained(failure))
+		}
+	}
+	saved := o.saveRuns(runs)
+	reported := o.writeReport(all)
+	if o.format == cli.FormatJSON {
+		return errors.Join(failure, saved, reported, o.printJSON(env, runs, all))
+	}
+	var text strings.Builder
+	printed := o.printText(&text, runs, all)
+	if o.report != "" && reported == nil {
+		text.WriteString("report: " + o.report + "\n")
+	}
+	if o.checked != nil {
+		text.WriteByte('\n')
+		printChecks(&text, o.checked, len(runs) > 1)
+	}
+	_, err := env.Stdout.Write([]byte(text.String()))
+	return errors.Join(failure, saved, reported, printed, err)
+}
+
+func (o *benchOptions) saveRuns(runs []connbench.Named) error {
+	if o.save == "" || !o.measuring() {
+		return nil
+	}
+	var errs []error
+	for _, r := range runs {
+		path := o.save
+		if len(runs) > 1 {
+			path = saveName(o.save, r.Name)
+		}
+		var text bytes.Buffer
+		err := cli.PrintJSON(&text, r.Result)
+		if err == nil {
+			err = writeOutput("--save", path, text.Bytes())
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+func (o *benchOptions) writeReport(all []connbench.Named) error {
+	if o.report == "" {
+		return nil
+	}
+	page := connbench.Page(all)
+	if o.checked != nil {
+		o.checked.AddTo(page)
+	}
+	text, err := page.HTML()
+	if err != nil {
+		return err
+	}
+	return writeOutput("--report", o.report, text)
+}
+
+// benchDocument is the JSON output. The fields of a single measured run are at its top level.
+type benchDocument struct {
+	*connbench.Result
+
+	Comparison *connbench.Comparison `json:"comparison,omitempty"`
+	Gate       *benchgate.Report     `json:"gate,omitempty"`
+}
+
+// printJSON prints a [benchDocument]. Several runs without --numbers or a gate are printed as the arrays that scripts rely on.
+func (o *benchOptions) printJSON(env cli.Env, runs, all []connbench.Named) error {
+	doc := benchDocument{Gate: o.checked}
+	switch {
+	case o.measuring() && len(runs) == 1:
+		doc.Result = runs[0].Result
+	case o.numbers || o.checked != nil:
+	case o.measuring() && o.report == "":
+		results := make([]*connbench.Result, len(runs))
+		for i := range runs {
+			results[i] = runs[i].Result
+		}
+		return cli.PrintJSON(env.Stdout, results)
+	default:
+		fmt.Fprintln(env.Stderr, "brokerlab: these are the cells of the table; --numbers prints named numbers")
+		return cli.PrintJSON(env.Stdout, connbench.Compare(all))
+	}
+	if len(all) > 1 || doc.Result == nil {
+		doc.Comparison = connbench.NewComparison(all)
+	}
+	return cli.PrintJSON(env.Stdout, doc)
+}
+
+func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Named) error {
+	if len(runs) == 1 && (o.measuring() || o.checked != nil) {
+		r := runs[0].Result
+		text.WriteString(strings.Join(r.Describe(), "\n") + "\n\n")
+		cli.Columns(text, r.Table(), 0)
+		if len(all) > 1 {
+			text.WriteByte('\n')
+			printComparison(text, all)
+		}
+		text.WriteString("\n" + strings.Join(r.Findings(), "\n") + "\n")
+		return nil
+	}
+	if !printComparison(text, all) && o.checked == nil {
+		text.Reset()
+		return errors.New("no two of these runs have a step in common")
+	}
+	for _, r := range all {
+		what := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
+		text.WriteString("\n" + cli.Fold(what, cli.SummaryWidth) + "\n" + cli.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
+	}
+	return nil
+}
+
+// printComparison prints the table of runs and the settings in which they differ. It reports whether they have a figure in common.
+func printComparison(text *strings.Builder, runs []connbench.Named) bool {
+	c := connbench.NewComparison(runs)
+	rows := c.Rows()
+	if len(rows) == 1 {
+		text.WriteString("no two of these runs have a step in common\n")
+		return false
+	}
+	var table strings.Builder
+	cli.Columns(&table, rows, 0)
+	if heading, _, _ := strings.Cut(table.String(), "\n"); utf8.RuneCountInString(heading) > cli.TableWidth {
+		for i, r := range runs {
+			rows[0][2+i] = "#" + strconv.Itoa(i+1)
+			text.WriteString(rows[0][2+i] + ": " + r.Name + "\n")
+			if i > 0 {
+				rows[0][1+len(runs)+i] = rows[0][2+i] + "/#1"
+			}
+		}
+	}
+	cli.Columns(text, rows, 0)
+	for _, d := range c.Differences {
+		_ = cli.PrintHanging(text, "differs: ", cli.Shown(d.Setting+": "+strings.Join(d.Values, " vs. "))) // a builder takes everything
+	}
+	return true
+}

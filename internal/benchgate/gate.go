@@ -1,0 +1,140 @@
+package benchgate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+)
+
+// Options are the command line's flags as they were typed.
+type Options struct {
+	Assertions   []string
+	Baseline     string   // the file of a saved run, or ""
+	Tolerances   []string // PERCENT, FIGURE=PERCENT or FIGURE=off
+	AllowChanges []string // settings in which a run may differ from the baseline
+}
+
+// Gate is the checks that runs have to pass.
+type Gate struct {
+	conditions []condition.Condition
+	baseline   *baseline // nil without one
+}
+
+// New parses o and reads the baseline. Its error has a line for each mistake.
+func New(o *Options) (*Gate, error) {
+	g, scope := &Gate{}, condition.Scope{Metrics: metrics()}
+	var errs []error
+	for _, text := range o.Assertions {
+		c, err := scope.Parse(text)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("--assert %.100q: %w", text, err))
+		}
+		g.conditions = append(g.conditions, c)
+	}
+	if o.Baseline != "" {
+		var err error
+		g.baseline, err = newBaseline(o)
+		errs = append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// Baseline is the run that others are checked against; nil without one.
+func (g *Gate) Baseline() *connbench.Result {
+	if g.baseline == nil {
+		return nil
+	}
+	return g.baseline.result
+}
+
+// Warnings name the assertions that no run of the benchmark can measure.
+func (g *Gate) Warnings() []string {
+	var lines []string
+	for i := range g.conditions {
+		if c := &g.conditions[i]; unsupported(&c.Metric) != "" {
+			lines = append(lines, fmt.Sprintf("%s will not be measured: %s", c, unsupported(&c.Metric)))
+		}
+	}
+	return lines
+}
+
+// Check evaluates each of runs.
+func (g *Gate) Check(runs []connbench.Named) *Report {
+	r := &Report{}
+	for _, run := range runs {
+		r.Checks = append(r.Checks, g.checkRun(run)...)
+		r.seconds += run.Result.Seconds
+	}
+	r.conclude()
+	return r
+}
+
+func (g *Gate) checkRun(run connbench.Named) []Check {
+	var checks []Check
+	void := voidReason(run.Result)
+	for i := range g.conditions {
+		c, o := &g.conditions[i], condition.Unavailable(void)
+		if void == "" {
+			o = observe(run.Result, &c.Metric)
+		}
+		result := c.Check(o)
+		check := Check{Kind: Assertion, Name: c.String(), Outcome: result.Outcome, Observed: result.Observed, Note: result.Note}
+		if o.Measured && o.Low == o.High && c.Name == "" {
+			check.Value = &o.Low
+		}
+		checks = append(checks, check)
+	}
+	switch {
+	case g.baseline == nil:
+	case void != "":
+		checks = append(checks, notMeasured(Regression, sameSettings, void))
+	default:
+		checks = append(checks, g.baseline.check(run.Result)...)
+	}
+	if void == "" {
+		checks = append(checks, g.checkEnd(run.Result)...)
+	}
+	for i := range checks {
+		checks[i].Run = run.Name
+	}
+	return checks
+}
+
+// voidReason is why the figures of r say nothing about the target, or "".
+func voidReason(r *connbench.Result) string {
+	switch kind := r.Verdict.Kind; {
+	case kind == connbench.EndInterrupted:
+		return "the run was interrupted"
+	case kind == connbench.EndShortage:
+		return "the clients ran out of ports, file descriptors or memory"
+	case kind == "" || len(r.Steps) == 0 || len(r.Load.Steps) == 0:
+		return "the run ended without a result"
+	}
+	return ""
+}
+
+// checkEnd keeps a ramp that ended early from passing on the figures of fewer connections than were asked for. A check of the limit or
+// of the number of connections says whether that end was expected, and then there is nothing to add.
+func (g *Gate) checkEnd(r *connbench.Result) []Check {
+	asked := slices.Max(r.Load.Steps)
+	name := fmt.Sprintf("the ramp reached %d connections", asked)
+	covered := g.baseline.checksLastStep(r) || slices.ContainsFunc(g.conditions, func(c condition.Condition) bool {
+		return c.Metric.Name == "limit" || c.Metric.Name == "connected"
+	})
+	switch reached := connected(r); {
+	case r.Verdict.Kind == connbench.EndGone || r.Verdict.Kind == connbench.EndMemory:
+		return []Check{notMeasured(Completion, "the target stayed up", r.Verdict.Text)}
+	case r.Verdict.Kind == connbench.EndLatency:
+		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: condition.Failed, Note: r.Verdict.Text}}
+	case reached < asked && !covered:
+		return []Check{notMeasured(Completion, name,
+			fmt.Sprintf("it ended at %d, so the other checks cover only part of it. If that is expected, assert on limit or connected", reached))}
+	}
+	return nil
+}

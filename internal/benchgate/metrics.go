@@ -1,0 +1,190 @@
+package benchgate
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+const (
+	noLimit     = "none"
+	notRecorded = "the run does not record it; run the benchmark again"
+)
+
+// metrics are the shared ones, and the benchmark's own.
+func metrics() []condition.Metric {
+	return append(condition.Metrics(),
+		condition.Metric{Name: "rate", Unit: condition.PerSecond},
+		condition.Metric{Name: "limit", Names: []string{
+			noLimit, connbench.MaxConnections, connbench.MaxSSLConnections, connbench.MaxPerIP, connbench.MaxPerIP + ".overrides",
+			connbench.CreationRate, connbench.IPCreationRate,
+			"listener.name.*." + connbench.MaxConnections, "listener.name.*." + connbench.CreationRate,
+		}})
+}
+
+// unsupported is why the benchmark never measures m, or "".
+func unsupported(m *condition.Metric) string {
+	switch {
+	case m.Latency == "request", m.Name == "denied", m.Name == "throttled":
+		return "the benchmark's clients only connect and send no further requests"
+	case strings.HasPrefix(m.Name, "kernel.") && m.Name != "kernel.overflows":
+		return "the benchmark does not read the eBPF counters (see brokerlab kernel show)"
+	}
+	return ""
+}
+
+// observe reads m from a run that has at least one step.
+func observe(r *connbench.Result, m *condition.Metric) condition.Observation {
+	if reason := unsupported(m); reason != "" {
+		return condition.Unavailable(reason)
+	}
+	if m.Latency != "" {
+		return latency(r, m)
+	}
+	switch m.Name {
+	case "connected":
+		return condition.Exactly(float64(connected(r)), "clients")
+	case "limit":
+		return limit(r)
+	case "rate":
+		return rate(r)
+	case "broker.rss":
+		return resident(r)
+	case "kernel.overflows":
+		return overflows(r)
+	}
+	return counter(r.Totals, m.Name)
+}
+
+func connected(r *connbench.Result) int {
+	if r.Totals != nil {
+		return r.Totals.Connected
+	}
+	return r.Verdict.Connections
+}
+
+func counter(t *connbench.Totals, name string) condition.Observation {
+	if t == nil {
+		return condition.Unavailable(notRecorded)
+	}
+	if name == "broker.connections" {
+		if t.Listed == nil {
+			return condition.Unavailable("the target did not list its connections; Apache Kafka has no such request")
+		}
+		return condition.Exactly(float64(*t.Listed), "the broker's list")
+	}
+	n, ok := map[string]int{"waiting": t.Waiting, "attempts": t.Attempts, "refused": t.Refused, "dropped": t.Dropped, "failed": t.Failed}[name]
+	if !ok {
+		return condition.Unavailable("the benchmark does not measure it")
+	}
+	return condition.Exactly(float64(n), "clients")
+}
+
+func latency(r *connbench.Result, m *condition.Metric) condition.Observation {
+	if r.Totals == nil {
+		return latencyOfSteps(r, m)
+	}
+	p := map[string]*connbench.Percentiles{"connect": r.Totals.Connect, "handshake": r.Totals.Handshake, "admission": r.Totals.Admission}[m.Latency]
+	if p == nil {
+		return condition.Unavailable("no samples")
+	}
+	source := fmt.Sprintf("%d clients", p.Count)
+	if p.Unfinished > 0 {
+		source += fmt.Sprintf(", of which %d never finished and count with their wait so far", p.Unfinished)
+	}
+	i := map[int]connbench.Interval{50: p.P50, 90: p.P90, 99: p.P99, 100: p.Max}[m.Percent]
+	if i.AtMost == nil {
+		return condition.AtLeast(i.AtLeast, source)
+	}
+	return condition.Between(i.AtLeast, *i.AtMost, source)
+}
+
+// latencyOfSteps serves runs without totals. A percentile of all steps together lies between the lowest and the highest of the steps'
+// own. Those leave out the clients that failed, so they say nothing where there were any.
+func latencyOfSteps(r *connbench.Result, m *condition.Metric) condition.Observation {
+	var seconds []float64
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		l, recorded := map[string]*report.Latency{"connect": &s.Connect, "handshake": s.TLS}[m.Latency]
+		if !recorded || s.Failed > 0 {
+			return condition.Unavailable(notRecorded)
+		}
+		if l != nil && l.Count > 0 {
+			seconds = append(seconds, float64(map[int]int64{50: l.P50, 90: l.P90, 99: l.P99, 100: l.Max}[m.Percent])/1e6)
+		}
+	}
+	switch {
+	case len(seconds) == 0:
+		return condition.Unavailable("no samples")
+	case m.Percent == 100:
+		return condition.Exactly(slices.Max(seconds), "clients")
+	}
+	return condition.Between(slices.Min(seconds), slices.Max(seconds), "the lowest and the highest step")
+}
+
+// limit is the configured value and the config name of the limit that the verdict names. Where the ramp met no limit, any limit lies at
+// or above its size.
+func limit(r *connbench.Result) condition.Observation {
+	v := &r.Verdict
+	hasRate := slices.ContainsFunc(r.Limits, func(l connbench.LimitValue) bool {
+		return l.Name == connbench.CreationRate || l.Name == connbench.IPCreationRate
+	})
+	switch {
+	case v.Kind == connbench.EndLimit && v.Limit != nil && v.Certain:
+		o := condition.Exactly(v.Limit.Value, v.Limit.String())
+		o.Name, _, _ = strings.Cut(v.Limit.Key, " ") // an address may follow
+		return o
+	case v.Kind != connbench.EndMax || !v.Certain || !r.LimitsKnown():
+		return condition.Unavailable("the verdict does not settle it: " + v.Text)
+	case r.Totals == nil && hasRate:
+		return condition.Unavailable("the release that saved the run did not detect a rate that only delays clients")
+	}
+	o := condition.AtLeast(float64(v.Connections), fmt.Sprintf("no limit was reached at %d connections", v.Connections))
+	o.Name = noLimit
+	return o
+}
+
+func rate(r *connbench.Result) condition.Observation {
+	added, seconds := 0, 0.0
+	for i := range r.Steps {
+		added, seconds = added+r.Steps[i].New, seconds+r.Steps[i].Seconds
+	}
+	perSecond := float64(added) / seconds
+	if math.IsNaN(perSecond) || math.IsInf(perSecond, 0) {
+		return condition.Unavailable("the steps took no time")
+	}
+	return condition.Exactly(perSecond, fmt.Sprintf("%d clients connected in %.2f s", added, seconds))
+}
+
+func resident(r *connbench.Result) condition.Observation {
+	switch last := &r.Steps[len(r.Steps)-1]; {
+	case last.Settled != nil:
+		return condition.Exactly(float64(last.Settled.Resident), "the broker's process, idle after the last step")
+	case last.Storm != nil:
+		return condition.Exactly(float64(last.Storm.Resident), "the broker's process at the end of the last step")
+	}
+	return condition.Unavailable("the target's process is not known: use --pid, --lab or --target")
+}
+
+// overflows come from a counter of the first process's network namespace, which other listeners in it raise too.
+func overflows(r *connbench.Result) condition.Observation {
+	if len(r.Target.PIDs) > 1 {
+		return condition.Unavailable("overflows are read for the first of the target's processes only")
+	}
+	sum := 0.0
+	for i := range r.Steps {
+		if r.Steps[i].Overflows == nil {
+			return condition.Unavailable("the target's network namespace could not be read: use --pid, --lab or --target")
+		}
+		sum += float64(*r.Steps[i].Overflows)
+	}
+	if r.Totals != nil && r.Totals.OwnNetwork {
+		return condition.Exactly(sum, "ListenOverflows of the target's network namespace")
+	}
+	return condition.Between(0, sum, "ListenOverflows of a network namespace that other programs may share")
+}

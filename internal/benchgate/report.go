@@ -1,0 +1,139 @@
+package benchgate
+
+import (
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/onsi/ginkgo/v2/reporters"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// Kind is where a check comes from.
+type Kind string
+
+// The kinds of checks.
+const (
+	Assertion  Kind = "assert"
+	Regression Kind = "baseline"
+	Completion Kind = "run" // present only where a run ended early
+)
+
+// Check is the outcome of one assertion, or of one figure against the baseline.
+type Check struct {
+	Run      string            `json:"run,omitempty"`
+	Kind     Kind              `json:"kind"`
+	Name     string            `json:"name"`
+	Outcome  condition.Outcome `json:"outcome"`
+	Observed string            `json:"observed,omitempty"`
+	Note     string            `json:"note,omitempty"` // the source of the value, or why there is none
+	// Value is set where it is exact. Assertions give times in seconds; Value and Baseline of a figure have the comparison's unit.
+	Value    *float64 `json:"value,omitempty"`
+	Baseline *float64 `json:"baseline,omitempty"`
+	Ratio    *float64 `json:"ratio,omitempty"`
+}
+
+func notMeasured(kind Kind, name, reason string) Check {
+	return Check{Kind: kind, Name: name, Outcome: condition.NotMeasured, Note: reason}
+}
+
+// Detail is what was observed, and the note.
+func (c *Check) Detail() string {
+	if c.Observed != "" && c.Note != "" {
+		return c.Observed + " (" + c.Note + ")"
+	}
+	return c.Observed + c.Note
+}
+
+// Report is the outcome of all checks.
+type Report struct {
+	// Outcome is failed if any check failed, else not measured if any was not, else passed.
+	Outcome condition.Outcome `json:"outcome"`
+	Checks  []Check           `json:"checks"`
+
+	seconds float64
+}
+
+// Abort adds a check that says why the benchmark did not complete, in place of that of an earlier call.
+func (r *Report) Abort(cause error) {
+	const name = "the benchmark completed"
+	r.Checks = slices.DeleteFunc(r.Checks, func(c Check) bool { return c.Name == name })
+	r.Checks = append(r.Checks, notMeasured(Completion, name, cause.Error()))
+	r.conclude()
+}
+
+func (r *Report) conclude() {
+	switch {
+	case r.count(condition.Failed) > 0:
+		r.Outcome = condition.Failed
+	case r.count(condition.NotMeasured) > 0 || len(r.Checks) == 0:
+		r.Outcome = condition.NotMeasured
+	default:
+		r.Outcome = condition.Passed
+	}
+}
+
+func (r *Report) count(o condition.Outcome) int {
+	n := 0
+	for i := range r.Checks {
+		if r.Checks[i].Outcome == o {
+			n++
+		}
+	}
+	return n
+}
+
+// Summary counts the checks by outcome.
+func (r *Report) Summary() string {
+	return fmt.Sprintf("%d passed, %d failed, %d not measured", r.count(condition.Passed), r.count(condition.Failed), r.count(condition.NotMeasured))
+}
+
+// JUnit is the checks as JUnit XML. A check that was not measured is an error, because CI systems count a skipped test as success.
+func (r *Report) JUnit() ([]byte, error) {
+	suite := reporters.JUnitTestSuite{
+		Name: "brokerlab bench connections", Tests: len(r.Checks), Time: r.seconds, Timestamp: time.Now().Format("2006-01-02T15:04:05"),
+		Failures: r.count(condition.Failed), Errors: r.count(condition.NotMeasured),
+	}
+	for i := range r.Checks {
+		c := &r.Checks[i]
+		detail := report.Clean(c.Detail())
+		test := reporters.JUnitTestCase{
+			Name: report.Clean(c.Name), Classname: report.Clean(strings.TrimPrefix(c.Run+"."+string(c.Kind), ".")), Status: string(c.Outcome),
+		}
+		switch c.Outcome {
+		case condition.Passed:
+			test.SystemOut = detail
+		case condition.Failed:
+			test.Failure = &reporters.JUnitFailure{Type: string(c.Outcome), Message: "observed " + detail, Description: "expected " + test.Name}
+		case condition.NotMeasured:
+			test.Error = &reporters.JUnitError{Type: string(c.Outcome), Message: "not measured: " + detail}
+		}
+		suite.TestCases = append(suite.TestCases, test)
+	}
+	text, err := xml.MarshalIndent(reporters.JUnitTestSuites{
+		Tests: suite.Tests, Failures: suite.Failures, Errors: suite.Errors, Time: suite.Time, TestSuites: []reporters.JUnitTestSuite{suite},
+	}, "", "  ")
+	if err != nil {
+		return nil, fmt.Errorf("encode the checks as JUnit: %w", err)
+	}
+	return slices.Concat([]byte(xml.Header), text, []byte("\n")), nil
+}
+
+// AddTo puts the outcome in the title of p, and the checks below its key figures, those that did not pass first.
+func (r *Report) AddTo(p *report.Page) {
+	t := report.Table{Name: r.Summary(), Columns: []string{"outcome", "run", "check", "observed"}}
+	states := map[condition.Outcome]report.State{condition.Failed: report.Failed, condition.NotMeasured: report.Skipped, condition.Passed: report.Passed}
+	for _, outcome := range []condition.Outcome{condition.Failed, condition.NotMeasured, condition.Passed} {
+		for i := range r.Checks {
+			if c := &r.Checks[i]; c.Outcome == outcome {
+				t.Rows, t.States = append(t.Rows, []string{string(outcome), c.Run, c.Name, c.Detail()}), append(t.States, states[outcome])
+			}
+		}
+	}
+	p.Title += " (checks " + string(r.Outcome) + ")"
+	p.Sections = slices.Insert(p.Sections, 1, report.Section{Name: "Checks", Tables: []report.Table{t}})
+}
