@@ -1,9 +1,9 @@
 package netlab
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -15,22 +15,26 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // authority signs the certificates of one lab. Nothing outside the lab trusts it, and its key is never written.
 type authority struct {
-	key  *ecdsa.PrivateKey
-	cert *x509.Certificate
-	now  time.Time
+	keyType string // of its own key and of all that it certifies
+	key     crypto.Signer
+	cert    *x509.Certificate
+	now     time.Time
+	// usersKey is shared by all users of a lab with RSA keys: generating thousands of them would take minutes.
+	usersKey crypto.Signer
 }
 
-func newAuthority(lab string) (*authority, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+func newAuthority(lab, keyType string) (*authority, error) {
+	key, err := tlsparams.GenerateKey(keyType)
 	if err != nil {
 		return nil, err
 	}
-	a := &authority{key: key, now: time.Now()}
+	a := &authority{keyType: keyType, key: key, now: time.Now()}
 	template := a.template("CA of lab " + lab)
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
@@ -56,16 +60,18 @@ func (a *authority) template(cn string) *x509.Certificate {
 
 // identity is a key with its certificate.
 type identity struct {
-	key  *ecdsa.PrivateKey
+	key  crypto.Signer
 	cert *x509.Certificate
 	ca   *x509.Certificate
 }
 
-// issue makes a key and a certificate for it.
-func (a *authority) issue(template *x509.Certificate) (*identity, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
+// issue makes a certificate for key, or for a new key if that is nil.
+func (a *authority) issue(template *x509.Certificate, key crypto.Signer) (*identity, error) {
+	if key == nil {
+		var err error
+		if key, err = tlsparams.GenerateKey(a.keyType); err != nil {
+			return nil, err
+		}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {
@@ -112,7 +118,7 @@ func (a *authority) server(n *topology.Node) (*identity, error) {
 	for _, addr := range n.Addresses {
 		t.IPAddresses = append(t.IPAddresses, addr.AsSlice())
 	}
-	return a.issue(t)
+	return a.issue(t, nil)
 }
 
 // client is a user's identity.
@@ -125,5 +131,12 @@ func (a *authority) client(user *topology.User) (*identity, error) {
 			return nil, fmt.Errorf("certificate of user %s: %w", user.Name, err)
 		}
 	}
-	return a.issue(t)
+	id, err := a.issue(t, a.usersKey)
+	if err != nil {
+		return nil, err
+	}
+	if _, slow := id.key.(*rsa.PrivateKey); slow {
+		a.usersKey = id.key
+	}
+	return id, nil
 }

@@ -1,9 +1,11 @@
 package netlab
 
 import (
+	"crypto/x509"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -20,5 +22,29 @@ func TestAUsersCertificateHasTheBytesOfAHexValue(t *testing.T) {
 	}
 	if got := principal.Subject(pair(t, h.path("tls", userPEM("bob"))).Leaf.RawSubject); got != dn {
 		t.Errorf("subject = %s, want %s", got, dn)
+	}
+}
+
+func TestAllCertificatesOfALabHaveItsKeyType(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"": "ecdsa-p256", "tls: {key-type: rsa-2048}": "rsa-2048", "tls: {key-type: ecdsa-p384}": "ecdsa-p384"} {
+		lab, err := topology.Parse("lab.yaml", []byte("name: x\nnodes: {b: {kind: broker}}\n"+text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := home(t.TempDir())
+		if err = h.material(lab); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{nodePEM("b"), userPEM("alice"), userPEM("bob")} {
+			id := pair(t, h.path("tls", name))
+			ca, err := x509.ParseCertificate(id.Certificate[1])
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, issuer := tlsparams.KeyTypeOf(id.Leaf.PublicKey), tlsparams.KeyTypeOf(ca.PublicKey); got != want || issuer != want {
+				t.Errorf("with %q, %s has a key of %s and a CA of %s, want %s", text, name, got, issuer, want)
+			}
+		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -20,7 +21,7 @@ func (h home) material(lab *topology.Lab) error {
 	if err := h.writeHosts(lab); err != nil {
 		return err
 	}
-	ca, err := newAuthority(lab.Name)
+	ca, err := newAuthority(lab.Name, cmp.Or(lab.TLS.KeyType, tlsparams.DefaultKeyType))
 	if err != nil {
 		return err
 	}

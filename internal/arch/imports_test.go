@@ -16,7 +16,7 @@ func parts() map[string][]string {
 		"scenarios":             {"*"},
 		"broker":                append([]string{"broker"}, leaves...),
 		"bpf":                   {"bpf", "internal/kernel", "internal/testenv"},
-		"netlab":                append([]string{"netlab", "internal/testenv"}, leaves...),
+		"netlab":                append([]string{"netlab", "internal/testenv", "internal/tlsparams"}, leaves...),
 		"e2e":                   {"e2e"},
 		"examples":              {"scenarios"}, // as a module of somebody else has it
 		"internal/kernel":       {"bpf"},
@@ -34,6 +34,7 @@ func parts() map[string][]string {
 		"internal/javaprops":    {},
 		"internal/kafkaconfig":  {},
 		"internal/principal":    {},
+		"internal/tlsparams":    {},
 		"internal/serverconfig": leaves,
 		"internal/arch":         {},
 	}

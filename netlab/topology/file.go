@@ -23,6 +23,8 @@ type File struct {
 	Users map[string]FileUser `json:"users,omitempty"`
 	// A file of further users, relative to the lab file: one JSON object per line, with name and the keys of a user.
 	UserFile string `json:"user-file,omitempty"`
+	// The lab's TLS parameters, which change what a connection costs.
+	TLS FileTLS `json:"tls,omitzero"`
 	// Topics that brokers have once the lab is up, by name.
 	Topics map[string]FileTopic `json:"topics,omitempty"`
 	// Rules (ACLs) that brokers have once the lab is up. They count from 1, before those of acl-file.
@@ -91,6 +93,16 @@ type FileUser struct {
 	DN string `json:"dn,omitempty"`
 	// The SASL user name, for one that cannot be a user's name, such as etl/worker1@EXAMPLE.COM. Without it: NAME.
 	Login string `json:"login,omitempty"`
+}
+
+// FileTLS is the TLS parameters of a lab.
+type FileTLS struct {
+	// The key type of the CA and of all nodes and users. Without it: ecdsa-p256.
+	KeyType string `json:"key-type,omitempty" jsonschema:"enum=ecdsa-p256,enum=ecdsa-p384,enum=rsa-2048,enum=rsa-3072,enum=rsa-4096"`
+	// The only key exchange that the clients of bench connections and limits size offer in this lab. Brokers still accept others from other clients. Without it: x25519 and secp256r1.
+	KeyExchange string `json:"key-exchange,omitempty" jsonschema:"enum=secp256r1,enum=secp384r1,enum=x25519,enum=x25519mlkem768"`
+	// Whether the clients of bench connections and limits size resume TLS sessions in this lab: true or false. Without it: false.
+	SessionResumption Text `json:"session-resumption,omitempty"`
 }
 
 // FileTopic is one topic.

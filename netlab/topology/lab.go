@@ -17,6 +17,8 @@ type Lab struct {
 	ACLs    []ACL    `json:"acls,omitempty"`    // of the lab file itself
 	ACLFile string   `json:"aclFile,omitempty"` // the path of a file with more
 
+	TLS TLS `json:"tls,omitzero"`
+
 	UserFile       string `json:"userFile,omitempty"`       // the path of the file that some of Users are from
 	OmittedACLs    []ACL  `json:"omittedAcls,omitempty"`    // match no client; not created
 	OmittedACLFile string `json:"omittedAclFile,omitempty"` // the path of a file with more of those
@@ -115,6 +117,13 @@ type User struct {
 	Password string `json:"password"`
 	DN       string `json:"dn,omitempty"`    // "": CN=Name
 	Login    string `json:"login,omitempty"` // the SASL user name; "": Name
+}
+
+// TLS is the TLS parameters of a lab. The zero value is that of a lab file without the key tls.
+type TLS struct {
+	KeyType           string `json:"keyType,omitempty"`           // of all certificates; "": ecdsa-p256
+	KeyExchange       string `json:"keyExchange,omitempty"`       // that benchmark clients offer; "": x25519 and secp256r1
+	SessionResumption bool   `json:"sessionResumption,omitempty"` // benchmark clients resume sessions
 }
 
 // Topic is a topic that brokers have.

@@ -50,6 +50,7 @@ func (f *File) resolve(r *report, folder string) *Lab {
 	lab.Nodes = res.nodes(f)
 	lab.UserFile = res.sideFile("user-file", f.UserFile)
 	lab.Users = res.users(f, lab.UserFile)
+	lab.TLS = res.tls(f.TLS)
 	lab.Topics = res.topics(f)
 	lab.ACLs = res.acls("acls", f.ACLs)
 	lab.ACLFile = res.sideFile("acl-file", f.ACLFile)
