@@ -43,6 +43,9 @@ func LoadClient(env Env, servers, file string) (seeds []string, config *admin.Cl
 			return nil, nil, err
 		}
 	}
+	if config.Security.TLS == nil {
+		config.Options = append(config.Options, plaintextOptions()...)
+	}
 	return seeds, config, nil
 }
 
