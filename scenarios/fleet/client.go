@@ -143,7 +143,7 @@ func (c *client) connect() error {
 	}
 	c.sock.fd = fd
 	c.over = false
-	err = c.sock.connect(c.group.source.Addr(c.index), c.group.Target, func() error {
+	err = c.sock.connect(c.group.source.Addr(c.group.FirstAddress+c.index), c.group.Target, func() error {
 		return c.fleet.poll.add(fd, c.id)
 	})
 	local := c.sock.local()
@@ -208,6 +208,7 @@ func (c *client) handshake(ctx context.Context) error {
 	c.note(func(r *Record) { r.TLS = time.Since(r.Started) })
 	r := c.record()
 	c.fleet.observe(TLSLatency, r.TLS-r.Connect)
+	c.fleet.sessions.count(new(c.tls.ConnectionState()))
 	return nil
 }
 

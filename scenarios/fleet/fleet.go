@@ -53,9 +53,10 @@ type Fleet struct {
 		sync.Mutex
 		by map[Latency]*hdrhistogram.Histogram
 	}
-	agenda agenda
-	up     atomic.Int64
-	failed atomic.Int64
+	sessions sessions
+	agenda   agenda
+	up       atomic.Int64
+	failed   atomic.Int64
 }
 
 // group is a Group made ready.
@@ -108,6 +109,10 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 	if err != nil {
 		return err
 	}
+	for _, g := range groups {
+		g.config.ClientSessionCache = f.sessions.cache(&g.Group)
+	}
+	failed := f.failed.Load()
 	limit := rate.NewLimiter(rate.Inf, 1)
 	if plan.Rate > 0 {
 		limit = rate.NewLimiter(rate.Limit(plan.Rate), 1)
@@ -123,6 +128,9 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
 			return fmt.Errorf("open the fleet: %w", ctx.Err())
+		}
+		if plan.StopAtFailure && f.failed.Load() > failed {
+			return nil
 		}
 		c, err := f.newClient(next.group, next.index)
 		if err != nil {
@@ -236,7 +244,7 @@ func tlsConfig(g *Group) (*tls.Config, error) {
 		MinVersion:       max(g.TLS.MinVersion, tls.VersionTLS12),
 		MaxVersion:       g.TLS.MaxVersion,
 		ServerName:       g.TLS.ServerName,
-		CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256},
+		CurvePreferences: g.TLS.KeyExchanges(),
 	}
 	if c.ServerName == "" {
 		c.ServerName = g.Target.Addr().String()

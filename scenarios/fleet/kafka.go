@@ -13,10 +13,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
 // maxAnswer bounds what a client believes of a response's length.
 const maxAnswer = 64 << 20
+
+// SpeaksTLSText is the [Record.Error] of a plaintext client that got a TLS alert as its response.
+const SpeaksTLSText = "this port speaks TLS, and the client sent plaintext"
 
 // roundTrip sends req in the version it has set and reads its answer. The caller owns the client and set a deadline.
 func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
@@ -58,6 +63,9 @@ func readFrame(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(head[:])
+	if tlsparams.IsAlert(head[:]) {
+		return nil, &badAnswerError{SpeaksTLSText}
+	}
 	if n > maxAnswer {
 		return nil, &badAnswerError{fmt.Sprintf("an answer that claims %d bytes", n)}
 	}

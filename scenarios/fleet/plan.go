@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -84,6 +85,10 @@ type TLS struct {
 	// MinVersion and MaxVersion bound the version, as crypto/tls counts them; 0: TLS 1.2 and 1.3.
 	MinVersion uint16 `json:"minVersion,omitempty"`
 	MaxVersion uint16 `json:"maxVersion,omitempty"`
+	// KeyExchange is the only group that clients offer; 0: X25519 and secp256r1.
+	KeyExchange tls.CurveID `json:"keyExchange,omitempty"`
+	// Resume lets clients resume the session of an earlier client of the fleet that had the same target and certificate.
+	Resume bool `json:"resume,omitempty"`
 }
 
 // Group is a number of clients of one kind.
@@ -100,6 +105,8 @@ type Group struct {
 	Source Source `json:"-"`
 	// From describes Source to a worker process, which makes its own of it.
 	From *SourceSpec `json:"from,omitempty"`
+	// FirstAddress is the index in Source of the first client's address, so that a later group continues where an earlier one ended.
+	FirstAddress int `json:"firstAddress,omitempty"`
 
 	// Username, Password and Mechanism are SASL credentials; Mechanism empty: PLAIN.
 	Username  string `json:"username,omitempty"`
@@ -148,6 +155,8 @@ type Plan struct {
 	Parallel int `json:"parallel,omitempty"`
 	// Timeout bounds each step of a client (connect, TLS, each request); 0: 30 s.
 	Timeout time.Duration `json:"timeout,omitempty"`
+	// StopAtFailure starts no more clients once one has failed. Those that are connecting continue until they are up or fail.
+	StopAtFailure bool `json:"stopAtFailure,omitempty"`
 }
 
 // Validate returns all that is wrong with the plan, joined.
@@ -169,6 +178,9 @@ func (g *Group) validateTarget() error {
 	var errs []error
 	if g.Count < 0 {
 		errs = append(errs, fmt.Errorf("count %d is negative", g.Count))
+	}
+	if g.FirstAddress < 0 {
+		errs = append(errs, fmt.Errorf("first address %d is negative", g.FirstAddress))
 	}
 	if !g.Target.IsValid() || g.Target.Port() == 0 {
 		errs = append(errs, fmt.Errorf("target %v is not an address and port", g.Target))

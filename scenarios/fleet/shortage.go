@@ -106,7 +106,7 @@ func checkPorts(plan *Plan) error {
 		for k := range g.Count {
 			p := pair{target: g.Target}
 			if g.Source != nil {
-				p.addr = g.Source.Addr(k)
+				p.addr = g.Source.Addr(g.FirstAddress + k)
 			}
 			need[p]++
 			if have := last - first + 1; need[p] > have {

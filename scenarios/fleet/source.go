@@ -51,6 +51,23 @@ func Socket(family int) (int, error) {
 	return fd, nil
 }
 
+// Addresses is how many different addresses [Nth] gives for prefix; 1 for an invalid prefix.
+func Addresses(prefix netip.Prefix) int {
+	if !prefix.IsValid() {
+		return 1
+	}
+	n, _ := clientAddresses(prefix)
+	return n
+}
+
+func clientAddresses(prefix netip.Prefix) (n, first int) {
+	n = 1 << min(prefix.Addr().BitLen()-prefix.Bits(), 20)
+	if n > 2 {
+		return n - 2, 1
+	}
+	return n, 0
+}
+
 // Nth is the i-th client address of prefix, counted from its second address and wrapping before its last (so that .0
 // and .255 of a /24 stay unused); a prefix of one or two addresses uses all of them. At most 2^20 different ones.
 func Nth(prefix netip.Prefix, i int) netip.Addr {
@@ -58,11 +75,7 @@ func Nth(prefix netip.Prefix, i int) netip.Addr {
 		return netip.Addr{}
 	}
 	base := prefix.Masked().Addr()
-	bits := min(base.BitLen()-prefix.Bits(), 20)
-	n, first := 1<<bits, 0
-	if n > 2 {
-		n, first = n-2, 1
-	}
+	n, first := clientAddresses(prefix)
 	off := first + i%n
 	b := base.AsSlice()
 	for k := len(b) - 1; off > 0; k-- {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os/exec"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -18,7 +19,7 @@ import (
 // command a line as JSON, the plan first, and answers each with one line. It ends, with its clients, when its input does.
 
 type command struct {
-	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies
+	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
 	// Churn and how long it lasts.
@@ -26,6 +27,8 @@ type command struct {
 	Lasting time.Duration `json:"lasting,omitempty"`
 	// Count bounds how many clients are closed or told of; 0: all.
 	Count int `json:"count,omitempty"`
+	// Call is the request to send.
+	Call *call `json:"call,omitempty"`
 }
 
 type answer struct {
@@ -37,6 +40,9 @@ type answer struct {
 	Records   []Record                           `json:"records,omitempty"`
 	Stats     *Stats                             `json:"stats,omitempty"`
 	Latencies map[Latency]*hdrhistogram.Snapshot `json:"latencies,omitempty"`
+
+	Handshakes []Handshakes `json:"handshakes,omitempty"`
+	Response   *rawMessage  `json:"response,omitempty"` // nil: the worker has no client to send the request
 }
 
 // progressEvery is how often a worker tells how far it is.
@@ -133,6 +139,10 @@ func (s *server) obey(cmd *order, a *answer) error {
 		a.Records = failures(s.fleet, cmd.Count)
 	case "close":
 		a.Count, err = s.fleet.CloseWhere(first(cmd.Count), cmd.How)
+	case "handshakes":
+		a.Handshakes = s.fleet.TakeHandshakes()
+	case "call":
+		a.Response, err = s.call(cmd)
 	case "latencies":
 		a.Latencies = map[Latency]*hdrhistogram.Snapshot{}
 		for name, h := range s.fleet.TakeLatencies() {
@@ -322,6 +332,10 @@ func startWorker(cmd *exec.Cmd) (Pipe, error) {
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return Pipe{}, fmt.Errorf("start a fleet worker: %w", err)
+	}
+	if cmd.SysProcAttr == nil {
+		// Ctrl-C signals the whole foreground process group. A worker must outlive it, and ends when its input does.
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	}
 	if err := cmd.Start(); err != nil {
 		return Pipe{}, fmt.Errorf("start a fleet worker: %w", err)

@@ -1,0 +1,88 @@
+package fleet
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// call is a request for a worker to send over one of the connections of a group.
+type call struct {
+	Group   string     `json:"group"`
+	Request rawMessage `json:"request"`
+}
+
+// rawMessage is an encoded request or response without its header. A worker passes it on without knowing its API.
+type rawMessage struct {
+	APIKey   int16         `json:"key"`
+	Version  int16         `json:"version"`
+	Flexible bool          `json:"flexible"`
+	Body     []byte        `json:"body"`
+	Took     time.Duration `json:"took,omitempty"` // of a response: the time since its request was sent
+}
+
+// Key implements [kmsg.Request] and [kmsg.Response], as do the methods below.
+func (m *rawMessage) Key() int16                 { return m.APIKey }
+func (m *rawMessage) MaxVersion() int16          { return m.Version }
+func (m *rawMessage) SetVersion(version int16)   { m.Version = version }
+func (m *rawMessage) GetVersion() int16          { return m.Version }
+func (m *rawMessage) IsFlexible() bool           { return m.Flexible }
+func (m *rawMessage) AppendTo(dst []byte) []byte { return append(dst, m.Body...) }
+func (m *rawMessage) RequestKind() kmsg.Request  { return m }
+
+func (m *rawMessage) ReadFrom(src []byte) error {
+	m.Body = src
+	return nil
+}
+
+func (m *rawMessage) ResponseKind() kmsg.Response {
+	// The header of an ApiVersions response has no tagged fields in any version.
+	return &rawMessage{APIKey: m.APIKey, Version: m.Version, Flexible: m.Flexible && m.APIKey != kmsg.ApiVersions.Int16()}
+}
+
+// call sends a request over the newest connection of its group. The response is nil if none is up.
+func (s *server) call(cmd *order) (*rawMessage, error) {
+	if cmd.Call == nil {
+		return nil, errors.New("no request to send")
+	}
+	for _, c := range slices.Backward(s.fleet.all()) {
+		if c.group.Name != cmd.Call.Group || c.record().Outcome != Up {
+			continue
+		}
+		start := time.Now()
+		resp, err := s.fleet.Call(cmd.ctx, int(c.id), &cmd.Call.Request)
+		if err != nil {
+			return nil, err
+		}
+		raw := resp.(*rawMessage) //nolint:forcetypeassert // ResponseKind made it
+		raw.Took = time.Since(start)
+		return raw, nil
+	}
+	return nil, nil //nolint:nilnil // another worker may have a connection
+}
+
+// Call sends req, in the version that it has set, over a connection of the named group that is up. It returns the response and the
+// time that the client waited for it. It opens no connection, so it also works at a broker that admits no more.
+func (w *Workers) Call(group string, req kmsg.Request) (kmsg.Response, time.Duration, error) {
+	cmd := command{Op: "call", Call: &call{
+		Group: group, Request: rawMessage{APIKey: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible(), Body: req.AppendTo(nil)},
+	}}
+	for _, one := range w.workers {
+		var a answer
+		if err := one.converse(&cmd, &a, func(Progress) {}); err != nil {
+			return nil, 0, err
+		}
+		if a.Response == nil {
+			continue
+		}
+		resp := req.ResponseKind()
+		if err := resp.ReadFrom(a.Response.Body); err != nil {
+			return nil, 0, fmt.Errorf("decode the response to API key %d: %w", req.Key(), err)
+		}
+		return resp, a.Response.Took, nil
+	}
+	return nil, 0, fmt.Errorf("no client of %s is connected", group)
+}
