@@ -88,9 +88,8 @@ func (r *run) openInside(ctx context.Context) error {
 
 // ownPlan is a plan for clients in this process.
 func (r *run) ownPlan(n int) (fleet.Plan, error) {
-	p := r.o.plan(n, r.turn)
+	p := r.plan(n)
 	p.Rate = 0
-	r.turn += n
 	for i := range p.Groups {
 		g := &p.Groups[i]
 		if g.From == nil {
@@ -137,7 +136,8 @@ func (i *inside) calls(ctx context.Context) *hdrhistogram.Histogram {
 func (r *run) atLimit(ctx context.Context) {
 	v := &r.result.Verdict
 	a := &AtLimit{Before: report.NewLatency("request inside, before", r.inside.before)}
-	if waits := v.Kind == EndLimit && (v.Limit == nil || !v.Limit.rate()) && len(v.Failures) > 0 && waited(&v.Failures[0]); waits {
+	full := v.Kind == EndUndetermined || v.Kind == EndLimit && !v.Limit.rate()
+	if full && v.Failures[0].Outcome == fleet.TimedOut {
 		if err := r.admission(ctx, a); err != nil {
 			r.unknown("what happens at the limit: " + err.Error())
 		}

@@ -46,8 +46,8 @@ func TestARampEndsWithAllUpAndTellsWhatConnectionsCost(t *testing.T) {
 			if !slices.Equal(r.Target.Listeners, []string{"CLIENTS"}) || len(r.Limits) != 0 {
 				t.Errorf("listeners = %v, limits = %v, want CLIENTS and none", r.Target.Listeners, r.Limits)
 			}
-			if len(told) == 0 {
-				t.Error("nothing was told while it ran")
+			if len(told) == 0 || told[len(told)-1].PerSecond != r.Steps[1].PerSecond {
+				t.Errorf("progress = %+v, want it to end with the rate of the table, %v", told, r.Steps[1].PerSecond)
 			}
 			path := filepath.Join(t.TempDir(), "run.json")
 			text, err := json.Marshal(r)
@@ -81,9 +81,9 @@ func TestTheLimitThatARampComesToIsNamed(t *testing.T) {
 		want     string // key
 		up       int
 	}{
-		"broker":   {fleet.Plaintext, []string{"max.connections=20", "listener.name.internal.max.connections=100"}, "127.1.0.0/24", "max.connections", 18},
-		"listener": {fleet.Plaintext, []string{"max.connections=25", "listener.name.clients.max.connections=15"}, "127.1.0.0/24", "listener.name.clients.max.connections", 13},
-		"tls":      {fleet.SSL, []string{"max.connections=25", "max.ssl.connections=12"}, "127.1.0.0/24", "max.ssl.connections", 10},
+		"broker":   {fleet.Plaintext, []string{"max.connections=20", "listener.name.internal.max.connections=100"}, "127.1.0.0/24", "max.connections", 20},
+		"listener": {fleet.Plaintext, []string{"max.connections=25", "listener.name.clients.max.connections=15"}, "127.1.0.0/24", "listener.name.clients.max.connections", 15},
+		"tls":      {fleet.SSL, []string{"max.connections=25", "max.ssl.connections=12"}, "127.1.0.0/24", "max.ssl.connections", 12},
 		"address":  {fleet.Plaintext, []string{"max.connections.per.ip=9"}, "127.1.0.7/32", "max.connections.per.ip", 9},
 		"address of its own": {
 			fleet.Plaintext,
@@ -93,15 +93,20 @@ func TestTheLimitThatARampComesToIsNamed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			o := against(t, c.protocol, c.limits...)
+			o.Timeout = 3 * time.Second
 			o.Sources[0].Prefix = netip.MustParsePrefix(c.source)
-			v := ran(t, o).Verdict
+			r := ran(t, o)
+			v := r.Verdict
+			if l := r.Steps[len(r.Steps)-1].Listing; l == nil || l.Rows != c.up {
+				t.Errorf("listing at the limit = %+v, want the %d measured connections and no other", l, c.up)
+			}
 			if v.Kind != EndLimit || v.Limit == nil || v.Limit.Key != c.want || !v.Certain || v.Side != "target" {
 				t.Fatalf("verdict = %+v, want the limit %s", v, c.want)
 			}
-			// This test's own client has connections too, one or two.
-			if v.Connections > c.up+1 || v.Connections < c.up {
-				t.Errorf("up = %d, want %d or one more", v.Connections, c.up)
+			if v.Connections != c.up {
+				t.Errorf("up = %d, want %d", v.Connections, c.up)
 			}
 			if !strings.HasPrefix(v.Text, "limit reached at ") || len(v.Failures) == 0 {
 				t.Errorf("text = %q, failures = %+v", v.Text, v.Failures)

@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Control is what a run asks of a target beside connecting to it. It holds its own connections, which count towards limits too.
+// Control is what a run asks of a target beside connecting to it. Connections that it keeps open count towards the target's limits.
 type Control interface {
 	// Limits reads the limits on connections and what they apply to.
 	Limits(ctx context.Context) (*Limits, error)
@@ -56,11 +56,33 @@ type LimitValue struct {
 // rate tells whether l limits how many come a second.
 func (l *LimitValue) rate() bool { return l.Name == CreationRate || l.Name == IPCreationRate }
 
+// perAddress tells whether l counts each client address separately.
+func (l *LimitValue) perAddress() bool { return l.Name == MaxPerIP || l.Name == IPCreationRate }
+
+// owner is the address or host name that a per-address limit is set for; "" for the default of all addresses.
+func (l *LimitValue) owner() string {
+	i := strings.LastIndex(l.Key, " ")
+	if i < 0 || l.Key == IPCreationRate+" of ip default" {
+		return ""
+	}
+	return l.Key[i+1:]
+}
+
+// ownerAddr is owner as an address. It is invalid for a host name and for the default.
+func (l *LimitValue) ownerAddr() netip.Addr {
+	addr, _ := netip.ParseAddr(strings.Trim(l.owner(), "[]")) // an error leaves it invalid
+	return addr.Unmap()
+}
+
+// setting is l as key=value.
+func (l *LimitValue) setting() string { return l.Key + "=" + strconv.FormatFloat(l.Value, 'f', -1, 64) }
+
 // String is how a verdict names l.
 func (l *LimitValue) String() string {
-	text := l.Key + "=" + strconv.FormatFloat(l.Value, 'f', -1, 64)
+	text := l.setting()
 	switch {
-	case l.Name == MaxPerIP || l.Name == IPCreationRate:
+	case l.owner() != "":
+	case l.perAddress():
 		text += ", which each client address has to itself"
 	case l.Listener != "":
 		text += " of listener " + l.Listener
@@ -84,46 +106,73 @@ type Windows struct {
 	Size    time.Duration `json:"sizeNanos"`
 }
 
-// Cluster is a [Control] over a kgo client with the option [admin.Versions].
+// burst is how many connections a rate admits at once after a quiet time: Kafka measures over at least all windows but one.
+func (w Windows) burst(rate float64) float64 { return rate * float64(w.Samples-1) * w.Size.Seconds() }
+
+// Cluster is a [Control] over a kgo client with the option [admin.Versions], whose first seed is the target. It uses one connection.
 type Cluster struct {
 	Client *kgo.Client
-	Admin  *admin.Client
-	Name   string         // host:port of the target
-	Addr   netip.AddrPort // what it stands for
-	TLS    bool           // the clients speak TLS
+	// CloseClient lets a run close Client once the limits are read. Later requests go over one of the measured connections, so that
+	// the control takes no slot of the limit under test.
+	CloseClient bool
+	Admin       *admin.Client  // not used
+	Name        string         // host:port of the target
+	Addr        netip.AddrPort // what it stands for
+	TLS         bool           // the clients speak TLS
 	// Timeout bounds each question.
 	Timeout time.Duration
+
+	borrowed kmsg.Requestor // a measured connection; nil while Client is open
+	keys     []int16        // of the APIs that the target offers; nil: not read yet
 }
 
 var _ Control = (*Cluster)(nil)
 
-// Connections is the one to the seed and the one to the broker that it named.
-func (*Cluster) Connections() int { return 2 }
+// Connections is 1, or 0 once a run has closed the client.
+func (c *Cluster) Connections() int {
+	if c.borrowed != nil {
+		return 0
+	}
+	return 1
+}
 
-// List times KIP-1329's list. Only brokers with brokerlab's own requests are asked: Apache Kafka gave the key to another API.
+// borrow closes the client, if that is allowed, and sends all later requests through measured.
+func (c *Cluster) borrow(ctx context.Context, measured kmsg.Requestor) {
+	if c.CloseClient {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		c.offersList(ctx) // reads the target's APIs while there is certainly a connection
+		c.Client.Close()
+		c.borrowed = measured
+	}
+}
+
+func (c *Cluster) requestor() kmsg.Requestor {
+	if c.borrowed != nil {
+		return c.borrowed
+	}
+	return c.Client.SeedBrokers()[0]
+}
+
+// List requests KIP-1329's list. Only brokers with brokerlab's own requests are asked: Apache Kafka gave the key to another API.
 func (c *Cluster) List(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if !c.offersList(ctx) {
 		return 0, ErrNoList
 	}
-	node, err := c.node(ctx)
+	resp, err := protocol.NewPtrListClientConnectionsRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
 		return 0, err
 	}
-	rows, err := c.Admin.ListClientConnections(ctx, admin.ListFilter{Nodes: []int32{node}})
-	return len(rows), err
+	return len(resp.Connections), kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // Holds asks brokers that have brokerlab's own request for limits.
 func (c *Cluster) Holds(ctx context.Context) (name, listener string) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	node, err := c.node(ctx)
-	if err != nil {
-		return "", ""
-	}
-	if l := c.described(ctx, node); l != nil && l.Held != nil {
+	if l := c.described(ctx); l != nil && l.Held != nil {
 		if l.Held.Scope == protocol.ScopeListener {
 			return l.Held.WaitsFor, l.ListenerName
 		}
@@ -133,49 +182,50 @@ func (c *Cluster) Holds(ctx context.Context) (name, listener string) {
 }
 
 // described is what a broker with brokerlab's own request tells of the target; nil: nothing.
-func (c *Cluster) described(ctx context.Context, node int32) *protocol.DescribeLimitsResponseListener {
-	answers, err := c.Admin.DescribeLimits(ctx, admin.LimitsFilter{Nodes: []int32{node}})
+func (c *Cluster) described(ctx context.Context) *protocol.DescribeLimitsResponseListener {
+	if !c.offers(ctx, protocol.DefaultDescribeLimitsKey) {
+		return nil
+	}
+	resp, err := protocol.NewPtrDescribeLimitsRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
 		return nil
 	}
-	for _, a := range answers {
-		for i := range a.Listeners {
-			if uint16(a.Listeners[i].Port) == c.Addr.Port() {
-				return &a.Listeners[i]
-			}
+	for i := range resp.Listeners {
+		if uint16(resp.Listeners[i].Port) == c.Addr.Port() {
+			return &resp.Listeners[i]
 		}
 	}
 	return nil
-}
-
-func (c *Cluster) listenerOf(ctx context.Context, node int32) string {
-	if l := c.described(ctx, node); l != nil {
-		return l.ListenerName
-	}
-	return ""
 }
 
 // ErrNoList is of a target that does not have the request.
 var ErrNoList = errors.New("the target has no request that lists its connections")
 
 func (c *Cluster) offersList(ctx context.Context) bool {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "brokerlab", "1" // names that a broker takes
-	resp, err := c.Client.SeedBrokers()[0].Request(ctx, req)
-	if err != nil {
-		return false
+	return c.offers(ctx, protocol.DefaultDescribeConnectionsKey)
+}
+
+// offers tells whether the target has the API of a key; false if it does not respond.
+func (c *Cluster) offers(ctx context.Context, key int16) bool {
+	if c.keys == nil {
+		req := kmsg.NewPtrApiVersionsRequest()
+		req.ClientSoftwareName, req.ClientSoftwareVersion = "brokerlab", "1" // names that a broker takes
+		resp, err := req.RequestWith(ctx, c.requestor())
+		if err != nil {
+			return false
+		}
+		for _, k := range resp.ApiKeys {
+			c.keys = append(c.keys, k.ApiKey)
+		}
 	}
-	versions, ok := resp.(*kmsg.ApiVersionsResponse)
-	return ok && slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == protocol.DefaultDescribeConnectionsKey
-	})
+	return slices.Contains(c.keys, key)
 }
 
 // node is the id of the broker that the target is: the one that is advertised so, or the only one.
 func (c *Cluster) node(ctx context.Context) (int32, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // none; null would be all
-	resp, err := req.RequestWith(ctx, c.Client.SeedBrokers()[0])
+	resp, err := req.RequestWith(ctx, c.requestor())
 	if err != nil {
 		return 0, fmt.Errorf("find out which broker %s is: %w", c.Name, err)
 	}
@@ -204,8 +254,8 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 		return nil, err
 	}
 	listener, beside := configs.listenerOf(c.Addr.Port())
-	if listener == "" { // bound to a port of the kernel's choice
-		listener = c.listenerOf(ctx, node)
+	if described := c.described(ctx); listener == "" && described != nil { // bound to a port of the kernel's choice
+		listener = described.ListenerName
 	}
 	l := configs.limits(listener, beside, c.TLS)
 	quotas, err := c.ipRates(ctx)
@@ -224,7 +274,7 @@ func (c *Cluster) describe(ctx context.Context, node int32) (brokerConfigs, erro
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(node))
 	req.Resources, req.IncludeSynonyms = append(req.Resources, resource), true
-	resp, err := req.RequestWith(ctx, c.Client)
+	resp, err := req.RequestWith(ctx, c.requestor())
 	if err != nil {
 		return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
 	}
@@ -362,7 +412,7 @@ func (c *Cluster) ipRates(ctx context.Context) ([]LimitValue, error) {
 	component := kmsg.NewDescribeClientQuotasRequestComponent()
 	component.EntityType, component.MatchType = "ip", kmsg.QuotasMatchTypeAny
 	req.Components = append(req.Components, component)
-	resp, err := req.RequestWith(ctx, c.Client)
+	resp, err := req.RequestWith(ctx, c.requestor())
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

@@ -6,8 +6,8 @@
 // at the last step, at the first client that fails, or where the latency passes a bound, and says why in a [Verdict].
 //
 // Under Kafka's rules nothing fails at most limits: a connection waits. So a client that gets no first response in time is what shows
-// that one was reached; which one is read from the target's configs, and is only named as certain where the numbers fit. What cannot
-// be known (the memory of a process on another machine, the kernel's without root) is said to be unknown, never shown as 0.
+// that one was reached; a limit is named only where its configured value and the clients' own counts agree, or the target itself names it.
+// Otherwise the verdict is undetermined and lists the candidates. What cannot be known (the memory of a process on another machine, the kernel's without root) is said to be unknown, never shown as 0.
 //
 // [MeasureSize] asks the same of three kinds of TLS connections, idle, in their handshake and active, and proposes a limit.
 package connbench

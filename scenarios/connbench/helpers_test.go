@@ -85,6 +85,8 @@ func store(t *testing.T) (path string, cert *x509.Certificate) {
 func against(t *testing.T, protocol fleet.Protocol, properties ...string) *Options {
 	t.Helper()
 	name, security := "CLIENTS", string(protocol)
+	properties = append(properties, "sasl.enabled.mechanisms=SCRAM-SHA-256",
+		"listener.name.clients.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
 	properties = append(properties, "listeners="+name+"://127.0.0.1:0,INTERNAL://127.0.0.1:0", "inter.broker.listener.name=INTERNAL",
 		"listener.security.protocol.map="+name+":"+security+",INTERNAL:PLAINTEXT")
 	var trust *x509.Certificate
@@ -119,7 +121,7 @@ func against(t *testing.T, protocol fleet.Protocol, properties ...string) *Optio
 	}
 	t.Cleanup(cl.Close)
 	target.Control = &Cluster{
-		Client: cl, Admin: admin.New(cl), Name: target.Name, Addr: addr, TLS: protocol.TLS(), Timeout: 10 * time.Second,
+		Client: cl, CloseClient: true, Name: target.Name, Addr: addr, TLS: protocol.TLS(), Timeout: 10 * time.Second,
 	}
 	o.Targets = []Target{target}
 	return o

@@ -76,7 +76,7 @@ type Live struct {
 	Want        int     // connections at the end of this step
 	Connections int     // up now
 	Failed      int     // so far
-	PerSecond   float64 // connections that came up in the last moment
+	PerSecond   float64 // connections that came up, on average over the current or last step
 	Memory      int64   // of the target's processes, resident; 0: unknown
 	Cores       float64 // of the target's processes, in the last moment; below 0: unknown
 	Elapsed     time.Duration

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,16 +33,19 @@ const (
 
 // run is a ramp under way. Its methods are called by one goroutine, but for those that say otherwise.
 type run struct {
-	o       *Options
-	result  *Result
-	workers *fleet.Workers
-	started time.Time
-	asked   bool // the target's limits are known
-	windows Windows
-	turn    int    // clients spread so far
-	short   string // why the clients' side cannot hold the next step
-	inside  *inside
-	batches []batch
+	o        *Options
+	result   *Result
+	workers  *fleet.Workers
+	started  time.Time
+	known    map[string]*known // by the name of a target
+	windows  Windows
+	turn     int           // clients spread so far
+	used     map[route]int // addresses taken so far
+	spans    []span        // when each of the result's steps was connecting
+	lastCall time.Duration // how long the last control request over a measured connection took
+	short    string        // why the clients' side cannot hold the next step
+	inside   *inside
+	batches  []batch
 
 	mu   sync.Mutex // guards the rest, and what the sampler adds to the result
 	live Live
@@ -65,13 +69,16 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 	err := r.measure(ctx)
 	stop()
 	sampler.Wait()
-	err = errors.Join(err, r.end(context.WithoutCancel(ctx)))
+	// The signal that interrupts a run may also have ended its workers.
+	if ended := r.end(context.WithoutCancel(ctx)); ctx.Err() == nil {
+		err = errors.Join(err, ended)
+	}
 	r.result.Seconds = time.Since(r.started).Seconds()
 	return r.result, err
 }
 
 func newRun(o *Options) *run {
-	r := &run{o: o, started: time.Now(), windows: Windows{Samples: 11, Size: time.Second}}
+	r := &run{o: o, started: time.Now(), known: map[string]*known{}, used: map[route]int{}, windows: Windows{Samples: 11, Size: time.Second}}
 	r.result = &Result{
 		Schema: Schema, Started: r.started, Host: report.ThisHost(), Limits: []LimitValue{}, Steps: []Step{}, Samples: []Sample{}, Unknown: []string{},
 		Target: TargetInfo{Product: o.Product, Protocol: string(o.Protocol), MutualTLS: o.TLS.Certificate != "" && o.Protocol == fleet.SSL, Mechanism: o.Mechanism},
@@ -79,6 +86,9 @@ func newRun(o *Options) *run {
 			Steps: o.Steps, Rate: o.Rate, Parallel: o.Parallel, TimeoutSecs: o.Timeout.Seconds(), MaxLatency: o.MaxLatency.Seconds(),
 			WarmUp: o.WarmUp,
 		},
+	}
+	if o.Protocol.TLS() {
+		r.result.TLS = newTLSInfo(&o.TLS)
 	}
 	info := &r.result.Target
 	for i := range o.Targets {
@@ -101,26 +111,6 @@ func (r *run) unknown(text string) {
 	}
 }
 
-// begin starts client processes, tries one connection to each target and asks for its limits.
-func (r *run) begin(ctx context.Context) error {
-	r.doing("connecting", 0)
-	for i := range r.o.Targets {
-		if err := r.probe(ctx, &r.o.Targets[i]); err != nil {
-			return err
-		}
-	}
-	r.askLimits(ctx)
-	per := r.o.PerProcess
-	if per == 0 {
-		per = perProcess()
-	}
-	most := slices.Max(r.o.Steps)
-	r.result.Load.Processes = max(1, (most+per-1)/per)
-	var err error
-	r.workers, err = fleet.StartWorkers(context.WithoutCancel(ctx), r.result.Load.Processes, r.o.Worker)
-	return err
-}
-
 // perProcess is how many connections a process can hold here.
 func perProcess() int {
 	var limit unix.Rlimit
@@ -130,29 +120,6 @@ func perProcess() int {
 	return max(1, int(min(limit.Max, mostPerProcess+spareFiles))-spareFiles)
 }
 
-// probe makes one connection, because what is wrong with the first is wrong with all.
-func (r *run) probe(ctx context.Context, t *Target) error {
-	g := r.o.group(t, nil, 1)
-	if len(r.o.Sources) > 0 {
-		source, err := r.o.resolve(r.o.Sources[0])
-		if err != nil {
-			return err
-		}
-		g.Source = source
-	}
-	f, err := fleet.Open(ctx, fleet.Plan{Groups: []fleet.Group{g}, Timeout: r.o.Timeout})
-	if f != nil {
-		defer f.Close() //nolint:errcheck // one connection, and the run tells of what comes
-	}
-	if err == nil {
-		err = f.FirstError()
-	}
-	if err != nil {
-		return fmt.Errorf("not even one connection to %s: %w", t.Name, err)
-	}
-	return nil
-}
-
 func (o *Options) resolve(s fleet.SourceSpec) (fleet.Source, error) {
 	if o.Resolve != nil {
 		return o.Resolve(s)
@@ -160,57 +127,10 @@ func (o *Options) resolve(s fleet.SourceSpec) (fleet.Source, error) {
 	return fleet.Loopback(s.Prefix), nil
 }
 
-func (r *run) askLimits(ctx context.Context) {
-	for i := range r.o.Targets {
-		t := &r.o.Targets[i]
-		if t.Control == nil {
-			continue
-		}
-		l, err := t.Control.Limits(ctx)
-		if err != nil {
-			r.unknown("limits: " + err.Error())
-		}
-		if l == nil {
-			continue
-		}
-		r.asked, r.windows = true, l.Windows
-		r.result.Target.Protected = r.result.Target.Protected || l.Protected
-		if l.Listener == "" {
-			r.unknown("the name of the listener at " + t.Name + ": no listener of the broker has that port")
-		} else if !slices.Contains(r.result.Target.Listeners, l.Listener) {
-			r.result.Target.Listeners = append(r.result.Target.Listeners, l.Listener)
-		}
-		for _, one := range l.Apply {
-			if len(r.o.Targets) > 1 {
-				one.Target = t.Name
-			}
-			r.result.Limits = append(r.result.Limits, one)
-		}
-	}
-	if !r.asked {
-		r.unknown("limits: the target was not asked or did not tell")
-	}
-}
-
-// measure is the ramp. It leaves a verdict in any case.
+// measure is the ramp. Unless it returns an error, it leaves a verdict.
 func (r *run) measure(ctx context.Context) error {
-	if r.o.AtLimit {
-		if err := r.openInside(ctx); err != nil {
-			return err
-		}
-	}
-	if err := r.warmUp(ctx); err != nil {
+	if err := r.ramp(ctx); err != nil && ctx.Err() == nil {
 		return err
-	}
-	r.result.Baseline = r.settled(ctx, "settling")
-	for _, want := range r.o.Steps {
-		more, err := r.step(ctx, want)
-		if err != nil && ctx.Err() == nil {
-			return err
-		}
-		if !more || ctx.Err() != nil {
-			break
-		}
 	}
 	r.total(ctx)
 	r.conclude(ctx)
@@ -220,24 +140,22 @@ func (r *run) measure(ctx context.Context) error {
 	return nil
 }
 
-// warmUp lets connections come and go, so that what a first one allocates for all is not counted as theirs.
-func (r *run) warmUp(ctx context.Context) error {
-	if r.o.WarmUp == 0 {
-		return nil
-	}
-	r.doing("warming up", r.o.WarmUp)
-	err := r.add(ctx, r.o.WarmUp)
-	if err != nil && ctx.Err() == nil {
+func (r *run) ramp(ctx context.Context) error {
+	if err := r.warmUp(ctx); err != nil {
 		return err
 	}
-	if failed := r.progress().Failed; failed > 0 {
-		r.unknown(fmt.Sprintf("figures of a warm target: %d connections of the warm-up failed", failed))
+	if r.o.AtLimit {
+		if err := r.openInside(ctx); err != nil {
+			return err
+		}
 	}
-	if closed := r.closeAll(); closed != nil {
-		return closed
+	r.result.Baseline = r.settled(ctx, "settling")
+	for _, want := range r.o.Steps {
+		if more, err := r.step(ctx, want); err != nil || !more || ctx.Err() != nil {
+			return err
+		}
 	}
-	_, err = r.workers.Latencies() // taken, and not looked at
-	return err
+	return nil
 }
 
 // closeAll closes the workers' clients.
@@ -249,30 +167,53 @@ func (r *run) closeAll() error {
 	return err
 }
 
-// add opens n connections more, and stops at the first that fails.
-func (r *run) add(ctx context.Context, n int) error {
+// plan is a plan for n more clients. Each source continues with its next address, so that all of its addresses fill evenly.
+func (r *run) plan(n int) fleet.Plan {
+	p := r.o.plan(n, r.turn)
+	r.turn += n
+	for i := range p.Groups {
+		g := &p.Groups[i]
+		key := route{g.From, g.Name}
+		g.FirstAddress = 1 + r.used[key] // the probe had address 0, whose slot may not be free yet
+		r.used[key] += g.Count
+	}
+	return p
+}
+
+// route is a source and the name of a target.
+type route struct {
+	from   *fleet.SourceSpec
+	target string
+}
+
+// plans shares n more clients between the workers.
+func (r *run) plans(n int) []fleet.Plan {
 	count := len(r.workers.PIDs())
 	plans := make([]fleet.Plan, count)
 	for i := range plans {
 		part := share(n, count, i)
-		plans[i] = r.o.plan(part, r.turn)
+		plans[i] = r.plan(part)
 		plans[i].Parallel = max(1, r.o.Parallel/count)
 		plans[i].Rate = r.o.Rate * float64(part) / float64(n)
-		r.turn += part
+		plans[i].StopAtFailure = true
 	}
-	failed := r.progress().Failed
-	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool { return r.heard(p) <= failed })
+	return plans
 }
 
-// heard takes in how far the workers are, and returns how many of their clients failed so far.
-func (r *run) heard(p fleet.Progress) int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if p.Up > r.told.Up {
-		r.last = time.Now()
-	}
-	r.told = p
-	return p.Failed
+// connect opens the clients of plans, and returns when each that was started is up or has failed. None is abandoned halfway, so the
+// count at a limit is exact.
+func (r *run) connect(ctx context.Context, plans []fleet.Plan) error {
+	start, before := time.Now(), r.progress().Up
+	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if p.Up > r.told.Up {
+			r.last = time.Now()
+		}
+		r.told = p
+		r.live.PerSecond = float64(max(0, p.Up-before)) / time.Since(start).Seconds()
+		return true
+	})
 }
 
 func (r *run) progress() fleet.Progress {
@@ -301,7 +242,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	failed := r.progress().Failed
 	overflows := r.overflows()
 	clock := r.clock()
-	if err := r.add(ctx, want-before); err != nil {
+	if err := r.connect(ctx, r.plans(want-before)); err != nil {
 		// Found before the first socket, by the process that would have held it.
 		if _, text, ok := strings.Cut(err.Error(), fleet.ShortageText); ok {
 			r.short, _, _ = strings.Cut(text, "\n")
@@ -318,6 +259,9 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		s.Seconds = last.Sub(clock.at).Seconds()
 	}
 	s.PerSecond = float64(s.New) / s.Seconds
+	r.mu.Lock()
+	r.live.PerSecond = s.PerSecond
+	r.mu.Unlock()
 	s.CPU = spent.since(clock, s.New)
 	if now := r.overflows(); now >= 0 && overflows >= 0 {
 		s.Overflows = new(now - overflows)
@@ -327,6 +271,9 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	s.latencies(latencies)
+	if err := r.countHandshakes(&s); err != nil {
+		return false, err
+	}
 	s.Bottleneck = r.bottleneck(&s)
 	s.Settled = r.settled(ctx, "settling")
 	s.Listing = r.listing(ctx)
@@ -337,6 +284,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	r.mu.Lock()
 	r.result.Steps = append(r.result.Steps, s)
 	r.mu.Unlock()
+	r.spans = append(r.spans, span{clock.at, spent.at})
 	late := r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds()
 	return s.Failed == 0 && s.Connections >= want && !late, nil
 }
@@ -385,38 +333,6 @@ func (s *Step) perConnection(base *Memory, inside int) {
 	if s.Settled.Kernel != nil && base.Kernel != nil {
 		if bytes, ok := s.Settled.Kernel.by(base.Kernel, int(n)); ok {
 			s.KernelBytes = &bytes
-		}
-	}
-}
-
-// conclude writes the verdict.
-func (r *run) conclude(ctx context.Context) {
-	v := &r.result.Verdict
-	s := r.lastStep()
-	up := r.up()
-	asked := r.o.Steps[len(r.o.Steps)-1]
-	switch {
-	case ctx.Err() != nil:
-		*v = Verdict{Kind: EndInterrupted, Connections: up, Side: "none", Certain: true, Text: fmt.Sprintf("interrupted at %s connections", number(up))}
-	case r.short != "":
-		*v = Verdict{
-			Kind: EndShortage, Connections: up, Side: "client", Certain: true,
-			Text: fmt.Sprintf("ended at %s connections, before the next step: %s%s", number(up), fleet.ShortageText, r.short),
-		}
-	case s == nil:
-		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was made"}
-	case s.Failed > 0 || s.Connections < s.Want:
-		*v = r.ended(ctx, up)
-	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
-		*v = Verdict{
-			Kind: EndLatency, Connections: up, Side: sideOf(s), Certain: true,
-			Text: fmt.Sprintf("latency bound reached at %s connections: 99 %% of first responses came within %s, the bound is %v. %s",
-				number(up), report.Micros(s.First.P99), r.o.MaxLatency, s.Bottleneck),
-		}
-	default:
-		*v = Verdict{
-			Kind: EndMax, Connections: up, Side: "none", Certain: true,
-			Text: fmt.Sprintf("all %s connections are up, no limit was reached. What kept it from being faster: %s", number(asked), s.Bottleneck),
 		}
 	}
 }
@@ -616,12 +532,13 @@ func (r *run) listing(ctx context.Context) *Listing {
 		return nil
 	}
 	start := time.Now()
+	r.lastCall = 0
 	rows, err := c.List(ctx)
 	if err != nil {
 		r.unknown("time to list the connections: " + err.Error())
 		return nil
 	}
-	return &Listing{Seconds: time.Since(start).Seconds(), Rows: rows}
+	return &Listing{Seconds: cmp.Or(r.lastCall, time.Since(start)).Seconds(), Rows: rows}
 }
 
 // doing says what the run is about to do.
@@ -630,7 +547,7 @@ func (r *run) doing(what string, want int) {
 	defer r.mu.Unlock()
 	r.live.Doing = what
 	if want > 0 {
-		r.live.Want = want
+		r.live.Want, r.live.PerSecond = want, 0
 	}
 	r.tell()
 }
@@ -648,7 +565,7 @@ func (r *run) sample(ctx context.Context) {
 	defer tick.Stop()
 	pids := r.result.Target.PIDs
 	workers := r.workers.PIDs()
-	last, target, clients, up := time.Now(), cpuOf(pids), cpuOf(workers), 0
+	last, target, clients := time.Now(), cpuOf(pids), cpuOf(workers)
 	for {
 		select {
 		case <-ctx.Done():
@@ -671,13 +588,12 @@ func (r *run) sample(ctx context.Context) {
 		}
 		r.result.Samples = append(r.result.Samples, s)
 		r.live.Connections, r.live.Failed, r.live.Memory, r.live.Cores = s.Connections, s.Failed, resident, s.TargetCores
-		r.live.PerSecond = max(0, float64(s.Connections-up)) / (wall / float64(time.Second))
 		if targetNow < 0 {
 			r.live.Cores = -1
 		}
 		r.tell()
 		r.mu.Unlock()
-		last, target, clients, up = now, targetNow, clientsNow, s.Connections
+		last, target, clients = now, targetNow, clientsNow
 	}
 }
 

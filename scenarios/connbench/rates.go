@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -39,6 +38,17 @@ func (r *run) ipRate() *LimitValue {
 		}
 	}
 	return nil
+}
+
+// rateLimit is the lowest rate of the broker and the listener; nil where none is set.
+func (r *run) rateLimit() *LimitValue {
+	var lowest *LimitValue
+	for i := range r.result.Limits {
+		if l := &r.result.Limits[i]; l.Name == CreationRate && (lowest == nil || l.Value < lowest.Value) {
+			lowest = l
+		}
+	}
+	return lowest
 }
 
 // rates lets clients come and go without a pause for two rounds of the windows, after one in which none comes.
@@ -103,7 +113,7 @@ func (r *run) comeAndGo(ctx context.Context, lasting time.Duration, limit *Limit
 		return nil, err
 	}
 	// Where one address has a rate of its own, that is who comes.
-	if addr, err := netip.ParseAddr(strings.TrimPrefix(limit.Key, IPCreationRate+" of ip ")); err == nil {
+	if addr := limit.ownerAddr(); addr.IsValid() {
 		if from := plan.Groups[0].From; from == nil || from.Namespace == "" {
 			plan.Groups[0].Source = fleet.Loopback(netip.PrefixFrom(addr, addr.BitLen()))
 		}
@@ -173,7 +183,7 @@ func perSecond(times []time.Duration, seconds int) []int {
 	return counts
 }
 
-// windows counts events as Kafka's Rate and SampledStat do (clients/.../metrics/stats).
+// sampledRate counts events as Kafka's Rate and SampledStat do (clients/.../metrics/stats).
 type sampledRate struct {
 	w       Windows
 	samples []sampleWindow

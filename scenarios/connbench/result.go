@@ -19,7 +19,8 @@ type Result struct {
 	Host     report.Host  `json:"host"` // where the clients ran
 	Target   TargetInfo   `json:"target"`
 	Load     Load         `json:"load"`
-	Limits   []LimitValue `json:"limits"` // those that are set
+	TLS      *TLSInfo     `json:"tls,omitempty"` // absent without TLS, and in runs that were saved before it was recorded
+	Limits   []LimitValue `json:"limits"`        // those that are set
 	Baseline *Memory      `json:"baseline,omitempty"`
 	Steps    []Step       `json:"steps"`
 	Totals   *Totals      `json:"totals,omitempty"` // absent in runs saved by the first release
@@ -71,8 +72,9 @@ type Step struct {
 	Connections int     `json:"connections"` // up at the end
 	New         int     `json:"new"`         // that came up in this step
 	Failed      int     `json:"failed"`
-	Seconds     float64 `json:"seconds"`   // until the last was up, or the first had failed
-	PerSecond   float64 `json:"perSecond"` // came up
+	Seconds     float64 `json:"seconds"`           // until the last was up, or the first had failed
+	PerSecond   float64 `json:"perSecond"`         // came up
+	Resumed     int     `json:"resumed,omitempty"` // TLS handshakes of this step that resumed a session
 
 	Connect report.Latency  `json:"connect"`        // socket() to established
 	TLS     *report.Latency `json:"tls,omitempty"`  // established to handshake done

@@ -117,7 +117,7 @@ func (s *sizing) measureAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hello, err := clientHello()
+	hello, err := clientHello(&s.o.TLS)
 	if err != nil {
 		return err
 	}
@@ -132,10 +132,10 @@ func (s *sizing) measureAll(ctx context.Context) error {
 }
 
 // clientHello is a whole first flight: the broker answers it, and waits for the second with all that a handshake holds.
-func clientHello() ([]byte, error) {
+func clientHello(t *fleet.TLS) ([]byte, error) {
 	hello, err := fleet.ClientHello(&tls.Config{
 		InsecureSkipVerify: true, MinVersion: tls.VersionTLS12, //nolint:gosec // nothing is trusted: the flight is all that is sent
-		CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256},
+		CurvePreferences: t.KeyExchanges(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("make a ClientHello: %w", err)
@@ -204,25 +204,19 @@ func (s *sizing) kind(kind string, base, now *Memory) KindSize {
 // open opens the connections of one kind, all of which have to come up.
 func (s *sizing) open(ctx context.Context, kind string, change func(*fleet.Group)) error {
 	s.doing(kind, s.o.Connections)
-	failed := s.progress().Failed
-	count := len(s.workers.PIDs())
-	plans := make([]fleet.Plan, count)
+	start := time.Now()
+	plans := s.plans(s.o.Connections)
 	for i := range plans {
-		plans[i] = s.run.o.plan(share(s.o.Connections, count, i), s.turn)
-		plans[i].Parallel = max(1, s.o.Parallel/count)
 		for k := range plans[i].Groups {
 			change(&plans[i].Groups[k])
 		}
 	}
-	err := s.workers.Add(ctx, plans, func(p fleet.Progress) bool {
-		s.doing(kind, s.o.Connections)
-		return s.heard(p) == failed
-	})
+	err := s.connect(ctx, plans)
 	if err != nil {
 		return err
 	}
 	if p := s.progress(); p.Up < s.o.Connections {
-		v := s.ended(ctx, p.Up)
+		v := s.ended(ctx, s.records(), start)
 		return fmt.Errorf("measure %s connections each: %s", number(s.o.Connections), v.Text)
 	}
 	return nil

@@ -172,11 +172,15 @@ func (r *Result) Describe() []string {
 	if l.Rate > 0 {
 		pace = strconv.FormatFloat(l.Rate, 'f', -1, 64) + " a second"
 	}
-	return []string{
+	lines := []string{
 		"target: " + what,
 		fmt.Sprintf("load: %s, at most %d connecting at a time, from %d client processes; a first response has %g s",
 			pace, l.Parallel, l.Processes, l.TimeoutSecs),
 	}
+	if text := r.TLSText(); text != "" {
+		lines = append(lines, "tls: "+text)
+	}
+	return lines
 }
 
 // limits are those that are set, as text.
@@ -186,7 +190,7 @@ func (r *Result) limits() string {
 	}
 	all := make([]string, len(r.Limits))
 	for i := range r.Limits {
-		all[i] = r.Limits[i].Key + "=" + strconv.FormatFloat(r.Limits[i].Value, 'f', -1, 64)
+		all[i] = r.Limits[i].setting()
 		if r.Limits[i].Target != "" {
 			all[i] += " at " + r.Limits[i].Target
 		}

@@ -3,10 +3,12 @@ package connbench
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // Kind is why a run ended.
@@ -14,16 +16,17 @@ type Kind string
 
 // The kinds of ends.
 const (
-	EndMax         Kind = "max"             // at the last step, with all connections up
-	EndLatency     Kind = "latency bound"   // first responses took longer than the bound
-	EndLimit       Kind = "limit"           // one of the target's limits, named in Limit
-	EndShortage    Kind = "client shortage" // ports, files or memory of the clients' side: nothing about the target
-	EndFiles       Kind = "target files"    // the target has no files left for connections
-	EndMemory      Kind = "target memory"   // the target's memory ran out
-	EndGone        Kind = "target gone"     // its process ended, or nobody listens any more
-	EndSlow        Kind = "target slow"     // it was busy, and answered too late
-	EndUnexplained Kind = "unexplained"     // clients failed, and nothing that could be read says why
-	EndInterrupted Kind = "interrupted"     // whoever ran it stopped it
+	EndMax          Kind = "max"             // at the last step, with all connections up
+	EndLatency      Kind = "latency bound"   // first responses took longer than the bound
+	EndLimit        Kind = "limit"           // one of the target's limits, named in Limit
+	EndShortage     Kind = "client shortage" // ports, files or memory of the clients' side: nothing about the target
+	EndFiles        Kind = "target files"    // the target has no files left for connections
+	EndMemory       Kind = "target memory"   // the target's memory ran out
+	EndGone         Kind = "target gone"     // its process ended, or nobody listens any more
+	EndSlow         Kind = "target slow"     // it was busy, and answered too late
+	EndUndetermined Kind = "undetermined"    // a limit may be the cause, but the evidence does not settle which; see Candidates
+	EndUnexplained  Kind = "unexplained"     // clients failed, and nothing that could be read says why
+	EndInterrupted  Kind = "interrupted"     // whoever ran it stopped it
 )
 
 // Verdict is why a run ended and at how many connections.
@@ -33,8 +36,17 @@ type Verdict struct {
 	Side        string      `json:"side"`        // what a larger run would have to change: target, client, both or none
 	Text        string      `json:"text"`
 	Limit       *LimitValue `json:"limit,omitempty"`
-	Certain     bool        `json:"certain"`            // the numbers fit, no other limit is as near
+	Certain     bool        `json:"certain"`            // the evidence settles it
 	Failures    []Failure   `json:"failures,omitempty"` // what clients saw, alike ones counted
+	// Candidates are the possible causes of an undetermined end.
+	Candidates []Candidate `json:"candidates,omitempty"`
+}
+
+// Candidate is a possible cause of the end of a run.
+type Candidate struct {
+	Name  string      `json:"name"`            // of a limit, such as [MaxConnections], or of a [Kind], such as [EndSlow]
+	Limit *LimitValue `json:"limit,omitempty"` // absent where the value could not be read, and for a cause that is not a limit
+	Why   string      `json:"why"`             // what speaks for it, or what is not known
 }
 
 // Failure is how clients failed.
@@ -67,34 +79,137 @@ func failures(records []fleet.Record) []Failure {
 	return all
 }
 
-// ended explains why clients failed while connections were up.
-func (r *run) ended(ctx context.Context, connections int) Verdict {
-	v := Verdict{Kind: EndUnexplained, Connections: connections, Side: "target"}
-	records, err := r.workers.Failures(sampleOfFailures)
-	if err != nil {
-		r.unknown("why clients failed: " + err.Error())
+// conclude writes the verdict.
+func (r *run) conclude(ctx context.Context) {
+	v := &r.result.Verdict
+	s := r.lastStep()
+	up := r.up()
+	if ctx.Err() != nil {
+		*v = Verdict{Kind: EndInterrupted, Connections: up, Side: "none", Certain: true, Text: fmt.Sprintf("interrupted at %s connections", number(up))}
+		return
 	}
-	v.Failures = failures(records)
-	if len(v.Failures) == 0 {
+	failed := s != nil && (s.Failed > 0 || s.Connections < s.Want)
+	var records []fleet.Record
+	if failed || r.rateLimit() != nil {
+		records = r.records()
+	}
+	rates := r.markRates(records)
+	switch {
+	case r.short != "":
+		*v = Verdict{
+			Kind: EndShortage, Connections: up, Side: "client", Certain: true,
+			Text: fmt.Sprintf("ended at %s connections, before the next step: %s%s", number(up), fleet.ShortageText, r.short),
+		}
+	case s == nil:
+		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was made"}
+	case failed:
+		*v = r.ended(ctx, records, r.spans[len(r.spans)-1].from)
+	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
+		*v = Verdict{
+			Kind: EndLatency, Connections: up, Side: sideOf(s), Certain: true,
+			Text: fmt.Sprintf("latency bound reached at %s connections: 99 %% of first responses came within %s, the bound is %v. %s",
+				number(up), report.Micros(s.First.P99), r.o.MaxLatency, s.Bottleneck),
+		}
+		if len(rates.reached) > 0 {
+			v.Side = "target"
+		}
+	case len(rates.reached) > 0:
+		*v = Verdict{Connections: up, Side: "target"}
+		v.attribute(rates, fmt.Sprintf("All %s connections came up, but they had to wait", number(up)))
+	default:
+		*v = r.allUp(up, s)
+	}
+}
+
+// allUp is the verdict of a run in which no client failed and no rate was seen to hold any.
+func (r *run) allUp(up int, last *Step) Verdict {
+	v := Verdict{Kind: EndMax, Connections: up, Side: "none", Certain: true}
+	limits := "no limit was reached"
+	full := slices.IndexFunc(r.result.Limits, func(l LimitValue) bool { return !l.rate() && !l.perAddress() && l.Value == float64(up) })
+	switch rate := r.rateLimit(); {
+	case slices.ContainsFunc(r.o.Targets, func(t Target) bool { return !r.known[t.Name].complete() }):
+		v.Certain, limits = false, "but the limits could not be read, so a creation rate may have slowed them"
+	case full >= 0 && len(r.o.Targets) == 1:
+		limits = "and they fill " + r.result.Limits[full].String()
+	case rate != nil:
+		limits = "and this run alone was not fast enough to be slowed by " + rate.String()
+	}
+	v.Text = fmt.Sprintf("all %s connections are up, %s. What kept it from being faster: %s", number(up), limits, last.Bottleneck)
+	return v
+}
+
+// records are those of all clients of the run, with the warm-up.
+func (r *run) records() []fleet.Record {
+	records, err := r.workers.Records()
+	if err != nil {
+		r.unknown("what the clients saw: " + err.Error())
+	}
+	if r.inside != nil {
+		records = append(records, r.inside.fleet.Records()...)
+	}
+	return records
+}
+
+// ended explains why clients failed since a time. The first failure decides: later ones may only be its consequence.
+func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time) Verdict {
+	v := Verdict{Kind: EndUnexplained, Connections: r.up(), Side: "target"}
+	failed := slices.DeleteFunc(slices.Clone(records), func(rec fleet.Record) bool {
+		return rec.Err() == nil || rec.Outcome == fleet.Abandoned || rec.Ended.Before(since)
+	})
+	if len(failed) == 0 {
 		v.Text = "clients failed, and none of them says how"
 		return v
 	}
-	first := &v.Failures[0]
+	slices.SortFunc(failed, func(a, b fleet.Record) int { return a.Ended.Compare(b.Ended) })
+	v.Failures = failures(failed)
+	first := &failed[0]
+	t := &r.o.Targets[slices.IndexFunc(r.o.Targets, func(t Target) bool { return t.Name == first.Group })]
+	closed := first.Outcome == fleet.ClosedByBroker || first.Outcome == fleet.Reset
 	switch {
-	case shortage(&v, records):
-	case r.gone(&v, first):
-	case refusedAtOnce(first):
-		r.refused(ctx, &v, first)
-	case waited(first):
-		r.waiting(ctx, &v, first)
+	case shortage(&v, failed):
+	case r.gone(&v, &v.Failures[0]):
+	case first.Outcome == fleet.TimedOut:
+		r.waiting(ctx, &v, t, r.evidence(t, records), first)
+	case closed && admittedAt(first).IsZero():
+		seen := fmt.Sprintf("A client from %s was closed without a response", first.Local.Addr())
+		if !v.attribute(r.evidence(t, records).closed(first), seen) {
+			v.Text = fmt.Sprintf("clients failed at %s connections. %s, and the target has no limit for that address", number(v.Connections), seen)
+		}
 	default:
-		v.Text = fmt.Sprintf("clients failed at %s connections, at the step %q: %s", number(connections), first.Phase, first.Error)
+		v.Text = fmt.Sprintf("clients failed at %s connections, at the step %q: %s", number(v.Connections), first.Phase, first.Error)
 	}
 	return v
 }
 
-// sampleOfFailures is how many failures of each process are looked at.
-const sampleOfFailures = 200
+// attribute names the limit if exactly one was reached, and otherwise lists the candidates. It returns false if there are none.
+func (v *Verdict) attribute(c causes, seen string) bool {
+	if len(c.reached) == 1 {
+		l := c.reached[0]
+		v.Kind, v.Limit, v.Certain = EndLimit, l.Limit, true
+		v.Text = fmt.Sprintf("limit reached at %s connections, which is %s. %s: %s", number(v.Connections), l.Limit, seen, l.Why)
+		if l.Limit.rate() {
+			v.Text = fmt.Sprintf("rate limit reached: %s. %s: %s. Use a --rate below it to measure the rest", l.Limit, seen, l.Why)
+		}
+		return true
+	}
+	all := c.possible
+	if len(c.reached) > 1 {
+		all = c.reached
+	}
+	if len(all) == 0 {
+		return false
+	}
+	texts := make([]string, len(all))
+	for i, one := range all {
+		texts[i] = one.Name + " (" + one.Why + ")"
+		if one.Limit != nil {
+			texts[i] = one.Limit.setting() + " (" + one.Why + ")"
+		}
+	}
+	v.Kind, v.Candidates = EndUndetermined, all
+	v.Text = fmt.Sprintf("undetermined at %s connections. %s. Candidates: %s", number(v.Connections), seen, strings.Join(texts, "; "))
+	return true
+}
 
 // shortage finds failures that are the clients' own: they say nothing about the target.
 func shortage(v *Verdict, records []fleet.Record) bool {
@@ -141,172 +256,36 @@ func (r *run) gone(v *Verdict, first *Failure) bool {
 	return false
 }
 
-// waited tells whether a client was left without an answer: what Kafka's limits on numbers and rates do.
-func waited(f *Failure) bool { return f.Outcome == fleet.TimedOut }
-
-// refusedAtOnce tells whether a client was closed before any answer: what limits of addresses do.
-func refusedAtOnce(f *Failure) bool {
-	return (f.Outcome == fleet.ClosedByBroker || f.Outcome == fleet.Reset) && (f.Phase == fleet.Handshaking || f.Phase == fleet.Greeting)
-}
-
-// refused explains connections that the target closed without an answer.
-func (r *run) refused(_ context.Context, v *Verdict, first *Failure) {
-	held := time.Duration(first.After * float64(time.Second))
-	const atOnce = 50 * time.Millisecond // a rate holds for longer, a maximum does not hold at all
-	name, does := MaxPerIP, "was closed at once"
-	if held > atOnce {
-		name, does = IPCreationRate, fmt.Sprintf("was held for %.1f s and then closed", held.Seconds())
-	}
-	v.Kind = EndLimit
-	if l := r.limitNamed(name, first.Local); l != nil {
-		v.Limit, v.Certain = l, true
-		v.Text = fmt.Sprintf("limit reached at %s connections%s: %s. A client from %s %s", number(v.Connections), r.own(), l, first.Local, does)
-		return
-	}
-	v.Text = fmt.Sprintf("limit reached at %s connections: a client from %s %s, as %s would; the target did not tell its value",
-		number(v.Connections), first.Local, does, name)
-}
-
-// own names the connections that count beside those of the ramp.
-func (r *run) own() string {
-	if c := r.o.Targets[0].Control; c != nil {
-		return fmt.Sprintf(" (beside %d of this command's own)", c.Connections())
-	}
-	return ""
-}
-
-// limitNamed finds a limit that applies to addresses: that of addr itself, or the one that all have.
-func (r *run) limitNamed(name, addr string) *LimitValue {
-	var found *LimitValue
-	for i := range r.result.Limits {
-		l := &r.result.Limits[i]
-		if l.Name != name {
-			continue
+// waiting explains a client that got no response in time.
+func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, first *fleet.Record) {
+	var c causes
+	seen := fmt.Sprintf("A client got no response within %v", r.o.Timeout)
+	if admittedAt(first).IsZero() { // no limit holds a client that has had a response
+		if t.Control != nil {
+			e.heldBy, e.heldListener = t.Control.Holds(ctx)
+			e.control = t.Control.Connections()
 		}
-		if strings.HasSuffix(l.Key, " "+addr) {
-			return l
-		}
-		if found == nil && (l.Key == name || strings.HasSuffix(l.Key, " default")) {
-			found = l
-		}
+		c = e.waited(first)
 	}
-	return found
-}
-
-// waiting explains connections that got no answer.
-func (r *run) waiting(ctx context.Context, v *Verdict, first *Failure) {
-	l, certain := r.holding(ctx)
-	if l == nil {
-		l, certain = r.reached(ctx, v.Connections)
-	}
-	if l != nil && l.rate() {
-		r.heldForRate(v, l)
-		v.Certain = certain
-		return
-	}
-	if l != nil {
-		v.Kind, v.Limit, v.Certain = EndLimit, l, certain
-		likely := ""
-		if !certain {
-			likely = "most likely "
-		}
-		v.Text = fmt.Sprintf("limit reached at %s connections%s, which is %s%s. The next one waits", number(v.Connections), r.own(), likely, l)
-		return
-	}
-	if text := r.outOfFiles(); text != "" {
+	if text := r.outOfFiles(); text != "" && len(c.reached) == 0 {
 		v.Kind, v.Certain, v.Text = EndFiles, true, fmt.Sprintf("%s at %s connections: the next one waits", text, number(v.Connections))
 		return
 	}
-	if l := r.rateLimit(); l != nil {
-		r.heldForRate(v, l)
-		return
+	s := r.lastStep()
+	busy := s != nil && s.CPU != nil && s.CPU.TargetCores > 0 && s.CPU.BusyCores > busyShare*float64(s.CPU.Processors)
+	if len(c.possible) > 0 {
+		c.possible = append(c.possible, Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded; try a longer --timeout"})
 	}
-	waited := r.late(v.Connections)
-	if s := r.lastStep(); s != nil && s.CPU != nil && s.CPU.TargetCores > 0 && s.CPU.BusyCores > busyShare*float64(s.CPU.Processors) {
-		v.Kind, v.Side = EndSlow, "both"
-		v.Text = waited + ": " + s.Bottleneck
-		return
+	late := fmt.Sprintf("no response within %v at %s connections, at the step %q", r.o.Timeout, number(v.Connections), first.Phase)
+	switch {
+	case v.attribute(c, seen):
+	case busy:
+		v.Kind, v.Side, v.Text = EndSlow, "both", late+": "+s.Bottleneck
+	case first.Phase == fleet.Connecting:
+		v.Text = late + ": the accept queue is full, or packets are dropped on the way"
+	default:
+		v.Text = late + ": no limit of the target explains it"
 	}
-	if first.Phase == fleet.Connecting {
-		v.Text = waited + ", not even to the SYN: its accept queue is full, or packets are dropped on the way"
-		return
-	}
-	v.Text = waited + ": connected, then silence, as at a limit on connections"
-	if !r.asked {
-		v.Text += "; the target's limits could not be read"
-	} else {
-		v.Text += "; none of the limits that could be read explains it"
-	}
-}
-
-func (r *run) heldForRate(v *Verdict, l *LimitValue) {
-	v.Kind, v.Limit = EndLimit, l
-	v.Text = r.late(v.Connections) + ": held for a rate, " + l.String() + ". With a --rate below it, or a longer --timeout, more come up"
-}
-
-func (r *run) late(connections int) string {
-	return fmt.Sprintf("no first response within %v at %s connections", r.o.Timeout, number(connections))
-}
-
-// holding is the limit that a target itself names.
-func (r *run) holding(ctx context.Context) (*LimitValue, bool) {
-	for i := range r.o.Targets {
-		t := &r.o.Targets[i]
-		if t.Control == nil {
-			continue
-		}
-		name, listener := t.Control.Holds(ctx)
-		for k := range r.result.Limits {
-			l := &r.result.Limits[k]
-			if l.Name == name && strings.EqualFold(l.Listener, listener) && (l.Target == "" || l.Target == t.Name) {
-				return l, true
-			}
-		}
-	}
-	return nil, false
-}
-
-// rateLimit is a limit on how many come a second, the lowest one.
-func (r *run) rateLimit() *LimitValue {
-	var lowest *LimitValue
-	for i := range r.result.Limits {
-		if l := &r.result.Limits[i]; l.Name == CreationRate && (lowest == nil || l.Value < lowest.Value) {
-			lowest = l
-		}
-	}
-	return lowest
-}
-
-// reached is the limit that connections have come to. Other connections may count too, so the nearest one above is meant, and
-// it is certain where what is left of it is no more than those that are known of and a few.
-func (r *run) reached(ctx context.Context, connections int) (nearest *LimitValue, certain bool) {
-	if ctx.Err() != nil {
-		return nil, false
-	}
-	left := 0.0
-	for i := range r.result.Limits {
-		l := &r.result.Limits[i]
-		if l.Name != MaxConnections && l.Name != MaxSSLConnections {
-			continue
-		}
-		here := float64(connections) / float64(len(r.o.Targets))
-		if d := l.Value - here; d >= 0 && (nearest == nil || d < left) {
-			nearest, left = l, d
-		}
-	}
-	if nearest == nil {
-		return nil, false
-	}
-	const others, share = 8, 0.02
-	own := 0
-	if len(r.o.Targets) > 0 && r.o.Targets[0].Control != nil {
-		own = r.o.Targets[0].Control.Connections()
-	}
-	near := float64(own+others) + share*nearest.Value
-	if left > near {
-		return nil, false
-	}
-	return nearest, left <= float64(own)
 }
 
 // outOfFiles tells of a target that has no files left.

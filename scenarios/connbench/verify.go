@@ -49,7 +49,11 @@ func (d Dial) handshake(ctx context.Context, network, address, name string, conf
 
 // Verify connects to name (host:port) once, at addr, and returns the certificate that was verified as PEM. config is a client's own.
 func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (pin string, err error) {
-	c, err := d.handshake(ctx, "tcp", addr.String(), name, config)
+	var c *tls.Conn
+	err = retryClosed(ctx, func() (err error) {
+		c, err = d.handshake(ctx, "tcp", addr.String(), name, config)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}

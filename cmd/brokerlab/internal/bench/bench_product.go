@@ -168,6 +168,7 @@ func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, 
 	if err != nil {
 		return nil, err
 	}
+	topo.TLS.KeyType = o.tls.keyType
 	progress := cli.NewProgress(env.Stderr)
 	defer progress.Stop()
 	say := func(line string) { progress.Set(p.Title() + ": " + line) }
@@ -175,7 +176,7 @@ func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, 
 	defer cancel()
 	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say})
 	if err != nil {
-		return nil, err
+		return nil, interrupted(ctx, err)
 	}
 	defer func() {
 		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), downTime)

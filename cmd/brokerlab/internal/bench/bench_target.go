@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,6 +37,7 @@ type benchTarget struct {
 	listener string
 	user     string
 	subnets  []string
+	tls      benchTLS
 }
 
 func (o *benchTarget) flags(c *cobra.Command) {
@@ -54,6 +54,7 @@ func (o *benchTarget) flags(c *cobra.Command) {
 	f.StringVar(&o.user, "user", "", "the lab's `user` to connect as; the first by default")
 	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from; all by default")
 	f.Lookup("subnet").DefValue = ""
+	o.tls.flags(c)
 }
 
 func (o *benchTarget) given() bool { return o.Servers != "" || o.lab != "" }
@@ -70,11 +71,22 @@ func (o *benchTarget) open(ctx context.Context, env cli.Env, most int, yes bool)
 	default:
 		err = o.openServers(ctx, env, t, most, yes)
 	}
+	if err == nil {
+		err = o.tls.apply(t)
+	}
 	if err != nil {
 		t.release()
-		return nil, nil, err
+		return nil, nil, interrupted(ctx, err)
 	}
 	return t.options, t.release, nil
+}
+
+// interrupted replaces an error that an interrupt caused.
+func interrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return connbench.ErrInterrupted
+	}
+	return err
 }
 
 // target is what will be loaded.
@@ -216,7 +228,6 @@ func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbe
 		kgo.SoftwareNameAndVersion(cli.SoftwareName, cli.SoftwareVersion),
 		kgo.RequestRetries(2),
 		kgo.BrokerMaxReadBytes(cli.LongestAnswer),
-		kgo.ConnIdleTimeout(15 * time.Minute), // at a limit it would not come in again
 		admin.Versions(protocol.DefaultKeys()),
 	}
 	dial := t.dial
@@ -230,7 +241,7 @@ func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbe
 	}
 	t.clients = append(t.clients, cl)
 	control := &connbench.Cluster{
-		Client: cl, Admin: admin.New(cl), Name: one.Name, Addr: one.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
+		Client: cl, CloseClient: true, Name: one.Name, Addr: one.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
 	}
 	one.Control = control
 	o.Targets = append(o.Targets, one)

@@ -1,0 +1,180 @@
+package connbench
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// known is what a run has read of one target.
+type known struct {
+	limits *Limits     // nil: its configs could not be read
+	quotas bool        // the rates of addresses were read too
+	setup  []time.Time // when the run's probe and control connected; they count towards rates
+}
+
+// complete tells whether all limits that can make a client wait were read.
+func (k *known) complete() bool { return k.limits != nil && k.limits.Listener != "" }
+
+// set are the limits of these names that are set.
+func (k *known) set(names ...string) []*LimitValue {
+	if k.limits == nil {
+		return nil
+	}
+	var all []*LimitValue
+	for i := range k.limits.Apply {
+		if l := &k.limits.Apply[i]; slices.Contains(names, l.Name) {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+// ofAddress is the per-address limit of a name that applies to addr: its own, or else the default; nil: none.
+func (k *known) ofAddress(name string, addr netip.Addr) *LimitValue {
+	var found *LimitValue
+	for _, l := range k.set(name) {
+		if l.ownerAddr() == addr {
+			return l
+		}
+		if l.owner() == "" {
+			found = l
+		}
+	}
+	return found
+}
+
+// evidence is what a verdict about one target rests on. It is judged by counts and by Kafka's rule for rates, never by how long a
+// failure took: that depends on the network and the machine's load.
+type evidence struct {
+	*known
+
+	records []fleet.Record // of all of the run's clients of this target
+	control int            // connections that the control has open
+	// heldBy and heldListener are the limit that the target says the next connection waits for, see [Control.Holds].
+	heldBy, heldListener string
+}
+
+func (r *run) evidence(t *Target, records []fleet.Record) *evidence {
+	others := func(rec fleet.Record) bool { return rec.Group != t.Name }
+	return &evidence{known: r.known[t.Name], records: slices.DeleteFunc(slices.Clone(records), others)}
+}
+
+func (e *evidence) count(match func(*fleet.Record) bool) int {
+	n := 0
+	for i := range e.records {
+		if match(&e.records[i]) {
+			n++
+		}
+	}
+	return n
+}
+
+// admittedAt is when a client first heard from the target, which shows that it had a slot; zero: never.
+func admittedAt(rec *fleet.Record) time.Time {
+	switch {
+	case rec.TLS > 0:
+		return rec.Started.Add(rec.TLS)
+	case rec.First > 0:
+		return rec.Started.Add(rec.First)
+	}
+	return time.Time{}
+}
+
+// causes are the limits that can explain what a client saw.
+type causes struct {
+	reached  []Candidate // the evidence shows that they were reached
+	possible []Candidate // it does not rule them out
+}
+
+func candidate(l *LimitValue, format string, args ...any) Candidate {
+	return Candidate{Name: l.Name, Limit: l, Why: fmt.Sprintf(format, args...)}
+}
+
+func (c *causes) unread(names ...string) {
+	for _, name := range names {
+		c.possible = append(c.possible, Candidate{Name: name, Why: "could not be read"})
+	}
+}
+
+// closed finds the causes of a connection that the target closed without a response. Only per-address limits do that.
+func (e *evidence) closed(first *fleet.Record) causes {
+	var c causes
+	addr := first.Local.Addr()
+	earlier := func(rec *fleet.Record) bool { return rec.Local.Addr() == addr && rec.Started.Before(first.Ended) }
+	open := e.count(func(rec *fleet.Record) bool { return earlier(rec) && rec.Outcome == fleet.Up })
+	if l := e.ofAddress(MaxPerIP, addr); l != nil && float64(open) == l.Value {
+		return causes{reached: []Candidate{candidate(l, "that address has %s connections", number(open))}}
+	} else if l != nil {
+		c.possible = append(c.possible, candidate(l, "this run has %s connections from that address; other clients or NAT may add to them", number(open)))
+	}
+	for _, l := range e.set(MaxPerIP, IPCreationRate) {
+		if l.owner() != "" && !l.ownerAddr().IsValid() {
+			c.possible = append(c.possible, candidate(l, "the broker may resolve that name to the client's address"))
+		}
+	}
+	if l := e.ofAddress(IPCreationRate, addr); l != nil {
+		w := e.limits.Windows
+		since := first.Started.Add(-time.Duration(w.Samples+1) * w.Size)
+		recent := e.count(func(rec *fleet.Record) bool { return earlier(rec) && admittedAt(rec).After(since) })
+		// The connections that prepared the run, with the one that verified the certificate, may have come from this address.
+		if float64(recent+len(e.setup)+1) >= w.burst(l.Value) {
+			c.reached = append(c.reached, candidate(l, "that address had opened %s connections within the quota windows", number(recent)))
+		} else {
+			c.possible = append(c.possible, candidate(l, "this run opened only %s connections from that address; other clients may add to them", number(recent)))
+		}
+	}
+	if e.limits == nil {
+		c.unread(MaxPerIP)
+	}
+	if !e.quotas {
+		c.unread(IPCreationRate)
+	}
+	return c
+}
+
+// waited finds the causes of a connection that got no response in time.
+func (e *evidence) waited(first *fleet.Record) causes {
+	var c causes
+	open := e.control + e.count(func(rec *fleet.Record) bool { return rec.Outcome == fleet.Up })
+	for _, l := range e.set(MaxConnections, MaxSSLConnections) {
+		switch {
+		case float64(open) == l.Value:
+			c.reached = append(c.reached, candidate(l, "this run holds all of its slots"))
+		case float64(open) < l.Value:
+			c.possible = append(c.possible, candidate(l, "this run holds %s of its slots; other clients may hold the rest", number(open)))
+		}
+	}
+	// A rate that is exceeded delays a connection even when no slot is free, so it does not override a full limit.
+	if named := e.named(); named != nil && (len(c.reached) == 0 || !named.rate()) {
+		return causes{reached: []Candidate{candidate(named, "the broker reports that it waits for this limit")}}
+	}
+	if len(c.reached) == 0 {
+		const mostOfTheWait = 0.5
+		c.reached = e.rates(span{first.Started, first.Ended}, mostOfTheWait)
+	}
+	for _, l := range e.set(CreationRate) {
+		c.possible = append(c.possible, candidate(l, "this run alone did not exceed it for long enough; other clients may add to it"))
+	}
+	if !e.complete() {
+		c.unread(MaxConnections, CreationRate)
+	}
+	if e.limits == nil && first.Protocol.TLS() {
+		c.unread(MaxSSLConnections)
+	}
+	return c
+}
+
+// named is the limit that the target itself names; nil: none.
+func (e *evidence) named() *LimitValue {
+	for _, l := range e.set(e.heldBy) {
+		if strings.EqualFold(l.Listener, e.heldListener) {
+			return l
+		}
+	}
+	return nil
+}
