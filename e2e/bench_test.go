@@ -17,7 +17,17 @@ import (
 type benched struct {
 	Target  struct{ Product string }
 	Steps   []struct{ Connections int }
-	Verdict struct{ Kind string }
+	Verdict struct {
+		Kind, Text  string
+		Connections int
+		Limit       struct{ Key string }
+	}
+	TLS struct {
+		Handshakes []struct {
+			KeyType, KeyExchange string
+			Count, Resumed       int
+		}
+	}
 }
 
 func readBench(t *testing.T, file string) benched {
