@@ -156,16 +156,21 @@ func (c *Cluster) requestor() kmsg.Requestor {
 
 // List requests KIP-1329's list. Only brokers with brokerlab's own requests are asked: Apache Kafka gave the key to another API.
 func (c *Cluster) List(ctx context.Context) (int, error) {
+	rows, err := c.list(ctx)
+	return len(rows), err
+}
+
+func (c *Cluster) list(ctx context.Context) ([]protocol.ListClientConnectionsResponseConnection, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if !c.offersList(ctx) {
-		return 0, ErrNoList
+		return nil, ErrNoList
 	}
 	resp, err := protocol.NewPtrListClientConnectionsRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	return len(resp.Connections), kerr.ErrorForCode(resp.ErrorCode)
+	return resp.Connections, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // Holds asks brokers that have brokerlab's own request for limits.
@@ -221,11 +226,16 @@ func (c *Cluster) offers(ctx context.Context, key int16) bool {
 	return slices.Contains(c.keys, key)
 }
 
+// brokersRequest is a Metadata request for the brokers and no topic.
+func brokersRequest() *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Version, req.Topics = 9, []kmsg.MetadataRequestTopic{} // null would be all topics
+	return req
+}
+
 // node is the id of the broker that the target is: the one that is advertised so, or the only one.
 func (c *Cluster) node(ctx context.Context) (int32, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none; null would be all
-	resp, err := req.RequestWith(ctx, c.requestor())
+	resp, err := brokersRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
 		return 0, fmt.Errorf("find out which broker %s is: %w", c.Name, err)
 	}

@@ -85,10 +85,8 @@ func retryClosed(ctx context.Context, try func() error) error {
 // probe makes one connection, because what is wrong with the first is wrong with all.
 func (r *run) probe(ctx context.Context, t *Target) error {
 	// A SASL listener responds to ApiVersions before authentication, so only another request shows that a client is admitted.
-	metadata := kmsg.NewPtrMetadataRequest()
-	metadata.Version, metadata.Topics = 9, []kmsg.MetadataRequestTopic{}
 	var unserved error
-	err := r.once(ctx, t, func(f *fleet.Fleet) { _, unserved = f.Call(ctx, 0, metadata) })
+	err := r.once(ctx, t, func(f *fleet.Fleet) { _, unserved = f.Call(ctx, 0, brokersRequest()) })
 	client, _ := errors.AsType[*fleet.ClientError](err)
 	switch {
 	case client != nil && client.Detail == fleet.SpeaksTLSText:

@@ -41,7 +41,6 @@ type run struct {
 	windows  Windows
 	turn     int           // clients spread so far
 	used     map[route]int // addresses taken so far
-	spans    []span        // when each of the result's steps was connecting
 	lastCall time.Duration // how long the last control request over a measured connection took
 	short    string        // why the clients' side cannot hold the next step
 	inside   *inside
@@ -132,8 +131,13 @@ func (r *run) measure(ctx context.Context) error {
 	if err := r.ramp(ctx); err != nil && ctx.Err() == nil {
 		return err
 	}
-	r.total(ctx)
-	r.conclude(ctx)
+	records, err := r.records()
+	if err != nil {
+		r.unknown("what the clients saw in all steps: " + err.Error())
+	} else {
+		r.total(ctx, records)
+	}
+	r.conclude(ctx, records)
 	if r.o.AtLimit && ctx.Err() == nil {
 		r.atLimit(ctx)
 	}
@@ -284,7 +288,6 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	r.mu.Lock()
 	r.result.Steps = append(r.result.Steps, s)
 	r.mu.Unlock()
-	r.spans = append(r.spans, span{clock.at, spent.at})
 	late := r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds()
 	return s.Failed == 0 && s.Connections >= want && !late, nil
 }

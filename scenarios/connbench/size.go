@@ -216,7 +216,11 @@ func (s *sizing) open(ctx context.Context, kind string, change func(*fleet.Group
 		return err
 	}
 	if p := s.progress(); p.Up < s.o.Connections {
-		v := s.ended(ctx, s.records(), start)
+		records, err := s.records()
+		if err != nil {
+			return err
+		}
+		v := s.ended(ctx, records, start)
 		return fmt.Errorf("measure %s connections each: %s", number(s.o.Connections), v.Text)
 	}
 	return nil

@@ -24,8 +24,8 @@ func (r *run) markRates(records []fleet.Record) causes {
 	var c causes
 	for k := range r.o.Targets {
 		e := r.evidence(&r.o.Targets[k], records)
-		for i, during := range r.spans {
-			if held := e.rates(during, noticeable); len(held) > 0 {
+		for i := range r.result.Steps {
+			if held := e.rates(span{r.batches[i].begin, r.batches[i].end}, noticeable); len(held) > 0 {
 				c.reached = held
 				r.result.Steps[i].Bottleneck = "the creation rate " + held[0].Limit.String()
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -58,12 +58,7 @@ type batch struct {
 }
 
 // total sums up the records of all clients. It is called once, when the ramp has ended.
-func (r *run) total(ctx context.Context) {
-	records, err := r.workers.Records()
-	if err != nil {
-		r.unknown("totals of all steps: " + err.Error())
-		return
-	}
+func (r *run) total(ctx context.Context, records []fleet.Record) {
 	t := newTotals(records, r.batches, r.o.Rate)
 	if r.inside != nil {
 		t.count(r.inside.fleet.Records())
@@ -103,18 +98,15 @@ func (r *run) listed(ctx context.Context) *int {
 
 // countClients counts the connections in the broker's list that name other client software than c does.
 func (c *Cluster) countClients(ctx context.Context) (node int32, n int, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	if !c.offersList(ctx) {
-		return 0, 0, ErrNoList
-	}
-	node, err := c.node(ctx)
+	rows, err := c.list(ctx)
 	if err != nil {
 		return 0, 0, err
 	}
-	rows, err := c.Admin.ListClientConnections(ctx, admin.ListFilter{Nodes: []int32{node}})
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	node, err = c.node(ctx)
 	own, _ := c.Client.OptValue(kgo.SoftwareNameAndVersion).(string)
-	rows = slices.DeleteFunc(rows, func(row admin.ClientConnection) bool { return row.SoftwareName == own })
+	rows = slices.DeleteFunc(rows, func(row protocol.ListClientConnectionsResponseConnection) bool { return row.SoftwareName == own })
 	return node, len(rows), err
 }
 

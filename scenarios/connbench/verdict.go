@@ -80,18 +80,13 @@ func failures(records []fleet.Record) []Failure {
 }
 
 // conclude writes the verdict.
-func (r *run) conclude(ctx context.Context) {
+func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	v := &r.result.Verdict
 	s := r.lastStep()
 	up := r.up()
 	if ctx.Err() != nil {
 		*v = Verdict{Kind: EndInterrupted, Connections: up, Side: "none", Certain: true, Text: fmt.Sprintf("interrupted at %s connections", number(up))}
 		return
-	}
-	failed := s != nil && (s.Failed > 0 || s.Connections < s.Want)
-	var records []fleet.Record
-	if failed || r.rateLimit() != nil {
-		records = r.records()
 	}
 	rates := r.markRates(records)
 	switch {
@@ -102,8 +97,8 @@ func (r *run) conclude(ctx context.Context) {
 		}
 	case s == nil:
 		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was made"}
-	case failed:
-		*v = r.ended(ctx, records, r.spans[len(r.spans)-1].from)
+	case s.Failed > 0 || s.Connections < s.Want:
+		*v = r.ended(ctx, records, r.batches[len(r.batches)-1].begin)
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
 		*v = Verdict{
 			Kind: EndLatency, Connections: up, Side: sideOf(s), Certain: true,
@@ -139,15 +134,12 @@ func (r *run) allUp(up int, last *Step) Verdict {
 }
 
 // records are those of all clients of the run, with the warm-up.
-func (r *run) records() []fleet.Record {
+func (r *run) records() ([]fleet.Record, error) {
 	records, err := r.workers.Records()
-	if err != nil {
-		r.unknown("what the clients saw: " + err.Error())
-	}
 	if r.inside != nil {
 		records = append(records, r.inside.fleet.Records()...)
 	}
-	return records
+	return records, err
 }
 
 // ended explains why clients failed since a time. The first failure decides: later ones may only be its consequence.
