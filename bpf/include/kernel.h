@@ -17,6 +17,8 @@
 #define SOL_TCP	    6
 #define IPPROTO_TCP 6
 
+#define SOCK_BINDADDR_LOCK 4 /* in sk_userlocks: bind() named an address */
+
 // Newer than the 6.1 headers of Debian 12.
 #ifndef TCP_BPF_SOCK_OPS_CB_FLAGS
 #define TCP_BPF_SOCK_OPS_CB_FLAGS 1008
@@ -60,12 +62,18 @@ struct sock_common {
 
 struct sock {
 	struct sock_common __sk_common;
+	__u8 sk_userlocks : 4; /* a whole byte in newer kernels */
+	__u32 sk_max_ack_backlog;
 };
 
 struct tcp_sock {
 	__u64 bytes_received;
 	__u64 bytes_acked;
 	__u64 bytes_sent;
+	__u64 bytes_retrans;
+	__u32 snd_una;
+	__u32 snd_nxt;
+	__u32 write_seq;
 	__u32 srtt_us;
 	__u8 bpf_sock_ops_cb_flags;
 };

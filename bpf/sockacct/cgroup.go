@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -14,7 +15,8 @@ import (
 var ErrNoCgroup2 = errors.New("no cgroup2 hierarchy is mounted: mount one with `mount -t cgroup2 none /sys/fs/cgroup`")
 
 // Cgroup2 returns the directory where the root of the cgroup2 hierarchy is mounted, wherever that is: beside the older
-// hierarchies it is often not /sys/fs/cgroup.
+// hierarchies it is often not /sys/fs/cgroup. Where only parts of the hierarchy are mounted, as in a container, it returns the
+// top of the cgroup namespace, or else the first part; [IsRootCgroup] tells these from the root.
 func Cgroup2() (string, error) {
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {
@@ -27,10 +29,10 @@ func Cgroup2() (string, error) {
 		if !ok || !isCgroup2(dir) {
 			continue
 		}
-		if root == "/" {
+		if IsRootCgroup(dir) {
 			return dir, nil
 		}
-		if found == "" {
+		if found == "" || root == "/" {
 			found = dir // a part of the hierarchy is better than none
 		}
 	}
@@ -38,6 +40,13 @@ func Cgroup2() (string, error) {
 		return "", ErrNoCgroup2
 	}
 	return found, nil
+}
+
+// IsRootCgroup reports whether dir is the root of the whole cgroup2 hierarchy. The top of a cgroup namespace is mounted as "/"
+// too, but has the files that only other cgroups have.
+func IsRootCgroup(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "cgroup.events"))
+	return errors.Is(err, os.ErrNotExist) && isCgroup2(dir)
 }
 
 // cgroup2Mount reads a line of mountinfo: where a cgroup2 is mounted, and which of its directories.

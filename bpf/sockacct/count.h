@@ -108,8 +108,7 @@ static __always_inline void restart_marks(struct gauge *g)
 static __always_inline void source_key_of(struct source_key *key, const struct conn *c, __u8 bank)
 {
 	__builtin_memset(key, 0, sizeof(*key));
-	key->netns = c->netns;
-	key->port = c->local_port;
+	port_key_of(&key->port, c);
 	key->bank = bank;
 	__builtin_memcpy(key->addr, c->remote, ADDR_LEN);
 }
@@ -155,8 +154,10 @@ static __always_inline void source_sub(const struct conn *c)
 		add(n, -1);
 }
 
-static __always_inline void describe(struct conn *c, const struct sock_common *skc)
+static __always_inline void describe(struct conn *c, const struct tcp_sock *tp)
 {
+	const struct sock_common *skc = (const struct sock_common *)tp;
+	listener_of(c->listener, tp);
 	c->netns = skc->skc_net.net->net_cookie;
 	c->local_port = skc->skc_num;
 	c->remote_port = bpf_ntohs(skc->skc_dport);
@@ -182,7 +183,7 @@ static __always_inline void count_opened(struct conn *c, struct port_count *port
 static __always_inline void count_verdict(struct conn *c, __u8 verdict)
 {
 	__u32 was = step(&c->phase, PHASE_COUNTED, PHASE_VERDICT, 0, verdict);
-	struct port_count *port = was ? watched(c->netns, c->local_port) : 0;
+	struct port_count *port = was ? counts_of(c) : 0;
 	if (!port)
 		return;
 	add(&port->undecided, -1);
@@ -220,7 +221,7 @@ static __always_inline void count_unserved(struct port_count *port, __u32 phase)
 static __always_inline void count_over(struct conn *c)
 {
 	__u32 was = step(&c->phase, PHASE_COUNTED, PHASE_OVER, PHASE_SERVED, PHASE_OVER);
-	struct port_count *port = was ? watched(c->netns, c->local_port) : 0;
+	struct port_count *port = was ? counts_of(c) : 0;
 	if (!port)
 		return;
 	add(&port->closing, 1);
@@ -235,7 +236,7 @@ static __always_inline void count_closed(struct conn *c, const struct tcp_sock *
 	if (!(was & PHASE_COUNTED))
 		return;
 	source_sub(c);
-	struct port_count *port = watched(c->netns, c->local_port);
+	struct port_count *port = counts_of(c);
 	if (!port)
 		return;
 	count_unserved(port, was);

@@ -220,8 +220,8 @@ func TestIPv4ClientsOfADualStackSocketAreShownAsIPv4(t *testing.T) {
 	}
 	slices.SortFunc(sources, func(a, b Source) int { return a.Addr.Compare(b.Addr) })
 	want := []Source{
-		{s.cookie, port, netip.MustParseAddr("127.0.0.1"), 5},
-		{s.cookie, port, netip.IPv6Loopback(), 5},
+		{Netns: s.cookie, Port: port, Addr: netip.MustParseAddr("127.0.0.1"), Count: 5},
+		{Netns: s.cookie, Port: port, Addr: netip.IPv6Loopback(), Count: 5},
 	}
 	if !slices.Equal(sources, want) {
 		t.Errorf("Sources() = %v, want %v", sources, want)

@@ -18,7 +18,7 @@ import (
 
 const batch = 1024 // keys read in one system call
 
-// Ports returns the counts of all watched ports, in no order.
+// Ports returns the counts of all watched ports and listeners, in no order.
 func (c *Counter) Ports() ([]Port, error) {
 	var ports []Port
 	err := walk(c.maps.Ports, func(key sockacctPortKey, count sockacctPortCount) {
@@ -30,16 +30,21 @@ func (c *Counter) Ports() ([]Port, error) {
 	return ports, nil
 }
 
-// Port returns the counts of one port, or [ErrNotWatched].
+// Port is [Counter.Listener] for a whole port.
 func (c *Counter) Port(netns uint64, number uint16) (Port, error) {
-	key := sockacctPortKey{Netns: netns, Port: number}
+	return c.Listener(Listener{Netns: netns, Port: number})
+}
+
+// Listener returns the counts of one listener, or [ErrNotWatched].
+func (c *Counter) Listener(l Listener) (Port, error) {
+	key := l.key()
 	var count sockacctPortCount
 	err := c.maps.Ports.Lookup(key, &count)
 	if errors.Is(err, ebpf.ErrKeyNotExist) {
 		err = ErrNotWatched
 	}
 	if err != nil {
-		return Port{}, fmt.Errorf("read port %d: %w", number, err)
+		return Port{}, fmt.Errorf("read port %d: %w", l.Port, err)
 	}
 	return port(key, count), nil
 }
@@ -55,7 +60,7 @@ func (c *Counter) Group(id uint32) (Gauge, error) {
 
 func port(key sockacctPortKey, c sockacctPortCount) Port {
 	return Port{
-		Netns: key.Netns, Port: key.Port, Group: c.Group,
+		Netns: key.Netns, Port: key.Port, Group: c.Group, Addr: key.listener().Addr,
 		Established: c.Established,
 		TLS:         c.Tls, Plaintext: c.Plaintext, Undecided: c.Undecided, Unknown: c.Unknown,
 		Closing: c.Closing,
@@ -76,14 +81,13 @@ func gauge(g sockacctGauge) Gauge {
 // Sources returns the client addresses that have connections now, in no order.
 func (c *Counter) Sources() ([]Source, error) {
 	type client struct {
-		netns uint64
-		port  uint16
-		addr  [16]byte
+		of   Listener
+		addr [16]byte
 	}
 	counts := map[client]int64{}
 	err := walk(c.maps.Sources, func(key sockacctSourceKey, n int64) {
 		if n > 0 { // an entry at zero waits for Sweep, a negative one is being deleted
-			counts[client{key.Netns, key.Port, key.Addr}] += n
+			counts[client{key.Port.listener(), key.Addr}] += n
 		}
 	})
 	if err != nil {
@@ -91,7 +95,9 @@ func (c *Counter) Sources() ([]Source, error) {
 	}
 	sources := make([]Source, 0, len(counts))
 	for k, n := range counts {
-		sources = append(sources, Source{Netns: k.netns, Port: k.port, Addr: netip.AddrFrom16(k.addr).Unmap(), Count: n})
+		sources = append(sources, Source{
+			Netns: k.of.Netns, Port: k.of.Port, Listener: k.of.Addr, Addr: netip.AddrFrom16(k.addr).Unmap(), Count: n,
+		})
 	}
 	return sources, nil
 }
@@ -215,6 +221,7 @@ func socket(r *sockacctConnRow, boot time.Time) Socket {
 		Since:  boot.Add(time.Duration(c.SinceNs)), Seeded: c.Seeded != 0,
 		Counted: c.Phase&phaseCounted != 0, Verdict: verdict, Served: c.Phase&phaseServed != 0,
 		State: r.State, BytesIn: r.BytesIn, BytesOut: r.BytesOut, RTT: time.Duration(r.RttUs) * time.Microsecond,
+		Listener: netip.AddrFrom16(c.Listener).Unmap(), ByListener: c.ByListener != 0,
 	}
 }
 
@@ -233,6 +240,7 @@ type Drift struct {
 	Port        uint16
 	Established int64
 	Listed      int64
+	Addr        netip.Addr // of the listener; the zero Addr for a whole port
 }
 
 // driftReads is how often a difference must be seen, each time the same beside a count that stood still, before it is one.
@@ -265,10 +273,10 @@ func (c *Counter) differences(netns uint64, within func(func() error) error) (ma
 	if err != nil {
 		return nil, err
 	}
-	listed := map[uint16]int64{}
+	listed := map[Listener]int64{}
 	for i := range sockets {
 		if sockets[i].Counted {
-			listed[sockets[i].Local.Port()]++
+			listed[sockets[i].CountedFor()]++
 		}
 	}
 	different := map[Drift]bool{}
@@ -277,7 +285,8 @@ func (c *Counter) differences(netns uint64, within func(func() error) error) (ma
 		if before.Netns != netns {
 			continue
 		}
-		after, err := c.Port(netns, before.Port)
+		l := Listener{netns, before.Addr, before.Port}
+		after, err := c.Listener(l)
 		if errors.Is(err, ErrNotWatched) {
 			continue
 		}
@@ -285,8 +294,8 @@ func (c *Counter) differences(netns uint64, within func(func() error) error) (ma
 			return nil, err
 		}
 		quiet := before.Opened == after.Opened && before.Closed == after.Closed && before.Seeded == after.Seeded
-		if n := listed[after.Port]; quiet && n != after.Established {
-			different[Drift{netns, after.Port, after.Established, n}] = true
+		if n := listed[l]; quiet && n != after.Established {
+			different[Drift{netns, after.Port, after.Established, n, l.Addr}] = true
 		}
 	}
 	return different, nil

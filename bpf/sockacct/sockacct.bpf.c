@@ -2,8 +2,8 @@
 
 //go:build ignore
 
-// Counts the TCP connections of watched ports, at the server's end, in every network namespace
-// under the cgroup.
+// Counts the TCP connections of watched listeners and ports, at the server's end, in every network
+// namespace under the cgroup.
 //
 //   established  what the kernel calls connected: from the end of the handshake, in the accept
 //                queue too, until CLOSE
@@ -19,20 +19,24 @@
 char LICENSE[] SEC("license") = "Dual BSD/GPL";
 
 static __always_inline void on_established(struct bpf_sock_ops *ctx, struct bpf_sock *sk,
-					   __u16 port, __u32 callbacks)
+					   __u32 callbacks)
 {
-	struct port_count *counts = watched(netns_of(sk), port);
+	struct tcp_sock *tp = bpf_skc_to_tcp_sock(sk);
+	if (!tp)
+		return;
+	struct port_key key;
+	struct port_count *counts = watched(&key, tp);
 	if (!counts)
 		return;
-	struct tcp_sock *tp = bpf_skc_to_tcp_sock(sk);
 	struct conn *c = bpf_sk_storage_get(&conns, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
-	if (!tp || !c || bpf_sock_ops_cb_flags_set(ctx, callbacks | BPF_SOCK_OPS_STATE_CB_FLAG)) {
+	if (!c || bpf_sock_ops_cb_flags_set(ctx, callbacks | BPF_SOCK_OPS_STATE_CB_FLAG)) {
 		lose(LOST_CONN);
 		return;
 	}
 	if (c->phase)
 		return; /* seeded before this hook came to it */
-	describe(c, (struct sock_common *)tp);
+	describe(c, tp);
+	c->by_listener = key.by_listener;
 	c->cookie = bpf_get_socket_cookie(ctx);
 	count_opened(c, counts, take_early_hello(c, ctx));
 }
@@ -48,14 +52,14 @@ int on_state(struct bpf_sock_ops *ctx)
 	/* All loads from ctx come first and stay apart: the verifier refuses what clang makes of
 	 * them across branches. */
 	struct bpf_sock *sk = ctx->sk;
-	__u32 op = ctx->op, callbacks = ctx->bpf_sock_ops_cb_flags, port = ctx->local_port;
+	__u32 op = ctx->op, callbacks = ctx->bpf_sock_ops_cb_flags;
 	__u32 state = ctx->args[1];
-	asm volatile("" : "+r"(op), "+r"(callbacks), "+r"(port), "+r"(state));
+	asm volatile("" : "+r"(op), "+r"(callbacks), "+r"(state));
 
 	if (!sk)
 		return 1;
 	if (op == BPF_SOCK_OPS_PASSIVE_ESTABLISHED_CB) {
-		on_established(ctx, sk, port, callbacks);
+		on_established(ctx, sk, callbacks);
 		return 1;
 	}
 	if (op != BPF_SOCK_OPS_STATE_CB)
@@ -81,9 +85,10 @@ int on_ingress(struct __sk_buff *skb)
 	if (!sk || sk->protocol != IPPROTO_TCP)
 		return 1;
 	if (sk->state == BPF_TCP_LISTEN) {
-		__u64 netns = netns_of(sk);
-		if (watched(netns, sk->src_port))
-			keep_early_hello(skb, netns);
+		struct tcp_sock *tp = bpf_skc_to_tcp_sock(sk);
+		struct port_key key;
+		if (tp && watched(&key, tp))
+			keep_early_hello(skb, key.netns);
 		return 1;
 	}
 	struct conn *c = bpf_sk_storage_get(&conns, sk, 0, 0);
@@ -112,25 +117,43 @@ int on_egress(struct __sk_buff *skb)
 	struct bpf_tcp_sock *tp = bpf_tcp_sock(sk);
 	if (!tp || !tp->data_segs_out)
 		return 1;
-	struct port_count *port = watched(c->netns, c->local_port);
+	struct port_count *port = counts_of(c);
 	if (port)
 		count_served(c, port);
 	return 1;
 }
 
-/* A server's end of a connection of a watched port, or 0. What a tcp iterator meets otherwise:
- * listeners, clients' ends, TIME_WAIT and half-open ones that are no full sockets, and ends that
- * are closed already. */
-static __always_inline struct tcp_sock *watched_sock(struct sock_common *skc)
+/* One end of a connection, or 0. What a tcp iterator meets otherwise: listeners, TIME_WAIT and
+ * half-open ones that are no full sockets, and ends that are closed already. */
+static __always_inline struct tcp_sock *connected(struct sock_common *skc)
 {
 	__u8 state = skc->skc_state;
 	if (state != BPF_TCP_ESTABLISHED && state != BPF_TCP_CLOSE_WAIT &&
 	    state != BPF_TCP_FIN_WAIT1 && state != BPF_TCP_FIN_WAIT2 && state != BPF_TCP_CLOSING &&
 	    state != BPF_TCP_LAST_ACK)
 		return 0;
-	if (!watched(skc->skc_net.net->net_cookie, skc->skc_num))
-		return 0;
 	return bpf_skc_to_tcp_sock(skc);
+}
+
+/* This end of a connection has closed or shut down. */
+static __always_inline int ending(const struct tcp_sock *tp)
+{
+	__u8 state = ((const struct sock_common *)tp)->skc_state;
+	return state != BPF_TCP_ESTABLISHED && state != BPF_TCP_CLOSE_WAIT;
+}
+
+/*
+ * Tells a server's end from an outgoing socket with the same local port. It has inherited its
+ * listener's backlog. After listen(0) that says nothing, but the byte counts do: only a socket that
+ * called connect() has its SYN among the acknowledged bytes.
+ */
+static __always_inline int accepted(const struct tcp_sock *tp)
+{
+	if (((const struct sock *)tp)->sk_max_ack_backlog)
+		return 1;
+	__u32 in_flight = tp->snd_nxt - tp->snd_una;
+	__u32 fin = ending(tp) && tp->snd_nxt == tp->write_seq;
+	return tp->bytes_acked + in_flight == tp->bytes_sent - tp->bytes_retrans + fin;
 }
 
 /* Opened once a network namespace after the hooks are attached. Runs under lock_sock(): whoever
@@ -141,8 +164,12 @@ int seed(struct bpf_iter__tcp *ctx)
 	struct sock_common *skc = ctx->sk_common;
 	if (!skc)
 		return 0;
-	struct tcp_sock *tp = watched_sock(skc);
+	struct tcp_sock *tp = connected(skc);
 	if (!tp)
+		return 0;
+	struct port_key key;
+	struct port_count *port = watched(&key, tp);
+	if (!port || !accepted(tp))
 		return 0;
 	struct conn *c =
 		bpf_sk_storage_get(&conns, (struct sock *)tp, 0, BPF_SK_STORAGE_GET_F_CREATE);
@@ -158,14 +185,12 @@ int seed(struct bpf_iter__tcp *ctx)
 		lose(LOST_CONN);
 		return 0;
 	}
-	describe(c, skc);
+	describe(c, tp);
+	c->by_listener = key.by_listener;
 	c->seeded = 1;
 	c->cookie = bpf_get_socket_cookie((void *)tp);
-	struct port_count *port = watched(c->netns, c->local_port);
-	if (!port)
-		return 0;
 	count_opened(c, port, tp->bytes_received ? UNKNOWN : UNDECIDED);
-	if (skc->skc_state != BPF_TCP_ESTABLISHED && skc->skc_state != BPF_TCP_CLOSE_WAIT)
+	if (ending(tp))
 		count_over(c);
 	else if (tp->bytes_sent)
 		count_served(c, port);
@@ -181,8 +206,9 @@ int list(struct bpf_iter__tcp *ctx)
 	struct sock_common *skc = ctx->sk_common;
 	if (!skc)
 		return 0;
-	struct tcp_sock *tp = watched_sock(skc);
-	if (!tp)
+	struct tcp_sock *tp = connected(skc);
+	struct port_key key;
+	if (!tp || !watched(&key, tp))
 		return 0;
 	struct conn_row row = {
 		.state = skc->skc_state,
@@ -193,9 +219,11 @@ int list(struct bpf_iter__tcp *ctx)
 	struct conn *c = bpf_sk_storage_get(&conns, (struct sock *)tp, 0, 0);
 	if (c && c->phase & PHASE_COUNTED) {
 		row.conn = *c;
-	} else {
-		describe(&row.conn, skc);
+	} else if (accepted(tp)) {
+		describe(&row.conn, tp);
 		row.conn.cookie = bpf_get_socket_cookie((void *)tp);
+	} else {
+		return 0;
 	}
 	bpf_seq_write(ctx->meta->seq, &row, sizeof(row));
 	return 0;
@@ -206,7 +234,8 @@ int list(struct bpf_iter__tcp *ctx)
 SEC("syscall")
 int reset_marks(struct port_key *key)
 {
-	struct port_count *port = watched(key->netns, key->port);
+	struct port_key k = *key;
+	struct port_count *port = bpf_map_lookup_elem(&ports, &k);
 	if (!port)
 		return 1;
 	restart_marks(&port->gauge);

@@ -2,8 +2,9 @@
 // addresses, how many of them speak TLS whatever the port claims, and how many a server has taken up ([Gauge]).
 //
 // A [Counter] is loaded once and attached at the root of the cgroup2 hierarchy, from where its programs see every network
-// namespace. Nothing is counted until a port of a namespace is watched; other sockets of the machine cost a look-up and no
-// memory. What is watched before its server listens is counted from its first connection on; connections that were there
+// namespace. In a container that root may be out of reach: see [Counter.Cgroup]. Nothing is counted until a [Listener] or a
+// whole port of a namespace is watched; other sockets of the machine cost two look-ups and no memory. Outgoing sockets are
+// never counted. What is watched before its server listens is counted from its first connection on; connections that were there
 // before are counted by [Counter.Seed]. Everything ends with [Counter.Close], or with the process: nothing is pinned.
 //
 // It never changes a packet, a socket's behaviour or a namespace, and it never judges: what a count should be is known
@@ -61,6 +62,8 @@ type Counter struct {
 	progs sockacctPrograms
 	links []link.Link
 
+	cgroup string
+
 	seeding, listing error // nil: works; else why it does not
 
 	watching sync.Mutex // user space inserts and deletes keys of ports, groups and sources in turn
@@ -83,7 +86,7 @@ func Load(o Options) (*Counter, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Counter{}
+	c := &Counter{cgroup: o.Cgroup}
 	if err := c.load(spec, o); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -194,15 +197,51 @@ func (c *Counter) Close() error {
 	return errors.Join(errs...)
 }
 
+// Cgroup returns the directory that the programs are attached to. Unless it is the root ([IsRootCgroup]), they miss the
+// connections of listeners that were created outside it, and never see the end of one that [Counter.Seed] counted.
+func (c *Counter) Cgroup() string { return c.cgroup }
+
 // Seeding returns nil where connections can be counted that were there before, else why not.
 func (c *Counter) Seeding() error { return c.seeding }
 
 // Listing returns nil where single connections can be listed, else why not.
 func (c *Counter) Listing() error { return c.listing }
 
-// Watch begins to count port in the network namespace with that cookie (SO_NETNS_COOKIE). Ports with the same group, unless
-// 0, share a [Gauge] as well. A port that is watched already keeps its counts and its group.
+// Listener names the listening sockets that are bound to one address and port in one network namespace. There are several
+// with SO_REUSEPORT, and there may be none yet, or none any more.
+type Listener struct {
+	Netns uint64 // SO_NETNS_COOKIE
+	// Addr is the address given to bind(2), so 0.0.0.0 and :: are two listeners. An IPv4-mapped address is the same as its IPv4
+	// address; a socket bound to ::ffff:0.0.0.0 is only counted with its whole port.
+	// The zero Addr is the whole port: all of its listeners that are not watched by address.
+	Addr netip.Addr
+	Port uint16
+}
+
+func (l Listener) key() sockacctPortKey {
+	key := sockacctPortKey{Netns: l.Netns, Port: l.Port}
+	if l.Addr.IsValid() {
+		key.Listener, key.ByListener = l.Addr.As16(), 1
+	}
+	return key
+}
+
+func (k sockacctPortKey) listener() Listener {
+	l := Listener{Netns: k.Netns, Port: k.Port}
+	if k.ByListener != 0 {
+		l.Addr = netip.AddrFrom16(k.Listener).Unmap()
+	}
+	return l
+}
+
+// Watch is [Counter.WatchListener] for a whole port in the network namespace with that cookie (SO_NETNS_COOKIE).
 func (c *Counter) Watch(netns uint64, port uint16, group uint32) error {
+	return c.WatchListener(Listener{Netns: netns, Port: port}, group)
+}
+
+// WatchListener begins to count the connections of a listener. Listeners with the same group, unless 0, share a [Gauge] as
+// well. One that is watched already keeps its counts and its group.
+func (c *Counter) WatchListener(l Listener, group uint32) error {
 	c.watching.Lock()
 	defer c.watching.Unlock()
 	if group != 0 {
@@ -210,9 +249,8 @@ func (c *Counter) Watch(netns uint64, port uint16, group uint32) error {
 			return fmt.Errorf("make group %d: %w", group, err)
 		}
 	}
-	key := sockacctPortKey{Netns: netns, Port: port}
-	if err := insert(c.maps.Ports, key, sockacctPortCount{Group: group}); err != nil {
-		return fmt.Errorf("watch port %d: %w", port, err)
+	if err := insert(c.maps.Ports, l.key(), sockacctPortCount{Group: group}); err != nil {
+		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
 	return nil
 }
@@ -225,23 +263,28 @@ func insert[K, V any](m *ebpf.Map, key K, value V) error {
 	return err
 }
 
-// Forget ends the counting of a port that has no connections any more; else it returns [ErrBusy], because those that remain
-// would be taken away from a count to which they were never added if the port were watched again.
-// The server must not listen any longer.
+// Forget is [Counter.ForgetListener] for a whole port.
 func (c *Counter) Forget(netns uint64, port uint16) error {
+	return c.ForgetListener(Listener{Netns: netns, Port: port})
+}
+
+// ForgetListener ends the counting of a listener that has no connections any more; else it returns [ErrBusy], because those
+// that remain would be taken away from a count to which they were never added if it were watched again.
+// The server must not listen any longer.
+func (c *Counter) ForgetListener(l Listener) error {
 	c.watching.Lock()
 	defer c.watching.Unlock()
-	p, err := c.Port(netns, port)
+	p, err := c.Listener(l)
 	switch {
 	case errors.Is(err, ErrNotWatched):
 		return nil
 	case err != nil:
 		return err
 	case p.Established != 0:
-		return fmt.Errorf("forget port %d: %w", port, ErrBusy)
+		return fmt.Errorf("forget port %d: %w", l.Port, ErrBusy)
 	}
-	if err := c.maps.Ports.Delete(sockacctPortKey{Netns: netns, Port: port}); err != nil {
-		return fmt.Errorf("forget port %d: %w", port, err)
+	if err := c.maps.Ports.Delete(l.key()); err != nil {
+		return fmt.Errorf("forget port %d: %w", l.Port, err)
 	}
 	return nil
 }
@@ -274,14 +317,19 @@ func (c *Counter) Seed(within func(func() error) error) error {
 	return nil
 }
 
-// ResetMarks starts the high-water marks of a port and of its group anew, from what is served now.
+// ResetMarks is [Counter.ResetListenerMarks] for a whole port.
 func (c *Counter) ResetMarks(netns uint64, port uint16) error {
-	ret, err := c.progs.ResetMarks.Run(&ebpf.RunOptions{Context: sockacctPortKey{Netns: netns, Port: port}})
+	return c.ResetListenerMarks(Listener{Netns: netns, Port: port})
+}
+
+// ResetListenerMarks starts the high-water marks of a listener and of its group anew, from what is served now.
+func (c *Counter) ResetListenerMarks(l Listener) error {
+	ret, err := c.progs.ResetMarks.Run(&ebpf.RunOptions{Context: l.key()})
 	if err != nil {
-		return fmt.Errorf("reset marks of port %d: %w", port, err)
+		return fmt.Errorf("reset marks of port %d: %w", l.Port, err)
 	}
 	if ret != 0 {
-		return fmt.Errorf("reset marks of port %d: %w", port, ErrNotWatched)
+		return fmt.Errorf("reset marks of port %d: %w", l.Port, ErrNotWatched)
 	}
 	return nil
 }
@@ -334,11 +382,12 @@ type Gauge struct {
 	ServedTotal                                 uint64
 }
 
-// Port is what was counted of a watched port. A read is not atomic: beside changes, its parts may differ by those in flight.
+// Port is what was counted of a watched port or listener. A read is not atomic: beside changes, its parts may differ by those in flight.
 type Port struct {
 	Netns uint64
 	Port  uint16
 	Group uint32
+	Addr  netip.Addr // of the listener; the zero Addr for a whole port
 
 	// Established is what the kernel calls connected, in the accept queue too, until CLOSE:
 	// the sum of the four verdicts.
@@ -362,6 +411,8 @@ type Source struct {
 	Port  uint16
 	Addr  netip.Addr // IPv4 as such, on a dual-stack socket too
 	Count int64
+
+	Listener netip.Addr // the address that is watched; the zero Addr for a whole port
 }
 
 // Socket is one counted connection.
@@ -378,4 +429,16 @@ type Socket struct {
 	BytesIn       uint64
 	BytesOut      uint64 // acknowledged by the client
 	RTT           time.Duration
+
+	Listener   netip.Addr // the address that its listener is or was bound to
+	ByListener bool       // it is counted for that listener, not for the whole port
+}
+
+// CountedFor returns the listener or whole port whose counts include the socket, if it is counted.
+func (s *Socket) CountedFor() Listener {
+	l := Listener{Netns: s.Netns, Port: s.Local.Port()}
+	if s.ByListener {
+		l.Addr = s.Listener
+	}
+	return l
 }

@@ -39,12 +39,13 @@ struct conn {
 	__u64 cookie;	/* SO_COOKIE */
 	__u8 remote[ADDR_LEN];
 	__u8 local[ADDR_LEN];
+	__u8 listener[ADDR_LEN]; /* the address that its listener is bound to */
 	__u16 local_port;
 	__u16 remote_port;
 	__u8 hello;	  /* bytes of a ClientHello matched so far */
 	__u8 seeded;	  /* it was there before the programs */
 	__u8 source_bank; /* where sources counts it; SOURCE_BANKS: nowhere */
-	__u8 pad;
+	__u8 by_listener; /* counted for its listener, not for the whole port */
 	__u32 phase;
 	__u32 pad2;
 };
@@ -62,10 +63,13 @@ struct gauge {
 	__u64 served_total;
 };
 
+/* One listener, or a whole port: all of its listeners that have no key of their own. */
 struct port_key {
 	__u64 netns;
+	__u8 listener[ADDR_LEN]; /* zero for a whole port */
 	__u16 port;
-	__u16 pad[3];
+	__u8 by_listener;
+	__u8 pad[5];
 };
 
 struct port_count {
@@ -89,11 +93,10 @@ struct port_count {
 #define SOURCE_GONE  (-(1LL << 62)) /* the entry is being deleted: count elsewhere */
 
 struct source_key {
-	__u64 netns;
-	__u16 port;
-	__u8 bank; /* 0, unless the entry was dying: an address has the sum of its banks */
-	__u8 pad[5];
+	struct port_key port;
 	__u8 addr[ADDR_LEN];
+	__u8 bank; /* 0, unless the entry was dying: an address has the sum of its banks */
+	__u8 pad[7];
 };
 
 struct early_key {
@@ -142,7 +145,7 @@ struct {
 } conns SEC(".maps");
 
 /*
- * ports: the watched set and its counts. A socket of any other port costs one lookup here and
+ * ports: the watched set and its counts. A socket of any other port costs two lookups here and
  * nothing else.
  * Inserted: by user space alone.
  * Deleted: by user space alone, never while a connection of the port is counted.
@@ -216,9 +219,21 @@ static __always_inline void lose(enum loss kind)
 		__sync_fetch_and_add(n, 1);
 }
 
-static __always_inline struct port_count *watched(__u64 netns, __u16 port)
+static __always_inline void port_key_of(struct port_key *key, const struct conn *c)
 {
-	struct port_key key = {.netns = netns, .port = port};
+	__builtin_memset(key, 0, sizeof(*key));
+	key->netns = c->netns;
+	key->port = c->local_port;
+	key->by_listener = c->by_listener;
+	if (key->by_listener)
+		__builtin_memcpy(key->listener, c->listener, ADDR_LEN);
+}
+
+/* The counts that a connection was added to. */
+static __always_inline struct port_count *counts_of(const struct conn *c)
+{
+	struct port_key key;
+	port_key_of(&key, c);
 	return bpf_map_lookup_elem(&ports, &key);
 }
 
@@ -235,9 +250,38 @@ static __always_inline void mapped(__u8 *dst, __u32 addr4)
 	*(__u32 *)(dst + 12) = addr4;
 }
 
-/* From the socket itself: cgroup_skb programs have bpf_get_netns_cookie only from about 6.15 on. */
-static __always_inline __u64 netns_of(struct bpf_sock *sk)
+/*
+ * The address that a socket's listener is bound to. An accepted socket is a copy of its listener:
+ * it keeps the family, and whether bind() named an address. So the answer is the kernel's own
+ * choice of listener, and it still holds after that listener has closed or another has opened.
+ */
+static __always_inline void listener_of(__u8 *addr, const struct tcp_sock *tp)
 {
-	struct sock_common *skc = (struct sock_common *)bpf_skc_to_tcp_sock(sk);
-	return skc ? skc->skc_net.net->net_cookie : 0;
+	const struct sock *sk = (const struct sock *)tp;
+	const struct sock_common *skc = (const struct sock_common *)tp;
+	int specific = BPF_CORE_READ_BITFIELD(sk, sk_userlocks) & SOCK_BINDADDR_LOCK;
+	if (skc->skc_family == AF_INET)
+		mapped(addr, specific ? skc->skc_rcv_saddr : 0);
+	else if (specific)
+		__builtin_memcpy(addr, skc->skc_v6_rcv_saddr.in6_u.u6_addr8, ADDR_LEN);
+	else
+		__builtin_memset(addr, 0, ADDR_LEN);
+}
+
+/* The counts of a socket's listener, else those of its port, else 0; key says which. The namespace
+ * comes from the socket: cgroup_skb programs have bpf_get_netns_cookie only from about 6.15 on. */
+static __always_inline struct port_count *watched(struct port_key *key, const struct tcp_sock *tp)
+{
+	const struct sock_common *skc = (const struct sock_common *)tp;
+	__builtin_memset(key, 0, sizeof(*key));
+	key->netns = skc->skc_net.net->net_cookie;
+	key->port = skc->skc_num;
+	key->by_listener = 1;
+	listener_of(key->listener, tp);
+	struct port_count *counts = bpf_map_lookup_elem(&ports, key);
+	if (counts)
+		return counts;
+	key->by_listener = 0;
+	__builtin_memset(key->listener, 0, ADDR_LEN);
+	return bpf_map_lookup_elem(&ports, key);
 }

@@ -20,12 +20,13 @@ type sockacctConn struct {
 	Cookie     uint64
 	Remote     [16]uint8
 	Local      [16]uint8
+	Listener   [16]uint8
 	LocalPort  uint16
 	RemotePort uint16
 	Hello      uint8
 	Seeded     uint8
 	SourceBank uint8
-	Pad        uint8
+	ByListener uint8
 	Phase      uint32
 	Pad2       uint32
 }
@@ -98,19 +99,20 @@ type sockacctPortCount struct {
 }
 
 type sockacctPortKey struct {
-	_     structs.HostLayout
-	Netns uint64
-	Port  uint16
-	Pad   [3]uint16
+	_          structs.HostLayout
+	Netns      uint64
+	Listener   [16]uint8
+	Port       uint16
+	ByListener uint8
+	Pad        [5]uint8
 }
 
 type sockacctSourceKey struct {
-	_     structs.HostLayout
-	Netns uint64
-	Port  uint16
-	Bank  uint8
-	Pad   [5]uint8
-	Addr  [16]uint8
+	_    structs.HostLayout
+	Port sockacctPortKey
+	Addr [16]uint8
+	Bank uint8
+	Pad  [7]uint8
 }
 
 type sockacctVerdict uint32
