@@ -112,6 +112,9 @@ func New(cfg *Config, opts ...Option) (*Broker, error) {
 
 // open takes everything, in the order in which close gives it back last to first.
 func (b *Broker) open() error {
+	if b.cfg.KernelAccounting == "require" && b.kernel == nil && b.openKernel == nil {
+		return errNoKernelSource
+	}
 	for _, w := range b.cfg.Warnings {
 		b.log.Warn("configuration", slog.String("warning", w))
 	}
@@ -323,14 +326,6 @@ func (b *Broker) listenAll() error {
 	return nil
 }
 
-// watch has the kernel count a port before anyone can connect to it.
-func (b *Broker) watch(port int) error {
-	if b.kernel == nil {
-		return nil
-	}
-	return b.kernel.Watch([]uint16{uint16(port)})
-}
-
 // advertised is where clients of a listener are sent.
 func (b *Broker) advertised(ctx context.Context, l *boundListener) (host string, port int32) {
 	host, port = l.AdvertisedHost, int32(l.AdvertisedPort)
@@ -483,10 +478,10 @@ func (b *Broker) close(deadline context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (b *Broker) listenerNames() map[uint16]string {
-	names := map[uint16]string{}
+func (b *Broker) listenerNames() map[netip.AddrPort]string {
+	names := map[netip.AddrPort]string{}
 	for _, l := range *b.listeners.Load() {
-		names[l.bound.Port()] = l.Name
+		names[kernelAddr(l.bound)] = l.Name
 	}
 	return names
 }

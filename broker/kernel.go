@@ -2,13 +2,15 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"time"
 )
 
 // KernelSource counts the broker's sockets from outside the broker: in the kernel, where
 // nothing that this process believes about its own connections can hide a mistake.
-// A broker asks; whoever runs it decides how it is answered ([WithKernel]).
+// A broker asks; whoever runs it decides how it is answered ([WithKernel]). The package
+// [github.com/brokerlab/brokerlab/kernelcount] has the source that the brokerlab command uses.
 //
 // All methods are safe for concurrent use, and none is called after Close.
 type KernelSource interface {
@@ -22,6 +24,35 @@ type KernelSource interface {
 	Sockets(ctx context.Context, port uint16) ([]KernelSocket, error)
 	// Close stops the counting and frees what it took.
 	Close() error
+}
+
+// KernelListenerSource is a [KernelSource] that tells listeners on one port apart by their
+// addresses. A broker calls its WatchListener in place of Watch.
+type KernelListenerSource interface {
+	KernelSource
+	// WatchListener is Watch for the one listener that is bound to this address and port.
+	WatchListener(bound netip.AddrPort) error
+}
+
+// errNoKernelSource is why a broker with kernel.accounting=require does not start by itself.
+var errNoKernelSource = errors.New("kernel.accounting=require, but nothing counts for this broker: " +
+	"pass kernelcount.Option (github.com/brokerlab/brokerlab/kernelcount) to broker.New")
+
+// watch has the kernel count a listener before anyone can connect to it.
+func (b *Broker) watch(bound netip.AddrPort) error {
+	switch source := b.kernel.(type) {
+	case nil:
+		return nil
+	case KernelListenerSource:
+		return source.WatchListener(kernelAddr(bound))
+	default:
+		return source.Watch([]uint16{bound.Port()})
+	}
+}
+
+// kernelAddr is a listener's address as a [KernelPort] has it.
+func kernelAddr(bound netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(bound.Addr().Unmap().WithZone(""), bound.Port())
 }
 
 // Kernel counting modes, as [KernelReport.Mode] names them.
@@ -44,15 +75,19 @@ type KernelReport struct {
 	Mode      string            `json:"mode"`      // full, sock_diag or off
 	Exactness string            `json:"exactness"` // exact, lower bound or unavailable
 	Why       string            `json:"why"`       // what keeps the numbers from being exact; "" when nothing does
-	Ports     []KernelPort      `json:"ports"`     // in the order of the port numbers
+	Ports     []KernelPort      `json:"ports"`     // in the order of port numbers, then of addresses
 	Group     KernelGauge       `json:"group"`     // all ports together
 	Lost      map[string]uint64 `json:"lost"`      // events that were not counted, by cause; empty when none were lost
 }
 
-// KernelPort is what the kernel counted on one listening port. Counters count from Watch.
+// KernelPort is what the kernel counted for one listener, or for a whole port. Counters count from Watch.
 type KernelPort struct {
 	Port     uint16 `json:"port"`
 	Listener string `json:"listener"` // the broker's name of the port; "" for a port of another program
+	// Address is what the listener is bound to; the zero Addr for a whole port.
+	Address netip.Addr `json:"address,omitzero"`
+	// Listening is how many sockets listen there now.
+	Listening int `json:"listening,omitempty"`
 
 	// Established server sockets now, and what their first payload bytes showed them to be.
 	Established int64 `json:"established"`

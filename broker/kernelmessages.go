@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,7 +15,7 @@ import (
 // kernelMessages puts what a [KernelSource] says into the shape of the messages that ask for it.
 type kernelMessages struct {
 	source KernelSource
-	names  func() map[uint16]string // of the listeners, by port
+	names  func() map[netip.AddrPort]string // of the listeners, by what they are bound to
 }
 
 // Report is the answer to a DescribeKernel.
@@ -46,6 +48,9 @@ func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 				Served: p.Served, ServedMax: p.ServedMax, ServedTLS: p.ServedTLS, ServedTLSMax: p.ServedTLSMax, ServedTotal: p.ServedTotal,
 			},
 		}
+		if p.Address.IsValid() {
+			port.Address = network.JavaAddr(p.Address)
+		}
 		for _, s := range p.Sources {
 			port.Sources = append(port.Sources, protocol.DescribeKernelResponseSource{Address: network.JavaAddr(s.Addr), Count: s.Count})
 		}
@@ -64,16 +69,31 @@ func (k kernelMessages) report(ctx context.Context) (KernelReport, error) {
 		return KernelReport{}, err
 	}
 	names := k.names()
-	r.Ports = slices.DeleteFunc(slices.Clone(r.Ports), func(p KernelPort) bool {
-		_, known := names[p.Port]
-		return !known && p.Established == 0 // of a listener that was removed
-	})
+	ports := make([]KernelPort, 0, len(r.Ports))
 	for i := range r.Ports {
-		if p := &r.Ports[i]; p.Listener == "" {
-			p.Listener = names[p.Port]
+		p := r.Ports[i]
+		name, known := nameOf(names, &p)
+		if !known && p.Established == 0 {
+			continue // of a listener that was removed
+		}
+		p.Listener = cmp.Or(p.Listener, name)
+		if p.Listener == "" && slices.ContainsFunc(ports, func(q KernelPort) bool { return q.Port == p.Port && q.Listener == "" }) {
+			p.Listener = p.Address.String() // metrics need to tell two removed listeners apart
+		}
+		ports = append(ports, p)
+	}
+	r.Ports = ports
+	return r, nil
+}
+
+// nameOf finds the listener that p counts. Of several on a whole port it takes the first by name.
+func nameOf(names map[netip.AddrPort]string, p *KernelPort) (name string, known bool) {
+	for bound, n := range names {
+		if bound.Port() == p.Port && (!p.Address.IsValid() || p.Address == bound.Addr()) && (!known || n < name) {
+			name, known = n, true
 		}
 	}
-	return r, nil
+	return name, known
 }
 
 // Sockets are one port's sockets by cookie.

@@ -140,6 +140,29 @@ func (c *codec) tags(v *kmsg.Tags) {
 	}
 }
 
+// tagsWithString ends a struct whose tagged field 0 is a string. The empty string is left out.
+func (c *codec) tagsWithString(unknown *kmsg.Tags, v *string) {
+	var all, rest kmsg.Tags
+	if !c.reading {
+		unknown.Each(all.Set)
+		if *v != "" {
+			all.Set(0, kbin.AppendCompactString(nil, *v))
+		}
+		c.tags(&all)
+		return
+	}
+	c.tags(&all)
+	*v = ""
+	all.Each(func(key uint32, value []byte) {
+		if key != 0 {
+			rest.Set(key, value)
+		} else if readFrom(value, func(field *codec) { field.string(v) }) != nil {
+			c.fail()
+		}
+	})
+	*unknown = rest
+}
+
 // array walks *v. No element is shorter than atLeast bytes on the wire, which bounds what a claimed count can allocate;
 // null reads as an empty array.
 func array[T any](c *codec, v *[]T, atLeast int, fields func(*T, *codec)) {

@@ -61,7 +61,7 @@ type DescribeKernelResponseGauge struct {
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponsePort is one listening port.
+// DescribeKernelResponsePort is one listener.
 type DescribeKernelResponsePort struct {
 	Port         int32  // that is listened on
 	ListenerName string // "" for a port of another program
@@ -75,6 +75,7 @@ type DescribeKernelResponsePort struct {
 	Overflows    int64  // connections dropped because the accept queue was full
 	Sources      []DescribeKernelResponseSource
 	Broker       *DescribeKernelResponseBroker // nil for a port of another program
+	Address      string                        // that the listener is bound to, as Java prints addresses; "" where only the port is known
 
 	UnknownTags kmsg.Tags
 }
@@ -165,7 +166,7 @@ func (v *DescribeKernelResponsePort) fields(c *codec) {
 	c.int64(&v.Overflows)
 	array(c, &v.Sources, leastKernelSource, (*DescribeKernelResponseSource).fields)
 	nullable(c, &v.Broker, (*DescribeKernelResponseBroker).fields)
-	c.tags(&v.UnknownTags)
+	c.tagsWithString(&v.UnknownTags, &v.Address)
 }
 
 func (v *DescribeKernelResponseSource) fields(c *codec) {

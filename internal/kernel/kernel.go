@@ -24,7 +24,7 @@ type Feature string
 const (
 	BTF        Feature = "btf"        // the kernel describes its own types
 	BPF        Feature = "bpf"        // BPF maps and programs may be made
-	Cgroup2    Feature = "cgroup2"    // a cgroup2 hierarchy is mounted
+	Cgroup2    Feature = "cgroup2"    // the whole cgroup2 hierarchy is mounted
 	Accounting Feature = "accounting" // connections can be counted exactly: all programs load and attach
 	Seeding    Feature = "seeding"    // connections from before can be counted
 	Listing    Feature = "listing"    // counted connections can be listed
@@ -43,7 +43,10 @@ type row struct {
 	need    []capability
 }
 
-const getPrivileges = "run as root, or give the binary its capabilities: setcap cap_bpf,cap_perfmon,cap_net_admin+ep"
+const (
+	getPrivileges = "run as root, or give the binary its capabilities: setcap cap_bpf,cap_perfmon,cap_net_admin+ep"
+	getHierarchy  = "mount its root: mount -t cgroup2 none /sys/fs/cgroup; in a container, use the host's cgroup namespace: --cgroupns=host"
+)
 
 // table has the features in the order in which they depend on each other.
 func table() []row {
@@ -59,12 +62,12 @@ func table() []row {
 		},
 		{BPF, "counting in the kernel", getPrivileges, probeBPF, bpf},
 		{
-			Cgroup2, "seeing the sockets of all network namespaces",
-			"mount it: mount -t cgroup2 none /sys/fs/cgroup", probeCgroup2, nil,
+			Cgroup2, "seeing the sockets of all processes and network namespaces",
+			getHierarchy, probeCgroup2, nil,
 		},
 		{Accounting, "exact counts, TLS told from plaintext, the proof of a limit", getPrivileges, probeAccounting, bpf},
 		{
-			Seeding, "counting connections that were there before the programs (brokers and labs attach before they listen)",
+			Seeding, "exact counts of connections that were there before the programs (brokers and labs attach before they listen)",
 			"run as root on Linux 6.12 or later", probeSeeding, bpf,
 		},
 		{Listing, "single connections with bytes and round-trip times", getPrivileges, probeListing, bpf},
@@ -206,6 +209,9 @@ func Probe(ctx context.Context, off Set) []Status {
 		default:
 			if s.Err = privileged(r.probe(ctx), r.need...); s.Err != nil {
 				s.Get = r.get
+			}
+			if errors.Is(s.Err, ErrPartialHierarchy) {
+				s.Get = getHierarchy
 			}
 		}
 		found = append(found, s)

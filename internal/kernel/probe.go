@@ -42,12 +42,15 @@ func probeBPF(context.Context) error {
 }
 
 func probeCgroup2(context.Context) error {
-	_, err := sockacct.Cgroup2()
-	return err
+	dir, err := sockacct.Cgroup2()
+	if err != nil || sockacct.IsRootCgroup(dir) {
+		return err
+	}
+	return partial(dir)
 }
 
 func probeAccounting(context.Context) error {
-	c, err := sockacct.Load(sockacct.Options{NoSeeding: true, NoListing: true})
+	c, _, err := Load(sockacct.Options{NoSeeding: true, NoListing: true})
 	if err != nil {
 		return err
 	}
@@ -55,7 +58,7 @@ func probeAccounting(context.Context) error {
 }
 
 func probeListing(context.Context) error {
-	c, err := sockacct.Load(sockacct.Options{NoSeeding: true})
+	c, _, err := Load(sockacct.Options{NoSeeding: true})
 	if err != nil {
 		return err
 	}
@@ -64,7 +67,7 @@ func probeListing(context.Context) error {
 
 // probeSeeding seeds a connection of its own: kernels exist that load the program and refuse what it does.
 func probeSeeding(ctx context.Context) error {
-	c, err := sockacct.Load(sockacct.Options{NoListing: true})
+	c, _, err := Load(sockacct.Options{NoListing: true})
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -23,11 +24,11 @@ const callTimeout = 30 * time.Second
 type Client struct {
 	socket string
 
-	mu     sync.Mutex
-	netns  *os.File
-	conn   *net.UnixConn // nil: to be made
-	ports  []uint16
-	closed bool
+	mu      sync.Mutex
+	netns   *os.File
+	conn    *net.UnixConn // nil: to be made
+	watches []request     // to be repeated on a new connection
+	closed  bool
 }
 
 // Dial connects to the owner that serves at the Unix socket, for the network namespace that file is open on (it may be closed
@@ -69,11 +70,12 @@ func (c *Client) connect(ctx context.Context) error {
 	if err = c.hello(); err != nil {
 		return c.broken(err)
 	}
-	if len(c.ports) == 0 {
-		return nil
+	for i := range c.watches {
+		if _, err := c.exchange(&c.watches[i]); err != nil {
+			return err
+		}
 	}
-	_, err = c.exchange(&request{Op: opWatch, Ports: c.ports})
-	return err
+	return nil
 }
 
 func (c *Client) hello() error {
@@ -173,18 +175,23 @@ func (c *Client) call(ctx context.Context, q *request) (*response, error) {
 
 // Watch counts ports from now on, and the connections that they have.
 func (c *Client) Watch(ports []uint16) error {
+	return c.watch(request{Op: opWatch, Ports: slices.Clone(ports)})
+}
+
+// WatchListener counts the listener that is bound to one address and port.
+func (c *Client) WatchListener(bound netip.AddrPort) error {
+	return c.watch(request{Op: opWatch, Address: bound.Addr(), Ports: []uint16{bound.Port()}})
+}
+
+func (c *Client) watch(q request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	if _, err := c.call(ctx, &request{Op: opWatch, Ports: ports}); err != nil {
+	if _, err := c.call(ctx, &q); err != nil {
 		return err
 	}
-	for _, p := range ports {
-		if !slices.Contains(c.ports, p) {
-			c.ports = append(c.ports, p)
-		}
-	}
+	c.watches = append(c.watches, q)
 	return nil
 }
 

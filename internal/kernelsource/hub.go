@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/brokerlab/brokerlab/bpf/sockacct"
 	"github.com/brokerlab/brokerlab/internal/kernel"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
@@ -29,23 +27,19 @@ const (
 type hub struct {
 	counter *sockacct.Counter // nil: the socket table is polled
 	why     string            // there is no counter
+	subtree *kernel.Subtree   // the cgroups that the counter sees; nil: all
 	log     *slog.Logger
 
 	stop chan struct{}
 	done sync.WaitGroup
 
 	mu     sync.Mutex
-	ports  map[portID]*portUse
+	ports  map[sockacct.Listener]*portUse
 	groups uint32 // the last one given out
 	views  map[*view]struct{}
 }
 
-type portID struct {
-	netns uint64
-	port  uint16
-}
-
-// portUse says who watches a port. It outlives its last watcher until the port has no connections any more.
+// portUse says who watches a listener or a whole port. It outlives its last watcher until there are no connections any more.
 type portUse struct {
 	group    uint32
 	watchers int
@@ -60,25 +54,37 @@ func newHub(o Options) (*hub, error) {
 	}
 	h := &hub{
 		log: o.log(), stop: make(chan struct{}),
-		ports: map[portID]*portUse{}, views: map[*view]struct{}{},
+		ports: map[sockacct.Listener]*portUse{}, views: map[*view]struct{}{},
 	}
-	if err := o.Without.Check(kernel.Accounting); err != nil {
+	if err := h.load(o); err != nil {
 		h.why = err.Error()
-	} else {
-		h.counter, err = sockacct.Load(sockacct.Options{
-			NoSeeding: o.Without.Has(kernel.Seeding), NoListing: o.Without.Has(kernel.Listing),
-		})
-		if err != nil {
-			h.counter, h.why = nil, kernel.Explain(kernel.Accounting, err).Error()
-		}
-	}
-	if h.counter == nil {
 		if err := o.Without.Check(kernel.SockDiag); err != nil {
 			return nil, fmt.Errorf("nothing left to count with: %w; %s", err, h.why)
 		}
 	}
 	h.done.Go(h.upkeep)
 	return h, nil
+}
+
+// load gives the hub its counter, or returns why it has none.
+func (h *hub) load(o Options) error {
+	if err := o.Without.Check(kernel.Accounting); err != nil {
+		return err
+	}
+	counter, subtree, err := kernel.Load(sockacct.Options{
+		NoSeeding: o.Without.Has(kernel.Seeding), NoListing: o.Without.Has(kernel.Listing),
+	})
+	if errors.Is(err, kernel.ErrPartialHierarchy) {
+		return kernel.Explain(kernel.Cgroup2, err)
+	}
+	if err != nil {
+		return kernel.Explain(kernel.Accounting, err)
+	}
+	if subtree != nil && o.WholeHierarchy {
+		return errors.Join(subtree.Err(), counter.Close())
+	}
+	h.counter, h.subtree = counter, subtree
+	return nil
 }
 
 func (h *hub) close() error {
@@ -141,43 +147,44 @@ func (h *hub) sweep() {
 	}
 }
 
-// poll lets the views without BPF look.
+// poll lets the views look at the socket table.
 func (h *hub) poll() {
-	if h.counter != nil {
-		return
-	}
 	for _, v := range h.all() {
-		if err := v.table.poll(); err != nil && !errors.Is(err, unix.EBADF) { // closed meanwhile
+		if err := v.poll(); err != nil {
 			h.log.Warn("poll the socket table", slog.Any("error", err))
 		}
 	}
 }
 
-// forget stops counting ports without watchers and without connections.
+// forget stops counting listeners without watchers and without connections. Who watches a whole port watches its listeners too.
 func (h *hub) forget() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for id, use := range h.ports {
-		if use.watchers > 0 {
+	for l, use := range h.ports {
+		if whole := h.ports[wholePort(l)]; use.watchers > 0 || whole != nil && whole.watchers > 0 {
 			continue
 		}
-		err := h.counter.Forget(id.netns, id.port)
+		err := h.counter.ForgetListener(l)
 		if err == nil {
-			delete(h.ports, id)
+			delete(h.ports, l)
 		} else if !errors.Is(err, sockacct.ErrBusy) {
 			h.log.Warn("forget a port", slog.Any("error", err))
 		}
 	}
 }
 
-// watch counts ports of a namespace in a group; 0 asks for the group of one that is known, or a new one. A port that is known
-// keeps its counts and group; its marks start anew unless somebody else watches it, so that a broker that was started again
-// does not inherit those of the one before.
-func (h *hub) watch(netns uint64, ports []uint16, group uint32) (groups []uint32, _ error) {
+func wholePort(l sockacct.Listener) sockacct.Listener {
+	return sockacct.Listener{Netns: l.Netns, Port: l.Port}
+}
+
+// watch counts listeners in a group, and returns that group; 0 asks for the group of one that is known, or a new one. A listener
+// that is known keeps its counts and group; its marks start anew unless somebody else watches it, so that a broker that was started
+// again does not inherit those of the one before.
+func (h *hub) watch(listeners []sockacct.Listener, group uint32) (uint32, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, port := range ports {
-		if use := h.ports[portID{netns, port}]; use != nil && group == 0 {
+	for _, l := range listeners {
+		if use := h.ports[l]; use != nil && group == 0 {
 			group = use.group
 		}
 	}
@@ -185,51 +192,57 @@ func (h *hub) watch(netns uint64, ports []uint16, group uint32) (groups []uint32
 		h.groups++
 		group = h.groups
 	}
-	for i, port := range ports {
-		used, err := h.watchPort(portID{netns, port}, group)
-		if err != nil {
-			h.unwatchLocked(netns, ports[:i])
-			return nil, err
+	for i, l := range listeners {
+		if err := h.watchOne(l, group); err != nil {
+			h.unwatchLocked(listeners[:i])
+			return 0, err
 		}
-		groups = append(groups, used)
 	}
-	return groups, nil
+	return group, nil
 }
 
-func (h *hub) watchPort(id portID, group uint32) (used uint32, _ error) {
-	use := h.ports[id]
+func (h *hub) watchOne(l sockacct.Listener, group uint32) error {
+	use := h.ports[l]
 	if use == nil {
-		if err := h.counter.Watch(id.netns, id.port, group); err != nil {
-			return 0, err
+		if err := h.counter.WatchListener(l, group); err != nil {
+			return err
 		}
 		use = &portUse{group: group}
-		h.ports[id] = use
+		h.ports[l] = use
 	} else if use.watchers == 0 {
-		if err := h.counter.ResetMarks(id.netns, id.port); err != nil {
-			return 0, err
+		if err := h.counter.ResetListenerMarks(l); err != nil {
+			return err
 		}
 	}
 	use.watchers++
-	return use.group, nil
+	return nil
 }
 
-func (h *hub) unwatch(netns uint64, ports []uint16) {
+func (h *hub) unwatch(listeners []sockacct.Listener) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.unwatchLocked(netns, ports)
+	h.unwatchLocked(listeners)
 }
 
-func (h *hub) unwatchLocked(netns uint64, ports []uint16) {
-	for _, port := range ports {
-		if use := h.ports[portID{netns, port}]; use != nil {
+func (h *hub) unwatchLocked(listeners []sockacct.Listener) {
+	for _, l := range listeners {
+		if use := h.ports[l]; use != nil {
 			use.watchers--
 		}
 	}
 }
 
+// counted returns what the counter counts in a namespace, in order.
+func (h *hub) counted(netns uint64) []sockacct.Listener {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	all := slices.SortedFunc(maps.Keys(h.ports), byPortAndAddress)
+	return slices.DeleteFunc(all, func(l sockacct.Listener) bool { return l.Netns != netns })
+}
+
 // view makes a view on the network namespace where within runs its argument. within must stay valid until the view is closed.
 func (h *hub) view(within func(func() error) error) (*view, error) {
-	v := &view{hub: h, within: within, bytes: map[uint16]traffic{}}
+	v := &view{hub: h, within: within, rows: map[sockacct.Listener]*row{}}
 	err := within(func() (err error) {
 		if v.netns, err = sockacct.NetnsCookie(); err != nil && h.counter != nil {
 			return err
@@ -241,7 +254,7 @@ func (h *hub) view(within func(func() error) error) (*view, error) {
 		return nil, fmt.Errorf("look into the network namespace: %w", err)
 	}
 	if h.counter == nil {
-		v.table = newTable(v.diag)
+		v.table = newTable(v.diag, h.why)
 	}
 	h.mu.Lock()
 	h.views[v] = struct{}{}

@@ -1,13 +1,15 @@
 // Package kernelsource answers a broker's questions about its own sockets ([broker.KernelSource]) from the kernel's counts.
 //
 // There are two ways to count. BPF programs ([sockacct]) see every state change and the first bytes of each connection: their
-// numbers are exact, and each report says if something was lost. Without the privileges for that the kernel's socket table is
-// polled ([sockdiag]): what lives shorter than the time between two polls is missed, nothing is known about TLS or about what
-// was served, and each report says so. There is nothing between the two.
+// numbers are exact, and each report says if something was lost. Without the privileges for that, or where the programs
+// cannot see a listener's cgroup, the kernel's socket table is polled ([sockdiag]): what lives shorter than the time between two
+// polls is missed, nothing is known about TLS or about what was served, and each report says so. Single connections that the
+// programs cannot follow are added to their counts from the socket table, which makes those a lower bound too.
 //
 // And there are two places. [Local] counts in the broker's own process and network namespace. [Serve] counts for many brokers,
 // each in a namespace of its own, in the process that owns their lab; [Dial] is the broker's end of that. Loading the programs
-// once costs each connection of the machine less than loading them in every broker.
+// once costs each connection of the machine less than loading them in every broker. [Observe] counts the
+// listeners of other programs.
 package kernelsource
 
 import (
@@ -41,6 +43,9 @@ type Options struct {
 	Without kernel.Set
 	// Log takes what goes wrong between two reports; nil drops it.
 	Log *slog.Logger
+	// WholeHierarchy polls the socket table unless the programs see every cgroup. It is for counting other programs over time:
+	// a listener could come and go in an unseen cgroup between two checks.
+	WholeHierarchy bool
 }
 
 func (o *Options) log() *slog.Logger {
@@ -67,6 +72,14 @@ func Local(mode Mode, o Options) (broker.KernelSource, error) {
 	default:
 		return nil, fmt.Errorf("kernel.accounting: %q is none of auto, require, off and lab:<socket>", mode)
 	}
+	l, err := newLocal(mode, here, o)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func newLocal(mode Mode, within func(func() error) error, o Options) (*local, error) {
 	h, err := newHub(o)
 	if err != nil {
 		return nil, err
@@ -74,7 +87,7 @@ func Local(mode Mode, o Options) (broker.KernelSource, error) {
 	if mode == Require && h.counter == nil {
 		return nil, errors.Join(fmt.Errorf("kernel.accounting=require: %s", h.why), h.close())
 	}
-	v, err := h.view(here)
+	v, err := h.view(within)
 	if err != nil {
 		return nil, errors.Join(err, h.close())
 	}
@@ -88,10 +101,17 @@ func here(f func() error) error { return f() }
 // local is a hub with one view.
 type local struct {
 	*view
-	hub *hub
+	hub   *hub
+	leave func() error // lets go of another process's network namespace; may be nil
 }
 
-func (l *local) Close() error { return errors.Join(l.view.Close(), l.hub.close()) }
+func (l *local) Close() error {
+	err := errors.Join(l.view.Close(), l.hub.close())
+	if l.leave != nil {
+		err = errors.Join(err, l.leave())
+	}
+	return err
+}
 
 // off answers for nobody who counts.
 type off struct{}
@@ -111,7 +131,7 @@ func (off) Sockets(context.Context, uint16) ([]broker.KernelSocket, error) {
 func (off) Close() error { return nil }
 
 var (
-	_ broker.KernelSource = off{}
-	_ broker.KernelSource = (*local)(nil)
-	_ broker.KernelSource = (*Client)(nil)
+	_ broker.KernelSource         = off{}
+	_ broker.KernelListenerSource = (*local)(nil)
+	_ broker.KernelListenerSource = (*Client)(nil)
 )

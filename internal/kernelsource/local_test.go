@@ -104,7 +104,7 @@ func TestConnectionsFromBeforeAreSeeded(t *testing.T) {
 	}
 }
 
-func TestWithoutSeedingTheReportSaysWhatIsMissing(t *testing.T) {
+func TestWithoutSeedingConnectionsFromBeforeComeFromTheSocketTable(t *testing.T) {
 	needFull(t)
 	var here *node
 	l, port := here.bind(t)
@@ -117,10 +117,10 @@ func TestWithoutSeedingTheReportSaysWhatIsMissing(t *testing.T) {
 			s := localSource(t, Require, without...)
 			watches(t, s, port)
 			r := reports(t, s)
-			if r.Mode != broker.KernelModeFull || r.Exactness != broker.KernelLowerBound {
-				t.Errorf("report = %s, %s, want full, lower bound", r.Mode, r.Exactness)
+			if p := r.Ports[0]; r.Exactness != broker.KernelLowerBound || p.Established != 1 || p.Seeded != 1 || len(p.Sources) != 1 {
+				t.Errorf("report = %+v, want the connection and its source, as a lower bound", r)
 			}
-			if !strings.Contains(r.Why, "1 connections were there before") {
+			if !strings.Contains(r.Why, "connections were there before") {
 				t.Errorf("why = %q, want it to name the connection from before", r.Why)
 			}
 			if sockets, err := s.Sockets(t.Context(), port); err != nil || len(sockets) != 1 {

@@ -126,7 +126,7 @@ func answer(ctx context.Context, v *view, q *request) response {
 	var err error
 	switch q.Op {
 	case opWatch:
-		err = v.Watch(q.Ports)
+		err = v.watch(q.Address, q.Ports)
 	case opReport:
 		report, reportErr := v.Report(ctx)
 		r.Report, err = &report, reportErr

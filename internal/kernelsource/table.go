@@ -1,125 +1,176 @@
 package kernelsource
 
 import (
+	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 
+	"github.com/brokerlab/brokerlab/bpf/sockacct"
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 )
 
-// table counts by polling the socket table: everything in it is a lower bound. Safe for concurrent use.
+// table counts by polling the socket table: everything in it is a lower bound. Its view's mutex guards it.
 type table struct {
-	diag *sockdiag.Conn
-
-	mu    sync.Mutex
-	ports map[uint16]*polled
+	diag    *sockdiag.Conn
+	why     string // BPF programs do not count
+	rows    map[sockacct.Listener]*polled
+	origins map[uint64]origin // of the connected sockets of the last poll, by cookie
 }
 
-// polled is what the polls of a port saw so far.
+// origin is where a connected socket came from. The socket table does not say that at every poll, so it is remembered.
+type origin struct {
+	kind     sockdiag.Origin
+	listener netip.Addr // that would have accepted it when it was first seen; the zero Addr if there was none
+}
+
+// belongsTo reports whether the socket is a connection of l. One whose listener has closed still belongs to its whole port.
+func (o origin) belongsTo(l sockacct.Listener) bool {
+	return includes(l, o.listener) && (o.kind == sockdiag.Accepted || o.kind == sockdiag.UnknownOrigin && o.listener.IsValid())
+}
+
+func newTable(diag *sockdiag.Conn, why string) *table {
+	return &table{diag: diag, why: why, rows: map[sockacct.Listener]*polled{}}
+}
+
+func (t *table) watch(added []sockacct.Listener) error {
+	for _, l := range added {
+		t.rows[l] = &polled{}
+	}
+	_, err := t.poll()
+	for _, l := range added {
+		t.rows[l].begin()
+		if err != nil {
+			delete(t.rows, l)
+		}
+	}
+	return err
+}
+
+// poll updates the rows, and returns who listens.
+func (t *table) poll() (listeners, error) {
+	watched := slices.Collect(maps.Keys(t.rows))
+	var sockets []sockdiag.Socket
+	for _, port := range portsOf(watched) {
+		more, err := t.diag.Dump(port, sockdiag.Connected())
+		if err != nil {
+			return nil, err
+		}
+		sockets = append(sockets, more...)
+	}
+	listening, err := listenersOf(t.diag)
+	if err != nil {
+		return nil, err
+	}
+	origins, members := make(map[uint64]origin, len(sockets)), map[sockacct.Listener][]sockdiag.Socket{}
+	for i := range sockets {
+		s := &sockets[i]
+		o, known := t.origins[s.Cookie]
+		if !known {
+			o.listener = listening.acceptor(s)
+		}
+		o.kind = cmp.Or(o.kind, s.Origin)
+		origins[s.Cookie] = o
+		for _, l := range watched {
+			if l.Port == s.Local.Port() && o.belongsTo(l) {
+				members[l] = append(members[l], *s)
+			}
+		}
+	}
+	t.origins = origins
+	for l, p := range t.rows {
+		p.update(members[l])
+	}
+	return listening, nil
+}
+
+func (t *table) report(watched []sockacct.Listener) (broker.KernelReport, error) {
+	r := broker.KernelReport{
+		Mode: broker.KernelModeSockDiag, Exactness: broker.KernelLowerBound,
+		Why: "the socket table is polled, so short connections are missed, and TLS and served are not known: " + t.why,
+	}
+	listening, err := t.poll()
+	if err != nil {
+		return r, err
+	}
+	for _, l := range watched {
+		k, bySource := broker.KernelPort{Port: l.Port, Address: l.Addr}, map[netip.Addr]int64{}
+		t.rows[l].addTo(&k, bySource)
+		k.Sources = sourcesOf(bySource)
+		listening.fill(&k, watched)
+		add(&r.Group, &k)
+		r.Ports = append(r.Ports, k)
+	}
+	return r, nil
+}
+
+func (t *table) sockets(port uint16) ([]broker.KernelSocket, error) {
+	if _, err := t.poll(); err != nil {
+		return nil, err
+	}
+	sockets := []broker.KernelSocket{}
+	for l, p := range t.rows {
+		if l.Port != port {
+			continue
+		}
+		for _, s := range p.now {
+			sockets = append(sockets, broker.KernelSocket{
+				Cookie: s.Cookie, Remote: s.Remote, BytesIn: s.BytesIn, BytesOut: s.BytesOut,
+				RTTMicros: uint32(s.RTT.Microseconds()), State: s.State.String(), Protocol: sockacct.Unknown.String(),
+			})
+		}
+	}
+	return sockets, nil
+}
+
+type traffic struct{ in, out uint64 }
+
+// polled is what repeated looks at a set of connections saw so far.
 type polled struct {
-	now                    map[uint64]sockdiag.Socket // by cookie
+	now                    map[uint64]*sockdiag.Socket // by cookie
 	opened, closed, seeded uint64
 	bytes                  traffic // of those that are gone, as they were last seen
 }
 
-func newTable(diag *sockdiag.Conn) *table {
-	return &table{diag: diag, ports: map[uint16]*polled{}}
-}
-
-func (t *table) watch(ports []uint16) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, port := range ports {
-		p := &polled{}
-		if err := t.pollPort(port, p); err != nil {
-			return err
-		}
-		p.seeded, p.opened = p.opened, 0
-		t.ports[port] = p
-	}
-	return nil
-}
-
-func (t *table) poll() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.pollLocked()
-}
-
-func (t *table) pollLocked() error {
-	for port, p := range t.ports {
-		if err := t.pollPort(port, p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (t *table) pollPort(port uint16, p *polled) error {
-	sockets, err := t.diag.Dump(port, sockdiag.Connected())
-	if err != nil {
-		return err
-	}
-	now := make(map[uint64]sockdiag.Socket, len(sockets))
+func (p *polled) update(sockets []sockdiag.Socket) {
+	now := make(map[uint64]*sockdiag.Socket, len(sockets))
 	for i := range sockets {
-		s := sockets[i]
-		now[s.Cookie] = s
-		if _, known := p.now[s.Cookie]; !known {
+		now[sockets[i].Cookie] = &sockets[i]
+	}
+	for cookie := range now {
+		if p.now[cookie] == nil {
 			p.opened++
 		}
 	}
-	for cookie := range p.now {
-		if _, still := now[cookie]; !still {
-			gone := p.now[cookie]
+	for cookie, gone := range p.now {
+		if now[cookie] == nil {
 			p.closed++
 			p.bytes.in += gone.BytesIn
 			p.bytes.out += gone.BytesOut
 		}
 	}
 	p.now = now
-	return nil
 }
 
-func (t *table) report(ports []uint16, why string) (broker.KernelReport, error) {
-	r := broker.KernelReport{
-		Mode: broker.KernelModeSockDiag, Exactness: broker.KernelLowerBound,
-		Why: "the socket table is polled, so short connections are missed, and TLS and served are not known: " + why,
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err := t.pollLocked(); err != nil {
-		return r, err
-	}
-	listeners, err := listenersOf(t.diag)
-	if err != nil {
-		return r, err
-	}
-	for _, number := range slices.Sorted(slices.Values(ports)) {
-		p := t.ports[number]
-		k := broker.KernelPort{
-			Port: number, Established: int64(len(p.now)), Unknown: int64(len(p.now)),
-			Opened: p.opened, Closed: p.closed, Seeded: p.seeded, BytesIn: p.bytes.in, BytesOut: p.bytes.out,
-			Sources: []broker.KernelSourceCount{},
+// begin takes the connections seen so far for ones that were there before counting began.
+func (p *polled) begin() { p.seeded, p.opened = p.opened, 0 }
+
+// addTo adds the connections to k, and to the counts by client address.
+func (p *polled) addTo(k *broker.KernelPort, bySource map[netip.Addr]int64) {
+	k.Established += int64(len(p.now))
+	k.Unknown += int64(len(p.now))
+	k.Opened += p.opened
+	k.Closed += p.closed
+	k.Seeded += p.seeded
+	k.BytesIn += p.bytes.in
+	k.BytesOut += p.bytes.out
+	for _, s := range p.now {
+		k.BytesIn += s.BytesIn
+		k.BytesOut += s.BytesOut
+		bySource[s.Remote.Addr()]++
+		if sockdiag.Ending().Has(s.State) {
+			k.Closing++
 		}
-		sources := map[netip.Addr]int64{}
-		for cookie := range p.now {
-			s := p.now[cookie]
-			k.BytesIn += s.BytesIn
-			k.BytesOut += s.BytesOut
-			sources[s.Remote.Addr()]++
-			if sockdiag.Ending().Has(s.State) {
-				k.Closing++
-			}
-		}
-		for addr, n := range sources {
-			k.Sources = append(k.Sources, broker.KernelSourceCount{Addr: addr, Count: n})
-		}
-		sortSources(k.Sources)
-		listeners.fill(&k)
-		add(&r.Group, &k)
-		r.Ports = append(r.Ports, k)
 	}
-	return r, nil
 }

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,130 +15,122 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 )
 
-// view is what one broker sees: the ports that it watches in one network namespace. Safe for concurrent use.
+// view is what one broker sees: the listeners or whole ports that it watches in one network namespace. It reports from the hub's
+// counter while that sees all of them, and from the socket table otherwise. Safe for concurrent use.
 type view struct {
 	hub    *hub
 	netns  uint64
 	within func(func() error) error
 	diag   *sockdiag.Conn
-	table  *table // without BPF
 
 	mu      sync.Mutex
 	closed  bool
-	groups  []uint32 // of its ports; the first is that of ports to come
-	ports   []uint16 // in order
-	missing int      // connections that were there before and could not be counted
-	why     string   // they could not
-	bytes   map[uint16]traffic
-	drift   []sockacct.Drift // of its ports, as the last audit found
+	watched []sockacct.Listener // in order
+	table   *table              // nil: the counter counts
+
+	// While the counter counts:
+	group    uint32 // of listeners to come
+	rows     map[sockacct.Listener]*row
+	unseeded error            // why connections from before are not followed
+	drift    []sockacct.Drift // as the last audit found
 }
 
-type traffic struct{ in, out uint64 }
+var errClosed = errors.New("kernel source is closed")
 
-// Watch counts ports from now on, and the connections that they have.
-func (v *view) Watch(ports []uint16) error {
+// Watch counts every listener on these ports from now on, and the connections that they have.
+func (v *view) Watch(ports []uint16) error { return v.watch(netip.Addr{}, ports) }
+
+// WatchListener counts the listener that is bound to one address and port.
+func (v *view) WatchListener(bound netip.AddrPort) error {
+	return v.watch(bound.Addr(), []uint16{bound.Port()})
+}
+
+// watch counts the listeners on ports that are bound to addr, or all of them for the zero Addr.
+func (v *view) watch(addr netip.Addr, ports []uint16) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.closed {
 		return errClosed
 	}
-	ports = slices.DeleteFunc(slices.Clone(ports), func(p uint16) bool { return slices.Contains(v.ports, p) })
-	slices.Sort(ports)
-	ports = slices.Compact(ports)
-	if len(ports) == 0 {
+	var added []sockacct.Listener
+	for _, port := range slices.Compact(slices.Sorted(slices.Values(ports))) {
+		if l := (sockacct.Listener{Netns: v.netns, Addr: addr.Unmap().WithZone(""), Port: port}); !slices.Contains(v.watched, l) {
+			added = append(added, l)
+		}
+	}
+	if len(added) == 0 {
 		return nil
 	}
-	if v.table != nil {
-		if err := v.table.watch(ports); err != nil {
+	if v.table == nil {
+		if err := v.count(added); err != nil {
 			return err
 		}
-	} else if err := v.count(ports); err != nil {
-		return err
 	}
-	v.ports = append(v.ports, ports...)
-	slices.Sort(v.ports)
+	if v.table != nil { // count may have fallen back to it
+		if err := v.table.watch(added); err != nil {
+			return err
+		}
+	}
+	v.watched = append(v.watched, added...)
+	slices.SortFunc(v.watched, byPortAndAddress)
 	return nil
 }
 
-var errClosed = errors.New("kernel source is closed")
+func byPortAndAddress(a, b sockacct.Listener) int {
+	return cmp.Or(cmp.Compare(a.Port, b.Port), a.Addr.Compare(b.Addr))
+}
 
-func (v *view) count(ports []uint16) error {
-	var group uint32
-	if len(v.groups) > 0 {
-		group = v.groups[0]
+// checkListeners falls back to the socket table if the counter cannot count one of the sockets that listen for watched now.
+func (v *view) checkListeners(watched []sockacct.Listener) error {
+	if v.table != nil {
+		return nil
 	}
-	groups, err := v.hub.watch(v.netns, ports, group)
+	all, err := listenersOf(v.diag)
 	if err != nil {
 		return err
 	}
-	for _, g := range groups {
-		if !slices.Contains(v.groups, g) {
-			v.groups = append(v.groups, g)
-		}
-	}
-	if err := v.seed(ports); err != nil {
-		v.hub.unwatch(v.netns, ports)
-		return err
-	}
-	return nil
-}
-
-// seed counts what was there before, and what of it could not be counted.
-func (v *view) seed(ports []uint16) error {
-	before := false
-	for _, port := range ports {
-		sockets, err := v.diag.Dump(port, sockdiag.Connected())
-		if err != nil {
-			return err
-		}
-		before = before || len(sockets) > 0
-	}
-	if !before {
-		return nil // as it is for a broker, which watches before it listens
-	}
-	seeded := v.hub.counter.Seed(v.within)
-	missing, err := v.uncounted(ports)
-	if err != nil || missing == 0 {
-		return err
-	}
-	v.missing += missing
-	v.why = "the kernel refused to follow them"
-	if seeded != nil {
-		v.why = seeded.Error()
-	}
-	return nil
-}
-
-// uncounted returns how many connections of ports are not counted right after their seeding.
-func (v *view) uncounted(ports []uint16) (int, error) {
-	n := 0
-	if v.hub.counter.Listing() == nil {
-		sockets, err := v.hub.counter.Sockets(v.within)
-		for i := range sockets {
-			if !sockets[i].Counted && slices.Contains(ports, sockets[i].Local.Port()) {
-				n++
+	for _, l := range watched {
+		for i := range all[l.Port] {
+			s := &all[l.Port][i]
+			if l.Addr.Is4() && s.IPv6 && s.Local.Addr() == netip.IPv4Unspecified() {
+				return v.fallBack(fmt.Sprintf("the BPF programs cannot tell the listener on [::ffff:0.0.0.0]:%d from others on its port", l.Port))
+			}
+			if includes(l, s.Local.Addr()) && !v.hub.subtree.Has(s.Cgroup) {
+				return v.fallBack(fmt.Sprintf("the listener on %s is in a cgroup that the BPF programs do not see: %v", s.Local, v.hub.subtree.Err()))
 			}
 		}
-		return n, err
 	}
-	if v.hub.counter.Seeding() == nil {
-		return 0, nil // nothing was refused, or it is in what was lost
-	}
-	for _, port := range ports { // who is here now was here before, or is counted already: the most that can be missing
-		sockets, err := v.diag.Dump(port, sockdiag.Connected())
-		if err != nil {
-			return 0, err
-		}
-		counted, err := v.hub.counter.Port(v.netns, port)
-		if err != nil {
-			return 0, err
-		}
-		n += max(0, len(sockets)-int(counted.Established))
-	}
-	return n, nil
+	return nil
 }
 
-// Report returns the counts of the watched ports.
+// fallBack starts over with the socket table, for good.
+func (v *view) fallBack(why string) error {
+	t := newTable(v.diag, why)
+	if err := t.watch(v.watched); err != nil {
+		return err
+	}
+	v.hub.unwatch(v.watched)
+	v.table = t
+	return nil
+}
+
+// poll looks at the socket table between two reports, where that is needed.
+func (v *view) poll() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	switch {
+	case v.closed:
+		return nil
+	case v.table != nil:
+		_, err := v.table.poll()
+		return err
+	case v.hub.subtree != nil:
+		return v.checkListeners(v.watched)
+	}
+	return nil
+}
+
+// Report returns the counts of what is watched.
 func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	if err := ctx.Err(); err != nil {
 		return broker.KernelReport{}, err
@@ -148,115 +140,16 @@ func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	if v.closed {
 		return broker.KernelReport{}, errClosed
 	}
+	if err := v.checkListeners(v.watched); err != nil {
+		return broker.KernelReport{}, err
+	}
 	if v.table != nil {
-		return v.table.report(v.ports, v.hub.why)
+		return v.table.report(v.watched)
 	}
 	return v.report()
 }
 
-func (v *view) report() (broker.KernelReport, error) {
-	r := broker.KernelReport{Mode: broker.KernelModeFull, Ports: make([]broker.KernelPort, 0, len(v.ports))}
-	open, err := v.openBytes()
-	if err != nil {
-		return r, err
-	}
-	sources, err := v.hub.counter.Sources()
-	if err != nil {
-		return r, err
-	}
-	listeners, err := listenersOf(v.diag)
-	if err != nil {
-		return r, err
-	}
-	for _, number := range v.ports {
-		var p sockacct.Port
-		if p, err = v.hub.counter.Port(v.netns, number); err != nil {
-			return r, err
-		}
-		k := kernelPort(&p)
-		// A connection that closed since it was listed counts twice, until the next report: never let a total fall.
-		was := v.bytes[number]
-		k.BytesIn = max(was.in, p.ClosedBytesIn+open[number].in)
-		k.BytesOut = max(was.out, p.ClosedBytesOut+open[number].out)
-		v.bytes[number] = traffic{k.BytesIn, k.BytesOut}
-		listeners.fill(&k)
-		for _, s := range sources {
-			if s.Netns == v.netns && s.Port == number {
-				k.Sources = append(k.Sources, broker.KernelSourceCount{Addr: s.Addr, Count: s.Count})
-			}
-		}
-		sortSources(k.Sources)
-		add(&r.Group, &k)
-		r.Ports = append(r.Ports, k)
-	}
-	if r.Group, err = v.marks(r.Group); err != nil {
-		return r, err
-	}
-	if r.Lost, err = v.hub.counter.Lost(); err != nil {
-		return r, err
-	}
-	for _, d := range v.drift {
-		r.Lost["drift"] += uint64(max(d.Established-d.Listed, d.Listed-d.Established))
-	}
-	r.Exactness, r.Why = v.exactness(r.Lost)
-	return r, nil
-}
-
-// openBytes adds up the bytes of the connections that are open, by port. Without listing those of closed ones remain.
-func (v *view) openBytes() (map[uint16]traffic, error) {
-	open := map[uint16]traffic{}
-	if v.hub.counter.Listing() == nil {
-		sockets, err := v.hub.counter.Sockets(v.within)
-		if err != nil {
-			return nil, err
-		}
-		for i := range sockets {
-			if s := &sockets[i]; s.Counted {
-				t := open[s.Local.Port()]
-				open[s.Local.Port()] = traffic{t.in + s.BytesIn, t.out + s.BytesOut}
-			}
-		}
-	}
-	return open, nil
-}
-
-// marks completes a group's sums by its gauge. There are several only where brokers of one namespace took over each other's
-// ports; then the highest marks are shown.
-func (v *view) marks(g broker.KernelGauge) (broker.KernelGauge, error) {
-	for _, id := range v.groups {
-		m, err := v.hub.counter.Group(id)
-		if err != nil {
-			return g, err
-		}
-		g.ServedMax = max(g.ServedMax, m.ServedMax)
-		g.ServedTLSMax = max(g.ServedTLSMax, m.ServedTLSMax)
-	}
-	return g, nil
-}
-
-func (v *view) exactness(lost map[string]uint64) (exactness, why string) {
-	var reasons []string
-	if v.missing > 0 {
-		reasons = append(reasons, fmt.Sprintf("%d connections were there before counting began and are not counted: %s", v.missing, v.why))
-	}
-	for what, n := range lost {
-		if what == "drift" {
-			reasons = append(reasons, fmt.Sprintf("counts and sockets differ by %d for good: events were lost, and high-water marks prove nothing", n))
-			continue
-		}
-		reasons = append(reasons, fmt.Sprintf("%d %s lost", n, what))
-	}
-	if err := v.hub.counter.Listing(); err != nil {
-		reasons = append(reasons, fmt.Sprintf("bytes of open connections are missing: %v", err))
-	}
-	if len(reasons) == 0 {
-		return broker.KernelExact, ""
-	}
-	slices.Sort(reasons)
-	return broker.KernelLowerBound, strings.Join(reasons, "; ")
-}
-
-// Sockets lists the connections of one watched port.
+// Sockets lists the connections of what is watched on one port.
 func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -266,12 +159,12 @@ func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket,
 	switch {
 	case v.closed:
 		return nil, errClosed
-	case !slices.Contains(v.ports, port):
+	case !slices.ContainsFunc(v.watched, func(l sockacct.Listener) bool { return l.Port == port }):
 		return nil, fmt.Errorf("list sockets of port %d: %w", port, sockacct.ErrNotWatched)
-	case v.table != nil || v.hub.counter.Listing() != nil:
-		return v.fromTable(port)
+	case v.table != nil:
+		return v.table.sockets(port)
 	}
-	all, err := v.hub.counter.Sockets(v.within)
+	all, err := v.list(v.watched)
 	if err != nil {
 		return nil, err
 	}
@@ -293,22 +186,6 @@ func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket,
 	return sockets, nil
 }
 
-func (v *view) fromTable(port uint16) ([]broker.KernelSocket, error) {
-	all, err := v.diag.Dump(port, sockdiag.Connected())
-	if err != nil {
-		return nil, err
-	}
-	sockets := make([]broker.KernelSocket, 0, len(all))
-	for i := range all {
-		s := &all[i]
-		sockets = append(sockets, broker.KernelSocket{
-			Cookie: s.Cookie, Remote: s.Remote, BytesIn: s.BytesIn, BytesOut: s.BytesOut,
-			RTTMicros: uint32(s.RTT.Microseconds()), State: s.State.String(), Protocol: sockacct.Unknown.String(),
-		})
-	}
-	return sockets, nil
-}
-
 // Close ends the view; the counting of its ports ends when their last connection has.
 func (v *view) Close() error {
 	v.mu.Lock()
@@ -318,19 +195,10 @@ func (v *view) Close() error {
 	}
 	v.closed = true
 	v.hub.drop(v)
-	v.hub.unwatch(v.netns, v.ports)
-	return v.diag.Close()
-}
-
-func kernelPort(p *sockacct.Port) broker.KernelPort {
-	return broker.KernelPort{
-		Port: p.Port, Established: p.Established, Sources: []broker.KernelSourceCount{},
-		TLS: p.TLS, Plaintext: p.Plaintext, Undecided: p.Undecided, Unknown: p.Unknown,
-		Closing: p.Closing,
-		Opened:  p.Opened, Closed: p.Closed, Seeded: p.Seeded,
-		Served: p.Gauge.Served, ServedMax: p.Gauge.ServedMax,
-		ServedTLS: p.Gauge.ServedTLS, ServedTLSMax: p.Gauge.ServedTLSMax, ServedTotal: p.Gauge.ServedTotal,
+	if v.table == nil {
+		v.hub.unwatch(v.watched)
 	}
+	return v.diag.Close()
 }
 
 func add(g *broker.KernelGauge, p *broker.KernelPort) {
@@ -346,45 +214,14 @@ func add(g *broker.KernelGauge, p *broker.KernelPort) {
 	g.ServedTotal += p.ServedTotal
 }
 
-func sortSources(sources []broker.KernelSourceCount) {
+// sourcesOf lists connection counts by client address, the largest first.
+func sourcesOf(counts map[netip.Addr]int64) []broker.KernelSourceCount {
+	sources := make([]broker.KernelSourceCount, 0, len(counts))
+	for addr, n := range counts {
+		sources = append(sources, broker.KernelSourceCount{Addr: addr, Count: n})
+	}
 	slices.SortFunc(sources, func(a, b broker.KernelSourceCount) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), a.Addr.Compare(b.Addr))
 	})
-}
-
-// listeners are the listening sockets of a namespace, by port: several where a program listens on several addresses.
-type listeners map[uint16][]sockdiag.Socket
-
-func listenersOf(diag *sockdiag.Conn) (listeners, error) {
-	sockets, err := diag.Dump(0, sockdiag.Set(sockdiag.Listen))
-	if err != nil {
-		return nil, err
-	}
-	byPort := listeners{}
-	for i := range sockets {
-		byPort[sockets[i].Local.Port()] = append(byPort[sockets[i].Local.Port()], sockets[i])
-	}
-	return byPort, nil
-}
-
-func (l listeners) fill(p *broker.KernelPort) {
-	for i := range l[p.Port] {
-		s := &l[p.Port][i]
-		p.AcceptQueue += int64(s.Queue)
-		p.Backlog += int64(s.Backlog)
-		p.Overflows += int64(s.Drops)
-	}
-}
-
-func (v *view) setDrift(drift []sockacct.Drift) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.drift = slices.DeleteFunc(drift, func(d sockacct.Drift) bool { return !slices.Contains(v.ports, d.Port) })
-}
-
-// StartUpGap is how many connections were there before their port was watched and could not be counted.
-func (v *view) StartUpGap() int64 {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return int64(v.missing)
+	return sources
 }

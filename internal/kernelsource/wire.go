@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 
 	"github.com/brokerlab/brokerlab/broker"
 )
@@ -32,6 +33,8 @@ type request struct {
 	Op      string   `json:"op"`
 	Ports   []uint16 `json:"ports,omitempty"`
 	Port    uint16   `json:"port,omitempty"`
+	// Address narrows a watch to the listeners that are bound to it. An owner of an older release watches the whole ports.
+	Address netip.Addr `json:"address,omitzero"`
 }
 
 type response struct {

@@ -29,6 +29,10 @@ type Broker struct {
 // asked no more; the others are compared beside it.
 func Cluster(ctx context.Context, adm *admin.Client, reads int, pause time.Duration, nodes ...int32) ([]Broker, error) {
 	r := reader{adm: adm, nodes: nodes}
+	return r.compare(ctx, reads, pause)
+}
+
+func (r *reader) compare(ctx context.Context, reads int, pause time.Duration) ([]Broker, error) {
 	var last []Broker
 	for n := range reads {
 		if n > 0 {
@@ -60,16 +64,16 @@ func confirmAll(before, now []Broker) {
 		b.Explained = true
 		for j := range b.Listeners {
 			l := &b.Listeners[j]
-			*l = Confirm(sameListener(before, b.Node, l.Port), l)
+			*l = Confirm(sameListener(before, b.Node, l), l)
 			b.Explained = b.Explained && l.Explained()
 		}
 	}
 }
 
-func sameListener(all []Broker, node int32, port uint16) *Result {
+func sameListener(all []Broker, node int32, like *Result) *Result {
 	for i := range all {
 		for j := range all[i].Listeners {
-			if l := &all[i].Listeners[j]; all[i].Node == node && l.Port == port {
+			if l := &all[i].Listeners[j]; all[i].Node == node && l.Port == like.Port && l.Listener == like.Listener {
 				return l
 			}
 		}
@@ -82,6 +86,7 @@ type reader struct {
 	adm    *admin.Client
 	nodes  []int32 // nil: all
 	failed []error
+	source broker.KernelSource // nil: each broker reports the kernel's side
 }
 
 // heard leaves out the brokers that did not answer a question. Its error is that nobody can be asked on.
@@ -103,19 +108,35 @@ func (r *reader) heard(ctx context.Context, err error) error {
 	return nil
 }
 
+func (r *reader) kernel(ctx context.Context) ([]*protocol.DescribeKernelResponse, error) {
+	answers, err := r.adm.DescribeKernel(ctx, admin.KernelFilter{Nodes: r.nodes})
+	if failed := r.heard(ctx, err); failed != nil || r.source == nil {
+		return answers, failed
+	}
+	return answers, recount(ctx, r.source, answers)
+}
+
+func (r *reader) connections(ctx context.Context) ([]admin.Connection, error) {
+	conns, err := r.adm.DescribeConnections(ctx, admin.DescribeFilter{Kernel: r.source == nil, Nodes: r.nodes})
+	if failed := r.heard(ctx, err); failed != nil || r.source == nil {
+		return conns, failed
+	}
+	return conns, markKnown(ctx, r.source, conns)
+}
+
 // readBoth reads the kernel's counts before and after the list, to know how much changed meanwhile.
 func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
-	before, err := r.adm.DescribeKernel(ctx, admin.KernelFilter{Nodes: r.nodes})
-	if failed := r.heard(ctx, err); failed != nil {
-		return nil, failed
+	before, err := r.kernel(ctx)
+	if err != nil {
+		return nil, err
 	}
-	conns, err := r.adm.DescribeConnections(ctx, admin.DescribeFilter{Kernel: true, Nodes: r.nodes})
-	if failed := r.heard(ctx, err); failed != nil {
-		return nil, failed
+	conns, err := r.connections(ctx)
+	if err != nil {
+		return nil, err
 	}
-	after, err := r.adm.DescribeKernel(ctx, admin.KernelFilter{Nodes: r.nodes})
-	if failed := r.heard(ctx, err); failed != nil {
-		return nil, failed
+	after, err := r.kernel(ctx)
+	if err != nil {
+		return nil, err
 	}
 	brokers := make([]Broker, 0, len(after))
 	for _, a := range after {
@@ -125,7 +146,7 @@ func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 				break
 			}
 			c := countsOf(a, &a.Ports[i], conns)
-			c.Changed = changed(portOf(before, a.NodeID, a.Ports[i].Port), &a.Ports[i])
+			c.Changed = changed(portOf(before, a.NodeID, &a.Ports[i]), &a.Ports[i])
 			l := Compare(c)
 			b.Explained = b.Explained && l.Explained()
 			b.Listeners = append(b.Listeners, l)
@@ -135,10 +156,10 @@ func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 	return brokers, nil
 }
 
-func portOf(answers []*protocol.DescribeKernelResponse, node, port int32) *protocol.DescribeKernelResponsePort {
+func portOf(answers []*protocol.DescribeKernelResponse, node int32, like *protocol.DescribeKernelResponsePort) *protocol.DescribeKernelResponsePort {
 	for _, a := range answers {
 		for i := range a.Ports {
-			if a.NodeID == node && a.Ports[i].Port == port {
+			if a.NodeID == node && a.Ports[i].Port == like.Port && a.Ports[i].Address == like.Address {
 				return &a.Ports[i]
 			}
 		}
@@ -162,7 +183,7 @@ func countsOf(a *protocol.DescribeKernelResponse, p *protocol.DescribeKernelResp
 	}
 	for i := range conns {
 		k := &conns[i]
-		if k.NodeID != a.NodeID || k.LocalPort != p.Port {
+		if k.NodeID != a.NodeID || rowOf(a, k) != p {
 			continue
 		}
 		c.Broker++
@@ -178,6 +199,20 @@ func countsOf(a *protocol.DescribeKernelResponse, p *protocol.DescribeKernelResp
 		}
 	}
 	return c
+}
+
+// rowOf returns the row of a connection's listener, or nil. The row of a listener that is being removed has lost its name.
+func rowOf(a *protocol.DescribeKernelResponse, c *admin.Connection) (row *protocol.DescribeKernelResponsePort) {
+	for i := range a.Ports {
+		switch p := &a.Ports[i]; {
+		case p.Port != c.LocalPort:
+		case p.ListenerName == c.ListenerName:
+			return p
+		case row == nil || p.ListenerName == "":
+			row = p
+		}
+	}
+	return row
 }
 
 // addrPort is the zero value for an address that is none; the connection is then named by its id alone.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/brokerlab/brokerlab/broker/internal/network"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
@@ -63,14 +64,16 @@ func (s *Server) ownCounts(resp *protocol.DescribeKernelResponse) {
 	counts := s.o.Counts()
 	for c := range counts {
 		n := &counts[c]
-		port := int32(n.Bound.Port())
-		i := slices.IndexFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool { return p.Port == port })
+		port, address := int32(n.Bound.Port()), network.JavaAddr(n.Bound.Addr().Unmap().WithZone(""))
+		i := slices.IndexFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool {
+			return p.Port == port && (p.Address == "" || p.Address == address)
+		})
 		if i < 0 {
 			resp.Ports = append(resp.Ports, protocol.DescribeKernelResponsePort{Port: port})
 			i = len(resp.Ports) - 1
 		}
 		p := &resp.Ports[i]
-		p.ListenerName = n.Listener.Name
+		p.ListenerName, p.Address = n.Listener.Name, address
 		p.Broker = &protocol.DescribeKernelResponseBroker{
 			Listed: n.Established, Handshaking: n.Handshaking, Held: n.Held + n.Throttled, Queued: n.Queued, Accepted: n.Accepted,
 		}

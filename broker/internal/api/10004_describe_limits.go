@@ -196,16 +196,16 @@ func (d *limitsDescriber) listeners(ctx context.Context, only *string) []protoco
 			n := &counts[at]
 			row.SecurityProtocol, row.Port = n.Listener.Protocol.String(), int32(n.Bound.Port())
 			row.Throttled, row.Queued = n.Throttled, n.Queued
-			row.AcceptQueue = d.acceptQueue(l.Name, kernel[row.Port])
+			row.AcceptQueue = d.acceptQueue(l.Name, kernel[l.Name])
 		}
 		all = append(all, row)
 	}
 	return all
 }
 
-// kernelPorts is the kernel's report by port, for what only it counts; empty where nobody counts.
-func (d *limitsDescriber) kernelPorts(ctx context.Context) map[int32]*protocol.DescribeKernelResponsePort {
-	ports := map[int32]*protocol.DescribeKernelResponsePort{}
+// kernelPorts is the kernel's report by listener, for what only it counts; empty where nobody counts.
+func (d *limitsDescriber) kernelPorts(ctx context.Context) map[string]*protocol.DescribeKernelResponsePort {
+	ports := map[string]*protocol.DescribeKernelResponsePort{}
 	if d.server.o.Kernel == nil {
 		return ports
 	}
@@ -214,7 +214,7 @@ func (d *limitsDescriber) kernelPorts(ctx context.Context) map[int32]*protocol.D
 		return ports
 	}
 	for i := range report.Ports {
-		ports[report.Ports[i].Port] = &report.Ports[i]
+		ports[report.Ports[i].ListenerName] = &report.Ports[i]
 	}
 	return ports
 }

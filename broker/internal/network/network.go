@@ -29,6 +29,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
@@ -102,10 +103,10 @@ type Options struct {
 	// connection. It is asked for each socket before anything else, and must not
 	// wait.
 	Fenced func(listener string) bool
-	// BeforeListen, when set, is called with the port of a socket that is bound
+	// BeforeListen, when set, is called with the address of a socket that is bound
 	// and does not listen yet, so that a counter can be attached that misses no
 	// connection.
-	BeforeListen func(port int) error
+	BeforeListen func(bound netip.AddrPort) error
 	// Subject prints a client certificate's name for [TLSInfo]; nil means
 	// RFC 2253 as crypto/x509 prints it.
 	Subject func(*x509.Certificate) string

@@ -146,7 +146,7 @@ func (l *listener) prepare() error {
 	}
 	l.loops.Store(&loops)
 	if before := l.server.options.BeforeListen; before != nil {
-		if err := before(int(l.bound.Port())); err != nil {
+		if err := before(l.bound); err != nil {
 			return fmt.Errorf("before listening on port %d: %w", l.bound.Port(), err)
 		}
 	}

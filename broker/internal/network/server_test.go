@@ -343,7 +343,7 @@ func TestAServerThatWasNeverStartedLeavesNothing(t *testing.T) {
 		t.Error("second Listen on a port = nil, want an error")
 	}
 	refused := errors.New("no counter")
-	s.options.BeforeListen = func(int) error { return refused }
+	s.options.BeforeListen = func(netip.AddrPort) error { return refused }
 	if _, err := s.Listen(Listener{Host: "127.0.0.1"}); !errors.Is(err, refused) {
 		t.Errorf("Listen = %v, want what BeforeListen gave", err)
 	}

@@ -84,12 +84,25 @@ func Ending() States { return Set(FinWait1, FinWait2, Closing, LastAck) }
 // Has tells whether state is one of s.
 func (s States) Has(state State) bool { return s&Set(state) != 0 }
 
+// Origin is how a connected socket came to be.
+type Origin uint8
+
+// Origins.
+const (
+	UnknownOrigin Origin = iota // it changed while it was read, or data was dropped before it left this machine
+	Accepted                    // a listener created it
+	Outgoing                    // it called connect(2)
+)
+
 // Socket is one TCP socket.
 type Socket struct {
 	Local, Remote netip.AddrPort // IPv4 as such, on a dual-stack socket too
 	State         State
 	Cookie        uint64 // SO_COOKIE
 	Inode         uint32 // 0: no file belongs to it (yet): it is in an accept queue, or was closed
+	IPv6          bool   // its family is AF_INET6, whatever its addresses are
+	Origin        Origin
+	Cgroup        uint64 // the ID of its cgroup2 directory; 0 before Linux 5.8
 
 	// Of a listener: connections that wait to be accepted, the most that may, and those dropped because of that.
 	Queue, Backlog, Drops uint32
@@ -140,12 +153,17 @@ const (
 	answerLen  = 72                       // inet_diag_msg
 	bufferLen  = 1 << 16
 
-	attrInfo    = 2 // INET_DIAG_INFO: struct tcp_info
-	attrMemory  = 7 // INET_DIAG_SKMEMINFO: an array of u32
-	memoryDrops = 8 // SK_MEMINFO_DROPS
+	attrInfo    = 2  // INET_DIAG_INFO: struct tcp_info
+	attrMemory  = 7  // INET_DIAG_SKMEMINFO: an array of u32
+	attrCgroup  = 21 // INET_DIAG_CGROUP_ID
+	memoryDrops = 8  // SK_MEMINFO_DROPS
+	infoUnacked = 24
 	infoRTT     = 68
 	infoAcked   = 120
 	infoRecv    = 128
+	infoUnsent  = 144
+	infoSent    = 200
+	infoResent  = 208
 )
 
 // Dump returns the sockets in one of the states whose local port is port; 0 is every port. IPv4 and IPv6 are asked one after
@@ -246,11 +264,12 @@ func parseSocket(b []byte) (s Socket, whole bool, _ error) {
 		return s, false, errTruncated
 	}
 	e := binary.NativeEndian
-	s.State = State(b[1])
+	s.State, s.IPv6 = State(b[1]), b[0] == unix.AF_INET6
 	s.Local = address(b[0], b[8:24], b[4:6])
 	s.Remote = address(b[0], b[24:40], b[6:8])
 	s.Cookie = uint64(e.Uint32(b[44:])) | uint64(e.Uint32(b[48:]))<<32
 	s.Queue, s.Backlog, s.Inode = e.Uint32(b[56:]), e.Uint32(b[60:]), e.Uint32(b[68:])
+	unacked := s.Backlog
 	if s.State != Listen {
 		s.Queue, s.Backlog = 0, 0 // bytes there
 	}
@@ -263,9 +282,10 @@ func parseSocket(b []byte) (s Socket, whole bool, _ error) {
 		switch e.Uint16(b[2:]) {
 		case attrInfo:
 			whole = true
-			if len(value) >= infoRecv+8 {
-				s.RTT = time.Duration(e.Uint32(value[infoRTT:])) * time.Microsecond
-				s.BytesOut, s.BytesIn = e.Uint64(value[infoAcked:]), e.Uint64(value[infoRecv:])
+			s.readInfo(value, unacked)
+		case attrCgroup:
+			if len(value) >= 8 {
+				s.Cgroup = e.Uint64(value)
 			}
 		case attrMemory:
 			if len(value) >= 4*(memoryDrops+1) && s.State == Listen {
@@ -275,6 +295,34 @@ func parseSocket(b []byte) (s Socket, whole bool, _ error) {
 		b = b[min(align(size), len(b)):]
 	}
 	return s, whole || s.State != FinWait2, nil
+}
+
+// readInfo reads a struct tcp_info. unacked is how many bytes are written and not yet acknowledged.
+func (s *Socket) readInfo(info []byte, unacked uint32) {
+	e := binary.NativeEndian
+	if len(info) < infoRecv+8 {
+		return
+	}
+	s.RTT = time.Duration(e.Uint32(info[infoRTT:])) * time.Microsecond
+	s.BytesOut, s.BytesIn = e.Uint64(info[infoAcked:]), e.Uint64(info[infoRecv:])
+	if len(info) < infoResent+8 || !Connected().Has(s.State) {
+		return
+	}
+	// What was sent is acknowledged or in flight. Only an outgoing socket has its SYN in that sum.
+	sent, unsent := e.Uint64(info[infoSent:])-e.Uint64(info[infoResent:]), e.Uint32(info[infoUnsent:])
+	if Ending().Has(s.State) && unsent == 0 {
+		sent++ // the FIN
+	}
+	sum := s.BytesOut
+	if e.Uint32(info[infoUnacked:]) != 0 {
+		sum += uint64(unacked - unsent)
+	}
+	switch sum {
+	case sent:
+		s.Origin = Accepted
+	case sent + 1:
+		s.Origin = Outgoing
+	}
 }
 
 func address(family uint8, addr, port []byte) netip.AddrPort {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 )
@@ -31,6 +32,9 @@ type BootstrapOptions struct {
 	Controllers string // instead of servers, where a command takes them
 	Config      string
 	ListKey     int16 // API key of ListClientConnections; 0 is the usual one
+
+	// Options returns more client options, which come after those of the client's config; it may be nil.
+	Options func(*admin.ClientConfig) []kgo.Opt
 }
 
 // AddBootstrap gives c the flags --bootstrap-server, which is required, and --command-config.

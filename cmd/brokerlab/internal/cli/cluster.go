@@ -74,6 +74,9 @@ func (o *BootstrapOptions) Open(env Env, watch ...*Watching) (*Cluster, error) {
 		admin.Versions(keys),
 	}
 	options = append(options, config.Options...)
+	if o.Options != nil {
+		options = append(options, o.Options(config)...)
+	}
 	for _, w := range watch {
 		options = append(options, w.bounds(config.RequestTimeout)...)
 	}

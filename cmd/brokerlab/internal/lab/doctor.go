@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,6 +58,10 @@ type Diagnosis struct {
 	Features   []Finding `json:"features"`
 }
 
+func (d Diagnosis) works(f kernel.Feature) bool {
+	return slices.ContainsFunc(d.Features, func(one Finding) bool { return one.Feature == string(f) && one.Works })
+}
+
 func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 	off, err := kernel.FromEnv()
 	if err != nil {
@@ -78,19 +83,17 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 }
 
 func diagnose(statuses []kernel.Status) (d Diagnosis, degraded bool) {
-	works := map[kernel.Feature]bool{}
 	for _, s := range statuses {
 		one := Finding{Feature: string(s.Feature), Works: s.Err == nil, For: s.Serves, Get: s.Get}
 		if s.Err != nil {
 			one.Missing, degraded = s.Err.Error(), true
 		}
-		works[s.Feature] = one.Works
 		d.Features = append(d.Features, one)
 	}
 	switch {
-	case works[kernel.Accounting]:
+	case d.works(kernel.Accounting) && d.works(kernel.Cgroup2):
 		d.Accounting = "full"
-	case works[kernel.SockDiag]:
+	case d.works(kernel.SockDiag):
 		d.Accounting = "sock_diag"
 	default:
 		d.Accounting = "unavailable"
@@ -124,6 +127,12 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 		}
 	}
 	fmt.Fprintf(&text, "\nConnections are counted here by: %s\n", countedBy()[d.Accounting])
+	switch {
+	case d.works(kernel.Accounting) && !d.works(kernel.Cgroup2):
+		text.WriteString("Brokers and labs that are started here are still counted exactly, by BPF programs.\n")
+	case d.works(kernel.Accounting) && !d.works(kernel.Seeding):
+		text.WriteString("Connections from before counting began are taken from the socket table, as lower bounds.\n")
+	}
 	_, err := io.WriteString(w, text.String())
 	return err
 }

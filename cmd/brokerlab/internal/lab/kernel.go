@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,8 +29,8 @@ func NewKernel(env cli.Env) *cobra.Command {
 		Long: `What the kernel itself counts of connections, on a port of this machine or on the brokers of a cluster.
 
 A number is never shown without its source. Counted by BPF programs it is exact, and whatever was lost is said. Without
-the privileges for them the socket table is polled: then a number is a lower bound (≥), and what is not known is a
-dash.`,
+the privileges for them, or where they cannot see a listener's cgroup, the socket table is polled: then a number is a
+lower bound (≥), and what is not known is a dash.`,
 		Example: "  sudo brokerlab kernel show --port 9092\n  sudo brokerlab kernel show --lab quickstart",
 	}
 	c.AddCommand(newKernelShow(env), newKernelWatch(env), newKernelReconcile(env))
@@ -39,6 +40,8 @@ dash.`,
 // kernelOptions are the flags of brokerlab kernel show and watch.
 type kernelOptions struct {
 	ports    []uint
+	address  string
+	pid      int
 	cluster  cli.BootstrapOptions
 	lab      string
 	nodes    []string // ids of brokers, or with lab names
@@ -51,9 +54,11 @@ type kernelOptions struct {
 
 func (o *kernelOptions) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.UintSliceVar(&o.ports, "port", nil, "a `port` of any program in this network namespace; may be repeated")
+	f.UintSliceVar(&o.ports, "port", nil, "a `port` of any program, with all listeners on it; may be repeated")
 	f.Lookup("port").DefValue = "" // none
-	f.StringVar(&o.listener, "listener", "", "only the listener of this `name` (not with --port)")
+	f.StringVar(&o.address, "address", "", "only the listener that is bound to this IP `address` (with --port or --pid)")
+	addPID(c, &o.pid)
+	f.StringVar(&o.listener, "listener", "", "only the listener of this `name` (not with --port or --pid)")
 	f.StringVar(&o.lab, "lab", "", "the brokers of a `lab` of this machine, also those that are Apache Kafka")
 	f.StringSliceVar(&o.nodes, "node", nil, "only the broker of this `id`, with --lab the node of this name; may be repeated")
 	f.Lookup("node").DefValue = "" // all
@@ -63,22 +68,38 @@ func (o *kernelOptions) flags(c *cobra.Command) {
 	cli.AddFormat(c, &o.format)
 }
 
+// addPID gives c the flag --pid. Its default of 0 cannot be given: docker inspect prints that for a container that has stopped.
+func addPID(c *cobra.Command, pid *int) {
+	c.Flags().IntVar(pid, "pid", 0, "count in the network namespace of this `process`, such as a container's")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if c.Flags().Changed("pid") && *pid <= 0 {
+			return cli.Usage(fmt.Sprintf("--pid: invalid process ID %d: is the container running?", *pid))
+		}
+		return nil
+	}
+}
+
 func newKernelShow(env cli.Env) *cobra.Command {
 	var o kernelOptions
 	c := &cobra.Command{
-		Use:   "show (--port N | --bootstrap-server HOST:PORT | --lab LAB)",
+		Use:   "show (--port N | --pid PID | --bootstrap-server HOST:PORT | --lab LAB)",
 		Short: "Count the connections of a port, a cluster or a lab once",
 		Long: `Count the connections of a port, a cluster or a lab once: in all, TLS and plaintext by their first bytes, undecided ones,
 those that are served, by listener and by source prefix (/24 and /64).
 
 With --port this command attaches to the kernel for a moment and counts the connections that are there, of whatever
 program: a Kafka that runs already, too. What they sent before cannot be known any more, so those that have sent
-something are shown as unknown. The start-up gap is how many of them could not be counted. With --bootstrap-server the
-brokers are asked, all of the cluster at once, who have counted since they started: one that does not answer is named on
-standard error, and the exit status is 1. With --lab the lab's owner is asked, who has counted since the lab was built; the
-brokers may be Apache Kafka.`,
+something are shown as unknown. The start-up gap is how many of them the BPF programs cannot follow; those are taken
+from the socket table. A port belongs to a network namespace: for a program in a container, add --pid with one of its
+processes. --pid without --port counts every listener of that process.
+
+With --bootstrap-server the brokers are asked, all of the cluster at once, who have counted since they started: one that
+does not answer is named on standard error, and the exit status is 1. With --lab the lab's owner is asked, who has counted
+since the lab was built; the brokers may be Apache Kafka.`,
 		Example: `  brokerlab kernel show --port 9092
   brokerlab kernel show --port 9092 --port 9093 --format json
+  brokerlab kernel show --port 9092 --address 127.0.0.1
+  sudo brokerlab kernel show --port 9092 --pid 4242
   brokerlab kernel show --bootstrap-server broker1:9092 --command-config admin.properties
   brokerlab kernel show --bootstrap-server broker1:9092 --node 1 --node 2
   sudo brokerlab kernel show --lab kafka --node kafka1`,
@@ -92,7 +113,7 @@ brokers may be Apache Kafka.`,
 func newKernelWatch(env cli.Env) *cobra.Command {
 	var o kernelOptions
 	c := &cobra.Command{
-		Use:   "watch (--port N | --bootstrap-server HOST:PORT | --lab LAB)",
+		Use:   "watch (--port N | --pid PID | --bootstrap-server HOST:PORT | --lab LAB)",
 		Short: "Count the connections of a port, a cluster or a lab again and again",
 		Long: `Count the connections of a port, a cluster or a lab again and again, until interrupted or --count times. On a terminal the
 picture is refreshed in place; elsewhere each listener is a line of key=value pairs, or with --format json each count a
@@ -110,20 +131,22 @@ document on a line. A broker that does not answer is named when that begins, and
 
 // KernelCounts is what was counted in one place: here, or by one broker. It is the JSON document.
 type KernelCounts struct {
-	Time       time.Time           `json:"time"`
-	Node       *int32              `json:"node,omitempty"`       // of the broker that was asked
-	Name       string              `json:"name,omitempty"`       // of the node of the lab that was asked about
-	StartUpGap *int64              `json:"startUpGap,omitempty"` // connections from before that could not be counted; absent where a broker was asked
-	Report     broker.KernelReport `json:"report,omitzero"`
-	Prefixes   []prefixCount       `json:"prefixes,omitzero"`
-	Error      string              `json:"error,omitempty"` // why the broker did not answer, in place of the above
+	Time       time.Time                `json:"time"`
+	Node       *int32                   `json:"node,omitempty"`       // of the broker that was asked
+	Name       string                   `json:"name,omitempty"`       // of the node of the lab that was asked about
+	StartUpGap *int64                   `json:"startUpGap,omitempty"` // connections from before that the BPF programs do not follow; absent where a broker was asked
+	Report     broker.KernelReport      `json:"report,omitzero"`
+	Prefixes   []prefixCount            `json:"prefixes,omitzero"`
+	Elsewhere  []kernelsource.Elsewhere `json:"elsewhere,omitempty"` // listeners on these ports in other network namespaces, which are not counted
+	Error      string                   `json:"error,omitempty"`     // why the broker did not answer, in place of the above
 }
 
 // prefixCount is the connections of the addresses of one /24 or /64.
 type prefixCount struct {
-	Port   uint16       `json:"port"`
-	Prefix netip.Prefix `json:"prefix"`
-	Count  int64        `json:"count"`
+	Port    uint16       `json:"port"`
+	Prefix  netip.Prefix `json:"prefix"`
+	Count   int64        `json:"count"`
+	Address netip.Addr   `json:"address,omitzero"` // of the listener, unless a whole port is counted
 }
 
 // counting asks for counts again and again; its close ends it.
@@ -134,53 +157,67 @@ type counting struct {
 
 // begin makes the connection to whatever counts.
 func (o *kernelOptions) begin(env cli.Env, watch ...*cli.Watching) (*counting, error) {
+	here := len(o.ports) > 0 || o.pid != 0
 	switch {
-	case len(o.ports) > 0 && o.cluster.Servers != "":
-		return nil, cli.Usage("--port and --bootstrap-server are two questions: ask one")
-	case o.lab != "" && (len(o.ports) > 0 || o.cluster.Servers != ""):
-		return nil, cli.Usage("--lab and --port or --bootstrap-server are two questions: ask one")
-	case len(o.nodes) > 0 && len(o.ports) > 0:
+	case here && o.cluster.Servers != "":
+		return nil, cli.Usage("--port or --pid and --bootstrap-server are two questions: ask one")
+	case o.lab != "" && (here || o.cluster.Servers != ""):
+		return nil, cli.Usage("--lab and --port, --pid or --bootstrap-server are two questions: ask one")
+	case len(o.nodes) > 0 && here:
 		return nil, cli.Usage("--node needs --bootstrap-server or --lab: a port is of this machine")
+	case o.address != "" && !here:
+		return nil, cli.Usage("--address needs --port or --pid")
 	case o.lab != "":
 		return o.beginLab()
-	case len(o.ports) > 0 && o.listener != "":
+	case here && o.listener != "":
 		return nil, cli.Usage("--listener needs --bootstrap-server or --lab: a port does not know the names of its program's listeners")
-	case len(o.ports) > 0:
-		return o.beginHere()
+	case here:
+		return o.beginHere(len(watch) > 0)
 	case o.cluster.Servers != "":
 		return o.beginCluster(env, watch...)
 	}
-	return nil, cli.Usage("what to count: --port, --bootstrap-server or --lab")
+	return nil, cli.Usage("what to count: --port, --pid, --bootstrap-server or --lab")
 }
 
-func (o *kernelOptions) beginHere() (*counting, error) {
-	ports := make([]uint16, 0, len(o.ports))
+// target returns the listeners that --port, --address and --pid name.
+func (o *kernelOptions) target() (t kernelsource.Target, err error) {
+	t.PID = o.pid
 	for _, p := range o.ports {
 		if p == 0 || p > 65535 {
-			return nil, cli.Usage(fmt.Sprintf("%d is no port", p))
+			return t, cli.Usage(fmt.Sprintf("%d is no port", p))
 		}
-		ports = append(ports, uint16(p))
+		t.Ports = append(t.Ports, uint16(p))
 	}
-	source, err := kernelsource.Local(kernelsource.Auto, kernelsource.Options{})
+	if o.address == "" {
+		return t, nil
+	}
+	if t.Address, err = netip.ParseAddr(strings.Trim(o.address, "[]")); err != nil {
+		return t, cli.Usage(fmt.Sprintf("--address: invalid IP address %q (examples: 127.0.0.1, 0.0.0.0, ::)", o.address))
+	}
+	return t, nil
+}
+
+func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
+	target, err := o.target()
 	if err != nil {
 		return nil, err
 	}
-	if err := source.Watch(ports); err != nil {
-		return nil, errors.Join(err, source.Close())
+	observer, err := kernelsource.Observe(target, kernelsource.Options{WholeHierarchy: repeated})
+	if err != nil {
+		return nil, err
 	}
 	ask := func(ctx context.Context) ([]KernelCounts, error) {
-		report, err := source.Report(ctx)
+		seen, err := observer.Report(ctx)
 		if err != nil {
 			return nil, err
 		}
-		c := KernelCounts{Time: time.Now(), Report: report}
-		if g, ok := source.(interface{ StartUpGap() int64 }); ok && report.Mode == broker.KernelModeFull {
-			gap := g.StartUpGap()
-			c.StartUpGap = &gap
+		c := KernelCounts{Time: time.Now(), Report: seen.Report, Elsewhere: seen.Elsewhere}
+		if seen.Report.Mode == broker.KernelModeFull {
+			c.StartUpGap = &seen.StartUpGap
 		}
 		return []KernelCounts{c}, nil
 	}
-	return &counting{ask, source.Close}, nil
+	return &counting{ask, observer.Close}, nil
 }
 
 func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watching) (*counting, error) {
@@ -237,6 +274,7 @@ func reportOf(a *protocol.DescribeKernelResponse) broker.KernelReport {
 			ServedTLSMax: p.Gauge.ServedTLSMax, ServedTotal: p.Gauge.ServedTotal,
 			AcceptQueue: p.AcceptQueue, Closing: p.Closing, Backlog: p.Backlog, Overflows: p.Overflows,
 		}
+		k.Address, _ = netip.ParseAddr(p.Address) // the zero Addr for a whole port
 		for _, s := range p.Sources {
 			if addr, err := netip.ParseAddr(s.Address); err == nil {
 				k.Sources = append(k.Sources, broker.KernelSourceCount{Addr: addr, Count: s.Count})

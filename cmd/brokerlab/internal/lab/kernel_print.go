@@ -45,11 +45,11 @@ func prefixes(ports []broker.KernelPort) []prefixCount {
 			}
 		}
 		for p, n := range byPrefix {
-			sums = append(sums, prefixCount{ports[i].Port, p, n})
+			sums = append(sums, prefixCount{ports[i].Port, p, n, ports[i].Address})
 		}
 	}
 	slices.SortFunc(sums, func(a, b prefixCount) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(a.Port, b.Port))
+		return cmp.Or(cmp.Compare(b.Count, a.Count), a.Prefix.Addr().Compare(b.Prefix.Addr()), cmp.Compare(a.Port, b.Port), a.Address.Compare(b.Address))
 	})
 	return sums
 }
@@ -142,11 +142,7 @@ func printCounts(w io.Writer, counts []KernelCounts, most int) error {
 		}
 		text.WriteString(cli.Fold(source, cli.HelpWidth) + "\n")
 		addPorts(&text, &c.Report)
-		for j := range c.Report.Ports {
-			if p := &c.Report.Ports[j]; p.Backlog == 0 && c.Node == nil {
-				fmt.Fprintf(&text, "nobody listens on port %d in this network namespace\n", p.Port)
-			}
-		}
+		addListeners(&text, c)
 		addPrefixes(&text, c, most)
 		for _, what := range slices.Sorted(maps.Keys(c.Report.Lost)) {
 			fmt.Fprintf(&text, "lost: %d %s\n", c.Report.Lost[what], what)
@@ -154,6 +150,45 @@ func printCounts(w io.Writer, counts []KernelCounts, most int) error {
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// mostElsewhere is how many listeners of other network namespaces are printed one by one.
+const mostElsewhere = 3
+
+// addListeners names the ports where nobody listens, and the listeners that are not counted.
+func addListeners(text *strings.Builder, c *KernelCounts) {
+	for i := range c.Report.Ports {
+		p := &c.Report.Ports[i]
+		switch {
+		case p.Backlog > 0 || p.Listening > 0 || c.Node != nil:
+		case p.Address.IsValid():
+			fmt.Fprintf(text, "nobody listens on %s in this network namespace\n", netip.AddrPortFrom(p.Address, p.Port))
+		default:
+			fmt.Fprintf(text, "nobody listens on port %d in this network namespace\n", p.Port)
+		}
+	}
+	for _, e := range c.Elsewhere[:min(len(c.Elsewhere), mostElsewhere)] {
+		fmt.Fprintf(text, "not counted: port %d in the network namespace of --pid %d (%q)\n", e.Port, e.PID, e.Command)
+	}
+	if rest := len(c.Elsewhere) - mostElsewhere; rest > 0 {
+		fmt.Fprintf(text, "… and %d more in other network namespaces (--format json prints all)\n", rest)
+	}
+}
+
+// listenerName is a listener's name, or else its address, or a dash for a whole port.
+func listenerName(p *broker.KernelPort) string {
+	if p.Listener == "" && p.Address.IsValid() {
+		return p.Address.String()
+	}
+	return cmp.Or(p.Listener, "-")
+}
+
+// portOf is a prefix's port, with the listener's address where the port has several rows.
+func portOf(p prefixCount, rows []broker.KernelPort) string {
+	if p.Address.IsValid() && slices.ContainsFunc(rows, func(r broker.KernelPort) bool { return r.Port == p.Port && r.Address != p.Address }) {
+		return netip.AddrPortFrom(p.Address, p.Port).String()
+	}
+	return strconv.Itoa(int(p.Port))
 }
 
 // addPorts writes what is there now, and below it what went by; side by side they would be wider than a terminal.
@@ -165,7 +200,7 @@ func addPorts(text *strings.Builder, r *broker.KernelReport) {
 	for i := range r.Ports {
 		p := &r.Ports[i]
 		in, out = in+p.BytesIn, out+p.BytesOut
-		name, port := cmp.Or(p.Listener, "-"), strconv.Itoa(int(p.Port))
+		name, port := listenerName(p), strconv.Itoa(int(p.Port))
 		now = append(now, []string{
 			name, port, n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Undecided), n.full(p.Unknown),
 			n.full(p.Served), n.full(p.ServedMax),
@@ -198,7 +233,7 @@ func addPrefixes(text *strings.Builder, c *KernelCounts, most int) {
 	}
 	rows := [][]string{{"SOURCE", "PORT", "CONNECTIONS"}}
 	for _, p := range shown {
-		rows = append(rows, []string{p.Prefix.String(), strconv.Itoa(int(p.Port)), n.number(p.Count)})
+		rows = append(rows, []string{p.Prefix.String(), portOf(p, c.Report.Ports), n.number(p.Count)})
 	}
 	text.WriteByte('\n')
 	cli.Columns(text, rows, 0)
@@ -224,7 +259,7 @@ func printLines(w io.Writer, counts []KernelCounts) error {
 			}
 			fmt.Fprintf(&text, " listener=%s port=%d total=%s tls=%s plaintext=%s undecided=%s unknown=%s served=%s most_served=%s "+
 				"opened=%s closed=%s queue=%s overflows=%s sources=%d source=%s exactness=%q\n",
-				cmp.Or(p.Listener, "-"), p.Port, n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Undecided),
+				listenerName(p), p.Port, n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Undecided),
 				n.full(p.Unknown), n.full(p.Served), n.full(p.ServedMax), n.number(int64(p.Opened)), n.number(int64(p.Closed)),
 				n.plain(p.AcceptQueue), n.plain(p.Overflows), len(p.Sources), c.Report.Mode, c.Report.Exactness)
 		}

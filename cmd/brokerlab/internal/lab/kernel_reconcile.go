@@ -15,17 +15,21 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/reconcile"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // reconcileOptions are the flags of brokerlab kernel reconcile.
 type reconcileOptions struct {
 	cluster cli.BootstrapOptions
 	nodes   []int32
+	pid     int
 	format  cli.Format
 	reads   int
 	pause   time.Duration
@@ -43,16 +47,22 @@ acceptor holds it (HELD), it waits for its network thread (PENDING), it is being
 while the two were read (CHANGED). What is left is unexplained; it is a finding only if it is still there when both are
 read again, up to --reads times.
 
+With --pid this command counts the kernel's side itself, in the network namespace of that process, and compares the
+brokers that run there. Use it for a broker in a container that may not load BPF programs. It connects to the brokers
+from inside that namespace, or from this one where that fails.
+
 Exit status: 0 everything is explained; 1 something is not, or a broker did not answer: the others are compared all the
 same, and it is named on standard error; 2 it could not be found out.`,
 		Example: `  brokerlab kernel reconcile --bootstrap-server broker1:9092
   brokerlab kernel reconcile --bootstrap-server broker1:9092 --node 1 --node 2
+  sudo brokerlab kernel reconcile --bootstrap-server localhost:9092 --pid 4242
   brokerlab kernel reconcile --bootstrap-server broker1:9092 --format json`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runReconcile(c.Context(), env, &o) },
 	}
 	cli.AddBootstrap(c, &o.cluster)
 	cli.AddNodes(c, &o.nodes)
+	addPID(c, &o.pid)
 	cli.AddFormat(c, &o.format)
 	c.Flags().IntVar(&o.reads, "reads", 5, "how many `times` to read at most, before a difference is believed")
 	c.Flags().DurationVar(&o.pause, "pause", 300*time.Millisecond, "`time` between two readings")
@@ -63,11 +73,7 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	if o.reads < 2 {
 		return cli.Usage("--reads must be at least 2: a difference that is seen once may only be a delay")
 	}
-	var results []reconcile.Broker
-	err := o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {
-		results, err = reconcile.Cluster(ctx, adm, o.reads, o.pause, o.nodes...)
-		return err
-	})
+	results, err := o.compare(ctx, env)
 	if errors.Is(err, admin.ErrNotOffered) {
 		err = fmt.Errorf("%w\nApache Kafka has no list of its connections to compare with. What the kernel counts for it in a lab: brokerlab kernel show --lab LAB", err)
 	}
@@ -89,12 +95,42 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	}
 	unheard := cli.BrokerErrors(env, asked)
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return r.Mode == broker.KernelModeOff }) {
-		return &cli.ExitError{Code: 2, Err: errors.New("a broker's sockets are not counted: set kernel.accounting=auto there")}
+		return &cli.ExitError{Code: 2, Err: errors.New("a broker's sockets are not counted: set kernel.accounting=auto there, or use --pid")}
 	}
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return !r.Explained }) {
 		return &cli.ExitError{Code: 1, Err: errors.New("there are unexplained differences")}
 	}
 	return unheard
+}
+
+func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []reconcile.Broker, err error) {
+	if o.pid == 0 {
+		err = o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {
+			results, err = reconcile.Cluster(ctx, adm, o.reads, o.pause, o.nodes...)
+			return err
+		})
+		return results, err
+	}
+	source, err := kernelsource.InProcess(o.pid, kernelsource.Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer source.Close() //nolint:errcheck // it only counted
+	o.cluster.Options = func(config *admin.ClientConfig) []kgo.Opt {
+		dial := connbench.Dial(kernelsource.Dialer(o.pid))
+		if config.Security.TLS != nil {
+			dial = dial.TLS(config.Security.TLS)
+		}
+		return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
+	}
+	err = o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {
+		results, err = reconcile.Observed(ctx, adm, source, o.reads, o.pause, o.nodes...)
+		return err
+	})
+	if errors.Is(err, reconcile.ErrNotThere) {
+		err = fmt.Errorf("--pid %d: %w", o.pid, err)
+	}
+	return results, err
 }
 
 func printReconciled(w io.Writer, results []reconcile.Broker) error {

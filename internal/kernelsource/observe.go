@@ -1,0 +1,136 @@
+package kernelsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker"
+)
+
+// Target names listeners of another program.
+type Target struct {
+	PID     int        // of a process in their network namespace; 0 is that of this process
+	Address netip.Addr // that they are bound to; the zero Addr is any
+	Ports   []uint16   // none: the listeners that process PID holds
+}
+
+// Observer counts the listeners of another program. Safe for concurrent use.
+type Observer struct {
+	target Target
+	source *local
+}
+
+// Observation is what an [Observer] counted.
+type Observation struct {
+	Report     broker.KernelReport
+	StartUpGap int64       // connections from before that the BPF programs do not follow
+	Elsewhere  []Elsewhere // nil where the target names a process
+}
+
+// Observe begins to count, by BPF programs where they see everything and from the socket table otherwise.
+func Observe(t Target, o Options) (*Observer, error) {
+	source, err := inProcess(t.PID, o)
+	if err != nil {
+		return nil, err
+	}
+	observer := &Observer{t, source}
+	if err := observer.watch(); err != nil {
+		return nil, errors.Join(err, source.Close())
+	}
+	return observer, nil
+}
+
+func (o *Observer) watch() error {
+	listening, err := listenersOf(o.source.diag)
+	if err != nil {
+		return err
+	}
+	t := o.target
+	t.Address = t.Address.Unmap().WithZone("")
+	if len(t.Ports) == 0 {
+		return o.watchHeld(listening, t.Address)
+	}
+	for _, port := range t.Ports {
+		var bound []string
+		for i := range listening[port] {
+			bound = append(bound, listening[port][i].Local.Addr().String())
+		}
+		if t.Address.IsValid() && len(bound) > 0 && !slices.Contains(bound, t.Address.String()) {
+			slices.Sort(bound)
+			return fmt.Errorf("no listener on port %d is bound to %s; its listeners are bound to %s",
+				port, t.Address, strings.Join(slices.Compact(bound), ", "))
+		}
+	}
+	return o.source.watch(t.Address, t.Ports)
+}
+
+// watchHeld counts the listeners that the target's process has open.
+func (o *Observer) watchHeld(listening listeners, only netip.Addr) error {
+	held, err := socketInodes(o.target.PID)
+	if err != nil {
+		return err
+	}
+	found := false
+	for _, sockets := range listening {
+		for i := range sockets {
+			s := &sockets[i]
+			if !held[s.Inode] || only.IsValid() && only != s.Local.Addr() {
+				continue
+			}
+			found = true
+			if err := o.source.WatchListener(s.Local); err != nil {
+				return err
+			}
+		}
+	}
+	if !found {
+		return fmt.Errorf("process %d has no such listener: name a port with --port (ports in use in its network namespace: %v)",
+			o.target.PID, slices.Sorted(maps.Keys(listening)))
+	}
+	return nil
+}
+
+// Report returns the counts. A port without connections is a lower bound if the program that was meant may be in another network
+// namespace.
+func (o *Observer) Report(ctx context.Context) (Observation, error) {
+	r, err := o.source.Report(ctx)
+	if err != nil {
+		return Observation{}, err
+	}
+	seen := Observation{Report: r, StartUpGap: o.source.StartUpGap()}
+	complete := true
+	if o.target.PID == 0 {
+		seen.Elsewhere, complete = listeningElsewhere(o.target.Ports)
+	}
+	for i := range r.Ports {
+		if doubt := doubtZero(&r.Ports[i], seen.Elsewhere, complete); doubt != "" {
+			seen.Report.Exactness = broker.KernelLowerBound
+			seen.Report.Why = strings.TrimPrefix(seen.Report.Why+"; "+doubt, "; ")
+		}
+	}
+	return seen, nil
+}
+
+// doubtZero returns why a count of zero may not be the count of the program that was meant, or "".
+func doubtZero(p *broker.KernelPort, elsewhere []Elsewhere, complete bool) string {
+	i := slices.IndexFunc(elsewhere, func(e Elsewhere) bool { return e.Port == p.Port })
+	switch {
+	case p.Established > 0:
+		return ""
+	case i >= 0:
+		return fmt.Sprintf("port %d has a listener in another network namespace, which is not counted: use --pid %d", p.Port, elsewhere[i].PID)
+	case p.Listening == 0 && p.Opened+p.Seeded == 0:
+		return fmt.Sprintf("port %d has no listener here: for a program in a container, use --pid with one of its processes", p.Port)
+	case !complete:
+		return fmt.Sprintf("not all processes are visible, and one may listen on port %d in another network namespace: use --pid", p.Port)
+	}
+	return ""
+}
+
+// Close ends the counting.
+func (o *Observer) Close() error { return o.source.Close() }

@@ -1,0 +1,220 @@
+package kernelsource
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/netlab/netns"
+)
+
+// InProcess counts the sockets of the network namespace of a process.
+func InProcess(pid int, o Options) (broker.KernelListenerSource, error) {
+	l, err := inProcess(pid, o)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func inProcess(pid int, o Options) (*local, error) {
+	within, leave, err := enter(pid)
+	if err != nil {
+		return nil, err
+	}
+	l, err := newLocal(Auto, within, o)
+	if err != nil {
+		return nil, errors.Join(err, leave())
+	}
+	l.leave = leave
+	return l, nil
+}
+
+// enter returns a function that runs its argument in the network namespace of a process, until leave is called. Process 0 is this
+// one. Its own namespace needs no privileges.
+func enter(pid int) (within func(func() error) error, leave func() error, _ error) {
+	nothing := func() error { return nil }
+	if pid == 0 {
+		return here, nothing, nil
+	}
+	theirs, err := namespaceOf(strconv.Itoa(pid))
+	if err != nil {
+		return nil, nil, fmt.Errorf("find process %d: %w", pid, err)
+	}
+	if own, _ := namespaceOf(ownProcess); own == theirs {
+		return here, nothing, nil
+	}
+	ns, err := netns.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	if err == nil {
+		if err = ns.Do(nothing); err != nil {
+			err = errors.Join(err, ns.Close())
+		}
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("enter the network namespace of process %d, which needs root: %w", pid, err)
+	}
+	return ns.Do, ns.Close, nil
+}
+
+// ownProcess is the calling thread below /proc. The main thread may have been left in another network namespace.
+const ownProcess = "thread-self"
+
+// namespaceOf identifies the network namespace of a process by the inode of its socket table. Unlike the links in /proc/PID/ns,
+// anybody may look at that.
+func namespaceOf(process string) (uint64, error) {
+	var st unix.Stat_t
+	err := unix.Stat("/proc/"+process+"/net/tcp", &st)
+	return st.Ino, err
+}
+
+// insideTimeout is how long [Dialer] tries an address inside the namespace.
+const insideTimeout = 2 * time.Second
+
+// Dialer connects from inside the network namespace of a process. Where that fails it connects from this one, since a container's
+// published port is not reachable by the same address from inside.
+func Dialer(pid int) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, inside := dialInside(ctx, pid, address)
+		if inside == nil {
+			return conn, nil
+		}
+		var d net.Dialer
+		conn, err := d.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, fmt.Errorf("%w (from the network namespace of process %d: %w)", err, pid, inside)
+		}
+		return conn, nil
+	}
+}
+
+func dialInside(ctx context.Context, pid int, address string) (conn net.Conn, err error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return nil, err
+	}
+	within, leave, err := enter(pid)
+	if err != nil {
+		return nil, err
+	}
+	defer leave() //nolint:errcheck // only entered
+	d := net.Dialer{Timeout: insideTimeout}
+	for _, addr := range addrs {
+		// With one literal address the socket is made on the calling thread.
+		err = within(func() (err error) {
+			conn, err = d.DialContext(ctx, "tcp", net.JoinHostPort(addr.Unmap().String(), port))
+			return err
+		})
+		if err == nil {
+			break
+		}
+	}
+	return conn, err
+}
+
+// socketInodes returns the inodes of the sockets that a process has open.
+func socketInodes(pid int) (map[uint32]bool, error) {
+	dir := fmt.Sprintf("/proc/%d/fd/", pid)
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("find the listeners of process %d: %w", pid, err)
+	}
+	inodes := map[uint32]bool{}
+	for _, f := range files {
+		link, _ := os.Readlink(dir + f.Name()) // it may have been closed meanwhile
+		var inode uint32
+		if _, err := fmt.Sscanf(link, "socket:[%d]", &inode); err == nil {
+			inodes[inode] = true
+		}
+	}
+	return inodes, nil
+}
+
+// Elsewhere is a port that has a listener in another network namespace.
+type Elsewhere struct {
+	Port    uint16 `json:"port"`
+	PID     int    `json:"pid"`     // the lowest in that namespace
+	Command string `json:"command"` // of that process
+}
+
+// firstPIDNamespace is the inode of the PID namespace that contains every process.
+const firstPIDNamespace = 0xEFFFFFFC
+
+// listeningElsewhere searches the network namespaces of other processes for listeners on ports. complete is false where this
+// process cannot see all others.
+func listeningElsewhere(ports []uint16) (found []Elsewhere, complete bool) {
+	var st unix.Stat_t
+	complete = unix.Stat("/proc/self/ns/pid", &st) == nil && st.Ino == firstPIDNamespace
+	own, err := namespaceOf(ownProcess)
+	entries, listErr := os.ReadDir("/proc")
+	if err != nil || listErr != nil {
+		return nil, false
+	}
+	slices.SortStableFunc(entries, func(a, b os.DirEntry) int { return cmp.Compare(len(a.Name()), len(b.Name())) }) // by number
+	searched := map[uint64]bool{own: true}
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil {
+			continue
+		}
+		ns, err := namespaceOf(e.Name())
+		if err != nil || searched[ns] {
+			continue
+		}
+		listening, err := listeningPorts(pid)
+		if err != nil {
+			continue // it has ended: another process may lead to its namespace
+		}
+		searched[ns] = true
+		command, _ := os.ReadFile("/proc/" + e.Name() + "/comm")
+		for _, port := range ports {
+			if listening[port] {
+				found = append(found, Elsewhere{port, pid, strings.TrimSpace(string(command))})
+			}
+		}
+	}
+	return found, complete
+}
+
+// listeningPorts reads the socket tables of a process's network namespace as far as they list listeners, which come first.
+func listeningPorts(pid int) (map[uint16]bool, error) {
+	ports := map[uint16]bool{}
+	for _, name := range []string{"tcp", "tcp6"} {
+		f, err := os.Open(fmt.Sprintf("/proc/%d/net/%s", pid, name))
+		if err != nil && name == "tcp6" {
+			break // IPv6 is off
+		}
+		if err != nil {
+			return nil, err
+		}
+		lines := bufio.NewScanner(f)
+		for lines.Scan(); lines.Scan(); { // after the heading: number, local ADDRESS:PORT, remote, state
+			fields := strings.Fields(lines.Text())
+			if len(fields) < 4 || fields[3] != "0A" {
+				break
+			}
+			_, hex, _ := strings.Cut(fields[1], ":")
+			if port, err := strconv.ParseUint(hex, 16, 16); err == nil {
+				ports[uint16(port)] = true
+			}
+		}
+		if err := errors.Join(lines.Err(), f.Close()); err != nil {
+			return nil, err
+		}
+	}
+	return ports, nil
+}
