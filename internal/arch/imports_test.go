@@ -17,6 +17,7 @@ func parts() map[string][]string {
 		"broker":                append([]string{"broker"}, leaves...),
 		"bpf":                   {"bpf", "internal/kernel", "internal/testenv"},
 		"netlab":                append([]string{"netlab", "internal/testenv", "internal/tlsparams"}, leaves...),
+		"kernelcount":           {"broker", "internal/kernelsource"},
 		"e2e":                   {"e2e"},
 		"examples":              {"scenarios"}, // as a module of somebody else has it
 		"internal/kernel":       {"bpf"},

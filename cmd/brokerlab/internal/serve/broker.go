@@ -13,7 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/kernelcount"
 )
 
 // brokerOptions are the flags of brokerlab broker.
@@ -61,13 +61,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		return &cli.ExitError{Code: 2, Err: listed("configuration cannot be used", err)}
 	}
 	log := processLog(env, o.level, o.json)
-	options := []broker.Option{broker.WithLog(log), broker.WithStart(ctx)}
-	if cfg.KernelAccounting != "" && cfg.KernelAccounting != "off" {
-		options = append(options, broker.WithKernelFrom(func() (broker.KernelSource, error) { //nolint:contextcheck // the source lives as long as the broker, not as a call
-			return kernelsource.Open(cfg.KernelAccounting, kernelsource.Options{Log: log})
-		}))
-	}
-	b, err := broker.New(cfg, options...) //nolint:contextcheck // Shutdown ends it, not a context
+	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // Shutdown ends it, not a context
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: listed("broker cannot start", err)}
 	}
