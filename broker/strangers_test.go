@@ -87,8 +87,8 @@ func TestElectingTheLeadersOfAllTopicsNamesNoHiddenOne(t *testing.T) {
 	t.Parallel()
 	bootstrap, _, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"})
 	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, bootstrap))
-	if _, err := kadm.NewClient(client(t, b.Addr("PLAINTEXT"))).CreateTopic(limit(t), 2, 1, nil, "seen"); err != nil {
-		t.Fatal(err)
+	if got := createWithReplicas(dial(t, b.Addr("PLAINTEXT")), "seen", []int32{1}, []int32{1}); got.ErrorCode != 0 { // on the only live broker
+		t.Fatalf("CreateTopics = %+v", got)
 	}
 	resp := ask[*kmsg.ElectLeadersResponse](dial(t, b.Addr("PLAINTEXT")), &kmsg.ElectLeadersRequest{Version: 2})
 	if len(resp.Topics) != 1 || resp.Topics[0].Topic != "seen" || len(resp.Topics[0].Partitions) != 0 {

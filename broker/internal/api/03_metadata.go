@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"log/slog"
 	"slices"
 
@@ -18,7 +17,8 @@ import (
 // Versions: 0-13.
 // Needs: DESCRIBE on each TOPIC; to create a missing one, CREATE on CLUSTER or TOPIC.
 // Differs from Kafka: a topic that is created by the request is in its answer already; Kafka's first
-// answer is UNKNOWN_TOPIC_OR_PARTITION.
+// answer is UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only once a client has asked for
+// them, and stay empty.
 func describeMetadata(q *call, req *kmsg.MetadataRequest) {
 	version := req.Version
 	if err := resolveTopics(req); err != nil {
@@ -157,12 +157,16 @@ func (q *call) completeMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRe
 	q.answer(resp)
 }
 
-// missingTopics lists the names that were asked for, do not exist and could.
+// missingTopics lists the names that were asked for, do not exist and could. Apache Kafka creates its internal topics itself, by
+// its own configs, when a coordinator is first needed.
 func (q *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 	var missing []string
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code && engine.CheckTopicName(*t.Topic) == "" && !q.server.hidden(*t.Topic) {
+		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.Internal(*t.Topic) && q.server.o.Engine.Kafka() {
+			continue
+		}
+		if engine.CheckTopicName(*t.Topic) == "" && !q.server.hidden(*t.Topic) {
 			missing = append(missing, *t.Topic)
 		}
 	}
@@ -177,9 +181,7 @@ func (q *call) createMissing(names []string) {
 	create.Version = 7
 	create.TimeoutMillis = 30_000
 	for _, name := range names {
-		t := kmsg.NewCreateTopicsRequestTopic()
-		t.Topic, t.NumPartitions, t.ReplicationFactor = name, max(o.NumPartitions, 1), cmp.Or(o.Replication, 1)
-		create.Topics = append(create.Topics, t)
+		create.Topics = append(create.Topics, q.server.autoCreated(name))
 	}
 	answer, err := o.Engine.Request(q.server.ctx, create)
 	if err != nil {
@@ -189,7 +191,10 @@ func (q *call) createMissing(names []string) {
 	for _, t := range answer.(*kmsg.CreateTopicsResponse).Topics {
 		switch err := kerr.ErrorForCode(t.ErrorCode); t.ErrorCode {
 		case 0:
-			o.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(max(o.NumPartitions, 1))), slog.String("connection", q.conn.ID()))
+			o.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)), slog.String("connection", q.conn.ID()))
+			if engine.Internal(t.Topic) {
+				o.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics", slog.String("topic", t.Topic))
+			}
 		case kerr.TopicAlreadyExists.Code:
 		default:
 			o.Log.Warn("auto-creation of topic failed", slog.String("topic", t.Topic), slog.Any("error", err))

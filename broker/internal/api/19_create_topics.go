@@ -26,6 +26,11 @@ func createTopics() through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRespons
 			}
 			return q.mayQuietly(acl.Create, acl.Cluster, acl.ClusterName) || q.permit(req, right{acl.Create, acl.Topic, "Topics"})
 		},
+		before: func(q *call, req *kmsg.CreateTopicsRequest) {
+			if q.server.sharedEngine() {
+				q.server.applyTopicDefaults(req)
+			}
+		},
 		after: func(q *call, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
 			const configsFrom = 5
 			for i := range resp.Topics {

@@ -10,7 +10,8 @@ import (
 //
 // Versions: 0-1.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: nothing known.
+// Differs from Kafka: brokerlab engine keeps one copy of each partition. A reassignment completes at once, and one that changes the
+// first replica is refused with INVALID_REPLICA_ASSIGNMENT.
 func alterPartitionReassignments() through[*kmsg.AlterPartitionAssignmentsRequest, *kmsg.AlterPartitionAssignmentsResponse] {
 	return through[*kmsg.AlterPartitionAssignmentsRequest, *kmsg.AlterPartitionAssignmentsResponse]{rights: []right{cluster(acl.Alter)}, topics: []string{"Topics.Topic"}}
 }

@@ -19,7 +19,7 @@ const metadataTopic = "__cluster_metadata"
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: the log is not replicated by Raft, and its offsets are those of brokerlab's metadata log. A broker alone
 // is its only voter. Where brokers share one, which another cluster holds, the voter is the live one with the lowest id, and the
-// others are observers; how far those are is known of the broker that answers alone, and -1 of the others.
+// others are observers; the voter is reported at the offset that the answering broker has read. Other observers' offsets are -1 (unknown).
 func describeQuorum(_ context.Context, q *call, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	for _, t := range req.Topics {
@@ -55,7 +55,7 @@ func (q *call) quorum(topic string, partition int32) kmsg.DescribeQuorumResponse
 	for _, node := range followers(image, q.server.o.NodeID) {
 		state := q.follower(node, image.Offset())
 		if p.LeaderID == noNode {
-			p.LeaderID = node
+			p.LeaderID, state.LogEndOffset = node, image.Offset() // the log reaches at least this far
 			p.CurrentVoters = append(p.CurrentVoters, state)
 			continue
 		}

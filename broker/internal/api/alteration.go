@@ -327,7 +327,7 @@ func (a *alteration) change(r *changed) error {
 // refuseForSharedEngine refuses a new per-broker default for topics in front of brokerlab engine, which stores all partitions under
 // one set of defaults.
 func (s *Server) refuseForSharedEngine(now, next *brokerConfigs) error {
-	if !s.o.Engine.Remote() || s.o.Engine.Kafka() {
+	if !s.sharedEngine() {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(next.perBroker)) {

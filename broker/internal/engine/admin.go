@@ -2,13 +2,10 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // admitCreateTopics checks what the data plane takes on trust (names, counts, assignments, configs) and follows which
@@ -37,7 +34,7 @@ func admitCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (passage, error
 			v = verdict{kerr.InvalidRequest, "Duplicate topic name."}
 		}
 		if v.err == nil {
-			out.Topics = append(out.Topics, *t)
+			out.Topics = append(out.Topics, withDefaultFactor(*t))
 			continue
 		}
 		if twice[t.Topic] {
@@ -59,9 +56,18 @@ func admitCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (passage, error
 		for i := range r.Topics {
 			e.created(&r.Topics[i], req.ValidateOnly)
 		}
+		err := e.assignCreated(&out, r)
 		r.Topics = append(r.Topics, refused...)
-		return r, nil
+		return r, err
 	}}, nil
+}
+
+// withDefaultFactor gives a topic that asks for the default replication factor Kafka's, which is 1. kfake's is 3.
+func withDefaultFactor(t kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsRequestTopic {
+	if t.ReplicationFactor == -1 && len(t.ReplicaAssignment) == 0 {
+		t.ReplicationFactor = 1
+	}
+	return t
 }
 
 // created follows a topic that was made, or says in Kafka's words why it was not.
@@ -125,47 +131,6 @@ func (e *Engine) checkNewTopic(t *kmsg.CreateTopicsRequestTopic) verdict {
 	for _, c := range t.Configs {
 		if why := checkTopicConfig(c.Name, c.Value); why != "" {
 			return verdict{kerr.InvalidConfig, why}
-		}
-	}
-	return verdict{}
-}
-
-// checkAssignment judges the replicas that a new topic brings, if it brings any.
-func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) verdict {
-	switch {
-	case len(t.ReplicaAssignment) == 0:
-		return verdict{}
-	case t.NumPartitions != -1:
-		return verdict{kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1."}
-	case t.ReplicationFactor != -1:
-		return verdict{kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1."}
-	}
-	seen := map[int32]bool{}
-	for _, a := range t.ReplicaAssignment {
-		if v := e.checkReplicas(a.Replicas); v.err != nil {
-			return v
-		}
-		seen[a.Partition] = true
-	}
-	for p := range int32(len(t.ReplicaAssignment)) {
-		if !seen[p] {
-			return verdict{kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence"}
-		}
-	}
-	return verdict{}
-}
-
-// checkReplicas judges an assignment.
-func (e *Engine) checkReplicas(replicas []int32) verdict {
-	if len(replicas) == 0 {
-		return verdict{kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list."}
-	}
-	for i, r := range replicas {
-		switch {
-		case !slices.Contains(e.nodes, r):
-			return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", r)}
-		case slices.Contains(replicas[:i], r):
-			return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", r)}
 		}
 	}
 	return verdict{}
@@ -317,9 +282,8 @@ func admitCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (passag
 		case int(t.Count) < now:
 			v = verdict{kerr.InvalidPartitions, fmt.Sprintf(
 				"The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, now, t.Count)}
-		}
-		for j := 0; j < len(t.Assignment) && v.err == nil; j++ {
-			v = e.checkReplicas(t.Assignment[j].Replicas)
+		case now > 0:
+			v = e.checkGrowth(t, now)
 		}
 		if v.err == nil {
 			out.Topics = append(out.Topics, *t)
@@ -336,93 +300,8 @@ func admitCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (passag
 	}
 	return passage{req: &out, controller: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreatePartitionsResponse)
-		for i := range out.Topics {
-			made := slices.ContainsFunc(r.Topics, func(t kmsg.CreatePartitionsResponseTopic) bool {
-				return t.Topic == out.Topics[i].Topic && t.ErrorCode == 0
-			})
-			if made && !req.ValidateOnly {
-				e.topics.resize(out.Topics[i].Topic, int(out.Topics[i].Count))
-			}
-		}
+		err := e.grown(&out, r)
 		r.Topics = append(r.Topics, refused...)
-		return r, nil
-	}}, nil
-}
-
-// admitElectLeaders is answered from the topics that there are: with one node every partition has its preferred leader.
-// The data plane would raise every leader epoch instead.
-func admitElectLeaders(_ *Engine, req *kmsg.ElectLeadersRequest) (passage, error) {
-	if len(req.Topics) == 0 { // Kafka leaves out partitions that need no election when it was asked for all
-		return passage{answer: req.ResponseKind()}, nil
-	}
-	topics := kmsg.NewPtrMetadataRequest()
-	topics.Version = 9
-	for _, t := range link.Distinct(req.Topics, func(t *kmsg.ElectLeadersRequestTopic) string { return t.Topic }) {
-		asked := kmsg.NewMetadataRequestTopic()
-		asked.Topic = &t.Topic
-		topics.Topics = append(topics.Topics, asked)
-	}
-	topics.AllowAutoTopicCreation = false
-	return passage{req: topics, correct: func(resp kmsg.Response) (kmsg.Response, error) {
-		have := map[string]int{}
-		metadata, _ := resp.(*kmsg.MetadataResponse)
-		for i := range metadata.Topics {
-			if t := &metadata.Topics[i]; t.Topic != nil {
-				have[*t.Topic] = len(t.Partitions)
-			}
-		}
-		r, _ := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-		for _, t := range req.Topics {
-			answer := kmsg.NewElectLeadersResponseTopic()
-			answer.Topic = t.Topic
-			for _, p := range t.Partitions {
-				one := kmsg.NewElectLeadersResponseTopicPartition()
-				one.Partition = p
-				if p >= 0 && int(p) < have[t.Topic] {
-					one.ErrorCode = kerr.ElectionNotNeeded.Code
-					one.ErrorMessage = new("Leader election not needed for topic partition.")
-				} else {
-					one.ErrorCode = kerr.UnknownTopicOrPartition.Code
-					one.ErrorMessage = new("No such topic as " + t.Topic)
-				}
-				answer.Partitions = append(answer.Partitions, one)
-			}
-			r.Topics = append(r.Topics, answer)
-		}
-		return r, nil
-	}}, nil
-}
-
-// admitAlterPartitionAssignments refuses replicas elsewhere, which the data plane would acknowledge and forget.
-func admitAlterPartitionAssignments(e *Engine, req *kmsg.AlterPartitionAssignmentsRequest) (passage, error) {
-	type partition struct {
-		topic string
-		index int32
-	}
-	bad := map[partition]verdict{}
-	for i := range req.Topics {
-		t := &req.Topics[i]
-		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			if p.Replicas == nil { // cancels a reassignment
-				continue
-			}
-			if v := e.checkReplicas(p.Replicas); v.err != nil {
-				bad[partition{t.Topic, p.Partition}] = v
-			}
-		}
-	}
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
-		r, _ := resp.(*kmsg.AlterPartitionAssignmentsResponse)
-		for i := range r.Topics {
-			t := &r.Topics[i]
-			for j := range t.Partitions {
-				p := &t.Partitions[j]
-				if v, ok := bad[partition{t.Topic, p.Partition}]; ok && p.ErrorCode == 0 {
-					p.ErrorCode, p.ErrorMessage = v.err.Code, &v.why
-				}
-			}
-		}
-		return r, nil
+		return r, err
 	}}, nil
 }

@@ -32,13 +32,23 @@ func admitMetadata(e *Engine, req *kmsg.MetadataRequest) (passage, error) {
 		r.ControllerID = e.nodeID
 		r.Topics = append(r.Topics, unknown...)
 		for i := range r.Topics {
-			r.Topics[i].ErrorCode = invalidName(r.Topics[i].ErrorCode, r.Topics[i].Topic)
-			slices.SortFunc(r.Topics[i].Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
-				return cmp.Compare(a.Partition, b.Partition)
-			})
+			e.correctTopic(&r.Topics[i])
 		}
 		return r, nil
 	}}, nil
+}
+
+// correctTopic marks an internal topic, sorts the partitions and fills in the replicas that clients chose.
+func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
+	t.ErrorCode, t.IsInternal = invalidName(t.ErrorCode, t.Topic), Internal(link.Deref(t.Topic))
+	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	id, _ := e.topics.id(link.Deref(t.Topic)) // versions before 10 have no ID
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if replicas := e.chosenReplicas(id, p.Partition); replicas != nil {
+			p.Replicas, p.ISR = slices.Clone(replicas), slices.Clone(replicas)
+		}
+	}
 }
 
 // knownTopics parts what a Metadata request asks for from unknown ids, and from an empty name, which the data plane answers without one.
@@ -94,7 +104,7 @@ func admitDescribeCluster(e *Engine, req *kmsg.DescribeClusterRequest) (passage,
 
 // admitDescribeTopicPartitions gives the eligible leader replicas as empty lists: Java's admin dies of the null ones.
 // The data plane hangs up on a cursor that it does not like.
-func admitDescribeTopicPartitions(_ *Engine, req *kmsg.DescribeTopicPartitionsRequest) (passage, error) {
+func admitDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsRequest) (passage, error) {
 	if c := req.Cursor; c != nil {
 		if c.Partition < 0 {
 			return passage{}, refuse(req, kerr.InvalidRequest, "the cursor's partition is negative")
@@ -108,19 +118,27 @@ func admitDescribeTopicPartitions(_ *Engine, req *kmsg.DescribeTopicPartitionsRe
 	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeTopicPartitionsResponse)
 		for i := range r.Topics {
-			r.Topics[i].ErrorCode = invalidName(r.Topics[i].ErrorCode, r.Topics[i].Topic)
-			for j := range r.Topics[i].Partitions {
-				p := &r.Topics[i].Partitions[j]
-				if p.EligibleLeaderReplicas == nil {
-					p.EligibleLeaderReplicas = []int32{}
-				}
-				if p.LastKnownELR == nil {
-					p.LastKnownELR = []int32{}
-				}
-			}
+			e.correctDescribedTopic(&r.Topics[i])
 		}
 		return r, nil
 	}}, nil
+}
+
+// correctDescribedTopic is [Engine.correctTopic] for DescribeTopicPartitions.
+func (e *Engine) correctDescribedTopic(t *kmsg.DescribeTopicPartitionsResponseTopic) {
+	t.ErrorCode, t.IsInternal = invalidName(t.ErrorCode, t.Topic), t.ErrorCode == 0 && Internal(link.Deref(t.Topic))
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if replicas := e.chosenReplicas(t.TopicID, p.Partition); replicas != nil {
+			p.Replicas, p.ISR = slices.Clone(replicas), slices.Clone(replicas)
+		}
+		if p.EligibleLeaderReplicas == nil {
+			p.EligibleLeaderReplicas = []int32{}
+		}
+		if p.LastKnownELR == nil {
+			p.LastKnownELR = []int32{}
+		}
+	}
 }
 
 // admitListGroups writes the filters as the data plane compares them: Java sends "Classic" and "Consumer", and since

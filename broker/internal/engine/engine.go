@@ -76,6 +76,8 @@ type Engine struct {
 	rules      map[int16]rule
 	versions   atomic.Pointer[map[int16]VersionRange]
 
+	assignments assignments
+
 	dir       *datadir.Dir // nil without Options.Dir
 	recovered bool         // Open succeeded: a stop after that is clean
 	closeOnce sync.Once
@@ -125,7 +127,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		err = e.learn(ctx)
 	}
 	if err == nil && len(o.hosted) > 0 {
-		e.placeAll()
+		err = e.placeAll(o.Dir)
 	}
 	if err == nil && e.dir != nil {
 		err = e.restore(ctx, o)

@@ -61,6 +61,10 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 		} else {
 			t.TopicID, _ = e.topics.id(t.Topic) // not sent, but the windows go by it
 		}
+		if Internal(t.Topic) {
+			refused = append(refused, e.refuseInternal(&t, ids[t.Topic]))
+			continue
+		}
 		good, bad := e.batches.Sift(&t, req.Version, &budget, e.policies.compacted(t.Topic))
 		if len(bad) > 0 {
 			refused = append(refused, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: ids[t.Topic], Partitions: bad})

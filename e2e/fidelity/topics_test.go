@@ -1,0 +1,114 @@
+package fidelity
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// producing is a Produce of one record with a key. A producer ID of -1 is none; id is the transactional ID, if any.
+func producing(topic string, partition int32, id *string, producer int64, epoch int16) *kmsg.ProduceRequest {
+	record := kmsg.Record{Key: []byte("k"), Value: []byte("v")}
+	record.Length = int32(len(record.AppendTo(nil)) - 1)
+	now := time.Now().UnixMilli()
+	batch := kmsg.RecordBatch{
+		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: producer, ProducerEpoch: epoch,
+		NumRecords: 1, Records: record.AppendTo(nil),
+	}
+	if producer < 0 {
+		batch.FirstSequence = -1
+	}
+	if id != nil {
+		batch.Attributes = 0x10
+	}
+	const lengthAt, crcAt = 8, 17
+	raw := batch.AppendTo(nil)
+	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
+	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	req := kmsg.NewPtrProduceRequest()
+	req.Version, req.Acks, req.TimeoutMillis, req.TransactionID = 12, -1, 60_000, id
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: raw}}}}
+	return req
+}
+
+func TestInternalTopicsAreAlike(t *testing.T) {
+	b := shared(t)
+	for _, name := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state"} {
+		b.compare(t, "topics/internal/"+name, func(t *testing.T, p *peer) any {
+			find := kmsg.NewPtrMetadataRequest()
+			find.Version, find.AllowAutoTopicCreation, find.Topics = 6, true, []kmsg.MetadataRequestTopic{{Topic: &name}}
+			var found kmsg.MetadataResponseTopic
+			kit.Eventually(t, name+" is created", func() bool {
+				found = p.root(t, find).(*kmsg.MetadataResponse).Topics[0]
+				return found.ErrorCode == 0 && found.Partitions[0].ErrorCode == 0
+			})
+			describe := kmsg.NewPtrDescribeTopicPartitionsRequest()
+			describe.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: name}}
+			trim := kmsg.NewPtrDeleteRecordsRequest()
+			trim.Version, trim.TimeoutMillis = 2, 60_000
+			trim.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}, {Partition: 9}}}}
+			return map[string]any{
+				"metadata":     p.view(found),
+				"is internal":  p.root(t, describe).(*kmsg.DescribeTopicPartitionsResponse).Topics[0].IsInternal,
+				"configs":      p.configs(t, describing(ofTopic, name)),
+				"create":       p.view(p.create(t, newTopic(name, 1, 1))),
+				"produce":      p.view(p.root(t, producing(name, 0, nil, -1, -1))),
+				"no partition": p.root(t, producing(name, 9, nil, -1, -1)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode,
+				"trim":         sortedIn(p.view(p.root(t, trim)), "Partitions"),
+			}
+		})
+	}
+}
+
+func TestPlacementIsJudgedAlike(t *testing.T) {
+	const topic = "placement.t"
+	b := shared(t)
+	b.prepare(t, func(p *peer) { p.makeTopics(t, 1, topic) })
+	b.compare(t, "topics/placement/create", func(t *testing.T, p *peer) any {
+		twice := newTopic("placement.twice", -1, -1, []int32{1}, []int32{1})
+		twice.ReplicaAssignment[1].Partition = 0
+		seen := map[string]any{}
+		for _, one := range []kmsg.CreateTopicsRequestTopic{
+			newTopic("placement.default", -1, -1), newTopic("placement.chosen", -1, -1, []int32{1}, []int32{1}), twice,
+			newTopic("placement.missing", -1, -1, []int32{1, 2}), newTopic("placement.counts", 1, 1, []int32{1}),
+		} {
+			seen[one.Topic] = p.view(p.create(t, one), "Configs")
+		}
+		return seen
+	})
+	b.compare(t, "topics/placement/grow", func(t *testing.T, p *peer) any {
+		var seen []any
+		for _, replicas := range [][]kmsg.CreatePartitionsRequestTopicAssignment{
+			{}, {{Replicas: []int32{1}}}, {{Replicas: []int32{1}}, {Replicas: []int32{2}}}, {{Replicas: []int32{1}}, {Replicas: []int32{1}}},
+		} {
+			req := kmsg.NewPtrCreatePartitionsRequest()
+			req.Version, req.ValidateOnly = 3, true
+			req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 3, Assignment: replicas}}
+			seen = append(seen, p.view(p.root(t, req)))
+		}
+		return seen
+	})
+	b.compare(t, "topics/placement/reassign", func(t *testing.T, p *peer) any {
+		var seen []any
+		for _, partitions := range [][]kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+			{{Replicas: []int32{1}}}, {{Replicas: []int32{1, 2}}}, {{Replicas: []int32{}}}, {{}}, {{Partition: 5, Replicas: []int32{1}}},
+		} {
+			req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+			req.Version, req.AllowReplicationFactorChange = 1, len(seen)%2 == 1
+			req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: topic, Partitions: partitions}, {Topic: "nosuch", Partitions: partitions}}
+			seen = append(seen, p.view(p.root(t, req)))
+		}
+		return seen
+	})
+	b.compare(t, "topics/placement/elect", func(t *testing.T, p *peer) any {
+		req := kmsg.NewPtrElectLeadersRequest()
+		req.Version = 2
+		req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{0, 5}}, {Topic: "nosuch", Partitions: []int32{0}}}
+		return sortedIn(p.view(p.root(t, req)), "Topics", "Partitions")
+	})
+}
