@@ -2,7 +2,6 @@ package batch
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -26,6 +25,7 @@ const (
 // Bits of the attributes field.
 const (
 	AttrCodec         = 0x07
+	AttrLogAppendTime = 0x08
 	AttrTransactional = 0x10
 	AttrControl       = 0x20
 )
@@ -47,8 +47,8 @@ func (j *Validator) check(b []byte, version int16, budget *int64) rejection {
 	if v := checkBatchFrame(b); v.err != nil {
 		return v
 	}
-	attributes := binary.BigEndian.Uint16(b[AttributesAt:])
-	if crc32.Checksum(b[AttributesAt:], crc32.MakeTable(crc32.Castagnoli)) != binary.BigEndian.Uint32(b[CRCAt:]) {
+	attributes := Attributes(b)
+	if !Intact(b) {
 		return rejection{kerr.CorruptMessage, "Record is corrupt: the checksum does not match."}
 	}
 	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
@@ -64,6 +64,8 @@ func (j *Validator) check(b []byte, version int16, budget *int64) rejection {
 		return rejection{kerr.UnsupportedCompressionType, "Produce requests with this version may not use zstd."}
 	case attributes&AttrControl != 0:
 		return rejection{kerr.InvalidRecord, "Clients are not allowed to write control records."}
+	case attributes&AttrLogAppendTime != 0: // kfake would change the timestamps and store the batch with a wrong checksum
+		return rejection{kerr.InvalidTimestamp, "Producer should not set timestamp type to LogAppendTime."}
 	case count <= 0:
 		return rejection{kerr.InvalidRecord, "Invalid reported count for record batch."}
 	case int64(last) != int64(count)-1:
@@ -95,7 +97,7 @@ func checkBatchFrame(b []byte) rejection {
 	if b[MagicAt] != 2 {
 		return rejection{kerr.InvalidRecord, "Produce requests are only allowed to contain record batches with magic version 2."}
 	}
-	size := int64(int32(binary.BigEndian.Uint32(b[LengthAt:]))) + LogOverhead
+	size := Size(b)
 	switch {
 	case size < HeaderSize, size > int64(len(b)):
 		return rejection{kerr.CorruptMessage, "Record batch length is wrong."}
@@ -110,7 +112,7 @@ type recordRule func(record []byte, offset int32) bool
 
 // keyed tells whether all records of a good batch have keys.
 func (j *Validator) keyed(b []byte) bool {
-	codec := binary.BigEndian.Uint16(b[AttributesAt:]) & AttrCodec
+	codec := Attributes(b) & AttrCodec
 	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
 	if codec == codecNone {
 		return walkRecords(b[HeaderSize:], count, hasKey)
@@ -198,6 +200,3 @@ func (r *varints) skip(n int64) {
 		r.b = r.b[n:]
 	}
 }
-
-// ProducerID returns the producer ID of a batch, or -1.
-func ProducerID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[PIDAt:])) }

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"encoding/binary"
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -145,6 +146,14 @@ func TestABatchThatUnpacksToTooMuchIsRefused(t *testing.T) {
 				t.Errorf("codec %d: batch %d of %d bytes that unpack to %d = %v, want %v", codec, i, len(b), len(records), v.err, want)
 			}
 		}
+	}
+}
+
+func TestABatchThatClaimsLogAppendTimeIsRefused(t *testing.T) {
+	b, budget := batchtest.Plain(1), int64(MaxInflatedRequest)
+	b[AttributesAt+1] |= AttrLogAppendTime
+	if got := new(Validator).check(batchtest.Seal(b), 9, &budget); !errors.Is(got.err, kerr.InvalidTimestamp) {
+		t.Errorf("check = %v, want INVALID_TIMESTAMP", got)
 	}
 }
 

@@ -1,0 +1,44 @@
+package batch
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"iter"
+)
+
+// The functions in this file take a batch of at least [HeaderSize] bytes.
+
+// Size returns the size of the batch that begins b, as its header gives it.
+func Size(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[LengthAt:]))) + LogOverhead }
+
+// End returns the offset after the last record of a batch.
+func End(b []byte) int64 {
+	return int64(binary.BigEndian.Uint64(b)) + int64(binary.BigEndian.Uint32(b[LastDeltaAt:])) + 1
+}
+
+// Attributes returns the attribute bits of a batch.
+func Attributes(b []byte) uint16 { return binary.BigEndian.Uint16(b[AttributesAt:]) }
+
+// Intact reports whether the checksum of a batch matches.
+func Intact(b []byte) bool { return checksum(b) == binary.BigEndian.Uint32(b[CRCAt:]) }
+
+func checksum(b []byte) uint32 {
+	return crc32.Checksum(b[AttributesAt:], crc32.MakeTable(crc32.Castagnoli))
+}
+
+// All yields the whole batches of a Fetch response's records.
+func All(records []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for len(records) >= HeaderSize {
+			size := Size(records)
+			if size < HeaderSize || size > int64(len(records)) || !yield(records[:size]) {
+				return
+			}
+			records = records[size:]
+		}
+	}
+}
+
+// ProducerID returns the producer ID of a batch, or -1.
+// ProducerID returns the producer ID of a batch, or -1.
+func ProducerID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[PIDAt:])) }
