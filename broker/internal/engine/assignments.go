@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 const assignmentsFile = "engine.assignments.json"
@@ -68,7 +70,7 @@ func (e *Engine) assign(chosen chosenLists) error {
 			next[key] = lists
 		}
 	}
-	if err := writeState(a.path, next); err != nil {
+	if err := datadir.WriteJSON(a.path, next); err != nil {
 		return fmt.Errorf("save replica assignments: %w", err)
 	}
 	a.topics = next

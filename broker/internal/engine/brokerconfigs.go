@@ -11,11 +11,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
@@ -50,33 +52,15 @@ func Obeyed(properties map[string]string) map[string]string {
 	return out
 }
 
-// ticking is a value as the data plane can take it: what is kept without an end, and a pause that is none, have more than one
-// spelling in Kafka.
-func ticking(name, value string) string {
-	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-	switch {
-	case err != nil:
-	case name == "log.retention.ms" && n < 0:
-		return "-1"
-	case name == "log.cleaner.backoff.ms" && n == 0:
-		return "1"
-	default:
-		return strings.TrimSpace(value)
-	}
-	return value
-}
-
-// kfakeConfigs returns the broker configs to give to kfake, which knows no levels and no units but milliseconds.
+// kfakeConfigs returns the broker configs to give to kfake, which knows no levels. Its cleaner loses records, so it gets a backoff
+// of 100 years, whatever is configured; a larger one would overflow. See retention.go.
 func kfakeConfigs(levels dynamicconfig.Levels) map[string]string {
+	const century = 100 * 365 * 24 * time.Hour
 	values := Obeyed(levels.Whole())
 	for name, value := range values {
-		values[name] = ticking(name, value)
+		values[name] = strings.TrimSpace(value)
 	}
-	for _, name := range []string{"log.retention.ms", "log.roll.ms"} {
-		if value, _, set := levels.Inherited(name); set {
-			values[name] = ticking(name, value)
-		}
-	}
+	values[backoffConfig] = strconv.FormatInt(century.Milliseconds(), 10)
 	return values
 }
 
@@ -105,7 +89,7 @@ func (e *Engine) openConfigs(ctx context.Context, o *Options) error {
 	levels := o.levels()
 	if len(o.hosted) > 0 && o.Dir != "" {
 		e.configs.path = filepath.Join(o.Dir, clusterConfigsFile)
-		if err := readState(e.configs.path, &levels.ClusterWide); err != nil {
+		if err := datadir.ReadJSON(e.configs.path, &levels.ClusterWide); err != nil {
 			return fmt.Errorf("read cluster-wide configs: %w", err)
 		}
 	}
@@ -133,7 +117,7 @@ func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) 
 	if err := CheckBrokerConfigs(Obeyed(levels.Whole())); err != nil {
 		return err
 	}
-	if err := writeState(e.configs.path, levels.ClusterWide); err != nil {
+	if err := datadir.WriteJSON(e.configs.path, levels.ClusterWide); err != nil {
 		return fmt.Errorf("save cluster-wide configs: %w", err)
 	}
 	if err := alteredBroker(e.ask(ctx, alterBroker(kfakeConfigs(levels)))); err != nil {

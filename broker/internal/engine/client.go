@@ -69,6 +69,11 @@ func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response,
 	if embedded, ok := l.(*memLink); ok {
 		done = e.rebalances.watch(req, embedded, c.leases, done)
 	}
+	if done, err = e.journaled(req, done); err != nil {
+		c.leases.answered(c, false, len(c.shares))
+		go done(nil, err)
+		return
+	}
 	pass.relay = to
 	c.forward(l, req, pass, func(resp kmsg.Response, err error) {
 		if err == nil {

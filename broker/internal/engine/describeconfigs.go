@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -106,7 +107,10 @@ func describeInherited(levels dynamicconfig.Levels, row kafkaconfig.ResourceConf
 		return c
 	}
 	if c.Value != nil {
-		c.Value = new(ticking(row.Synonym, row.Canonical(*c.Value)))
+		c.Value = new(row.Canonical(*c.Value))
+		if row.Name == "retention.ms" && strings.HasPrefix(*c.Value, "-") { // Kafka passes on any negative retention as -1
+			c.Value = new("-1")
+		}
 	}
 	c.ConfigSynonyms = levels.Synonyms(row.Synonym, false)
 	if _, known := kafkaconfig.Lookup(row.Synonym); !known {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -78,14 +79,17 @@ type Engine struct {
 
 	assignments assignments
 
-	dir       *datadir.Dir // nil without Options.Dir
-	recovered bool         // Open succeeded: a stop after that is clean
-	closeOnce sync.Once
-	closeErr  error
+	dir           *datadir.Dir          // nil without Options.Dir
+	starts        *datadir.Starts       // nil for a remote data plane
+	journal       *datadir.Transactions // nil without Options.Dir
+	stopRetention func()                // nil until it runs
+	recovered     bool                  // Open succeeded: a stop after that is clean
+	closeOnce     sync.Once
+	closeErr      error
 }
 
-// Open starts the data plane and recovers what Options.Dir holds. It reads every segment that was written to since
-// the last clean stop. A data plane that is somewhere else is waited for until ctx ends.
+// Open starts the data plane and recovers what Options.Dir holds. After a kill it reads every segment.
+// A data plane that is somewhere else is waited for until ctx ends.
 func Open(ctx context.Context, o Options) (*Engine, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -103,13 +107,15 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		maxPartitions:      o.MaxPartitions,
 		separateController: o.NodeID != 0,
 		rules:              rules(),
+		policies:           policies{changed: make(chan struct{}, 1)},
+		starts:             &datadir.Starts{},
 	}
 	if o.Dir != "" {
-		dir, err := datadir.Open(o.Dir, o.ClusterID, o.Log)
+		dir, err := datadir.Open(o.Dir, o.ClusterID, o.SyncWrites, o.Log)
 		if err != nil {
 			return nil, err
 		}
-		e.dir = dir
+		e.dir, e.starts, e.journal = dir, dir.Starts, dir.Transactions
 		if e.maxPartitions == 0 {
 			e.maxPartitions = partitionsByFiles()
 		}
@@ -136,6 +142,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		return nil, errors.Join(err, e.Close())
 	}
 	e.recovered = true
+	e.stopRetention = e.startRetention(ctx, o.Log)
 	return e, nil
 }
 
@@ -143,8 +150,8 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 func (e *Engine) restore(ctx context.Context, o Options) error {
 	e.windows.load(e.dir.Windows, e.topics.id)
 	e.dir.Windows = nil
-	if err := e.abortOrphans(ctx, e.dir.Orphans, o.Log); err != nil {
-		return fmt.Errorf("abort the transactions that were open: %w", err)
+	if err := e.applyStarts(slices.Collect(maps.Values(e.starts.All()))); err != nil {
+		return fmt.Errorf("restore the log start offsets: %w", err)
 	}
 	if err := e.groups.load(o.Dir); err != nil {
 		return err
@@ -217,6 +224,9 @@ func sendOver(open func() (link.Link, error), from link.Lessee, req kmsg.Request
 // Close answers what is in flight with an error, saves the state and ends every goroutine of the engine.
 func (e *Engine) Close() error {
 	e.closeOnce.Do(func() {
+		if e.stopRetention != nil {
+			e.stopRetention()
+		}
 		e.leases.close()
 		for _, l := range e.hosted {
 			l.close()

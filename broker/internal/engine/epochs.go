@@ -20,8 +20,8 @@ func admitOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest)
 				asked[epochOf{req.Topics[i].Topic, p.Partition}] = p.LeaderEpoch
 			}
 		}
-		latest := kmsg.NewPtrListOffsetsRequest()
-		latest.Version, latest.ReplicaID = 6, -1
+		question := kmsg.NewPtrListOffsetsRequest()
+		question.Version, question.ReplicaID = 6, -1
 		for i := range r.Topics {
 			topic := kmsg.NewListOffsetsRequestTopic()
 			topic.Topic = r.Topics[i].Topic
@@ -34,13 +34,13 @@ func admitOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest)
 				topic.Partitions = append(topic.Partitions, one)
 			}
 			if len(topic.Partitions) > 0 {
-				latest.Topics = append(latest.Topics, topic)
+				question.Topics = append(question.Topics, topic)
 			}
 		}
-		if len(latest.Topics) == 0 {
+		if len(question.Topics) == 0 {
 			return passage{answer: r}, nil
 		}
-		return passage{req: latest, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		return passage{req: question, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 			ends, _ := resp.(*kmsg.ListOffsetsResponse)
 			endEpochs(r, asked, ends)
 			return r, nil
@@ -49,16 +49,16 @@ func admitOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest)
 }
 
 // endEpochs fills in the ends of epochs before the present one.
-func endEpochs(r *kmsg.OffsetForLeaderEpochResponse, asked map[epochOf]int32, latest *kmsg.ListOffsetsResponse) {
+func endEpochs(r *kmsg.OffsetForLeaderEpochResponse, asked map[epochOf]int32, listed *kmsg.ListOffsetsResponse) {
 	type end struct {
 		epoch  int32
 		offset int64
 	}
 	ends := map[epochOf]end{}
-	for i := range latest.Topics {
-		for _, p := range latest.Topics[i].Partitions {
+	for i := range listed.Topics {
+		for _, p := range listed.Topics[i].Partitions {
 			if p.ErrorCode == 0 {
-				ends[epochOf{latest.Topics[i].Topic, p.Partition}] = end{p.LeaderEpoch, p.Offset}
+				ends[epochOf{listed.Topics[i].Topic, p.Partition}] = end{p.LeaderEpoch, p.Offset}
 			}
 		}
 	}

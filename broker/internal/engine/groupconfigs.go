@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 const groupConfigsFile = "engine.group_configs.json"
@@ -37,7 +39,7 @@ type groupConfigs struct {
 // load reads the file, if there is one.
 func (g *groupConfigs) load(dir string) error {
 	g.path = filepath.Join(dir, groupConfigsFile)
-	if err := readState(g.path, &g.values); err != nil {
+	if err := datadir.ReadJSON(g.path, &g.values); err != nil {
 		return fmt.Errorf("read group configs: %w", err)
 	}
 	return nil
@@ -61,7 +63,7 @@ func (g *groupConfigs) alter(req *kmsg.IncrementalAlterConfigsRequest, resp *kms
 	if !changed {
 		return nil
 	}
-	return writeState(g.path, g.values)
+	return datadir.WriteJSON(g.path, g.values)
 }
 
 func (g *groupConfigs) apply(r *kmsg.IncrementalAlterConfigsRequestResource) {

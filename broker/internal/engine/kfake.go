@@ -30,6 +30,8 @@ type kfakePlane struct {
 
 	frames sync.Pool
 
+	calls sync.RWMutex // read-locked during a call of cluster, which would block for ever after its Close
+
 	mu    sync.Mutex
 	links map[*memLink]struct{}
 	gone  sync.WaitGroup // one for each open link
@@ -92,6 +94,16 @@ func (p *kfakePlane) Open(controller bool) (link.Link, error) {
 	return p.openTo(p.data)
 }
 
+// call runs f, which may call the methods of kfake, unless the plane is closed.
+func (p *kfakePlane) call(f func(*kfake.Cluster) error) error {
+	p.calls.RLock()
+	defer p.calls.RUnlock()
+	if p.down {
+		return link.ErrClosed
+	}
+	return f(p.cluster)
+}
+
 // openTo makes a link to one node.
 func (p *kfakePlane) openTo(to *memListener) (link.Link, error) {
 	var l *memLink
@@ -128,9 +140,11 @@ func (p *kfakePlane) count() int {
 }
 
 func (p *kfakePlane) Close() error {
+	p.calls.Lock()
 	p.mu.Lock()
 	p.down = true
 	p.mu.Unlock()
+	p.calls.Unlock()
 	p.log.last.Store(nil)
 	p.cluster.Close() // writes the state, then drops its ends of the links
 	failed := p.log.last.Load()

@@ -42,7 +42,7 @@ type memLink struct {
 	corr     int32
 	large    bool
 	closed   bool
-	leaving  bool   // closes once the Produce in flight is answered
+	leaving  bool   // closes once the request in flight is answered
 	calling  bool   // answer runs
 	idle     func() // to be run after it
 	onClosed func()
@@ -94,11 +94,13 @@ func (l *memLink) Costly() bool {
 	return l.large
 }
 
-// Disconnect lets a Produce be answered first: kfake may have written it already, and only the answer tells where. That is
-// soon, as kfake makes no Produce wait.
+// Disconnect lets a Produce or an EndTxn be answered first: kfake may have carried it out already, and only the response says so.
+// That is soon, as kfake makes neither wait.
 func (l *memLink) Disconnect() {
 	l.mu.Lock()
 	_, writing := l.resp.(*kmsg.ProduceResponse)
+	_, ending := l.resp.(*kmsg.EndTxnResponse)
+	writing = writing || ending
 	l.leaving = l.leaving || writing
 	l.mu.Unlock()
 	if !writing {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 // Kafka's controller gives the partitions of a new topic to the brokers in turn (StripedReplicaPlacer), and a broker that comes back
@@ -16,7 +18,7 @@ import (
 func (e *Engine) placeAll(dir string) error {
 	if dir != "" {
 		e.assignments.path = filepath.Join(dir, assignmentsFile)
-		if err := readState(e.assignments.path, &e.assignments.topics); err != nil {
+		if err := datadir.ReadJSON(e.assignments.path, &e.assignments.topics); err != nil {
 			return fmt.Errorf("read replica assignments: %w", err)
 		}
 	}

@@ -9,14 +9,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// policies remembers which topics are compacted: a record without a key must not get into one, since the first
-// compaction would take it away. What is not known is asked of the data plane once. The zero value knows nothing; safe
+// policies remembers which topics are compacted: as in Kafka, they refuse a record without a key.
+// What is not known is asked of the data plane once. The zero value knows nothing; safe
 // for concurrent use.
 type policies struct {
 	mu        sync.RWMutex
 	topics    map[string]bool // compacted or not
 	inherited string          // log.cleanup.policy
 	changes   uint64          // how often something was forgotten
+	changed   chan struct{}   // signalled then, if there is room
 }
 
 const policyConfig = "cleanup.policy"
@@ -45,7 +46,16 @@ func (p *policies) forget(topic string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.topics, topic)
+	p.change()
+}
+
+// change counts a change. The caller holds p.mu.
+func (p *policies) change() {
 	p.changes++
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
 }
 
 // inherit sets the policy of topics that have none of their own, and drops what is known.
@@ -54,7 +64,7 @@ func (p *policies) inherit(policy string) {
 	defer p.mu.Unlock()
 	if policy != p.inherited {
 		p.inherited, p.topics = policy, nil
-		p.changes++
+		p.change()
 	}
 }
 
@@ -95,16 +105,26 @@ func (e *Engine) askPolicies(req *kmsg.ProduceRequest) (question *kmsg.DescribeC
 			names = append(names, name)
 		}
 	}
-	names, since = e.policies.unknown(names)
+	return e.policies.question(names)
+}
+
+// question asks for the policies of those topics that nothing is known of; it is nil when there are none.
+func (p *policies) question(topics []string) (question *kmsg.DescribeConfigsRequest, since uint64) {
+	names, since := p.unknown(topics)
 	if len(names) == 0 {
 		return nil, since
 	}
-	question = kmsg.NewPtrDescribeConfigsRequest()
-	question.Version = 4
-	for _, name := range names {
+	return describeTopics(names, policyConfig), since
+}
+
+// describeTopics builds the request for some configs of topics.
+func describeTopics(topics []string, configs ...string) *kmsg.DescribeConfigsRequest {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Version = 4
+	for _, name := range topics {
 		r := kmsg.NewDescribeConfigsRequestResource()
-		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, name, []string{policyConfig}
-		question.Resources = append(question.Resources, r)
+		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, name, configs
+		req.Resources = append(req.Resources, r)
 	}
-	return question, since
+	return req
 }

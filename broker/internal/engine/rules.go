@@ -8,15 +8,14 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //
 // What differs from Kafka and is not corrected here:
 //   - Leader epochs count the engine's starts too.
-//   - A kill between the markers of one transaction commits it in part; compaction is not safe from a kill either.
-//   - After a kill, records that DeleteRecords removed from a segment that goes on are there again.
+//   - Compacted topics are not compacted.
 //   - Producer ids are never forgotten once a batch was written with them.
 //   - A producer's epoch holds for all partitions: a new batch of the epoch before is refused. One that is written is known, see [windows].
 func rules() map[int16]rule {
 	return map[int16]rule{
 		int16(kmsg.Produce):     {counted: true, admit: on(admitProduce)},
 		int16(kmsg.Fetch):       {counted: true, admit: on(admitFetch)},
-		int16(kmsg.ListOffsets): {},
+		int16(kmsg.ListOffsets): {admit: on(admitListOffsets)},
 		int16(kmsg.Metadata):    {admit: on(admitMetadata)},
 
 		int16(kmsg.OffsetCommit):    {kept: true, admit: on(admitOffsetCommit)},
@@ -33,7 +32,7 @@ func rules() map[int16]rule {
 
 		int16(kmsg.CreateTopics):         {kept: true, admit: on(admitCreateTopics)},
 		int16(kmsg.DeleteTopics):         {kept: true, admit: on(admitDeleteTopics)},
-		int16(kmsg.DeleteRecords):        {kept: true},
+		int16(kmsg.DeleteRecords):        {admit: on(admitDeleteRecords)},
 		int16(kmsg.CreatePartitions):     {kept: true, admit: on(admitCreatePartitions)},
 		int16(kmsg.OffsetForLeaderEpoch): {admit: on(admitOffsetForLeaderEpoch)},
 

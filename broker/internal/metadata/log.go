@@ -44,6 +44,7 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 	opts := []kfake.Opt{
 		kfake.NumBrokers(1),
 		kfake.SyncWrites(),
+		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "3153600000000"}), // 100 years: its cleaner must never run
 		kfake.WithLogger(kfakeLogger{log}),
 	}
 	if dir != "" {

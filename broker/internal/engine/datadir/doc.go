@@ -1,4 +1,12 @@
 // Package datadir locks the data directory of the embedded engine and repairs it before kfake loads it.
 //
-// It reads and rewrites files that are private to kfake, so it depends on the exact version in go.mod.
+// It reads and rewrites files that are private to kfake, so it depends on the exact version in go.mod. The directories of
+// earlier releases in e2e/storage guard an upgrade.
+//
+// kfake saves a partition's offsets, its aborted transactions and the producers' sequence numbers only at a clean stop, and
+// its own replay after a kill gets them wrong. After a kill, [Open] therefore scans every segment, ends the open transactions,
+// and writes the files that a clean stop would have left. Each step can be repeated, so a kill during the repair is safe.
+//
+// Two things are not in kfake's files at all, and are saved before kfake acts: the log start offsets ([Starts]), and the
+// offsets and commit decisions of transactions in progress ([Transactions]).
 package datadir

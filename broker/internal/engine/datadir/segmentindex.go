@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"os"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 )
@@ -17,7 +16,6 @@ import (
 // and what was never committed would be read. So the entries that are missing are made from the batches.
 const (
 	indexEntrySize    = 15
-	indexVersion      = 1
 	indexChecksumAt   = 1 // the low byte of a CRC-32C over what follows
 	indexEpochAt      = 2
 	indexTransactedAt = 14 // before it is a timestamp, which kfake makes anew
@@ -31,10 +29,9 @@ type segmentIndex struct {
 	missing []byte
 }
 
-// indexOf opens the index of a segment.
-func indexOf(segment string) (*segmentIndex, error) {
-	x := &segmentIndex{file: strings.TrimSuffix(segment, segmentSuffix) + ".idx"}
-	info, err := os.Stat(x.file)
+func openIndex(file string) (*segmentIndex, error) {
+	x := &segmentIndex{file: file}
+	info, err := os.Stat(file)
 	switch {
 	case err == nil:
 		x.size = info.Size()
@@ -45,34 +42,33 @@ func indexOf(segment string) (*segmentIndex, error) {
 }
 
 // note follows one batch of the segment.
-func (x *segmentIndex) note(header []byte) {
-	x.batches++
-	if x.batches*indexEntrySize <= x.size {
-		return
+func (x *segmentIndex) note(b []byte) {
+	if x.batches++; x.batches*indexEntrySize > x.size {
+		x.missing = append(x.missing, indexEntry(b)...)
 	}
-	var entry [indexEntrySize]byte
-	entry[0] = indexVersion
-	binary.LittleEndian.PutUint32(entry[indexEpochAt:], binary.BigEndian.Uint32(header[batch.LeaderEpochAt:]))
-	attributes := binary.BigEndian.Uint16(header[batch.AttributesAt:])
-	if attributes&batch.AttrTransactional != 0 && attributes&batch.AttrControl == 0 {
+}
+
+func indexEntry(b []byte) []byte {
+	entry := make([]byte, indexEntrySize)
+	entry[0] = version
+	binary.LittleEndian.PutUint32(entry[indexEpochAt:], binary.BigEndian.Uint32(b[batch.LeaderEpochAt:]))
+	if batch.Attributes(b)&(batch.AttrTransactional|batch.AttrControl) == batch.AttrTransactional {
 		entry[indexTransactedAt] = 1
 	}
 	entry[indexChecksumAt] = byte(crc32.Checksum(entry[indexEpochAt:], crc32.MakeTable(crc32.Castagnoli)))
-	x.missing = append(x.missing, entry[:]...)
+	return entry
 }
 
-// complete writes the entries that are missing, where one that is not whole was before.
+// complete leaves exactly one entry for each batch.
 func (x *segmentIndex) complete() error {
-	if len(x.missing) == 0 {
+	want := x.batches * indexEntrySize
+	if want == x.size {
 		return nil
 	}
-	f, err := os.OpenFile(x.file, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	if x.size > 0 {
+		if err := os.Truncate(x.file, want-int64(len(x.missing))); err != nil {
+			return err
+		}
 	}
-	whole := x.size - x.size%indexEntrySize
-	if err = f.Truncate(whole); err == nil {
-		_, err = f.WriteAt(x.missing, whole)
-	}
-	return errors.Join(err, f.Sync(), f.Close())
+	return write(x.file, os.O_APPEND, x.missing, true)
 }

@@ -1,0 +1,165 @@
+package datadir
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// snapshot is kfake's snapshot.json. kfake uses it only if it lists exactly the segment files that exist, and at least one.
+type snapshot struct {
+	Version          int          `json:"version"`
+	HighWatermark    int64        `json:"high_watermark"`
+	LastStableOffset int64        `json:"last_stable_offset"`
+	LogStartOffset   int64        `json:"log_start_offset"`
+	Epoch            int32        `json:"epoch"`
+	LeaderNode       int32        `json:"leader_node"`
+	CreatedAt        time.Time    `json:"created_at"`
+	AbortedTxns      []abortedTxn `json:"aborted_txns,omitempty"`
+	Segments         []segment    `json:"segments"`
+}
+
+type abortedTxn struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+	LastOffset  int64 `json:"last_offset"` // of the marker
+}
+
+type segment struct {
+	Base int64 `json:"base_offset"`
+	Size int64 `json:"size"`
+}
+
+// partition is the directory of one partition.
+type partition struct {
+	id       PartitionID
+	topic    string
+	dir      string
+	state    snapshot  // as it was read, until scan replaces it
+	segments []segment // the files that hold batches, in order
+	empty    []segment // the files that hold none
+	scanned  bool
+}
+
+// readPartitions reads the snapshots and lists the segments of all partitions in topics.json.
+func readPartitions(dir string) ([]*partition, error) {
+	var saved struct {
+		Topics []struct {
+			Name       string  `json:"name"`
+			ID         topicID `json:"id"`
+			Partitions int32   `json:"partitions"`
+		} `json:"topics"`
+	}
+	if err := ReadJSON(filepath.Join(dir, topicsFile), &saved); err != nil {
+		return nil, err
+	}
+	var all []*partition
+	for _, t := range saved.Topics {
+		for n := range t.Partitions {
+			name := fmt.Sprintf("%s-%d", url.PathEscape(t.Name), n)
+			p := &partition{id: PartitionID{t.ID, n}, topic: t.Name, dir: filepath.Join(dir, "partitions", name)}
+			if err := p.read(); err != nil {
+				return nil, err
+			}
+			all = append(all, p)
+		}
+	}
+	return all, nil
+}
+
+func (p *partition) read() error {
+	if ReadJSON(filepath.Join(p.dir, snapshotFile), &p.state) != nil {
+		p.state = snapshot{} // the segments have everything but the last leader epoch
+	}
+	files, err := os.ReadDir(p.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, f := range files {
+		name, isSegment := strings.CutSuffix(f.Name(), segmentSuffix)
+		base, err := strconv.ParseInt(name, 10, 64)
+		if !isSegment || err != nil {
+			continue
+		}
+		info, err := f.Info()
+		if err != nil {
+			return err
+		}
+		p.add(segment{base, info.Size()})
+	}
+	slices.SortFunc(p.segments, func(a, b segment) int { return cmp.Compare(a.Base, b.Base) })
+	return nil
+}
+
+func (p *partition) add(s segment) {
+	if s.Size == 0 {
+		p.empty = append(p.empty, s)
+	} else {
+		p.segments = append(p.segments, s)
+	}
+}
+
+func (p *partition) file(s segment, suffix string) string {
+	return filepath.Join(p.dir, strconv.FormatInt(s.Base, 10)+suffix)
+}
+
+// changed reports whether batches were written or deleted since the snapshot.
+func (p *partition) changed() bool {
+	listed := slices.DeleteFunc(slices.Clone(p.state.Segments), func(s segment) bool { return s.Size == 0 })
+	return !slices.Equal(listed, p.segments)
+}
+
+// save leaves a snapshot from which kfake loads the partition. Its log begins at the first segment: kfake miscounts the size of a
+// log that it loads with a later start, so the engine deletes up to start afterwards.
+func (p *partition) save(start Start, log *slog.Logger) error {
+	obsolete := p.empty
+	if len(p.segments) > 0 && p.state.HighWatermark < start.Offset {
+		log.Warn("the end of a log was lost before it reached the disk; the log continues at its start offset",
+			slog.String("topic", p.topic), slog.Int("partition", int(p.id.Partition)), slog.Int64("offset", start.Offset))
+		obsolete, p.segments = slices.Concat(p.empty, p.segments), nil
+	}
+	for _, s := range obsolete {
+		if err := errors.Join(remove(p.file(s, indexSuffix)), remove(p.file(s, segmentSuffix))); err != nil {
+			return err
+		}
+	}
+	s := p.state
+	s.Version, s.Epoch, s.Segments = version, max(s.Epoch, start.Epoch), p.segments
+	switch {
+	case len(p.segments) > 0:
+		if s.LogStartOffset = p.segments[0].Base; !p.scanned && s.LogStartOffset == p.state.LogStartOffset {
+			return nil
+		}
+	case start.Offset == 0:
+		return nil
+	default: // without a segment file kfake would begin again at offset 0
+		s.LogStartOffset, s.LastStableOffset, s.HighWatermark = start.Offset, start.Offset, start.Offset
+		s.Segments, s.AbortedTxns = []segment{{Base: start.Offset}}, nil
+		if err := os.MkdirAll(p.dir, 0o750); err != nil {
+			return err
+		}
+		if err := write(p.file(s.Segments[0], segmentSuffix), os.O_TRUNC, nil, false); err != nil {
+			return err
+		}
+	}
+	raw, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	// No fsync: there may be thousands, and after a power failure they are rebuilt.
+	file := filepath.Join(p.dir, snapshotFile)
+	if err := write(file+".tmp", os.O_TRUNC, raw, false); err != nil {
+		return err
+	}
+	return os.Rename(file+".tmp", file)
+}

@@ -1,0 +1,68 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// version is the format version of kfake's files and of this package's.
+const version = 1
+
+func unknownVersion(file string, v int) error {
+	return fmt.Errorf("%s has format version %d, but this release of brokerlab reads only version %d: "+
+		"use the release that wrote it; nothing was changed", file, v, version)
+}
+
+// CheckVersion returns an error if any file of a kfake directory has an unknown format version. It changes nothing.
+func CheckVersion(dir string) error {
+	root := os.DirFS(dir)
+	for _, c := range []struct {
+		pattern string
+		check   func(file string) error
+	}{
+		{metaFile, checkJSON}, // first: with another version, the other files may not even parse
+		{"*.json", checkJSON},
+		{transactionsDir + "/*.json", checkJSON},
+		{"partitions/*/" + snapshotFile, checkJSON},
+		{"partitions/*/*" + indexSuffix, checkIndex},
+		{"*.log", func(file string) error { _, err := readStateLog(file); return err }},
+	} {
+		names, err := fs.Glob(root, c.pattern)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if err := c.check(filepath.Join(dir, name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkJSON leaves a file that does not parse to its reader, which knows whether a kill can cause that.
+func checkJSON(file string) error {
+	var marked struct {
+		Version *int `json:"version"`
+	}
+	if ReadJSON(file, &marked) == nil && marked.Version != nil && *marked.Version != version {
+		return unknownVersion(file, *marked.Version)
+	}
+	return nil
+}
+
+// checkIndex looks at the first entry of a segment index. Zeros are what a power failure leaves.
+func checkIndex(file string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	var first [1]byte
+	if n, _ := f.Read(first[:]); n == 1 && first[0] > version {
+		err = unknownVersion(file, int(first[0]))
+	}
+	return errors.Join(err, f.Close())
+}

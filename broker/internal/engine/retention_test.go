@@ -1,0 +1,103 @@
+package engine
+
+import (
+	"log/slog"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
+)
+
+func (l *testLog) check(r *retention, at time.Time) {
+	l.Helper()
+	r.e = l.e
+	if err := r.check(l.Context(), at); err != nil {
+		l.Fatal(err)
+	}
+}
+
+func TestRetentionDeletesOnlyAnExpiredPrefix(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	old, fresh, undated := stamped(now.Add(-8*24*time.Hour).UnixMilli()), stamped(now.UnixMilli()), stamped(-1)
+	twoBatches := "retention.bytes=" + strconv.Itoa(2*len(fresh)-1)
+	for name, c := range map[string]struct {
+		configs []string
+		batches [][]byte
+		start   int64
+	}{
+		"an old batch behind a fresh one": {nil, [][]byte{fresh, old, fresh}, 0},
+		"old batches first":               {nil, [][]byte{old, old, fresh, old}, 2},
+		"only old batches":                {nil, [][]byte{old, old}, 2},
+		"no timestamp":                    {nil, [][]byte{old, undated, old}, 1},
+		"no limit":                        {[]string{"retention.ms=-1"}, [][]byte{old, old}, 0},
+		"compact":                         {[]string{"cleanup.policy=compact"}, [][]byte{old, old, old}, 0},
+		"compact and delete":              {[]string{"cleanup.policy=compact,delete"}, [][]byte{old, fresh, fresh}, 1},
+		"log append time":                 {[]string{"message.timestamp.type=LogAppendTime"}, [][]byte{old}, 0},
+		"size":                            {[]string{twoBatches}, [][]byte{fresh, fresh, fresh, fresh, fresh}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newTestLog(t, Options{}, 1, c.configs...)
+			l.append(0, c.batches...)
+			r := &retention{}
+			l.check(r, now)
+			l.check(r, now)
+			l.wantOffsets("after two checks", c.start, int64(len(c.batches)))
+		})
+	}
+}
+
+func TestBatchesWithoutATimestampExpireByWhenTheyWereAppended(t *testing.T) {
+	t.Parallel()
+	l, r := newTestLog(t, Options{}, 1, "retention.ms=3600000"), &retention{}
+	l.append(0, stamped(-1))
+	l.check(r, time.Now())
+	l.append(0, stamped(-1))
+	l.check(r, time.Now().Add(2*time.Hour))
+	l.wantOffsets("two hours after the first check", 1, 2)
+}
+
+func TestRetentionKeepsAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	l := newTestLog(t, Options{}, 1, "retention.bytes=0")
+	l.append(0, batchtest.Plain(2))
+	l.producer().send(0, 0)
+	l.check(&retention{}, time.Now())
+	l.wantOffsets("with a transaction open from offset 2", 2, 4)
+}
+
+func TestRetentionRunsByItselfAndKfakesCleanerNever(t *testing.T) {
+	t.Parallel()
+	var logged lines
+	o := Options{BrokerConfigs: map[string]string{backoffConfig: "1"}, Log: slog.New(slog.NewTextHandler(&logged, nil))}
+	l := newTestLog(t, o, 1, "cleanup.policy=compact,delete")
+	if err := l.e.SetDynamicConfigs(t.Context(), DynamicConfigs{PerBroker: map[string]string{backoffConfig: "2"}}); err != nil {
+		t.Fatal(err)
+	}
+	fresh := stamped(time.Now().UnixMilli())
+	l.append(0, stamped(1), fresh, fresh, stamped(1), fresh)
+	eventually(t, "the first batch has expired", func() bool { return l.info().LogStartOffset > 0 })
+	eventually(t, "the topic is logged", func() bool { return logged.have("does not compact") })
+	if i := l.info(); i.LogStartOffset != 1 || i.NumBytes != int64(4*len(fresh)) {
+		t.Errorf("the log starts at %d and has %d bytes, want 1 and four batches of one key", i.LogStartOffset, i.NumBytes)
+	}
+}
+
+func TestACompactedTopicIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	var logged strings.Builder
+	l := newTestLog(t, Options{}, 1, "cleanup.policy=compact")
+	r := &retention{e: l.e, log: slog.New(slog.NewTextHandler(&logged, nil))}
+	for _, other := range []string{"u", "v"} {
+		createTopic(t, l.e, other, 1)
+		if err := r.warnOfCompaction(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := logged.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "topic=t") {
+		t.Errorf("logged %q, want one line about t", got)
+	}
+}
