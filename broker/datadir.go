@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -8,10 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 // dataDir is a log directory that this process alone uses. A nil one is memory.
@@ -27,6 +31,9 @@ const metaFile = "meta.properties"
 // openDataDir locks a directory and makes sure that it belongs to the cluster and the broker. cluster
 // may be empty: then it is what the directory says, or a new one.
 func openDataDir(path, cluster string, node int32) (*dataDir, error) {
+	if err := checkVersions(path); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("make log directory: %w", err)
 	}
@@ -48,6 +55,31 @@ func openDataDir(path, cluster string, node int32) (*dataDir, error) {
 	return d, nil
 }
 
+// checkVersions refuses a directory that a later release wrote, before anything in it is changed.
+func checkVersions(path string) error {
+	file := filepath.Join(path, metaFile)
+	// An unreadable file is reported by claim. Kafka's ZooKeeper mode writes version 0, which onlyOurs explains better.
+	if stored, _ := readMeta(file); !slices.Contains([]string{"", "0", "1"}, stored["version"]) {
+		return fmt.Errorf("%s has version %q, but this release of brokerlab reads only version 1: use the release that wrote it; nothing was changed",
+			file, stored["version"])
+	}
+	return cmp.Or(datadir.CheckVersion(filepath.Join(path, "data")), datadir.CheckVersion(filepath.Join(path, "metadata")))
+}
+
+func readMeta(file string) (map[string]string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", metaFile, err)
+	}
+	stored := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(key, "#") {
+			stored[key] = value
+		}
+	}
+	return stored, nil
+}
+
 // onlyOurs refuses a directory that holds anything which no broker of ours has made, above all the one of a real Kafka:
 // its meta.properties looks like ours.
 func onlyOurs(path string) error {
@@ -57,7 +89,7 @@ func onlyOurs(path string) error {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case metaFile, ".lock", "data", "metadata", policyDir, "lost+found":
+		case metaFile, metaFile + ".tmp", ".lock", "data", "metadata", policyDir, "lost+found":
 		default:
 			return fmt.Errorf("log directory %s holds %s, which is not brokerlab's (is it a Kafka's?): give log.dirs a directory of its own",
 				path, strconv.Quote(e.Name()))
@@ -69,21 +101,15 @@ func onlyOurs(path string) error {
 // claim reads meta.properties, or writes it into a directory that has none.
 func (d *dataDir) claim(node int32) error {
 	file := filepath.Join(d.path, metaFile)
-	text, err := os.ReadFile(file)
+	stored, err := readMeta(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		if d.cluster == "" {
 			d.cluster = randomUUID()
 		}
-		return writeFile(file, fmt.Sprintf("#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", d.cluster, node, randomUUID()))
+		return datadir.WriteFile(file, fmt.Appendf(nil, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", d.cluster, node, randomUUID()))
 	}
 	if err != nil {
-		return fmt.Errorf("read %s: %w", metaFile, err)
-	}
-	stored := map[string]string{}
-	for line := range strings.Lines(string(text)) {
-		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(key, "#") {
-			stored[key] = value
-		}
+		return err
 	}
 	if id := stored["cluster.id"]; d.cluster != "" && d.cluster != id {
 		return fmt.Errorf("invalid cluster.id in %s: expected %s, but read %s", file, d.cluster, id)
@@ -95,26 +121,6 @@ func (d *dataDir) claim(node int32) error {
 		return fmt.Errorf("%s has no cluster.id", file)
 	}
 	d.cluster = stored["cluster.id"]
-	return nil
-}
-
-// writeFile makes a file durable, whole or not at all.
-func writeFile(path, text string) error {
-	next := path + ".tmp"
-	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	_, err = f.WriteString(text)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(next, path)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
 	return nil
 }
 
