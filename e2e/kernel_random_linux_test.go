@@ -180,8 +180,8 @@ func (w *randomWorld) connect() {
 		polled[i] = unix.PollFd{Fd: int32(l.fd), Events: unix.POLLIN}
 	}
 	must(w.t, uninterrupted(func() error {
-		_, err := unix.Poll(polled, int(kit.Patience.Milliseconds()))
-		return err
+		_, failed := unix.Poll(polled, int(kit.Patience.Milliseconds()))
+		return failed
 	}))
 	l := w.listeners[slices.IndexFunc(polled, func(p unix.PollFd) bool { return p.Revents != 0 })]
 	fd, _, err := unix.Accept4(l.fd, unix.SOCK_CLOEXEC)

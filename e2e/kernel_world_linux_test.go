@@ -35,7 +35,13 @@ func ownNetwork(t *testing.T) (pid string) {
 	t.Helper()
 	needRoot(t)
 	path(t)                // a build needs the machine's network
-	runtime.LockOSThread() //nolint:forbidigo // never unlocked: the thread ends with the goroutine
+	runtime.LockOSThread() //nolint:forbidigo // a namespace belongs to a thread
+	before, err := os.Open("/proc/thread-self/ns/net")
+	must(t, err)
+	t.Cleanup(func() { // the thread may be the main one, which stands for the process in /proc
+		must(t, errors.Join(unix.Setns(int(before.Fd()), unix.CLONE_NEWNET), before.Close()))
+		runtime.UnlockOSThread()
+	})
 	must(t, unix.Unshare(unix.CLONE_NEWNET))
 	mustRun(t, "", "ip", "link", "set", "lo", "up")
 	holder := exec.Command("sleep", "3600")
@@ -64,7 +70,7 @@ type container struct{ mount, dir string }
 func newContainer(t *testing.T) container {
 	t.Helper()
 	mount, _, _ := strings.Cut(mustRun(t, "", "findmnt", "-n", "-t", "cgroup2", "-o", "TARGET"), "\n")
-	dir, err := os.MkdirTemp(mount, "brokerlab-e2e-")
+	dir, err := os.MkdirTemp(mount, "brokerlab-e2e-") //nolint:usetesting // a cgroup, not a temporary directory
 	must(t, err)
 	t.Cleanup(func() { kit.Eventually(t, "the cgroup is removed", func() bool { return os.Remove(dir) == nil }) })
 	return container{mount, dir}
@@ -90,9 +96,9 @@ type kernelCount struct {
 }
 
 type kernelRow struct {
-	Listener, Address                                      string
-	Established, Served, ServedMax, Opened, Closed, Seeded int
-	Sources                                                []struct {
+	Listener, Address                           string
+	Established, Served, Opened, Closed, Seeded int
+	Sources                                     []struct {
 		Addr  netip.Addr
 		Count int
 	}

@@ -5,7 +5,6 @@ package kernelcount_test
 import (
 	"context"
 	"fmt"
-	"log"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -20,11 +19,11 @@ import (
 func ExampleOption() {
 	cfg, err := broker.LoadConfig("", []string{"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=auto"}, true)
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	b, err := broker.New(cfg, kernelcount.Option(cfg, nil))
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	served := make(chan error)
@@ -32,20 +31,19 @@ func ExampleOption() {
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("PLAINTEXT").String()), admin.Versions(protocol.DefaultKeys()))
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	counts, err := admin.New(client).DescribeKernel(ctx, admin.KernelFilter{})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
-	for _, listener := range counts[0].Ports {
-		fmt.Println(listener.ListenerName, listener.Address, "has connections:", listener.Gauge.Established > 0)
-	}
+	listener := &counts[0].Ports[0]
+	fmt.Println(listener.ListenerName, listener.Address, "has connections:", listener.Gauge.Established > 0)
 
 	client.Close()
 	stop()
 	if err := <-served; err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	// Output: PLAINTEXT 127.0.0.1 has connections: true
 }

@@ -177,8 +177,8 @@ func (v *view) report() (broker.KernelReport, error) {
 	}
 	counted := v.countedFor(v.watched)
 	for _, l := range counted {
-		k, err := v.reportOne(l, sources, &r.Group)
-		if err != nil {
+		var k broker.KernelPort
+		if k, err = v.reportOne(l, sources, &r.Group); err != nil {
 			return r, err
 		}
 		listening.fill(&k, counted)

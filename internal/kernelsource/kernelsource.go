@@ -6,7 +6,7 @@
 // polls is missed, nothing is known about TLS or about what was served, and each report says so. Single connections that the
 // programs cannot follow are added to their counts from the socket table, which makes those a lower bound too.
 //
-// And there are two places. [Local] counts in the broker's own process and network namespace. [Serve] counts for many brokers,
+// [Local] counts in the broker's own process and network namespace. [Serve] counts for many brokers,
 // each in a namespace of its own, in the process that owns their lab; [Dial] is the broker's end of that. Loading the programs
 // once costs each connection of the machine less than loading them in every broker. [Observe] counts the
 // listeners of other programs.

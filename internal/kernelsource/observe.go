@@ -89,7 +89,7 @@ func (o *Observer) watchHeld(listening listeners, only netip.Addr) error {
 		}
 	}
 	if !found {
-		return fmt.Errorf("process %d has no such listener: name a port with --port (ports in use in its network namespace: %v)",
+		return fmt.Errorf("found no listener of process %d to count: name a port with --port (listening in its network namespace: %v)",
 			o.target.PID, slices.Sorted(maps.Keys(listening)))
 	}
 	return nil

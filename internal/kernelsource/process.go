@@ -45,7 +45,7 @@ func inProcess(pid int, o Options) (*local, error) {
 // one. Its own namespace needs no privileges.
 func enter(pid int) (within func(func() error) error, leave func() error, _ error) {
 	nothing := func() error { return nil }
-	if pid == 0 {
+	if pid == 0 || pid == os.Getpid() {
 		return here, nothing, nil
 	}
 	theirs, err := namespaceOf(strconv.Itoa(pid))

@@ -80,7 +80,7 @@ func byPortAndAddress(a, b sockacct.Listener) int {
 	return cmp.Or(cmp.Compare(a.Port, b.Port), a.Addr.Compare(b.Addr))
 }
 
-// checkListeners falls back to the socket table if the counter cannot count one of the sockets that listen for watched now.
+// checkListeners falls back to the socket table if the counter cannot count a listener that watched includes now.
 func (v *view) checkListeners(watched []sockacct.Listener) error {
 	if v.table != nil {
 		return nil

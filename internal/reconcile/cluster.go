@@ -32,6 +32,15 @@ func Cluster(ctx context.Context, adm *admin.Client, reads int, pause time.Durat
 	return r.compare(ctx, reads, pause)
 }
 
+// reader reads both sides of the brokers that have answered so far.
+type reader struct {
+	adm    *admin.Client
+	nodes  []int32 // nil: all
+	failed []error
+	source broker.KernelSource // nil: each broker reports the kernel's side
+}
+
+// compare reads both sides until nothing unexplained is left.
 func (r *reader) compare(ctx context.Context, reads int, pause time.Duration) ([]Broker, error) {
 	var last []Broker
 	for n := range reads {
@@ -79,14 +88,6 @@ func sameListener(all []Broker, node int32, like *Result) *Result {
 		}
 	}
 	return &Result{}
-}
-
-// reader reads both sides of the brokers that have answered so far.
-type reader struct {
-	adm    *admin.Client
-	nodes  []int32 // nil: all
-	failed []error
-	source broker.KernelSource // nil: each broker reports the kernel's side
 }
 
 // heard leaves out the brokers that did not answer a question. Its error is that nobody can be asked on.

@@ -24,8 +24,8 @@ func Observed(ctx context.Context, adm *admin.Client, source broker.KernelListen
 		return nil, err
 	}
 	for _, a := range answers {
-		if err := watch(source, a); err != nil {
-			return nil, err
+		if failed := watch(source, a); failed != nil {
+			return nil, failed
 		}
 	}
 	// Every broker lists at least the connection that asks it.
