@@ -123,7 +123,7 @@ func TestABenchUsesAndStatesTheTLSParametersOfALab(t *testing.T) {
 				"[{rsa-2048 secp384r1 20 20}]": nil,
 				"[{rsa-2048 secp256r1 20 0}]":  {"--tls-key-exchange", "secp256r1", "--tls-session-resumption=false", "--tls-key-type", "rsa-2048"},
 			} {
-				b := l.bench(t, append(flags, "--max", "20", "--timeout", "60s")...)
+				b := l.bench(t, append(flags, "--max", "20", "--warm-up", "40", "--parallel", "4", "--timeout", "60s")...)
 				if got := fmt.Sprint(b.TLS.Handshakes); got != want {
 					t.Errorf("handshakes with %v = %s, want %s", flags, got, want)
 				}

@@ -55,7 +55,7 @@ func (e *evidence) rates(during span, share float64) []Candidate {
 	var all []Candidate
 	for _, l := range set {
 		if l.Value == lowest {
-			all = append(all, candidate(l, "by Kafka's rule it delayed the listener for about %.1f of %.1f s", held.Seconds(), during.length().Seconds()))
+			all = append(all, candidate(l, "by Kafka's rule it delayed the listener for an estimated %.1f of %.1f s", held.Seconds(), during.length().Seconds()))
 		}
 	}
 	return all
