@@ -137,7 +137,7 @@ func (r *run) atLimit(ctx context.Context) {
 	v := &r.result.Verdict
 	a := &AtLimit{Before: report.NewLatency("request inside, before", r.inside.before)}
 	full := v.Kind == EndUndetermined || v.Kind == EndLimit && !v.Limit.rate()
-	if full && v.Failures[0].Outcome == fleet.TimedOut {
+	if full && len(v.Failures) > 0 && v.Failures[0].Outcome == fleet.TimedOut {
 		if err := r.admission(ctx, a); err != nil {
 			r.unknown("what happens at the limit: " + err.Error())
 		}

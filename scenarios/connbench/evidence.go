@@ -108,7 +108,7 @@ func (e *evidence) closed(first *fleet.Record) causes {
 	earlier := func(rec *fleet.Record) bool { return rec.Local.Addr() == addr && rec.Started.Before(first.Ended) }
 	open := e.count(func(rec *fleet.Record) bool { return earlier(rec) && rec.Outcome == fleet.Up })
 	if l := e.ofAddress(MaxPerIP, addr); l != nil && float64(open) == l.Value {
-		return causes{reached: []Candidate{candidate(l, "that address has %s connections", number(open))}}
+		return causes{reached: []Candidate{candidate(l, "this run holds all slots of that address")}}
 	} else if l != nil {
 		c.possible = append(c.possible, candidate(l, "this run has %s connections from that address; other clients or NAT may add to them", number(open)))
 	}
@@ -155,7 +155,7 @@ func (e *evidence) waited(first *fleet.Record) causes {
 	}
 	if len(c.reached) == 0 {
 		const mostOfTheWait = 0.5
-		c.reached = e.rates(span{first.Started, first.Ended}, mostOfTheWait)
+		c.reached = e.replay().held(span{first.Started, first.Ended}, mostOfTheWait)
 	}
 	for _, l := range e.set(CreationRate) {
 		c.possible = append(c.possible, candidate(l, "this run alone did not exceed it for long enough; other clients may add to it"))

@@ -142,10 +142,16 @@ func TestARateIsNamedOnlyWhereItsRuleDelayedClients(t *testing.T) {
 		{"throttled by equal rates", CreationRate + "=50," + listener + "=50", throttled, true, "? " + CreationRate + " " + listener},
 		{"paced just below the rate", CreationRate + "=50", evenly(1000, 48), false, "none"},
 		{"a slow broker", CreationRate + "=50", evenly(800, 40), true, "none"},
+		{"a broker as slow as its rate", CreationRate + "=50", evenly(1000, 49), true, "? " + CreationRate},
+		{"a burst just within the rate", CreationRate + "=50", evenly(490, 1000), true, "none"},
 		{"a stall within the burst", CreationRate + "=50", stalled, true, "none"},
 	} {
 		whole := client(fleet.Up, 0, 20*time.Second)
-		if got := judged(causes{reached: seen(c.limits, c.admitted, c.queued).rates(span{whole.Started, whole.Ended}, 0.1)}); got != c.want {
+		replay, pace := seen(c.limits, c.admitted, c.queued).replay(), 48.0
+		if c.queued {
+			pace = 0
+		}
+		if got := judged(causes{replay.held(span{whole.Started, whole.Ended}, 0.1), replay.near(pace)}); got != c.want {
 			t.Errorf("%s = %s, want %s", c.name, got, c.want)
 		}
 	}

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,53 +18,91 @@ func (s span) overlap(other span) time.Duration {
 	return max(0, min(s.length(), other.length(), s.to.Sub(other.from), other.to.Sub(s.from)))
 }
 
-// markRates names a creation rate as the bottleneck of each step that it held for at least a tenth of its time. It returns the rates
-// that held the last such step.
+// markRates names a creation rate as the bottleneck of each step that it held for at least a tenth of its time. It returns as reached
+// the rates that held the last such step, and as possible those that the run came close to.
 func (r *run) markRates(records []fleet.Record) causes {
 	const noticeable = 0.1
 	var c causes
 	for k := range r.o.Targets {
-		e := r.evidence(&r.o.Targets[k], records)
+		t := r.evidence(&r.o.Targets[k], records).replay()
 		for i := range r.result.Steps {
-			if held := e.rates(span{r.batches[i].begin, r.batches[i].end}, noticeable); len(held) > 0 {
+			if held := t.held(span{r.batches[i].begin, r.batches[i].end}, noticeable); len(held) > 0 {
 				c.reached = held
 				r.result.Steps[i].Bottleneck = "the creation rate " + held[0].Limit.String()
 			}
 		}
+		c.possible = append(c.possible, t.near(r.o.Rate/float64(len(r.o.Targets)))...)
 	}
 	return c
 }
 
-// rates are the creation rates that held connections for at least a share of a period. The broker's and the listener's rate count
-// the same connections of a run, so only the lowest can hold them; there are two if both have that value.
-func (e *evidence) rates(during span, share float64) []Candidate {
-	set := e.set(CreationRate)
-	if len(set) == 0 {
-		return nil
-	}
-	lowest := set[0].Value
-	for _, l := range set {
-		lowest = min(lowest, l.Value)
-	}
+// throttling is what Kafka's rule for creation rates makes of a run's connections.
+type throttling struct {
+	// limits are the lowest creation rates. The broker's and the listener's rate count the same connections of a run, so only the
+	// lower can hold them; there are two if both have that value.
+	limits []*LimitValue
+	delays []span
+	peak   float64 // the highest rate that the rule measured once the run had more connections than a burst
+}
+
+// held returns the limits if they delayed connections for at least a share of a period.
+func (t *throttling) held(during span, share float64) []Candidate {
 	held := time.Duration(0)
-	for _, delay := range e.delays(lowest) {
+	for _, delay := range t.delays {
 		held += delay.overlap(during)
 	}
 	if held == 0 || held.Seconds() < share*during.length().Seconds() {
 		return nil
 	}
-	var all []Candidate
-	for _, l := range set {
-		if l.Value == lowest {
-			all = append(all, candidate(l, "by Kafka's rule it delayed the listener for an estimated %.1f of %.1f s", held.Seconds(), during.length().Seconds()))
-		}
+	return t.candidates("by Kafka's rule it delayed the listener for an estimated %.1f of %.1f s", held.Seconds(), during.length().Seconds())
+}
+
+// near returns the limits if the run came close to them, unless the pace that it was given is lower. A broker that is barely faster
+// than its rate spreads many short delays over the run, and they cannot be told from its own slowness.
+func (t *throttling) near(pace float64) []Candidate {
+	const closeEnough = 0.9
+	if len(t.limits) == 0 || t.peak < closeEnough*t.limits[0].Value || pace > 0 && pace < t.limits[0].Value {
+		return nil
+	}
+	return t.candidates("by Kafka's rule the run reached %.0f connections a second", t.peak)
+}
+
+func (t *throttling) candidates(format string, args ...any) []Candidate {
+	all := make([]Candidate, len(t.limits))
+	for i, l := range t.limits {
+		all[i] = candidate(l, format, args...)
 	}
 	return all
 }
 
-// delays replays the run's connections through Kafka's rule for a rate. A listener takes one connection at a time, so each is counted
-// when it has arrived and the previous one was admitted. A delay is returned only as far as the client really waited.
-func (e *evidence) delays(rate float64) []span {
+// replay puts the run's connections through Kafka's rule. A listener takes one connection at a time, so each is counted when it has
+// arrived and the previous one was admitted. A delay counts only as far as the client really waited.
+func (e *evidence) replay() *throttling {
+	set := e.set(CreationRate)
+	if len(set) == 0 {
+		return &throttling{}
+	}
+	rate := slices.MinFunc(set, func(a, b *LimitValue) int { return cmp.Compare(a.Value, b.Value) }).Value
+	t := &throttling{limits: slices.DeleteFunc(set, func(l *LimitValue) bool { return l.Value != rate })}
+	rule := &sampledRate{w: e.limits.Windows}
+	waits := e.waits()
+	for i, w := range waits {
+		if i > 0 && w.from.Before(waits[i-1].to) {
+			w.from = waits[i-1].to
+		}
+		measured, over := rule.record(w.from.Sub(waits[0].from), 1)
+		if d := min(rule.delay(measured, rate, over), w.length()); d > 0 {
+			t.delays = append(t.delays, span{w.from, w.from.Add(d)})
+		}
+		if float64(i) >= rule.w.burst(rate) {
+			t.peak = max(t.peak, measured)
+		}
+	}
+	return t
+}
+
+// waits are the times from each connection's start to its admission or timeout, in the order of their ends.
+func (e *evidence) waits() []span {
 	waits := make([]span, 0, len(e.records)+len(e.setup))
 	for _, at := range e.setup {
 		waits = append(waits, span{at, at})
@@ -77,16 +116,5 @@ func (e *evidence) delays(rate float64) []span {
 		}
 	}
 	slices.SortFunc(waits, func(a, b span) int { return a.to.Compare(b.to) })
-	rule := &sampledRate{w: e.limits.Windows}
-	var delays []span
-	for i, w := range waits {
-		if i > 0 && w.from.Before(waits[i-1].to) {
-			w.from = waits[i-1].to
-		}
-		measured, over := rule.record(w.from.Sub(waits[0].from), 1)
-		if d := min(rule.delay(measured, rate, over), w.length()); d > 0 {
-			delays = append(delays, span{w.from, w.from.Add(d)})
-		}
-	}
-	return delays
+	return waits
 }

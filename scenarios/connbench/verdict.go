@@ -108,9 +108,10 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 		if len(rates.reached) > 0 {
 			v.Side = "target"
 		}
-	case len(rates.reached) > 0:
+	case len(rates.reached)+len(rates.possible) > 0:
 		*v = Verdict{Connections: up, Side: "target"}
-		v.attribute(rates, fmt.Sprintf("All %s connections came up, but they had to wait", number(up)))
+		rates.possible = append(rates.possible, Candidate{Name: string(EndSlow), Why: s.Bottleneck})
+		v.attribute(rates, fmt.Sprintf("All %s connections came up, but slowly", number(up)))
 	default:
 		*v = r.allUp(up, s)
 	}
@@ -127,7 +128,7 @@ func (r *run) allUp(up int, last *Step) Verdict {
 	case full >= 0 && len(r.o.Targets) == 1:
 		limits = "and they fill " + r.result.Limits[full].String()
 	case rate != nil:
-		limits = "and this run alone was not fast enough to be slowed by " + rate.String()
+		limits = "and this run alone stayed below " + rate.String()
 	}
 	v.Text = fmt.Sprintf("all %s connections are up, %s. What kept it from being faster: %s", number(up), limits, last.Bottleneck)
 	return v
