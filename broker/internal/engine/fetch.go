@@ -130,7 +130,8 @@ func fetchRest(rest *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirst bool
 		answered := 0
 		for _, t := range r.Topics {
 			for i := range t.Partitions {
-				if answered++; answered > 1 || !keepFirst {
+				answered++
+				if answered > 1 || !keepFirst {
 					t.Partitions[i].RecordBatches, t.Partitions[i].AbortedTransactions = []byte{}, nil
 				}
 			}

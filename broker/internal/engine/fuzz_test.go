@@ -51,8 +51,8 @@ func FuzzAnEngineOpensAgain(f *testing.F) {
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
 		}
-		for _, o := range []Options{o, killed} {
-			e := openEngine(t, o)
+		for _, o := range []*Options{&o, &killed} {
+			e := openEngine(t, *o)
 			if got := topicNames(t, e); !slices.Equal(got, want) {
 				t.Errorf("topics in %s = %v, want %v", o.Dir, got, want)
 			}

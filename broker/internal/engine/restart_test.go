@@ -87,8 +87,9 @@ func TestALogThatLostItsEndContinuesAtItsStartOffset(t *testing.T) {
 // wantOutcome checks how the last transaction, of one record in each partition, has ended.
 func (l *testLog) wantOutcome(committed bool) {
 	l.Helper()
-	for _, p := range l.fetchAll(1 << 20) {
-		if p.LastStableOffset != p.HighWatermark || committed == (len(p.AbortedTransactions) > 0) {
+	partitions := l.fetchAll(1 << 20)
+	for i := range partitions {
+		if p := &partitions[i]; p.LastStableOffset != p.HighWatermark || committed == (len(p.AbortedTransactions) > 0) {
 			l.Errorf("partition %d is stable to %d of %d with aborted transactions %v, want committed=%t",
 				p.Partition, p.LastStableOffset, p.HighWatermark, p.AbortedTransactions, committed)
 		}

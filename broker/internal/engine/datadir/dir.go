@@ -42,9 +42,9 @@ type Dir struct {
 	lock *os.File
 }
 
-// Open locks a directory and makes it ready for kfake. It changes nothing in one of another cluster or format version. With sync,
-// the journal of transactions survives a power failure.
-func Open(path, clusterID string, sync bool, log *slog.Logger) (*Dir, error) {
+// Open locks a directory and makes it ready for kfake. It changes nothing in one of another cluster or format version. With
+// durable, the journal of transactions survives a power failure.
+func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) {
 	if err := CheckVersion(path); err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func Open(path, clusterID string, sync bool, log *slog.Logger) (*Dir, error) {
 	if err = checkCluster(path, clusterID); err != nil {
 		return nil, errors.Join(err, d.Release())
 	}
-	if err = d.prepare(sync, log); err != nil {
+	if err = d.prepare(durable, log); err != nil {
 		return nil, errors.Join(fmt.Errorf("recover data directory %s: %w", path, err), d.Release())
 	}
 	return d, nil
@@ -85,29 +85,19 @@ func checkCluster(path, clusterID string) error {
 }
 
 // prepare reads what was saved, and repairs it if the last stop was not clean.
-func (d *Dir) prepare(sync bool, log *slog.Logger) (err error) {
-	if d.Starts, err = readStarts(d.file(startsFile)); err != nil {
-		return err
-	}
-	if d.Transactions, err = readTransactions(d.file(transactionsDir), sync); err != nil {
-		return err
-	}
-	partitions, err := readPartitions(d.path)
+func (d *Dir) prepare(durable bool, log *slog.Logger) error {
+	partitions, err := d.read(durable)
 	if err != nil {
 		return err
 	}
-	if err = d.keepStarts(partitions); err != nil {
-		return err
-	}
-	_, err = os.Stat(d.file(cleanFile))
-	clean := err == nil && !slices.ContainsFunc(partitions, (*partition).changed)
+	_, unmarked := os.Stat(d.file(cleanFile))
 	// With its saved configs, kfake would keep properties that were removed from the broker's.
-	if err = errors.Join(remove(d.file(cleanFile)), remove(d.file(configsFile))); err != nil {
-		return err
+	if failed := errors.Join(remove(d.file(cleanFile)), remove(d.file(configsFile))); failed != nil {
+		return failed
 	}
-	if clean {
+	if unmarked == nil && !slices.ContainsFunc(partitions, (*partition).changed) {
 		d.Windows, err = readWindows(d.path)
-		err = errors.Join(err, d.Transactions.forgetCommits())
+		err = errors.Join(err, d.Transactions.forgetCommits(), appendEntries(d.file(groupsFile), nil), appendEntries(d.file(pidsFile), nil))
 	} else {
 		err = d.repair(partitions, log)
 	}
@@ -115,11 +105,25 @@ func (d *Dir) prepare(sync bool, log *slog.Logger) (err error) {
 		return err
 	}
 	for _, p := range partitions {
-		if err := p.save(d.Starts.get(p.id), log); err != nil {
+		if err := p.save(d.Starts.All()[p.id], log); err != nil {
 			return fmt.Errorf("partition %s-%d: %w", p.topic, p.id.Partition, err)
 		}
 	}
 	return nil
+}
+
+// read loads the log start offsets and the journal, and returns the partitions.
+func (d *Dir) read(durable bool) (partitions []*partition, err error) {
+	if d.Starts, err = readStarts(d.file(startsFile)); err != nil {
+		return nil, err
+	}
+	if d.Transactions, err = readTransactions(d.file(transactionsDir), durable); err != nil {
+		return nil, err
+	}
+	if partitions, err = readPartitions(d.path); err != nil {
+		return nil, err
+	}
+	return partitions, d.keepStarts(partitions)
 }
 
 // keepStarts takes over the log start offsets of the snapshots, before those are rewritten.

@@ -47,7 +47,7 @@ func WriteFile(path string, data []byte) error {
 	return syncDir(filepath.Dir(path))
 }
 
-// write creates or opens a file with os.O_TRUNC or os.O_APPEND, and writes data.
+// write creates or opens a file with [os.O_TRUNC] or [os.O_APPEND], and writes data.
 func write(path string, mode int, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|mode, 0o600)
 	if err != nil {

@@ -47,17 +47,13 @@ type producer struct {
 
 // repair rebuilds what kfake saves only at a clean stop, and ends every transaction that was in progress.
 func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
-	pids, err := readStateLog(d.file(pidsFile))
-	if err != nil {
-		return err
-	}
-	groups, err := readStateLog(d.file(groupsFile))
+	pids, _, _, err := readStateLog(d.file(pidsFile))
 	if err != nil {
 		return err
 	}
 	producers := d.loggedProducers(pids)
-	if err = d.scanAll(partitions, producers, log); err != nil {
-		return err
+	if failed := d.scanAll(partitions, producers, log); failed != nil {
+		return failed
 	}
 	var pidEntries, groupEntries []any
 	ordered := slices.SortedFunc(maps.Values(producers), func(a, b *producer) int { return cmp.Compare(a.id, b.id) })
@@ -70,20 +66,21 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 		}
 	}
 	// The markers come last, and the journal goes after them: a repair that is killed decides the same way again.
-	if err = errors.Join(pids.save(pidEntries), groups.save(groupEntries), d.dropSessionTransactions()); err != nil {
+	err = errors.Join(appendEntries(d.file(pidsFile), pidEntries), appendEntries(d.file(groupsFile), groupEntries), d.dropSessionTransactions())
+	if err != nil {
 		return err
 	}
 	for _, p := range ordered {
-		if err = p.endTransaction(log); err != nil {
+		if err := p.endTransaction(log); err != nil {
 			return err
 		}
 	}
 	return errors.Join(d.Transactions.clear(), WriteJSON(d.file(windowsFile), keptWindows{version, d.Windows}))
 }
 
-func (d *Dir) loggedProducers(pids *stateLog) map[int64]*producer {
+func (d *Dir) loggedProducers(pids [][]byte) map[int64]*producer {
 	producers := map[int64]*producer{}
-	for _, data := range pids.entries {
+	for _, data := range pids {
 		var entry pidEntry
 		if json.Unmarshal(data, &entry) != nil {
 			continue // as kfake does

@@ -43,7 +43,8 @@ func openIndex(file string) (*segmentIndex, error) {
 
 // note follows one batch of the segment.
 func (x *segmentIndex) note(b []byte) {
-	if x.batches++; x.batches*indexEntrySize > x.size {
+	x.batches++
+	if x.batches*indexEntrySize > x.size {
 		x.missing = append(x.missing, indexEntry(b)...)
 	}
 }

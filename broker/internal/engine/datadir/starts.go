@@ -80,8 +80,6 @@ func (s *Starts) All() map[PartitionID]Start {
 	return nil
 }
 
-func (s *Starts) get(id PartitionID) Start { return s.All()[id] }
-
 // Raise durably records those of starts that are higher than before, and drops the topics that no longer exist.
 func (s *Starts) Raise(starts []Start, exists func(topic [16]byte) bool) error {
 	s.saving.Lock()

@@ -41,41 +41,31 @@ func appendLogEntry(dst, data []byte) []byte {
 	return append(dst, body...)
 }
 
-// stateLog is groups.log or pids.log.
-type stateLog struct {
-	file    string
-	whole   []byte   // the file up to its first torn entry
-	entries [][]byte // the JSON of each entry in whole
-	torn    bool
-}
-
-// readStateLog reads a log, which may be missing, and refuses entries of an unknown version.
-func readStateLog(file string) (*stateLog, error) {
+// readStateLog returns the JSON of each entry of groups.log or pids.log, which may be missing. whole is the file up to its first
+// torn entry.
+func readStateLog(file string) (entries [][]byte, whole []byte, torn bool, err error) {
 	raw, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return nil, nil, false, err
 	}
-	l, at := &stateLog{file: file}, 0
-	for {
+	for at := 0; ; {
 		data, next, ok := readLogEntry(raw, at)
 		if !ok {
-			break
+			return entries, raw[:at], at < len(raw), nil
 		}
 		if v := int(binary.LittleEndian.Uint16(raw[at+entryVersionAt:])); v != version {
-			return nil, unknownVersion(file, v)
+			return nil, nil, false, unknownVersion(file, v)
 		}
-		l.entries, at = append(l.entries, data), next
+		entries, at = append(entries, data), next
 	}
-	l.whole, l.torn = raw[:at], at < len(raw)
-	return l, nil
 }
 
-// save appends entries and cuts off a torn end: kfake would append behind it, and never read what it appended.
-func (l *stateLog) save(entries []any) error {
-	if !l.torn && len(entries) == 0 {
-		return nil
+// appendEntries appends to such a log. It cuts off a torn end first: kfake would append behind it, and never read what it appended.
+func appendEntries(file string, entries []any) error {
+	_, raw, torn, err := readStateLog(file)
+	if err != nil || !torn && len(entries) == 0 {
+		return err
 	}
-	raw := l.whole
 	for _, entry := range entries {
 		data, err := json.Marshal(entry)
 		if err != nil {
@@ -83,5 +73,5 @@ func (l *stateLog) save(entries []any) error {
 		}
 		raw = appendLogEntry(raw, data)
 	}
-	return WriteFile(l.file, raw)
+	return WriteFile(file, raw)
 }

@@ -54,7 +54,7 @@ func pendingFile(transactionalID string) string {
 	return fmt.Sprintf("%x.json", sha256.Sum256([]byte(transactionalID)))
 }
 
-func readTransactions(dir string, sync bool) (*Transactions, error) {
+func readTransactions(dir string, durable bool) (*Transactions, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func readTransactions(dir string, sync bool) (*Transactions, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Transactions{dir: dir, sync: sync, pending: map[string]*pending{}}
+	t := &Transactions{dir: dir, sync: durable, pending: map[string]*pending{}}
 	for _, f := range files {
 		p := &pending{}
 		if ReadJSON(filepath.Join(dir, f.Name()), p) != nil {
