@@ -109,7 +109,7 @@ peers: build ## the same cases on Apache Kafka, compared, then real clients agai
 	@scripts/as-root.sh "peers" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
 e2e: build ## black-box tests of the binary, the guides and the examples, with kcat (root)
-	@scripts/as-root.sh "e2e" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/internal/...
+	@scripts/as-root.sh "e2e" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/storage ./e2e/internal/...
 
 clients: build kafka ## every client over every protocol and family, each trouble; writes docs/clients.md (20 minutes)
 	BROKERLAB_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update
