@@ -56,7 +56,9 @@ func Obeyed(properties map[string]string) map[string]string {
 // of 100 years, whatever is configured; a larger one would overflow. See retention.go.
 func kfakeConfigs(levels dynamicconfig.Levels) map[string]string {
 	const century = 100 * 365 * 24 * time.Hour
-	values := Obeyed(levels.Whole())
+	whole := levels.Whole()
+	values := Obeyed(whole)
+	values[maxSessionConfig] = whole.Get(maxSessionConfig) // kfake's default is lower than Kafka's
 	for name, value := range values {
 		values[name] = strings.TrimSpace(value)
 	}

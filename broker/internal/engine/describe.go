@@ -142,9 +142,10 @@ func (e *Engine) correctDescribedTopic(t *kmsg.DescribeTopicPartitionsResponseTo
 }
 
 // admitListGroups writes the filters as the data plane compares them: Java sends "Classic" and "Consumer", and since
-// Kafka 4.0 states are compared without regard to case.
+// Kafka 4.0 states are compared without regard to case. It also gives groups of the consumer protocol their protocol type.
 func admitListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (passage, error) {
 	out := *req
+	out.Version = 5 // the first with group types
 	out.TypesFilter = make([]string, 0, len(req.TypesFilter))
 	for _, t := range req.TypesFilter {
 		out.TypesFilter = append(out.TypesFilter, strings.ToLower(t))
@@ -153,7 +154,16 @@ func admitListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (passage, error) {
 	for _, s := range req.StatesFilter {
 		out.StatesFilter = append(out.StatesFilter, groupState(s))
 	}
-	return passage{req: &out}, nil
+	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		r, _ := resp.(*kmsg.ListGroupsResponse)
+		r.Version = req.Version
+		for i := range r.Groups {
+			if g := &r.Groups[i]; g.GroupType == "consumer" {
+				g.ProtocolType = "consumer"
+			}
+		}
+		return r, nil
+	}}, nil
 }
 
 // groupState spells a group state as the data plane does.
@@ -175,13 +185,20 @@ func admitDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (passage, e
 	return passage{req: &out}, nil
 }
 
-// admitConsumerGroupDescribe gives assigned topics their names, which the data plane knows by id only.
+// admitConsumerGroupDescribe gives assigned topics their names, which the data plane knows by id only. It also names the
+// default assignor, and brings the assignment epoch of an empty group up to date.
 func admitConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (passage, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, link.Same)
 	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range r.Groups {
+			if g := &r.Groups[i]; g.ErrorCode == 0 {
+				g.AssignorName = cmp.Or(g.AssignorName, "uniform")
+				if len(g.Members) == 0 {
+					g.AssignmentEpoch = g.Epoch
+				}
+			}
 			for j := range r.Groups[i].Members {
 				m := &r.Groups[i].Members[j]
 				e.nameAssigned(m.Assignment.TopicPartitions)
@@ -209,12 +226,6 @@ func admitShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (pa
 func admitDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (passage, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
-	return passage{req: &out}, nil
-}
-
-func admitDescribeTransactions(_ *Engine, req *kmsg.DescribeTransactionsRequest) (passage, error) {
-	out := *req
-	out.TransactionalIDs = link.Distinct(req.TransactionalIDs, link.Same)
 	return passage{req: &out}, nil
 }
 

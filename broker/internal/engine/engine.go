@@ -78,6 +78,8 @@ type Engine struct {
 	versions   atomic.Pointer[map[int16]VersionRange]
 
 	assignments assignments
+	statics     staticMembers
+	outcomes    outcomes
 
 	dir           *datadir.Dir          // nil without Options.Dir
 	starts        *datadir.Starts       // nil for a remote data plane

@@ -16,18 +16,27 @@ import (
 // maxOffsetMetadata is how many characters a committed offset may carry: Kafka's default of offset.metadata.max.bytes.
 const maxOffsetMetadata = 4096
 
+const maxSessionConfig = "group.max.session.timeout.ms"
+
 // admitJoinGroup keeps out what makes the data plane count protocols wrongly, which it does not survive: none at all,
 // as Kafka refuses too, and one that is named twice.
-func admitJoinGroup(_ *Engine, req *kmsg.JoinGroupRequest) (passage, error) {
+func admitJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (passage, error) {
 	if req.Group != "" && (req.ProtocolType == "" || len(req.Protocols) == 0) {
 		resp, _ := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
+		configs, session := e.configs.get().Whole(), int64(req.SessionTimeoutMillis)
+		if session < configs.Int("group.min.session.timeout.ms") || session > configs.Int(maxSessionConfig) { // Kafka checks this first
+			resp.ErrorCode = kerr.InvalidSessionTimeout.Code
+		}
 		resp.Generation = -1
 		resp.MemberID = req.MemberID
 		return passage{answer: resp}, nil
 	}
 	out := *req
 	out.Protocols = link.Distinct(req.Protocols, func(p *kmsg.JoinGroupRequestProtocol) string { return p.Name })
+	if req.InstanceID != nil && len(req.Protocols) > 0 {
+		return e.statics.joinStatic(&out), nil
+	}
 	return passage{req: &out}, nil
 }
 

@@ -364,15 +364,10 @@ func (h *Host) answer(client *Client, frame, out []byte, gone <-chan struct{}) (
 	}
 }
 
-// own leaves out of an answer what other nodes answer for: kfake's nodes list transactions and directories of all.
+// own leaves out of an answer what other nodes answer for: kfake's nodes list the directories of all.
 func (h *Host) own(node int32, resp kmsg.Response) {
 	plane, _ := h.engine.plane.(*kfakePlane)
-	switch r := resp.(type) {
-	case *kmsg.ListTransactionsResponse:
-		r.TransactionStates = slices.DeleteFunc(r.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
-			return plane.cluster.CoordinatorFor(s.TransactionalID) != node
-		})
-	case *kmsg.DescribeLogDirsResponse:
+	if r, ok := resp.(*kmsg.DescribeLogDirsResponse); ok {
 		for i := range r.Dirs {
 			for j := range r.Dirs[i].Topics {
 				t := &r.Dirs[i].Topics[j]

@@ -43,7 +43,7 @@ func rules() map[int16]rule {
 		int16(kmsg.TxnOffsetCommit):      {kept: true, admit: on(admitTxnOffsetCommit)},
 		int16(kmsg.DescribeProducers):    {},
 		int16(kmsg.DescribeTransactions): {admit: on(admitDescribeTransactions)},
-		int16(kmsg.ListTransactions):     {},
+		int16(kmsg.ListTransactions):     {admit: on(admitListTransactions)},
 
 		int16(kmsg.DescribeConfigs):            {admit: on(admitDescribeConfigs)},
 		int16(kmsg.AlterConfigs):               {kept: true, admit: on(admitAlterConfigs)},

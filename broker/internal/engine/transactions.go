@@ -14,6 +14,11 @@ type claim struct {
 // whenOwned goes on to next when the claim is true. The data plane looks at the producer's id alone: whoever knows one
 // could end the transaction of any transactional id, and would be told that one of no transaction was committed.
 func whenOwned(next passage, c claim, refused func(code int16) kmsg.Response) (passage, error) {
+	return withOwned(func(*transactionState) passage { return next }, c, refused)
+}
+
+// withOwned is [whenOwned] for a passage that depends on the transaction's state.
+func withOwned(next func(*transactionState) passage, c claim, refused func(code int16) kmsg.Response) (passage, error) {
 	if c.id == "" {
 		return passage{answer: refused(kerr.InvalidRequest.Code)}, nil
 	}
@@ -24,12 +29,20 @@ func whenOwned(next passage, c claim, refused func(code int16) kmsg.Response) (p
 		if len(states.TransactionStates) != 1 || states.TransactionStates[0].ErrorCode != 0 || states.TransactionStates[0].ProducerID != c.producer {
 			return passage{answer: refused(kerr.InvalidProducerIDMapping.Code)}, nil
 		}
-		return next, nil
+		return next(&states.TransactionStates[0]), nil
 	}}, nil
 }
 
-func admitEndTxn(_ *Engine, req *kmsg.EndTxnRequest) (passage, error) {
-	return whenOwned(passage{req: req}, claim{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
+func admitEndTxn(e *Engine, req *kmsg.EndTxnRequest) (passage, error) {
+	end := func(before *transactionState) passage {
+		return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+			if r, _ := resp.(*kmsg.EndTxnResponse); r.ErrorCode == 0 {
+				e.outcomes.ended(req, r, before)
+			}
+			return resp, nil
+		}}
+	}
+	return withOwned(end, claim{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.EndTxnResponse)
 		resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = code, -1, -1
 		return resp

@@ -1,0 +1,123 @@
+package fidelity
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// awaitGroups waits until the group coordinator has loaded.
+func (p *peer) awaitGroups(t *testing.T) {
+	t.Helper()
+	kit.Eventually(t, "the group coordinator is ready", func() bool {
+		found := p.root(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "none"}).(*kmsg.FindCoordinatorResponse)
+		beat := p.root(t, &kmsg.HeartbeatRequest{Version: 4, Group: "none", MemberID: "none"}).(*kmsg.HeartbeatResponse)
+		return found.ErrorCode == 0 && beat.ErrorCode == kerr.UnknownMemberID.Code
+	})
+}
+
+// joining is the first JoinGroup request of a static member with two assignors.
+func joining(group, instance, userData string) *kmsg.JoinGroupRequest {
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}, UserData: []byte(userData)}
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Version, req.Group, req.InstanceID, req.ProtocolType = 9, group, &instance, "consumer"
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 600_000, 60_000
+	for _, name := range []string{"range", "sticky"} {
+		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: subscription.AppendTo(nil)})
+	}
+	return req
+}
+
+// joinAndSync makes the only member of a group join and take an assignment.
+func (p *peer) joinAndSync(t *testing.T, req *kmsg.JoinGroupRequest) map[string]any {
+	t.Helper()
+	joined := p.root(t, req).(*kmsg.JoinGroupResponse)
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Version, sync.Group, sync.Generation, sync.MemberID, sync.InstanceID = 4, req.Group, joined.Generation, joined.MemberID, req.InstanceID
+	if !joined.SkipAssignment {
+		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: req.Protocols[0].Metadata}}
+	}
+	return map[string]any{
+		"error": joined.ErrorCode, "generation": joined.Generation, "protocol": joined.Protocol, "skip": joined.SkipAssignment, "synced": p.view(p.root(t, sync)),
+	}
+}
+
+// listedGroup is a group's row in ListGroups, or nil.
+func (p *peer) listedGroup(t *testing.T, version int16, group string) any {
+	t.Helper()
+	for _, g := range p.root(t, &kmsg.ListGroupsRequest{Version: version}).(*kmsg.ListGroupsResponse).Groups {
+		if g.Group == group {
+			return p.view(g)
+		}
+	}
+	return nil
+}
+
+func TestGroupsAreAlike(t *testing.T) {
+	const topic = "groups.t"
+	b := shared(t)
+	b.prepare(t, func(p *peer) {
+		p.makeTopics(t, 1, topic)
+		p.awaitGroups(t)
+	})
+	b.compare(t, "groups/static member restarts", func(t *testing.T, p *peer) any {
+		var seen []any
+		for _, userData := range []string{"first", "second", "third"} {
+			seen = append(seen, p.joinAndSync(t, joining("groups.static", "a", userData)))
+		}
+		moved := joining("groups.static", "a", "")
+		moved.Protocols[0].Metadata = (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)
+		seen = append(seen, p.joinAndSync(t, moved))
+		other := joining("groups.static", "a", "fourth")
+		other.Protocols = other.Protocols[1:]
+		return append(seen, p.joinAndSync(t, other))
+	})
+	b.compare(t, "groups/order of checks", func(t *testing.T, p *peer) any {
+		var codes []int16
+		for _, session := range []int32{300, 6000, 1_800_000, 1_800_001} {
+			req := &kmsg.JoinGroupRequest{Version: 2, Group: "groups.checks", ProtocolType: "consumer", SessionTimeoutMillis: session}
+			codes = append(codes, p.root(t, req).(*kmsg.JoinGroupResponse).ErrorCode)
+		}
+		return codes
+	})
+	b.compare(t, "groups/consumer protocol", func(t *testing.T, p *peer) any {
+		const group = "groups.consumer"
+		var seen []any
+		for _, epoch := range []int32{0, -1} {
+			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+			beat.Version, beat.Group, beat.MemberID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = 1, group, "member", epoch, 60_000
+			beat.SubscribedTopicNames, beat.Topics = []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+			p.root(t, beat)
+			var g kmsg.ConsumerGroupDescribeResponseGroup
+			kit.Eventually(t, "the target assignment is computed", func() bool {
+				g = p.root(t, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
+				return epoch < 0 || g.AssignmentEpoch == g.Epoch
+			})
+			seen = append(seen, map[string]any{
+				"listed v0": p.listedGroup(t, 0, group), "assignor": g.AssignorName, "Epoch": g.Epoch, "behind": g.Epoch - g.AssignmentEpoch,
+			})
+		}
+		return append(seen, p.listedGroup(t, 5, group))
+	})
+	b.compare(t, "groups/share", func(t *testing.T, p *peer) any {
+		for _, epoch := range []int32{0, -1} {
+			p.root(t, &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "groups.share", MemberID: "member", MemberEpoch: epoch, SubscribedTopicNames: []string{"nosuch"}})
+		}
+		return map[string]any{"listed": p.listedGroup(t, 5, "groups.share")}
+	})
+}
+
+func TestTheFirstRebalanceIsCompared(t *testing.T) {
+	kit.Long(t, "it starts an Apache Kafka with a rebalance delay")
+	b := pair(t, "group.initial.rebalance.delay.ms=10000")
+	b.compare(t, "groups/first rebalance", func(t *testing.T, p *peer) any {
+		p.awaitGroups(t)
+		begin := time.Now()
+		p.joinAndSync(t, joining("g", "a", ""))
+		return map[string]bool{"waits": time.Since(begin) >= 10*time.Second}
+	})
+}
