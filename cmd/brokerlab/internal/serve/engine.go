@@ -34,6 +34,13 @@ The brokers with node.id 1, 2 … N are the faces of its nodes: clients connect 
 engine. Once brokers are served, the two lines that their configurations need are printed on standard
 output. The log goes to standard error.
 
+The engine keeps one copy of each partition. Replica lists and the ISR are nominal: nothing is
+replicated, and no other broker takes over a partition whose broker is down. To test replication or
+failover, use Apache Kafka (kind: kafka nodes in a lab file).
+
+Topics inherit their defaults from -o and from the brokers' dynamic cluster-wide configs, not from the
+brokers' properties files.
+
 The engine knows no users: whoever reaches its ports may do anything. Keep them on an address that only
 brokers reach.
 
