@@ -99,8 +99,8 @@ type properties struct {
 	AutoCreateTopics bool `property:"auto.create.topics.enable"`
 	// NumPartitions is how many partitions a topic has that is created without a number.
 	NumPartitions int32 `property:"num.partitions"`
-	// DefaultReplicationFactor is how many replicas a topic gets that a client's request for its metadata creates, where the
-	// engine is by address; else it has no effect but a warning when it is not 1. Without it that is the engine's own default.
+	// DefaultReplicationFactor is the replication factor of a topic that is created without one in brokerlab engine, or auto-created
+	// in Apache Kafka (where Kafka's own default applies if this is not set). A standalone broker warns if it is not 1, and uses 1.
 	DefaultReplicationFactor int32 `property:"default.replication.factor"`
 
 	// EngineServers are host:port of a cluster that speaks Kafka's protocol, which is then the data plane: brokerlab engine, or

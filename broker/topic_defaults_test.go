@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
 )
@@ -83,4 +84,27 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 	if got, want := topicConfig(t, direct, "t", "retention.bytes"), "-1 DEFAULT_CONFIG"; got != want {
 		t.Errorf("after a restart without the property, retention.bytes = %s, want %s", got, want)
 	}
+}
+
+func TestAClusterDefaultReachesAnEngineThatWasDown(t *testing.T) {
+	t.Parallel()
+	const cluster = "MkU3OEVBNTcwNTJENDM2Qg"
+	_, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0", ClusterID: cluster})
+	cfg := broker.EngineConfig{Listen: fmt.Sprint(otherHost, ":", freePorts(t, 4)), ClusterID: cluster, Dir: t.TempDir()}
+	bootstrap, _, stop := engineAt(t, cfg)
+	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata))
+	r := dial(t, b.Addr("PLAINTEXT"))
+	createWithReplicas(r, "t", []int32{1})
+	stop()
+	alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "log.retention.ms", Value: new("-1")}},
+	}}
+	if got := ask[*kmsg.IncrementalAlterConfigsResponse](r, alter).Resources[0]; got.ErrorCode != 0 {
+		t.Fatalf("IncrementalAlterConfigs = %+v", got)
+	}
+	engineAt(t, cfg)
+	direct := kadm.NewClient(client(t, netip.MustParseAddrPort(bootstrap)))
+	until(t, "the cluster default", func() bool { return topicConfig(t, direct, "t", "retention.ms") == "-1 DYNAMIC_DEFAULT_BROKER_CONFIG" })
 }

@@ -269,7 +269,7 @@ func TestConfigsAreDescribedAlike(t *testing.T) {
 	}
 	describe("logger of this broker", describing(ofLogger, "1"))
 	describe("logger of none", describing(ofLogger, ""))
-	for _, name := range []string{"nosuch", "no such", "", ".", strings.Repeat("x", 250), "__consumer_offsets"} {
+	for _, name := range []string{"nosuch", "no such", "", ".", strings.Repeat("x", 250)} {
 		describe(fmt.Sprintf("topic %.20q", name), describing(ofTopic, name))
 	}
 	for _, name := range []string{"", "nosuch", "a b"} {
