@@ -96,7 +96,8 @@ func (b *baseline) gates(figure string) bool {
 
 // checksLastStep reports whether the connections at the end of r are compared with the baseline's. b may be nil.
 func (b *baseline) checksLastStep(r *connbench.Result) bool {
-	return b != nil && b.gates("connected") && madeStep(b.result, r.Steps[len(r.Steps)-1].Want)
+	last := &r.Steps[len(r.Steps)-1]
+	return b != nil && b.gates("connected") && madeStep(b.result, last.Want) && connected(r) >= last.Connections
 }
 
 func madeStep(r *connbench.Result, want int) bool {

@@ -138,13 +138,13 @@ func TestARampThatEndedEarlyPassesOnlyIfThatWasAsserted(t *testing.T) {
 		run  change
 		want condition.Outcome
 	}{
-		"complete":                {"rate>1", complete, passed},
-		"at an unexpected limit":  {"rate>1", nil, unmeasured},
-		"at the expected limit":   {"limit=40", nil, passed},
-		"at the expected count":   {"connected>30", nil, passed},
-		"a failure comes first":   {"rate<1", nil, failed},
-		"the target ended":        {"connected>30", ended(connbench.EndGone), unmeasured},
-		"past the latency bounds": {"connected>30", ended(connbench.EndLatency), failed},
+		"complete":               {"rate>1", complete, passed},
+		"at an unexpected limit": {"rate>1", nil, unmeasured},
+		"at the expected limit":  {"limit=40", nil, passed},
+		"at the expected count":  {"connected>30", nil, passed},
+		"a failure comes first":  {"rate<1", nil, failed},
+		"the target ended":       {"connected>30", ended(connbench.EndGone), unmeasured},
+		"past --max-latency":     {"connected>30", ended(connbench.EndLatency), failed},
 	} {
 		if got := check(t, &Options{Assertions: []string{"broker.rss<1GiB", c.also}}, run(t, c.run)); got.Outcome != c.want {
 			t.Errorf("%s: %+v, want %s", name, got, c.want)
@@ -182,6 +182,7 @@ func TestABaselineFailsOnARegressionAndNeverPassesUncompared(t *testing.T) {
 		"another load":                 {func(r *connbench.Result) { r.Load.Parallel = 1 }, "", "", unmeasured},
 		"another machine":              {func(r *connbench.Result) { r.Host.CPUs = 64 }, "", "", unmeasured},
 		"other steps":                  {func(r *connbench.Result) { r.Load.Steps = []int{10, 100, 1000} }, "", "", unmeasured},
+		"clients dropped at the end":   {func(r *connbench.Result) { r.Totals = &connbench.Totals{Connected: 3} }, "", "", unmeasured},
 		"interrupted":                  {ended(connbench.EndInterrupted), "", "", unmeasured},
 		"no step in common": {func(r *connbench.Result) {
 			complete(r)
@@ -225,5 +226,16 @@ func TestJUnitCountsWhatWasNotMeasuredAsAnError(t *testing.T) {
 	if got.Tests != 4 || got.Failures != 1 || got.Errors != 2 || !strings.Contains(cases[1].Failure.Message, "observed 38") ||
 		cases[2].Error == nil || !strings.Contains(cases[3].Error.Message, "<lost>") {
 		t.Errorf("JUnit() = %s, want 1 passed, 1 failure and 2 errors", text)
+	}
+}
+
+func TestThePageShowsWhatDidNotPassBelowItsKeyFigures(t *testing.T) {
+	r := run(t)
+	page := connbench.Page([]connbench.Named{{Name: "run", Result: r}})
+	check(t, &Options{Assertions: []string{"limit=40", "connected>=100"}}, r).AddTo(page)
+	html, err := page.HTML()
+	row := `<tr class="failed"><td>run</td><td>connected &gt;= 100</td><td>38 (clients)</td>`
+	if top, _, _ := strings.Cut(string(html), "<svg"); err != nil || !strings.Contains(top, "(checks failed)") || !strings.Contains(top, row) {
+		t.Errorf("HTML() = %s, %v, want the failed check above the charts", top, err)
 	}
 }

@@ -123,17 +123,27 @@ func (r *Report) JUnit() ([]byte, error) {
 	return slices.Concat([]byte(xml.Header), text, []byte("\n")), nil
 }
 
-// AddTo puts the outcome in the title of p, and the checks below its key figures, those that did not pass first.
+// AddTo puts the outcome in the title of p, the checks that did not pass below its key figures, and the others at its end.
 func (r *Report) AddTo(p *report.Page) {
-	t := report.Table{Name: r.Summary(), Columns: []string{"outcome", "run", "check", "observed"}}
-	states := map[condition.Outcome]report.State{condition.Failed: report.Failed, condition.NotMeasured: report.Skipped, condition.Passed: report.Passed}
-	for _, outcome := range []condition.Outcome{condition.Failed, condition.NotMeasured, condition.Passed} {
-		for i := range r.Checks {
-			if c := &r.Checks[i]; c.Outcome == outcome {
-				t.Rows, t.States = append(t.Rows, []string{string(outcome), c.Run, c.Name, c.Detail()}), append(t.States, states[outcome])
-			}
+	p.Title += " (checks " + string(r.Outcome) + ")"
+	top := report.Section{Name: "Checks", Text: []string{r.Summary() + "."}}
+	top.Tables = slices.Concat(r.table(condition.Failed, report.Failed), r.table(condition.NotMeasured, report.Skipped))
+	p.Sections = slices.Insert(p.Sections, 1, top)
+	if passed := r.table(condition.Passed, report.Passed); passed != nil {
+		p.Sections = append(p.Sections, report.Section{Name: "Other checks", Tables: passed})
+	}
+}
+
+// table lists the checks with an outcome in the colour of a state. It is nil if there are none.
+func (r *Report) table(outcome condition.Outcome, colour report.State) []report.Table {
+	t := report.Table{Name: string(outcome), Columns: []string{"run", "check", "observed"}}
+	for i := range r.Checks {
+		if c := &r.Checks[i]; c.Outcome == outcome {
+			t.Rows, t.States = append(t.Rows, []string{c.Run, c.Name, c.Detail()}), append(t.States, colour)
 		}
 	}
-	p.Title += " (checks " + string(r.Outcome) + ")"
-	p.Sections = slices.Insert(p.Sections, 1, report.Section{Name: "Checks", Tables: []report.Table{t}})
+	if len(t.Rows) == 0 {
+		return nil
+	}
+	return []report.Table{t}
 }
