@@ -18,8 +18,8 @@ const (
 	fontSize    = 13
 	// timelinePoints is how many points a line is reduced to.
 	timelinePoints = 96
-	// barLabels is how many labels fit below bars.
-	barLabels = 4
+	// barHeight is the room of one bar of a histogram and its label.
+	barHeight = 24
 )
 
 // timelineChart draws t as lines over seconds.
@@ -55,7 +55,7 @@ func timelineChart(t Timeline) (template.HTML, error) {
 	counting(opt.YAxis)
 	opt.Padding, opt.ValueFormatter = room(), number
 	addLimits(&opt, t.Limits)
-	return draw(func(p *charts.Painter) error { return p.LineChart(opt) })
+	return draw(chartHeight, func(p *charts.Painter) error { return p.LineChart(opt) })
 }
 
 // addLimits draws each limit as the mark line of a series with one point. The series gives it a colour and a legend entry, and extends
@@ -123,29 +123,29 @@ func plotChart(p Plot) (template.HTML, error) {
 	counting(opt.YAxis)
 	opt.Padding, opt.ValueFormatter = room(), measure
 	addLimits(&opt, p.Limits)
-	return draw(func(painter *charts.Painter) error { return painter.LineChart(opt) })
+	return draw(chartHeight, func(painter *charts.Painter) error { return painter.LineChart(opt) })
 }
 
-// latencyChart draws l's buckets as bars.
+// latencyChart draws l's buckets as horizontal bars, so that each has room for its own label and count.
 func latencyChart(l Latency) (template.HTML, error) {
 	if len(l.Buckets) == 0 {
 		return "", nil
 	}
 	values, labels := make([]float64, len(l.Buckets)), make([]string, len(l.Buckets))
-	every := (len(labels) + barLabels - 1) / barLabels // the others are left blank: there is no room for all
 	for i, b := range l.Buckets {
-		values[i] = float64(b.Count)
-		if i%every == 0 {
-			labels[i] = "≤ " + Micros(b.UpTo)
-		}
+		k := len(labels) - 1 - i // the first is drawn lowest
+		values[k], labels[k] = float64(b.Count), "≤ "+Micros(b.UpTo)
 	}
 	opt := charts.NewBarChartOptionWithData([][]float64{values})
+	opt.Horizontal = true
 	opt.CategoryAxis.Labels = labels
 	opt.CategoryAxis.LabelCount = len(labels)
 	opt.CategoryAxis.LabelFontStyle.FontSize = fontSize
-	counting(opt.ValueAxis)
+	const roomForCounts = 1.15
+	opt.ValueAxis[0].Show, opt.ValueAxis[0].Min, opt.ValueAxis[0].Max = new(false), new(0.0), new(roomForCounts*slices.Max(values))
+	opt.SeriesList[0].Label = charts.SeriesLabel{Show: new(true), FontStyle: charts.FontStyle{FontSize: fontSize}, ValueFormatter: number}
 	opt.Padding, opt.ValueFormatter = room(), number
-	return draw(func(p *charts.Painter) error { return p.BarChart(opt) })
+	return draw(max(chartHeight, barHeight*(len(labels)+2)), func(p *charts.Painter) error { return p.BarChart(opt) })
 }
 
 // counting makes axes of numbers of connections or clients: from zero, in round steps.
@@ -163,8 +163,8 @@ func room() charts.Box {
 	return charts.Box{Top: all, Left: all, Bottom: all, Right: right, IsSet: true}
 }
 
-func draw(chart func(*charts.Painter) error) (template.HTML, error) {
-	p := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: chartWidth, Height: chartHeight})
+func draw(height int, chart func(*charts.Painter) error) (template.HTML, error) {
+	p := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: chartWidth, Height: height})
 	if err := chart(p); err != nil {
 		return "", fmt.Errorf("draw a chart: %w", err)
 	}
