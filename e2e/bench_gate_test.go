@@ -17,9 +17,9 @@ func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
 	gate := []string{"bench", "connections", "--junit", junit}
 	p := finish(t, append(slices.Clone(gate), "--target", "broker", "--config", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
 		"--timeout", "3s", "--settle", "0", "--save", saved, "--assert", "limit=20", "--assert", "limit=max.ssl.connections",
-		"--assert", "connected<=20", "--assert", "waiting>=30", "--assert", "refused=0", "--assert", "admission.p99>2s")...)
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(read(t, junit), `tests="6" disabled="0" errors="0" failures="0"`) {
-		t.Fatalf("the gated bench = exit %d, want 0 and six passed checks\n%s\n%s", code, p.said(), read(t, junit))
+		"--assert", "connected=20", "--assert", "broker.connections=20", "--assert", "waiting=30", "--assert", "refused=0", "--assert", "admission.p99>2s")...)
+	if code := p.cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(read(t, junit), `tests="7" disabled="0" errors="0" failures="0"`) {
+		t.Fatalf("the gated bench = exit %d, want 0 and seven passed checks\n%s\n%s", code, p.said(), read(t, junit))
 	}
 	gate = append(gate, "--compare", saved, "--assert", "limit=20", "--assert")
 	brokerlab(t, append(gate, "admission.p99<2s")...).want(t, 1, "FAILED", "never finished")

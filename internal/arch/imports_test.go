@@ -23,7 +23,7 @@ func parts() map[string][]string {
 		"internal/kernel":       {"bpf"},
 		"internal/kernelsource": {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
 		"internal/labconfig":    {"broker", "netlab"},
-		"internal/benchgate":    {"internal/condition", "scenarios/connbench", "scenarios/report"},
+		"internal/benchgate":    {"internal/condition", "scenarios/connbench", "scenarios/fleet", "scenarios/report"},
 		"internal/condition":    {},
 		"internal/reconcile":    {"broker"},
 		"internal/kafkaversion": {"broker"},

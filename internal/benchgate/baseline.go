@@ -146,8 +146,8 @@ func (b *baseline) checkSettings(r *connbench.Result, differences []connbench.Di
 		return notMeasured(Regression, sameSettings,
 			strings.Join(notes, "; ")+". Save a new baseline, or compare anyway with --allow-change "+strings.Join(refused, ","))
 	}
-	for _, name := range b.result.UnrecordedSettings() {
-		notes = append(notes, name+": not recorded in the baseline, so not checked")
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(b.result.UnrecordedSettings(), r.UnrecordedSettings())))) {
+		notes = append(notes, name+": not checked, because a run does not record it")
 	}
 	if r.Started.Equal(b.result.Started) {
 		notes = append(notes, "the run is the baseline itself")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 const (
@@ -92,6 +93,8 @@ func TestAssertionsPassOnlyOnWhatWasMeasured(t *testing.T) {
 		{"limit=none", nil, failed},
 		{"limit=40", func(r *connbench.Result) { r.Verdict.Certain = false }, unmeasured},
 		{"limit!=none", ended(connbench.EndUnexplained), unmeasured},
+		{"limit!=none", ended(connbench.EndUndetermined), unmeasured},
+		{"limit=40", ended(connbench.EndUndetermined), unmeasured},
 		{"limit=none", complete, passed},
 		{"limit>=100", complete, passed},
 		{"limit=40", complete, failed},
@@ -192,6 +195,33 @@ func TestABaselineFailsOnARegressionAndNeverPassesUncompared(t *testing.T) {
 		o := &Options{Baseline: firstRelease, Tolerances: strings.Fields(c.tolerances), AllowChanges: strings.Fields(c.allow)}
 		if got := check(t, o, run(t, c.run)); got.Outcome != c.want {
 			t.Errorf("%s: %+v, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestABaselineWithOtherTLSParametersIsNotComparable(t *testing.T) {
+	with := func(keyType, keyExchange string, resumption bool, count int) change {
+		return func(r *connbench.Result) {
+			h := fleet.Handshakes{Negotiated: fleet.Negotiated{KeyType: keyType, KeyExchange: keyExchange}, Count: count}
+			r.TLS = &connbench.TLSInfo{Resumption: resumption, Handshakes: []fleet.Handshakes{h}}
+		}
+	}
+	usual := with("ecdsa-p256", "x25519", false, 38)
+	for name, c := range map[string]struct {
+		baseline, run change
+		want          condition.Outcome
+		note          string
+	}{
+		"the same":                   {usual, with("ecdsa-p256", "x25519", false, 39), passed, ""},
+		"another key":                {usual, with("rsa-2048", "x25519", false, 38), unmeasured, "rsa-2048"},
+		"another key exchange":       {usual, with("ecdsa-p256", "secp256r1", false, 38), unmeasured, "--allow-change tls"},
+		"resumption":                 {usual, with("ecdsa-p256", "x25519", true, 38), unmeasured, "resumption on"},
+		"unrecorded and the default": {nil, usual, passed, "tls: not checked"},
+		"unrecorded and another":     {nil, with("rsa-2048", "x25519", false, 38), unmeasured, "not recorded in the baseline"},
+	} {
+		got := check(t, &Options{Baseline: save(t, run(t, c.baseline))}, run(t, c.run))
+		if got.Outcome != c.want || !strings.Contains(got.Checks[0].Note, c.note) {
+			t.Errorf("%s: %+v, want %s with %q", name, got, c.want, c.note)
 		}
 	}
 }

@@ -25,8 +25,9 @@ type Comparison struct {
 
 // ComparedRun is one run of a [Comparison].
 type ComparedRun struct {
-	Name    string  `json:"name"`
-	Verdict Verdict `json:"verdict"`
+	Name    string   `json:"name"`
+	Verdict Verdict  `json:"verdict"`
+	TLS     *TLSInfo `json:"tls,omitempty"`
 }
 
 // ComparedFigure is one figure of one step in each run.
@@ -116,7 +117,7 @@ func (f *figure) at(r *Result, want int) *float64 {
 func NewComparison(runs []Named) *Comparison {
 	c := &Comparison{Differences: differences(runs), Figures: []ComparedFigure{}}
 	for _, r := range runs {
-		c.Runs = append(c.Runs, ComparedRun{Name: r.Name, Verdict: r.Result.Verdict})
+		c.Runs = append(c.Runs, ComparedRun{Name: r.Name, Verdict: r.Result.Verdict, TLS: r.Result.TLS})
 	}
 	all := figures()
 	for _, want := range append(wants(runs), 0) {

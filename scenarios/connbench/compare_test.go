@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // firstRelease was saved by the first release: TLS, steps of 10 and 100, ended by max.ssl.connections=40.
@@ -73,6 +75,20 @@ func TestThePageOfSeveralRunsOpensWithTheirComparisonAndDrawsTheLimit(t *testing
 	page, err := p.HTML()
 	if text := string(page); err != nil || strings.Contains(text, "<script") || !strings.Contains(text, "stroke-dasharray") {
 		t.Errorf("HTML() = %d bytes, %v, want a dashed line and no script", len(page), err)
+	}
+}
+
+func TestThePageStatesTLSParametersAndTheCandidatesOfAnUndeterminedEnd(t *testing.T) {
+	runs := slowTail(t)
+	r := runs[1].Result
+	r.TLS = &TLSInfo{Handshakes: []fleet.Handshakes{{Negotiated: fleet.Negotiated{KeyType: "rsa-2048"}}}}
+	r.Verdict = Verdict{Kind: EndUndetermined, Candidates: []Candidate{{Name: MaxSSLConnections, Limit: &r.Limits[0], Why: "it is near"}}}
+	for _, shown := range [][]Named{runs, runs[1:]} {
+		page, err := Page(shown).HTML()
+		top, _, _ := strings.Cut(string(page), "<svg")
+		if err != nil || !strings.Contains(top, "broker key rsa-2048") || !strings.Contains(string(page), "<td>max.ssl.connections=40</td><td>it is near") {
+			t.Errorf("the page of %d runs begins %s (%v), want the key type there, and the candidate", len(shown), top, err)
+		}
 	}
 }
 

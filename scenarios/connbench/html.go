@@ -37,6 +37,16 @@ func (r *Result) lead() []string {
 func (r *Result) sections() []report.Section {
 	rows := r.Table()
 	verdict := report.Section{Name: "Verdict", Text: []string{r.Verdict.Text}}
+	if len(r.Verdict.Candidates) > 0 {
+		t := report.Table{Name: "candidates", Columns: []string{"cause", "evidence"}}
+		for _, c := range r.Verdict.Candidates {
+			if c.Limit != nil {
+				c.Name = c.Limit.setting()
+			}
+			t.Rows = append(t.Rows, []string{c.Name, c.Why})
+		}
+		verdict.Tables = append(verdict.Tables, t)
+	}
 	if len(r.Verdict.Failures) > 0 {
 		t := report.Table{Name: "what clients saw that failed", Columns: []string{"clients", "outcome", "step", "after", "error"}}
 		for _, f := range r.Verdict.Failures {

@@ -11,12 +11,19 @@ func comparisonPage(runs []Named) *report.Page {
 	c := NewComparison(runs)
 	overview := report.Section{Name: "Comparison", Headlines: headlines(runs)}
 	verdicts := report.Table{Name: "verdicts", Columns: []string{"run", "verdict"}}
+	parameters := report.Table{Name: "TLS parameters", Columns: []string{"run", "negotiated"}}
 	var names []string
 	for _, r := range runs {
 		names = append(names, r.Name)
 		verdicts.Rows = append(verdicts.Rows, []string{r.Name, r.Result.Verdict.Text})
+		if text := r.Result.TLSText(); text != "" {
+			parameters.Rows = append(parameters.Rows, []string{r.Name, text})
+		}
 	}
 	overview.Tables = append(overview.Tables, verdicts)
+	if len(parameters.Rows) > 0 {
+		overview.Tables = append(overview.Tables, parameters)
+	}
 	if len(c.Differences) > 0 {
 		t := report.Table{Name: "settings that differ", Columns: append([]string{"setting"}, names...)}
 		for _, d := range c.Differences {

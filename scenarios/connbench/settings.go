@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // Difference is a setting that changes the figures and is not the same in all compared runs.
@@ -14,8 +17,8 @@ type Difference struct {
 	Values  []string `json:"values"`  // for each run
 }
 
-// NotRecorded is the value of a setting that a run does not state.
-const NotRecorded = "not recorded"
+// notRecorded is the value of a setting that a run does not state.
+const notRecorded = "not recorded"
 
 // setting describes one aspect of a run. Its value is "" where the setting does not apply.
 type setting struct {
@@ -29,6 +32,7 @@ func settings() []setting {
 		{"product", func(r *Result) string { return r.Target.Product }},
 		{"servers", func(r *Result) string { return strconv.Itoa(len(r.Target.Servers)) }},
 		{"protocol", (*Result).protocolSetting},
+		{"tls", (*Result).tlsSetting},
 		{"limits", (*Result).limitsSetting},
 		{"steps", func(r *Result) string {
 			return strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Load.Steps), "[]"), " ", ",")
@@ -55,7 +59,7 @@ func SettingNames() []string {
 func (r *Result) UnrecordedSettings() []string {
 	var names []string
 	for _, s := range settings() {
-		if s.value(r) == NotRecorded {
+		if s.value(r) == notRecorded {
 			names = append(names, s.name)
 		}
 	}
@@ -69,7 +73,8 @@ func differences(runs []Named) []Difference {
 		distinct := map[string]bool{}
 		for _, r := range runs {
 			v := s.value(r.Result)
-			if v != "" {
+			assumedEqual := s.name == "tls" && v == notRecorded && allUseDefaultTLS(runs)
+			if v != "" && !assumedEqual {
 				distinct[v] = true
 			}
 			d.Values = append(d.Values, cmp.Or(v, unknown))
@@ -89,18 +94,49 @@ func (r *Result) protocolSetting() string {
 	return strings.TrimSpace(text + " " + r.Target.Mechanism)
 }
 
+// tlsSetting is what was negotiated, without the counts of handshakes.
+func (r *Result) tlsSetting() string {
+	switch {
+	case r.TLSText() == "":
+		return ""
+	case r.TLS == nil || len(r.TLS.Handshakes) == 0:
+		return notRecorded
+	}
+	var all []string
+	for _, h := range r.TLS.Handshakes {
+		all = append(all, fmt.Sprintf("%s, broker key %s, key exchange %s, %s", h.Version, h.KeyType, h.KeyExchange, h.CipherSuite))
+	}
+	slices.Sort(all)
+	resumption := "off"
+	if r.TLS.Resumption {
+		resumption = "on"
+	}
+	return fmt.Sprintf("%s, client key %s, resumption %s", strings.Join(all, " and "), cmp.Or(r.TLS.ClientKeyType, "none"), resumption)
+}
+
+// allUseDefaultTLS reports whether the runs that state TLS parameters have those of the first release, which stated none.
+func allUseDefaultTLS(runs []Named) bool {
+	other := func(h fleet.Handshakes) bool {
+		return h.KeyType != tlsparams.DefaultKeyType || h.KeyExchange != "x25519"
+	}
+	return !slices.ContainsFunc(runs, func(r Named) bool {
+		t := r.Result.TLS
+		return t != nil && (t.Resumption || slices.ContainsFunc(t.Handshakes, other))
+	})
+}
+
 // LimitsKnown reports whether [Result.Limits] is complete: all limits of the target could be read.
 func (r *Result) LimitsKnown() bool {
 	return !slices.ContainsFunc(r.Unknown, func(text string) bool { return strings.HasPrefix(text, "limits:") })
 }
 
 func (r *Result) limitsSetting() string {
-	var all []string
+	all := make([]string, 0, len(r.Limits))
 	for _, l := range r.Limits {
-		all = append(all, l.Key+"="+strconv.FormatFloat(l.Value, 'f', -1, 64))
+		all = append(all, l.setting())
 	}
 	if len(all) == 0 && !r.LimitsKnown() {
-		return NotRecorded
+		return notRecorded
 	}
 	slices.Sort(all)
 	return cmp.Or(strings.Join(all, ", "), "none")
