@@ -84,7 +84,7 @@ func (u Unit) parse(text string) (float64, error) {
 		factors, what = map[string]float64{"": 1, "/s": 1}, "rate %q (examples: 200, 200/s)"
 	case Count, Duration:
 	}
-	if m := quantity.FindStringSubmatch(text); m != nil && (u != Count || !strings.Contains(m[1], ".")) {
+	if m := quantity.FindStringSubmatch(text); len(m) > 2 && (u != Count || !strings.Contains(m[1], ".")) {
 		n, err := strconv.ParseFloat(m[1], 64)
 		if factor, ok := factors[strings.ToLower(m[2])]; ok && err == nil {
 			return n * factor, nil

@@ -165,7 +165,8 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	if err = o.checkOutputsWritable(); err != nil {
+	err = o.checkOutputsWritable()
+	if err != nil {
 		return err
 	}
 	if !o.measuring() {
