@@ -13,7 +13,7 @@ import (
 
 const (
 	noLimit     = "none"
-	notRecorded = "the run does not record it; run the benchmark again"
+	notRecorded = "the run does not record it (older releases did not); run the benchmark again"
 )
 
 // metrics are the shared ones, and the benchmark's own.

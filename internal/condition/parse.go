@@ -120,7 +120,7 @@ func wrongPrefix(m *Metric, prefix string, known []string) error {
 // Unknown is the error for a name that is not among known. It suggests the nearest one, or lists all where none is near.
 func Unknown(kind, name string, known []string) error {
 	if near := nearest(name, known); near != "" {
-		return fmt.Errorf("unknown %s %.100q; did you mean %s?", kind, name, near) //nolint:staticcheck // a question
+		return fmt.Errorf("unknown %s %.100q; did you mean %s?", kind, name, near)
 	}
 	return fmt.Errorf("unknown %s %.100q; use one of %s", kind, name, strings.Join(known, ", "))
 }

@@ -35,9 +35,6 @@ func (o *benchGate) flags(c *cobra.Command) {
 		"how much worse than the baseline a run may be: a `PERCENT` (default %d%%), FIGURE=PERCENT or FIGURE=off; may be repeated", benchgate.DefaultTolerance))
 	f.StringSliceVar(&o.options.AllowChanges, "allow-change", nil, "`SETTINGS` that may differ from the baseline's, such as product,limits")
 	f.StringVar(&o.junit, "junit", defaultJUnit, "with --assert or --baseline: write the checks as JUnit XML to `FILE`; '' writes none")
-	for _, name := range []string{"tolerance", "allow-change"} {
-		f.Lookup(name).DefValue = ""
-	}
 	o.changed = f.Changed
 }
 
