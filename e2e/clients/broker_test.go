@@ -3,13 +3,11 @@ package clients
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -368,18 +366,4 @@ func (b *broker) counted(what string, ok func() bool) {
 		return
 	}
 	kit.Eventually(b.t, what, ok)
-}
-
-// brokerBinary returns the path of the broker under test, built into dir where nobody says which.
-func brokerBinary(dir string) (string, error) {
-	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
-		return filepath.Abs(path)
-	}
-	path := filepath.Join(dir, "brokerlab")
-	build := exec.Command("go", "build", "-o", path, "./cmd/brokerlab")
-	build.Dir, build.Env = tree(), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build brokerlab: %w\n%s", err, out)
-	}
-	return path, nil
 }

@@ -74,7 +74,7 @@ var theWorkshop = sync.OnceValues(func() (*workshop, error) {
 		dir: workshopDir, kept: filepath.Join(tree(), "build", "clients"), programs: filepath.Join(tree(), "e2e", "clients", "programs"),
 		built: map[string]built{},
 	}
-	if w.broker, err = brokerBinary(w.dir); err != nil {
+	if w.broker, err = kit.Binary(w.dir); err != nil {
 		return nil, err
 	}
 	if w.pki, err = kit.NewPKI(w.dir, "clients"); err != nil {

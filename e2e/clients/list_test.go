@@ -22,6 +22,8 @@ type client struct {
 	alone string
 	// Long is whether only make test-long tries the client, unless it is named or the run is the whole matrix.
 	long bool
+	// NoReadCommitted is why the client cannot hide aborted records; "" where it can.
+	noReadCommitted string
 	// Serves is whether its program goes on with another request after one.
 	serves bool
 }
@@ -47,7 +49,10 @@ func list() []client {
 		{name: "kcat", language: "command line", build: kcat},
 		{name: "franz-go", language: "Go", build: goProgram("franz")},
 		{name: "sarama", language: "Go", build: goProgram("sarama"), long: true},
-		{name: "kafka-go", language: "Go", build: goProgram("segmentio"), long: true},
+		{
+			name: "kafka-go", language: "Go", build: goProgram("segmentio"), long: true,
+			noReadCommitted: "it accepts the isolation level, but ignores the aborted transactions that a Fetch response lists",
+		},
 		{name: "confluent-kafka", language: "Python", build: pythonProgram("confluent")},
 		{name: "aiokafka", language: "Python", build: pythonProgram("aiokafka"), long: true},
 		{

@@ -24,6 +24,7 @@ func (r *results) page() string {
 	p.line("")
 	r.operations(p)
 	r.pairs(p)
+	backlogs(p)
 	r.survivors(p)
 	for _, c := range r.Clients {
 		c.section(p, r.kafka)

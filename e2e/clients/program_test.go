@@ -36,6 +36,8 @@ type request struct {
 	PauseMS   int64  `json:"pause_ms"`
 	Size      int    `json:"size"`
 
+	DefaultIsolation bool `json:"default_isolation,omitempty"`
+
 	// What only some programs know.
 	Compression   string `json:"compression,omitempty"`
 	GroupProtocol string `json:"group_protocol,omitempty"`
@@ -45,25 +47,26 @@ type request struct {
 // line is one line that a program printed, with when it came.
 type line struct {
 	at          time.Time
-	total       int64   // ms, by the last line
-	OK          bool    `json:"ok"`
-	N           int     `json:"n"`
-	Error       string  `json:"error"`
-	Text        string  `json:"text"`
-	Retriable   *bool   `json:"retriable"`
-	Unsupported string  `json:"unsupported"`
-	Done        bool    `json:"done"`
-	MS          float64 `json:"ms"`
-	Name        string  `json:"name"`
-	Version     string  `json:"version"`
-	Step        string  `json:"step"`
-	Produced    int     `json:"produced"`
-	Consumed    int     `json:"consumed"`
-	Aborted     int     `json:"aborted"`
-	Idempotent  *bool   `json:"idempotent"`
-	Change      string  `json:"change"`     // of a member's partitions: assigned, revoked, lost
-	Partitions  []int   `json:"partitions"` // that changed
-	raw         string  // as it was printed
+	total       int64             // ms, by the last line
+	OK          bool              `json:"ok"`
+	N           int               `json:"n"`
+	Error       string            `json:"error"`
+	Text        string            `json:"text"`
+	Retriable   *bool             `json:"retriable"`
+	Unsupported string            `json:"unsupported"`
+	Done        bool              `json:"done"`
+	MS          float64           `json:"ms"`
+	Name        string            `json:"name"`
+	Version     string            `json:"version"`
+	Step        string            `json:"step"`
+	Produced    int               `json:"produced"`
+	Consumed    int               `json:"consumed"`
+	Aborted     int               `json:"aborted"`
+	Idempotent  *bool             `json:"idempotent"`
+	Change      string            `json:"change"`     // of a member's partitions: assigned, revoked, lost
+	Partitions  []int             `json:"partitions"` // that changed
+	Digests     map[string]string `json:"digests"`    // of the consumed values, per stream
+	raw         string            // as it was printed
 }
 
 // took is how many milliseconds the operation took, by the program's own clock.

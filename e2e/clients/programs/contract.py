@@ -6,6 +6,7 @@ answers in JSON lines: {"ok": true, ...} or {"error": class or code, "text": ...
 """
 
 import asyncio
+import hashlib
 import inspect
 import json
 import os
@@ -15,7 +16,7 @@ import time
 
 INPUTS = {
     "bootstrap": "", "protocol": "PLAINTEXT", "ca": "", "cert": "", "key": "", "mechanism": "PLAIN", "user": "", "password": "",
-    "topic": "", "group": "", "txid": "", "count": 1, "timeout_ms": 30000, "client_id": "",
+    "topic": "", "group": "", "txid": "", "count": 1, "timeout_ms": 30000, "client_id": "", "default_isolation": False,
     # Beyond the contract: codecs, separated by commas, a value's bytes, how members join, how long a try of loop may take and what lies between
     # tries, the broker's id, and the library's own settings.
     "compression": "none", "size": 0, "group_protocol": "classic", "instance_id": "", "try_ms": 10000, "pause_ms": 200,
@@ -110,9 +111,13 @@ class Seen:
     def __init__(self):
         self.count = self.aborted = self.null_keys = self.headers = 0
         self.first = self.last = None
+        self.hashes = {}
 
     def add(self, key, value, headers):
         text = bytes(value or b"").decode(errors="replace").rstrip(".")
+        stream, colon, _ = text.partition(":")
+        if colon:
+            self.hashes.setdefault(stream, hashlib.sha256()).update(value)
         self.count += 1
         self.aborted += text.startswith("aborted-")
         self.null_keys += key is None
@@ -122,7 +127,7 @@ class Seen:
 
     def fields(self):
         return {"consumed": self.count, "aborted": self.aborted, "null_keys": self.null_keys, "headers": self.headers,
-                "first": self.first, "last": self.last}
+                "first": self.first, "last": self.last, "digests": {stream: h.hexdigest() for stream, h in self.hashes.items()}}
 
     def need(self, count):
         """Raises Timeout unless count were seen."""

@@ -143,12 +143,12 @@ async def consuming(job, listener=None, seconds=None):
     conf = {
         "group_id": job.group,
         "auto_offset_reset": "earliest",
-        "isolation_level": "read_committed",
         "enable_auto_commit": False,
         "session_timeout_ms": job.session_ms,
         "heartbeat_interval_ms": 1000,
-        "max_partition_fetch_bytes": 20_000_000,
     }
+    if not job.default_isolation:
+        conf["isolation_level"] = "read_committed"
     if job.instance_id:
         conf["group_instance_id"] = job.instance_id
     consumer = aiokafka.AIOKafkaConsumer(**settings(job, **conf))

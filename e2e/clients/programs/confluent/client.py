@@ -163,12 +163,11 @@ def consuming(job, **more):
     conf = {
         "group.id": job.group,
         "auto.offset.reset": "earliest",
-        "isolation.level": "read_committed",
         "enable.auto.commit": False,
         "group.protocol": job.group_protocol,
-        "fetch.message.max.bytes": 20_000_000,
-        "receive.message.max.bytes": 100_000_000,
     }
+    if not job.default_isolation:
+        conf["isolation.level"] = "read_committed"
     if job.group_protocol == "classic":
         conf.update({"session.timeout.ms": job.session_ms, "heartbeat.interval.ms": 1000})
     if job.instance_id:

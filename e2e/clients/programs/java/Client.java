@@ -10,10 +10,14 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.ExecutionException;
@@ -141,6 +145,7 @@ public final class Client {
     private void consume() throws Exception {
         int read = 0;
         int aborted = 0;
+        Map<String, MessageDigest> hashes = new HashMap<>();
         try (KafkaConsumer<String, String> consumer = consumer()) {
             consumer.subscribe(List.of(text("topic")));
             while (read < count) {
@@ -152,11 +157,21 @@ public final class Client {
                     if (r.value().startsWith(ABORTED)) {
                         aborted++;
                     }
+                    int colon = r.value().indexOf(':');
+                    if (colon >= 0) {
+                        String stream = r.value().substring(0, colon);
+                        if (!hashes.containsKey(stream)) {
+                            hashes.put(stream, MessageDigest.getInstance("SHA-256"));
+                        }
+                        hashes.get(stream).update(r.value().getBytes(StandardCharsets.UTF_8));
+                    }
                 }
             }
             consumer.commitSync(Duration.ofMillis(timeout));
         }
         ObjectNode line = JSON.createObjectNode();
+        ObjectNode digests = line.putObject("digests");
+        hashes.forEach((stream, hash) -> digests.put(stream, HexFormat.of().formatHex(hash.digest())));
         print(line.put("ok", true).put("consumed", read).put("aborted", aborted));
     }
 
@@ -257,7 +272,9 @@ public final class Client {
         Properties p = common(timeout);
         p.put("group.id", text("group"));
         p.put("auto.offset.reset", "earliest");
-        p.put("isolation.level", "read_committed");
+        if (!request.path("default_isolation").asBoolean()) {
+            p.put("isolation.level", "read_committed");
+        }
         Optional.ofNullable(request.get("group_protocol")).ifPresent(v -> p.put("group.protocol", v.asText()));
         return new KafkaConsumer<>(p, new StringDeserializer(), new StringDeserializer());
     }

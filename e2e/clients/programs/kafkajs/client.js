@@ -1,6 +1,7 @@
 // kafkajs, spoken to as ../contract.py says.
 'use strict'
 
+const crypto = require('crypto')
 const fs = require('fs')
 const {
   Kafka, logLevel, CompressionTypes, CompressionCodecs, AclResourceTypes, AclOperationTypes, AclPermissionTypes,
@@ -9,7 +10,7 @@ const {
 
 const INPUTS = {
   op: '', bootstrap: '', protocol: 'PLAINTEXT', ca: '', cert: '', key: '', mechanism: 'PLAIN', user: '', password: '',
-  topic: '', group: '', txid: '', count: 1, timeout_ms: 30000, client_id: 'kafkajs',
+  topic: '', group: '', txid: '', count: 1, timeout_ms: 30000, client_id: 'kafkajs', default_isolation: false,
   compression: 'none', size: 0, group_protocol: 'classic', instance_id: '', try_ms: 10000, pause_ms: 200, broker: 1, settings: {},
 }
 const GRACE = 20000 // ms past its time that a job may still need to fail by itself
@@ -198,9 +199,8 @@ async function transact (job) {
 async function consuming (job, eachMessage, crashed, listen = () => {}) {
   if (job.group_protocol !== 'classic') throw new Unsupported(`kafkajs has no group protocol "${job.group_protocol}" (KIP-848)`)
   if (job.instance_id) throw new Unsupported('kafkajs has no static membership')
-  const consumer = connection(job).consumer({
-    groupId: job.group, sessionTimeout: 10000, heartbeatInterval: 1000, readUncommitted: false, allowAutoTopicCreation: true,
-    maxBytesPerPartition: 20000000, maxBytes: 50000000, maxWaitTimeInMs: 500,
+  const consumer = connection(job).consumer({ // read_committed is the default
+    groupId: job.group, sessionTimeout: 10000, heartbeatInterval: 1000, allowAutoTopicCreation: true, maxWaitTimeInMs: 500,
   })
   consumer.on(consumer.events.CRASH, ({ payload }) => crashed(payload.error, payload.restart))
   listen(consumer)
@@ -213,12 +213,17 @@ async function consuming (job, eachMessage, crashed, listen = () => {}) {
 async function consume (job) {
   const seen = { consumed: 0, aborted: 0, null_keys: 0, headers: 0, first: null, last: null }
   const next = {}
+  const hashes = {}
   let enough, failed
   const all = new Promise((resolve, reject) => { enough = resolve; failed = reject })
   all.catch(() => {})
   const consumer = await consuming(job, async ({ partition, message }) => {
     if (seen.consumed >= job.count) return
     const value = String(message.value).replace(/\.+$/, '')
+    if (value.includes(':')) {
+      const stream = value.slice(0, value.indexOf(':'))
+      hashes[stream] = (hashes[stream] || crypto.createHash('sha256')).update(message.value)
+    }
     seen.consumed++
     seen.aborted += value.startsWith('aborted-')
     seen.null_keys += message.key === null
@@ -236,7 +241,7 @@ async function consume (job) {
   }
   await consumer.commitOffsets(Object.keys(next).map(p => ({ topic: job.topic, partition: Number(p), offset: next[p] })))
   await within(5000, 'disconnecting', consumer.disconnect()).catch(() => {})
-  return seen
+  return { ...seen, digests: Object.fromEntries(Object.entries(hashes).map(([stream, hash]) => [stream, hash.digest('hex')])) }
 }
 
 // connectLoop makes the clients of loop. A consumer that kafkajs will not start again is dead, with the reason in crash.

@@ -112,13 +112,13 @@ def consuming(job, **more):
     conf = {
         "group_id": job.group,
         "auto_offset_reset": "earliest",
-        "isolation_level": "read_committed",
         "enable_auto_commit": False,
         "session_timeout_ms": job.session_ms,
         "heartbeat_interval_ms": 1000,
-        "max_partition_fetch_bytes": 20_000_000,
         **more,
     }
+    if not job.default_isolation:
+        conf["isolation_level"] = "read_committed"
     if job.instance_id:
         conf["group_instance_id"] = job.instance_id
     return kafka.KafkaConsumer(**settings(job, **conf))
@@ -129,7 +129,7 @@ def records(consumer, seconds):
 
 
 def consume(job):
-    consumer, seen = consuming(job, max_poll_records=job.count), Seen()
+    consumer, seen = consuming(job, max_poll_records=min(job.count, 500)), Seen()
     try:
         consumer.subscribe([job.topic])
         while seen.count < job.count and job.left() > 0:

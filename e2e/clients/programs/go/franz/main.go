@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -134,14 +133,17 @@ func transact(ctx context.Context, r contract.Request) (contract.Fields, error) 
 }
 
 func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	c, err := connect(r, kgo.ConsumerGroup(r.Group), kgo.ConsumeTopics(r.Topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	options := []kgo.Opt{kgo.ConsumerGroup(r.Group), kgo.ConsumeTopics(r.Topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())}
+	if !r.DefaultIsolation {
+		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	c, err := connect(r, options...)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	read, aborted := 0, 0
-	for read < r.Count {
+	var seen contract.Seen
+	for seen.Count < r.Count {
 		fetches := c.PollFetches(ctx)
 		if err := fetches.Err0(); err != nil {
 			return nil, err
@@ -149,17 +151,12 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 		for _, e := range fetches.Errors() {
 			return nil, e.Err
 		}
-		fetches.EachRecord(func(rec *kgo.Record) {
-			read++
-			if strings.HasPrefix(string(rec.Value), contract.Aborted) {
-				aborted++
-			}
-		})
+		fetches.EachRecord(func(rec *kgo.Record) { seen.Add(string(rec.Value)) })
 	}
 	if err := c.CommitUncommittedOffsets(ctx); err != nil {
 		return nil, fmt.Errorf("commit: %w", err)
 	}
-	return contract.Fields{"consumed": read, "aborted": aborted}, nil
+	return seen.Fields(), nil
 }
 
 // session is one client that produces and consumes, as franz-go's may.

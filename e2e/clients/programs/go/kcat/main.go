@@ -164,12 +164,16 @@ func end(ctx context.Context, r contract.Request) (int, error) {
 }
 
 func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	out, _, err := pipe.Run(ctx, "", told, command(r, "-G", r.Group, "-q", "-c", strconv.Itoa(r.Count), "-X", "auto.offset.reset=earliest",
-		"-X", "isolation.level=read_committed", r.Topic)...)
+	// read_committed is librdkafka's default.
+	out, _, err := pipe.Run(ctx, "", told, command(r, "-G", r.Group, "-q", "-c", strconv.Itoa(r.Count), "-X", "auto.offset.reset=earliest", r.Topic)...)
 	if err != nil {
 		return nil, err
 	}
-	return contract.Fields{"consumed": strings.Count(out, "\n"), "aborted": strings.Count(out, contract.Aborted)}, nil
+	var seen contract.Seen
+	for line := range strings.Lines(out) {
+		seen.Add(strings.TrimSuffix(line, "\n"))
+	}
+	return seen.Fields(), nil
 }
 
 func open(_ context.Context, r contract.Request) (contract.Session, error) {

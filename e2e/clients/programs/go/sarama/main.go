@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/IBM/sarama"
@@ -33,7 +32,9 @@ func configure(r contract.Request) (*sarama.Config, error) {
 	c.Producer.Return.Successes, c.Producer.Return.Errors = true, true
 	c.Consumer.Return.Errors = true
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
-	c.Consumer.IsolationLevel = sarama.ReadCommitted
+	if !r.DefaultIsolation {
+		c.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
 	config, err := r.TLS()
 	if err != nil {
 		return nil, err
@@ -254,21 +255,18 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
 	failed := member(inner, g, r.Topic, h)
-	read, aborted := 0, 0
-	for read < r.Count {
+	var seen contract.Seen
+	for seen.Count < r.Count {
 		select {
 		case v := <-h.values:
-			read++
-			if strings.HasPrefix(v, contract.Aborted) {
-				aborted++
-			}
+			seen.Add(v)
 		case err := <-failed:
 			return nil, err
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
-	return contract.Fields{"consumed": read, "aborted": aborted}, nil
+	return seen.Fields(), nil
 }
 
 // session is a producer and a member of a group.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/segmentio/kafka-go"
@@ -141,9 +140,12 @@ func reader(r contract.Request) (*kafka.Reader, *logger, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	last := &logger{}
+	last, isolation := &logger{}, kafka.ReadCommitted
+	if r.DefaultIsolation {
+		isolation = kafka.ReadUncommitted // the zero value
+	}
 	return kafka.NewReader(kafka.ReaderConfig{
-		Brokers: r.Seeds(), GroupID: r.Group, Topic: r.Topic, StartOffset: kafka.FirstOffset, IsolationLevel: kafka.ReadCommitted,
+		Brokers: r.Seeds(), GroupID: r.Group, Topic: r.Topic, StartOffset: kafka.FirstOffset, IsolationLevel: isolation,
 		MaxWait: 500 * time.Millisecond, ErrorLogger: last,
 		Dialer: &kafka.Dialer{ClientID: r.ClientID, Timeout: 10 * time.Second, DualStack: true, TLS: config, SASLMechanism: m},
 	}), last, nil
@@ -155,18 +157,15 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 		return nil, err
 	}
 	defer contract.Close(c)
-	read, aborted := 0, 0
-	for read < r.Count {
+	var seen contract.Seen
+	for seen.Count < r.Count {
 		m, err := c.ReadMessage(ctx)
 		if err != nil {
 			return nil, last.explain(err)
 		}
-		read++
-		if strings.HasPrefix(string(m.Value), contract.Aborted) {
-			aborted++
-		}
+		seen.Add(string(m.Value))
 	}
-	return contract.Fields{"consumed": read, "aborted": aborted}, nil
+	return seen.Fields(), nil
 }
 
 // session is a writer and a reader in a group.

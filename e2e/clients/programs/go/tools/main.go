@@ -222,16 +222,27 @@ func (t tools) produce(ctx context.Context, r contract.Request) (contract.Fields
 }
 
 func (t tools) consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	out, err := t.run(ctx, "", "consumer.ConsoleConsumer", r, "--topic", r.Topic, "--group", r.Group, "--from-beginning", "--isolation-level", "read_committed",
-		"--max-messages", strconv.Itoa(r.Count), "--timeout-ms", strconv.Itoa(max(1000, r.TimeoutMS-3000)))
+	args := []string{
+		"--topic", r.Topic, "--group", r.Group, "--from-beginning",
+		"--max-messages", strconv.Itoa(r.Count), "--timeout-ms", strconv.Itoa(max(1000, r.TimeoutMS-3000)),
+	}
+	if !r.DefaultIsolation {
+		args = append(args, "--isolation-level", "read_committed")
+	}
+	out, err := t.run(ctx, "", "consumer.ConsoleConsumer", r, args...)
 	if err != nil {
 		return nil, err
 	}
-	read := strings.Count(out, r.ClientID)
-	if read < r.Count {
-		return nil, fmt.Errorf("it read %d records, want %d", read, r.Count)
+	var seen contract.Seen
+	for line := range strings.Lines(out) {
+		if strings.Contains(line, r.ClientID) { // the tool prints its own messages there too
+			seen.Add(strings.TrimSuffix(line, "\n"))
+		}
 	}
-	return contract.Fields{"consumed": read, "aborted": strings.Count(out, contract.Aborted)}, nil
+	if seen.Count < r.Count {
+		return nil, fmt.Errorf("it read %d records, want %d", seen.Count, r.Count)
+	}
+	return seen.Fields(), nil
 }
 
 func (t tools) open(_ context.Context, r contract.Request) (contract.Session, error) {

@@ -42,6 +42,8 @@ type Request struct {
 	ClientID  string `json:"client_id"`
 	PauseMS   *int   `json:"pause_ms"`
 	Size      int    `json:"size"`
+
+	DefaultIsolation bool `json:"default_isolation"`
 }
 
 // Seeds are the addresses of Bootstrap.
