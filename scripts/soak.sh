@@ -1,7 +1,13 @@
 #!/usr/bin/env bash
 # Repeats for minutes what elsewhere is tested a few times, with a line of progress every few seconds and figures at the end.
-# SOAK_KILLS, SOAK_LABS and SOAK_CONNECTIONS say how often. Root; wants a quiet machine.
+# SOAK_KILLS, SOAK_LABS and SOAK_CONNECTIONS say how often, and SOAK_SEED where the model test starts. Root; wants a quiet machine.
 set -euo pipefail
 export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab}
 echo "# $(date -u +%Y-%m-%d), $(nproc) cores, Linux $(uname -r), $(go version | cut -d' ' -f3)"
-go test -tags soak ./scenarios/soak -count=1 -timeout 60m -v
+seed=${SOAK_SEED:-$(date +%s)}
+echo "model: first seed $seed"
+status=0
+# Without a package argument, go test shows progress as it is printed.
+go test -C e2e/storage -count=1 -timeout 60m -run TestClusterAgreesWithModel -seed "$seed" -kills "${SOAK_KILLS:-1000}" || status=1
+go test -tags soak ./scenarios/soak -count=1 -timeout 60m -v || status=1
+exit $status

@@ -267,7 +267,7 @@ func (m *model) deleteRecords() {
 	if p.topic.configs["cleanup.policy"] == "compact" { // Kafka refuses that
 		return
 	}
-	offset := pick(m, -1, p.end, p.start+m.random.Int64N(p.end-p.start+1), p.start+m.random.Int64N(p.end-p.start+1))
+	offset := pick(m, -1, p.end, p.start/2, p.start+m.random.Int64N(p.end-p.start+1), p.start+m.random.Int64N(p.end-p.start+1))
 	m.note("DeleteRecords of %v [%d, %d) before %d", p, p.start, p.end, offset)
 	p.pendingStart = offset
 	if offset == -1 {

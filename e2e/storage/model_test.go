@@ -54,8 +54,8 @@ func TestClusterAgreesWithModel(t *testing.T) {
 			fmt.Fprintf(os.Stderr, "model: %d of %d kills, %v\n", total.kills, *killCount, time.Since(begin).Round(time.Second))
 		}
 	}
-	t.Logf("%d kills (%d left a request without a result), %d clean stops, %d steps, %d records, %d transactions, %d fetches, "+
-		"%d deletions by retention", total.kills, total.unanswered, total.stops, total.steps, total.records, total.transactions,
+	fmt.Fprintf(os.Stderr, "model: %d kills (%d left a request without a result), %d clean stops, %d steps, %d records, %d transactions, %d fetches, "+
+		"%d deletions by retention\n", total.kills, total.unanswered, total.stops, total.steps, total.records, total.transactions,
 		total.fetches, total.expiries)
 }
 
