@@ -154,7 +154,6 @@ func newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{
 		admin.Versions(), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}, options...)...)
 	if err != nil {
 		t.Fatal(err)
