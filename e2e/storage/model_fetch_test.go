@@ -190,7 +190,9 @@ func (m *model) checkLastStable(p *partition, got int64) {
 		m.sync(p)
 		want = min(got, m.lastStable(p))
 	}
-	if got != want {
+	// Where the start offset is inside a batch and an open transaction began before it, Kafka returns that batch's offset.
+	startOfBatch := want == p.start && len(p.batches) > 0 && got == p.batches[0].offset
+	if got != want && !startOfBatch {
 		m.fail("wrong last stable offset", "%v [%d, %d) has %d, want %d", p, p.start, p.end, got, want)
 	}
 }
