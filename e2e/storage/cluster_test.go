@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -114,7 +114,7 @@ func newCluster(t *testing.T, m mode, dir string, engineConfigs, brokerConfigs [
 		broker = append(broker, overrides(append([]string{"log.dirs=" + dir}, engineConfigs...))...)
 	} else {
 		data, metadata := loopback(twoFreePorts()), loopback(kit.FreePort())
-		engine := []string{"engine", "--nodes", "1", "--data", filepath.Clean(dir), "--listen", data, "--metadata", metadata}
+		engine := []string{"engine", "--nodes", "1", "--data", dir, "--listen", data, "--metadata", metadata}
 		c.processes = append(c.processes, &process{args: append(engine, overrides(engineConfigs)...)})
 		broker = append(broker, overrides([]string{
 			"engine.bootstrap.servers=" + data, "metadata.bootstrap.servers=" + metadata,
@@ -175,7 +175,7 @@ func (c *cluster) start() {
 // stop sends sig to the broker, then to the engine.
 func (c *cluster) stop(sig syscall.Signal) {
 	c.t.Helper()
-	for i := len(c.processes) - 1; i >= 0; i-- {
-		c.processes[i].stop(c.t, sig)
+	for _, p := range slices.Backward(c.processes) {
+		p.stop(c.t, sig)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -35,7 +36,7 @@ func (m *model) change(key, value string, req kmsg.Request) {
 
 func (m *model) commitOffset() {
 	group, p, offset := pick(m, "group-a", "group-b"), m.one(), m.random.Int64N(1e6)
-	m.change(offsetKey(group, p.String()), fmt.Sprint(offset), &kmsg.OffsetCommitRequest{
+	m.change(offsetKey(group, p.String()), strconv.FormatInt(offset, 10), &kmsg.OffsetCommitRequest{
 		Version: 8, Group: group, Generation: -1,
 		Topics: []kmsg.OffsetCommitRequestTopic{{
 			Topic: p.topic.name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset, LeaderEpoch: -1}},
@@ -51,7 +52,7 @@ func (m *model) alterUser() {
 			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: scramSHA256}},
 		})
 	} else {
-		m.change(key, fmt.Sprint(iterations), &kmsg.AlterUserSCRAMCredentialsRequest{
+		m.change(key, strconv.Itoa(int(iterations)), &kmsg.AlterUserSCRAMCredentialsRequest{
 			Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 				{Name: name, Mechanism: scramSHA256, Iterations: iterations, Salt: []byte("salt"), SaltedPassword: make([]byte, 32)},
 			},
@@ -64,7 +65,7 @@ func (m *model) createOrDeleteTopic() {
 	if key := "topic " + name; m.fact(key).value != "" {
 		m.change(key, "", &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 60_000, TopicNames: []string{name}})
 	} else {
-		m.change(key, fmt.Sprint(partitions), &kmsg.CreateTopicsRequest{
+		m.change(key, strconv.Itoa(int(partitions)), &kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: 1}},
 		})
 	}
@@ -73,17 +74,17 @@ func (m *model) createOrDeleteTopic() {
 func (m *model) observeFacts() map[string]string {
 	observed := map[string]string{}
 	for _, group := range []string{"group-a", "group-b", m.producers[2].name, m.producers[3].name} {
-		for _, t := range m.call(&kmsg.OffsetFetchRequest{Version: 7, Group: group, RequireStable: false}).(*kmsg.OffsetFetchResponse).Topics {
+		for _, t := range m.call(&kmsg.OffsetFetchRequest{Version: 7, Group: group}).(*kmsg.OffsetFetchResponse).Topics {
 			for _, p := range t.Partitions {
-				observed[offsetKey(group, fmt.Sprintf("%s-%d", t.Topic, p.Partition))] = fmt.Sprint(p.Offset)
+				observed[offsetKey(group, fmt.Sprintf("%s-%d", t.Topic, p.Partition))] = strconv.FormatInt(p.Offset, 10)
 			}
 		}
 	}
 	for _, t := range m.call(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse).Topics {
-		observed["topic "+*t.Topic] = fmt.Sprint(len(t.Partitions))
+		observed["topic "+*t.Topic] = strconv.Itoa(len(t.Partitions))
 	}
 	for _, user := range m.call(&kmsg.DescribeUserSCRAMCredentialsRequest{}).(*kmsg.DescribeUserSCRAMCredentialsResponse).Results {
-		observed["user "+user.User] = fmt.Sprint(user.CredentialInfos[0].Iterations)
+		observed["user "+user.User] = strconv.Itoa(int(user.CredentialInfos[0].Iterations))
 	}
 	return observed
 }

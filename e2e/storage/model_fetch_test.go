@@ -112,7 +112,9 @@ func (m *model) splitBatches(p *partition, data []byte) (batches []wireBatch) {
 	return batches
 }
 
-func (w *wireBatch) is(b *batch) bool { return bytes.Equal(w.raw[producerBytes:], b.raw[producerBytes:]) }
+func (w *wireBatch) is(b *batch) bool {
+	return bytes.Equal(w.raw[producerBytes:], b.raw[producerBytes:])
+}
 
 // markerOutcome returns what a control batch says.
 func (w *wireBatch) markerOutcome() outcome {
@@ -162,7 +164,8 @@ func (m *model) visibleEnd(f fetch, p *partition) int64 {
 func (m *model) checkPartitionState(f fetch, at position, result *fetched) bool {
 	p := at.partition
 	if result.ErrorCode == kerr.OffsetOutOfRange.Code {
-		if m.sync(p); at.offset >= p.start && at.offset <= p.end {
+		m.sync(p)
+		if at.offset >= p.start && at.offset <= p.end {
 			m.fail("offset out of range", "%v has [%d, %d). %v", p, p.start, p.end, f)
 		}
 		return false

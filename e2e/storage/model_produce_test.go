@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -84,7 +85,7 @@ func (m *model) createTopic(t *topic) {
 	resp := m.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{request}})
 	t.id = resp.(*kmsg.CreateTopicsResponse).Topics[0].TopicID
 	m.topics = append(m.topics, t)
-	m.fact("topic " + t.name).value = fmt.Sprint(t.partitions)
+	m.fact("topic " + t.name).value = strconv.Itoa(int(t.partitions))
 	for i := range t.partitions {
 		m.partitions = append(m.partitions, &partition{topic: t, index: i})
 	}

@@ -37,14 +37,14 @@ func TestClusterAgreesWithModel(t *testing.T) {
 	var total tally
 	begin, reported := time.Now(), time.Now()
 	for seed := *firstSeed; total.kills < *killCount && !t.Failed(); seed++ {
-		mode := embedded
+		store := embedded
 		if seed%3 == 0 {
-			mode = shared
+			store = shared
 		}
 		ran := false
-		t.Run(fmt.Sprintf("%s-%d", mode, seed), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s-%d", store, seed), func(t *testing.T) {
 			ran = true
-			newModel(t, mode, seed, &total).run()
+			newModel(t, store, seed, &total).run()
 		})
 		if !ran {
 			t.Fatal("select seeds with -seed and -kills, not with -run")
@@ -91,14 +91,17 @@ func newModel(t *testing.T, mode mode, seed uint64, total *tally) *model {
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), mode: mode, cluster: c, conn: conn{address: c.address}, tally: total,
 		facts: map[string]*fact{}, latency: map[int16]time.Duration{},
 		producers: []*producer{
-			{name: "idempotent-a"}, {name: "idempotent-b"},
-			{name: "txn-v1", transactional: true}, {name: "txn-v2", transactional: true, bumpsEpoch: true},
+			{name: "idempotent-a"},
+			{name: "idempotent-b"},
+			{name: "txn-v1", transactional: true},
+			{name: "txn-v2", transactional: true, bumpsEpoch: true},
 		},
 	}
 	t.Cleanup(m.conn.close)
 	c.start()
-	for _, topic := range modelTopics() {
-		if m.uses(len(m.topics) == 0 && topic.name == "both") {
+	topics := modelTopics()
+	for i, topic := range topics {
+		if m.uses() || len(m.topics) == 0 && i == len(topics)-1 {
 			m.createTopic(topic)
 		}
 	}
@@ -107,7 +110,7 @@ func newModel(t *testing.T, mode mode, seed uint64, total *tally) *model {
 
 // uses decides whether a run has a topic or a kind of step. Even seeds leave a third of them out, so that a frequent fault does
 // not hide a rare one.
-func (m *model) uses(needed bool) bool { return m.seed%2 == 1 || m.random.IntN(3) > 0 || needed }
+func (m *model) uses() bool { return m.seed%2 == 1 || m.random.IntN(3) > 0 }
 
 // step is a kind of step, with its weight among ordinary steps and among those that a kill interrupts.
 type step struct {
@@ -118,13 +121,22 @@ type step struct {
 func (m *model) run() {
 	var ordinary, interrupted []func()
 	for i, s := range []step{
-		{m.producePlain, 20, 2}, {m.produceIdempotent, 12, 3}, {m.produceAgain, 3, 0}, {m.replaceProducer, 2, 1},
-		{m.produceInTransaction, 16, 2}, {m.endTransaction, 8, 2}, {m.commitWideTransaction, 1, 6},
-		{m.deleteRecords, 8, 3}, {m.awaitRetention, 1, 0},
-		{m.commitOffset, 5, 2}, {m.alterUser, 1, 1}, {m.createOrDeleteTopic, 1, 1},
-		{m.fetchAtRandom, 25, 0}, {m.consume, 2, 0},
+		{m.producePlain, 20, 2},
+		{m.produceIdempotent, 12, 3},
+		{m.produceAgain, 3, 0},
+		{m.replaceProducer, 2, 1},
+		{m.produceInTransaction, 16, 2},
+		{m.endTransaction, 8, 2},
+		{m.commitWideTransaction, 1, 6},
+		{m.deleteRecords, 8, 3},
+		{m.awaitRetention, 1, 0},
+		{m.commitOffset, 5, 2},
+		{m.alterUser, 1, 1},
+		{m.createOrDeleteTopic, 1, 1},
+		{m.fetchAtRandom, 25, 0},
+		{m.consume, 2, 0},
 	} {
-		if m.uses(i == 0) {
+		if i == 0 || m.uses() {
 			ordinary = append(ordinary, slices.Repeat([]func(){s.do}, s.weight)...)
 			interrupted = append(interrupted, slices.Repeat([]func(){s.do}, s.killsWeight)...)
 		}
@@ -133,7 +145,7 @@ func (m *model) run() {
 		for range m.random.IntN(80) {
 			m.step(pick(m, ordinary...))
 		}
-		if round == restartsPerSeed-3 && m.uses(false) {
+		if round == restartsPerSeed-3 && m.uses() {
 			m.step(m.produceBacklog)
 		}
 		switch m.random.IntN(5) {

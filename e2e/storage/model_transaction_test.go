@@ -1,8 +1,8 @@
 package storage
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -106,7 +106,7 @@ func (m *model) commitOffsetInTransaction(x *transaction) {
 		m.call(&kmsg.AddOffsetsToTxnRequest{Version: 3, TransactionalID: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Group: pr.name})
 	}
 	m.call(req)
-	x.offset = fmt.Sprint(offset)
+	x.offset = strconv.FormatInt(offset, 10)
 }
 
 func (m *model) endTransaction() {
@@ -120,11 +120,10 @@ func (m *model) commitWideTransaction() {
 	pr, kill := pick(m, m.producers[2:]...), m.killInWrite
 	m.killInWrite = false
 	m.extendTransaction(pr, m.partitions)
-	if m.killInWrite = kill; m.needsAudit {
-		m.killInWrite = false // the audit comes first
-		return
+	if !m.needsAudit {
+		m.killInWrite = kill
+		m.end(pr.txn, committed)
 	}
-	m.end(pr.txn, committed)
 }
 
 func (m *model) end(x *transaction, o outcome) {
