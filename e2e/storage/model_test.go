@@ -3,6 +3,7 @@ package storage
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"reflect"
@@ -239,9 +240,7 @@ func (m *model) write(req kmsg.Request) kmsg.Response {
 	var resp kmsg.Response
 	err := m.conn.send(req)
 	if err == nil && kill {
-		// Go's timers are too coarse to land inside a request.
-		delay := unix.NsecToTimeval(int64(m.random.Float64() * float64(min(m.latency[req.Key()], 20*time.Millisecond))))
-		_, _ = unix.Select(0, nil, nil, nil, &delay)
+		m.pauseWithin(m.latency[req.Key()])
 		m.killInWrite = false
 		m.restart(syscall.SIGKILL)
 	}
@@ -267,6 +266,15 @@ func (m *model) write(req kmsg.Request) kmsg.Response {
 	m.note("  no result: %v", err)
 	m.needsAudit = true
 	return nil
+}
+
+// pauseWithin waits for a random part of a request's latency. Short pauses are more likely, because a busy machine adds to them.
+func (m *model) pauseWithin(latency time.Duration) {
+	pause := time.Duration(math.Pow(m.random.Float64(), 3) * float64(min(latency, 20*time.Millisecond)))
+	if pause > 20*time.Microsecond {
+		timeout := unix.NsecToTimeval(pause.Nanoseconds())
+		_, _ = unix.Select(0, nil, nil, nil, &timeout) // Go's timers are too coarse
+	}
 }
 
 // try sends a request that is safe to repeat, until the cluster is available.
