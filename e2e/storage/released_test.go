@@ -75,6 +75,10 @@ func TestDirectoriesOfReleasesOpenWhole(t *testing.T) {
 					want["trimmed"] = []string{"0=t0 1=t1 2=t2 3=t3 4=t4 5=t5 " + want["trimmed"][0]}
 				}
 				s.check(d.mode, want)
+				if d.stoppedBy == syscall.SIGTERM {
+					s.produce(nil, noProducer, "emptied", 0, "new")
+					want["emptied"] = []string{"10=new"}
+				}
 				s.produce(nil, noProducer, "plain", 0, "new")
 				want["plain"] = append([]string{want["plain"][0] + " 4=new"}, want["plain"][1:]...)
 				for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
