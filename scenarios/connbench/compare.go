@@ -224,8 +224,8 @@ func (c *Comparison) Rows() [][]string {
 	return rows
 }
 
-// Compare is [Comparison.Rows] of the steps alone, with the p50 and p99 of a latency in one row. Each cell of such a row holds both,
-// and so do its ratios.
+// Compare is [Comparison.Rows] of the steps alone, in the form that programs read: the row "p50 / p99" of a latency has both values
+// and the ratios of p50. The row of p99 follows it.
 func Compare(runs []Named) [][]string {
 	c := NewComparison(runs)
 	rows := [][]string{c.heading()}
@@ -235,11 +235,12 @@ func Compare(runs []Named) [][]string {
 		case strings.HasSuffix(f.Name, ".p99"):
 			p50, p99 := rows[len(rows)-1], f.row()
 			p50[1] += " / p99"
-			for k := 2; k < len(p50); k++ {
+			for k := 2; k < 2+len(runs); k++ {
 				if p50[k] != unknown {
 					p50[k] += " / " + p99[k]
 				}
 			}
+			rows = append(rows, p99)
 		default:
 			rows = append(rows, f.row())
 		}

@@ -44,7 +44,8 @@ func TestEachPercentileHasItsOwnRatio(t *testing.T) {
 		!hasRow(rows, "100", "first response p99", "153 ms", "5.66 s", "37.00") {
 		t.Errorf("Rows() = %q, want a row each for p50 and p99", rows)
 	}
-	if rows := Compare(runs); !hasRow(rows, "100", "first response p50 / p99", "1 ms / 153 ms", "3 ms / 5.66 s", "3.00 / 37.00") {
+	if rows := Compare(runs); !hasRow(rows, "100", "first response p50 / p99", "1 ms / 153 ms", "3 ms / 5.66 s", "3.00") ||
+		!hasRow(rows, "100", "first response p99", "153 ms", "5.66 s", "37.00") {
 		t.Errorf("Compare() = %q, want both ratios in one row", rows)
 	}
 	f := c.Figures[slices.IndexFunc(c.Figures, func(f ComparedFigure) bool { return f.Name == "response.p99" && f.Step == 100 })]
