@@ -74,6 +74,7 @@ func TestARampEndsWithAllUpAndTellsWhatConnectionsCost(t *testing.T) {
 }
 
 func TestTheLimitThatARampComesToIsNamed(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		protocol fleet.Protocol
 		limits   []string

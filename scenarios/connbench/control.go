@@ -139,9 +139,9 @@ func (c *Cluster) Connections() int {
 // borrow closes the client, if that is allowed, and sends all later requests through measured.
 func (c *Cluster) borrow(ctx context.Context, measured kmsg.Requestor) {
 	if c.CloseClient {
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
-		c.offersList(ctx) // reads the target's APIs while there is certainly a connection
+		c.offersList(bounded) // reads the target's APIs while there is certainly a connection
 		c.Client.Close()
 		c.borrowed = measured
 	}

@@ -86,8 +86,8 @@ func against(t *testing.T, protocol fleet.Protocol, properties ...string) *Optio
 	t.Helper()
 	name, security := "CLIENTS", string(protocol)
 	properties = append(properties, "sasl.enabled.mechanisms=SCRAM-SHA-256",
-		"listener.name.clients.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
-	properties = append(properties, "listeners="+name+"://127.0.0.1:0,INTERNAL://127.0.0.1:0", "inter.broker.listener.name=INTERNAL",
+		"listener.name.clients.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
+		"listeners="+name+"://127.0.0.1:0,INTERNAL://127.0.0.1:0", "inter.broker.listener.name=INTERNAL",
 		"listener.security.protocol.map="+name+":"+security+",INTERNAL:PLAINTEXT")
 	var trust *x509.Certificate
 	if protocol.TLS() {
