@@ -16,7 +16,8 @@ import (
 // benchLab is a lab with one node, six client addresses, and another network to configure the node from.
 type benchLab struct{ name string }
 
-// upBenchLab brings a lab up with a node of kind and more lines in its file.
+// upBenchLab brings a lab up with a node of kind and more lines in its file. The node has one network thread, because Apache Kafka
+// resumes a TLS session only on the thread that created it.
 func upBenchLab(t *testing.T, kind, more string) benchLab {
 	t.Helper()
 	needRoot(t)
@@ -25,7 +26,7 @@ func upBenchLab(t *testing.T, kind, more string) benchLab {
 	}
 	l := benchLab{fmt.Sprintf("verdict-%d-%d", os.Getpid(), kit.FreePort())}
 	file := writeFile(t, t.TempDir(), "lab.yaml", fmt.Sprintf(`name: %s
-nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3}}}
+nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
 subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
 %s`, l.name, kind, more))
 	t.Cleanup(func() { brokerlab(t, "lab", "down", l.name) })
@@ -123,7 +124,7 @@ func TestABenchUsesAndStatesTheTLSParametersOfALab(t *testing.T) {
 				"[{rsa-2048 secp384r1 20 20}]": nil,
 				"[{rsa-2048 secp256r1 20 0}]":  {"--tls-key-exchange", "secp256r1", "--tls-session-resumption=false", "--tls-key-type", "rsa-2048"},
 			} {
-				b := l.bench(t, append(flags, "--max", "20", "--warm-up", "40", "--parallel", "4", "--timeout", "60s")...)
+				b := l.bench(t, append(flags, "--max", "20", "--timeout", "60s")...)
 				if got := fmt.Sprint(b.TLS.Handshakes); got != want {
 					t.Errorf("handshakes with %v = %s, want %s", flags, got, want)
 				}

@@ -5,9 +5,9 @@
 // clients took, what it cost broker and clients in processor time and memory, right after the storm and once it has settled. [Run] ends
 // at the last step, at the first client that fails, or where the latency passes a bound, and says why in a [Verdict].
 //
-// Under Kafka's rules nothing fails at most limits: a connection waits. So a client that gets no first response in time is what shows
-// that one was reached; a limit is named only where its configured value and the clients' own counts agree, or the target itself names it.
-// Otherwise the verdict is undetermined and lists the candidates. What cannot be known (the memory of a process on another machine, the kernel's without root) is said to be unknown, never shown as 0.
+// At most of Kafka's limits nothing fails: a connection waits. A limit is named only where its configured value agrees with the
+// clients' own counts, or the target itself names it. Otherwise the verdict is undetermined and lists the candidates. What cannot
+// be known (the memory of a process on another machine, the kernel's without root) is said to be unknown, never shown as 0.
 //
 // [MeasureSize] asks the same of three kinds of TLS connections, idle, in their handshake and active, and proposes a limit.
 package connbench

@@ -60,39 +60,6 @@ type sessionKey struct {
 	certificate string
 }
 
-// tickets is a session cache that gives each client a ticket of its own while there are enough. Apache Kafka accepts a TLS 1.3 ticket
-// only once, so clients that connect at the same time cannot share one.
-type tickets struct {
-	mu     sync.Mutex // guards the rest
-	unused []*tls.ClientSessionState
-	newest *tls.ClientSessionState
-}
-
-// Get implements [tls.ClientSessionCache].
-func (t *tickets) Get(string) (*tls.ClientSessionState, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if last := len(t.unused) - 1; last >= 0 {
-		session := t.unused[last]
-		t.unused = t.unused[:last]
-		return session, true
-	}
-	return t.newest, t.newest != nil
-}
-
-// Put implements [tls.ClientSessionCache].
-func (t *tickets) Put(_ string, session *tls.ClientSessionState) {
-	const most = 4096 // a server may send several tickets for each connection
-	if session == nil {
-		return // crypto/tls drops a ticket that Get has already removed
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.newest = session; len(t.unused) < most {
-		t.unused = append(t.unused, session)
-	}
-}
-
 // cache is the session cache of g's clients; nil if they do not resume.
 func (s *sessions) cache(g *Group) tls.ClientSessionCache {
 	if !g.TLS.Resume {
@@ -105,7 +72,7 @@ func (s *sessions) cache(g *Group) tls.ClientSessionCache {
 	}
 	key := sessionKey{g.Target, g.TLS.Certificate}
 	if s.caches[key] == nil {
-		s.caches[key] = &tickets{}
+		s.caches[key] = tls.NewLRUClientSessionCache(0)
 	}
 	return s.caches[key]
 }
