@@ -98,7 +98,7 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	case s == nil:
 		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was made"}
 	case s.Failed > 0 || s.Connections < s.Want:
-		*v = r.ended(ctx, records, r.batches[len(r.batches)-1].begin)
+		*v = r.ended(ctx, records, r.batches[0].begin)
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
 		*v = Verdict{
 			Kind: EndLatency, Connections: up, Side: sideOf(s), Certain: true,
