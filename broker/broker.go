@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -226,7 +227,7 @@ func (b *Broker) storedConfigs() engine.DynamicConfigs {
 	image := b.meta.Image()
 	return engine.DynamicConfigs{
 		ClusterWide: image.Configs(metadata.Resource{Type: metadata.ResourceBroker}),
-		PerBroker:   image.Configs(metadata.Resource{Type: metadata.ResourceBroker, Name: fmt.Sprint(b.cfg.NodeID)}),
+		PerBroker:   image.Configs(metadata.Resource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(b.cfg.NodeID))}),
 	}
 }
 

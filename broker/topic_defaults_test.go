@@ -14,9 +14,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// topicConfig returns the value and the source of a topic's config.
-func topicConfig(t *testing.T, adm *kadm.Client, topic, name string) string {
+// topicConfig returns the value and the source of a config of the topic "t".
+func topicConfig(t *testing.T, adm *kadm.Client, name string) string {
 	t.Helper()
+	const topic = "t"
 	described, err := adm.DescribeTopicConfigs(limit(t), topic)
 	if err != nil || described[0].Err != nil {
 		t.Fatalf("DescribeTopicConfigs(%s) = %v, %v", topic, described, err)
@@ -53,7 +54,7 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 		"retention.ms": "360000000 DEFAULT_CONFIG", "retention.bytes": "5000000000 STATIC_BROKER_CONFIG",
 		"segment.bytes": "104857600 DEFAULT_CONFIG", // a broker's file has no effect on the engine
 	} {
-		if got := topicConfig(t, adm, "t", name); got != want {
+		if got := topicConfig(t, adm, name); got != want {
 			t.Errorf("%s = %s, want %s", name, got, want)
 		}
 	}
@@ -66,7 +67,7 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 		t.Fatalf("altering all brokers = %v, %v", altered, err)
 	}
 	const want = "500 DYNAMIC_DEFAULT_BROKER_CONFIG"
-	until(t, "the cluster default", func() bool { return topicConfig(t, adm, "t", "max.message.bytes") == want })
+	until(t, "the cluster default", func() bool { return topicConfig(t, adm, "max.message.bytes") == want })
 	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600)}).FirstErr(); !errors.Is(err, kerr.MessageTooLarge) {
 		t.Errorf("producing 600 bytes = %v, want MESSAGE_TOO_LARGE", err)
 	}
@@ -78,10 +79,10 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 	cfg.Properties = nil
 	bootstrap, _, _ = engineAt(t, cfg)
 	direct := kadm.NewClient(client(t, netip.MustParseAddrPort(bootstrap)))
-	if got := topicConfig(t, direct, "t", "max.message.bytes"); got != want {
+	if got := topicConfig(t, direct, "max.message.bytes"); got != want {
 		t.Errorf("after a restart without brokers, max.message.bytes = %s, want %s", got, want)
 	}
-	if got, want := topicConfig(t, direct, "t", "retention.bytes"), "-1 DEFAULT_CONFIG"; got != want {
+	if got, want := topicConfig(t, direct, "retention.bytes"), "-1 DEFAULT_CONFIG"; got != want {
 		t.Errorf("after a restart without the property, retention.bytes = %s, want %s", got, want)
 	}
 }
@@ -106,5 +107,5 @@ func TestAClusterDefaultReachesAnEngineThatWasDown(t *testing.T) {
 	}
 	engineAt(t, cfg)
 	direct := kadm.NewClient(client(t, netip.MustParseAddrPort(bootstrap)))
-	until(t, "the cluster default", func() bool { return topicConfig(t, direct, "t", "retention.ms") == "-1 DYNAMIC_DEFAULT_BROKER_CONFIG" })
+	until(t, "the cluster default", func() bool { return topicConfig(t, direct, "retention.ms") == "-1 DYNAMIC_DEFAULT_BROKER_CONFIG" })
 }

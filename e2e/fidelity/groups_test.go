@@ -21,10 +21,10 @@ func (p *peer) awaitGroups(t *testing.T) {
 }
 
 // joining is the first JoinGroup request of a static member with two assignors.
-func joining(group, instance, userData string) *kmsg.JoinGroupRequest {
+func joining(group, userData string) *kmsg.JoinGroupRequest {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}, UserData: []byte(userData)}
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.InstanceID, req.ProtocolType = 9, group, &instance, "consumer"
+	req.Version, req.Group, req.InstanceID, req.ProtocolType = 9, group, new("a"), "consumer"
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 600_000, 60_000
 	for _, name := range []string{"range", "sticky"} {
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: subscription.AppendTo(nil)})
@@ -67,12 +67,12 @@ func TestGroupsAreAlike(t *testing.T) {
 	b.compare(t, "groups/static member restarts", func(t *testing.T, p *peer) any {
 		var seen []any
 		for _, userData := range []string{"first", "second", "third"} {
-			seen = append(seen, p.joinAndSync(t, joining("groups.static", "a", userData)))
+			seen = append(seen, p.joinAndSync(t, joining("groups.static", userData)))
 		}
-		moved := joining("groups.static", "a", "")
+		moved := joining("groups.static", "")
 		moved.Protocols[0].Metadata = (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)
 		seen = append(seen, p.joinAndSync(t, moved))
-		other := joining("groups.static", "a", "fourth")
+		other := joining("groups.static", "fourth")
 		other.Protocols = other.Protocols[1:]
 		return append(seen, p.joinAndSync(t, other))
 	})
@@ -117,7 +117,7 @@ func TestTheFirstRebalanceIsCompared(t *testing.T) {
 	b.compare(t, "groups/first rebalance", func(t *testing.T, p *peer) any {
 		p.awaitGroups(t)
 		begin := time.Now()
-		p.joinAndSync(t, joining("g", "a", ""))
+		p.joinAndSync(t, joining("g", ""))
 		return map[string]bool{"waits": time.Since(begin) >= 10*time.Second}
 	})
 }

@@ -66,7 +66,8 @@ func (e *Engine) assign(chosen chosenLists) error {
 		id, _ := e.topics.id(name)
 		key, lists := hex.EncodeToString(id[:]), replicaLists{}
 		maps.Copy(lists, a.topics[key])
-		if maps.Copy(lists, chosen[name]); len(lists) > 0 {
+		maps.Copy(lists, chosen[name])
+		if len(lists) > 0 {
 			next[key] = lists
 		}
 	}
