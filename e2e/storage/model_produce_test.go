@@ -170,7 +170,7 @@ func (m *model) produceAgain() {
 }
 
 func (m *model) resend(pr *producer) {
-	m.produce(pr, slices.DeleteFunc(pr.sent, func(b *batch) bool { return pr.forgotten[b.partition] }))
+	m.produce(pr, slices.DeleteFunc(slices.Clone(pr.sent), func(b *batch) bool { return pr.forgotten[b.partition] }))
 }
 
 func (m *model) produce(pr *producer, batches []*batch) {

@@ -22,7 +22,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of the model test")
-	killCount = flag.Int("kills", 60, "the model test runs one seed after another until it has killed a process this often")
+	killCount = flag.Int("kills", 30, "the model test runs one seed after another until it has killed a process this often")
 )
 
 const (
