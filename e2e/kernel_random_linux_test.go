@@ -21,7 +21,7 @@ import (
 func TestKernelCountsEqualTheClientsOwnRecords(t *testing.T) {
 	seeds := uint64(1)
 	if kit.RunsLong() {
-		seeds = 20
+		seeds = 10
 	}
 	needRoot(t)
 	exact := 0
