@@ -165,8 +165,8 @@ static __always_inline void describe(struct conn *c, const struct tcp_sock *tp)
 		mapped(c->remote, skc->skc_daddr);
 		mapped(c->local, skc->skc_rcv_saddr);
 	} else {
-		__builtin_memcpy(c->remote, skc->skc_v6_daddr.in6_u.u6_addr8, ADDR_LEN);
-		__builtin_memcpy(c->local, skc->skc_v6_rcv_saddr.in6_u.u6_addr8, ADDR_LEN);
+		__builtin_memcpy(c->remote, skc->skc_v6_daddr.in6_u.u6_addr32, ADDR_LEN);
+		__builtin_memcpy(c->local, skc->skc_v6_rcv_saddr.in6_u.u6_addr32, ADDR_LEN);
 	}
 	c->since_ns = bpf_ktime_get_ns();
 }

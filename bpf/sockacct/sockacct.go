@@ -3,7 +3,7 @@
 //
 // A [Counter] is loaded once and attached at the root of the cgroup2 hierarchy, from where its programs see every network
 // namespace. In a container that root may be out of reach: see [Counter.Cgroup]. Nothing is counted until a [Listener] or a
-// whole port of a namespace is watched; other sockets of the machine cost two look-ups and no memory. Outgoing sockets are
+// whole port of a namespace is watched; other sockets of the machine cost a look-up and no memory. Outgoing sockets are
 // never counted. What is watched before its server listens is counted from its first connection on; connections that were there
 // before are counted by [Counter.Seed]. Everything ends with [Counter.Close], or with the process: nothing is pinned.
 //
@@ -138,7 +138,7 @@ func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 		return fmt.Errorf("create BPF maps: %w", err)
 	}
 	replace := ebpf.CollectionOptions{MapReplacements: map[string]*ebpf.Map{
-		sockacctMapConns: c.maps.Conns, sockacctMapEarly: c.maps.Early, sockacctMapGroups: c.maps.Groups,
+		sockacctMapConns: c.maps.Conns, sockacctMapEarly: c.maps.Early, sockacctMapGroups: c.maps.Groups, sockacctMapHints: c.maps.Hints,
 		sockacctMapLost: c.maps.Lost, sockacctMapPorts: c.maps.Ports, sockacctMapSources: c.maps.Sources,
 	}}
 	// All at once where all are wanted and work, because each collection reads the kernel's types anew.
@@ -191,7 +191,7 @@ func (c *Counter) Close() error {
 	} {
 		errs = append(errs, p.Close())
 	}
-	for _, m := range []*ebpf.Map{c.maps.Conns, c.maps.Early, c.maps.Groups, c.maps.Lost, c.maps.Ports, c.maps.Sources} {
+	for _, m := range []*ebpf.Map{c.maps.Conns, c.maps.Early, c.maps.Groups, c.maps.Hints, c.maps.Lost, c.maps.Ports, c.maps.Sources} {
 		errs = append(errs, m.Close())
 	}
 	return errors.Join(errs...)
@@ -249,7 +249,11 @@ func (c *Counter) WatchListener(l Listener, group uint32) error {
 			return fmt.Errorf("make group %d: %w", group, err)
 		}
 	}
-	if err := insert(c.maps.Ports, l.key(), sockacctPortCount{Group: group}); err != nil {
+	key := l.key()
+	if err := c.maps.Hints.Put((uint32(l.Port)*2+uint32(key.ByListener))%c.maps.Hints.MaxEntries(), uint32(1)); err != nil {
+		return fmt.Errorf("watch port %d: %w", l.Port, err)
+	}
+	if err := insert(c.maps.Ports, key, sockacctPortCount{Group: group}); err != nil {
 		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
 	return nil

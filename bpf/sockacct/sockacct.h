@@ -7,6 +7,8 @@
 
 #define ADDR_LEN 16 /* every address is kept as IPv6; an IPv4 one as ::ffff:a.b.c.d */
 
+#define WORDS __attribute__((aligned(8))) /* copied in words, not byte by byte */
+
 /* What the first payload bytes of a client say, whatever the port claims. */
 enum verdict {
 	UNDECIDED, /* too few bytes yet */
@@ -37,9 +39,9 @@ struct conn {
 	__u64 since_ns; /* CLOCK_MONOTONIC; of a seeded one, when it was seeded */
 	__u64 netns;	/* netns cookie */
 	__u64 cookie;	/* SO_COOKIE */
-	__u8 remote[ADDR_LEN];
-	__u8 local[ADDR_LEN];
-	__u8 listener[ADDR_LEN]; /* the address that its listener is bound to */
+	__u8 remote[ADDR_LEN] WORDS;
+	__u8 local[ADDR_LEN] WORDS;
+	__u8 listener[ADDR_LEN] WORDS; /* the address that its listener is bound to */
 	__u16 local_port;
 	__u16 remote_port;
 	__u8 hello;	  /* bytes of a ClientHello matched so far */
@@ -66,7 +68,7 @@ struct gauge {
 /* One listener, or a whole port: all of its listeners that have no key of their own. */
 struct port_key {
 	__u64 netns;
-	__u8 listener[ADDR_LEN]; /* zero for a whole port */
+	__u8 listener[ADDR_LEN] WORDS; /* zero for a whole port */
 	__u16 port;
 	__u8 by_listener;
 	__u8 pad[5];
@@ -94,15 +96,15 @@ struct port_count {
 
 struct source_key {
 	struct port_key port;
-	__u8 addr[ADDR_LEN];
+	__u8 addr[ADDR_LEN] WORDS;
 	__u8 bank; /* 0, unless the entry was dying: an address has the sum of its banks */
 	__u8 pad[7];
 };
 
 struct early_key {
 	__u64 netns;
-	__u8 remote[ADDR_LEN];
-	__u8 local[ADDR_LEN];
+	__u8 remote[ADDR_LEN] WORDS;
+	__u8 local[ADDR_LEN] WORDS;
 	__u16 remote_port;
 	__u16 local_port;
 	__u32 pad;
@@ -145,8 +147,8 @@ struct {
 } conns SEC(".maps");
 
 /*
- * ports: the watched set and its counts. A socket of any other port costs two lookups here and
- * nothing else.
+ * ports: the watched set and its counts. A socket of any other port is mostly turned away
+ * by hints.
  * Inserted: by user space alone.
  * Deleted: by user space alone, never while a connection of the port is counted.
  * Full when: more ports are watched than user space made room for; the insertion fails there.
@@ -157,6 +159,22 @@ struct {
 	__type(key, struct port_key);
 	__type(value, struct port_count);
 } ports SEC(".maps");
+
+#define HINT_SLOTS 4096
+
+/*
+ * hints: at (port % HINT_SLOTS) * 2 + by_listener, whether ports ever had such a key. Hash lookups
+ * are most of what the programs cost, and this spares those that would find nothing.
+ * Inserted: by user space, before the key.
+ * Deleted: never.
+ * Full when: never.
+ */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, HINT_SLOTS * 2);
+	__type(key, __u32);
+	__type(value, __u32);
+} hints SEC(".maps");
 
 /*
  * groups: ports under one limit (the listeners of a broker), because marks of single ports do
@@ -255,17 +273,25 @@ static __always_inline void mapped(__u8 *dst, __u32 addr4)
  * it keeps the family, and whether bind() named an address. So the answer is the kernel's own
  * choice of listener, and it still holds after that listener has closed or another has opened.
  */
-static __always_inline void listener_of(__u8 *addr, const struct tcp_sock *tp)
+static __always_inline void listener_of(__u8 *to, const struct tcp_sock *tp)
 {
+	__u8 *addr = __builtin_assume_aligned(to, 8);
 	const struct sock *sk = (const struct sock *)tp;
 	const struct sock_common *skc = (const struct sock_common *)tp;
 	int specific = BPF_CORE_READ_BITFIELD(sk, sk_userlocks) & SOCK_BINDADDR_LOCK;
 	if (skc->skc_family == AF_INET)
 		mapped(addr, specific ? skc->skc_rcv_saddr : 0);
 	else if (specific)
-		__builtin_memcpy(addr, skc->skc_v6_rcv_saddr.in6_u.u6_addr8, ADDR_LEN);
+		__builtin_memcpy(addr, skc->skc_v6_rcv_saddr.in6_u.u6_addr32, ADDR_LEN);
 	else
 		__builtin_memset(addr, 0, ADDR_LEN);
+}
+
+static __always_inline int hinted(__u16 port, __u8 by_listener)
+{
+	__u32 i = port % HINT_SLOTS * 2 + by_listener;
+	__u32 *hint = bpf_map_lookup_elem(&hints, &i);
+	return hint && *hint;
 }
 
 /* The counts of a socket's listener, else those of its port, else 0; key says which. The namespace
@@ -273,15 +299,21 @@ static __always_inline void listener_of(__u8 *addr, const struct tcp_sock *tp)
 static __always_inline struct port_count *watched(struct port_key *key, const struct tcp_sock *tp)
 {
 	const struct sock_common *skc = (const struct sock_common *)tp;
+	__u16 port = skc->skc_num;
+	int by_listener = hinted(port, 1), whole = hinted(port, 0);
+	if (!by_listener && !whole)
+		return 0;
 	__builtin_memset(key, 0, sizeof(*key));
 	key->netns = skc->skc_net.net->net_cookie;
-	key->port = skc->skc_num;
-	key->by_listener = 1;
-	listener_of(key->listener, tp);
-	struct port_count *counts = bpf_map_lookup_elem(&ports, key);
-	if (counts)
-		return counts;
-	key->by_listener = 0;
-	__builtin_memset(key->listener, 0, ADDR_LEN);
+	key->port = port;
+	if (by_listener) {
+		key->by_listener = 1;
+		listener_of(key->listener, tp);
+		struct port_count *counts = bpf_map_lookup_elem(&ports, key);
+		if (counts || !whole)
+			return counts;
+		key->by_listener = 0;
+		__builtin_memset(key->listener, 0, ADDR_LEN);
+	}
 	return bpf_map_lookup_elem(&ports, key);
 }

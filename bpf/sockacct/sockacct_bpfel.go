@@ -131,6 +131,7 @@ const (
 	sockacctMapConns        = "conns"
 	sockacctMapEarly        = "early"
 	sockacctMapGroups       = "groups"
+	sockacctMapHints        = "hints"
 	sockacctMapLost         = "lost"
 	sockacctMapPorts        = "ports"
 	sockacctMapSources      = "sources"
@@ -204,6 +205,7 @@ type sockacctMapSpecs struct {
 	Conns   *ebpf.MapSpec `ebpf:"conns"`
 	Early   *ebpf.MapSpec `ebpf:"early"`
 	Groups  *ebpf.MapSpec `ebpf:"groups"`
+	Hints   *ebpf.MapSpec `ebpf:"hints"`
 	Lost    *ebpf.MapSpec `ebpf:"lost"`
 	Ports   *ebpf.MapSpec `ebpf:"ports"`
 	Sources *ebpf.MapSpec `ebpf:"sources"`
@@ -241,6 +243,7 @@ type sockacctMaps struct {
 	Conns   *ebpf.Map `ebpf:"conns"`
 	Early   *ebpf.Map `ebpf:"early"`
 	Groups  *ebpf.Map `ebpf:"groups"`
+	Hints   *ebpf.Map `ebpf:"hints"`
 	Lost    *ebpf.Map `ebpf:"lost"`
 	Ports   *ebpf.Map `ebpf:"ports"`
 	Sources *ebpf.Map `ebpf:"sources"`
@@ -251,6 +254,7 @@ func (m *sockacctMaps) Close() error {
 		m.Conns,
 		m.Early,
 		m.Groups,
+		m.Hints,
 		m.Lost,
 		m.Ports,
 		m.Sources,
