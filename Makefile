@@ -126,7 +126,7 @@ bench-front-door: build ## what a broker in front of Apache Kafka costs, in one 
 fuzz: ## run every fuzz target for FUZZTIME (10s) each, or those that match FUZZ
 	@scripts/fuzz.sh "$${FUZZTIME:-10s}" "$${FUZZ:-}"
 
-soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (100), SOAK_LABS (50), SOAK_CONNECTIONS (1000000) (root)
+soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000) (root)
 	@scripts/as-root.sh "soak" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/soak.sh
 
 docs: build ## print the references in docs/ from the code

@@ -83,7 +83,7 @@ listener.name.controller.ssl.client.auth=required
 	if c.NodeID != 7 || len(c.Listeners) != 1 || c.Listeners[0].AdvertisedHost != "localhost" || c.LogDirs[0] != "/tmp/kraft-combined-logs" {
 		t.Errorf("LoadConfig = %+v", c)
 	}
-	for _, key := range []string{"controller.quorum.bootstrap.servers", "log.retention.check.interval.ms", "socket.send.buffer.bytes", "listener.name.controller.ssl.client.auth"} {
+	for _, key := range []string{"controller.quorum.bootstrap.servers", "socket.send.buffer.bytes", "listener.name.controller.ssl.client.auth"} {
 		if !slices.Contains(c.Ignored, key) {
 			t.Errorf("%s is not among the ignored: %q", key, c.Ignored)
 		}

@@ -62,7 +62,9 @@ run-kafka-4.4.0.json of run.json. --gc makes the memory of Java that of what it 
 The run ends at --max, at the first client that fails, or where 99 % of first responses take longer than --max-latency. Under
 Kafka's rules nothing fails at most limits: a connection waits. So a first response that takes longer than
 --timeout is a failure, and the verdict names the limit that was reached, read from the target's configs, or what else it
-was: a shortage of the clients' side (ports, files) is told apart from what the target did.
+was: a shortage of the clients' side (ports, files) is told apart from what the target did. A creation rate is also named
+when it only delays clients. Where the configs and the clients' counts do not settle the cause, the verdict is "undetermined"
+and lists the candidates. The --tls flags set key type, key exchange and session resumption; the result states what was negotiated.
 
 With --at-limit it goes on there: how soon the next client is let in when a slot is freed, how long requests of the clients
 inside take meanwhile, and whether a creation rate lets through what Kafka's rule says (with its burst, see
