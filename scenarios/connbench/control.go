@@ -122,8 +122,8 @@ type Cluster struct {
 	// Timeout bounds each question.
 	Timeout time.Duration
 
-	borrowed kmsg.Requestor // a measured connection; nil while Client is open
-	keys     []int16        // of the APIs that the target offers; nil: not read yet
+	borrowed kmsg.Requestor            // a measured connection; nil while Client is open
+	offered  *kmsg.ApiVersionsResponse // nil: not read yet
 }
 
 var _ Control = (*Cluster)(nil)
@@ -212,18 +212,16 @@ func (c *Cluster) offersList(ctx context.Context) bool {
 
 // offers tells whether the target has the API of a key; false if it does not respond.
 func (c *Cluster) offers(ctx context.Context, key int16) bool {
-	if c.keys == nil {
+	if c.offered == nil {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "brokerlab", "1" // names that a broker takes
 		resp, err := req.RequestWith(ctx, c.requestor())
 		if err != nil {
 			return false
 		}
-		for _, k := range resp.ApiKeys {
-			c.keys = append(c.keys, k.ApiKey)
-		}
+		c.offered = resp
 	}
-	return slices.Contains(c.keys, key)
+	return slices.ContainsFunc(c.offered.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }
 
 // brokersRequest is a Metadata request for the brokers and no topic.
