@@ -183,6 +183,7 @@ func (b *baseline) checkFigure(f *connbench.ComparedFigure) Check {
 	larger, smaller := *f.Values[1], *f.Values[0]
 	if f.Name == "connected" || f.Name == "rate" { // more is better
 		larger, smaller = smaller, larger
+		c.Observed += fmt.Sprintf(" (at least %.2f passes)", 100/(100+tolerance))
 	}
 	if within(larger, smaller, tolerance) {
 		c.Outcome = condition.Passed

@@ -82,6 +82,9 @@ func counter(t *connbench.Totals, name string) condition.Observation {
 	if !ok {
 		return condition.Unavailable("the benchmark does not measure it")
 	}
+	if name == "failed" {
+		return condition.Exactly(float64(n), "clients with a TLS or SASL error; waiting and refused ones do not count")
+	}
 	return condition.Exactly(float64(n), "clients")
 }
 

@@ -144,6 +144,29 @@ func socketInodes(pid int) (map[uint32]bool, error) {
 	return inodes, nil
 }
 
+// HoldsListener reports whether a process has a listening TCP socket open. It needs the right to read the process's descriptors.
+func HoldsListener(pid int) (bool, error) {
+	inodes, err := socketInodes(pid)
+	if err != nil {
+		return false, err
+	}
+	const stateField, inodeField, listening = 3, 9, "0A"
+	for _, table := range []string{"tcp", "tcp6"} {
+		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, table))
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // there is no tcp6 without IPv6
+			return false, err
+		}
+		for line := range strings.Lines(string(raw)) {
+			if f := strings.Fields(line); len(f) > inodeField && f[stateField] == listening {
+				if inode, err := strconv.ParseUint(f[inodeField], 10, 32); err == nil && inodes[uint32(inode)] {
+					return true, nil
+				}
+			}
+		}
+	}
+	return false, nil
+}
+
 // Elsewhere is a port that has a listener in another network namespace.
 type Elsewhere struct {
 	Port    uint16 `json:"port"`

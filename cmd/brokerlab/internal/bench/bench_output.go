@@ -237,6 +237,9 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 	}
 	if !printComparison(text, all) && o.checked == nil {
 		text.Reset()
+		if len(all) == 1 {
+			return errors.New("a comparison needs two runs: give --compare twice, or add --assert, --baseline or a target")
+		}
 		return errors.New("no two of these runs have a step in common")
 	}
 	for _, r := range all {

@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -143,6 +144,9 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *target, m
 		pid := 0
 		if len(o.pids) > 0 {
 			pid = o.pids[min(i, len(o.pids)-1)]
+			if listens, err := kernelsource.HoldsListener(pid); err == nil && !listens {
+				return cli.Usage(fmt.Sprintf("--pid %d: that process listens on no TCP port; name the broker itself, not its start script or wrapper", pid))
+			}
 		}
 		if err := t.add(ctx, config, connbench.Target{Name: name, Addr: addr, PID: pid}); err != nil {
 			return err
