@@ -387,9 +387,10 @@ func TestABrokerThatIsUnregisteredIsForgottenUnlessItLives(t *testing.T) {
 		cluster.Version, cluster.IncludeFencedBrokers = 2, true
 		return ask[*kmsg.DescribeClusterResponse](r, cluster).Brokers
 	}
-	if got := brokers(); len(got) != 2 || !got[1].IsFenced {
-		t.Fatalf("DescribeCluster = %+v, want broker 2 fenced", got)
-	}
+	until(t, "broker 1 to see that broker 2 is fenced", func() bool {
+		got := brokers()
+		return len(got) == 2 && got[1].IsFenced
+	})
 	for _, c := range []struct {
 		id      int32
 		code    int16
