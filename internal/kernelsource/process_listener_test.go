@@ -12,14 +12,21 @@ func TestAWrapperProcessHoldsNoListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wrapper := exec.CommandContext(t.Context(), "sleep", "60")
-	if err := wrapper.Start(); err != nil {
+	// Both are children: other tests may leave this process's main thread, which /proc/PID/net shows, in another namespace.
+	socket, err := l.(*net.TCPListener).File()
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = l.Close(), wrapper.Wait() })
-	for pid, want := range map[int]bool{os.Getpid(): true, wrapper.Process.Pid: false} {
-		if got, err := HoldsListener(pid); got != want || err != nil {
-			t.Errorf("HoldsListener(%d) = %t, %v, want %t", pid, got, err, want)
+	t.Cleanup(func() { _, _ = l.Close(), socket.Close() })
+	for want, files := range map[bool][]*os.File{true: {socket}, false: nil} {
+		child := exec.CommandContext(t.Context(), "sleep", "60")
+		child.ExtraFiles = files
+		if err := child.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = child.Wait() })
+		if got, err := HoldsListener(child.Process.Pid); got != want || err != nil {
+			t.Errorf("HoldsListener of a process with %d listeners = %t, %v, want %t", len(files), got, err, want)
 		}
 	}
 }
