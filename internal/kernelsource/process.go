@@ -150,21 +150,8 @@ func HoldsListener(pid int) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	const stateField, inodeField, listening = 3, 9, "0A"
-	for _, table := range []string{"tcp", "tcp6"} {
-		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, table))
-		if err != nil && !errors.Is(err, os.ErrNotExist) { // there is no tcp6 without IPv6
-			return false, err
-		}
-		for line := range strings.Lines(string(raw)) {
-			if f := strings.Fields(line); len(f) > inodeField && f[stateField] == listening {
-				if inode, err := strconv.ParseUint(f[inodeField], 10, 32); err == nil && inodes[uint32(inode)] {
-					return true, nil
-				}
-			}
-		}
-	}
-	return false, nil
+	listeners, err := tableListeners(pid)
+	return slices.ContainsFunc(listeners, func(l tableListener) bool { return inodes[l.inode] }), err
 }
 
 // Elsewhere is a port that has a listener in another network namespace.
@@ -198,14 +185,14 @@ func listeningElsewhere(ports []uint16) (found []Elsewhere, complete bool) {
 		if err != nil || searched[ns] {
 			continue
 		}
-		listening, err := listeningPorts(pid)
+		listeners, err := tableListeners(pid)
 		if err != nil {
 			continue // it has ended: another process may lead to its namespace
 		}
 		searched[ns] = true
 		command, _ := os.ReadFile("/proc/" + e.Name() + "/comm")
 		for _, port := range ports {
-			if listening[port] {
+			if slices.ContainsFunc(listeners, func(l tableListener) bool { return l.port == port }) {
 				found = append(found, Elsewhere{port, pid, strings.TrimSpace(string(command))})
 			}
 		}
@@ -213,9 +200,16 @@ func listeningElsewhere(ports []uint16) (found []Elsewhere, complete bool) {
 	return found, complete
 }
 
-// listeningPorts reads the socket tables of a process's network namespace as far as they list listeners, which come first.
-func listeningPorts(pid int) (map[uint16]bool, error) {
-	ports := map[uint16]bool{}
+// tableListener is a listening socket in /proc/PID/net/tcp or tcp6.
+type tableListener struct {
+	port  uint16
+	inode uint32
+}
+
+// tableListeners reads the socket tables of a process's network namespace as far as they list listeners, which come first.
+func tableListeners(pid int) ([]tableListener, error) {
+	const inodeField = 9
+	var listeners []tableListener
 	for _, name := range []string{"tcp", "tcp6"} {
 		f, err := os.Open(fmt.Sprintf("/proc/%d/net/%s", pid, name))
 		if err != nil && name == "tcp6" {
@@ -227,17 +221,18 @@ func listeningPorts(pid int) (map[uint16]bool, error) {
 		lines := bufio.NewScanner(f)
 		for lines.Scan(); lines.Scan(); { // after the heading: number, local ADDRESS:PORT, remote, state
 			fields := strings.Fields(lines.Text())
-			if len(fields) < 4 || fields[3] != "0A" {
+			if len(fields) <= inodeField || fields[3] != "0A" {
 				break
 			}
 			_, hex, _ := strings.Cut(fields[1], ":")
 			if port, err := strconv.ParseUint(hex, 16, 16); err == nil {
-				ports[uint16(port)] = true
+				inode, _ := strconv.ParseUint(fields[inodeField], 10, 32) // 0 matches no descriptor
+				listeners = append(listeners, tableListener{uint16(port), uint32(inode)})
 			}
 		}
 		if err := errors.Join(lines.Err(), f.Close()); err != nil {
 			return nil, err
 		}
 	}
-	return ports, nil
+	return listeners, nil
 }
