@@ -33,10 +33,12 @@ func parts() map[string][]string {
 		"internal/testenv":      {},
 		"internal/reference":    {"broker/protocol"},
 		"internal/javaprops":    {},
-		"internal/kafkaconfig":  {},
+		"internal/kafkaconfig":  {"internal/javafmt"},
 		"internal/principal":    {},
 		"internal/tlsparams":    {},
 		"internal/serverconfig": leaves,
+		"internal/javafmt":      {},
+		"internal/textfmt":      {},
 		"internal/arch":         {},
 	}
 }
@@ -72,6 +74,7 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 			for _, a := range allowed {
 				ok = ok || under(dir, a)
 			}
+			ok = ok || dir == "internal/textfmt"
 			// A test may use the helpers for tests, wherever it is.
 			ok = ok || (f.test && dir == "internal/testenv")
 			if !ok {
