@@ -2,12 +2,11 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
+	"strconv"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
@@ -22,13 +21,14 @@ func longGuides() map[string]string {
 		"guide-cluster.md":     "it kills and restarts brokers",
 		"guide-kafka.md":       "it starts Apache Kafka",
 		"guide-own-suites.md":  "it compiles the suites again, in another module",
+		"guide-scenarios.md":   "it runs scenario files",
 		"guide-suites.md":      "it runs a whole suite",
 		"in-front-of-kafka.md": "it starts a cluster of Apache Kafka",
 	}
 }
 
-// A guide's commands are its ```sh blocks. They run in order, in one shell, in the root of the tree, with the binary
-// under test first in PATH: what the reader pastes is what is tested.
+// The blocks of a guide run in order, in one shell, in the root of the tree, with the binary under test first in PATH.
+// The output that a guide shows is compared with the real output.
 func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside each other, not beside tests that build the same labs
 	needRoot(t)
 	needKcat(t)
@@ -52,9 +52,6 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 			user[p] = guide
 		}
 	}
-	block := regexp.MustCompile("(?s)\n```sh\n(.*?\n)```\n")
-	refused := regexp.MustCompile(`(?m)^! ((?:.*\\\n)*.*)$`) // bash -e does not mind when such a command works
-	waiting := regexp.MustCompile(`timeout \d+ bash -c `)    // a reader's machine does nothing else meanwhile
 	for _, guide := range guides {
 		t.Run(filepath.Base(guide), func(t *testing.T) {
 			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
@@ -64,23 +61,42 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 			for _, version := range kafkaVersions(read(t, guide)) {
 				needKafka(t, version)
 			}
-			script := &strings.Builder{}
-			for _, m := range block.FindAllStringSubmatch(read(t, guide), -1) {
-				script.WriteString(m[1])
-			}
-			if script.Len() == 0 {
-				t.Fatal("no commands")
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
-			defer cancel()
-			commands := refused.ReplaceAllString(script.String(), "if $1; then exit 1; fi")
-			commands = waiting.ReplaceAllString(commands, fmt.Sprintf("timeout %.0f bash -c ", kit.Patience.Seconds()))
-			shell := exec.CommandContext(ctx, "bash", "-euxo", "pipefail", "-c", commands)
-			shell.Dir = ".."
-			shell.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
-			if out, err := shell.CombinedOutput(); err != nil {
-				t.Errorf("%v; the last of it:\n%s", err, kit.Last(string(out), kit.Told))
-			}
+			runGuide(t, read(t, guide), bin)
 		})
+	}
+}
+
+func runGuide(t *testing.T, page, bin string) {
+	t.Helper()
+	blocks := guideBlocks(page)
+	if len(blocks) == 0 {
+		t.Fatal("no commands")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
+	defer cancel()
+	dir := t.TempDir()
+	// A file, not a pipe: a failed guide may leave a process that holds its output open.
+	trace, err := os.Create(filepath.Join(dir, "trace"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer trace.Close()
+	shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", guideScript(blocks, dir))
+	shell.Dir, shell.Stdout, shell.Stderr = "..", trace, trace
+	shell.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
+	failure := shell.Run()
+	last := ""
+	for i, b := range blocks {
+		out, err := os.ReadFile(filepath.Join(dir, strconv.Itoa(i)))
+		if err != nil {
+			continue // hidden, or not reached
+		}
+		last = kit.Last(string(out), kit.Told)
+		if missing := missingLines(b.output, string(out)); len(missing) > 0 && failure == nil {
+			t.Errorf("%sthe guide shows %q, but the output ends with:\n%s", b.commands, missing, last)
+		}
+	}
+	if failure != nil {
+		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.Last(read(t, trace.Name()), kit.Told), last)
 	}
 }
