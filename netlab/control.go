@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // What is said over the owner's socket: one request a connection, then any number of replies, the last with Done.
@@ -18,6 +19,11 @@ type request struct {
 	Node string `json:"node,omitempty"`
 	// Kafka, for opRestart of a node of kind kafka: the release that is to run from now on.
 	Kafka *kafkahome.Home `json:"kafka,omitempty"`
+
+	// For opLink: the subnet ("" for all that have a link), and what to change.
+	Subnet string              `json:"subnet,omitempty"`
+	Link   topology.LinkChange `json:"link,omitzero"`
+	Seed   *int64              `json:"seed,omitempty"`
 }
 
 // Operations of the owner.
@@ -28,6 +34,7 @@ const (
 	opStop    = "stop"    // a node, gracefully
 	opKill    = "kill"    // a node
 	opRestart = "restart" // a node, gracefully; replies when it is ready
+	opLink    = "link"    // changes links; replies with their status
 )
 
 type reply struct {

@@ -141,7 +141,7 @@ type Subnet struct {
 
 // In is the subnet with its IPv4 or IPv6 prefixes only; it shares the namespace. It may have no prefix.
 func (s *Subnet) In(v6 bool) *Subnet {
-	part := &Subnet{Subnet: topology.Subnet{Name: s.Name}, place: s.place, lab: s.lab}
+	part := &Subnet{Subnet: topology.Subnet{Name: s.Name, Link: s.Link}, place: s.place, lab: s.lab}
 	for _, p := range s.Prefixes {
 		if p.Addr().Is6() == v6 {
 			part.Prefixes = append(part.Prefixes, p)

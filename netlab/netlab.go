@@ -316,7 +316,7 @@ func withoutIPv6(lab *topology.Lab, why string) (*topology.Lab, []Skipped, error
 			prefixes = append(prefixes, p)
 		}
 		if len(prefixes) > 0 {
-			without.Subnets = append(without.Subnets, topology.Subnet{Name: s.Name, Prefixes: prefixes})
+			without.Subnets = append(without.Subnets, topology.Subnet{Name: s.Name, Prefixes: prefixes, Link: s.Link})
 		}
 	}
 	return &without, skipped, nil

@@ -20,6 +20,7 @@ type Status struct {
 	Nodes    []NodeStatus   `json:"nodes"`
 	Subnets  []SubnetStatus `json:"subnets"`
 	Cuts     []Cut          `json:"cuts,omitempty"`    // what [Lab.Cut] has cut, and nobody healed
+	Links    []LinkStatus   `json:"links,omitempty"`   // of the subnets that have one
 	Skipped  []Skipped      `json:"skipped,omitempty"` // what this machine cannot have
 }
 

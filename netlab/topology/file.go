@@ -83,6 +83,8 @@ type FileSubnet struct {
 	From Strings `json:"from,omitempty"`
 	// The prefix length of each subnet, one for each pool. Without it: 24 for IPv4, 64 for IPv6.
 	Prefix Ints `json:"prefix,omitempty"`
+	// Delay, loss and idle timeout between the subnet and the rest of the lab. brokerlab lab link can change only subnets that have this key; write link: {} to start without any.
+	Link *FileLink `json:"link,omitempty"`
 }
 
 // FileUser is one who logs in.

@@ -108,7 +108,8 @@ type Expose struct {
 // Subnet is one client network.
 type Subnet struct {
 	Name     string         `json:"name"`
-	Prefixes []netip.Prefix `json:"prefixes"` // canonical, disjoint, at least one
+	Prefixes []netip.Prefix `json:"prefixes"`       // canonical, disjoint, at least one
+	Link     *Link          `json:"link,omitempty"` // as the lab starts; nil: a plain veth pair, which cannot be changed
 }
 
 // User is one who logs in, by certificate or password.

@@ -189,6 +189,10 @@ func (d *decoder) value(path string, n ast.Node, to reflect.Value, depth int) {
 		d.bad(path, "is nested more than %d deep", maxDepth)
 		return
 	}
+	if to.Kind() == reflect.Pointer { // not nil: the key is there
+		to.Set(reflect.New(to.Type().Elem()))
+		to = to.Elem()
+	}
 	switch n.(type) {
 	case *ast.AnchorNode, *ast.AliasNode:
 		d.bad(path, "anchors and aliases are not supported: write the value out")

@@ -213,6 +213,7 @@ func (r *resolver) subnets(f *File) []Subnet {
 	for _, name := range natural(f.Subnets) {
 		path, s := "subnets."+name, f.Subnets[name]
 		r.name(path, name)
+		first := len(all)
 		switch {
 		case len(s.CIDR) > 0 && (s.Count != 0 || len(s.From) > 0 || len(s.Prefix) > 0):
 			r.at(path, "subnet %q has both cidr and count, from or prefix: one subnet, or a number of them", name)
@@ -230,6 +231,7 @@ func (r *resolver) subnets(f *File) []Subnet {
 		default:
 			all = append(all, r.generated(path, name, s)...)
 		}
+		r.setLinks(path, s.Link, all[first:])
 		if len(all) > maxSubnets {
 			r.at(path, "the lab has over %d subnets", maxSubnets)
 			return nil

@@ -1,0 +1,83 @@
+package netlab
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// LinkStatus is the settings of a subnet's link and its counters since the lab came up.
+type LinkStatus struct {
+	Subnet string `json:"subnet"`
+	topology.Link
+
+	Seed int64        `json:"seed"` // of loss and jitter
+	Out  LinkCounters `json:"out"`  // from the subnet
+	In   LinkCounters `json:"in"`   // to the subnet
+}
+
+// LinkCounters counts the packets of one direction of a link.
+type LinkCounters struct {
+	Delivered uint64 `json:"delivered"`
+	Lost      uint64 `json:"lost"` // dropped by the configured loss
+	Idle      uint64 `json:"idle"` // dropped because their connection had exceeded the idle timeout
+
+	// The remaining counters are not configured. If they grow, the link was worse than its settings say.
+
+	NoCPU     uint64 `json:"noCpu"`     // dropped by the kernel because the lab's owner process did not read them in time
+	QueueFull uint64 `json:"queueFull"` // dropped because the delay queue was full
+	Late      uint64 `json:"late"`      // delivered, but more than 10 ms after they were due
+}
+
+// Overloaded returns the number of packets, in both directions, that were dropped for lack of CPU time or queue space.
+func (s *LinkStatus) Overloaded() uint64 {
+	return s.Out.NoCPU + s.Out.QueueFull + s.In.NoCPU + s.In.QueueFull
+}
+
+// SetLink changes the subnet's link at once, also for packets in flight, and returns its new status. The subnet must have started
+// with a link: see [topology.Lab.EnableLink].
+func (s *Subnet) SetLink(ctx context.Context, change topology.LinkChange) (LinkStatus, error) {
+	st, err := s.lab.home.call(ctx, request{Op: opLink, Subnet: s.Name, Link: change}, nil)
+	if err != nil {
+		return LinkStatus{}, fmt.Errorf("link of subnet %s: %w", s.Name, err)
+	}
+	return st.Links[0], nil
+}
+
+// LinkStatus returns the current settings and counters of the subnet's link.
+func (s *Subnet) LinkStatus(ctx context.Context) (LinkStatus, error) {
+	return s.SetLink(ctx, topology.LinkChange{})
+}
+
+// Links returns the status of each subnet that has a link, in order.
+func (l *Lab) Links(ctx context.Context) ([]LinkStatus, error) {
+	return l.links(ctx, request{Op: opLink})
+}
+
+// SeedLinks restarts loss and jitter on all links from a seed. With the same seed, a link loses the same packets, counted in order
+// of arrival. A lab starts with seed 1. In a lab without links it does nothing.
+func (l *Lab) SeedLinks(ctx context.Context, seed int64) error {
+	_, err := l.links(ctx, request{Op: opLink, Seed: &seed})
+	return err
+}
+
+func (l *Lab) links(ctx context.Context, r request) ([]LinkStatus, error) {
+	if !hasLinks(l.state.Lab) {
+		return nil, nil
+	}
+	st, err := l.home.call(ctx, r, nil)
+	if err != nil {
+		return nil, fmt.Errorf("links of lab %s: %w", l.Name(), err)
+	}
+	return st.Links, nil
+}
+
+func hasLinks(lab *topology.Lab) bool {
+	for i := range lab.Subnets {
+		if lab.Subnets[i].Link != nil {
+			return true
+		}
+	}
+	return false
+}

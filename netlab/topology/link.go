@@ -1,0 +1,173 @@
+package topology
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Limits of a link's settings.
+const (
+	maxRTT         = time.Minute
+	maxIdleTimeout = 24 * time.Hour
+)
+
+// FileLink is the network path between a subnet and the rest of the lab.
+type FileLink struct {
+	// The round-trip time that the link adds, half in each direction, such as 80ms. At most 1m. Default: 0.
+	RTT Text `json:"rtt,omitempty"`
+	// The most by which the round-trip time varies up or down, such as 5ms. At most rtt. Packets are never reordered. Default: 0.
+	Jitter Text `json:"jitter,omitempty"`
+	// The percentage of packets lost in each direction, such as 0.5%. Default: 0.
+	Loss Text `json:"loss,omitempty"`
+	// A TCP connection that is silent for this long, such as 350s, is dropped without notice to either end, as by a NAT gateway. At most 24h. Default: 0 (never).
+	IdleTimeout Text `json:"idle-timeout,omitempty"`
+}
+
+// Link is the settings of the path between a subnet and the router. The zero value delays and drops nothing.
+type Link struct {
+	RTT         time.Duration `json:"rttNs"`         // half in each direction
+	Jitter      time.Duration `json:"jitterNs"`      // the round-trip time is within RTT ± Jitter
+	LossPercent float64       `json:"lossPercent"`   // 0 to 100, in each direction
+	IdleTimeout time.Duration `json:"idleTimeoutNs"` // of TCP connections; 0: never
+}
+
+// LinkChange is some of a link's settings. Nil fields stay as they are.
+type LinkChange struct {
+	RTT         *time.Duration `json:"rttNs,omitempty"`
+	Jitter      *time.Duration `json:"jitterNs,omitempty"`
+	LossPercent *float64       `json:"lossPercent,omitempty"`
+	IdleTimeout *time.Duration `json:"idleTimeoutNs,omitempty"`
+}
+
+// String returns the settings that are not zero, such as "rtt 80ms, loss 0.5%".
+func (l Link) String() string {
+	var parts []string
+	if l.RTT != 0 {
+		parts = append(parts, "rtt "+l.RTT.String())
+	}
+	if l.Jitter != 0 {
+		parts = append(parts, "jitter "+l.Jitter.String())
+	}
+	if l.LossPercent != 0 {
+		parts = append(parts, "loss "+strconv.FormatFloat(l.LossPercent, 'f', -1, 64)+"%")
+	}
+	if l.IdleTimeout != 0 {
+		parts = append(parts, "idle-timeout "+l.IdleTimeout.String())
+	}
+	if len(parts) == 0 {
+		return "no delay or loss"
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Validate returns an error if a setting is out of range.
+func (l Link) Validate() error {
+	switch {
+	case l.RTT < 0 || l.RTT > maxRTT:
+		return fmt.Errorf("invalid rtt %s: want 0 to %s", l.RTT, maxRTT)
+	case l.Jitter < 0 || l.Jitter > l.RTT:
+		return fmt.Errorf("invalid jitter %s: want at most the link's rtt, which is %s", l.Jitter, l.RTT)
+	case math.IsNaN(l.LossPercent) || l.LossPercent < 0 || l.LossPercent > 100:
+		return fmt.Errorf("invalid loss %v%%: want 0%% to 100%%", l.LossPercent)
+	case l.IdleTimeout < 0 || l.IdleTimeout > maxIdleTimeout:
+		return fmt.Errorf("invalid idle-timeout %s: want 0 to %s", l.IdleTimeout, maxIdleTimeout)
+	}
+	return nil
+}
+
+// Apply returns l with the change, and an error if the result is invalid.
+func (c LinkChange) Apply(l Link) (Link, error) {
+	override(&l.RTT, c.RTT)
+	override(&l.Jitter, c.Jitter)
+	override(&l.LossPercent, c.LossPercent)
+	override(&l.IdleTimeout, c.IdleTimeout)
+	return l, l.Validate()
+}
+
+func override[T any](to, with *T) {
+	if with != nil {
+		*to = *with
+	}
+}
+
+// Change parses the settings that are not empty.
+func (f FileLink) Change() (LinkChange, error) {
+	var problems []error
+	c := f.parse(func(_ string, err error) { problems = append(problems, err) })
+	return c, errors.Join(problems...)
+}
+
+// parse calls invalid for each key whose value is wrong, and leaves that value out.
+func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
+	duration := func(key string, text Text, most time.Duration, example string) *time.Duration {
+		if text == "" {
+			return nil
+		}
+		d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
+		if err != nil || d < 0 || d > most {
+			invalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)", key, text, most, example))
+			return nil
+		}
+		return &d
+	}
+	c := LinkChange{
+		RTT:         duration("rtt", f.RTT, maxRTT, "80ms"),
+		Jitter:      duration("jitter", f.Jitter, maxRTT, "5ms"),
+		IdleTimeout: duration("idle-timeout", f.IdleTimeout, maxIdleTimeout, "350s"),
+	}
+	if f.Loss == "" {
+		return c
+	}
+	number, percent := strings.CutSuffix(string(f.Loss), "%")
+	loss, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	if err != nil || math.IsNaN(loss) || loss < 0 || loss > 100 || !percent && loss != 0 { // a bare 0.5 could mean 50%
+		invalid("loss", fmt.Errorf("invalid loss %.100q: want 0%% to 100%%, with the percent sign (example: 0.5%%)", f.Loss))
+		return c
+	}
+	c.LossPercent = &loss
+	return c
+}
+
+// EnableLink gives a subnet without a link one that delays and drops nothing, so that it can be changed while the lab runs. It
+// returns the subnet's link, or nil if the lab has no such subnet.
+func (l *Lab) EnableLink(subnet string) *Link {
+	i := slices.IndexFunc(l.Subnets, func(s Subnet) bool { return s.Name == subnet })
+	if i < 0 {
+		return nil
+	}
+	if l.Subnets[i].Link == nil {
+		l.Subnets[i].Link = &Link{}
+	}
+	return l.Subnets[i].Link
+}
+
+// linkChange resolves the settings at path as a change of the link from, and returns the change and its result.
+func (r *resolver) linkChange(path string, f FileLink, from Link) (LinkChange, Link) {
+	valid := true
+	c := f.parse(func(key string, err error) {
+		valid = false
+		r.at(path+"."+key, "%v", err)
+	})
+	to, err := c.Apply(from)
+	if err != nil && valid { // each value is in range, so jitter exceeds rtt
+		r.at(path+".jitter", "%v", err)
+	}
+	return c, to
+}
+
+// setLinks gives each of the subnets at path its own copy of the link.
+func (r *resolver) setLinks(path string, f *FileLink, subnets []Subnet) {
+	if f == nil {
+		return
+	}
+	_, link := r.linkChange(path+".link", *f, Link{})
+	for i := range subnets {
+		own := link
+		subnets[i].Link = &own
+	}
+}
