@@ -39,6 +39,7 @@ func parts() map[string][]string {
 		"internal/serverconfig": leaves,
 		"internal/javafmt":      {},
 		"internal/textfmt":      {},
+		"internal/testsummary":  {},
 		"internal/arch":         {},
 	}
 }
