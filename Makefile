@@ -2,8 +2,7 @@
 
 GO ?= go
 BIN := bin/brokerlab
-# Root is needed to make namespaces and load BPF programs. SUDO is empty for root and where there is no sudo.
-SUDO := $(shell [ "$$(id -u)" = 0 ] || ! command -v sudo >/dev/null 2>&1 || echo "sudo -E env PATH=$$PATH")
+PREFIX ?= /usr/local
 # Where Apache Kafka is that tests and benchmarks compare with: see make kafka.
 export BROKERLAB_KAFKA_DIR ?= $(CURDIR)/build/kafka
 # Each combination of build settings compiles all dependencies again, which takes minutes. The binary, the linter's input, the tests
@@ -15,13 +14,15 @@ export GOFLAGS := $(filter-out $(SETTINGS),$(GOFLAGS) $(if $(GOFLAGS),,$(shell $
 # The compiler and the linter are faster with fewer garbage collections. Tests keep the default.
 FEWER_GCS := GOGC=400 GOMEMLIMIT=3GiB
 RACE := -race -trimpath=false
+# Tests that measure memory, which the race detector would distort.
+WITHOUT_RACE := TestIdleConnectionsCostLittleMemory
 # Compiles packages with their tests into the build cache.
 COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 # With -p 1, go test runs one package at a time and compiles or links nothing beside it.
 SERIAL := -p 1 -count=1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps kafka client-libraries build demo test test-long quick lint vet generate fresh compat compat-baseline compile
+.PHONY: help deps kafka client-libraries build install demo test test-long quick lint vet generate fresh compat compat-baseline compile
 .PHONY: unit root scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
 
 help: ## print the targets
@@ -29,11 +30,11 @@ help: ## print the targets
 		for (i = 1; i <= n; i++) { if (length(line " " word[i]) > 100) { print line; line = sprintf("%24s", "") } line = line " " word[i] } \
 		print line }' $(MAKEFILE_LIST)
 
-deps: ## install what the tests and the demo need (Debian packages)
+deps: ## install the Debian or Ubuntu packages that the tests need, including Java and Maven
 	@scripts/deps.sh
 
-kafka: build ## get Apache Kafka with Maven, for what compares with it; without Maven it says so and goes on
-	@$(BIN) kafka fetch --dir $(BROKERLAB_KAFKA_DIR) 4.4.0 4.3.0 || echo "kafka: SKIPPED, for the reason above: so is what needs Apache Kafka"
+kafka: build ## download Apache Kafka with Maven, into build/kafka
+	@$(BIN) kafka fetch --dir "$(BROKERLAB_KAFKA_DIR)" 4.4.0 4.3.0 || scripts/not-run.sh "tests that need Apache Kafka (make kafka failed)"
 
 client-libraries: ## install the Python and Node clients that tests use, into build/clients
 	@scripts/clients.sh
@@ -41,16 +42,25 @@ client-libraries: ## install the Python and Node clients that tests use, into bu
 build: $(BIN) ## build bin/brokerlab
 
 $(BIN): FORCE
+	@scripts/deps.sh go
 	@mkdir -p bin
 	CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o $@ ./cmd/brokerlab
 
 FORCE:
 
-demo: deps build ## run the quickstart lab and its suites, print a summary and where the report is
-	@$(SUDO) scripts/demo.sh $(BIN)
+install: build ## copy the binary to PREFIX/bin (default /usr/local/bin), with sudo if necessary
+	@install -D -m 755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/brokerlab" 2>/dev/null || \
+		scripts/as-root.sh install -D -m 755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/brokerlab"
+	@echo "installed $(DESTDIR)$(PREFIX)/bin/brokerlab"
+
+demo: ## show connection listing, CIDR ACLs, max.ssl.connections and config push in about a minute (root)
+	@scripts/deps.sh go
+	@scripts/as-root.sh true
+	@$(MAKE) --no-print-directory build
+	@scripts/as-root.sh scripts/demo.sh $(BIN)
 
 # Only downloads run beside another part. Everything is compiled before the first test, and test parts run one after another.
-test: ## what CI runs, and how long each part took; slow tests are in test-long
+test: ## what CI runs; ends with the counts of passed, failed and skipped tests
 	@scripts/test.sh deps build lint+kafka+client-libraries fresh compat compile unit root scenarios peers e2e
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
@@ -59,7 +69,7 @@ LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
 test-long: deps build kafka client-libraries ## the slow tests, cross builds and a short fuzz run (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
 	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
-	@scripts/as-root.sh "test-long" env BROKERLAB_LONG=1 BROKERLAB_BINARY=$(CURDIR)/$(BIN) \
+	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		$(GO) test $(SERIAL) -timeout 3h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
 ifeq ($(PKG)$(value RUN),)
 	@$(MAKE) --no-print-directory cross
@@ -69,7 +79,7 @@ endif
 quick: build vet ## the two-minute subset: vet and short unit tests
 	$(GO) test -short $$(scripts/packages.sh unit) ./internal/arch
 
-lint: ## the lint set, with its own module file
+lint: ## run the linter
 	$(FEWER_GCS) $$($(FEWER_GCS) scripts/tool.sh golangci-lint) run ./...
 
 vet: ## go vet on all packages
@@ -95,41 +105,40 @@ compile: build ## compile all tests, with and without the race detector, and run
 
 unit: ## unit tests with the race detector; those that need root run when root runs them
 	@scripts/gotest.sh -- $$(scripts/packages.sh arithmetic)
+	@scripts/gotest.sh -run "$(WITHOUT_RACE)" -- ./broker/internal/network
 	@CGO_ENABLED=1 scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh unit)
 
-root: ## the same packages as root, where unit tests ran without it
-	@if [ "$$(id -u)" = 0 ]; then echo "root tests: ran with the unit tests"; \
-	elif sudo -n true 2>/dev/null; then scripts/gotest.sh -exec "$(SUDO)" -- $$(scripts/packages.sh root); \
-	else echo "root tests: SKIPPED, neither root nor sudo without a password"; fi
+root: ## the unit tests that need root, if make unit ran without it
+	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)
 
 scenarios: build client-libraries ## the scenario suites, each against real brokers in a lab of namespaces (root)
-	@scripts/as-root.sh "scenarios" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh scenarios)
+	@scripts/as-root.sh --or-skip "make scenarios" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh scenarios)
 
 peers: build ## the same cases on Apache Kafka, compared, then real clients against the broker (root)
-	@scripts/as-root.sh "peers" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
+	@scripts/as-root.sh --or-skip "make peers" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
 e2e: build ## black-box tests of the binary, the guides and the examples, with kcat (root)
-	@scripts/as-root.sh "e2e" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/storage ./e2e/internal/...
+	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/storage ./e2e/internal/...
 
-clients: build kafka ## every client over every protocol and family, each trouble; writes docs/clients.md (20 minutes)
-	BROKERLAB_BINARY=$(CURDIR)/$(BIN) $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update
+clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (20 minutes)
+	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update
 
 bench: build ## the benchmarks behind docs/benchmarks.md (minutes)
 	@scripts/bench.sh
 
-bench-kafka: build ## Apache Kafka beside us in one run, into docs/benchmarks.md (minutes; make kafka comes first)
+bench-kafka: build ## compare brokerlab with Apache Kafka in one run, into docs/benchmarks.md (minutes; make kafka comes first)
 	@scripts/bench-table.sh bench-kafka BROKERLAB_BENCH_KAFKA BenchmarkBesideKafka
 
-bench-front-door: build ## what a broker in front of Apache Kafka costs, in one run, into docs/benchmarks.md (15 minutes; make kafka comes first)
+bench-front-door: build ## measure the cost of proxy mode in one run, into docs/benchmarks.md (15 minutes; make kafka comes first)
 	@scripts/bench-table.sh bench-front-door BROKERLAB_BENCH_FRONT_DOOR BenchmarkFrontDoor
 
 fuzz: ## run every fuzz target for FUZZTIME (10s) each, or those that match FUZZ
 	@scripts/fuzz.sh "$${FUZZTIME:-10s}" "$${FUZZ:-}"
 
 soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000) (root)
-	@scripts/as-root.sh "soak" env BROKERLAB_BINARY=$(CURDIR)/$(BIN) scripts/soak.sh
+	@scripts/as-root.sh env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/soak.sh
 
-docs: build ## print the references in docs/ from the code
+docs: build ## generate the reference pages in docs/
 	@scripts/docs.sh docs
 
 cross: ## vet and build for Linux on arm64, build for macOS

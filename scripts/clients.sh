@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the clients of Python and Node that e2e/clients runs, below build/clients: venv and node_modules, at the versions
 # pinned beside their programs. It does nothing where they are there already. Where a registry can't be reached, or Python or
-# npm is missing, it says so and ends 0: the tests of those clients then skip, with that reason.
+# npm is missing, it says so, and the tests of those clients skip. With CI=true it fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 programs=e2e/clients/programs
@@ -29,7 +29,7 @@ install() {
 	rm -rf "$folder"
 	# npm's reason is somewhere in the middle, pip's and the others' in the last line.
 	{ grep -m 1 'Error: ' "$log" || tail -n 1 "$log"; } | cut -c 1-200 >"$folder.why"
-	echo "clients: $name: NOT installed, its tests will be skipped: $(cat "$folder.why")"
+	scripts/not-run.sh "tests of $name (not installed: $(cat "$folder.why"))"
 }
 
 python_clients() {

@@ -1,27 +1,57 @@
 #!/usr/bin/env bash
-# Installs what the demo and the tests need beside Go: real clients and a C compiler for the race detector.
-# The same script provisions the Vagrant box. Run as root, or with sudo at hand. Asks the package manager only for what is missing.
+# Checks Go, then installs the Debian or Ubuntu packages that the tests need and the machine lacks.
+# usage: deps.sh [go]     with "go", it only checks Go
 set -euo pipefail
+cd "$(dirname "$0")/.."
+
+check_go() {
+	local go=${GO:-go} needed problem
+	needed=$(awk '$1 == "go" { print $2 }' go.mod)
+	if ! command -v "$go" >/dev/null; then
+		problem="go is not in PATH"
+	elif problem=$("$go" list -m 2>&1); then
+		return
+	else
+		problem="$(cd / && "$go" version) says: $(tail -n 1 <<<"$problem")"
+	fi
+	echo "deps: brokerlab needs Go $needed, or Go 1.21 or later with access to download it." >&2
+	echo "deps: $problem" >&2
+	echo "deps: install Go from https://go.dev/doc/install" >&2
+	exit 2
+}
+
+has_jdk17() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 17 ]; }
+
+# The Vagrantfile sets BROKERLAB_DEPS_GO=1 to install Go as well.
+[ "${BROKERLAB_DEPS_GO:-}" = 1 ] || check_go
+[ "${1:-}" != go ] || exit 0
 
 missing=()
-want() { command -v "$1" >/dev/null 2>&1 || missing+=("$2"); }
-want kcat kcat   # the black-box tests' client
-want gcc gcc     # go test -race
-want curl curl   # the guides' commands, which a test runs
-want python3 python3
-want openssl openssl # certificates for the comparison with Apache Kafka
-want ip iproute2 # to look into a lab by hand
-[ "${BROKERLAB_DEPS_GO:-}" = 1 ] && want go golang-go # a go of 1.21 or newer fetches the one that go.mod names
+want() { command -v "$1" >/dev/null || [ -x "/usr/sbin/$1" ] || missing+=("${@:2}"); }
+want kcat kcat
+want gcc gcc libc6-dev # go test -race
+want curl curl
+want openssl openssl
+want ip iproute2
+want mvn maven # downloads Apache Kafka
+want node nodejs
+want npm npm
+want haproxy haproxy # the load balancer examples
+python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3 python3-venv)
+has_jdk17 || missing+=(JDK)
+[ "${BROKERLAB_DEPS_GO:-}" != 1 ] || want go golang-go
+[ ${#missing[@]} -gt 0 ] || exit 0
 
-if [ ${#missing[@]} -gt 0 ]; then
-	if ! command -v apt-get >/dev/null 2>&1; then
-		echo "deps: please install ${missing[*]} (this machine has no apt-get)" >&2
-		exit 1
-	fi
-	sudo=""
-	[ "$(id -u)" = 0 ] || sudo="sudo"
-	echo "deps: installing ${missing[*]}"
-	$sudo apt-get update -qq
-	$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+sudo=()
+[ "$(id -u)" = 0 ] || sudo=(sudo)
+if ! command -v apt-get >/dev/null || ! scripts/as-root.sh --check; then
+	echo "deps: install these packages (apt-get or root is not available here): ${missing[*]/JDK/a JDK 17 or later}" >&2
+	exit 2
 fi
-command -v go >/dev/null 2>&1 || { echo "deps: Go is needed (1.26, or 1.21 and newer, which fetches it): https://go.dev/doc/install" >&2; exit 1; }
+"${sudo[@]}" apt-get update -qq
+jdk=default-jdk-headless
+if [[ $(apt-cache policy openjdk-17-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-17-jdk-headless; fi # the default may be 11
+missing=("${missing[@]/JDK/$jdk}")
+echo "deps: installing ${missing[*]}"
+"${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+has_jdk17 || { echo "deps: Apache Kafka needs a JDK 17 or later first in PATH, but found: $(javac -version 2>&1)" >&2; exit 2; }

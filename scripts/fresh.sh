@@ -14,5 +14,5 @@ if command -v clang-14 >/dev/null 2>&1 && command -v llvm-strip-14 >/dev/null 2>
 	(cd "$tmp" && go generate ./bpf/...)
 	diff -r bpf "$tmp/bpf" || { echo "fresh: the BPF objects are stale: run make generate" >&2; exit 1; }
 else
-	echo "fresh: BPF objects not compared (clang-14, llvm-14 and libbpf-dev would be needed)"
+	echo "not run: comparison of the BPF objects with their source (needs clang-14, llvm-14 and libbpf-dev)"
 fi

@@ -5,7 +5,7 @@ set -euo pipefail
 case "$1" in
 unit) go list ./... | grep -vE '/(scenarios|e2e|internal/arch)(/|$)'; go list ./scenarios/fleet/... ./scenarios/report/... ;;
 arithmetic) go list ./broker/acl/... ./internal/arch ;;
-root) go list ./bpf/... ./netlab/... ./internal/... ;;
+root) go list ./bpf/... ./netlab/... ./internal/... ./cmd/... ./scenarios/fleet/... ;;
 scenarios) go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)' ;;
 long)
 	marks='(testenv|kit)\.Long\(|stage\.Long\b|BROKERLAB_LONG|^func TestLong'

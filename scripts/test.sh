@@ -1,26 +1,42 @@
 #!/usr/bin/env bash
-# Everything that CI runs, cheapest checks first, and how long each part took. It ends with the first part that fails, and the
-# last that it says then is what failed in it. What passed only when run again is named at the end.
-# usage: test.sh PART…     a PART is a target of the Makefile, or some that run side by side: ONE+OTHER
+# Runs the parts of make test in order and stops at the first that fails. It ends with the time of each part, the checks
+# that did not run, and the counts of passed, failed and skipped tests.
+# usage: test.sh PART…     a PART is a target of the Makefile, or several that run side by side: ONE+OTHER
 set -euo pipefail
-logs=$(mktemp -d)
-trap 'rm -rf "$logs"' EXIT
-export RERUNS=$logs/reruns
-touch "$RERUNS"
-times=()
-for part in "$@"; do
-	begin=$SECONDS log=$logs/$part
+export TEST_RESULTS
+TEST_RESULTS=$(mktemp -d)
+trap 'rm -rf "$TEST_RESULTS"' EXIT
+
+# Ask for the sudo password now, and keep it valid until this script ends.
+if [ "$(id -u)" != 0 ] && scripts/as-root.sh --check; then
+	while sleep 30 && kill -0 $$ && sudo -n true; do :; done >/dev/null 2>&1 &
+	keeper=$!
+	trap 'kill $keeper 2>/dev/null; rm -rf "$TEST_RESULTS"' EXIT
+fi
+
+times="" status=0
+while [ $# -gt 0 ] && [ $status = 0 ]; do
+	part=$1 begin=$SECONDS log=$TEST_RESULTS/$1.log
+	shift
 	IFS=+ read -ra targets <<<"$part"
 	# Not a pipe, whose end would wait for whatever a failed test has left running.
 	if ! "${MAKE:-make}" --no-print-directory -j "${#targets[@]}" "${targets[@]}" > >(tee "$log") 2>&1; then
-		took=$((SECONDS - begin))
+		status=1
 		sleep 1 # tee may still have something to write
-		printf '\nmake test: %s failed after %d s; what failed in it, briefly:\n' "$part" "$took"
+		printf '\nmake test: %s failed:\n' "$part"
 		scripts/failures.sh "$log"
-		exit 1
 	fi
-	times+=("$part $((SECONDS - begin)) s")
+	times+="$part $((SECONDS - begin)) s, "
 done
-printf 'make test: %s, in all %s s\n' "$(IFS=,; echo "${times[*]}" | sed 's/,/, /g')" "$SECONDS"
-sed 's/^/passed only when run again: /' "$RERUNS"
-scripts/skipped.sh
+
+echo
+echo "make test: ${times}total $SECONDS s" | fold -s -w 100
+[ $# = 0 ] || echo "not run after the failure: $*"
+grep -h '^not run: ' "$TEST_RESULTS"/*.log || true
+echo "not run: cross builds and fuzzing (make test-long runs them)"
+if compgen -G "$TEST_RESULTS/*.json" >/dev/null; then
+	"${GO:-go}" build -o "$TEST_RESULTS/summary" ./internal/testsummary
+	"$TEST_RESULTS/summary" "$TEST_RESULTS"/*.json || status=$?
+fi
+[ $status = 0 ] || echo "make test: FAILED"
+exit $status
