@@ -10,11 +10,12 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/brokerlab/brokerlab/internal/javafmt"
 )
 
 // Type is the type of a config's value, by Kafka's name.
@@ -254,7 +255,7 @@ func (c Config) Canonical(value string) string {
 		return trimmed
 	case Double:
 		if f, err := strconv.ParseFloat(trimmed, 64); err == nil {
-			return javaDouble(f)
+			return javafmt.Double(f)
 		}
 	case Password:
 	}
@@ -267,7 +268,7 @@ func (c Config) checkNumber(value string) error {
 	read := strings.TrimSpace(value)
 	if c.Type == Double {
 		n, err = strconv.ParseFloat(read, 64)
-		read = javaDouble(n)
+		read = javafmt.Double(n)
 	} else {
 		bits := map[Type]int{Short: 16, Int: 32, Long: 64}[c.Type]
 		var whole int64
@@ -288,27 +289,6 @@ func (c Config) checkNumber(value string) error {
 		return invalid("Value must be no more than " + number(*c.Max))
 	}
 	return nil
-}
-
-// javaDouble prints a number as Java's Double.toString does: 1.0, 2.147483648E9.
-func javaDouble(f float64) string {
-	const low, high = 1e-3, 1e7 // between them there is no exponent
-	if m := math.Abs(f); f == 0 || m >= low && m < high {
-		s := strconv.FormatFloat(f, 'f', -1, 64)
-		if !strings.Contains(s, ".") {
-			s += ".0"
-		}
-		return s
-	}
-	mantissa, exponent, ok := strings.Cut(strconv.FormatFloat(f, 'E', -1, 64), "E")
-	if !ok { // an infinity, or no number
-		return mantissa
-	}
-	if !strings.Contains(mantissa, ".") {
-		mantissa += ".0"
-	}
-	n, _ := strconv.Atoi(exponent)
-	return mantissa + "E" + strconv.Itoa(n)
 }
 
 func (c Config) checkList(value string) error {

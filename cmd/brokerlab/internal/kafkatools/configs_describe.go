@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/javafmt"
 )
 
 // configRow is a config in the JSON of --describe.
@@ -357,23 +357,6 @@ func quotaEntity(e kmsg.DescribeClientQuotasResponseEntry) string {
 	return strings.Join(parts, ", ")
 }
 
-// javaDouble is how Java prints a number: 10.0, 2.0E7.
-func javaDouble(v float64) string {
-	if size := math.Abs(v); v != 0 && (size < 1e-3 || size >= 1e7) {
-		mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(v, 'E', -1, 64), "E")
-		if !strings.Contains(mantissa, ".") {
-			mantissa += ".0"
-		}
-		n, _ := strconv.Atoi(exponent) // FormatFloat wrote it
-		return mantissa + "E" + strconv.Itoa(n)
-	}
-	text := strconv.FormatFloat(v, 'f', -1, 64)
-	if !strings.Contains(text, ".") {
-		text += ".0"
-	}
-	return text
-}
-
 func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env, cl *cli.Cluster, types, names []string) error {
 	entries, err := describeQuotas(ctx, cl, types, names)
 	if err != nil {
@@ -394,7 +377,7 @@ func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env,
 		}
 		values := make([]string, len(e.Values))
 		for i, v := range e.Values {
-			values[i] = v.Key + "=" + javaDouble(v.Value)
+			values[i] = v.Key + "=" + javafmt.Double(v.Value)
 		}
 		if _, err = fmt.Fprintf(env.Stdout, "Quota configs for %s are %s\n", quotaEntity(e), strings.Join(values, ", ")); err != nil {
 			return err

@@ -1,0 +1,33 @@
+// Package javafmt prints values as Java does, for output and error messages that must equal Kafka's.
+package javafmt
+
+import (
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Double prints a number as Double.toString does: 1.0, 2.147483648E9, -Infinity.
+func Double(f float64) string {
+	const low, high = 1e-3, 1e7 // between them there is no exponent
+	switch size := math.Abs(f); {
+	case math.IsNaN(f):
+		return "NaN"
+	case math.IsInf(f, 1):
+		return "Infinity"
+	case math.IsInf(f, -1):
+		return "-Infinity"
+	case f == 0 || size >= low && size < high:
+		return withFraction(strconv.FormatFloat(f, 'f', -1, 64))
+	}
+	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'E', -1, 64), "E")
+	n, _ := strconv.Atoi(exponent) // FormatFloat wrote it
+	return withFraction(mantissa) + "E" + strconv.Itoa(n)
+}
+
+func withFraction(digits string) string {
+	if strings.Contains(digits, ".") {
+		return digits
+	}
+	return digits + ".0"
+}
