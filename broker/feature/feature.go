@@ -67,11 +67,20 @@ func Name(level int16) string {
 	return strconv.Itoa(int(level))
 }
 
+// ToolVersions lists the levels that kafka-features.sh of Kafka 4.4 knows: those of [Versions], and one more that no broker
+// accepts yet.
+func ToolVersions() []Version {
+	return append(Versions(), Version{Level: Latest + 1, Name: "4.5-IV0", Release: "4.5"})
+}
+
 // Parse reads the name of a level, or of a release, which is that release's last level. The error is Kafka's.
-func Parse(text string) (int16, error) {
+func Parse(text string) (int16, error) { return ParseAmong(Versions(), text) }
+
+// ParseAmong is [Parse] for another list of levels, such as [ToolVersions].
+func ParseAmong(versions []Version, text string) (int16, error) {
 	var found int16
 	var names []string
-	for _, v := range Versions() {
+	for _, v := range versions {
 		if text == v.Name || text == v.Release {
 			found = v.Level
 		}
@@ -114,25 +123,45 @@ func Supported() []Feature {
 	}
 }
 
-// Defaults are the levels that a new cluster of a level of metadata.version has of the other features, by name; a feature that it
-// leaves at 0 is not named. They are what Kafka 4.4's StorageTool prints for version-mapping, without kraft.version, which a
-// cluster of static voters leaves at 0.
+// Level is a feature and one of its levels.
+type Level struct {
+	Name  string
+	Level int16
+}
+
+// Mapping returns the level of every feature that belongs to a level of metadata.version, in the order in which
+// kafka-features.sh version-mapping prints them. The first is metadata.version itself.
+func Mapping(level int16) []Level {
+	all := []Level{{MetadataVersion, level}}
+	for _, f := range []struct {
+		name  string
+		since []int16 // the metadata.version that brings the feature's level 1, 2, …
+	}{
+		{"kraft.version", []int16{21}},                    // 3.9-IV0
+		{"transaction.version", []int16{24, 24}},          // 4.0-IV2
+		{"group.version", []int16{22}},                    // 4.0-IV0
+		{"eligible.leader.replicas.version", []int16{26}}, // 4.1-IV0
+		{"share.version", []int16{28, 31}},                // 4.2-IV0, 4.4-IV0
+		{"streams.version", []int16{29}},                  // 4.2-IV1
+	} {
+		l := Level{Name: f.name}
+		for _, since := range f.since {
+			if level >= since {
+				l.Level++
+			}
+		}
+		all = append(all, l)
+	}
+	return all
+}
+
+// Defaults are the levels of the other features in a new cluster, by name: the [Mapping] of its metadata.version without the
+// features at level 0, and without kraft.version, which a cluster of static voters leaves at 0.
 func Defaults(level int16) map[string]int16 {
 	levels := map[string]int16{}
-	for _, d := range []struct {
-		name  string
-		since int16 // the level of metadata.version that brought it
-		level int16
-	}{
-		{"group.version", 22, 1},                    // 4.0-IV0
-		{"transaction.version", 24, 2},              // 4.0-IV2
-		{"eligible.leader.replicas.version", 26, 1}, // 4.1-IV0
-		{"share.version", 28, 1},                    // 4.2-IV0
-		{"streams.version", 29, 1},                  // 4.2-IV1
-		{"share.version", 31, 2},                    // 4.4-IV0
-	} {
-		if level >= d.since {
-			levels[d.name] = d.level
+	for _, l := range Mapping(level)[1:] {
+		if l.Level > 0 && l.Name != "kraft.version" {
+			levels[l.Name] = l.Level
 		}
 	}
 	return levels

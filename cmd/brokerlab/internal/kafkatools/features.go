@@ -217,7 +217,7 @@ func levelText(name string, level int16) string {
 	if name != feature.MetadataVersion {
 		return strconv.Itoa(int(level))
 	}
-	for _, r := range releases() {
+	for _, r := range feature.ToolVersions() {
 		if r.Level == level {
 			return r.Name
 		}
@@ -275,12 +275,12 @@ func (o *featuresOptions) updates(env cli.Env, verb string) ([]kmsg.UpdateFeatur
 		if o.metadata != "" || len(o.features) > 0 {
 			return nil, errors.New("Can not specify `release-version` with other feature flags.")
 		}
-		release, err := parseRelease(o.release)
+		level, err := feature.ParseAmong(feature.ToolVersions(), o.release)
 		if err != nil {
 			return nil, err
 		}
-		for _, l := range releaseLevels(release.Level) {
-			if err := add(l.name, l.level); err != nil {
+		for _, l := range feature.Mapping(level) {
+			if err := add(l.Name, l.Level); err != nil {
 				return nil, err
 			}
 		}
@@ -289,11 +289,11 @@ func (o *featuresOptions) updates(env cli.Env, verb string) ([]kmsg.UpdateFeatur
 		if _, err := fmt.Fprintln(env.Stdout, " `metadata` flag is deprecated and may be removed in a future release."); err != nil {
 			return nil, err
 		}
-		release, err := parseRelease(o.metadata)
+		level, err := feature.ParseAmong(feature.ToolVersions(), o.metadata)
 		if err != nil {
 			return nil, err
 		}
-		if err := add(feature.MetadataVersion, release.Level); err != nil {
+		if err := add(feature.MetadataVersion, level); err != nil {
 			return nil, err
 		}
 	}

@@ -11,59 +11,6 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// releases are the levels of metadata.version that Kafka 4.4's tool knows: one more than its brokers can be set to.
-func releases() []feature.Version {
-	return append(feature.Versions(), feature.Version{Level: feature.Latest + 1, Name: "4.5-IV0", Release: "4.5"})
-}
-
-// parseRelease reads a version such as 4.4-IV1 or 4.4, which is that release's last level.
-func parseRelease(text string) (feature.Version, error) {
-	var found feature.Version
-	var names []string
-	for _, r := range releases() {
-		if text == r.Name || text == r.Release {
-			found = r
-		}
-		names = append(names, r.Name)
-	}
-	if found.Level == 0 {
-		return found, fmt.Errorf("Unknown metadata.version '%s'. Supported metadata.version are: %s", text, strings.Join(names, ", ")) //nolint:staticcheck // ST1005: Kafka's text
-	}
-	return found, nil
-}
-
-// featureLevel is a feature and one of its levels.
-type featureLevel struct {
-	name  string
-	level int16
-}
-
-// releaseLevels are the levels that a cluster of a metadata.version gets: that one first, then as Feature.java lists them,
-// each from the metadata.version on that "bootstraps" it.
-func releaseLevels(level int16) []featureLevel {
-	all := []featureLevel{{feature.MetadataVersion, level}}
-	for _, f := range []struct {
-		name string
-		from []int16 // of level 1, 2, …
-	}{
-		{"kraft.version", []int16{21}},
-		{"transaction.version", []int16{24, 24}},
-		{"group.version", []int16{22}},
-		{"eligible.leader.replicas.version", []int16{26}},
-		{"share.version", []int16{28, 31}},
-		{"streams.version", []int16{29}},
-	} {
-		l := featureLevel{name: f.name}
-		for _, from := range f.from {
-			if level >= from {
-				l.level++
-			}
-		}
-		all = append(all, l)
-	}
-	return all
-}
-
 // parseLevel reads feature=level.
 //
 //nolint:revive,staticcheck // ST1005: Kafka's texts
@@ -88,12 +35,12 @@ func newFeaturesMapping(env cli.Env) *cobra.Command {
 		Example: "  kafka-features.sh version-mapping --release-version 4.4",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			release, err := parseRelease(text)
+			level, err := feature.ParseAmong(feature.ToolVersions(), text)
 			if err != nil {
 				return toolError(env, err.Error())
 			}
-			for i, l := range releaseLevels(release.Level) {
-				line := fmt.Sprintf("%s=%d", l.name, l.level)
+			for i, l := range feature.Mapping(level) {
+				line := fmt.Sprintf("%s=%d", l.Name, l.Level)
 				if i == 0 {
 					line += " (" + text + ")"
 				}
