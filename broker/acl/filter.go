@@ -19,6 +19,18 @@ func AnyFilter() Filter {
 	return Filter{Type: AnyResource, Kind: AnyPattern, Operation: AnyOperation, Permission: AnyPermission}
 }
 
+// Filter selects every ACL that has exactly this pattern.
+func (p Pattern) Filter() Filter {
+	return Filter{Type: p.Type, Name: &p.Name, Kind: p.Kind, Operation: AnyOperation, Permission: AnyPermission}
+}
+
+// Filter selects this ACL and no other.
+func (b Binding) Filter() Filter {
+	f := b.Pattern.Filter()
+	f.Principal, f.Host, f.Operation, f.Permission = &b.Principal, &b.Host, b.Operation, b.Permission
+	return f
+}
+
 // Matches tells whether the filter selects b.
 func (f Filter) Matches(b Binding) bool {
 	return f.matchesPattern(b.Pattern) &&

@@ -1,45 +1,82 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// DescribeACLs returns all ACLs of the cluster, with hosts as they are stored. It needs DESCRIBE on the cluster.
-func (c *Client) DescribeACLs(ctx context.Context) ([]acl.Binding, error) {
-	resp, err := DescribeACLsRequest(nil).RequestWith(ctx, c.cl)
+// ACLClient creates, lists and deletes ACLs. Each call is one request, and hosts are passed byte for byte.
+//
+// Apache Kafka responds to a change before its brokers have applied it. Poll [ACLClient.Describe] before you rely on one.
+type ACLClient struct{ to kmsg.Requestor }
+
+// ACLs returns a client that sends its requests through to: a kgo client, or one of its brokers.
+func ACLs(to kmsg.Requestor) ACLClient { return ACLClient{to} }
+
+// ACLError is an error code in a response to an ACL request. It wraps the matching error of package kerr.
+type ACLError struct {
+	Code    int16
+	Message *string // nil if the broker sent none
+}
+
+func (e *ACLError) Error() string { return errorOf(e.Code, e.Message).Error() }
+
+func (e *ACLError) Unwrap() error { return errorOf(e.Code, nil) }
+
+func aclError(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	return &ACLError{code, message}
+}
+
+// Create creates ACLs. For each one, refused has nil or an [ACLError]; an ACL that exists already is no error. If err is not
+// nil, it is unknown which were created. Kafka accepts at most 10,000 in a request. It needs ALTER on the cluster.
+func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []error, err error) {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, b := range acls {
+		one := kmsg.NewCreateACLsRequestCreation()
+		one.ResourceType, one.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
+		one.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
+		one.Principal, one.Host = b.Principal, b.Host
+		one.Operation, one.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
+		req.Creations = append(req.Creations, one)
+	}
+	resp, err := req.RequestWith(ctx, c.to)
 	if err != nil {
 		return nil, err
 	}
-	if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if len(resp.Results) != len(acls) {
+		return nil, fmt.Errorf("the CreateAcls response has %d results for %d ACLs", len(resp.Results), len(acls))
+	}
+	refused = make([]error, len(acls))
+	for i := range resp.Results {
+		refused[i] = aclError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+	}
+	return refused, nil
+}
+
+// Describe returns the ACLs that f selects. A broker's refusal is an [ACLError]. It needs DESCRIBE on the cluster.
+func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourceName, req.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
+	req.Principal, req.Host = f.Principal, f.Host
+	req.Operation, req.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
+	resp, err := req.RequestWith(ctx, c.to)
+	if err != nil {
 		return nil, err
 	}
-	return DescribedACLs(resp), nil
-}
-
-// DescribeACLsRequest builds the request for the ACLs of one resource pattern, or for all ACLs if resource is nil.
-func DescribeACLsRequest(resource *acl.Pattern) *kmsg.DescribeACLsRequest {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	if resource != nil {
-		req.ResourceType, req.ResourceName = kmsg.ACLResourceType(resource.Type), &resource.Name
-		req.ResourcePatternType = kmsg.ACLResourcePatternType(resource.Kind)
+	if err := aclError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
 	}
-	return req
-}
-
-// DescribedACLs returns the ACLs of a response. It does not check the error code.
-func DescribedACLs(resp *kmsg.DescribeACLsResponse) []acl.Binding {
 	var all []acl.Binding
 	for _, r := range resp.Resources {
-		p := acl.Pattern{Type: acl.ResourceType(r.ResourceType), Name: r.ResourceName, Kind: acl.PatternType(r.ResourcePatternType)}
-		if resp.Version == 0 { // before Kafka 2.0 every pattern is literal
-			p.Kind = acl.Literal
-		}
+		p := pattern(resp.Version, r.ResourceType, r.ResourceName, r.ResourcePatternType)
 		for _, e := range r.ACLs {
 			all = append(all, acl.Binding{
 				Pattern: p, Principal: e.Principal, Host: e.Host,
@@ -47,5 +84,52 @@ func DescribedACLs(resp *kmsg.DescribeACLsResponse) []acl.Binding {
 			})
 		}
 	}
-	return all
+	return all, nil
+}
+
+// Delete deletes the ACLs that any of the filters selects, and returns them. If the broker refuses a filter or an ACL, the error
+// is the first [ACLError], and the others are still deleted and returned. It needs ALTER on the cluster.
+func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted []acl.Binding, err error) {
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, f := range filters {
+		one := kmsg.NewDeleteACLsRequestFilter()
+		one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
+		one.Principal, one.Host = f.Principal, f.Host
+		one.Operation, one.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
+		req.Filters = append(req.Filters, one)
+	}
+	resp, err := req.RequestWith(ctx, c.to)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Results) != len(filters) {
+		return nil, fmt.Errorf("the DeleteAcls response has %d results for %d filters", len(resp.Results), len(filters))
+	}
+	for _, r := range resp.Results {
+		err = cmp.Or(err, aclError(r.ErrorCode, r.ErrorMessage))
+		for i := range r.MatchingACLs {
+			m := &r.MatchingACLs[i]
+			err = cmp.Or(err, aclError(m.ErrorCode, m.ErrorMessage))
+			if m.ErrorCode == 0 {
+				deleted = append(deleted, acl.Binding{
+					Pattern: pattern(resp.Version, m.ResourceType, m.ResourceName, m.ResourcePatternType), Principal: m.Principal, Host: m.Host,
+					Operation: acl.Operation(m.Operation), Permission: acl.Permission(m.PermissionType),
+				})
+			}
+		}
+	}
+	return deleted, err
+}
+
+// pattern converts the resource of a response. Version 0, from before Kafka 2.0, has only literal patterns.
+func pattern(version int16, t kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType) acl.Pattern {
+	if version == 0 {
+		kind = kmsg.ACLResourcePatternTypeLiteral
+	}
+	return acl.Pattern{Type: acl.ResourceType(t), Name: name, Kind: acl.PatternType(kind)}
+}
+
+// DescribeACLs returns all ACLs of the cluster. See [ACLs] for filters and changes.
+func (c *Client) DescribeACLs(ctx context.Context) ([]acl.Binding, error) {
+	return ACLs(c.cl).Describe(ctx, acl.AnyFilter())
 }

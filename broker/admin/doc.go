@@ -1,8 +1,7 @@
-// Package admin asks brokers for what franz-go's kadm has no calls for: who is connected, what the kernel counted, which limits
-// hold and who waits, what happened to a connection; and has them close connections.
+// Package admin adds the calls that franz-go's kadm lacks: it lists and closes connections, and reads kernel counts, limits,
+// waiting connections and connection timelines. [ACLs] manages ACLs as values of package acl.
 //
-// A call goes to every broker that the cluster's metadata names, at the same time. One that cannot be reached or that
-// refuses does not fail the others: the result holds what came back, each row with the node it is from, and an error
-// for each broker that did not answer. kgo sends only requests that its version table knows, so the client needs the
-// option [Versions].
+// A call of [Client] goes to all brokers of the cluster's metadata at the same time. A broker that is unreachable or refuses
+// does not fail the others: the result has the rows that came back, each with its node, and an error for each broker that
+// failed. kgo sends only requests that its version table knows, so the client needs the option [Versions].
 package admin

@@ -5,9 +5,9 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -55,16 +55,13 @@ var _ = Describe("A rule that is created", Label("acl"), stage.Needs(stage.Range
 // find gives the hosts of the rules that DescribeAcls finds by a host.
 func find(ctx SpecContext, s *stage.Stage, host string) []string {
 	GinkgoHelper()
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceType(acl.AnyResource), kmsg.ACLResourcePatternType(acl.AnyPattern)
-	req.Operation, req.PermissionType, req.Host = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny, &host
-	resp := s.Ask(ctx, req).(*kmsg.DescribeACLsResponse) //nolint:forcetypeassert // the answer to DescribeAcls
-	Expect(resp.ErrorCode).To(BeZero())
+	filter := acl.AnyFilter()
+	filter.Host = &host
+	described, err := admin.ACLs(s.Of(nil)).Describe(ctx, filter)
+	Expect(err).NotTo(HaveOccurred())
 	found := []string{}
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			found = append(found, a.Host)
-		}
+	for _, b := range described {
+		found = append(found, b.Host)
 	}
 	return found
 }

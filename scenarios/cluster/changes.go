@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 )
 
 // What is asked of a broker beside the helpers of a stage, which fail a spec where there is no answer: a refusal is a code here, and no
@@ -16,30 +20,31 @@ const clerkPrincipal = "User:clerk"
 
 // makeRule asks for a rule about a topic, for those who come from host.
 func makeRule(ctx context.Context, at kmsg.Requestor, topic, host string) (code int16, err error) {
-	req := kmsg.NewPtrCreateACLsRequest()
-	one := kmsg.NewCreateACLsRequestCreation()
-	one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceTypeTopic, topic, kmsg.ACLResourcePatternTypeLiteral
-	one.Principal, one.Host, one.Operation, one.PermissionType = clerkPrincipal, host, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
-	req.Creations = append(req.Creations, one)
-	resp, err := req.RequestWith(ctx, at)
+	refused, err := admin.ACLs(at).Create(ctx, acl.Binding{
+		Pattern: topicPattern(topic), Principal: clerkPrincipal, Host: host, Operation: acl.Read, Permission: acl.Allow,
+	})
 	if err != nil {
 		return 0, err
 	}
-	return resp.Results[0].ErrorCode, nil
+	return aclCode(refused[0])
 }
 
 // deleteRule asks to take back all rules about a topic, of which there may be none.
 func deleteRule(ctx context.Context, at kmsg.Requestor, topic string) (code int16, err error) {
-	req := kmsg.NewPtrDeleteACLsRequest()
-	one := kmsg.NewDeleteACLsRequestFilter()
-	one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceTypeTopic, &topic, kmsg.ACLResourcePatternTypeLiteral
-	one.Operation, one.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	req.Filters = append(req.Filters, one)
-	resp, err := req.RequestWith(ctx, at)
-	if err != nil {
-		return 0, err
+	_, err = admin.ACLs(at).Delete(ctx, topicPattern(topic).Filter())
+	return aclCode(err)
+}
+
+func topicPattern(topic string) acl.Pattern {
+	return acl.Pattern{Type: acl.Topic, Name: topic, Kind: acl.Literal}
+}
+
+// aclCode separates a broker's error code from a request that got no response.
+func aclCode(err error) (int16, error) {
+	if e, ok := errors.AsType[*admin.ACLError](err); ok {
+		return e.Code, nil
 	}
-	return resp.Results[0].ErrorCode, nil
+	return 0, err
 }
 
 // setUser asks for a user with a password, or to change it.

@@ -12,6 +12,8 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -87,13 +89,13 @@ func (c *clerk) end() {
 func (c *clerk) finish(ctx context.Context) {
 	GinkgoHelper()
 	c.end()
-	GinkgoWriter.Printf("rules and users not acknowledged: %s\n", counted(c.refused))
-	report.Attach(report.Figure{Name: "rules and users acknowledged", Value: float64(len(c.rules) + len(c.users))})
+	GinkgoWriter.Printf("ACLs and users not acknowledged: %s\n", counted(c.refused))
+	report.Attach(report.Figure{Name: "ACLs and users acknowledged", Value: float64(len(c.rules) + len(c.users))})
 	Expect(c.rules).NotTo(BeEmpty())
 	Expect(c.users).NotTo(BeEmpty())
 	for _, b := range c.s.All() {
 		Eventually(func() []string { return missing(c.rules, rulesAt(ctx, b)) }).WithContext(ctx).WithTimeout(patience).
-			Should(BeEmpty(), "acknowledged rules that %s does not have", b.Name())
+			Should(BeEmpty(), "acknowledged ACLs that %s does not have", b.Name())
 		Eventually(func() []string { return missing(c.users, usersAt(ctx, b)) }).WithContext(ctx).WithTimeout(patience).
 			Should(BeEmpty(), "acknowledged users that %s does not have", b.Name())
 	}
@@ -107,16 +109,13 @@ func missing(want, got map[string]bool) []string {
 // rulesAt are the topics of the clerk's rules that a broker has.
 func rulesAt(ctx context.Context, b *stage.Stage) map[string]bool {
 	GinkgoHelper()
-	req := kmsg.NewPtrDescribeACLsRequest()
-	principal := clerkPrincipal
-	req.ResourceType, req.ResourcePatternType, req.Principal = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeAny, &principal
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, ok := b.Ask(ctx, req).(*kmsg.DescribeACLsResponse)
-	Expect(ok).To(BeTrue())
-	Expect(refusal(resp.ErrorCode)).To(Succeed())
+	filter := acl.AnyFilter()
+	filter.Type, filter.Principal = acl.Topic, new(clerkPrincipal)
+	found, err := admin.ACLs(b.Of(nil)).Describe(ctx, filter)
+	Expect(err).NotTo(HaveOccurred())
 	names := map[string]bool{}
-	for i := range resp.Resources {
-		names[resp.Resources[i].ResourceName] = true
+	for _, one := range found {
+		names[one.Name] = true
 	}
 	return names
 }

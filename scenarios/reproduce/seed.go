@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -144,10 +144,9 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 		return fmt.Errorf("create topics: %w", err)
 	}
 	var errs []error
-	const exists = 36
 	for _, t := range resp.Topics {
-		if t.ErrorCode != 0 && t.ErrorCode != exists {
-			errs = append(errs, fmt.Errorf("create topic %s: code %d %s", t.Topic, t.ErrorCode, deref(t.ErrorMessage)))
+		if t.ErrorCode != 0 && t.ErrorCode != kerr.TopicAlreadyExists.Code {
+			errs = append(errs, fmt.Errorf("create topic %s: %s (%d) %s", t.Topic, kerr.TypedErrorForCode(t.ErrorCode).Message, t.ErrorCode, deref(t.ErrorMessage)))
 		}
 	}
 	return errors.Join(errs...)
@@ -224,18 +223,14 @@ func (p *policy) seedRules(ctx context.Context, client *kgo.Client) error {
 	var errs []error
 	number := 0
 	for rules := range slices.Chunk(stored, atOnce) {
-		req := kmsg.NewPtrCreateACLsRequest()
-		for _, r := range rules {
-			req.Creations = append(req.Creations, creation(r))
-		}
-		resp, err := req.RequestWith(ctx, client)
+		refused, err := admin.ACLs(client).Create(ctx, rules...)
 		if err != nil {
-			return fmt.Errorf("create rules: %w", err)
+			return fmt.Errorf("create ACLs: %w", err)
 		}
-		for i := range resp.Results {
+		for i, err := range refused {
 			number++
-			if r := &resp.Results[i]; r.ErrorCode != 0 && len(errs) < mostProblems {
-				errs = append(errs, fmt.Errorf("rule %d (%s): code %d %s", number, short(rules[i]), r.ErrorCode, deref(r.ErrorMessage)))
+			if err != nil && len(errs) < mostProblems {
+				errs = append(errs, fmt.Errorf("ACL %d (%s): %w", number, short(rules[i]), err))
 			}
 		}
 	}
@@ -255,15 +250,6 @@ func (p *policy) awaitRules(ctx context.Context, client *kgo.Client) (foreign in
 		return len(described)-foreign >= p.authorizer.Index.Len(), failed
 	})
 	return foreign, err
-}
-
-func creation(b acl.Binding) kmsg.CreateACLsRequestCreation {
-	one := kmsg.NewCreateACLsRequestCreation()
-	one.ResourceType, one.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
-	one.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
-	one.Principal, one.Host = b.Principal, b.Host
-	one.Operation, one.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-	return one
 }
 
 func deref(text *string) string {

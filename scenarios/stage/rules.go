@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -38,8 +39,8 @@ func Rule(text string) acl.Binding {
 	if len(words) == 4 {
 		words = append(words, "from", "*")
 	}
-	Expect(words).To(HaveLen(6), "a rule: %s", text)
-	Expect(words[4]).To(Equal("from"), "a rule: %s", text)
+	Expect(words).To(HaveLen(6), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
+	Expect(words[4]).To(Equal("from"), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
 	b := acl.Binding{Principal: "User:" + words[1], Host: words[5], Pattern: acl.Pattern{Kind: acl.Literal}}
 	kind, name, _ := strings.Cut(words[3], ":")
 	var err error
@@ -68,24 +69,15 @@ type Refusal struct {
 // Create asks for rules in one request and tells what became of each.
 func (s *Stage) Create(ctx context.Context, rules ...acl.Binding) []Refusal {
 	GinkgoHelper()
-	req := kmsg.NewPtrCreateACLsRequest()
-	for _, b := range rules {
-		one := kmsg.NewCreateACLsRequestCreation()
-		one.ResourceType, one.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
-		one.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
-		one.Principal, one.Host = b.Principal, b.Host
-		one.Operation, one.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		req.Creations = append(req.Creations, one)
-	}
-	resp, err := req.RequestWith(ctx, s.self())
+	refused, err := admin.ACLs(s.self()).Create(ctx, rules...)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.Results).To(HaveLen(len(rules)))
 	all := make([]Refusal, len(rules))
-	for i := range resp.Results {
-		all[i] = Refusal{Code: resp.Results[i].ErrorCode, Text: textOf(resp.Results[i].ErrorMessage)}
-		if all[i].Code == 0 {
-			s.settle(ctx, "the rule", func() bool { return s.hasRule(ctx, rules[i]) })
+	for i, b := range rules {
+		if e, ok := errors.AsType[*admin.ACLError](refused[i]); ok {
+			all[i] = Refusal{Code: e.Code, Text: textOf(e.Message)}
+			continue
 		}
+		s.settle(ctx, "the ACL", func() bool { return s.hasRules(ctx, b.Filter()) })
 	}
 	return all
 }
@@ -112,39 +104,22 @@ func (s *Stage) Grant(ctx context.Context, rules ...string) {
 // Revoke removes rules as [Rule] reads them, each of which has to be there.
 func (s *Stage) Revoke(ctx context.Context, rules ...string) {
 	GinkgoHelper()
-	req := kmsg.NewPtrDeleteACLsRequest()
-	for _, text := range rules {
-		b := Rule(text)
-		one := kmsg.NewDeleteACLsRequestFilter()
-		one.ResourceType, one.ResourceName = kmsg.ACLResourceType(b.Type), &b.Name
-		one.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
-		one.Principal, one.Host = &b.Principal, &b.Host
-		one.Operation, one.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		req.Filters = append(req.Filters, one)
+	bindings, filters := make([]acl.Binding, len(rules)), make([]acl.Filter, len(rules))
+	for i, text := range rules {
+		bindings[i] = Rule(text)
+		filters[i] = bindings[i].Filter()
 	}
-	resp, err := req.RequestWith(ctx, s.self())
-	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.Results).To(HaveLen(len(rules)))
-	for i := range resp.Results {
-		Expect(resp.Results[i].ErrorCode).To(BeZero(), "remove: %s", rules[i])
-		Expect(resp.Results[i].MatchingACLs).To(HaveLen(1), "remove: %s", rules[i])
-		s.settle(ctx, "the removal", func() bool { return !s.hasRule(ctx, Rule(rules[i])) })
+	Expect(admin.ACLs(s.self()).Delete(ctx, filters...)).To(ConsistOf(bindings), "the deleted ACLs")
+	for _, f := range filters {
+		s.settle(ctx, "the deletion", func() bool { return !s.hasRules(ctx, f) })
 	}
 }
 
 // RevokeAll removes every rule.
 func (s *Stage) RevokeAll(ctx context.Context) {
 	GinkgoHelper()
-	req := kmsg.NewPtrDeleteACLsRequest()
-	all := kmsg.NewDeleteACLsRequestFilter()
-	all.ResourceType, all.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	all.Operation, all.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	req.Filters = append(req.Filters, all)
-	resp, err := req.RequestWith(ctx, s.self())
-	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.Results).To(HaveLen(1))
-	Expect(resp.Results[0].ErrorCode).To(BeZero())
-	s.settle(ctx, "the removal", func() bool { return !s.hasAnyRule(ctx) })
+	Expect(admin.ACLs(s.self()).Delete(ctx, acl.AnyFilter())).Error().NotTo(HaveOccurred())
+	s.settle(ctx, "the deletion", func() bool { return !s.hasRules(ctx, acl.AnyFilter()) })
 }
 
 // Ask sends one request as the stage's own client, who is a super user under [Authorizer].

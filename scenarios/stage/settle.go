@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 )
 
 // Our broker answers a change when it acts by it. Apache Kafka answers when its controller has stored it, and the broker learns of it
@@ -22,41 +23,22 @@ const settleTime = 30 * time.Second
 func (*Stage) settle(ctx context.Context, what string, done func() bool) {
 	GinkgoHelper()
 	if Target().IsKafka() {
-		Eventually(done).WithContext(ctx).WithTimeout(settleTime).WithPolling(10*time.Millisecond).Should(BeTrue(), "the broker acts by %s", what)
+		Eventually(done).WithContext(ctx).WithTimeout(settleTime).WithPolling(10*time.Millisecond).Should(BeTrue(), "the broker has not applied %s", what)
 	}
 }
 
 // HasRule tells whether the broker knows just this rule, as [Rule] reads it.
 func (s *Stage) HasRule(ctx context.Context, rule string) bool {
 	GinkgoHelper()
-	return s.hasRule(ctx, Rule(rule))
+	return s.hasRules(ctx, Rule(rule).Filter())
 }
 
-// hasRule tells whether the broker knows just this rule.
-func (s *Stage) hasRule(ctx context.Context, b acl.Binding) bool {
+// hasRules reports whether the broker has an ACL that f selects.
+func (s *Stage) hasRules(ctx context.Context, f acl.Filter) bool {
 	GinkgoHelper()
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourceName, req.ResourcePatternType = kmsg.ACLResourceType(b.Type), &b.Name, kmsg.ACLResourcePatternType(b.Kind)
-	req.Principal, req.Host = &b.Principal, &b.Host
-	req.Operation, req.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-	return s.hasRules(ctx, req)
-}
-
-// hasAnyRule tells whether the broker knows a rule at all.
-func (s *Stage) hasAnyRule(ctx context.Context) bool {
-	GinkgoHelper()
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	return s.hasRules(ctx, req)
-}
-
-func (s *Stage) hasRules(ctx context.Context, req *kmsg.DescribeACLsRequest) bool {
-	GinkgoHelper()
-	resp, ok := s.Ask(ctx, req).(*kmsg.DescribeACLsResponse)
-	Expect(ok).To(BeTrue())
-	Expect(resp.ErrorCode).To(BeZero(), textOf(resp.ErrorMessage))
-	return len(resp.Resources) > 0
+	found, err := admin.ACLs(s.self()).Describe(ctx, f)
+	Expect(err).NotTo(HaveOccurred())
+	return len(found) > 0
 }
 
 // hasConfigs tells whether the broker says of itself that these keys are set as they were just altered.

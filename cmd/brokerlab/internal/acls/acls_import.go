@@ -81,9 +81,9 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
 	defer cl.Kgo.Close()
-	present, err := kafkatools.DescribeACLs(ctx, cl, nil)
+	present, err := kafkatools.ACLs(cl).Describe(ctx, acl.AnyFilter())
 	if err != nil {
-		return fmt.Errorf("ask %s for its ACLs: %w", o.Servers, err)
+		return fmt.Errorf("list the ACLs of %s: %w", o.Servers, kafkatools.AsJava(err))
 	}
 	hostWarnings, err := kafkatools.HostWarnings(ctx, cl, o.Servers, rules)
 	if err == nil {
@@ -103,9 +103,9 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	known := len(rules) - len(missing)
 	done := jsonImport{Created: []kafkatools.ACLRow{}, Present: known, Others: len(present) - known, Refused: []jsonRefused{}, Previews: !o.yes}
 	done.Warnings = hostWarnings
-	created, refused := missing, []error{}
+	created, failures := missing, []error{}
 	if o.yes {
-		created, refused = o.create(ctx, cl, missing, &done)
+		created, failures = o.create(ctx, cl, missing, &done)
 	}
 	for _, b := range created {
 		done.Created = append(done.Created, aclRowOf(b))
@@ -115,10 +115,10 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	} else {
 		err = o.print(env, created, &done)
 	}
-	for _, r := range refused {
+	for _, r := range failures {
 		fmt.Fprintf(env.Stderr, "brokerlab: %v\n", r)
 	}
-	if err == nil && len(refused) > 0 {
+	if err == nil && len(failures) > 0 {
 		return &cli.ExitError{Code: 1}
 	}
 	return err
@@ -127,27 +127,25 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 // manyRules is how many rules a request creates: Kafka takes 10,000 and no more.
 const manyRules = 5_000
 
-// create makes rules, many at once; where a request has some refused, one by one, to know which.
-func (*importOptions) create(ctx context.Context, cl *cli.Cluster, rules []acl.Binding, done *jsonImport) (created []acl.Binding, refused []error) {
+// create creates the ACLs in batches. It stops at a request that gets no response.
+func (*importOptions) create(ctx context.Context, cl *cli.Cluster, rules []acl.Binding, done *jsonImport) (created []acl.Binding, failures []error) {
 	for chunk := range slices.Chunk(rules, manyRules) {
-		if kafkatools.CreateACLs(ctx, cl, chunk) == nil {
-			created = append(created, chunk...)
-			continue
+		refused, err := kafkatools.ACLs(cl).Create(ctx, chunk...)
+		if err != nil {
+			left := len(rules) - len(created) - len(done.Refused)
+			return created, append(failures, fmt.Errorf("%s not confirmed; run the import again: %w", cli.Plural(left, "ACL"), err))
 		}
-		for _, b := range chunk { // creating one that is there already changes nothing
-			err := kafkatools.CreateACLs(ctx, cl, []acl.Binding{b})
-			if err == nil {
+		for i, b := range chunk {
+			if refused[i] == nil {
 				created = append(created, b)
 				continue
 			}
-			refused = append(refused, fmt.Errorf("%s: %w", ruleText(b), err))
+			err := kafkatools.AsJava(refused[i])
+			failures = append(failures, fmt.Errorf("%s: %w", ruleText(b), err))
 			done.Refused = append(done.Refused, jsonRefused{aclRowOf(b), err.Error()})
-			if ctx.Err() != nil {
-				return created, refused
-			}
 		}
 	}
-	return created, refused
+	return created, failures
 }
 
 func (o *importOptions) print(env cli.Env, created []acl.Binding, done *jsonImport) error {

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -128,6 +127,18 @@ func illegal(text string) error {
 type aclRules struct {
 	resource acl.Pattern
 	entries  []acl.Binding
+}
+
+// filters select the ACLs to remove.
+func (r aclRules) filters() []acl.Filter {
+	if len(r.entries) == 0 {
+		return []acl.Filter{r.resource.Filter()}
+	}
+	filters := make([]acl.Filter, len(r.entries))
+	for i, b := range r.entries {
+		filters[i] = b.Filter()
+	}
+	return filters
 }
 
 // plan checks the command line and makes rules of it.
@@ -356,9 +367,9 @@ func entryLines(entries []acl.Binding) string {
 
 func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
 	for _, r := range rules {
-		present, err := DescribeACLs(ctx, cl, &r.resource)
+		present, err := ACLs(cl).Describe(ctx, r.resource.Filter())
 		if err != nil {
-			return err
+			return AsJava(err)
 		}
 		var missing []acl.Binding
 		for _, b := range r.entries {
@@ -376,8 +387,9 @@ func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, 
 		if _, err = fmt.Fprintf(env.Stdout, "Adding ACLs for resource `%s`: \n %s\n\n", resourceText(r.resource), entryLines(missing)); err != nil {
 			return err
 		}
-		if err := CreateACLs(ctx, cl, missing); err != nil {
-			return err
+		refused, err := ACLs(cl).Create(ctx, missing...)
+		if err = cmp.Or(err, cmp.Or(refused...)); err != nil {
+			return AsJava(err)
 		}
 	}
 	return o.warnOfHosts(ctx, env, cl, rules)
@@ -403,8 +415,8 @@ func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *cli.Cluste
 				continue
 			}
 		}
-		if err := deleteACLs(ctx, cl, r); err != nil {
-			return err
+		if _, err := ACLs(cl).Delete(ctx, r.filters()...); err != nil {
+			return AsJava(err)
 		}
 	}
 	return nil
@@ -422,18 +434,18 @@ type ACLRow struct {
 }
 
 func (o *aclsOptions) runList(ctx context.Context, env cli.Env, cl *cli.Cluster, resources []acl.Pattern) error {
-	filters := []*acl.Pattern{nil}
+	filters := []acl.Filter{acl.AnyFilter()}
 	if len(resources) > 0 {
 		filters = nil
-		for i := range resources {
-			filters = append(filters, &resources[i])
+		for _, r := range resources {
+			filters = append(filters, r.Filter())
 		}
 	}
 	var all []acl.Binding
 	for _, f := range filters {
-		found, err := DescribeACLs(ctx, cl, f)
+		found, err := ACLs(cl).Describe(ctx, f)
 		if err != nil {
-			return err
+			return AsJava(err)
 		}
 		all = append(all, found...)
 	}
@@ -487,98 +499,11 @@ func printACLs(w io.Writer, all []acl.Binding) error {
 	return nil
 }
 
-// DescribeACLs asks for the rules of a resource, or for all.
-func DescribeACLs(ctx context.Context, cl *cli.Cluster, resource *acl.Pattern) ([]acl.Binding, error) {
-	resp, err := cli.Ask[*kmsg.DescribeACLsResponse](ctx, cl, admin.DescribeACLsRequest(resource))
-	if err != nil {
-		return nil, err
-	}
-	return admin.DescribedACLs(resp), javaError(resp.ErrorCode, resp.ErrorMessage)
-}
+// ACLs returns the ACL client of a cluster. Its requests have the cluster's timeout, and go to the controllers if those were named.
+func ACLs(cl *cli.Cluster) admin.ACLClient { return admin.ACLs(requestor{cl}) }
 
-// CreateACLs creates ACLs in one request and returns the first error.
-func CreateACLs(ctx context.Context, cl *cli.Cluster, rules []acl.Binding) error {
-	req := kmsg.NewPtrCreateACLsRequest()
-	for _, b := range rules {
-		c := kmsg.NewCreateACLsRequestCreation()
-		c.ResourceType, c.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
-		c.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
-		c.Principal, c.Host = b.Principal, b.Host
-		c.Operation, c.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		req.Creations = append(req.Creations, c)
-	}
-	resp, err := cli.Ask[*kmsg.CreateACLsResponse](ctx, cl, req)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Results {
-		if err := javaError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+type requestor struct{ cl *cli.Cluster }
 
-func deleteACLs(ctx context.Context, cl *cli.Cluster, rules aclRules) error {
-	req := kmsg.NewPtrDeleteACLsRequest()
-	add := func(b *acl.Binding) {
-		f := kmsg.NewDeleteACLsRequestFilter()
-		f.ResourceType, f.ResourceName = kmsg.ACLResourceType(rules.resource.Type), &rules.resource.Name
-		f.ResourcePatternType = kmsg.ACLResourcePatternType(rules.resource.Kind)
-		f.Operation, f.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-		if b != nil {
-			f.Principal, f.Host = &b.Principal, &b.Host
-			f.Operation, f.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		}
-		req.Filters = append(req.Filters, f)
-	}
-	if len(rules.entries) == 0 {
-		add(nil)
-	}
-	for i := range rules.entries {
-		add(&rules.entries[i])
-	}
-	resp, err := cli.Ask[*kmsg.DeleteACLsResponse](ctx, cl, req)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Results {
-		if err := javaError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// javaError is how Kafka's tools name an error of the cluster: the class of the exception and its text, which for a broker
-// that gives none, not even an empty one, is the error's own. Nil for code 0.
-func javaError(code int16, message *string) error {
-	err := kerr.TypedErrorForCode(code)
-	if err == nil {
-		return nil
-	}
-	text := err.Description
-	if message != nil {
-		text = *message
-	}
-	return &javaExceptionError{"org.apache.kafka.common.errors." + javaClass(err.Message), text}
-}
-
-// javaClass is the exception of an error's name (Errors.java): nearly always the name in camel case.
-func javaClass(name string) string {
-	switch name {
-	case "INVALID_CONFIG":
-		return "InvalidConfigurationException"
-	case "UNKNOWN_SERVER_ERROR":
-		return "UnknownServerException"
-	case "REQUEST_TIMED_OUT":
-		return "TimeoutException"
-	case "FEATURE_UPDATE_FAILED":
-		return "FeatureUpdateFailedException"
-	}
-	var b strings.Builder
-	for word := range strings.SplitSeq(strings.TrimSuffix(name, "_FAILED"), "_") {
-		b.WriteString(word[:1] + strings.ToLower(word[1:]))
-	}
-	return b.String() + "Exception"
+func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return cli.Ask[kmsg.Response](ctx, r.cl, req)
 }
