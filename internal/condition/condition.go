@@ -68,6 +68,12 @@ func (c *Condition) Check(o Observation) Result {
 	return r
 }
 
+// HoldsAtStart reports whether c is about a counter and holds before anything is counted.
+func (c *Condition) HoldsAtStart() bool {
+	always, _ := c.holds(Exactly(0, ""))
+	return c.Metric.Counter && always
+}
+
 // holds reports whether c is true for every value that o allows, and whether it is for none.
 func (c *Condition) holds(o Observation) (always, never bool) {
 	below, above := o.High < c.Value, o.Low > c.Value

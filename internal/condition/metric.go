@@ -35,6 +35,8 @@ type Metric struct {
 	Name   string
 	Unit   Unit
 	Prefix Prefix
+	// Counter is set for a count of events, which starts at 0.
+	Counter bool
 	// Latency and Percent are set for a percentile: admission.p99 has "admission" and 99. The maximum has 100.
 	Latency string
 	Percent int
@@ -46,7 +48,7 @@ type Metric struct {
 func Metrics() []Metric {
 	var all []Metric
 	for _, name := range []string{"connected", "waiting", "attempts", "refused", "dropped", "failed", "denied", "throttled"} {
-		all = append(all, Metric{Name: name, Prefix: GroupPrefix})
+		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: name != "connected" && name != "waiting"})
 	}
 	for _, latency := range []string{"connect", "handshake", "admission", "request"} {
 		for _, p := range []struct {
@@ -58,7 +60,16 @@ func Metrics() []Metric {
 	}
 	all = append(all, Metric{Name: "broker.rss", Unit: Bytes, Prefix: NodePrefix})
 	for _, name := range []string{"broker.connections", "kernel.established", "kernel.tls", "kernel.served", "kernel.served.max", "kernel.overflows"} {
-		all = append(all, Metric{Name: name, Prefix: NodePrefix})
+		all = append(all, Metric{Name: name, Prefix: NodePrefix, Counter: name == "kernel.overflows"})
+	}
+	return all
+}
+
+// ScenarioMetrics are [Metrics] and those that only scenario files have.
+func ScenarioMetrics() []Metric {
+	all := Metrics()
+	for _, name := range []string{"timeouts", "responses", "errors", "records"} {
+		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}
 	return all
 }
@@ -66,8 +77,8 @@ func Metrics() []Metric {
 // quantity is a number that is not negative, and its unit.
 var quantity = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([a-zA-Z/]*)$`)
 
-// parse reads a value in the base unit.
-func (u Unit) parse(text string) (float64, error) {
+// Parse reads a value in the base unit.
+func (u Unit) Parse(text string) (float64, error) {
 	if u == Duration {
 		d, err := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
 		if err != nil || d < 0 {

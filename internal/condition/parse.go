@@ -50,7 +50,7 @@ func (s *Scope) ParsePair(metric, value string) (Condition, error) {
 	if c.Metric.Names != nil && c.operand != "" && !strings.ContainsAny(c.operand[:1], "-0123456789") {
 		err = c.parseName()
 	} else {
-		c.Value, err = c.Metric.Unit.parse(c.operand)
+		c.Value, err = c.Metric.Unit.Parse(c.operand)
 	}
 	if err != nil {
 		return Condition{}, err

@@ -1,0 +1,230 @@
+package topology
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+)
+
+// Scenario is the clients and steps of a lab file, checked and with all defaults applied.
+type Scenario struct {
+	Dir     string // in which programs run
+	Clients []Clients
+	Steps   []Step
+}
+
+// Position is a place in a lab file. Line is 0 for a File that was not parsed from text.
+type Position struct {
+	File         string
+	Line, Column int
+}
+
+// String returns file:line:column.
+func (p Position) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
+
+// Clients is a group of clients.
+type Clients struct {
+	At     Position
+	Name   string
+	Count  int
+	Subnet string
+	From   netip.Prefix // within Subnet
+	To     []Endpoint
+	// Broker is the node whose Listener the clients use, directly or through an exec node.
+	Broker   string
+	Listener Listener
+	User     User    // the zero value: anonymous
+	Rate     float64 // first attempts per second; 0: all at once
+
+	Behaviour                 string
+	Every                     time.Duration
+	Topic                     string
+	RecordSize                int
+	ClientID                  string
+	Software, SoftwareVersion string
+	Push                      map[string]string
+
+	Reconnect                    Reconnect
+	SetupTimeout, RequestTimeout time.Duration // 0: that of Reconnect
+}
+
+// Endpoint is a port of a node.
+type Endpoint struct {
+	Node    string
+	Address netip.AddrPort
+}
+
+// Reconnect is a preset, or a backoff if Preset is "".
+type Reconnect struct {
+	Preset       string
+	Backoff, Max time.Duration
+	Jitter       float64 // 0 to 1
+}
+
+// Action is what a step does, by its key in the file.
+type Action string
+
+// The actions.
+const (
+	ActionNone       Action = ""
+	ActionConnect    Action = "connect"
+	ActionDisconnect Action = "disconnect"
+	ActionStop       Action = "stop"
+	ActionStart      Action = "start"
+	ActionKill       Action = "kill"
+	ActionRestart    Action = "restart"
+	ActionCut        Action = "cut"
+	ActionHeal       Action = "heal"
+	ActionLink       Action = "link"
+	ActionConfig     Action = "config"
+	ActionACLs       Action = "acls"
+	ActionQuota      Action = "quota"
+	ActionExec       Action = "exec"
+)
+
+// Step is one step of a scenario.
+type Step struct {
+	At     Position
+	Name   string
+	Action Action
+	// Names are the groups, nodes or subnets that the action is about.
+	Names []string
+
+	How                 string                // of disconnect: fin, rst or vanish
+	Links               map[string]LinkChange // by subnet
+	Configs             []ConfigChange
+	AddACLs, RemoveACLs []ACL
+	Quota               Quota
+	Program             Program
+
+	Until        []Check
+	Timeout, For time.Duration
+	Assert       []Check
+}
+
+// ConfigChange sets a dynamic config of a broker, or deletes it if Value is "".
+type ConfigChange struct {
+	At               Position
+	Node, Key, Value string
+}
+
+// Quota is a change of one client quota entity.
+type Quota struct {
+	Entity map[string]string // by user, client-id or ip; a name may be [DefaultEntity]
+	Set    map[string]float64
+	Remove []string
+}
+
+// DefaultEntity is the name of the quota entity that applies where no other does.
+const DefaultEntity = "<default>"
+
+// Program is what the action exec runs.
+type Program struct {
+	Cmd        []string
+	Env        map[string]string
+	Background bool
+}
+
+// Check is a condition and its place in the file.
+type Check struct {
+	condition.Condition
+
+	At Position
+}
+
+// scenario resolves the keys clients and steps. It returns nil if the file has neither.
+func (r *resolver) scenario(clients map[string]FileClients, steps []FileStep, lab *Lab) *Scenario {
+	if len(clients)+len(steps) == 0 {
+		return nil
+	}
+	s := &Scenario{Dir: r.folder}
+	for _, name := range natural(clients) {
+		given := clients[name]
+		s.Clients = append(s.Clients, r.clients(name, &given, lab))
+	}
+	state := newStepResolver(r, lab, natural(clients))
+	for i := range steps {
+		s.Steps = append(s.Steps, state.step(fmt.Sprintf("steps[%d]", i), &steps[i]))
+	}
+	return s
+}
+
+func (r *resolver) position(path string) Position {
+	return Position{r.file, r.places[path].line, r.places[path].column}
+}
+
+// written reports whether the text has the key at path, whatever its value.
+func (r *resolver) written(path string) bool {
+	_, ok := r.places[path]
+	return ok
+}
+
+// among reports a name that is not one of known.
+func (r *resolver) among(path, kind, name string, known []string) bool {
+	switch {
+	case slices.Contains(known, name):
+		return true
+	case len(known) == 0:
+		r.at(path, "unknown %s %.100q: the file has none", kind, name)
+	default:
+		r.at(path, "unknown %s %.100q%s", kind, name, nearest(name, slices.Clone(known)))
+	}
+	return false
+}
+
+// duration reads the duration at path.key, and returns fallback if the file has none.
+func (r *resolver) duration(path, key string, text Text, fallback time.Duration) time.Duration {
+	const longest = 24 * time.Hour
+	if text == "" && !r.written(path+"."+key) {
+		return fallback
+	}
+	d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
+	if err != nil || d < time.Millisecond || d > longest {
+		r.at(path+"."+key, "invalid %s %.100q: want a duration with a unit, from 1ms to 24h (examples: 500ms, 10s)", key, text)
+		return time.Second
+	}
+	return d
+}
+
+// inRange parses a number from low to high.
+func inRange(text string, low, high float64) (float64, bool) {
+	n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	return n, err == nil && n >= low && n <= high
+}
+
+// nodeNames returns the names of the nodes that match.
+func (l *Lab) nodeNames(match func(*Node) bool) []string {
+	var names []string
+	for i := range l.Nodes {
+		if match(&l.Nodes[i]) {
+			names = append(names, l.Nodes[i].Name)
+		}
+	}
+	return names
+}
+
+// ClientBrokers returns the names of the brokers that clients connect to: all but Apache Kafka behind proxy brokers.
+func (l *Lab) ClientBrokers() []string {
+	return l.nodeNames(func(n *Node) bool { return n.Serves() && !l.Behind(n) })
+}
+
+// NodeNamed returns the node with this name, or nil.
+func (l *Lab) NodeNamed(name string) *Node {
+	if i := slices.IndexFunc(l.Nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
+		return &l.Nodes[i]
+	}
+	return nil
+}
+
+func (l *Lab) subnetNames() []string {
+	names := make([]string, len(l.Subnets))
+	for i := range l.Subnets {
+		names[i] = l.Subnets[i].Name
+	}
+	return names
+}

@@ -1,0 +1,262 @@
+package topology
+
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+)
+
+// Limits of a client group.
+const (
+	maxClients     = 1_000_000
+	ephemeralPorts = 28_232 // in a new network namespace: 32768 to 60999
+	maxRecordSize  = 16 << 20
+)
+
+// ReconnectPresets are the names that the key reconnect takes.
+func ReconnectPresets() []string { return []string{"never", "java", "librdkafka", "franz-go"} }
+
+func (r *resolver) clients(name string, f *FileClients, lab *Lab) Clients {
+	path := "clients." + name
+	c := Clients{At: r.position(path), Name: name, Count: f.Count, ClientID: cmp.Or(f.ClientID, name), Push: texts(f.Push)}
+	if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,39}$`).MatchString(name) {
+		r.at(path, "invalid group name %.100q: want at most 40 letters, digits, hyphens and underscores", name)
+	}
+	if f.Count < 1 || f.Count > maxClients {
+		r.at(path+".count", "group %s needs a count from 1 to %d, not %d", name, maxClients, f.Count)
+	}
+	r.short(path+".client-id", "client-id", f.ClientID)
+	if f.Rate != "" || r.written(path+".rate") {
+		var ok bool
+		if c.Rate, ok = inRange(strings.TrimSuffix(string(f.Rate), "/s"), 0.001, maxClients); !ok {
+			r.at(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)", f.Rate, maxClients)
+		}
+	}
+	r.clientSource(path, f.From, &c, lab)
+	r.clientTargets(path, f, &c, lab)
+	r.clientUser(path, f, &c, lab)
+	r.clientBehaviour(path, f, &c, lab)
+	r.clientSoftware(path, f.Software, &c)
+	c.Reconnect = r.reconnect(path+".reconnect", f.Reconnect)
+	c.SetupTimeout = r.duration(path, "setup-timeout", f.SetupTimeout, 0)
+	c.RequestTimeout = r.duration(path, "request-timeout", f.RequestTimeout, 0)
+	if len(c.To) > 0 {
+		addresses := 1 << min(c.From.Addr().BitLen()-c.From.Bits(), 10)
+		if most := addresses * len(c.To) * ephemeralPorts; c.Count > most && c.Count <= maxClients {
+			r.at(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses", c.Count, printPrefix(c.From), most)
+		}
+	}
+	return c
+}
+
+// clientSource resolves the key from.
+func (r *resolver) clientSource(path, from string, c *Clients, lab *Lab) {
+	if from == "" {
+		if len(lab.Subnets) != 1 {
+			r.at(path, "from is missing: want a subnet, or a CIDR range or address inside one")
+			return
+		}
+		from = lab.Subnets[0].Name
+	}
+	p, err := netip.ParsePrefix(from)
+	if a, notAddr := netip.ParseAddr(from); notAddr == nil {
+		p, err = netip.PrefixFrom(a, a.BitLen()), nil
+	}
+	if err == nil && p != p.Masked() {
+		r.at(path+".from", "%s has host bits set: did you mean %s?", from, p.Masked())
+		return
+	}
+	for i := range lab.Subnets {
+		s := &lab.Subnets[i]
+		for _, whole := range s.Prefixes {
+			switch {
+			case s.Name == from:
+				c.Subnet, c.From = s.Name, whole
+				return
+			case err == nil && whole.Bits() <= p.Bits() && whole.Contains(p.Addr()):
+				c.Subnet, c.From = s.Name, p
+				return
+			}
+		}
+	}
+	if err == nil {
+		r.at(path+".from", "%s is not inside a subnet of the lab", from)
+		return
+	}
+	r.among(path+".from", "subnet", from, lab.subnetNames())
+}
+
+// clientTargets resolves the keys to, listener and port.
+func (r *resolver) clientTargets(path string, f *FileClients, c *Clients, lab *Lab) {
+	brokers := lab.ClientBrokers()
+	if len(brokers) == 0 {
+		r.at(path, "clients need a node of kind broker or kafka")
+		return
+	}
+	to := []string(f.To)
+	if len(to) == 0 {
+		to = brokers
+	}
+	known := append(lab.nodeNames(func(n *Node) bool { return n.Kind == Exec }), brokers...)
+	for _, name := range to {
+		if !r.among(path+".to", "broker or exec node", name, known) {
+			continue
+		}
+		node := lab.NodeNamed(name)
+		broker := node
+		if node.Kind == Exec {
+			broker = lab.NodeNamed(brokers[0])
+		}
+		l, ok := r.clientListener(path, cmp.Or(c.Listener.Name, f.Listener), broker)
+		if !ok {
+			return
+		}
+		if c.Broker == "" {
+			c.Broker, c.Listener = broker.Name, l
+		}
+		port := r.clientPort(path, uint16(f.Port), l.Port, node)
+		if a := node.Addr(c.From.Addr().Is6()); c.From.IsValid() && a.IsValid() {
+			c.To = append(c.To, Endpoint{name, netip.AddrPortFrom(a, port)})
+		} else if c.From.IsValid() {
+			r.at(path+".from", "node %s has no address of the family of %s", name, c.From)
+		}
+	}
+}
+
+func (r *resolver) clientListener(path, name string, broker *Node) (Listener, bool) {
+	var known []string
+	for _, l := range broker.Listeners {
+		if name == "" || strings.EqualFold(l.Name, name) {
+			return l, true
+		}
+		known = append(known, l.Name)
+	}
+	r.at(path+".listener", "node %s has no listener %.100q%s", broker.Name, name, nearest(strings.ToUpper(name), known))
+	return Listener{}, false
+}
+
+func (r *resolver) clientPort(path string, given, listener uint16, node *Node) uint16 {
+	switch {
+	case node.Kind != Exec && given != 0:
+		r.at(path+".port", "port is for exec nodes: at %s the listener decides the port", node.Name)
+	case given != 0:
+		return given
+	case node.Kind != Exec || len(node.Ports) == 0 || slices.Contains(node.Ports, listener):
+	case len(node.Ports) == 1:
+		return node.Ports[0]
+	default:
+		r.at(path+".to", "port is missing: node %s listens on %v, and the listener's port is %d", node.Name, node.Ports, listener)
+	}
+	return listener
+}
+
+func (r *resolver) clientUser(path string, f *FileClients, c *Clients, lab *Lab) {
+	sasl := strings.HasPrefix(c.Listener.Protocol, "SASL")
+	var known []string
+	for _, u := range lab.Users {
+		if known = append(known, u.Name); u.Name == f.User {
+			c.User = u
+		}
+	}
+	c.User.Password = cmp.Or(f.Password, c.User.Password)
+	switch {
+	case f.User != "" && !r.among(path+".user", "user", f.User, known), c.Broker == "":
+	case f.User == "" && sasl && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
+		r.at(path, "user is missing: listener %s needs SASL credentials", c.Listener.Name)
+	case f.User != "" && c.Listener.Protocol == "PLAINTEXT":
+		r.at(path+".user", "listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener", c.Listener.Name)
+	case f.Password != "" && !sasl:
+		r.at(path+".password", "listener %s does not use SASL: remove password, or set listener", c.Listener.Name)
+	}
+}
+
+func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
+	c.Behaviour, c.Topic = cmp.Or(f.Behaviour, "idle"), f.Topic
+	if !r.among(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
+		return
+	}
+	records := c.Behaviour == "produce" || c.Behaviour == "consume"
+	requests := records || c.Behaviour == "metadata"
+	for key, unused := range map[string]bool{
+		"every": f.Every != "" && !requests, "topic": f.Topic != "" && !requests,
+		"record-size": f.RecordSize != "" && c.Behaviour != "produce", "push": len(f.Push) > 0 && !requests && c.Behaviour != "idle",
+	} {
+		if unused {
+			r.at(path+"."+key, "%s has no effect with behaviour %s", key, c.Behaviour)
+		}
+	}
+	var topics []string
+	for _, t := range lab.Topics {
+		topics = append(topics, t.Name)
+	}
+	switch {
+	case c.Behaviour == "half-sasl" && c.Broker != "" && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
+		r.at(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s", c.Listener.Name, c.Listener.Protocol)
+	case records && f.Topic == "":
+		r.at(path+".behaviour", "behaviour %s needs a topic", c.Behaviour)
+	case requests && f.Topic != "" && !slices.Contains(topics, f.Topic):
+		r.at(path+".topic", "topic %.300q is not created: add it to the key topics", f.Topic)
+	}
+	c.Every = r.duration(path, "every", f.Every, time.Second)
+	c.RecordSize = r.recordSize(path+".record-size", cmp.Or(string(f.RecordSize), "100"))
+}
+
+func (r *resolver) recordSize(path, text string) int {
+	size := text
+	if _, err := strconv.Atoi(text); err == nil {
+		size += "B"
+	}
+	n, err := condition.Bytes.Parse(size)
+	if err != nil || n < 1 || n > maxRecordSize {
+		r.at(path, "invalid record-size %.100q: want 1 to 16MiB (examples: 512, 4KiB)", text)
+	}
+	return int(n)
+}
+
+func (r *resolver) clientSoftware(path, text string, c *Clients) {
+	if text == "" {
+		return
+	}
+	const word = `([A-Za-z0-9](?:[A-Za-z0-9.-]{0,200}[A-Za-z0-9])?)` // what Kafka accepts
+	m := regexp.MustCompile(`^` + word + `(?:[/: ]` + word + `)?$`).FindStringSubmatch(text)
+	if m == nil {
+		r.at(path+".software", "invalid software %.100q: want NAME/VERSION in letters, digits, dots and hyphens (example: librdkafka/2.6.1)", text)
+		return
+	}
+	c.Software, c.SoftwareVersion = m[1], cmp.Or(m[2], "unknown")
+}
+
+func (r *resolver) reconnect(path string, f FileReconnect) Reconnect {
+	if f == (FileReconnect{}) && !r.written(path) {
+		return Reconnect{Preset: "never"}
+	}
+	if f.Preset != "" {
+		r.among(path, "reconnect preset", f.Preset, ReconnectPresets())
+		return Reconnect{Preset: f.Preset}
+	}
+	c := Reconnect{Backoff: r.duration(path, "backoff", f.Backoff, 0)}
+	c.Max = r.duration(path, "max", f.Max, c.Backoff)
+	switch {
+	case c.Backoff == 0:
+		r.at(path, "reconnect needs one of %s, or a mapping with backoff", strings.Join(ReconnectPresets(), ", "))
+	case c.Max < c.Backoff:
+		r.at(path+".max", "max %s is less than backoff %s", c.Max, c.Backoff)
+	}
+	number, percent := strings.CutSuffix(cmp.Or(string(f.Jitter), "0"), "%")
+	whole := 1.0
+	if percent {
+		whole = 100
+	}
+	jitter, ok := inRange(number, 0, whole)
+	if !ok {
+		r.at(path+".jitter", "invalid jitter %.100q: want 0%% to 100%%, or a fraction (examples: 20%%, 0.2)", f.Jitter)
+	}
+	c.Jitter = jitter / whole
+	return c
+}

@@ -1,0 +1,135 @@
+package topology
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+)
+
+const defaultStepTimeout = 30 * time.Second
+
+// stepResolver follows the state of the lab from step to step, to refuse actions that would do nothing.
+type stepResolver struct {
+	*resolver
+	lab   *Lab
+	scope condition.Scope
+
+	connected map[string]bool    // by group
+	stopped   map[string]bool    // by node
+	cut       map[[2]string]bool // by sorted pair
+	links     map[string]Link    // by subnet, once a step has changed it
+}
+
+func newStepResolver(r *resolver, lab *Lab, groups []string) *stepResolver {
+	return &stepResolver{
+		resolver: r, lab: lab, scope: condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: groups, Nodes: lab.ClientBrokers()},
+		connected: map[string]bool{}, stopped: map[string]bool{}, cut: map[[2]string]bool{}, links: map[string]Link{},
+	}
+}
+
+func (r *stepResolver) step(path string, f *FileStep) Step {
+	s := Step{At: r.position(path)}
+	actions := map[Action]any{
+		ActionConnect: f.Connect, ActionDisconnect: f.Disconnect, ActionStop: f.Stop, ActionStart: f.Start, ActionKill: f.Kill,
+		ActionRestart: f.Restart, ActionCut: f.Cut, ActionHeal: f.Heal, ActionLink: f.Link, ActionConfig: f.Config,
+		ActionACLs: f.ACLs, ActionQuota: f.Quota, ActionExec: f.Exec,
+	}
+	for _, a := range inFileOrder(r.resolver, path, actions) {
+		at := path + "." + string(a)
+		switch {
+		case reflect.ValueOf(actions[a]).IsZero() && !r.written(at):
+		case s.Action != ActionNone:
+			r.at(at, "a step has one action, and this one has %s: move %s to a step of its own", s.Action, a)
+		default:
+			s.Action = a
+			if names, ok := actions[a].(Strings); ok {
+				s.Names = names
+			}
+			r.action(at, f, &s)
+		}
+	}
+	if s.How = cmp.Or(f.How, "fin"); f.How != "" && s.Action != ActionDisconnect {
+		r.at(path+".how", "how has no effect without disconnect")
+	}
+	r.among(path+".how", "way to disconnect", s.How, []string{"fin", "rst", "vanish"})
+	s.Timeout = r.duration(path, "timeout", f.Timeout, defaultStepTimeout)
+	s.For = r.duration(path, "for", f.For, 0)
+	s.Until, s.Assert = r.checks(path+".until", f.Until), r.checks(path+".assert", f.Assert)
+	r.wait(path, f, &s)
+	r.short(path+".name", "name", f.Name)
+	s.Name = cmp.Or(strings.Join(strings.Fields(f.Name), " "), s.defaultName())
+	return s
+}
+
+// inFileOrder returns the keys of the mapping at path in the order of the text.
+func inFileOrder[K ~string, V any](r *resolver, path string, m map[K]V) []K {
+	return slices.SortedFunc(maps.Keys(m), func(a, b K) int {
+		x, y := r.places[path+"."+string(a)], r.places[path+"."+string(b)]
+		return cmp.Or(cmp.Compare(x.line, y.line), cmp.Compare(x.column, y.column), cmp.Compare(a, b))
+	})
+}
+
+func (s *Step) defaultName() string {
+	switch {
+	case s.Action != ActionNone:
+		return strings.TrimSpace(string(s.Action) + " " + strings.Join(s.Names, ", "))
+	case s.For > 0:
+		return "wait " + s.For.String()
+	case len(s.Until) > 0:
+		return "wait"
+	}
+	return "assert"
+}
+
+func (r *stepResolver) checks(path string, given map[string]Text) []Check {
+	if len(given) == 0 && r.written(path) {
+		r.at(path, "has no conditions: want METRIC: VALUE, such as connected: 100")
+	}
+	var all []Check
+	for _, metric := range inFileOrder(r.resolver, path, given) {
+		at := path + "." + metric
+		c, err := r.scope.ParsePair(metric, string(given[metric]))
+		switch {
+		case err != nil && strings.TrimSpace(string(given[metric])) == "":
+			r.at(at, "%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\"", metric)
+		case err != nil:
+			r.at(at, "%v", err)
+		case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
+			r.at(at, "%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
+		case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0:
+			r.at(at, "%s needs a node of kind broker or kafka", metric)
+		default:
+			all = append(all, Check{c, r.position(at)})
+		}
+	}
+	return all
+}
+
+// wait checks that the step waits in one way, and long enough for its conditions to mean something.
+func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
+	program := s.Action == ActionExec && !s.Program.Background
+	waits := len(f.Until) > 0 || s.For > 0
+	switch {
+	case len(f.Until) > 0 && s.For > 0:
+		r.at(path+".for", "a step waits with until or with for: use two steps for both")
+	case f.Timeout != "" && len(f.Until) == 0 && !program:
+		r.at(path+".timeout", "timeout has no effect without until: to wait for a time, use for")
+	case s.Action == ActionNone && !waits && len(f.Assert) == 0:
+		r.at(path, "the step is empty: want an action, until, for or assert")
+	case s.Action == ActionConnect && !waits && len(f.Assert) > 0:
+		r.at(path+".assert", "assert would be checked before the clients have connected: add until or for")
+	case program || slices.Contains([]Action{ActionStop, ActionKill, ActionRestart}, s.Action):
+		// These actions take time, in which counters count.
+	case len(s.Until) > 0 && !slices.ContainsFunc(s.Until, func(c Check) bool { return !c.HoldsAtStart() }):
+		r.at(path+".until", "until holds at once, because counters start at 0 in each step: use for and assert")
+	case !waits:
+		if i := slices.IndexFunc(s.Assert, func(c Check) bool { return c.HoldsAtStart() }); i >= 0 {
+			r.at(path+".assert", "%s holds at once, because counters start at 0 in each step: add until or for", s.Assert[i].String())
+		}
+	}
+}
