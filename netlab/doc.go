@@ -11,7 +11,8 @@
 // The network. Every node and every subnet is a namespace with one point-to-point link to the router, another
 // namespace; nothing is ever created in the machine's own namespace, and none of its settings change. A subnet has its
 // whole prefix as local addresses, so a client binds any of them as its source. Neighbours are written down, not asked
-// for: no ARP, no neighbour discovery, no duplicate address detection. Next hops are 169.254.0.1 and fe80::1.
+// for: no ARP, no neighbour discovery, no duplicate address detection. Next hops are 169.254.0.1 and fe80::1. A subnet with
+// a [topology.Link] has two TUN devices in place of the veth pair, and the owner forwards between them with delay and loss.
 //
 // A lab lives in /run/brokerlab/NAME: journal, state.json, the namespaces (netns/NODE, visible to nsenter --net=PATH but
 // not to ip netns, whose folder belongs to others), nodes/NODE with server.properties, log and data, tls, properties, and

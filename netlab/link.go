@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/brokerlab/brokerlab/netlab/internal/tunlink"
+	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -33,6 +35,18 @@ type LinkCounters struct {
 // Overloaded returns the number of packets, in both directions, that were dropped for lack of CPU time or queue space.
 func (s *LinkStatus) Overloaded() uint64 {
 	return s.Out.NoCPU + s.Out.QueueFull + s.In.NoCPU + s.In.QueueFull
+}
+
+// ProbeLinks returns why subnets cannot have links on this machine, or nil if they can. It creates a TUN device in a temporary
+// network namespace.
+func ProbeLinks() error {
+	return netns.Temporary(func() error {
+		d, err := tunlink.Open(uplink, firstIndex)
+		if err != nil {
+			return err
+		}
+		return d.Close()
+	})
 }
 
 // SetLink changes the subnet's link at once, also for packets in flight, and returns its new status. The subnet must have started

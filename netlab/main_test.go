@@ -86,10 +86,10 @@ func serve(ports []string) error {
 }
 
 // bounded is the test's context with an end: what hangs fails with its own error instead of with all tests.
-func bounded(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
+func bounded(tb testing.TB) context.Context {
+	tb.Helper()
+	ctx, cancel := context.WithTimeout(tb.Context(), 2*time.Minute)
+	tb.Cleanup(cancel)
 	return ctx
 }
 
@@ -99,52 +99,52 @@ var labs atomic.Int64
 func labName() string { return fmt.Sprintf("t%d-%d", os.Getpid(), labs.Add(1)) }
 
 // resolved makes a lab of the text of a file without its name. SERVE "80"] is a node that serves, SELF the test binary.
-func resolved(t *testing.T, text string) *topology.Lab {
-	t.Helper()
+func resolved(tb testing.TB, text string) *topology.Lab {
+	tb.Helper()
 	exe, err := os.Executable()
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	text = strings.NewReplacer("SERVE", "cmd: ["+exe+", serve, ", "SELF", exe).Replace(text)
 	lab, err := topology.Parse("lab.yaml", []byte("name: "+labName()+"\n"+text))
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	return lab
 }
 
 // raise brings a lab up and takes it down with the test, checking that nothing is left.
-func raise(t *testing.T, text string, o Options) *Lab {
-	t.Helper()
-	testenv.NeedRoot(t)
-	lab, err := Up(bounded(t), resolved(t, text), o)
+func raise(tb testing.TB, text string, o Options) *Lab {
+	tb.Helper()
+	testenv.NeedRoot(tb)
+	lab, err := Up(bounded(tb), resolved(tb, text), o)
 	if err != nil {
-		t.Fatalf("Up = %v, want nil", err)
+		tb.Fatalf("Up = %v, want nil", err)
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
+	tb.Cleanup(func() {
+		if tb.Failed() {
 			text, _ := os.ReadFile(lab.Folder() + "/owner.log")
-			t.Logf("owner.log: %s", text)
+			tb.Logf("owner.log: %s", text)
 		}
-		lower(t, lab)
+		lower(tb, lab)
 	})
 	return lab
 }
 
-func lower(t *testing.T, lab *Lab) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
+func lower(tb testing.TB, lab *Lab) {
+	tb.Helper()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), time.Minute)
 	defer cancel()
 	if err := lab.Down(ctx); err != nil {
-		t.Errorf("Down = %v, want nil", err)
+		tb.Errorf("Down = %v, want nil", err)
 	}
-	noLeaks(t, lab.Name())
+	noLeaks(tb, lab.Name())
 }
 
-func noLeaks(t *testing.T, name string) {
-	t.Helper()
+func noLeaks(tb testing.TB, name string) {
+	tb.Helper()
 	if leaks, err := Leaks(name, Options{}); err != nil || len(leaks) != 0 {
-		t.Errorf("Leaks = %v, %v, want none", leaks, err)
+		tb.Errorf("Leaks = %v, %v, want none", leaks, err)
 	}
 }
 

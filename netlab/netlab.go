@@ -447,6 +447,11 @@ func (l *Lab) Inspect(ctx context.Context) (*Status, error) {
 		return st, err
 	}
 	l.home.locateNamespaces(st)
+	if st.State == LabUp {
+		if st.Links, err = l.Links(ctx); err != nil {
+			return st, err
+		}
+	}
 	st.Cuts, err = l.cuts()
 	return st, err
 }

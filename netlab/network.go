@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/netlab/internal/tunlink"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -40,7 +41,11 @@ type member struct {
 	name     string
 	prefixes []netip.Prefix // what the router sends there
 	subnet   bool           // prefixes are local as a whole
-	cookie   uint64         // set by build
+	link     *topology.Link // nil: a veth pair
+
+	// Set while the lab is built.
+	cookie  uint64
+	running *tunlink.Link
 }
 
 func members(lab *topology.Lab) []member {
@@ -53,7 +58,7 @@ func members(lab *topology.Lab) []member {
 		all = append(all, m)
 	}
 	for i := range lab.Subnets {
-		all = append(all, member{name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, subnet: true})
+		all = append(all, member{name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, subnet: true, link: lab.Subnets[i].Link})
 	}
 	return all
 }
@@ -217,17 +222,24 @@ func (b *builder) member(i int, m *member) error {
 		return fmt.Errorf("lo up: %w", err)
 	}
 	index := firstIndex + 1 + i
-	if err := link(b.router.FD(), routerLink(i), index); err != nil {
+	if err := b.connect(i, index, m); err != nil {
 		return fmt.Errorf("link to the router: %w", err)
-	}
-	far := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}}
-	if err := b.routes.LinkSetUp(far); err != nil {
-		return fmt.Errorf("link of the router up: %w", err)
 	}
 	if err := memberRoutes(here, m); err != nil {
 		return err
 	}
 	return b.routerRoutes(index, m)
+}
+
+// connect joins the namespace of the calling thread to the router, whose end gets this interface index.
+func (b *builder) connect(i, index int, m *member) error {
+	if m.link != nil {
+		return b.tunPair(i, index, m)
+	}
+	if err := vethPair(b.router.FD(), routerLink(i), index); err != nil {
+		return err
+	}
+	return b.routes.LinkSetUp(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}})
 }
 
 // memberRoutes gives the member its addresses and the way out.
@@ -256,7 +268,7 @@ func memberRoutes(here *netlink.Handle, m *member) error {
 		return err
 	}
 	for v6 := range families {
-		if err := hop(here, firstIndex, everything(v6), nextHop(v6, true), routerMAC()); err != nil {
+		if err := m.hop(here, firstIndex, everything(v6), nextHop(v6, true), routerMAC()); err != nil {
 			return fmt.Errorf("default route: %w", err)
 		}
 	}
@@ -274,7 +286,7 @@ func defaultSource(p netip.Prefix) netip.Addr {
 // routerRoutes tells the router the way to the member.
 func (b *builder) routerRoutes(index int, m *member) error {
 	for _, p := range m.prefixes {
-		if err := hop(b.routes, index, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
+		if err := m.hop(b.routes, index, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
 			return fmt.Errorf("route to %s: %w", p, err)
 		}
 	}
@@ -301,7 +313,10 @@ func everything(v6 bool) netip.Prefix {
 }
 
 // hop routes a prefix over a link to a neighbour whose hardware address is written down, so that nobody is ever asked.
-func hop(in *netlink.Handle, index int, to netip.Prefix, via netip.Addr, mac net.HardwareAddr) error {
+func (m *member) hop(in *netlink.Handle, index int, to netip.Prefix, via netip.Addr, mac net.HardwareAddr) error {
+	if m.link != nil { // a TUN device has no neighbours
+		return in.RouteAdd(&netlink.Route{LinkIndex: index, Dst: ipNet(to)})
+	}
 	neighbour := &netlink.Neigh{LinkIndex: index, IP: via.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT}
 	if err := in.NeighSet(neighbour); err != nil {
 		return fmt.Errorf("neighbour %s: %w", via, err)
@@ -327,9 +342,9 @@ func ipNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// link makes the pair of links between the calling thread's namespace, where it is up, and the router's, in one request:
+// vethPair makes the pair of links between the calling thread's namespace, where it is up, and the router's, in one request:
 // the library's own call can give neither an index nor a state.
-func link(router int, name string, index int) error {
+func vethPair(router int, name string, index int) error {
 	req := nl.NewNetlinkRequest(unix.RTM_NEWLINK, unix.NLM_F_CREATE|unix.NLM_F_EXCL|unix.NLM_F_ACK)
 	near := nl.NewIfInfomsg(unix.AF_UNSPEC)
 	near.Index, near.Flags, near.Change = firstIndex, unix.IFF_UP, unix.IFF_UP

@@ -29,12 +29,13 @@ type Owner struct {
 	// Log is the owner's own log.
 	Log *slog.Logger
 
-	home    home
-	state   *state
-	router  *netns.Handle
-	nodes   []*process
-	members []member
-	kernel  string
+	home            home
+	state           *state
+	router          *netns.Handle
+	nodes           []*process
+	members         []member
+	kernel          string
+	restorePriority func() error // nil unless the owner has raised its own
 
 	mu       sync.Mutex // guards what follows
 	progress string
@@ -77,6 +78,11 @@ func (o *Owner) Run(ctx context.Context, folder string) error {
 		return err
 	}
 	o.members = members(o.state.Lab)
+	if hasLinks(o.state.Lab) {
+		if o.restorePriority, err = raisePriority(); err != nil {
+			o.Log.Warn("cannot raise the scheduling priority: links will be slower on a busy machine", slog.Any("error", err))
+		}
+	}
 	var config net.ListenConfig
 	control, err := config.Listen(ctx, "unix", o.home.path("owner.sock"))
 	if err != nil {
@@ -110,6 +116,9 @@ func (o *Owner) close(ctx context.Context, stop func() error) {
 		if err := errors.Join(p.group.kill(ctx), p.ns.Close()); err != nil {
 			o.Log.Warn("end node", slog.String("node", p.node.Name), slog.Any("error", err))
 		}
+	}
+	if err := o.closeLinks(); err != nil {
+		o.Log.Warn("close links", slog.Any("error", err))
 	}
 	if stop != nil {
 		if err := stop(); err != nil {
@@ -262,6 +271,7 @@ func (o *Owner) node(n *topology.Node, ns *netns.Handle, kernel string) (*proces
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
 	p := &process{home: o.home, node: n, ns: ns, view: o.home.view(o.state.Lab, n.Name), group: o.state.Cgroup.node(n.Name), state: StateNew}
+	p.restorePriority = o.restorePriority
 	if p.program, err = k.command(o.home, o.state, n); err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
@@ -369,7 +379,13 @@ func (o *Owner) answer(ctx context.Context, c net.Conn) {
 	}()
 	out := json.NewEncoder(c)
 	err := o.do(ctx, r, func(progress string) { _ = out.Encode(reply{Progress: progress}) })
-	last := reply{Status: o.status(), Done: true}
+	last := reply{Done: true}
+	if r.Op != opLink {
+		last.Status = o.status()
+	} else if err == nil {
+		last.Status = &Status{}
+		last.Status.Links, err = o.changeLinks(r)
+	}
 	if err != nil {
 		last.Error = err.Error()
 	}
@@ -383,8 +399,11 @@ func (o *Owner) do(ctx context.Context, r request, progress func(string)) error 
 	if err := o.waitBuilt(ctx, progress); err != nil {
 		return err
 	}
-	if r.Op == opUp {
+	switch r.Op {
+	case opUp:
 		return o.startNodes(ctx)
+	case opLink: // carried out with the reply
+		return nil
 	}
 	i := slices.IndexFunc(o.nodes, func(p *process) bool { return p.node.Name == r.Node })
 	if i < 0 {

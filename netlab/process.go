@@ -28,6 +28,8 @@ type process struct {
 	ns    *netns.Handle
 	view  netns.View
 	group cgroup
+	// restorePriority, unless nil, keeps the program from inheriting the owner's raised priority.
+	restorePriority func() error
 
 	op      sync.Mutex // held during an operation; taken before mu
 	program program    // changed in an operation
@@ -94,7 +96,15 @@ func (p *process) launch(ctx context.Context) error {
 		cmd.Dir, cmd.Env = folder, append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, UseCgroupFD: true, CgroupFD: int(group.Fd())}
-		return p.ns.Start(p.view, cmd.Start)
+		return p.ns.Start(p.view, func() error {
+			if p.restorePriority != nil {
+				cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
+				if err := p.restorePriority(); err != nil {
+					return err
+				}
+			}
+			return cmd.Start()
+		})
 	}
 	if p.program.before != nil {
 		err = p.runBefore(ctx, born)

@@ -46,6 +46,16 @@ func Create(paths []string, setup func(i int) error) error {
 	})
 }
 
+// Temporary calls f in a new namespace that has no path and ends with the call. Needs CAP_SYS_ADMIN.
+func Temporary(f func() error) error {
+	return onThread(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return fmt.Errorf("create a network namespace: %w", err)
+		}
+		return f()
+	})
+}
+
 func create(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDONLY, 0o600)
 	if err != nil {

@@ -30,18 +30,18 @@ type FileLink struct {
 
 // Link is the settings of the path between a subnet and the router. The zero value delays and drops nothing.
 type Link struct {
-	RTT         time.Duration `json:"rttNs"`         // half in each direction
-	Jitter      time.Duration `json:"jitterNs"`      // the round-trip time is within RTT ± Jitter
-	LossPercent float64       `json:"lossPercent"`   // 0 to 100, in each direction
-	IdleTimeout time.Duration `json:"idleTimeoutNs"` // of TCP connections; 0: never
+	RTT         time.Duration `json:"rttNanos"`         // half in each direction
+	Jitter      time.Duration `json:"jitterNanos"`      // the round-trip time is within RTT ± Jitter
+	LossPercent float64       `json:"lossPercent"`      // 0 to 100, in each direction
+	IdleTimeout time.Duration `json:"idleTimeoutNanos"` // of TCP connections; 0: never
 }
 
 // LinkChange is some of a link's settings. Nil fields stay as they are.
 type LinkChange struct {
-	RTT         *time.Duration `json:"rttNs,omitempty"`
-	Jitter      *time.Duration `json:"jitterNs,omitempty"`
+	RTT         *time.Duration `json:"rttNanos,omitempty"`
+	Jitter      *time.Duration `json:"jitterNanos,omitempty"`
 	LossPercent *float64       `json:"lossPercent,omitempty"`
-	IdleTimeout *time.Duration `json:"idleTimeoutNs,omitempty"`
+	IdleTimeout *time.Duration `json:"idleTimeoutNanos,omitempty"`
 }
 
 // String returns the settings that are not zero, such as "rtt 80ms, loss 0.5%".
