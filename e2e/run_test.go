@@ -11,12 +11,12 @@ import (
 )
 
 // A pipeline must be able to tell what was kept from what could not be tried.
-func TestARunEndsWithThreeWhereTheKernelLacksWhatPromisesNeed(t *testing.T) {
+func TestARunExitsWithThreeWhereTheKernelLacksAFeature(t *testing.T) {
 	needRoot(t)
 	folder := t.TempDir()
 	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
 	got := brokerlab(t, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report-dir", folder)
-	if got.code != 3 || !strings.Contains(got.stderr, "this kernel lacks what they need") {
+	if got.code != 3 || !strings.Contains(got.stderr, "this kernel lacks a required feature") {
 		t.Fatalf("run without kernel accounting = exit %d %q, want 3\n%s", got.code, got.stderr, got.stdout)
 	}
 	text, err := os.ReadFile(filepath.Join(folder, "report.json"))
@@ -36,16 +36,16 @@ func TestARunEndsWithThreeWhereTheKernelLacksWhatPromisesNeed(t *testing.T) {
 		}
 		skipped++
 		if s.Lacks != "kernel" || !strings.Contains(s.Message, "forced off") {
-			t.Errorf("a skipped promise lacks %q: %q, want the kernel and why", s.Lacks, s.Message)
+			t.Errorf("a skipped spec lacks %q: %q, want the kernel and why", s.Lacks, s.Message)
 		}
 	}
 	if skipped == 0 {
-		t.Error("no promise was skipped")
+		t.Error("no spec was skipped")
 	}
 }
 
 // A promise is worth something if Kafka, where it has the feature, keeps it too: a few of each suite.
-func TestApacheKafkaKeepsThePromisesThatItCan(t *testing.T) {
+func TestApacheKafkaPassesTheSpecsOfItsFeatures(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
 	needRoot(t)
 	needKafka(t, "4.4.0")
@@ -74,7 +74,7 @@ func TestApacheKafkaKeepsThePromisesThatItCan(t *testing.T) {
 		switch {
 		case s.State == "passed":
 			kept[s.Suite]++
-		case s.Suite != "configpush" || s.Lacks != "target" || !strings.HasPrefix(s.Message, "Apache Kafka 4.4.0 has no request by which clients push"):
+		case s.Suite != "configpush" || s.Lacks != "target" || !strings.HasPrefix(s.Message, "Apache Kafka 4.4.0 has no configuration push"):
 			t.Errorf("%s of suite %s was %s: %s (%s)", s.Name, s.Suite, s.State, s.Message, s.Lacks)
 		default:
 			skipped++
@@ -90,7 +90,7 @@ func TestApacheKafkaKeepsThePromisesThatItCan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(junit), "clients push their configurations (KIP-1324)") {
-		t.Error("junit.xml does not say why a promise was skipped")
+	if !strings.Contains(string(junit), "configuration push (KIP-1324)") {
+		t.Error("junit.xml does not say why a spec was skipped")
 	}
 }

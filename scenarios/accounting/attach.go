@@ -16,7 +16,7 @@ import (
 )
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("begins under load without losing a connection: those that were there and those that come meanwhile", func(ctx SpecContext) {
+	It("begins under load without losing a connection: those that were there and those that come meanwhile", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		stage.Need(ctx, kernel.Seeding)
 		program := stage.Listen(ctx, "[::]:0")

@@ -15,7 +15,7 @@ import (
 )
 
 var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
-	It("is the server's side when client and server are one machine, with ports and the client's address", func(ctx SpecContext) {
+	It("is the server's side when client and server are one machine, with ports and the client's address", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		program := stage.Listen(ctx, "127.0.0.1:0")
 		counter := stage.Attach(ctx, program)

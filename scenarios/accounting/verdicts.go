@@ -19,7 +19,7 @@ func kafkaRequest() []byte {
 }
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("tells TLS from plaintext by the first bytes, whatever the port claims and however they are cut", func(ctx SpecContext) {
+	It("tells TLS from plaintext by the first bytes, whatever the port claims and however they are cut", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		v4, both := stage.Listen(ctx, "127.0.0.1:0"), stage.Listen(ctx, "[::]:0")
 		counter := stage.Attach(ctx, v4, both)

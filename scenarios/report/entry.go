@@ -138,7 +138,10 @@ const (
 	LackClient     Lack = "client"     // a library of clients, on this machine
 )
 
-// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Evidence] or [Lack].
+// Unchecked names a part of a spec that could not be checked, and why. The rest of the spec may still pass.
+type Unchecked string
+
+// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Evidence], [Lack] or [Unchecked].
 type Entry interface{ entryName() string }
 
 func (f Figure) entryName() string   { return f.Name }
@@ -146,6 +149,7 @@ func (l Latency) entryName() string  { return l.Name }
 func (t Timeline) entryName() string { return t.Name }
 func (t Table) entryName() string    { return t.Name }
 func (Evidence) entryName() string   { return "evidence" }
+func (Unchecked) entryName() string  { return "unchecked" }
 func (Lack) entryName() string       { return "lack" }
 
 // Attach adds e to the report of the spec that runs.

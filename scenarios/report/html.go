@@ -28,14 +28,13 @@ func fill(name string, data any, own template.FuncMap) ([]byte, error) {
 		"value":    func(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) },
 		"seconds":  seconds,
 		"time":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
-		"word":     State.word,
 	}).Funcs(own).ParseFS(pages, name, "parts.gohtml")
 	if err != nil {
 		return nil, fmt.Errorf("parse the page: %w", err)
 	}
 	var b bytes.Buffer
 	if err := t.Execute(&b, data); err != nil {
-		return nil, fmt.Errorf("fill in the page: %w", err)
+		return nil, fmt.Errorf("render the page: %w", err)
 	}
 	return b.Bytes(), nil
 }

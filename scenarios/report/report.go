@@ -13,7 +13,6 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/onsi/ginkgo/v2/reporters"
 	"github.com/onsi/ginkgo/v2/types"
 	"golang.org/x/sys/unix"
 )
@@ -29,6 +28,7 @@ type Report struct {
 	Started   time.Time `json:"started"`
 	Seconds   float64   `json:"seconds"`
 	Seed      int64     `json:"seed"`
+	Scale     float64   `json:"scale,omitempty"` // factor on the number of clients; see [Report.SetScale]
 	Filter    string    `json:"labelFilter,omitempty"`
 	Target    string    `json:"target,omitempty"`   // the product that the specs ran against, as people call it
 	Problems  []string  `json:"problems,omitempty"` // of the run as a whole
@@ -66,18 +66,6 @@ const (
 	Skipped State = "skipped"
 )
 
-// word is what people read of a state: promises are kept or broken.
-func (s State) word() string {
-	switch s {
-	case Passed:
-		return "kept"
-	case Failed:
-		return "broken"
-	case Skipped:
-	}
-	return string(s)
-}
-
 // Spec is one promise.
 type Spec struct {
 	Suite     string     `json:"suite"` // see [SuiteOf]
@@ -89,10 +77,12 @@ type Spec struct {
 	Message   string     `json:"message,omitempty"` // why it failed or was skipped
 	Location  string     `json:"location,omitempty"`
 	Output    string     `json:"output,omitempty"`
-	Attempts  int        `json:"attempts,omitempty"` // how often it was tried, where a run repeats its specs
-	Lacks     Lack       `json:"lacks,omitempty"`    // what kind of thing was not there, of a skipped spec
-	Folder    string     `json:"folder,omitempty"`   // what was saved of a failed spec, relative to the report
-	Lab       string     `json:"lab,omitempty"`      // the lab of a failed spec that was left standing
+	Attempts  int        `json:"attempts,omitempty"`  // how often it was tried, where a run repeats its specs
+	Lacks     Lack       `json:"lacks,omitempty"`     // what kind of thing was not there, of a skipped spec
+	Folder    string     `json:"folder,omitempty"`    // what was saved of a failed spec, relative to the report
+	Lab       string     `json:"lab,omitempty"`       // the lab of a failed spec that was left standing
+	Unchecked []string   `json:"unchecked,omitempty"` // see [Unchecked]
+	Rerun     string     `json:"rerun,omitempty"`     // the shell command that runs a failed spec again
 	Figures   []Figure   `json:"figures,omitempty"`
 	Latencies []Latency  `json:"latencies,omitempty"`
 	Timelines []Timeline `json:"timelines,omitempty"`
@@ -124,8 +114,8 @@ func New(title string, run types.Report) *Report {
 			}
 			continue
 		}
-		if s.State == types.SpecStateSkipped && s.Failure.Message == "" {
-			continue // left out by the filter: not chosen
+		if leftOut(s) {
+			continue
 		}
 		spec := newSpec(s)
 		r.Specs = append(r.Specs, spec)
@@ -141,6 +131,22 @@ func New(title string, run types.Report) *Report {
 	}
 	return r
 }
+
+// leftOut tells whether a filter excluded the spec.
+func leftOut(s *types.SpecReport) bool {
+	return s.State == types.SpecStateSkipped && s.Failure.Message == ""
+}
+
+// SetScale records the factor on the number of clients. Unless it is 1, a note says that the counts in spec names do not apply.
+func (r *Report) SetScale(factor float64) {
+	r.Scale = factor
+	if r.Scaled() {
+		r.Notes = append(r.Notes, fmt.Sprintf("Scale %g: client counts in spec names are for scale 1. Specs that scale used %[1]g times as many.", factor))
+	}
+}
+
+// Scaled tells whether the specs used another number of clients than their names say.
+func (r *Report) Scaled() bool { return r.Scale != 0 && r.Scale != 1 }
 
 // StateOf is how the spec of s ended.
 func StateOf(s *types.SpecReport) State {
@@ -164,7 +170,7 @@ func newSpec(s *types.SpecReport) Spec {
 	}
 	for i := range s.AdditionalFailures {
 		if text := Clean(s.AdditionalFailures[i].Failure.Message); !strings.Contains(spec.Message, text) {
-			spec.Message = strings.TrimSpace(spec.Message + "\n\nafter that: " + text)
+			spec.Message = strings.TrimSpace(spec.Message + "\n\nalso failed: " + text)
 		}
 	}
 	if s.MaxMustPassRepeatedly > 1 {
@@ -214,6 +220,10 @@ func (s *Spec) add(entry any) {
 		s.Tables = append(s.Tables, v)
 	case Evidence:
 		s.Folder, s.Lab = Clean(v.Folder), Clean(v.Lab)
+	case Unchecked:
+		if what := Clean(string(v)); !slices.Contains(s.Unchecked, what) {
+			s.Unchecked = append(s.Unchecked, what)
+		}
 	case Lack:
 		s.Lacks = v
 	}
@@ -261,17 +271,21 @@ const (
 )
 
 // Reset makes folder if it is missing, and removes an earlier report from it. A run that ends without a report then leaves
-// none that could be taken for its own.
+// none that could be taken for its own. It fails if folder is not writable.
 func Reset(folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
-		return fmt.Errorf("make the report's folder: %w", err)
+		return fmt.Errorf("create the report directory: %w", err)
 	}
 	for _, name := range []string{JSONFile, JUnitFile, HTMLFile} {
 		if err := os.Remove(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove the earlier report: %w", err)
 		}
 	}
-	return nil
+	probe, err := os.CreateTemp(folder, ".probe-*")
+	if err != nil {
+		return fmt.Errorf("write to the report directory: %w", err)
+	}
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
 // Write makes the three files in folder, which is made if it is missing.
@@ -292,17 +306,6 @@ func (r *Report) Write(folder string) error {
 		writeFile(folder, HTMLFile, page),
 		r.writeJUnit(folder),
 	)
-}
-
-func (r *Report) writeJUnit(folder string) error {
-	err := reporters.GenerateJUnitReportWithConfig(r.ginkgo, filepath.Join(folder, JUnitFile), reporters.JunitReportConfig{
-		OmitTimelinesForSpecState: types.SpecStatePassed | types.SpecStateSkipped,
-		OmitSuiteSetupNodes:       true,
-	})
-	if err != nil {
-		return fmt.Errorf("write %s: %w", JUnitFile, err)
-	}
-	return nil
 }
 
 func writeFile(folder, name string, content []byte) error {

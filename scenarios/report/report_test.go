@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/onsi/ginkgo/v2/reporters"
 	"github.com/onsi/ginkgo/v2/types"
 	. "github.com/onsi/gomega"
 	"golang.org/x/net/html"
@@ -47,6 +48,7 @@ func run() types.Report {
 		StartTime: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), RunTime: 3 * time.Second,
 		SpecReports: types.SpecReports{
 			it(types.SpecStatePassed, "agrees",
+				entry(report.Unchecked("kernel counts")), entry(report.Unchecked("kernel counts")),
 				entry(report.Figure{Name: "clients", Value: 3000}),
 				entry(report.NewLatency(hostile, h)),
 				entry(report.Timeline{Name: hostile, Series: []report.Series{{Name: hostile, Source: "broker", Points: line}, {Name: "kernel", Source: "exact", Points: line[:200]}}}),
@@ -70,6 +72,7 @@ func TestAReportCountsAndKeepsWhatSpecsAttached(t *testing.T) {
 	g.Expect(r.Specs).To(HaveEach(HaveField("Suite", "listing")))
 	g.Expect(r.Specs[0].Latencies[0]).To(And(HaveField("Count", int64(5000)), HaveField("Min", int64(50))))
 	g.Expect(r.Specs[0].Timelines[0].Series[0].Points).To(HaveLen(300))
+	g.Expect(r.Specs[0].Unchecked).To(Equal([]string{"kernel counts"}))
 	g.Expect(r.Specs[1]).To(And(HaveField("State", report.Failed), HaveField("Location", "x.go:7")))
 	g.Expect(r.Specs[2].Message).To(Equal("no BPF here"))
 
@@ -82,6 +85,26 @@ func TestAReportCountsAndKeepsWhatSpecsAttached(t *testing.T) {
 		}
 		g.Expect(err).NotTo(HaveOccurred())
 	}
+}
+
+func TestEveryReportHasTheScaleAndJUnitOnlyTheSelectedSpecs(t *testing.T) {
+	g := NewWithT(t)
+	folder, r := t.TempDir(), report.New("brokerlab", run())
+	r.SetScale(0.25)
+	r.Specs[1].Rerun = "brokerlab run --focus never"
+	g.Expect(r.Write(folder)).To(Succeed())
+	var text []byte
+	for _, file := range [][2]string{{report.JSONFile, `"scale": 0.25`}, {report.HTMLFile, "Scale 0.25: "}, {report.JUnitFile, `name="Scale" value="0.25"`}} {
+		var err error
+		text, err = os.ReadFile(filepath.Join(folder, file[0]))
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(string(text)).To(And(ContainSubstring(file[1]), ContainSubstring(r.Specs[1].Rerun)), file[0])
+	}
+	var junit reporters.JUnitTestSuites
+	g.Expect(xml.Unmarshal(text, &junit)).To(Succeed())
+	g.Expect(junit.TestSuites).To(ConsistOf(And(HaveField("Tests", 3), HaveField("Failures", 1), HaveField("Skipped", 1))))
+	g.Expect(junit.TestSuites[0].TestCases).To(And(HaveLen(3), HaveEach(HaveField("Classname", "listing"))))
+	g.Expect(os.ReadDir(folder)).To(HaveLen(3))
 }
 
 func TestBucketsAddUpToTheHistogram(t *testing.T) {
@@ -106,6 +129,7 @@ func TestThePageIsOneSafeFile(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(string(page)).NotTo(ContainSubstring("<script"))
 	g.Expect(string(page)).NotTo(ContainSubstring("\x1b"))
+	g.Expect(string(page)).To(ContainSubstring("not checked: kernel counts"))
 	root, err := html.Parse(strings.NewReader(string(page)))
 	g.Expect(err).NotTo(HaveOccurred())
 	svgs := 0

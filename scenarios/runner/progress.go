@@ -6,11 +6,11 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -76,9 +76,7 @@ func (p *progress) still(name string, spent time.Duration) {
 	const width = 80 // leaves room for the numbers on a narrow terminal
 	switch {
 	case p.live:
-		if runes := []rune(name); len(runes) > width {
-			name = string(runes[:width-1]) + "…"
-		}
+		name = textfmt.Truncate(name, width)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		_, _ = fmt.Fprintf(p.out, "\r\x1b[K… [%d/%d] %s %s", p.number+1, p.total, name, spent.Round(time.Second))
@@ -140,35 +138,14 @@ const (
 	margin    = "      "
 )
 
-// fold breaks a line that is too wide between words; what follows is set in. A word that is too wide by itself stays whole, so
-// that it can be copied.
+// fold wraps a line that is too wide. A word that is too wide by itself stays whole, so that it can be copied.
 func fold(line string) string {
-	var done strings.Builder
-	for utf8.RuneCountInString(line) > lineWidth {
-		at := breakAt(line)
-		if at < 0 {
-			break
-		}
-		done.WriteString(line[:at] + "\n")
-		line = margin + line[at+1:]
+	if textfmt.Width(line) <= lineWidth {
+		return line
 	}
-	return done.String() + line
-}
-
-// breakAt is the last space at which a line fits, else the first there is; -1 without one.
-func breakAt(line string) int {
-	at, column := -1, 0
-	for i, r := range line {
-		if r == ' ' && column >= len(margin) {
-			if column > lineWidth && at >= 0 {
-				return at
-			}
-			at = i
-			if column > lineWidth {
-				return at
-			}
-		}
-		column++
+	text, indented := strings.CutPrefix(line, margin)
+	if indented {
+		return textfmt.Wrap(text, margin, margin, lineWidth)
 	}
-	return at
+	return textfmt.Wrap(text, "", margin, lineWidth)
 }

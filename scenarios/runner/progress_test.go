@@ -33,7 +33,7 @@ func TestLinesOfPromisesFitTheScreen(t *testing.T) {
 	for _, tt := range []struct{ line, want string }{
 		{"short", "short"},
 		{strings.Repeat("é", lineWidth), strings.Repeat("é", lineWidth)},
-		{strings.Join([]string{word, word, word, word, "e"}, " "), strings.Join([]string{word, word, word, word}, " ") + "\n      e"},
+		{strings.Join([]string{word, word, word, word, "e"}, " "), strings.Join([]string{word, word, word}, " ") + "\n      " + word + " e"},
 		{long + " end", long + "\n      end"},
 		{"✗ [1/2] " + long, "✗ [1/2]\n      " + long},
 		{margin + long, margin + long},

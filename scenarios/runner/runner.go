@@ -1,7 +1,7 @@
 // Package runner runs scenario suites from an ordinary program, as `go test` does from a test binary.
 //
 // The suites are whatever specs the program has imported; a suite's name is the first label of its specs' outermost
-// container. [Run] chooses among them, prints a line as each promise is kept or broken, and returns the report. Ginkgo allows
+// container. [Run] chooses among them, prints a line as each one ends, and returns the report. Ginkgo allows
 // one run a process. Only here do suite-level nodes exist: two suites with nodes of their own could not be in one binary.
 package runner
 
@@ -29,6 +29,9 @@ import (
 type Options struct {
 	// Suites are the suites to run; none: all.
 	Suites []string
+	// Focus keeps only specs whose name contains this plain text. Case and the kind and amount of white space are ignored, and the name
+	// may be preceded by "SUITE: ", as progress lines have it.
+	Focus string
 	// LabelFilter is ginkgo's, such as "!slow && (ipv6 || tls)".
 	LabelFilter string
 	// Seed decides the order of specs and all that they draw; 0: the time.
@@ -67,7 +70,7 @@ func ParseShard(text string) (Shard, error) {
 	k, err := strconv.Atoi(part)
 	n, err2 := strconv.Atoi(of)
 	if !ok || err != nil || err2 != nil || k < 1 || k > n {
-		return Shard{}, &SelectionError{fmt.Sprintf("shard %q: want PART/OF, such as 1/4", text)}
+		return Shard{}, &SelectionError{fmt.Sprintf("invalid shard %q: want PART/OF, such as 1/4", text)}
 	}
 	return Shard{k, n}, nil
 }
@@ -102,7 +105,7 @@ func Run(o Options) (*report.Report, error) {
 	reporter.NoColor, reporter.Succinct = true, true
 	total := count(ginkgo.PreviewSpecs(runName, suite, reporter))
 	if total == 0 {
-		return nil, &SelectionError{fmt.Sprintf("no promise matches the filter %q", suite.LabelFilter)}
+		return nil, &SelectionError{fmt.Sprintf("no spec matches the label filter %q", suite.LabelFilter)}
 	}
 	p := &progress{out: o.Out, total: total, heartbeat: o.Heartbeat, live: o.Live}
 	gomega.RegisterFailHandler(ginkgo.Fail)
@@ -117,6 +120,7 @@ func Run(o Options) (*report.Report, error) {
 	p.stop()
 	r := report.New(runName, run)
 	r.Target = o.Target.Title()
+	r.SetScale(stage.ScaleFactor())
 	r.Succeeded = r.Succeeded && !t.failed
 	return r, nil
 }
@@ -157,25 +161,36 @@ func (o *Options) choose(suite *types.SuiteConfig) error {
 		return err
 	}
 	suite.LabelFilter, suite.FocusStrings = filter, nil // ginkgo keeps what it was given last
-	if o.Shard.Of <= 1 {
+	if o.Shard.Of <= 1 && o.Focus == "" {
 		return nil
 	}
 	whole := *o
-	whole.Shard = Shard{}
+	whole.Shard, whole.Focus = Shard{}, ""
 	promises, err := List(whole)
 	if err != nil {
 		return err
 	}
+	if o.Focus != "" {
+		promises = slices.DeleteFunc(promises, func(p Promise) bool { return !strings.Contains(plain(p.Suite+": "+p.Name), plain(o.Focus)) })
+		if len(promises) == 0 {
+			return &SelectionError{fmt.Sprintf("no selected spec has %q in its name", o.Focus)}
+		}
+	}
 	var mine []string
-	for i := o.Shard.Part - 1; i < len(promises); i += o.Shard.Of {
-		mine = append(mine, regexp.QuoteMeta(promises[i].Name))
+	for i := range promises {
+		if o.Shard.Of <= 1 || i%o.Shard.Of == o.Shard.Part-1 {
+			mine = append(mine, regexp.QuoteMeta(promises[i].Name))
+		}
 	}
 	if len(mine) == 0 {
-		return &SelectionError{fmt.Sprintf("shard %v is empty: there are %d promises", o.Shard, len(promises))}
+		return &SelectionError{fmt.Sprintf("shard %v is empty: there are more shards than selected specs (%d)", o.Shard, len(promises))}
 	}
 	suite.FocusStrings = []string{"^" + regexp.QuoteMeta(runName) + " (?:" + strings.Join(mine, "|") + ")$"}
 	return nil
 }
+
+// plain is text in lower case with single spaces, so that a name that was wrapped on a screen still matches.
+func plain(text string) string { return strings.ToLower(strings.Join(strings.Fields(text), " ")) }
 
 // runName is what ginkgo calls the run.
 const runName = "brokerlab"
@@ -183,12 +198,12 @@ const runName = "brokerlab"
 // filter joins the suites' names and the label filter.
 func (o *Options) filter() (string, error) {
 	if _, err := types.ParseLabelFilter(o.LabelFilter); err != nil {
-		return "", &SelectionError{fmt.Sprintf("label filter %q: %s", o.LabelFilter, firstLine(err))}
+		return "", &SelectionError{fmt.Sprintf("invalid label filter %q: %s", o.LabelFilter, firstLine(err))}
 	}
 	known := Suites()
 	for _, name := range o.Suites {
 		if !slices.Contains(known, name) {
-			return "", &SelectionError{fmt.Sprintf("there is no suite %q: use %s", name, strings.Join(known, ", "))}
+			return "", &SelectionError{fmt.Sprintf("unknown suite %q: use %s", name, strings.Join(known, ", "))}
 		}
 	}
 	filter := strings.Join(o.Suites, " || ")
@@ -266,11 +281,11 @@ func count(all types.Report) int {
 var ErrInterrupted = errors.New("the run was interrupted")
 
 // ErrNothingTried is returned by [Verdict] when every promise was skipped.
-var ErrNothingTried = errors.New("every promise was skipped")
+var ErrNothingTried = errors.New("every spec was skipped")
 
 // ErrKernelLacks is returned by [Verdict] when no promise was broken, but some could not be tried for want of a feature of the
 // kernel.
-var ErrKernelLacks = errors.New("this kernel lacks what they need")
+var ErrKernelLacks = errors.New("this kernel lacks a required feature")
 
 // Verdict is nil for a report in which at least one promise was kept and none was broken, nor skipped because of the kernel. What the
 // target cannot do by its nature is no fault of the run: such promises may be skipped.
@@ -279,9 +294,9 @@ func Verdict(r *report.Report) error {
 	case slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, "Interrupted") }):
 		return ErrInterrupted
 	case !r.Succeeded:
-		return fmt.Errorf("%d of %d promises broken", r.Totals.Failed, r.Totals.Specs)
+		return fmt.Errorf("%d of %d specs failed", r.Totals.Failed, r.Totals.Specs)
 	case lacking(r) > 0:
-		return fmt.Errorf("%d of %d promises were skipped: %w", lacking(r), r.Totals.Specs, ErrKernelLacks)
+		return fmt.Errorf("%d of %d specs were skipped: %w", lacking(r), r.Totals.Specs, ErrKernelLacks)
 	case r.Totals.Passed == 0:
 		for i := range r.Specs {
 			if m := r.Specs[i].Message; m != "" {

@@ -41,6 +41,26 @@ var _ = Describe("A tool", Label("tools"), func() {
 	It("is left alone", func() { Fail("it was chosen") })
 })
 
+func TestFocusSelectsByPlainText(t *testing.T) {
+	g := NewWithT(t)
+	for focus, want := range map[string][]string{
+		"BREAKS":                    {"A toy breaks"},
+		"toys: A toy\n      breaks": {"A toy breaks"},
+		" its ":                     {"A toy keeps its promise", "A toy takes its time"},
+	} {
+		specs, err := runner.List(runner.Options{Focus: focus})
+		g.Expect(err).NotTo(HaveOccurred())
+		var names []string
+		for _, s := range specs {
+			names = append(names, s.Name)
+		}
+		g.Expect(names).To(Equal(want), focus)
+	}
+	g.Expect(runner.List(runner.Options{Focus: "its", Shard: runner.Shard{Part: 2, Of: 2}})).To(ConsistOf(HaveField("Name", "A toy takes its time")))
+	_, err := runner.List(runner.Options{Focus: "breaks", Suites: []string{"tools"}})
+	g.Expect(err).To(MatchError(`no selected spec has "breaks" in its name`))
+}
+
 // Ginkgo runs once a process, so everything about a run is in one test.
 func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g := NewWithT(t)
@@ -51,12 +71,12 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(promises[0]).To(HaveField("Name", "A toy breaks"))
 	g.Expect(promises).To(HaveEach(HaveField("Skips", "")))
 	kafka := stage.Product{Kafka: "4.4.0"}
-	const why = "Apache Kafka 4.4.0 has no list of connections (KIP-1329), and no max.ssl.connections (KIP-1015)"
+	const why = "Apache Kafka 4.4.0 has no connection listing (KIP-1329) and no max.ssl.connections (KIP-1015)"
 	promises, err = runner.List(runner.Options{Suites: []string{"toys"}, LabelFilter: "needs: containsAny listing", Target: kafka})
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(promises).To(ConsistOf(HaveField("Skips", why)))
 
-	for _, wrong := range []runner.Options{{Suites: []string{"games"}}, {LabelFilter: "(("}, {LabelFilter: "nothing"}} {
+	for _, wrong := range []runner.Options{{Suites: []string{"games"}}, {LabelFilter: "(("}, {LabelFilter: "nothing"}, {Focus: "A t.y"}} {
 		_, err = runner.Run(wrong)
 		_, ok := errors.AsType[*runner.SelectionError](err)
 		g.Expect(ok).To(BeTrue(), "%+v: %v", wrong, err)
@@ -72,7 +92,7 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(slices.Concat(shard(1), shard(2), shard(3))).To(ConsistOf(whole), "each promise is in one shard")
 	g.Expect(len(shard(1)) - len(shard(3))).To(BeNumerically("<=", 1))
 	_, err = runner.List(runner.Options{Suites: []string{"tools"}, Shard: runner.Shard{Part: 2, Of: 2}})
-	g.Expect(err).To(MatchError("shard 2/2 is empty: there are 1 promises"))
+	g.Expect(err).To(MatchError("shard 2/2 is empty: there are more shards than selected specs (1)"))
 
 	var out bytes.Buffer
 	t.Setenv(stage.TargetVariable, "") // the run sets it, and the test sets it back
@@ -82,9 +102,9 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	RegisterTestingT(t) // the run took gomega's fail handler
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(r.Totals).To(Equal(report.Totals{Specs: 5, Passed: 2, Failed: 1, Skipped: 2}))
-	g.Expect(r).To(And(HaveField("Succeeded", false), HaveField("Seed", int64(7)), HaveField("Target", "Apache Kafka 4.4.0")))
+	g.Expect(r).To(And(HaveField("Succeeded", false), HaveField("Seed", int64(7)), HaveField("Scale", 1.0), HaveField("Target", "Apache Kafka 4.4.0")))
 	g.Expect(r.Specs).To(HaveEach(HaveField("Suite", "toys")))
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 5 promises broken"))
+	g.Expect(runner.Verdict(r)).To(MatchError("1 of 5 specs failed"))
 	g.Expect(r.Specs).To(ContainElement(And(HaveField("Name", "A toy lists who plays with it"), HaveField("State", report.Skipped),
 		HaveField("Lacks", report.LackTarget), HaveField("Message", why))))
 	folder := t.TempDir()
@@ -106,7 +126,7 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(wheels).To(Equal(3))
 	for _, line := range []string{
 		"] toys: A toy keeps its promise", "✓ [", "] toys: A toy breaks", "✗ [", "to equal", "] toys: A toy cannot be tried", "– [", "skipped: no batteries",
-		"… A toy takes its time", "[5/5] ", "skipped: Apache Kafka 4.4.0 has no list",
+		"… A toy takes its time", "[5/5] ", "skipped: Apache Kafka 4.4.0 has no connection",
 	} {
 		g.Expect(out.String()).To(ContainSubstring(line))
 	}
@@ -122,12 +142,12 @@ func TestTheVerdictOfARunInWhichNothingCouldBeTriedIsAnErrorOfItsOwn(t *testing.
 	r.Specs[0].Lacks, r.Totals.Specs = report.LackKernel, 2
 	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrKernelLacks))
 	r.Totals.Passed = 1
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 promises were skipped: this kernel lacks what they need"))
+	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs were skipped: this kernel lacks a required feature"))
 	r.Succeeded, r.Totals.Failed = false, 1
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 promises broken"), "what is broken counts more")
+	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs failed"), "what is broken counts more")
 	g.Expect(runner.Verdict(&report.Report{Problems: []string{"Interrupted by User"}})).To(MatchError(runner.ErrInterrupted))
 	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 2, Passed: 1, Skipped: 1}})).To(Succeed())
-	target := []report.Spec{{State: report.Skipped, Lacks: report.LackTarget, Message: "has no list"}, {State: report.Passed}}
+	target := []report.Spec{{State: report.Skipped, Lacks: report.LackTarget, Message: "has no connection"}, {State: report.Passed}}
 	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 2, Passed: 1, Skipped: 1}, Specs: target})).To(Succeed(),
 		"what a target has not is no fault")
 	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 1, Skipped: 1}, Specs: target[:1]})).To(MatchError(runner.ErrNothingTried))

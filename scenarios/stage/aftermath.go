@@ -21,7 +21,7 @@ type Image struct {
 func (s *Stage) Images(ctx context.Context) []Image {
 	answers, err := s.admin.DescribeMetadata(ctx, admin.MetadataFilter{Hash: true})
 	if err != nil {
-		GinkgoWriter.Printf("ask for the metadata that brokers have: %v\n", err)
+		GinkgoWriter.Printf("describe the metadata of the brokers: %v\n", err)
 	}
 	var all []Image
 	for _, a := range answers {
@@ -42,16 +42,16 @@ func (s *Stage) Held(ctx context.Context) []string {
 	var held []string
 	for i := range answers[0].Addresses {
 		if a := &answers[0].Addresses[i]; a.Connections != 0 && !own(a.Address) {
-			held = append(held, fmt.Sprintf("%s has %d slots", a.Address, a.Connections))
+			held = append(held, fmt.Sprintf("%s holds %d slots", a.Address, a.Connections))
 		}
 	}
 	for i := range answers[0].Listeners {
 		l := &answers[0].Listeners[i]
 		if listed := s.Own(ctx, l.ListenerName); l.Connections > listed { // the stage asks over one of them
-			held = append(held, fmt.Sprintf("%s has %d slots, and lists %d connections of the stage", l.ListenerName, l.Connections, listed))
+			held = append(held, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections", l.ListenerName, l.Connections, listed))
 		}
 		if n := l.Throttled + l.Queued; n != 0 || l.Held != nil {
-			held = append(held, fmt.Sprintf("%s has %d sockets that wait", l.ListenerName, n))
+			held = append(held, fmt.Sprintf("%s has %d waiting sockets", l.ListenerName, n))
 		}
 	}
 	return held

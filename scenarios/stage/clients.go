@@ -81,7 +81,7 @@ func (s *Stage) password(user string) string {
 			return u.Password
 		}
 	}
-	Fail(fmt.Sprintf("there is no user %q", user))
+	Fail(fmt.Sprintf("unknown user %q", user))
 	return ""
 }
 
@@ -124,7 +124,7 @@ func (s *Stage) EndOffset(ctx context.Context, topic string, partition int32) (i
 	}
 	o, ok := offsets.Lookup(topic, partition)
 	if !ok {
-		return 0, fmt.Errorf("there is no partition %d of %s", partition, topic)
+		return 0, fmt.Errorf("unknown partition %d of topic %s", partition, topic)
 	}
 	return o.Offset, o.Err
 }

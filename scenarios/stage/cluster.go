@@ -24,7 +24,6 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 const (
@@ -72,15 +71,8 @@ func (p *plan) nodes() (nodes map[string]topology.FileNode, brokers []string) {
 
 // needKafka skips the spec where there is no Apache Kafka to put brokers before.
 func (p *plan) needKafka() {
-	if !p.kafka {
-		return
-	}
-	_, err := kafkahome.Find(EngineVersion)
-	if err == nil {
-		err = kafkahome.CheckJava()
-	}
-	if err != nil {
-		skip(report.LackTarget, err.Error())
+	if p.kafka {
+		Product{Kafka: EngineVersion}.need()
 	}
 }
 

@@ -57,7 +57,7 @@ func (s *Stage) alter(ctx context.Context, changes []kmsg.IncrementalAlterConfig
 	Expect(err).NotTo(HaveOccurred())
 	Expect(resp.Resources).To(HaveLen(1))
 	if resp.Resources[0].ErrorCode == 0 {
-		s.settle(ctx, "what was altered", func() bool { return s.hasConfigs(ctx, changes) })
+		s.settle(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
 	}
 	return Refusal{Code: resp.Resources[0].ErrorCode, Text: textOf(resp.Resources[0].ErrorMessage)}
 }

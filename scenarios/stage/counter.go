@@ -116,7 +116,7 @@ func Attach(ctx context.Context, programs ...*Program) *Counter {
 	GinkgoHelper()
 	source, err := kernelsource.Local(kernelsource.Auto, kernelsource.Options{})
 	if err != nil {
-		skip(report.LackKernel, fmt.Sprintf("the kernel does not count here: %v", err))
+		skip(report.LackKernel, fmt.Sprintf("kernel accounting is unavailable: %v", err))
 	}
 	DeferCleanup(source.Close)
 	ports := make([]uint16, len(programs))
@@ -126,7 +126,7 @@ func Attach(ctx context.Context, programs ...*Program) *Counter {
 	Expect(source.Watch(ports)).To(Succeed())
 	c := &Counter{source}
 	if r := c.Report(ctx); r.Mode != broker.KernelModeFull {
-		skip(report.LackKernel, fmt.Sprintf("the kernel's count is not exact here: %s (%s): %s", r.Exactness, r.Mode, r.Why))
+		skip(report.LackKernel, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s", r.Exactness, r.Mode, r.Why))
 	}
 	return c
 }

@@ -15,6 +15,9 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -59,7 +62,7 @@ func (s *Stage) evidence() {
 		below := filepath.Join(failedFolder, folderName(CurrentSpecReport().FullText(), s.lab.Name()))
 		problems := s.save(filepath.Join(os.Getenv(ReportVariable), below))
 		if problems != nil {
-			GinkgoWriter.Printf("save what is known: %v\n", problems)
+			GinkgoWriter.Printf("save the evidence: %v\n", problems)
 		}
 		s.folder = below
 	})
@@ -78,7 +81,7 @@ func folderName(text, lab string) string {
 // save writes all that can be had into folder. What cannot be had is written down there, and returned if that is impossible.
 func (s *Stage) save(folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
-		return fmt.Errorf("make a failed spec's folder: %w", err)
+		return fmt.Errorf("create the evidence directory: %w", err)
 	}
 	var missing []error
 	write := func(name string, text []byte, err error) {
@@ -148,8 +151,23 @@ func (s *Stage) saveBroker(write func(name string, text []byte, err error), asJS
 	}
 	text, err = os.ReadFile(s.node.LogPath())
 	write(name(logFile), text, err)
-	text, err = os.ReadFile(filepath.Join(filepath.Dir(s.node.LogPath()), propertiesFile))
+	text, err = withoutSecrets(filepath.Join(filepath.Dir(s.node.LogPath()), propertiesFile))
 	write(name(propertiesFile), text, err)
+}
+
+// withoutSecrets returns a properties file with its passwords, keys and JAAS entries hidden: reports are readable by everyone.
+func withoutSecrets(path string) ([]byte, error) {
+	file, err := javaprops.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	properties := file.Map()
+	for key, value := range properties {
+		if config, _ := kafkaconfig.Resolve(key); config.Sensitive() || configpush.SensitiveValue(key+"="+value) {
+			properties[key] = "[hidden]"
+		}
+	}
+	return javaprops.Format(properties), nil
 }
 
 // socketTable is all TCP sockets of the broker's listeners, one a line.
@@ -179,7 +197,7 @@ func (s *Stage) keep() bool {
 		return false
 	}
 	if err := s.lab.Close(); err != nil {
-		GinkgoWriter.Printf("let go of the lab: %v\n", err)
+		GinkgoWriter.Printf("release the lab: %v\n", err)
 	}
 	s.kept = true
 	return true
@@ -194,10 +212,13 @@ func isKept(folder string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// missingDependency begins the message of a spec that is skipped because Kafka, Java or a client library is not installed.
+const missingDependency = "missing dependency: "
+
 // Without ends the spec as skipped, since this machine has no client of a kind.
 func Without(client string, why error) {
 	GinkgoHelper()
-	skip(report.LackClient, fmt.Sprintf("without clients of %s: %v", client, why))
+	skip(report.LackClient, fmt.Sprintf("%sclient library %s: %v", missingDependency, client, why))
 }
 
 // skip ends the spec as skipped, and notes what kind of thing the machine lacks.

@@ -75,6 +75,25 @@ func TestACaptureHasThePacketsOfItsNamespaceAndNothingIsLeft(t *testing.T) {
 	g.Expect(again).To(HaveLen(len(text)))
 }
 
+func TestSavedPropertiesHaveNoSecrets(t *testing.T) {
+	g := NewWithT(t)
+	path := filepath.Join(t.TempDir(), propertiesFile)
+	g.Expect(os.WriteFile(path, []byte(`# was hunter2
+listener.name.sasl_ssl.plain.sasl.jaas.config=a.PlainLoginModule required \
+  user_alice="hunter2";
+listener.name.ssl.ssl.keystore.key : hunter2
+ssl.key.password hunter2
+engine.sasl.jaas.config=a.PlainLoginModule required user_bob="hunter2";
+plugin.db.password=hunter2
+plugin.url=https://me:hunter2@db
+ssl.client.auth=required
+`), 0o600)).To(Succeed())
+	text, err := withoutSecrets(path)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(string(text)).NotTo(ContainSubstring("hunter2"))
+	g.Expect(string(text)).To(And(ContainSubstring("ssl.key.password=[hidden]\n"), ContainSubstring("ssl.client.auth=required\n")))
+}
+
 func TestOnlyALabThatIsMarkedIsKept(t *testing.T) {
 	folder := t.TempDir()
 	if isKept(folder) {

@@ -77,7 +77,7 @@ func TestAFailedSpecLeavesWhatIsKnownOfItAndItsLab(t *testing.T) {
 	g.Expect(json.Unmarshal(read("clients.json"), &clients)).To(Succeed())
 	g.Expect(clients).To(HaveEach(HaveField("Outcome", fleet.Up)))
 	g.Expect(strings.Count(string(read("sockets.txt")), "\nSSL ESTAB ")).To(Equal(5))
-	g.Expect(string(read("server.properties"))).To(ContainSubstring("listeners"))
+	g.Expect(string(read("server.properties"))).To(And(ContainSubstring("sasl.jaas.config=[hidden]"), Not(ContainSubstring("LoginModule"))))
 	g.Expect(read("broker.log")).NotTo(BeEmpty())
 	g.Expect(string(read("kernel.json"))).To(ContainSubstring("SSL"))
 	g.Expect(string(read("spec.txt"))).To(ContainSubstring("on purpose"))

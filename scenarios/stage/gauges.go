@@ -20,18 +20,9 @@ import (
 // CPU is the processor time that the broker's process has used since it began.
 func (s *Stage) CPU(ctx context.Context) time.Duration {
 	GinkgoHelper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.pid(ctx)))
+	stat, err := s.proc(ctx).Stat()
 	Expect(err).NotTo(HaveOccurred())
-	_, rest, _ := strings.Cut(string(text), ") ") // the name may have spaces
-	fields := strings.Fields(rest)
-	const user, system, ticks = 11, 12, 100
-	sum := 0
-	for _, i := range []int{user, system} {
-		n, err := strconv.Atoi(fields[i])
-		Expect(err).NotTo(HaveOccurred())
-		sum += n
-	}
-	return time.Duration(sum) * time.Second / ticks
+	return time.Duration(stat.CPUTime() * float64(time.Second))
 }
 
 // Overflows is how many connections the broker's machine has turned away because an accept queue was full, and how many it dropped
@@ -114,20 +105,10 @@ type Memory struct {
 // Memory is what the broker's process holds.
 func (s *Stage) Memory(ctx context.Context) Memory {
 	GinkgoHelper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.pid(ctx)))
+	status, err := s.proc(ctx).NewStatus()
 	Expect(err).NotTo(HaveOccurred())
-	value := func(name string) int64 {
-		for line := range strings.Lines(string(text)) {
-			if rest, ok := strings.CutPrefix(line, name+":"); ok {
-				kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-				Expect(err).NotTo(HaveOccurred())
-				return kib << 10
-			}
-		}
-		Fail("the process has no " + name)
-		return 0
-	}
-	return Memory{Resident: value("VmRSS"), Peak: value("VmHWM")}
+	Expect(status.VmRSS).NotTo(BeZero(), "the broker process has exited")
+	return Memory{Resident: int64(status.VmRSS), Peak: int64(status.VmHWM)}
 }
 
 // ResetPeak makes the peak of the broker's memory what it holds now, and returns that.

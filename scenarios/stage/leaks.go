@@ -33,8 +33,8 @@ func (w world) expectAsBefore() {
 			delete(left, id)
 		}
 		return left
-	}).WithTimeout(10*time.Second).Should(BeEmpty(), "goroutines are left")
-	Eventually(openFiles).WithTimeout(10*time.Second).Should(BeNumerically("<=", w.files), "file descriptors are left")
+	}).WithTimeout(10*time.Second).Should(BeEmpty(), "the spec leaked goroutines")
+	Eventually(openFiles).WithTimeout(10*time.Second).Should(BeNumerically("<=", w.files), "the spec leaked file descriptors")
 }
 
 // openFiles counts this process's file descriptors; -1 where there is no /proc.

@@ -83,7 +83,7 @@ func filesOf(pid int) (map[uint32]bool, error) {
 	folder := fmt.Sprintf("/proc/%d/fd", pid)
 	names, err := os.ReadDir(folder)
 	if err != nil {
-		return nil, fmt.Errorf("list the broker's files: %w", err)
+		return nil, fmt.Errorf("list the broker's file descriptors: %w", err)
 	}
 	sockets, waited := map[string]uint32{}, map[string]bool{}
 	for _, name := range names {
@@ -117,7 +117,7 @@ func eachWaited(path string, tell func(fd string)) error {
 		return nil // it was closed meanwhile
 	}
 	if err != nil {
-		return fmt.Errorf("read what the broker's threads wait for: %w", err)
+		return fmt.Errorf("read the broker's epoll set: %w", err)
 	}
 	defer func() { _ = f.Close() }() // nothing was written
 	lines := bufio.NewScanner(f)

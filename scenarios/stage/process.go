@@ -11,6 +11,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
@@ -21,8 +22,16 @@ import (
 func (s *Stage) pid(ctx context.Context) int {
 	GinkgoHelper()
 	pid, err := s.running(ctx)
-	Expect(err).NotTo(HaveOccurred(), "the broker does not run")
+	Expect(err).NotTo(HaveOccurred(), "the broker is not running")
 	return pid
+}
+
+// proc is the broker's process in /proc.
+func (s *Stage) proc(ctx context.Context) procfs.Proc {
+	GinkgoHelper()
+	p, err := procfs.NewProc(s.pid(ctx))
+	Expect(err).NotTo(HaveOccurred())
+	return p
 }
 
 // Freeze stops the broker's process in the middle of what it does (SIGSTOP), so that nothing is accepted or answered,
@@ -32,7 +41,7 @@ func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	pid := s.pid(ctx)
 	s.frozen.Store(true)
 	Expect(unix.Kill(pid, unix.SIGSTOP)).To(Succeed())
-	Eventually(func() []string { return busy(pid) }).WithContext(ctx).Should(BeEmpty(), "each thread stops when it next can")
+	Eventually(func() []string { return busy(pid) }).WithContext(ctx).Should(BeEmpty(), "threads are still running after SIGSTOP")
 	thaw = sync.OnceFunc(func() {
 		Expect(unix.Kill(pid, unix.SIGCONT)).To(Succeed())
 		s.frozen.Store(false)
@@ -45,17 +54,16 @@ func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 func busy(pid int) []string {
 	GinkgoHelper()
 	var states []string
-	tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	threads, err := procfs.AllThreads(pid)
 	Expect(err).NotTo(HaveOccurred())
-	for _, t := range tasks {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/stat", pid, t.Name()))
-		if os.IsNotExist(err) {
+	for _, t := range threads {
+		stat, err := t.Stat()
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH) {
 			continue // it has ended meanwhile
 		}
 		Expect(err).NotTo(HaveOccurred())
-		_, rest, _ := strings.Cut(string(text), ") ") // the name may have spaces
-		if !strings.HasPrefix(rest, "T") {
-			states = append(states, rest[:1])
+		if stat.State != "T" {
+			states = append(states, stat.State)
 		}
 	}
 	return states
@@ -70,9 +78,9 @@ func (s *Stage) BrokerFiles(ctx context.Context) int {
 		Expect(err).NotTo(HaveOccurred())
 		return len(sockets)
 	}
-	names, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", s.pid(ctx)))
+	n, err := s.proc(ctx).FileDescriptorsLen()
 	Expect(err).NotTo(HaveOccurred())
-	return len(names)
+	return n
 }
 
 // Queue is a listening socket as the socket table has it, which answers also while the broker does not.

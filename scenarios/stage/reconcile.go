@@ -24,7 +24,10 @@ func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 	const readings = 2
 	brokers, err := reconcile.Cluster(ctx, s.admin, readings, 0)
 	i := slices.IndexFunc(brokers, func(b reconcile.Broker) bool { return len(s.brokers) == 1 || b.Node == s.id })
-	Expect(i).To(BeNumerically(">=", 0), "%s did not answer: %v", s.node.Name, err)
+	Expect(i).To(BeNumerically(">=", 0), "%s did not respond: %v", s.node.Name, err)
+	if len(brokers[i].Listeners) == 0 {
+		s.KernelExact(ctx) // notes in the report that nothing was compared
+	}
 	return brokers[i].Listeners
 }
 
@@ -44,12 +47,12 @@ func (explained) Match(actual any) (bool, error) {
 
 // FailureMessage shows all listeners.
 func (explained) FailureMessage(actual any) string {
-	return "Expected every difference between broker and kernel to have a name:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match looked
+	return "Expected every difference between broker and kernel to be explained:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match looked
 }
 
 // NegatedFailureMessage shows all listeners.
 func (explained) NegatedFailureMessage(actual any) string {
-	return "Expected a difference without a name:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match looked
+	return "Expected an unexplained difference:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match looked
 }
 
 // Explain prints results one a line, with the connections behind what is not explained.

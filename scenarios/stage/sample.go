@@ -25,13 +25,13 @@ func (s *Stage) sample() {
 	ctx, stop := context.WithCancel(context.Background())
 	t := &timeline{
 		begin:   time.Now(),
-		clients: report.Series{Name: "clients", Source: "their own records"},
-		broker:  report.Series{Name: "broker", Source: "its table"},
+		clients: report.Series{Name: "clients", Source: "client records"},
+		broker:  report.Series{Name: "broker", Source: "connection table"},
 		kernel:  report.Series{Name: "kernel"},
 	}
 	every := sampleEvery
 	if s.outside != nil {
-		t.broker.Source, every = "its process's files", 3*sampleEvery // which take longer to read
+		t.broker.Source, every = "file descriptors of the process", 3*sampleEvery // which take longer to read
 	}
 	var sampling sync.WaitGroup
 	sampling.Go(func() {

@@ -111,9 +111,7 @@ func New(ctx SpecContext, options ...Option) *Stage {
 	if err := netlab.Privileges(); err != nil {
 		skip(report.LackPrivileges, err.Error())
 	}
-	if err := Target().Find(); err != nil {
-		skip(report.LackTarget, err.Error())
-	}
+	Target().need()
 	before := lookAround()
 	s := &Stage{scene: &scene{subnets: map[string]*Network{}, secrets: map[string]string{}}}
 	DeferCleanup(func() {
@@ -203,7 +201,7 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 			return
 		}
 		Expect(s.lab.Down(ctx)).To(Succeed())
-		Expect(netlab.Leaks(name, o)).To(BeEmpty(), "the lab left something")
+		Expect(netlab.Leaks(name, o)).To(BeEmpty(), "the lab leaked resources")
 	}, NodeTimeout(downTime))
 	for _, skipped := range s.lab.Skipped() {
 		skip(report.LackKernel, fmt.Sprintf("%s %s: %s", skipped.Name, skipped.What, skipped.Why))
@@ -247,7 +245,7 @@ func (s *Stage) printLogs() {
 		if len(lines) > most {
 			lines = append([]string{"…"}, lines[len(lines)-most:]...)
 		}
-		GinkgoWriter.Printf("--- the log of %s\n%s\n", n.Name, strings.Join(lines, "\n"))
+		GinkgoWriter.Printf("--- log of %s\n%s\n", n.Name, strings.Join(lines, "\n"))
 	}
 }
 
@@ -278,7 +276,7 @@ func (s *Stage) plainListener() string {
 			return l.Name
 		}
 	}
-	Fail("a stage needs a PLAINTEXT listener for its own questions")
+	Fail("a stage needs a PLAINTEXT listener for its admin client")
 	return ""
 }
 

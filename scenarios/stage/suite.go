@@ -56,6 +56,7 @@ func RunSuite(t Tester, name string) {
 		ReportAfterSuite("write the report", func(r Report) {
 			made := report.New(name, r)
 			made.Target = Target().Title()
+			made.SetScale(ScaleFactor())
 			Expect(made.Write(folder)).To(Succeed())
 		})
 	}

@@ -41,7 +41,7 @@ func sweep(ctx context.Context, over func(pid int) bool) error {
 			continue
 		}
 		if err := netlab.Down(ctx, name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
-			errs = append(errs, fmt.Errorf("remove lab %s of a run that is over: %w", name, err))
+			errs = append(errs, fmt.Errorf("remove leftover lab %s: %w", name, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,11 +41,11 @@ func ParseTarget(text string) (Product, error) {
 		return Product{Kafka: kafkahome.Default}, nil
 	case kind == topology.Kafka:
 		if err := kafkahome.CheckVersion(version); err != nil {
-			return Product{}, fmt.Errorf("target %q: %w: %w", text, err, ErrTarget)
+			return Product{}, fmt.Errorf("invalid target %q: %w: %w", text, err, ErrTarget)
 		}
 		return Product{Kafka: version}, nil
 	}
-	return Product{}, fmt.Errorf("target %q: %w", text, ErrTarget)
+	return Product{}, fmt.Errorf("invalid target %q: %w", text, ErrTarget)
 }
 
 // Target is the product that specs run against. What cannot be read is brokerlab's own: whoever begins a run has looked.
@@ -72,13 +73,15 @@ func (p Product) Title() string {
 	return "brokerlab's broker"
 }
 
-// Find tells whether p can be started here: Apache Kafka has to have been fetched.
+// Find tells whether p can be started here: Apache Kafka has to have been fetched, and needs Java.
 func (p Product) Find() error {
 	if !p.IsKafka() {
 		return nil
 	}
-	_, err := kafkahome.Find(p.Kafka)
-	return err
+	if _, err := kafkahome.Find(p.Kafka); err != nil {
+		return err
+	}
+	return kafkahome.CheckJava()
 }
 
 // Node is a lab's node that runs p with these keys of server.properties. What a broker is told as metadata.version, Apache Kafka
@@ -131,6 +134,10 @@ const (
 
 // Specs with the label "kafka" are the few that CI asks of Apache Kafka with each change; every spec can be asked by hand.
 
+// NoTarget is the label of specs that start no broker, such as those of the kernel counter alone. They prove nothing about Apache Kafka,
+// so they are skipped against it.
+const NoTarget = "no-target"
+
 // needLabel begins the labels that [Needs] makes.
 const needLabel = "needs:"
 
@@ -155,6 +162,9 @@ func Has(need Ability) bool { return Target().lacks(need) == "" }
 
 // Lacks is why specs with these labels cannot run against p; "" if they can.
 func (p Product) Lacks(labels []string) string {
+	if p.IsKafka() && slices.Contains(labels, NoTarget) {
+		return "this spec starts no broker, so it does not test " + p.Title()
+	}
 	var whys []string
 	for _, label := range labels {
 		if need, ok := strings.CutPrefix(label, needLabel); ok {
@@ -166,7 +176,7 @@ func (p Product) Lacks(labels []string) string {
 	if len(whys) == 0 {
 		return ""
 	}
-	return p.Title() + " has no " + strings.Join(whys, ", and no ")
+	return p.Title() + " has no " + strings.Join(whys, " and no ")
 }
 
 // lacks is what p has not that need is about; "" if it has it.
@@ -176,22 +186,22 @@ func (p Product) lacks(need Ability) string {
 	}
 	switch need {
 	case Listing:
-		return "list of connections (KIP-1329)"
+		return "connection listing (KIP-1329)"
 	case ConfigPush:
-		return "request by which clients push their configurations (KIP-1324)"
+		return "configuration push (KIP-1324)"
 	case MaxSSL:
 		return "max.ssl.connections (KIP-1015)"
 	case Faces:
-		return "brokers before an engine that is somewhere else"
+		return "shared-engine or proxy mode"
 	case Metrics:
-		return "metrics over HTTP, and nothing that tells why a connection ended"
+		return "HTTP metrics with close reasons"
 	case Ranges:
 		if p.before(4, 4) {
-			return "hosts in ACLs that are ranges (KIP-1276, since 4.4)"
+			return "CIDR ranges in ACLs (KIP-1276, since 4.4)"
 		}
 		return ""
 	}
-	return fmt.Sprintf("%q, which brokerlab does not know", string(need))
+	return fmt.Sprintf("%q (unknown feature)", string(need))
 }
 
 // before tells whether p is Apache Kafka of a release before major.minor.
@@ -210,6 +220,13 @@ func (p Product) before(major, minor int) bool {
 func SkipForTarget() {
 	if why := Target().Lacks(CurrentSpecReport().Labels()); why != "" {
 		skip(report.LackTarget, why)
+	}
+}
+
+// need skips the spec unless p is installed.
+func (p Product) need() {
+	if err := p.Find(); err != nil {
+		skip(report.LackTarget, missingDependency+err.Error())
 	}
 }
 

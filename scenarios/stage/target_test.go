@@ -40,9 +40,9 @@ func TestATargetSaysWhatItLacks(t *testing.T) {
 		{kafka("4.4.0"), nil, ""},
 		{kafka("4.4.0"), []Ability{Ranges}, ""},
 		{kafka("5.0.0"), []Ability{Ranges}, ""},
-		{kafka("4.3.0"), []Ability{Ranges}, "Apache Kafka 4.3.0 has no hosts in ACLs that are ranges (KIP-1276, since 4.4)"},
-		{kafka("4.4.0"), []Ability{Listing, MaxSSL}, "Apache Kafka 4.4.0 has no list of connections (KIP-1329), and no max.ssl.connections (KIP-1015)"},
-		{kafka("4.4.0"), []Ability{"nonsense"}, `Apache Kafka 4.4.0 has no "nonsense", which brokerlab does not know`},
+		{kafka("4.3.0"), []Ability{Ranges}, "Apache Kafka 4.3.0 has no CIDR ranges in ACLs (KIP-1276, since 4.4)"},
+		{kafka("4.4.0"), []Ability{Listing, MaxSSL}, "Apache Kafka 4.4.0 has no connection listing (KIP-1329) and no max.ssl.connections (KIP-1015)"},
+		{kafka("4.4.0"), []Ability{"nonsense"}, `Apache Kafka 4.4.0 has no "nonsense" (unknown feature)`},
 	} {
 		labels := append([]string{"limits", "slow"}, Needs(test.needs...)...)
 		if got := test.product.Lacks(labels); got != test.want {

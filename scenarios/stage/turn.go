@@ -39,7 +39,7 @@ func TakeTurn(ctx context.Context, waiting func()) (release func() error, err er
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("brokerlab-stage-%d.lock", os.Getuid()))
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("take turns with other runs: %w", err)
+		return nil, fmt.Errorf("lock out other runs: %w", err)
 	}
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -49,7 +49,7 @@ func TakeTurn(ctx context.Context, waiting func()) (release func() error, err er
 			return f.Close, nil
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
-			return nil, errors.Join(fmt.Errorf("take turns with other runs: %w", err), f.Close())
+			return nil, errors.Join(fmt.Errorf("lock out other runs: %w", err), f.Close())
 		}
 		if waiting != nil {
 			waiting()

@@ -87,7 +87,7 @@ func (s *Stage) Kernel(ctx context.Context) *protocol.DescribeKernelResponse {
 }
 
 // errNoAnswer is returned for a broker that does not answer.
-var errNoAnswer = errors.New("the broker did not answer")
+var errNoAnswer = errors.New("the broker did not respond")
 
 // TryKernel is [Stage.Kernel], without the addresses of clients, for what looks while a broker may be down.
 func (s *Stage) TryKernel(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
@@ -109,12 +109,12 @@ func (s *Stage) tryKernel(ctx context.Context, f admin.KernelFilter) (*protocol.
 	return answers[0], nil
 }
 
-// KernelExact tells whether the kernel counts in the broker's lab exactly.
+// KernelExact tells whether the kernel counts in the broker's lab exactly. If not, the report says that its counts were not checked.
 func (s *Stage) KernelExact(ctx context.Context) bool {
 	GinkgoHelper()
 	k := s.Kernel(ctx)
 	if k.Exactness != "exact" {
-		AddReportEntry("kernel", ReportEntryVisibilityFailureOrVerbose, fmt.Sprintf("%s (%s): %s", k.Exactness, k.Mode, k.Why))
+		report.Attach(report.Unchecked(fmt.Sprintf("kernel counts (%s): %s", k.Exactness, k.Why)))
 	}
 	return k.Exactness == "exact"
 }
@@ -123,7 +123,7 @@ func (s *Stage) KernelExact(ctx context.Context) bool {
 func (s *Stage) NeedKernel(ctx context.Context) {
 	GinkgoHelper()
 	if k := s.Kernel(ctx); k.Exactness != "exact" {
-		skip(report.LackKernel, fmt.Sprintf("the kernel's count is not exact here: %s (%s): %s", k.Exactness, k.Mode, k.Why))
+		skip(report.LackKernel, fmt.Sprintf("kernel accounting is not exact: %s (%s): %s", k.Exactness, k.Mode, k.Why))
 	}
 }
 
@@ -132,7 +132,7 @@ func (s *Stage) Port(ctx context.Context, listener string) protocol.DescribeKern
 	GinkgoHelper()
 	ports := s.Kernel(ctx).Ports
 	i := slices.IndexFunc(ports, func(p protocol.DescribeKernelResponsePort) bool { return strings.EqualFold(p.ListenerName, listener) })
-	Expect(i).To(BeNumerically(">=", 0), "the kernel does not count for listener %s", listener)
+	Expect(i).To(BeNumerically(">=", 0), "the kernel has no count for listener %s", listener)
 	return ports[i]
 }
 

@@ -50,7 +50,7 @@ func (w *Witness) begin(ctx context.Context) {
 	r, err := w.client.Report(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	if r.Exactness != broker.KernelExact {
-		skip(report.LackKernel, "the kernel's count of connections that are there already is not exact here: "+r.Why)
+		skip(report.LackKernel, "kernel accounting of existing connections is not exact: "+r.Why)
 	}
 }
 

@@ -68,7 +68,7 @@ func FindWorkers(ctx context.Context, place, config string) error {
 		return err
 	}
 	const patience = 20 * time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no answer within %v", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no response within %v", patience))
 	defer cancel()
 	names, err := crew.Waiting(ctx, o)
 	switch {
@@ -78,7 +78,7 @@ func FindWorkers(ctx context.Context, place, config string) error {
 		return fmt.Errorf("workers at %s: %w", place, err)
 	case len(names) == 0:
 		_, servers, _ := strings.Cut(place, "@")
-		return fmt.Errorf("workers at %s: none waits there; start some: brokerlab fleet worker --bootstrap-server %s --topic %s", place, servers, o.Topic)
+		return fmt.Errorf("workers at %s: no worker is waiting; start one: brokerlab fleet worker --bootstrap-server %s --topic %s", place, servers, o.Topic)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/runner"
 )
 
-func TestRunListsItsPromisesWithoutRunningThem(t *testing.T) {
+func TestRunListsItsSpecsWithoutRunningThem(t *testing.T) {
 	got := run(t, "brokerlab", "run", "--list", "--format", "json", "listing")
 	if got.code != 0 {
 		t.Fatalf("run --list = exit %d %s, want 0", got.code, got.errout)
@@ -18,7 +18,7 @@ func TestRunListsItsPromisesWithoutRunningThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(promises) < 10 {
-		t.Errorf("run --list listing has %d promises, want at least 10", len(promises))
+		t.Errorf("run --list listing has %d specs, want at least 10", len(promises))
 	}
 	for _, p := range promises {
 		if p.Suite != "listing" || p.Name == "" {
@@ -35,9 +35,13 @@ func TestRunThatMakesNoSenseExitsWithTwo(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"nosuch"}, `there is no suite "nosuch": use accounting, acl, cluster, configpush, hostile, limits, listing`},
+		{[]string{"nosuch"}, `unknown suite "nosuch": use accounting, acl, cluster, configpush, hostile, limits, listing`},
 		{[]string{"--label-filter", "(("}, "label filter"},
-		{[]string{"--label-filter", "nosuchlabel"}, "no promise matches"},
+		{[]string{"--label-filter", "nosuchlabel"}, "no spec matches"},
+		{[]string{"--focus", "The .* list"}, `no selected spec has "The .* list" in its name`},
+		{[]string{"--focus", "no such spec", "--list"}, "no selected spec has"},
+		{[]string{"--focus", ""}, "--focus is empty"},
+		{[]string{"--report-dir", "run_test.go/report"}, "--report-dir run_test.go/report: "},
 		{[]string{"--scale", "0"}, "must be above 0"},
 		{[]string{"--scale", "NaN"}, "must be above 0"},
 		{[]string{"--repeat", "0"}, "must be above 0"},
@@ -75,8 +79,18 @@ func TestRunListsWhatItWouldSkipAgainstATarget(t *testing.T) {
 	if tried["listing"] != 0 || tried["limits"] < 15 || tried["acl"] < 20 {
 		t.Errorf("against Kafka %v are tried, want no list, and most of limits and rules", tried)
 	}
-	if got := run(t, "brokerlab", "run", "--list", "--target", "kafka", "listing"); strings.Count(got.out, "Skipped: Apache Kafka 4.4.0 has no list of connections (KIP-1329)\n") != 1 {
+	if got := run(t, "brokerlab", "run", "--list", "--target", "kafka", "listing"); strings.Count(got.out, "Skipped: Apache Kafka 4.4.0 has no connection listing (KIP-1329)\n") != 1 {
 		t.Errorf("run --list --target kafka listing = %s, want the reason once", got.out)
+	}
+}
+
+func TestSpecsThatStartNoBrokerAreSkippedAgainstKafka(t *testing.T) {
+	const name = "The kernel's list of sockets"
+	for target, want := range map[string]int{"broker": 0, "kafka": 1} {
+		got := run(t, "brokerlab", "run", "--list", "--target", target, "--focus", name)
+		if n := strings.Count(got.out, "Skipped: this spec starts no broker"); got.code != 0 || n != want {
+			t.Errorf("run --list --target %s = exit %d\n%s, want the reason %d times", target, got.code, got.out, want)
+		}
 	}
 }
 
@@ -95,6 +109,6 @@ func TestTheShardsOfARunAreTheWholeRun(t *testing.T) {
 		sum += len(list("--shard", shard))
 	}
 	if sum != len(whole) {
-		t.Errorf("four shards have %d promises, want %d", sum, len(whole))
+		t.Errorf("four shards have %d specs, want %d", sum, len(whole))
 	}
 }

@@ -9,13 +9,15 @@ import (
 	"io"
 	"maps"
 	"math"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/acl"        // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/cluster"    // registers its specs
@@ -23,12 +25,14 @@ import (
 	_ "github.com/brokerlab/brokerlab/scenarios/hostile"    // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/limits"     // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/listing"    // registers its specs
+	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 // runOptions are the flags of brokerlab run.
 type runOptions struct {
+	focus  string
 	filter string
 	folder string
 	seed   int64
@@ -50,70 +54,71 @@ func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run [SUITE …]",
 		Short: "Run scenario suites against a broker in a lab",
-		Long: `Run scenario suites: each promise brings up a lab of its own with a broker, drives clients from its subnets, and compares
-what clients, broker and kernel say. Without a SUITE all of them run. A line tells of each promise as it is kept, broken or
-skipped. Labs need root.
+		Long: `Run scenario suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
+what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
 
-With --report-dir the folder gets report.html (one file, for people), report.json and junit.xml, and for each broken
-promise a folder below failed/: the broker's log and properties, its list of connections, the kernel's counts and sockets, what
-each client saw, and with --pcap the broker's packets. With --keep the lab of a broken promise is left standing, to be looked
-into by lab exec and removed by lab down.
+--report-dir writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
+log, its properties (passwords removed), its connections, the kernel's counts and the clients' records. --keep leaves the lab of
+a failed spec running: examine it with lab exec and remove it with lab down.
 
-With --target kafka the same promises are asked of Apache Kafka, in a node of its own in each lab; the kernel counts its connections as
-it does those of brokerlab's broker. A promise about something that Kafka does not have (a list of connections, pushed configurations,
-max.ssl.connections, metrics over HTTP) is skipped by name, with the reason, which --list shows too. A start of Kafka takes
-some seconds. Get it by "brokerlab kafka fetch".
+--target kafka runs the specs against Apache Kafka; download it first with "brokerlab kafka fetch". Specs are skipped if they
+need a feature that Kafka lacks (connection listing, configuration push, max.ssl.connections, HTTP metrics) or if they start no
+broker. --list shows which, and why.
 
-Fleets that are too large for one process are split over processes of this machine; with --workers over those that wait at a
-topic (brokerlab fleet worker), which must be able to enter the labs' network namespaces: as root on this machine, in
-containers or cgroups of their own. One has to wait there when the run begins. A worker that dies breaks the promise that it worked for, by name.
+Large fleets are split over local processes. With --workers they are split over running "brokerlab fleet worker" processes
+instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
+the run starts. If a worker dies, the spec fails and names it.
 
---repeat tries each promise again and again, until it breaks. --shard 1/4 to 4/4 are four parts of the whole, for four
-machines. Exit status: 0 every promise was kept, but for those that need root or what the target does not have; 1 one was
-broken; 2 nothing could be run, or the run was interrupted; 3 none was broken, but some were skipped because this kernel
-lacks a feature.`,
+Exit status: 0 no spec failed and at least one passed; 1 a spec failed; 2 nothing could run, or the run was interrupted; 3 no
+spec failed, but some were skipped because this kernel lacks a feature.`,
 		Example: `  sudo brokerlab run --report-dir report
   sudo brokerlab run listing --scale 0.1
-  sudo brokerlab run listing --repeat 10 --keep
+  sudo brokerlab run --focus 'max.ssl.connections' --repeat 10 --keep
   sudo brokerlab run --shard 1/4 --report-dir report --pcap
   sudo brokerlab run limits --target kafka --scale 0.5
   brokerlab run --list`,
-		RunE: func(c *cobra.Command, suites []string) error { return runSuites(c.Context(), env, suites, &o) },
+		RunE: func(c *cobra.Command, suites []string) error {
+			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
+				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
+			}
+			return runSuites(c.Context(), env, suites, &o)
+		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.filter, "label-filter", "", "run only specs whose labels match, such as \"listing && !slow\"")
-	f.StringVar(&o.folder, "report-dir", "", "write the report into `DIR`")
-	f.Int64Var(&o.seed, "seed", 0, "the order of specs and all that they draw; 0 takes the time")
+	f.StringVar(&o.focus, "focus", "", "run only specs whose name contains `TEXT` (plain text; case is ignored)")
+	f.StringVar(&o.filter, "label-filter", "", "run only specs whose labels match, such as \"cluster && !long\"")
+	f.StringVar(&o.folder, "report-dir", "", "write the reports to `DIR`")
+	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
-	f.BoolVar(&o.list, "list", false, "list the promises and run nothing")
-	f.StringVar(&o.target, "target", "broker", "the `PRODUCT` to hold to its promises: broker, kafka or kafka:VERSION, such as kafka:4.3.0")
-	f.StringVar(&o.shard, "shard", "", "run only one part of several, as `PART/OF`, such as 1/4")
-	f.IntVar(&o.repeat, "repeat", 1, "try each promise `N` times, until it breaks")
-	f.BoolVar(&o.keep, "keep", false, "leave the lab of a broken promise standing")
-	f.BoolVar(&o.pcap, "pcap", false, "save the broker's packets for each broken promise, up to 64 MB of headers; needs --report-dir")
+	f.BoolVar(&o.list, "list", false, "list the specs without running them")
+	f.StringVar(&o.target, "target", "broker", "the `PRODUCT` to test: broker, kafka or kafka:VERSION, such as kafka:4.3.0")
+	f.StringVar(&o.shard, "shard", "", "run one of several equal parts, as `PART/OF`, such as 1/4")
+	f.IntVar(&o.repeat, "repeat", 1, "run each spec up to `N` times; stop at its first failure")
+	f.BoolVar(&o.keep, "keep", false, "leave the lab of a failed spec running")
+	f.BoolVar(&o.pcap, "pcap", false, "save the first 256 bytes of the broker's packets for each failed spec, up to 64 MiB; needs --report-dir")
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
 	cli.AddFormat(c, &o.format)
-	f.Lookup("format").Usage = "how to print --list"
+	f.Lookup("format").Usage = "output format of --list"
 	return c
 }
 
 // runnerOptions checks the flags and makes the runner's options of them.
 func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Options, error) {
 	options := runner.Options{
-		Suites: suites, LabelFilter: o.filter, Seed: o.seed, Scale: o.scale, Repeat: o.repeat,
+		Suites: suites, Focus: o.focus, LabelFilter: o.filter, Seed: o.seed, Scale: o.scale, Repeat: o.repeat,
 		Folder: o.folder, Keep: o.keep, Capture: o.pcap, Out: out, Live: cli.IsTerminal(out),
 		Workers: o.workers, WorkersConfig: o.workersConfig,
 	}
 	switch {
 	case o.scale <= 0 || math.IsNaN(o.scale) || math.IsInf(o.scale, 0):
-		return options, fmt.Errorf("--scale %v: it must be above 0", o.scale)
+		return options, fmt.Errorf("invalid --scale %v: must be above 0", o.scale)
 	case o.repeat < 1:
-		return options, fmt.Errorf("--repeat %d: it must be above 0", o.repeat)
+		return options, fmt.Errorf("invalid --repeat %d: must be above 0", o.repeat)
 	case o.workers == "" && o.workersConfig != "":
 		return options, errors.New("--workers-config needs --workers")
 	case o.pcap && o.folder == "":
-		return options, errors.New("--pcap needs --report-dir, to save the packets in")
+		return options, errors.New("--pcap needs --report-dir")
 	}
 	var err error
 	if options.Target, err = stage.ParseTarget(o.target); err != nil {
@@ -123,6 +128,22 @@ func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Optio
 		options.Shard, err = runner.ParseShard(o.shard)
 	}
 	return options, err
+}
+
+// check finds what would make the run useless, before any spec takes time.
+func (o *runOptions) check(ctx context.Context, target stage.Product) error {
+	if o.folder != "" {
+		if err := report.Reset(o.folder); err != nil {
+			return fmt.Errorf("--report-dir %s: %w", o.folder, err)
+		}
+	}
+	if err := target.Find(); err != nil {
+		return fmt.Errorf("--target %s: %w", o.target, err)
+	}
+	if o.workers != "" {
+		return stage.FindWorkers(ctx, o.workers, o.workersConfig)
+	}
+	return nil
 }
 
 func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions) error {
@@ -141,17 +162,12 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		return printPromises(env.Stdout, promises)
 	}
 	if len(promises) == 0 {
-		return &cli.ExitError{Code: 2, Err: fmt.Errorf("no promise matches the filter %q", o.filter)}
+		return &cli.ExitError{Code: 2, Err: fmt.Errorf("no spec matches the label filter %q", o.filter)}
 	}
-	if err = options.Target.Find(); err != nil {
-		return &cli.ExitError{Code: 2, Err: fmt.Errorf("--target %s: %w", o.target, err)}
+	if err = o.check(ctx, options.Target); err != nil {
+		return &cli.ExitError{Code: 2, Err: err}
 	}
-	if o.workers != "" {
-		if err = stage.FindWorkers(ctx, o.workers, o.workersConfig); err != nil {
-			return &cli.ExitError{Code: 2, Err: err}
-		}
-	}
-	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stdout, "waiting for another run of scenarios on this machine") })
+	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stdout, "waiting for another run on this machine to finish") })
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
@@ -160,6 +176,7 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
+	o.addRerun(r)
 	if err := printSummary(env.Stdout, r); err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
@@ -182,16 +199,41 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	return nil
 }
 
+// addRerun gives each failed spec the command that runs it again with the same settings.
+func (o *runOptions) addRerun(r *report.Report) {
+	flags := []string{"--seed", strconv.FormatInt(r.Seed, 10)}
+	for _, f := range []struct{ name, value, usual string }{
+		{"--scale", strconv.FormatFloat(o.scale, 'g', -1, 64), "1"},
+		{"--target", o.target, "broker"},
+		{"--repeat", strconv.Itoa(o.repeat), "1"},
+		{"--workers", o.workers, ""},
+		{"--workers-config", o.workersConfig, ""},
+	} {
+		if f.value != f.usual {
+			flags = append(flags, f.name, textfmt.ShellQuote(f.value))
+		}
+	}
+	command := "brokerlab run"
+	if os.Getenv("SUDO_USER") != "" {
+		command = "sudo " + command
+	}
+	for i := range r.Specs {
+		if s := &r.Specs[i]; s.State == report.Failed {
+			s.Rerun = fmt.Sprintf("%s %s --focus %s %s", command, s.Suite, textfmt.ShellQuote(s.Name), strings.Join(flags, " "))
+		}
+	}
+}
+
 // printPromises prints a row for each promise; long names go on below their beginning. Those that would be skipped come last,
 // below the reason why.
 func printPromises(w io.Writer, promises []runner.Promise) error {
 	suiteWidth := 0
 	for _, p := range promises {
-		suiteWidth = max(suiteWidth, utf8.RuneCountInString(p.Suite)+columnGap)
+		suiteWidth = max(suiteWidth, textfmt.Width(p.Suite)+columnGap)
 	}
 	rows := map[string][][]string{} // by the reason to skip them
 	for _, p := range promises {
-		for i, line := range strings.Split(cli.Fold(p.Name, cli.SummaryWidth-suiteWidth), "\n") {
+		for i, line := range strings.Split(textfmt.Wrap(p.Name, "", "", cli.SummaryWidth-suiteWidth), "\n") {
 			if i > 0 {
 				p.Suite = ""
 			}
@@ -201,7 +243,7 @@ func printPromises(w io.Writer, promises []runner.Promise) error {
 	var text strings.Builder
 	for _, why := range slices.Sorted(maps.Keys(rows)) {
 		if why != "" {
-			text.WriteString("\n" + cli.Fold("Skipped: "+why, cli.SummaryWidth) + "\n")
+			text.WriteString("\n" + textfmt.Wrap("Skipped: "+why, "", "", cli.SummaryWidth) + "\n")
 		}
 		cli.Columns(&text, rows[why], 0)
 	}

@@ -2,6 +2,7 @@ package run
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -16,6 +17,8 @@ func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
 		s := report.Spec{Suite: "listing", Name: fmt.Sprint(i, strings.Repeat(" wörter", 40)), State: report.Passed, Seconds: 1}
 		s.Figures = []report.Figure{{Name: strings.Repeat("figure ", 20), Value: 0.5, Unit: "ms"}}
 		switch i {
+		case 38, 39:
+			s.Unchecked = []string{"kernel counts"}
 		case 40:
 			s.State, s.Message = report.Failed, "expected\nto equal"
 		case 41:
@@ -39,7 +42,10 @@ func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
 			t.Errorf("the summary has a line of more than %d columns: %s", cli.SummaryWidth, line)
 		}
 	}
-	for _, want := range []string{"Broken:\n  listing: 40 ", "      expected\n", "40 kept, 1 BROKEN, 1 skipped", "Skipped against this target:\n  1: " + lacking} {
+	for _, want := range []string{
+		"Failed:\n  listing: 40 ", "      expected\n", "40 passed, 1 FAILED, 1 skipped", "Skipped:\n  41 wörter", "      " + lacking,
+		"Not checked in 2 passed specs: kernel counts\n",
+	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, b.String())
 		}
@@ -59,7 +65,7 @@ func TestTheEndOfARunSaysWhatBrokeAndWhereToLook(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"report: dir/report.html\n", "listing: breaks\n", "Expected\n", "attempt 3", "saved in dir/failed/breaks-spec-1-1",
+		"report: dir/report.html\n", "listing: breaks\n", "Expected\n", "attempt 3", "evidence: dir/failed/breaks-spec-1-1",
 		"brokerlab lab exec spec-1-1 ops -- ", "brokerlab lab down spec-1-1\n",
 	} {
 		if !strings.Contains(out.String(), want) {
@@ -68,6 +74,34 @@ func TestTheEndOfARunSaysWhatBrokeAndWhereToLook(t *testing.T) {
 	}
 	if strings.Contains(out.String(), "is kept") {
 		t.Errorf("printBroken = %q, want only what broke", out.String())
+	}
+}
+
+func TestTheRerunCommandSurvivesTheShell(t *testing.T) {
+	const name = `The kernel's "count" is $HOME, \n * (a|b); and more!`
+	t.Setenv("SUDO_USER", "")
+	r := &report.Report{Seed: 7, Totals: report.Totals{Failed: 1}, Specs: []report.Spec{{Suite: "limits", Name: name, State: report.Failed}}}
+	(&runOptions{scale: 0.1, target: "kafka:4.3.0", repeat: 1}).addRerun(r)
+	var printed strings.Builder
+	if err := printBroken(&printed, r, ""); err != nil {
+		t.Fatal(err)
+	}
+	_, line, _ := strings.Cut(printed.String(), "run it again:\n")
+	got, err := exec.CommandContext(t.Context(), "sh", "-c", `brokerlab() { printf '<%s>' "$@"; }; `+line).Output()
+	if want := "<run><limits><--focus><" + name + "><--seed><7><--scale><0.1><--target><kafka:4.3.0>"; err != nil || string(got) != want {
+		t.Errorf("the shell read %q as %s (%v), want %s", line, got, err, want)
+	}
+}
+
+func TestTheSummaryOfAScaledRunSaysSo(t *testing.T) {
+	r := &report.Report{Seed: 7}
+	r.SetScale(0.1)
+	var out strings.Builder
+	if err := printSummary(&out, r); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.String(); !strings.Contains(got, "(seed 7, scale 0.1)\nScale 0.1: ") {
+		t.Errorf("printSummary = %q, want the scale and what it means", got)
 	}
 }
 

@@ -12,13 +12,15 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // The most that the summary of a run has.
 const (
-	figuresShown = 12 // promises with their figures
-	figuresEach  = 3  // figures of one promise
+	figuresShown = 10 // specs with their figures
+	figuresEach  = 3  // figures of one spec
+	skippedNamed = 4  // skipped specs that are named; more are counted by reason
 )
 
 // printSummary prints what fits a screen: the suites, what was measured, what was broken, and the totals.
@@ -26,15 +28,23 @@ func printSummary(w io.Writer, r *report.Report) error {
 	var text strings.Builder
 	addSuites(&text, r)
 	addFigures(&text, r)
-	addLacking(&text, r)
-	parts := []string{fmt.Sprintf("%d kept", r.Totals.Passed)}
+	addUnchecked(&text, r)
+	addSkipped(&text, r)
+	parts := []string{fmt.Sprintf("%d passed", r.Totals.Passed)}
 	if r.Totals.Failed > 0 {
-		parts = append(parts, fmt.Sprintf("%d BROKEN", r.Totals.Failed))
+		parts = append(parts, fmt.Sprintf("%d FAILED", r.Totals.Failed))
 	}
 	if r.Totals.Skipped > 0 {
 		parts = append(parts, fmt.Sprintf("%d skipped", r.Totals.Skipped))
 	}
-	fmt.Fprintf(&text, "\n%d promises in %.0f s: %s (seed %d)\n", r.Totals.Specs, r.Seconds, strings.Join(parts, ", "), r.Seed)
+	settings := fmt.Sprintf("seed %d", r.Seed)
+	if r.Scaled() {
+		settings += fmt.Sprintf(", scale %g", r.Scale)
+	}
+	fmt.Fprintf(&text, "\n%s in %.0f s: %s (%s)\n", cli.Plural(r.Totals.Specs, "spec"), r.Seconds, strings.Join(parts, ", "), settings)
+	for _, note := range r.Notes {
+		text.WriteString(textfmt.Wrap(note, "", "", cli.SummaryWidth) + "\n")
+	}
 	for _, p := range r.Problems {
 		text.WriteString(p + "\n")
 	}
@@ -65,7 +75,10 @@ func addSuites(text *strings.Builder, r *report.Report) {
 			s.skipped++
 		}
 	}
-	rows := [][]string{{"SUITE", "KEPT", "BROKEN", "SKIPPED", "SECONDS"}}
+	if len(sums) == len(r.Specs) {
+		return // one spec per suite: the table would repeat the progress lines
+	}
+	rows := [][]string{{"SUITE", "PASSED", "FAILED", "SKIPPED", "SECONDS"}}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[name]
 		rows = append(rows, []string{
@@ -76,27 +89,42 @@ func addSuites(text *strings.Builder, r *report.Report) {
 	cli.Columns(text, rows, 0)
 }
 
-// addLacking writes what the target does not have, and which clients this machine has not, and how many promises were skipped for that.
-func addLacking(text *strings.Builder, r *report.Report) {
-	for _, part := range []struct {
-		lack    report.Lack
-		heading string
-	}{
-		{report.LackTarget, "Skipped against this target:"},
-		{report.LackClient, "Skipped on this machine:"},
-	} {
-		skipped := map[string]int{}
-		for i := range r.Specs {
-			if s := &r.Specs[i]; s.State == report.Skipped && s.Lacks == part.lack {
-				skipped[s.Message]++
+// addUnchecked writes what passed specs could not check.
+func addUnchecked(text *strings.Builder, r *report.Report) {
+	specs := map[string]int{}
+	for i := range r.Specs {
+		if s := &r.Specs[i]; s.State == report.Passed {
+			for _, what := range s.Unchecked {
+				specs[what]++
 			}
 		}
-		if len(skipped) > 0 {
-			text.WriteString("\n" + part.heading + "\n")
+	}
+	for _, what := range slices.Sorted(maps.Keys(specs)) {
+		text.WriteString(textfmt.Truncate("Not checked in "+cli.Plural(specs[what], "passed spec")+": "+what, cli.SummaryWidth) + "\n")
+	}
+}
+
+// addSkipped writes why specs were skipped.
+func addSkipped(text *strings.Builder, r *report.Report) {
+	names := map[string][]string{} // by reason
+	for i := range r.Specs {
+		if s := &r.Specs[i]; s.State == report.Skipped {
+			why, _, _ := strings.Cut(s.Message, "\n")
+			names[why] = append(names[why], s.Name)
 		}
-		for _, why := range slices.Sorted(maps.Keys(skipped)) {
-			text.WriteString("  " + cli.Shorten(fmt.Sprintf("%d: %s", skipped[why], why), cli.SummaryWidth-2) + "\n")
+	}
+	if len(names) > 0 {
+		text.WriteString("\nSkipped:\n")
+	}
+	for _, why := range slices.Sorted(maps.Keys(names)) {
+		if r.Totals.Skipped > skippedNamed {
+			text.WriteString(textfmt.Truncate("  "+cli.Plural(len(names[why]), "spec")+": "+why, cli.SummaryWidth) + "\n")
+			continue
 		}
+		for _, name := range names[why] {
+			text.WriteString(textfmt.Truncate("  "+name, cli.SummaryWidth) + "\n")
+		}
+		text.WriteString(textfmt.Truncate("      "+why, cli.SummaryWidth) + "\n")
 	}
 }
 
@@ -112,7 +140,7 @@ func addFigures(text *strings.Builder, r *report.Report) {
 		if shown == 1 {
 			text.WriteString("\nMeasured (more in the report):\n")
 		}
-		text.WriteString("  " + cli.Shorten(spec.Name, cli.SummaryWidth-2) + "\n")
+		text.WriteString("  " + textfmt.Truncate(spec.Name, cli.SummaryWidth-2) + "\n")
 		for _, f := range spec.Figures[:min(len(spec.Figures), figuresEach)] {
 			text.WriteString("      " + figureLine(f, cli.SummaryWidth-6) + "\n")
 		}
@@ -126,11 +154,11 @@ func figureLine(f report.Figure, width int) string {
 		number = fmt.Sprintf("%.0f", f.Value)
 	}
 	value := strings.TrimSpace(number + " " + f.Unit)
-	line := cli.Shorten(f.Name, max(width-len(value)-3, 1)) + ": " + value
+	line := textfmt.Truncate(f.Name, max(width-len(value)-3, 1)) + ": " + value
 	if f.Note != "" {
 		line += " (" + f.Note + ")"
 	}
-	return cli.Shorten(line, width)
+	return textfmt.Truncate(line, width)
 }
 
 // printBroken ends the output of a run: where the report is, and then the broken promises again, whose lines may be far above by
@@ -141,7 +169,7 @@ func printBroken(w io.Writer, r *report.Report, folder string) error {
 		text.WriteString("report: " + filepath.Join(folder, report.HTMLFile) + "\n")
 	}
 	if r.Totals.Failed > 0 {
-		text.WriteString("\nBroken:\n")
+		text.WriteString("\nFailed:\n")
 	}
 	for i := range r.Specs {
 		spec := &r.Specs[i]
@@ -149,16 +177,19 @@ func printBroken(w io.Writer, r *report.Report, folder string) error {
 			continue
 		}
 		message, _, _ := strings.Cut(spec.Message, "\n")
-		text.WriteString("  " + cli.Shorten(spec.Suite+": "+spec.Name, cli.SummaryWidth-2) + "\n")
-		text.WriteString("      " + cli.Shorten(message, cli.SummaryWidth-6) + "\n")
+		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-2) + "\n")
+		text.WriteString("      " + textfmt.Truncate(message, cli.SummaryWidth-6) + "\n")
 		if spec.Attempts > 1 {
-			fmt.Fprintf(&text, "      broke at attempt %d\n", spec.Attempts)
+			fmt.Fprintf(&text, "      failed at attempt %d\n", spec.Attempts)
 		}
 		if spec.Folder != "" {
-			text.WriteString("      saved in " + filepath.Join(folder, spec.Folder) + "\n")
+			text.WriteString("      evidence: " + filepath.Join(folder, spec.Folder) + "\n")
+		}
+		if spec.Rerun != "" {
+			text.WriteString("      run it again:\n        " + spec.Rerun + "\n") // not wrapped, so that it can be pasted
 		}
 		if spec.Lab != "" {
-			fmt.Fprintf(&text, `      its lab still stands:
+			fmt.Fprintf(&text, `      the lab is still running:
         brokerlab lab inspect %[1]s
         brokerlab lab exec %[1]s ops -- brokerlab connections list --bootstrap-server broker:9092
         brokerlab lab down %[1]s
