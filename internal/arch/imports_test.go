@@ -16,7 +16,7 @@ func parts() map[string][]string {
 		"scenarios":             {"*"},
 		"broker":                append([]string{"broker"}, leaves...),
 		"bpf":                   {"bpf", "internal/kernel", "internal/testenv"},
-		"netlab":                append([]string{"netlab", "internal/testenv", "internal/tlsparams"}, leaves...),
+		"netlab":                append([]string{"netlab", "internal/condition", "internal/testenv", "internal/tlsparams"}, leaves...),
 		"kernelcount":           {"broker", "internal/kernelsource"},
 		"e2e":                   {"e2e"},
 		"examples":              {"scenarios"}, // as a module of somebody else has it

@@ -41,6 +41,10 @@ type File struct {
 	ExpectFile string `json:"expect-file,omitempty"`
 	// Assumptions, and how the lab differs from the reproduced cluster. brokerlab check repeats them in its summary and reports.
 	Notes []string `json:"notes,omitempty"`
+	// Groups of clients by name, for brokerlab run.
+	Clients map[string]FileClients `json:"clients,omitempty"`
+	// What brokerlab run does and checks, in order.
+	Steps []FileStep `json:"steps,omitempty"`
 }
 
 // FileNode is one machine.

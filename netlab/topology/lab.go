@@ -27,6 +27,8 @@ type Lab struct {
 	Notes []string `json:"-"`
 	// Expect is what brokerlab check asks for, in the order of the file. It changes nothing in what is built.
 	Expect []Expectation `json:"-"`
+	// Scenario is what brokerlab run does in the lab. It is nil if the file has neither clients nor steps.
+	Scenario *Scenario `json:"-"`
 }
 
 // Kinds of nodes.

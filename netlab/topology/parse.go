@@ -226,6 +226,10 @@ func (d *decoder) object(path string, n ast.Node, to reflect.Value, depth int) {
 			d.value(path, n, to.FieldByName("Port"), depth+1)
 			return
 		}
+		if to.Type() == reflect.TypeFor[FileReconnect]() { // a bare word is a preset
+			d.value(path, n, to.FieldByName("Preset"), depth+1)
+			return
+		}
 		d.bad(path, "is %s: want a mapping", kindOf(n))
 		return
 	}
@@ -234,6 +238,7 @@ func (d *decoder) object(path string, n ast.Node, to reflect.Value, depth int) {
 		key, _, _ := strings.Cut(to.Type().Field(i).Tag.Get("json"), ",")
 		fields[key] = to.Field(i)
 	}
+	delete(fields, "-")
 	for _, e := range entries {
 		field, known := fields[e.key]
 		if !known {

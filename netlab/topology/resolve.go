@@ -58,6 +58,7 @@ func (f *File) resolve(r *report, folder string) *Lab {
 	lab.OmittedACLFile = res.sideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
 	lab.Expect = res.expect(f, lab)
+	lab.Scenario = res.scenario(f.Clients, f.Steps, lab)
 	res.hostNames(lab)
 	return lab
 }

@@ -64,6 +64,15 @@ func special(t reflect.Type) *jsonschema.Schema {
 		return port
 	case reflect.TypeFor[topology.Text]():
 		return &jsonschema.Schema{AnyOf: append(scalar, &jsonschema.Schema{Type: "array", Items: &jsonschema.Schema{AnyOf: scalar}})}
+	case reflect.TypeFor[topology.FileReconnect]():
+		type backoff topology.FileReconnect // without this case
+		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: special}).Reflect(&backoff{})
+		object.Version = ""
+		preset := &jsonschema.Schema{Type: "string"}
+		for _, name := range topology.ReconnectPresets() {
+			preset.Enum = append(preset.Enum, name)
+		}
+		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{preset, object}}
 	case reflect.TypeFor[[]topology.FileExpose]():
 		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: special}).Reflect(&topology.FileExpose{})
 		object.Version = ""
