@@ -108,3 +108,5 @@ func markKnown(ctx context.Context, source broker.KernelSource, conns []admin.Co
 	}
 	return nil
 }
+
+func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }

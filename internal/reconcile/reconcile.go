@@ -34,20 +34,7 @@ type Known struct {
 	Closing     int64 // not listed any more, not closed yet
 }
 
-// Lists are both sides of one listener, each connection by itself.
-type Lists struct {
-	Listener string
-	Port     uint16
-	Kernel   []broker.KernelSocket
-	Broker   []Conn
-	Known    Known
-	// Changed is how many connections opened or closed between the first and the last of the readings.
-	Changed int64
-	// LowerBound: the kernel's side is polled, it may lack connections.
-	LowerBound bool
-}
-
-// Counts are both sides of one listener as numbers, where the kernel's list is far away.
+// Counts are both sides of one listener as numbers.
 type Counts struct {
 	Listener string
 	Port     uint16
@@ -114,55 +101,6 @@ func (r *Result) String() string {
 	return text.String()
 }
 
-// Join compares lists connection by connection: by cookie, or by the client's address and port where one side has no cookie.
-func Join(l *Lists) Result {
-	r := Result{Listener: l.Listener, Port: l.Port, Kernel: int64(len(l.Kernel)), Broker: int64(len(l.Broker))}
-	byCookie, byRemote := map[uint64]int{}, map[netip.AddrPort]int{}
-	for i := range l.Kernel {
-		if c := l.Kernel[i].Cookie; c != 0 {
-			byCookie[c] = i
-		}
-		byRemote[unmapped(l.Kernel[i].Remote)] = i
-	}
-	matched := make([]bool, len(l.Kernel))
-	var lone []Conn
-	for _, c := range l.Broker {
-		if c.Handshaking {
-			r.Handshaking++
-		}
-		i, ok := byCookie[c.Cookie]
-		if !ok || c.Cookie == 0 {
-			i, ok = byRemote[unmapped(c.Remote)]
-			// The same address with another cookie is another connection: the one listed has gone.
-			ok = ok && (c.Cookie == 0 || l.Kernel[i].Cookie == 0)
-		}
-		if !ok || matched[i] {
-			lone = append(lone, c)
-			continue
-		}
-		matched[i] = true
-		r.Matched++
-	}
-	var extra []broker.KernelSocket
-	for i := range l.Kernel {
-		switch {
-		case matched[i]:
-		case begunToClose(l.Kernel[i].State):
-			r.Closing++
-		default:
-			extra = append(extra, l.Kernel[i])
-		}
-	}
-	known := l.Known
-	known.Closing = max(0, known.Closing-r.Closing)
-	left := r.explain(int64(len(extra)), known)
-	r.remainders(left, lone, l.Changed, l.LowerBound)
-	if r.KernelOnly > 0 {
-		r.KernelSockets = extra
-	}
-	return r
-}
-
 // Compare compares counts.
 func Compare(c *Counts) Result {
 	r := Result{
@@ -224,24 +162,11 @@ func (r *Result) remainders(left int64, lone []Conn, changed int64, lowerBound b
 	}
 }
 
-func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
-
-// begunToClose tells of a socket that its server has closed or shut down.
-func begunToClose(state string) bool {
-	return slices.Contains([]string{"FIN-WAIT-1", "FIN-WAIT-2", "CLOSING", "LAST-ACK"}, strings.ToUpper(state))
-}
-
 // Confirm returns the second result with only that of its unexplained part that the first has too: the same connections
 // where they are known, else as many. What it takes away is Changed.
 func Confirm(first, second *Result) Result {
 	r := *second
 	kernel := min(first.KernelOnly, second.KernelOnly)
-	if first.KernelSockets != nil && second.KernelSockets != nil {
-		r.KernelSockets = slices.DeleteFunc(slices.Clone(second.KernelSockets), func(s broker.KernelSocket) bool {
-			return !slices.ContainsFunc(first.KernelSockets, func(f broker.KernelSocket) bool { return sameSocket(&f, &s) })
-		})
-		kernel = min(kernel, int64(len(r.KernelSockets)))
-	}
 	r.BrokerConns = slices.DeleteFunc(slices.Clone(second.BrokerConns), func(c Conn) bool {
 		return !slices.ContainsFunc(first.BrokerConns, func(f Conn) bool { return f.ID == c.ID && f.Cookie == c.Cookie })
 	})
@@ -249,15 +174,5 @@ func Confirm(first, second *Result) Result {
 	lone := max(0, unnamed) + int64(len(r.BrokerConns))
 	r.Changed += second.KernelOnly - kernel - (second.BrokerOnly - lone)
 	r.KernelOnly, r.BrokerOnly = kernel, lone
-	if kernel == 0 {
-		r.KernelSockets = nil
-	}
 	return r
-}
-
-func sameSocket(a, b *broker.KernelSocket) bool {
-	if a.Cookie != 0 && b.Cookie != 0 {
-		return a.Cookie == b.Cookie
-	}
-	return unmapped(a.Remote) == unmapped(b.Remote)
 }
