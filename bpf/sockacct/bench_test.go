@@ -40,7 +40,7 @@ func BenchmarkConnection(b *testing.B) {
 		run("unloaded")
 		c, err := Load(Options{})
 		if err != nil {
-			b.Skip(err)
+			b.Fatal(err)
 		}
 		run("unwatched")
 		watch(b, c, s, port, 1)

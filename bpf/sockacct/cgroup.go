@@ -1,13 +1,12 @@
 package sockacct
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -18,22 +17,20 @@ var ErrNoCgroup2 = errors.New("no cgroup2 hierarchy is mounted: mount one with `
 // hierarchies it is often not /sys/fs/cgroup. Where only parts of the hierarchy are mounted, as in a container, it returns the
 // top of the cgroup namespace, or else the first part; [IsRootCgroup] tells these from the root.
 func Cgroup2() (string, error) {
-	f, err := os.Open("/proc/self/mountinfo")
+	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup2"))
 	if err != nil {
 		return "", fmt.Errorf("find cgroup2: %w", err)
 	}
-	defer f.Close() //nolint:errcheck // only read
 	var found string
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		dir, root, ok := cgroup2Mount(lines.Text())
-		if !ok || !isCgroup2(dir) {
-			continue
+	for _, m := range mounts {
+		if !isCgroup2(m.Mountpoint) {
+			continue // hidden by a later mount
 		}
-		if IsRootCgroup(dir) {
-			return dir, nil
+		if IsRootCgroup(m.Mountpoint) {
+			return m.Mountpoint, nil
 		}
-		if found == "" || root == "/" {
-			found = dir // a part of the hierarchy is better than none
+		if found == "" || m.Root == "/" {
+			found = m.Mountpoint // a part of the hierarchy is better than none
 		}
 	}
 	if found == "" {
@@ -47,24 +44,6 @@ func Cgroup2() (string, error) {
 func IsRootCgroup(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "cgroup.events"))
 	return errors.Is(err, os.ErrNotExist) && isCgroup2(dir)
-}
-
-// cgroup2Mount reads a line of mountinfo: where a cgroup2 is mounted, and which of its directories.
-func cgroup2Mount(line string) (dir, root string, ok bool) {
-	mount, fs, ok := strings.Cut(line, " - ")
-	if !ok || !strings.HasPrefix(fs, "cgroup2 ") {
-		return "", "", false
-	}
-	fields := strings.Fields(mount)
-	if len(fields) < 5 {
-		return "", "", false
-	}
-	return unescape(fields[4]), unescape(fields[3]), true
-}
-
-// unescape undoes how mountinfo writes blanks.
-func unescape(s string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }
 
 func isCgroup2(dir string) bool {

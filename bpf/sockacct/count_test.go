@@ -270,7 +270,7 @@ func TestSocketsAreJoinedByCookie(t *testing.T) {
 		}
 		return sockets[0]
 	}
-	k := eventually(t, "the answer is acknowledged", list, func(k Socket) bool { return k.BytesOut == 6 })
+	k := settled(t, "the answer is acknowledged", list, func(k Socket) bool { return k.BytesOut == 6 })
 	if k.Cookie != cookie {
 		t.Errorf("cookie = %d, want the socket's own %d", k.Cookie, cookie)
 	}
@@ -486,7 +486,7 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			c := load(t, Options{})
 			if err := c.Seeding(); err != nil {
 				close(stop)
-				t.Skipf("no seeding here: %v", err)
+				skipWithoutSeeding(t, err.Error())
 			}
 			watch(t, c, s, port, 0)
 			if err := c.Seed(s.within); err != nil {
@@ -496,7 +496,7 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			close(stop)
 			churn.Wait()
 			if lost, err := c.Lost(); err == nil && seen.Seeded == 0 && lost["connections"] > 0 {
-				t.Skip("no seeding here: the kernel does not let an iterator follow a socket")
+				skipWithoutSeeding(t, "the kernel does not let an iterator follow a socket")
 			}
 			p := becomes(t, c, s, port, "what was there and nothing else", func(p Port) bool {
 				return p.Established == existing && p.Gauge.Served == existing/2
@@ -599,25 +599,6 @@ func TestObjectIsDualLicensed(t *testing.T) {
 	for name, p := range spec.Programs {
 		if p.License != "Dual BSD/GPL" {
 			t.Errorf("license of %s = %q", name, p.License)
-		}
-	}
-}
-
-func TestCgroup2IsFoundInMountinfo(t *testing.T) {
-	for _, tt := range []struct {
-		line, dir, root string
-		ok              bool
-	}{
-		{"30 24 0:27 / /sys/fs/cgroup/unified rw,nosuid - cgroup2 none rw", "/sys/fs/cgroup/unified", "/", true},
-		{`31 24 0:27 /a\040b /mnt/c\134d rw shared:1 - cgroup2 none rw`, `/mnt/c\d`, "/a b", true},
-		{"32 24 0:28 / /sys/fs/cgroup/cpu rw - cgroup none rw,cpu", "", "", false},
-		{"33 24 0:28 / /mnt/x - cgroup2", "", "", false},
-		{"x - cgroup2 y z", "", "", false},
-		{"", "", "", false},
-	} {
-		dir, root, ok := cgroup2Mount(tt.line)
-		if dir != tt.dir || root != tt.root || ok != tt.ok {
-			t.Errorf("cgroup2Mount(%q) = %q, %q, %v, want %q, %q, %v", tt.line, dir, root, ok, tt.dir, tt.root, tt.ok)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func TestAConnectionStaysWithTheListenerThatAcceptedIt(t *testing.T) {
 
 	want := map[Listener]int64{everywhere: 1, specific: 2, {Netns: s.cookie, Port: port}: 3}
 	for l, n := range want {
-		eventually(t, "the count of "+l.Addr.String(), func() Port {
+		settled(t, "the count of "+l.Addr.String(), func() Port {
 			p, _ := c.Listener(l)
 			return p
 		}, func(p Port) bool { return p.Established == n && p.Addr == l.Addr })

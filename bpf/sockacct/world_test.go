@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -203,26 +202,39 @@ func counts(tb testing.TB, c *Counter, s *space, port uint16) Port {
 	return p
 }
 
-// eventually polls until ok says yes of what get returns.
-func eventually[V any](tb testing.TB, what string, get func() V, ok func(V) bool) V {
+// settled polls get until ok accepts its result. A timeout logs the last one.
+func settled[V any](tb testing.TB, what string, get func() V, ok func(V) bool) (last V) {
 	tb.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		v := get()
-		if ok(v) {
-			return v
+	defer func() {
+		if tb.Failed() {
+			tb.Logf("%s: last seen %+v", what, last)
 		}
-		if time.Now().After(deadline) {
-			tb.Fatalf("%s: still %+v", what, v)
-		}
-		<-time.After(2 * time.Millisecond)
+	}()
+	testenv.Eventually(tb, what, func() bool { last = get(); return ok(last) })
+	return last
+}
+
+// skipWithoutSeeding skips tb before Linux 6.12. A later kernel can seed, so there it fails tb.
+func skipWithoutSeeding(tb testing.TB, why string) {
+	tb.Helper()
+	var name unix.Utsname
+	if err := unix.Uname(&name); err != nil {
+		tb.Fatal(err)
 	}
+	var major, minor int
+	if _, err := fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor); err != nil {
+		tb.Fatal(err)
+	}
+	if major > 6 || major == 6 && minor >= 12 {
+		tb.Fatalf("seeding failed on Linux %d.%d: %s", major, minor, why)
+	}
+	tb.Skipf("seeding needs Linux 6.12: %s", why)
 }
 
 // becomes polls a port's counts.
 func becomes(tb testing.TB, c *Counter, s *space, port uint16, what string, ok func(Port) bool) Port {
 	tb.Helper()
-	return eventually(tb, what, func() Port { return counts(tb, c, s, port) }, ok)
+	return settled(tb, what, func() Port { return counts(tb, c, s, port) }, ok)
 }
 
 func noneLost(tb testing.TB, c *Counter) {
