@@ -18,8 +18,12 @@ import (
 // needEveryFeature skips t where brokerlab doctor misses something.
 func needEveryFeature(t *testing.T) {
 	t.Helper()
-	if r := brokerlab(t, "doctor"); r.code != 0 {
+	switch r := brokerlab(t, "doctor"); r.code {
+	case 0:
+	case 3:
 		t.Skip(r.stdout)
+	default:
+		t.Fatalf("doctor: exit %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
 }
 
