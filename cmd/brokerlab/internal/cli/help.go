@@ -3,9 +3,10 @@ package cli
 import (
 	"errors"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // UnderOurName writes examples of one of Kafka's scripts as those of the command that it is a link to.
@@ -90,33 +91,14 @@ func Fold(text string, width int) string {
 		case strings.HasPrefix(p, bullet):
 			items := strings.Split(p[len(bullet):], "\n"+bullet)
 			for j, item := range items {
-				items[j] = bullet + strings.ReplaceAll(foldWords(item, width-len(bullet)), "\n", "\n  ")
+				items[j] = textfmt.Wrap(oneLine(item), bullet, "  ", width)
 			}
 			paragraphs[i] = strings.Join(items, "\n")
 		default:
-			paragraphs[i] = foldWords(p, width)
+			paragraphs[i] = textfmt.Wrap(oneLine(p), "", "", width)
 		}
 	}
 	return strings.Join(paragraphs, "\n\n")
 }
 
-// foldWords puts as many words in a line as width allows.
-func foldWords(text string, width int) string {
-	var b strings.Builder
-	column := 0
-	for word := range strings.FieldsSeq(text) {
-		length := utf8.RuneCountInString(word)
-		switch {
-		case column == 0:
-		case column+1+length > width:
-			b.WriteByte('\n')
-			column = 0
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(word)
-		column += length
-	}
-	return b.String()
-}
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -93,21 +92,4 @@ const Refresh = "\x1b[H\x1b[2J"
 func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// Columns appends rows of cells as a table; flags are tabwriter's.
-func Columns(text *strings.Builder, rows [][]string, flags uint) {
-	var table strings.Builder
-	t := tabwriter.NewWriter(&table, 0, 0, 2, ' ', flags)
-	for _, r := range rows {
-		line := strings.Join(r, "\t")
-		if flags&tabwriter.AlignRight != 0 {
-			line += "\t" // what is not ended is not aligned
-		}
-		_, _ = io.WriteString(t, line+"\n") // a builder takes everything
-	}
-	_ = t.Flush()
-	for line := range strings.Lines(table.String()) { // empty cells at an end are padded, too
-		text.WriteString(strings.TrimRight(line, " \n") + "\n")
-	}
 }

@@ -5,30 +5,28 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// TableWidth is what a table takes of a terminal's columns at most: values are cut rather than lines broken.
+// TableWidth is the number of terminal columns that [PrintTable] fits a table into.
 const TableWidth = 100
 
-// PrintTable prints rows, the first of which is the header, no wider than tableWidth: the values of the flexible columns
-// are cut, the widest first.
+// AlignRight is the flag of [Columns] for tables of numbers.
+const AlignRight = 1
+
+// columnGap is the number of spaces between two columns.
+const columnGap = 2
+
+// PrintTable prints rows as a table. If it is wider than [TableWidth], the flexible columns are truncated, the widest first.
 func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
-	const gap, least = 2, 8
-	if len(rows) == 0 {
-		return nil
-	}
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
-		}
-	}
-	over := gap*(len(widths)-1) - TableWidth
+	const least = 8
+	widths := columnWidths(rows)
+	over := columnGap*(len(widths)-1) - TableWidth
 	for _, n := range widths {
 		over += n
 	}
-	for ; over > 0; over-- {
+	for ; over > 0 && len(flexible) > 0; over-- {
 		widest := slices.MaxFunc(flexible, func(a, b int) int { return cmp.Compare(widths[a], widths[b]) })
 		if widths[widest] <= least {
 			break
@@ -36,16 +34,46 @@ func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
 		widths[widest]--
 	}
 	var text strings.Builder
+	writeRows(&text, rows, widths, false)
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
+// Columns appends rows to text as a table, and truncates nothing. flags is 0 or [AlignRight].
+func Columns(text *strings.Builder, rows [][]string, flags uint) {
+	writeRows(text, rows, columnWidths(rows), flags == AlignRight)
+}
+
+// columnWidths returns the display width of the widest cell of each column.
+func columnWidths(rows [][]string) []int {
+	var widths []int
+	for _, row := range rows {
+		for i, cell := range row {
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[i] = max(widths[i], textfmt.Width(cell))
+		}
+	}
+	return widths
+}
+
+func writeRows(text *strings.Builder, rows [][]string, widths []int, right bool) {
 	for _, row := range rows {
 		var line strings.Builder
 		for i, cell := range row {
-			if runes := []rune(cell); len(runes) > widths[i] {
-				cell = string(runes[:widths[i]-1]) + "…"
+			width := textfmt.Width(cell)
+			if width > widths[i] {
+				cell = textfmt.Truncate(cell, widths[i])
+				width = textfmt.Width(cell)
 			}
-			line.WriteString(Pad(cell, widths[i]+gap))
+			padding := strings.Repeat(" ", widths[i]+columnGap-width)
+			if right {
+				line.WriteString(padding + cell)
+			} else {
+				line.WriteString(cell + padding)
+			}
 		}
 		text.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
-	_, err := io.WriteString(w, text.String())
-	return err
 }

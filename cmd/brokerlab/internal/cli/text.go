@@ -3,42 +3,28 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// PrintHanging prints lead and then text, broken between words to helpWidth columns, its lines below each other.
+// PrintHanging prints lead and then text, wrapped to [HelpWidth] columns and indented by the width of lead. A word that is longer
+// than a line is split.
 func PrintHanging(w io.Writer, lead, text string) error {
-	indent := utf8.RuneCountInString(lead)
+	indent := textfmt.Width(lead)
 	room := max(HelpWidth-indent, 20)
-	var b strings.Builder
-	b.WriteString(lead)
-	column := 0
-	newLine := func() {
-		b.WriteString("\n" + strings.Repeat(" ", indent))
-		column = 0
-	}
+	var words []string
 	for word := range strings.FieldsSeq(text) {
-		runes := []rune(word)
-		if column > 0 && column+1+len(runes) > room {
-			newLine()
-		} else if column > 0 {
-			b.WriteByte(' ')
-			column++
+		for part := range slices.Chunk([]rune(word), room) {
+			words = append(words, string(part))
 		}
-		for len(runes) > room-column {
-			n := room - column
-			b.WriteString(string(runes[:n]))
-			runes = runes[n:]
-			newLine()
-		}
-		b.WriteString(string(runes))
-		column += len(runes)
 	}
-	_, err := fmt.Fprintln(w, strings.TrimRight(b.String(), " "))
+	_, err := fmt.Fprintln(w, textfmt.Wrap(strings.Join(words, " "), lead, strings.Repeat(" ", indent), indent+room))
 	return err
 }
 
@@ -47,7 +33,7 @@ const Unknown = "-"
 
 // Pad appends spaces to s up to width, and at least one.
 func Pad(s string, width int) string {
-	return s + strings.Repeat(" ", max(width-utf8.RuneCountInString(s), 1))
+	return s + strings.Repeat(" ", max(width-textfmt.Width(s), 1))
 }
 
 // Shown is a value as it may be printed: what could steer a terminal or hide text is escaped, for clients choose their
@@ -88,9 +74,4 @@ func Timestamp(millis int64) *string {
 const SummaryWidth = 100
 
 // Shorten cuts text to width columns.
-func Shorten(text string, width int) string {
-	if runes := []rune(text); len(runes) > width {
-		return string(runes[:width-1]) + "…"
-	}
-	return text
-}
+func Shorten(text string, width int) string { return textfmt.Truncate(text, width) }

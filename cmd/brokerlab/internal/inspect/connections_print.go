@@ -2,12 +2,13 @@ package inspect
 
 import (
 	"bufio"
-	"fmt"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
@@ -46,31 +47,24 @@ func (o *connectionsOptions) printList(env cli.Env, rows []admin.ClientConnectio
 		}
 		return cli.PrintJSON(env.Stdout, list)
 	}
-	const gap = 2 // spaces between the widest value of a column and the next column
-	w := tabwriter.NewWriter(env.Stdout, 0, 0, gap, ' ', 0)
-	cells := []string{"CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE", "CONNECTED-SINCE"}
 	if len(rows) == 0 && err != nil {
 		return nil //nolint:nilerr // the errors say all that there is
 	}
-	several := !o.script && (err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID }))
-	node := "NODE"
-	for i := -1; i < len(rows); i++ {
-		if i >= 0 {
-			r := &rows[i]
-			node = strconv.Itoa(int(r.NodeID))
-			cells = []string{
-				cli.Shown(r.ConnectionID), cli.Shown(r.Principal), cli.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
-				cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
-			}
-		}
-		if several {
-			cells = slices.Insert(cells, 0, node)
-		}
-		if _, err := fmt.Fprintln(w, strings.Join(cells, "\t")); err != nil {
-			return err
+	table := [][]string{{"NODE", "CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE", "CONNECTED-SINCE"}}
+	for i := range rows {
+		r := &rows[i]
+		table = append(table, []string{
+			strconv.Itoa(int(r.NodeID)), cli.Shown(r.ConnectionID), cli.Shown(r.Principal), cli.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
+			cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
+		})
+	}
+	several := err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID })
+	if o.script || !several {
+		for i := range table {
+			table[i] = table[i][1:]
 		}
 	}
-	if err := w.Flush(); err != nil {
+	if err := cli.PrintTable(env.Stdout, table); err != nil {
 		return err
 	}
 	return noteCut(env, len(rows), total, "connections")
@@ -287,17 +281,11 @@ func orNull(s string) *string {
 	return &s
 }
 
-// byteCount prints a number of bytes in three digits or so.
+// byteCount formats a size in binary units, from 1 KiB up with one decimal.
 func byteCount(n uint64) string {
-	const step = 1024
-	if n < step {
-		return strconv.FormatUint(n, 10) + " B"
+	if n < humanize.KiByte {
+		return humanize.IBytes(n)
 	}
-	f := float64(n)
-	for _, unit := range []string{"KiB", "MiB", "GiB"} {
-		if f /= step; f < step {
-			return strconv.FormatFloat(f, 'f', 1, 64) + " " + unit
-		}
-	}
-	return strconv.FormatFloat(f/step, 'f', 1, 64) + " TiB"
+	whole := n >> ((bits.Len64(n) - 1) / 10 * 10)
+	return humanize.IBytesN(n, len(strconv.FormatUint(whole, 10))+1)
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -207,7 +206,7 @@ func instant(micros int64) *string {
 func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimelineResponse, c *protocol.DescribeConnectionTimelineResponseConnection) {
 	line := func(s string) {
 		for one := range strings.SplitSeq(s, "\n") {
-			text.WriteString(cutLine(one) + "\n")
+			text.WriteString(cli.Shorten(strings.TrimRight(one, " "), cli.TableWidth) + "\n")
 		}
 	}
 	client := &ended{DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{
@@ -314,13 +313,4 @@ func (w *waterfall) bar(from, to int64) string {
 		return strings.Repeat(" ", min(start, waterfallWidth-1)) + "▏"
 	}
 	return strings.Repeat(" ", start) + strings.Repeat("█", end-start)
-}
-
-// cutLine is a line that fits a terminal.
-func cutLine(s string) string {
-	s = strings.TrimRight(s, " ")
-	if utf8.RuneCountInString(s) <= cli.TableWidth {
-		return s
-	}
-	return string([]rune(s)[:cli.TableWidth-1]) + "…"
 }

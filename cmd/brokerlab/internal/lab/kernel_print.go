@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
@@ -218,9 +217,9 @@ func addPorts(text *strings.Builder, r *broker.KernelReport) {
 		})
 		gone = append(gone, []string{"all", "", n.number(int64(g.Opened)), n.number(int64(g.Closed)), n.number(int64(in)), n.number(int64(out)), "", "", "", ""})
 	}
-	cli.Columns(text, now, tabwriter.AlignRight)
+	cli.Columns(text, now, cli.AlignRight)
 	text.WriteByte('\n')
-	cli.Columns(text, gone, tabwriter.AlignRight)
+	cli.Columns(text, gone, cli.AlignRight)
 }
 
 func addPrefixes(text *strings.Builder, c *KernelCounts, most int) {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -145,7 +144,7 @@ func printReconciled(w io.Writer, results []reconcile.Broker) error {
 			fmt.Fprintf(&text, ": %s", r.Why)
 		}
 		text.WriteByte('\n')
-		cli.Columns(&text, reconcileRows(r), tabwriter.AlignRight)
+		cli.Columns(&text, reconcileRows(r), cli.AlignRight)
 		addLone(&text, r)
 	}
 	_, err := io.WriteString(w, text.String())
