@@ -43,6 +43,7 @@ func TestTheExamplesOfHelpWork(t *testing.T) {
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
+	needsLab := regexp.MustCompile(`(?m)^ *sudo .* --lab .*$`) // the tests of --lab cover these
 	pasted := 0
 	var paste func(command []string)
 	paste = func(command []string) {
@@ -53,6 +54,7 @@ func TestTheExamplesOfHelpWork(t *testing.T) {
 		help := mustRun(t, "", path(t), append(command[1:], "--help")...)
 		if examples := section(help, "Examples"); examples != "" {
 			pasted++
+			examples = needsLab.ReplaceAllString(examples, "")
 			pasteExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.address("PLAINTEXT")))
 		}
 		for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z-]+) `).FindAllStringSubmatch(section(help, "Available Commands"), -1) {

@@ -31,10 +31,10 @@ func StyleHelp(c *cobra.Command) {
 			if unknown := UnknownCommand(c, c.Flags().Args()); unknown != nil {
 				err = unknown // its flags are unknown, too
 			}
-			return misused(c, err)
+			return Misused(c, err)
 		})
 	} else {
-		c.SetFlagErrorFunc(misused)
+		c.SetFlagErrorFunc(Misused)
 	}
 	args := c.Args
 	c.Args = func(c *cobra.Command, given []string) error {
@@ -46,7 +46,7 @@ func StyleHelp(c *cobra.Command) {
 			err = c.ValidateRequiredFlags() // cobra would look later, and end with 1
 		}
 		if err != nil {
-			return misused(c, err)
+			return Misused(c, err)
 		}
 		return nil
 	}
@@ -55,8 +55,8 @@ func StyleHelp(c *cobra.Command) {
 	}
 }
 
-// misused says of a wrong command line where the right one is described.
-func misused(c *cobra.Command, err error) error {
+// Misused is the error for an invalid command line of c: exit status 2, and a pointer to its help.
+func Misused(c *cobra.Command, err error) error {
 	return &ExitError{Code: 2, Err: errors.New(strings.TrimSpace(err.Error()) + " (see " + c.CommandPath() + " --help)")}
 }
 

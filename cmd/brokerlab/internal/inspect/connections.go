@@ -19,6 +19,7 @@ type connectionsOptions struct {
 	cli.BootstrapOptions
 	orderOptions
 
+	lab           labOptions
 	principal     string
 	clientAddress string
 	listener      string
@@ -53,7 +54,7 @@ fewer than expected, and an end to some. Every broker of the cluster is asked.`,
 func newConnectionsList(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	c := &cobra.Command{
-		Use:   "list --bootstrap-server host:port",
+		Use:   "list (--bootstrap-server host:port | --lab LAB)",
 		Short: "List the client connections of every broker",
 		Long: `List the connections that every broker of a cluster has open, those of half-finished TLS handshakes and SASL exchanges
 and this command's own included.
@@ -98,6 +99,7 @@ printed, and an error of each that did not goes to standard error.`,
 	f.BoolVar(&o.closed, "closed", false, "list the connections that ended last, with the reason")
 	f.StringVar(&o.reason, "reason", "", "only connections that ended for this `reason`, such as client_reset (with --closed)")
 	cli.AddFormat(c, &o.format)
+	o.lab.add(c, &o.BootstrapOptions)
 	return c
 }
 

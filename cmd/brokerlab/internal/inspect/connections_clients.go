@@ -20,7 +20,7 @@ import (
 func newConnectionsClients(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	c := &cobra.Command{
-		Use:   "clients --bootstrap-server host:port",
+		Use:   "clients (--bootstrap-server host:port | --lab LAB)",
 		Short: "Hold how many connections each client has against how many one such client makes",
 		Long: `Hold how many connections each client has to all brokers together against how many one client of its kind makes at most:
 ACTUAL, BOUND, and EXCESS where there are more. The greatest excess comes first.
@@ -47,6 +47,7 @@ Needs DESCRIBE on the cluster. Exit status: 0 when every broker answered, else 1
 	addOwnFilters(c, &o, "")
 	addOrder(c, &o.orderOptions, 0)
 	cli.AddFormat(c, &o.format)
+	o.lab.add(c, &o.BootstrapOptions)
 	return c
 }
 

@@ -32,7 +32,7 @@ type closeOptions struct {
 func newConnectionsClose(env cli.Env) *cobra.Command {
 	var o closeOptions
 	c := &cobra.Command{
-		Use:   "close --bootstrap-server host:port (FILTER… | --id ID | --all)",
+		Use:   "close (--bootstrap-server host:port | --lab LAB) (FILTER… | --all)",
 		Short: "Close connections, so that others get their slots",
 		Long: `Show the connections that match, and with --yes close them: exactly those that are shown. Their slots are free when the
 command ends, so that who waits for one is admitted. What a client does then is its own affair: most connect again.
@@ -65,6 +65,7 @@ did not answer, no broker has a connection of an --id, or one is still open; 2 w
 	f.BoolVar(&o.all, "all", false, "close every connection that the filters leave, also without any filter")
 	f.BoolVar(&o.yes, "yes", false, "close them; without it they are shown and left")
 	cli.AddFormat(c, &o.format)
+	o.lab.add(c, &o.BootstrapOptions)
 	return c
 }
 

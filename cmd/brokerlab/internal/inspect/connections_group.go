@@ -74,7 +74,10 @@ func (o *connectionsOptions) grouping() (func(*admin.ClientConnection) string, e
 	}
 	bits := [2]int{cli.PrefixBits4, cli.PrefixBits6}
 	if o.subnetPrefix == "" {
-		known := labSubnets(o.Servers)
+		known := o.lab.subnets
+		if o.lab.name == "" {
+			known = labSubnets(o.Servers)
+		}
 		return func(r *admin.ClientConnection) string { return subnetIn(r.ClientAddress, known, bits) }, nil
 	}
 	parts := strings.Split(o.subnetPrefix, ",")

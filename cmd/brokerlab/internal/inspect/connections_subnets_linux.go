@@ -32,14 +32,18 @@ func labSubnets(servers string) []labSubnet {
 		plan := lab.Topology()
 		_ = lab.Close()
 		if runsIn(string(cgroups), name) || exposes(plan, addrs) {
-			subnets := make([]labSubnet, len(plan.Subnets))
-			for i, s := range plan.Subnets {
-				subnets[i] = labSubnet{s.Name, s.Prefixes}
-			}
-			return subnets
+			return subnetsOf(plan)
 		}
 	}
 	return nil
+}
+
+func subnetsOf(plan *topology.Lab) []labSubnet {
+	subnets := make([]labSubnet, len(plan.Subnets))
+	for i, s := range plan.Subnets {
+		subnets[i] = labSubnet{s.Name, s.Prefixes}
+	}
+	return subnets
 }
 
 // runsIn tells whether a process whose /proc/self/cgroup says cgroups is one of the lab's.

@@ -18,6 +18,7 @@ import (
 type timelineOptions struct {
 	cli.BootstrapOptions
 
+	lab      labOptions
 	address  string
 	port     int32
 	listener string
@@ -29,7 +30,7 @@ type timelineOptions struct {
 func newConnectionsTimeline(env cli.Env) *cobra.Command {
 	var o timelineOptions
 	c := &cobra.Command{
-		Use:   "timeline [ID] --bootstrap-server host:port",
+		Use:   "timeline [ID] (--bootstrap-server host:port | --lab LAB)",
 		Short: "Tell what happened to a connection, step by step",
 		Long: `Tell what happened to a connection, step by step: established, accepted, waited for a rate, waited for a slot (each with
 the limit), admitted, registered, TLS, authenticated, first request, last active, closed by whom and why. Open connections
@@ -56,6 +57,7 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 when a broker did not answer
 	f.Int32Var(&o.limit, "limit", 10, "of each broker at most so `many`, those that came last")
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
+	o.lab.add(c, &o.BootstrapOptions)
 	return c
 }
 

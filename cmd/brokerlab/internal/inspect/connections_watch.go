@@ -24,7 +24,7 @@ func newConnectionsWatch(env cli.Env) *cobra.Command {
 	var interval time.Duration
 	var count int
 	c := &cobra.Command{
-		Use:   "watch --bootstrap-server host:port",
+		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
 		Short: "Count the client connections again and again, with opens and closes a second",
 		Long: `Count the client connections again and again, until interrupted or --count times, with how many opened and closed a
 second since the time before. On a terminal the picture is refreshed in place and shows the fullest groups; elsewhere
@@ -55,6 +55,7 @@ last time.`,
 	c.Flags().DurationVar(&interval, "interval", time.Second, "`time` between two counts")
 	c.Flags().IntVar(&count, "count", 0, "`times` to count; 0 until interrupted")
 	cli.AddFormat(c, &o.format)
+	o.lab.add(c, &o.BootstrapOptions)
 	return c
 }
 

@@ -35,6 +35,7 @@ an address by client quotas.`,
 type limitsOptions struct {
 	cli.BootstrapOptions
 
+	lab       labOptions
 	listener  string
 	address   string
 	addresses int32
@@ -45,7 +46,7 @@ type limitsOptions struct {
 func newLimitsShow(env cli.Env) *cobra.Command {
 	var o limitsOptions
 	c := &cobra.Command{
-		Use:   "show --bootstrap-server host:port",
+		Use:   "show (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show each limit, who set it, how far it is used, and what the next connection meets",
 		Long: `Show each limit on connections that the brokers of a cluster have: its value, how much of it is in use, what is left, and
 where it was set, in the words of Kafka's DescribeConfigs: dynamic broker, dynamic default, static, default; client quota
@@ -96,6 +97,7 @@ func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
 	f.Int32Var(&o.addresses, "addresses", addresses, "how many client addresses to show, the busiest first, at most 1000")
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
+	o.lab.add(c, &o.BootstrapOptions)
 }
 
 // filter is what the command line asks for.

@@ -19,7 +19,7 @@ func newLimitsWatch(env cli.Env) *cobra.Command {
 	var interval time.Duration
 	var count int
 	c := &cobra.Command{
-		Use:   "watch --bootstrap-server host:port",
+		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show limits, use and who waits again and again",
 		Long: `Show limits, how far they are used and who waits again and again, until interrupted or --count times. On a terminal the
 picture of limits show is refreshed in place, without the limits that are off; elsewhere each listener of each broker is a line of key=value pairs each

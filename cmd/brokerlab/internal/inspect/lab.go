@@ -1,0 +1,97 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// labHelp describes --lab in the help of the commands that have it.
+const labHelp = `--lab replaces --bootstrap-server for a lab that is up on this machine, and needs root. The command connects to each
+broker from that broker's own address, as a super user if the lab has an authorizer. --command-config gives other
+credentials. In a lab with several clusters, --node NAME selects one.`
+
+// labOptions is the flag --lab, and what a command learns from the lab.
+type labOptions struct {
+	name    string
+	nodes   nodeFlag
+	subnets []labSubnet
+}
+
+// nodeFlag extends --node, which takes broker IDs, to take the names of a lab's nodes too.
+type nodeFlag struct {
+	pflag.Value
+
+	names []string
+}
+
+// Set implements [pflag.Value].
+func (f *nodeFlag) Set(list string) error {
+	for node := range strings.SplitSeq(list, ",") {
+		if _, err := strconv.Atoi(node); err != nil {
+			f.names = append(f.names, node)
+		} else if err := f.Value.Set(node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// labConnection is an open lab that a command's client connects through.
+type labConnection struct {
+	used  func() string // the listener and credentials; "" if the client never connected
+	close func() error
+}
+
+// add gives c the flag --lab as an alternative to --bootstrap-server. c must already have RunE, --bootstrap-server and --node.
+func (o *labOptions) add(c *cobra.Command, target *cli.BootstrapOptions) {
+	f := c.Flags()
+	f.StringVar(&o.name, "lab", "", "query the brokers of this `lab` (name or file) instead of --bootstrap-server")
+	delete(f.Lookup("bootstrap-server").Annotations, cobra.BashCompOneRequiredFlag)
+	node := f.Lookup("node")
+	o.nodes.Value, node.Value = node.Value, &o.nodes
+	node.Usage = "query only the broker with this `id`, or with --lab this node name; repeatable"
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := o.validate(c); err != nil {
+			return err
+		}
+		if o.name == "" {
+			return run(c, args)
+		}
+		lab, err := o.connect(c.Context(), c.ErrOrStderr(), target)
+		if err != nil {
+			return err
+		}
+		defer lab.close() //nolint:errcheck // it only entered namespaces
+		err = run(c, args)
+		if used := lab.used(); err != nil && used != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "brokerlab: --lab %s used %s\n", o.name, used)
+		}
+		return err
+	}
+}
+
+func (o *labOptions) validate(c *cobra.Command) error {
+	lab, servers := c.Flags().Changed("lab"), c.Flags().Changed("bootstrap-server")
+	var err error
+	switch {
+	case lab && servers:
+		err = errors.New("--lab and --bootstrap-server cannot be used together")
+	case !lab && !servers:
+		err = errors.New("--bootstrap-server or --lab is required")
+	case lab && o.name == "":
+		err = errors.New("--lab needs the name or file of a lab")
+	case !lab && len(o.nodes.names) > 0:
+		err = fmt.Errorf("--node: invalid broker ID %q: node names need --lab", o.nodes.names[0])
+	default:
+		return nil
+	}
+	return cli.Misused(c, err)
+}

@@ -1,0 +1,184 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// labDialTimeout bounds a connect and its TLS handshake. kgo applies its own timeout only to its default dialer.
+const labDialTimeout = 10 * time.Second
+
+// connect opens the lab and points target at one of its clusters.
+func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.BootstrapOptions) (_ *labConnection, err error) {
+	if err = netlab.Privileges(); err != nil {
+		return nil, fmt.Errorf("--lab: %w", err)
+	}
+	opened, err := lab.OpenLab(o.name)
+	if err != nil {
+		return nil, err
+	}
+	plan := opened.Topology()
+	brokers, err := o.selectCluster(plan)
+	if err != nil {
+		return nil, err
+	}
+	protocol := ""
+	if target.Config != "" {
+		config, failed := admin.LoadClientConfig(target.Config)
+		if failed != nil {
+			return nil, failed
+		}
+		protocol = config.Protocol
+	}
+	access, err := chooseAccess(plan, brokers, protocol)
+	if err != nil {
+		return nil, err
+	}
+	if target.Servers, err = runningServers(ctx, opened, access.routes); err != nil {
+		return nil, err
+	}
+	used := fmt.Sprintf("listener %s with %s", access.listener, target.Config)
+	if target.Config == "" {
+		target.Config = opened.Properties(access.listener, access.user)
+		used = fmt.Sprintf("listener %s as %s (--command-config gives other credentials)", access.listener, access.principal)
+	}
+	d := &labDialer{lab: opened, routes: access.routes}
+	target.Options = d.options
+	o.subnets = subnetsOf(plan)
+	o.noteKafka(stderr, plan)
+	return &labConnection{close: opened.Close, used: func() string {
+		if !d.dialed.Load() {
+			return ""
+		}
+		return used
+	}}, nil
+}
+
+// selectCluster returns the brokerlab brokers of the cluster that --node names, or of the only one. It adds the IDs of the named
+// nodes to --node.
+func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error) {
+	var all []*topology.Node
+	var names []string
+	for i := range plan.Nodes {
+		if n := &plan.Nodes[i]; n.Kind == topology.Broker {
+			all, names = append(all, n), append(names, n.Name)
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("lab %[1]s has no brokerlab broker, and Apache Kafka does not report its connections: "+
+			"count them with brokerlab kernel show --lab %[1]s", plan.Name)
+	}
+	var selected []*topology.Node
+	for _, name := range o.nodes.names {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return nil, cli.Usage(fmt.Sprintf("--node: lab %s has no brokerlab broker %q (it has %s)", plan.Name, name, strings.Join(names, ", ")))
+		}
+		selected = append(selected, all[i])
+		if err := o.nodes.Value.Set(cmp.Or(all[i].Config["node.id"], all[i].Config["broker.id"], "1")); err != nil {
+			return nil, fmt.Errorf("node.id of %s: %w", name, err)
+		}
+	}
+	if selected == nil {
+		selected = all
+	}
+	if i := slices.IndexFunc(selected, func(n *topology.Node) bool { return n.ClusterName() != selected[0].ClusterName() }); i >= 0 {
+		return nil, cli.Usage(fmt.Sprintf("%s and %s are in different clusters of lab %s: select the brokers of one with --node NAME",
+			selected[0].Name, selected[i].Name, plan.Name))
+	}
+	return plan.With(selected[0], topology.Broker), nil
+}
+
+// noteKafka names the nodes of Apache Kafka that clients use directly, which the output leaves out.
+func (o *labOptions) noteKafka(stderr io.Writer, plan *topology.Lab) {
+	for i := range plan.Nodes {
+		if n := &plan.Nodes[i]; n.Kind == topology.Kafka && !plan.Behind(n) && len(o.nodes.names) == 0 {
+			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (see brokerlab kernel show --lab %s)\n", n.Name, plan.Name)
+		}
+	}
+}
+
+// runningServers returns the advertised addresses of the brokers that run, as a list of bootstrap servers.
+func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) (string, error) {
+	status, err := lab.Inspect(ctx, opened)
+	if err != nil {
+		return "", err
+	}
+	var servers, down []string
+	for _, r := range routes {
+		i := slices.IndexFunc(status.Nodes, func(n netlab.NodeStatus) bool { return n.Name == r.node })
+		if status.State == netlab.LabUp && i >= 0 && status.Nodes[i].State != netlab.StateRunning {
+			down = append(down, r.node+": "+status.Nodes[i].State)
+		} else {
+			servers = append(servers, r.advertised)
+		}
+	}
+	if len(servers) == 0 {
+		return "", fmt.Errorf("no broker of that cluster of lab %s is running (%s)", opened.Name(), strings.Join(down, ", "))
+	}
+	return strings.Join(servers, ","), nil
+}
+
+// labDialer connects to each broker from inside that broker's network namespace. So a cut does not stop it, and it uses up no
+// client's per-IP limit. Safe for concurrent use.
+type labDialer struct {
+	lab    *netlab.Lab
+	routes []labRoute
+	dialed atomic.Bool
+}
+
+func (d *labDialer) options(config *admin.ClientConfig) []kgo.Opt {
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		return d.dial(ctx, address, config.Security.TLS)
+	}
+	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
+}
+
+func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {
+	d.dialed.Store(true)
+	i := slices.IndexFunc(d.routes, func(r labRoute) bool { return strings.EqualFold(r.advertised, address) })
+	if i < 0 {
+		return nil, fmt.Errorf("no broker in the file of lab %s advertises %s", d.lab.Name(), address)
+	}
+	node, err := d.lab.Node(d.routes[i].node)
+	if err != nil {
+		return nil, err
+	}
+	ns, err := node.Netns()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, labDialTimeout)
+	defer cancel()
+	err = ns.Do(func() (err error) { // with one literal address the socket is created on the calling thread
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", d.routes[i].bound.String())
+		return err
+	})
+	if err != nil || config == nil {
+		return conn, err
+	}
+	config = config.Clone()
+	config.ServerName = cmp.Or(config.ServerName, node.Name) // the lab's certificates have no other advertised name
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", node.Name, err), conn.Close())
+	}
+	return secure, nil
+}

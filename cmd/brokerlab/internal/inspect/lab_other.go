@@ -1,0 +1,18 @@
+//go:build !linux
+
+package inspect
+
+import (
+	"context"
+	"io"
+	"runtime"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// labSubnets are none: only Linux has labs.
+func labSubnets(string) []labSubnet { return nil }
+
+func (*labOptions) connect(context.Context, io.Writer, *cli.BootstrapOptions) (*labConnection, error) {
+	return nil, cli.Usage("--lab needs Linux, and this is " + runtime.GOOS + ": use --bootstrap-server")
+}

@@ -1,0 +1,96 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// inspectedLab has a cluster of two brokers with only SASL_SSL and an authorizer, and two standalone brokers: one with only SSL,
+// and one whose super user is not a user of the lab.
+const inspectedLab = `
+brokers: 2
+defaults:
+  broker:
+    listeners: ["SASL_SSL://:9095"]
+    config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}
+nodes:
+  tls: {kind: broker, listeners: ["SSL://:9093"], addresses: 10.9.0.1}
+  locked: {kind: broker, config: {super.users: "User:nobody"}}
+subnets:
+  office: {cidr: 10.1.0.0/24}
+`
+
+func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
+	needRoot(t)
+	t.Parallel()
+	name := fmt.Sprintf("inspect%d", os.Getpid())
+	file := writeFile(t, t.TempDir(), "lab.yaml", "name: "+name+inspectedLab)
+	t.Cleanup(func() { brokerlab(t, "lab", "down", name) })
+	mustRun(t, "", path(t), "lab", "up", file)
+	check := func(command string, code int, want string) {
+		t.Helper()
+		r := brokerlab(t, append(strings.Fields(command), "--lab", name)...)
+		if r.code != code || !strings.Contains(r.stdout+r.stderr, want) {
+			t.Errorf("%s = exit %d\n%s%swant %d and %q", command, r.code, r.stdout, r.stderr, code, want)
+		}
+	}
+
+	var limits struct{ Brokers []struct{ NodeID int } }
+	out := mustRun(t, "", path(t), "limits", "show", "--lab", file, "--node", "broker1,broker2", "--format", "json")
+	if err := json.Unmarshal([]byte(out), &limits); err != nil || !slices.Equal(limits.Brokers, []struct{ NodeID int }{{1}, {2}}) {
+		t.Errorf("limits show = %s, %v, want brokers 1 and 2", out, err)
+	}
+	check("connections list --node broker2", 0, "User:admin")
+	check("connections list --node tls", 0, "10.9.0.1")
+	check("connections timeline --node tls --listener SSL", 0, "User:admin")
+	check("connections watch --node tls --count 1", 0, "connections=")
+	check("connections clients --node tls", 0, "on 1 broker")
+	check("connections close --node tls --client-address 10.1.0.0/24", 0, "no connection matches")
+	check("limits watch --node tls --count 1", 0, "listener=SSL")
+
+	check("connections list", 2, "different clusters")
+	check("connections list --node nosuch", 2, `no brokerlab broker "nosuch"`)
+	check("limits show --node locked", 1, "CLUSTER_AUTHORIZATION_FAILED")
+	check("limits show --node locked", 1, "listener SASL_SSL as User:admin (--command-config")
+	check("limits show --node tls --command-config /run/brokerlab/"+name+"/properties/ssl/alice.properties", 1, "CLUSTER_AUTHORIZATION_FAILED")
+
+	mustRun(t, "", path(t), "lab", "stop", name, "broker1")
+	check("connections list --node broker2", 0, "User:admin")
+	check("connections list --node broker1,broker2", 1, "broker 1")
+	mustRun(t, "", path(t), "lab", "stop", name, "tls")
+	check("limits show --node tls", 1, "tls: stopped")
+}
+
+func TestTheLabFlagRefusesWhatItCannotDo(t *testing.T) {
+	for command, want := range map[string]string{
+		"connections list --lab x --bootstrap-server 127.0.0.1:1":   "cannot be used together",
+		"limits show --node broker1 --bootstrap-server 127.0.0.1:1": "node names need --lab",
+		"limits show":             "--bootstrap-server or --lab is required",
+		"connections list --lab=": "needs the name or file",
+	} {
+		if r := brokerlab(t, strings.Fields(command)...); r.code != 2 || !strings.Contains(r.stderr, want) {
+			t.Errorf("%s = exit %d %q, want 2 and %q", command, r.code, r.stderr, want)
+		}
+	}
+	binary, err := os.Open(path(t)) // another user may not be allowed to enter its directory
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer binary.Close()
+	cmd := exec.CommandContext(t.Context(), "/proc/self/fd/3", "connections", "list", "--lab", "x")
+	cmd.ExtraFiles, cmd.Dir = []*os.File{binary}, "/"
+	if os.Geteuid() == 0 {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	}
+	out, err := cmd.CombinedOutput()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 || !strings.Contains(string(out), "sudo") {
+		t.Errorf("--lab without root = %v %q, want exit 1 and a hint at sudo", err, out)
+	}
+}
