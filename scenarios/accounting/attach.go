@@ -16,7 +16,7 @@ import (
 )
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("begins under load without losing a connection: those that were there and those that come meanwhile", Label(stage.NoTarget), func(ctx SpecContext) {
+	It("includes both existing and new connections when it starts under load", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		stage.Need(ctx, kernel.Seeding)
 		program := stage.Listen(ctx, "[::]:0")
@@ -48,15 +48,15 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		stop()
 		going.Wait()
 
-		By("coming to rest")
+		By("waiting for the churn to end")
 		Eventually(coming.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		count := existing.Stats().Up
 		Eventually(program.Held).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(count))
 		Eventually(func() int64 { return counter.Port(ctx, program).Established }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEquivalentTo(count))
 		k := counter.Port(ctx, program)
-		report.Attach(report.Figure{Name: "attached in", Value: float64(took.Milliseconds()), Unit: "ms"})
-		report.Attach(report.Figure{Name: "connections that were there before", Value: float64(k.Seeded)})
+		report.Attach(report.Figure{Name: "time to attach", Value: float64(took.Milliseconds()), Unit: "ms"})
+		report.Attach(report.Figure{Name: "connections that existed before attaching", Value: float64(k.Seeded)})
 		report.Attach(report.Figure{Name: "connections lost while attaching", Value: float64(count) - float64(k.Established)})
 		Expect(k.Seeded).To(BeNumerically(">=", count))
 		Expect(k.Seeded + k.Opened - k.Closed).To(BeEquivalentTo(count))

@@ -16,7 +16,7 @@ import (
 // An observer that breaks what it observes is worse than none; one in the kernel once broke TLS over IPv6
 // (https://github.com/grafana/beyla/issues/2293).
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("leaves TLS clients of both families as they are without it", func(ctx SpecContext) {
+	It("does not affect IPv4 or IPv6 TLS clients", func(ctx SpecContext) {
 		// serve returns how many clients of each kind are served with these kernel features forced off.
 		serve := func(off string) map[string]int {
 			GinkgoT().Setenv(kernel.EnvOff, off)

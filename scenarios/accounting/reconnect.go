@@ -57,7 +57,7 @@ func comeBack(ctx SpecContext, backlog, count int, busy time.Duration) comeback 
 	}
 	thaw()
 	opening.Wait()
-	Eventually(again.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client comes back")
+	Eventually(again.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client reconnects")
 	moreOverflows, moreDrops := s.Overflows(ctx)
 	ready := again.Latencies()[fleet.ReadyLatency]
 	label := fmt.Sprintf("backlog %d: ", backlog)
@@ -67,15 +67,15 @@ func comeBack(ctx SpecContext, backlog, count int, busy time.Duration) comeback 
 	}
 	report.Attach(report.Figure{Name: label + "ListenOverflows", Value: float64(c.overflows)})
 	report.Attach(report.Figure{Name: label + "ListenDrops", Value: float64(c.drops)})
-	report.Attach(report.Figure{Name: label + "served again, p50", Value: float64(c.p50 / 1000), Unit: "ms"})
-	report.Attach(report.Figure{Name: label + "served again, p99", Value: float64(c.p99 / 1000), Unit: "ms", Note: fmt.Sprintf("the broker was busy for %v", busy)})
-	report.Attach(report.NewLatency(label+"until a client was served again", ready))
+	report.Attach(report.Figure{Name: label + "time to reconnect, p50", Value: float64(c.p50 / 1000), Unit: "ms"})
+	report.Attach(report.Figure{Name: label + "time to reconnect, p99", Value: float64(c.p99 / 1000), Unit: "ms", Note: fmt.Sprintf("the broker was busy for %v", busy)})
+	report.Attach(report.NewLatency(label+"time to reconnect", ready))
 	GinkgoWriter.Printf("backlog %d: %+v\n", backlog, c)
 	return c
 }
 
 var _ = Describe("After a restart", Label("accounting"), func() {
-	It("2,000 clients that come back, 300 at a time, overflow a backlog of 50, and the count misses no overflow", func(ctx SpecContext) {
+	It("2,000 clients that reconnect, 300 at a time, overflow a backlog of 50, and every overflow is counted", func(ctx SpecContext) {
 		count := stage.Scale(2000)
 		c := comeBack(ctx, 50, count, 500*time.Millisecond)
 		if count > 300 {
@@ -83,10 +83,10 @@ var _ = Describe("After a restart", Label("accounting"), func() {
 		}
 		Expect(c.drops).To(BeNumerically(">=", c.overflows))
 		// The machine's counters may lose an increment to another on the same processor, the listener's may not.
-		Expect(c.counted).To(BeNumerically(">=", c.overflows), "dropped at the listener, of all overflows of its machine")
+		Expect(c.counted).To(BeNumerically(">=", c.overflows), "the listener's drops must include all overflows of its network namespace")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("2,000 clients that come back, 300 at a time, all find room in a backlog of 4,096", func(ctx SpecContext) {
+	It("2,000 clients that reconnect, 300 at a time, do not overflow a backlog of 4,096", func(ctx SpecContext) {
 		c := comeBack(ctx, 4096, stage.Scale(2000), 500*time.Millisecond)
 		Expect(c.overflows).To(BeZero())
 		Expect(c.counted).To(BeZero())

@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.Metrics), func() {
-	It("have no series for each of 1,000 client ids and addresses, and a hundred for 1,000 software names", func(ctx SpecContext) {
+	It("add no series for 1,000 client IDs and addresses, and at most 100 for 1,000 software names", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		group := func(i int) fleet.Group {
 			g := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
@@ -32,6 +32,6 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		stage.AllUp(many)
 		after := s.Metrics(ctx)
 		const software = 100 // and one for all others
-		Expect(len(after)-len(before)).To(BeNumerically("<=", software+8), "new series: those of software, and of a first time, such as a reason or an API")
+		Expect(len(after)-len(before)).To(BeNumerically("<=", software+8), "new series: only for software names and the first use of a reason or an API")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("misses none of many connections that end as soon as they are there", func(ctx SpecContext) {
+	It("includes every connection that is closed as soon as it opens", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "fd00:1::/64"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		before := s.Port(ctx, "PLAINTEXT").Gauge
@@ -34,12 +34,12 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Eventually(func() int64 { return s.Port(ctx, "PLAINTEXT").Gauge.Established }).
 			WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(own))
 		after := s.Port(ctx, "PLAINTEXT")
-		Expect(after.Gauge.Opened-before.Opened).To(BeEquivalentTo(stats.Connected), "opened, of what clients connected (%d overflows)", after.Overflows)
+		Expect(after.Gauge.Opened-before.Opened).To(BeEquivalentTo(stats.Connected), "opened connections, kernel against clients (%d overflows)", after.Overflows)
 		Expect(after.Gauge.Closed-before.Closed).To(BeEquivalentTo(stats.Connected), "closed")
 		Expect(s.Kernel(ctx).Lost).To(BeEmpty())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("is the broker's own again after resets from one address, half of them in the TLS handshake", func(ctx SpecContext) {
+	It("matches the broker's after resets from one address, half of them in the TLS handshake", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		whole := s.Group("10.1.0.0/24", "SSL", "alice", 1)

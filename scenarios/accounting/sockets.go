@@ -15,7 +15,7 @@ import (
 )
 
 var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
-	It("is the server's side when client and server are one machine, with ports and the client's address", Label(stage.NoTarget), func(ctx SpecContext) {
+	It("has only the server side of a local connection, with the client's address and port", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		program := stage.Listen(ctx, "127.0.0.1:0")
 		counter := stage.Attach(ctx, program)
@@ -36,10 +36,10 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 			Expect(k.BytesIn).To(BeEquivalentTo(len(kafkaRequest())))
 			Expect(k.BytesOut).To(BeZero())
 		}
-		Expect(counter.Port(ctx, program).Established).To(BeEquivalentTo(50), "each connection once, not once an end")
+		Expect(counter.Port(ctx, program).Established).To(BeEquivalentTo(50), "each connection counts once, not once per end")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("has half of the clients as IPv6 and the others as IPv4, also on one dual-stack listener", func(ctx SpecContext) {
+	It("separates IPv4 from IPv6 clients on a dual-stack listener", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		s.NeedKernel(ctx)
 		f := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 40), s.Group("fd00:1::/64", "SSL", "bob", 40))

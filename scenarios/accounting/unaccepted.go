@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("has clients that leave before the broker accepts them, and nothing of them stays", func(ctx SpecContext) {
+	It("includes clients that disconnect before the broker accepts them, and then drops them", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		before, own := s.Port(ctx, "SSL"), s.Own(ctx, "SSL")
@@ -43,7 +43,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("shows how full the accept queue was, and what did not fit", func(ctx SpecContext) {
+	It("shows the accept queue's high-water mark and its overflows", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=20"))
 		s.NeedKernel(ctx)
 		thaw := s.Freeze(ctx)
@@ -57,7 +57,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		}()
 		Eventually(func() int { return f.Stats().Begun }).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(100))
 		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Queue }).WithContext(ctx).WithTimeout(20*time.Second).
-			Should(And(BeNumerically(">", 20), BeNumerically("<=", 21+runtime.NumCPU())), "the queue holds one more than its limit, and what processors add at once")
+			Should(And(BeNumerically(">", 20), BeNumerically("<=", 21+runtime.NumCPU())), "the queue holds its backlog plus one, and at most one more per CPU")
 		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Drops }).WithContext(ctx).WithTimeout(20 * time.Second).
 			Should(BeNumerically(">", 0))
 		thaw()
@@ -67,7 +67,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Expect(k.Backlog).To(BeEquivalentTo(20))
 		Expect(k.AcceptQueue).To(BeZero())
 		Expect(k.Overflows).To(BeNumerically(">", 0))
-		report.Attach(report.Figure{Name: "dropped because the accept queue was full", Value: float64(k.Overflows), Note: "each is tried again by its client"})
+		report.Attach(report.Figure{Name: "dropped because the accept queue was full", Value: float64(k.Overflows), Note: "each client retries"})
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

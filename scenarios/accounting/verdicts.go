@@ -19,7 +19,7 @@ func kafkaRequest() []byte {
 }
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
-	It("tells TLS from plaintext by the first bytes, whatever the port claims and however they are cut", Label(stage.NoTarget), func(ctx SpecContext) {
+	It("distinguishes TLS from plaintext by the first bytes, on any port and in any segment size", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
 		v4, both := stage.Listen(ctx, "127.0.0.1:0"), stage.Listen(ctx, "[::]:0")
 		counter := stage.Attach(ctx, v4, both)
@@ -84,7 +84,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			Expect(spoken-own).To(BeEquivalentTo(25), listener)
 			Expect(other).To(BeZero(), listener)
 			Expect(k.Gauge.Undecided).To(BeZero(), listener)
-			Expect(k.Gauge.Served-own).To(BeEquivalentTo(25), "%s: each has been answered", listener)
+			Expect(k.Gauge.Served-own).To(BeEquivalentTo(25), "%s: each client got a response", listener)
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

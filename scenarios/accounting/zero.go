@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func() {
-	It("returns to zero, however clients leave, and what was opened has been closed", func(ctx SpecContext) {
+	It("returns to zero however clients disconnect, and closed equals opened", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000", "socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		users := map[string]string{"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice"}

@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("replaces what it pushed, and is refused for a while when it goes on and on", func(ctx SpecContext) {
+	It("replaces its configuration, and is refused for a while if it pushes too often", func(ctx SpecContext) {
 		s := newGround(ctx, store)
 		f := in(ctx, s, one(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "5"}))
 		Expect(repush(ctx, f, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode).To(BeZero())
@@ -31,10 +31,10 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 		Expect(refused).To(BeNumerically(">", 0))
 		Expect(counted(ctx, s, "too_often")).To(Equal(refused))
 		stay := in(ctx, s, one(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "6"}))
-		Expect(stay.Records()[0].Push).To(BeZero(), "it is that connection alone that is refused")
+		Expect(stay.Records()[0].Push).To(BeZero(), "only that connection is refused")
 	}, SpecTimeout(time.Minute))
 
-	It("is named with how often, if it sends what is too large for ever", func(ctx SpecContext) {
+	It("is reported with a count if it keeps sending oversized pushes", func(ctx SpecContext) {
 		s := newGround(ctx, store, "client.config.max.bytes=1024")
 		g := one(s, "PLAINTEXT", "", fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
 		g.ClientID = "stubborn"
@@ -46,13 +46,13 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 		Eventually(s.LogText).WithTimeout(patience).Should(MatchRegexp(`too large.*refused_on_connection=64.*client_id=stubborn`))
 	}, SpecTimeout(time.Minute))
 
-	It("is refused for a key that is empty or comes twice", func(ctx SpecContext) {
+	It("is refused for an empty or duplicate key", func(ctx SpecContext) {
 		s := newGround(ctx, store)
 		f := in(ctx, s, one(s, "PLAINTEXT", "", fleet.Config{Key: "", Value: "1"}))
 		Expect(f.Records()[0].Push).To(BeEquivalentTo(invalidRequest))
 		Expect(repush(ctx, f, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(invalidRequest))
 		Expect(kept(ctx, s)).To(BeEmpty())
-		Expect(repush(ctx, f, fleet.Config{Key: "acks"}).ErrorCode).To(BeZero(), "an empty value is one")
-		Expect(repush(ctx, f).ErrorCode).To(BeZero(), "and so is a push of nothing")
+		Expect(repush(ctx, f, fleet.Config{Key: "acks"}).ErrorCode).To(BeZero(), "an empty value is valid")
+		Expect(repush(ctx, f).ErrorCode).To(BeZero(), "an empty push is valid")
 	}, SpecTimeout(time.Minute))
 })

@@ -33,7 +33,7 @@ func application() []fleet.Config {
 }
 
 var _ = Describe("Thousands of clients that push at once", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("are all kept, each with its own, while others keep their service", Label(stage.Long), func(ctx SpecContext) {
+	It("have their configurations stored, while other clients are served", Label(stage.Long), func(ctx SpecContext) {
 		crowd := stage.Scale(5000)
 		s := newGround(ctx, store, "client.config.policy.timeout.ms=60000") // the report has the slowest, for the usual 5000
 		steady := s.Group(otherNet, "SASL_SSL", "alice", 20)
@@ -63,17 +63,17 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		meanwhile, err := others.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 		report.Attach(report.Figure{Name: "clients that pushed", Value: float64(crowd)})
-		report.Attach(report.Figure{Name: "until all had been answered", Value: milliseconds(took) / 1000, Unit: "s"})
-		report.Attach(report.Figure{Name: "pushes a second", Value: float64(crowd) / took.Seconds()})
-		report.Attach(report.Figure{Name: "the broker's memory grew by", Value: float64(s.Memory(ctx).Resident-memory.Resident) / (1 << 20), Unit: "MiB"})
-		report.Attach(report.Figure{Name: "the slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
+		report.Attach(report.Figure{Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s"})
+		report.Attach(report.Figure{Name: "pushes per second", Value: float64(crowd) / took.Seconds()})
+		report.Attach(report.Figure{Name: "growth of the broker's memory", Value: float64(s.Memory(ctx).Resident-memory.Resident) / (1 << 20), Unit: "MiB"})
+		report.Attach(report.Figure{Name: "slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
 		report.Attach(report.NewLatency("config push", latency))
-		Expect(codes).To(Equal(map[int16]int{0: crowd}), "each is kept in time")
+		Expect(codes).To(Equal(map[int16]int{0: crowd}), "every push is accepted in time")
 
 		Expect(others.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("Failures", BeZero()))))
 		Expect(meanwhile).To(HaveKey(fleet.RequestLatency), "the others were served meanwhile")
-		report.Attach(report.NewLatency("others' requests before", quiet[fleet.RequestLatency]))
-		report.Attach(report.NewLatency("others' requests meanwhile", meanwhile[fleet.RequestLatency]))
+		report.Attach(report.NewLatency("other clients' requests before the pushes", quiet[fleet.RequestLatency]))
+		report.Attach(report.NewLatency("other clients' requests during the pushes", meanwhile[fleet.RequestLatency]))
 
 		Expect(counted(ctx, s, "accepted")).To(Equal(crowd))
 		rows := kept(ctx, s)
@@ -85,7 +85,7 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 			Expect(entries).To(HaveLen(len(application())))
 			instances[rows[i].ListenerName+" "+entries[0].Value+" "+entries[2].Value]++
 		}
-		Expect(instances).To(HaveLen(crowd), "each is its own")
+		Expect(instances).To(HaveLen(crowd), "each client's configuration is distinct")
 	}, SpecTimeout(3*time.Minute))
 })
 

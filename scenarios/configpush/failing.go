@@ -31,7 +31,7 @@ func newFaulty(ctx SpecContext, properties ...string) *stage.Stage {
 }
 
 var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("costs the client that pushed an error and nobody anything else, over each protocol, whether it panics or says so", func(ctx SpecContext) {
+	It("with a panic or an error affects only the client that pushed, over each protocol", func(ctx SpecContext) {
 		s := newFaulty(ctx)
 		others, failures := bystanders(ctx, s)
 		begun := s.Metrics(ctx)["process_start_time_seconds"]
@@ -42,7 +42,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 				Expect(f.Records()[i].Push).To(Equal(want))
 			}
 			Expect(textOf(repush(ctx, f, fated("panic")).ErrorMessage)).To(Equal("The policy for client configurations failed."))
-			Expect(repush(ctx, f, fated("none")).ErrorCode).To(BeZero(), "the connection goes on")
+			Expect(repush(ctx, f, fated("none")).ErrorCode).To(BeZero(), "the connection stays open")
 			stage.AllUp(f)
 		}
 		n := len(protocols())
@@ -55,7 +55,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(failures()).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
-	It("by sleeping is answered when the client's time is up, and goes on when it wakes, over each protocol", func(ctx SpecContext) {
+	It("by being slow makes the push time out, and works again afterwards, over each protocol", func(ctx SpecContext) {
 		s := newFaulty(ctx, "client.config.policy.timeout.ms=400", "client.config.fault.sleep.ms=900")
 		others, failures := bystanders(ctx, s)
 		for _, p := range protocols() {
@@ -71,7 +71,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(failures()).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
-	It("by sleeping for ever holds up who pushes, and nobody else; what they leave behind when they close is nothing, over each protocol", func(ctx SpecContext) {
+	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
 		const each = 5 // of four protocols: more than the policy is given at a time
 		s := newFaulty(ctx, "max.connections=40", "client.config.policy.timeout.ms="+forever, "client.config.fault.sleep.ms="+forever)
 		others, failures := bystanders(ctx, s)
@@ -99,9 +99,9 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 		served := others.Stats().Requests
 		Eventually(func() int64 { return others.Stats().Requests }).WithContext(ctx).WithTimeout(patience).Should(BeNumerically(">", served+100))
-		Expect(answers).NotTo(Receive(), "those who push wait")
+		Expect(answers).NotTo(Receive(), "clients that push are waiting")
 
-		By("closing those that wait, by FIN and by RST")
+		By("closing the waiting clients with FIN and RST")
 		half := func(r fleet.Record) bool { return r.ID%2 == 0 }
 		_, err := sleepers.CloseWhere(half, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
@@ -115,9 +115,9 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			return len(s.Connections(ctx))
 		}).WithContext(ctx).WithTimeout(patience).Should(Equal(len(others.Records())), "none of them is listed")
 		Eventually(s.CloseWait).WithContext(ctx).WithTimeout(patience).Should(BeZero())
-		Eventually(func() int { return s.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(patience).Should(BeNumerically("<", files-count/2), "theirs are closed; those of others come and go")
+		Eventually(func() int { return s.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(patience).Should(BeNumerically("<", files-count/2), "their file descriptors are closed; other clients' may vary")
 		Eventually(func() float64 { return s.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(patience).
-			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "one each would be more; some are workers that begin with their first work")
+			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "fewer goroutines than one per client; some workers start on first use")
 		Expect(s.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-4))
 		for range 2 { // their slots are free: twice as many would not fit beside them
 			f := in(ctx, s, groups...)
@@ -129,7 +129,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(failures()).To(BeZero())
 	}, SpecTimeout(3*time.Minute))
 
-	It("by sleeping is answered for those whom it has no room to let wait, over each protocol", func(ctx SpecContext) {
+	It("by hanging makes pushes fail once its queue is full, over each protocol", func(ctx SpecContext) {
 		const wait = 4
 		big := make([]fleet.Config, 500) // 15 MB: four of them wait, and with a fifth it would be more than 64 MiB
 		for i := range big {
@@ -155,10 +155,10 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			answer := repush(ctx, f, big...)
 			Expect(answer.ErrorCode).To(BeEquivalentTo(unknownServerError))
 			Expect(textOf(answer.ErrorMessage)).To(Equal("The policy for client configurations has too much to do."))
-			Expect(lists(ctx, f)).To(BeTrue(), "the connection goes on")
+			Expect(lists(ctx, f)).To(BeTrue(), "the connection stays open")
 		}
 		Expect(counted(ctx, s, "overload")).To(Equal(len(protocols())))
-		Expect(answers).NotTo(Receive(), "those who were there before wait on")
+		Expect(answers).NotTo(Receive(), "earlier pushes are still waiting")
 		stage.AllUp(others)
 		Expect(failures()).To(BeZero())
 		Expect(asleep.Close()).To(Succeed())

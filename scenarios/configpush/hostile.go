@@ -16,7 +16,7 @@ import (
 )
 
 var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("is kept, and shown so that it does no harm", func(ctx SpecContext) {
+	It("is stored, and escaped when it is shown", func(ctx SpecContext) {
 		s := newGround(ctx, store)
 		hostile := []fleet.Config{
 			{Key: "\x1b[2J\x1b]0;owned\x07", Value: "\x00\r\n\t"},
@@ -54,7 +54,7 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		Expect(fmt.Sprint(rows)).NotTo(ContainSubstring("hunter2"))
 	}, SpecTimeout(time.Minute))
 
-	It("of 100,000 keys is refused as it comes, and where it is allowed is kept whole", func(ctx SpecContext) {
+	It("with 100,000 keys is refused by default, and stored whole if the limit allows it", func(ctx SpecContext) {
 		s := newGround(ctx, store)
 		many := make([]fleet.Config, stage100k())
 		for i := range many {
@@ -63,11 +63,11 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		begin := time.Now()
 		f := in(ctx, s, one(s, "SASL_PLAINTEXT", "alice", many...))
 		Expect(f.Records()[0].Push).To(Equal(tooLarge))
-		report.Attach(report.Figure{Name: fmt.Sprintf("until %d keys are refused", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms"})
+		report.Attach(report.Figure{Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms"})
 		s.Set(ctx, "client.config.max.bytes=100000000")
 		begin = time.Now()
 		Expect(repush(ctx, f, many...).ErrorCode).To(BeZero())
-		report.Attach(report.Figure{Name: "until they are kept", Value: milliseconds(time.Since(begin)), Unit: "ms"})
+		report.Attach(report.Figure{Name: "time to store them", Value: milliseconds(time.Since(begin)), Unit: "ms"})
 		rows := kept(ctx, s)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(many)))

@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("Configuration push that is off", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("is not listed by a broker without a policy, and not used by clients that could", func(ctx SpecContext) {
+	It("is not advertised by a broker without a policy, and clients do not use it", func(ctx SpecContext) {
 		s := newGround(ctx)
 		for _, p := range protocols() {
 			By(p.listener)
@@ -49,7 +49,7 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 				Expect(client(s, p.listener, p.user, r, append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
 				Expect(r.pushes()).To(BeZero())
 			}
-			Expect(off.all()).To(Equal(without.all()), "to the broker they are the same")
+			Expect(off.all()).To(Equal(without.all()), "both look the same to the broker")
 		}
 		Expect(kept(ctx, s)).To(BeEmpty())
 	}, SpecTimeout(time.Minute))

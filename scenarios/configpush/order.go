@@ -26,7 +26,7 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			result, decided := hook.Result()
 			Expect(decided).To(BeTrue())
 			Expect(result.Outcome).To(Equal(push.Accepted), "%+v", result)
-			report.Attach(report.Figure{Name: "added to the first call over " + p.listener, Value: milliseconds(result.Took), Unit: "ms"})
+			report.Attach(report.Figure{Name: "latency added to the first request over " + p.listener, Value: milliseconds(result.Took), Unit: "ms"})
 			want := []event{{0, keyVersions, false}, {0, keyVersions, true}}
 			if s.Group(clientNet, p.listener, p.user, 1).Protocol.SASL() {
 				want = append(want, event{0, keyHandshake, false}, event{0, keyHandshake, true}, event{0, keyAuthenticate, false}, event{0, keyAuthenticate, true})

@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("counts bytes, not characters, to the last one, over each protocol and while it is altered", func(ctx SpecContext) {
+	It("is exact and counts bytes, not characters, over each protocol and after it is altered", func(ctx SpecContext) {
 		const key = "ключ"
 		s := newGround(ctx, store)
 		// of has so many bytes, in texts of two, three and four bytes a character.
@@ -34,7 +34,7 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 			answer = repush(ctx, f, of(most/2+1), of(most/2))
 			Expect(answer.ErrorCode).To(Equal(tooLarge), textOf(answer.ErrorMessage))
 		}
-		Expect(counted(ctx, s, "accepted")).To(Equal(len(protocols())), "the policy has not seen what is too large")
+		Expect(counted(ctx, s, "accepted")).To(Equal(len(protocols())), "the policy never sees an oversized push")
 		Expect(counted(ctx, s, "too_large")).To(Equal(3 * len(protocols())))
 
 		By("altering it")

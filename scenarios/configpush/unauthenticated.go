@@ -11,14 +11,14 @@ import (
 )
 
 var _ = Describe("A push before authentication", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("ends the connection, before the mechanism is chosen and after, and is not seen by the policy", func(ctx SpecContext) {
+	It("closes the connection, before and after SaslHandshake, and never reaches the policy", func(ctx SpecContext) {
 		s := newGround(ctx, store)
 		for _, listener := range []string{"SASL_PLAINTEXT", "SASL_SSL"} {
 			By(listener)
 			g := one(s, listener, "alice")
 			g.Behaviour = fleet.HalfSASL
 			f := in(ctx, s, g)
-			Expect(repush(ctx, f, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(illegalSASLState), "as Kafka says before it closes")
+			Expect(repush(ctx, f, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(illegalSASLState), "the error that Kafka returns before it closes")
 			Eventually(func() fleet.Outcome { return f.Records()[0].Outcome }).WithContext(ctx).WithTimeout(patience).
 				Should(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
 

@@ -119,23 +119,23 @@ func (f *field) endure(ctx context.Context, attacks ...attack) {
 	files, memory := f.BrokerFiles(ctx), f.Memory(ctx).Resident
 	for _, a := range attacks {
 		if a.spares != "" && stage.Target().IsKafka() {
-			f.rows = append(f.rows, []string{a.name, "0", "", "", "", "", "not tried: " + a.spares})
+			f.rows = append(f.rows, []string{a.name, "0", "", "", "", "", "not run against Kafka: " + a.spares})
 			continue
 		}
 		By(a.name)
 		f.suffer(ctx, a)
 	}
-	By("nothing is left")
+	By("checking for leaks")
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(patience).Should(BeNumerically("<=", files+2))
 	if !stage.Target().IsKafka() { // a JVM keeps the heap that it has grown
 		Eventually(func() int64 { return f.Memory(ctx).Resident - memory }).WithContext(ctx).WithTimeout(time.Minute).
-			Should(BeNumerically("<", allowedGrowth), "memory that is not given back")
+			Should(BeNumerically("<", allowedGrowth), "memory was not released")
 	}
 	Expect(f.Connections(ctx)).To(HaveLen(f.good.UpCount()))
 	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 	report.Attach(report.Table{
-		Name:    "What attacks cost",
-		Columns: []string{"attack", "connections", "bytes sent", "broker's memory, peak growth (VmHWM)", "good clients' p50, ms", "p99, ms", "reason of the end (broker)"},
+		Name:    "Cost of each attack",
+		Columns: []string{"attack", "connections", "bytes sent", "broker's memory, peak growth (VmHWM)", "good clients' p50, ms", "p99, ms", "close reason (broker)"},
 		Rows:    f.rows,
 	})
 }
@@ -153,10 +153,10 @@ func (f *field) suffer(ctx context.Context, a attack) {
 	Eventually(func() int64 {
 		meanwhile = stage.Since(f.good.Latencies()[fleet.RequestLatency], before)
 		return meanwhile.TotalCount()
-	}).WithContext(ctx).WithTimeout(patience).Should(BeNumerically(">=", 100), "%s: good clients are served no more", a.name)
+	}).WithContext(ctx).WithTimeout(patience).Should(BeNumerically(">=", 100), "%s: good clients are no longer served", a.name)
 	reason := a.reason
 	if !stage.Has(stage.Metrics) {
-		reason = "not told"
+		reason = "not reported"
 	}
 	f.row(a.name, a.count, sent, growth, meanwhile, reason)
 	if !stage.Target().IsKafka() { // a JVM collects its garbage when it likes
@@ -182,7 +182,7 @@ func (f *field) ending(ctx context.Context, a *attack) (wait func()) {
 		GinkgoHelper()
 		Eventually(func() int { return f.Closed(ctx)[a.reason] - reasons[a.reason] }).WithContext(ctx).WithTimeout(patience).
 			Should(BeNumerically(">=", a.count), func() string {
-				return fmt.Sprintf("each connection has its reason, %s; before they were %v, and are %v now", a.reason, reasons, f.Closed(ctx))
+				return fmt.Sprintf("each connection closes with reason %s; counts before: %v, now: %v", a.reason, reasons, f.Closed(ctx))
 			})
 	}
 }

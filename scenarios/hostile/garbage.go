@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Clients that talk nonsense", Label("hostile"), func() {
-	It("are ended with the reason, before authentication and after it", func(ctx SpecContext) {
+var _ = Describe("Clients that send garbage", Label("hostile"), func() {
+	It("are closed with the right reason, before and after authentication", func(ctx SpecContext) {
 		f := newField(ctx)
 		const hundred = 100
 		hello, err := fleet.ClientHello(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not care whom it talks to

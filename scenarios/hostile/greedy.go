@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Clients that ask for very much", Label("hostile"), func() {
-	It("get it, or an error, and nobody else pays for it", Label(stage.Long), func(ctx SpecContext) {
+var _ = Describe("Clients that send very expensive requests", Label("hostile"), func() {
+	It("get a response or an error, and other clients are still served", Label(stage.Long), func(ctx SpecContext) {
 		f := newField(ctx, "auto.create.topics.enable=false")
 		f.CreateTopic(ctx, "big", 1)
 		f.fill(ctx, "big", 32)
@@ -57,9 +57,9 @@ var _ = Describe("Clients that ask for very much", Label("hostile"), func() {
 			attack{name: "offsets of 100,000 partitions", listener: "PLAINTEXT", count: many(10), reason: "client_closed", do: func(a *assailant) error { return a.ask(list) }},
 			attack{name: "a Fetch of 2 GiB, never read", listener: "PLAINTEXT", count: many(50), reason: "client_reset", unread: true, room: unread, hold: time.Second, do: says(request(fetch("big")))},
 			attack{name: "a Fetch of 2 GiB, never read, inside TLS", listener: "SSL", count: many(50), reason: "client_reset", unread: true, room: unread, hold: time.Second, do: overTLS(says(request(fetch("big"))))},
-			attack{name: "10,000 requests at once, answers never read", listener: "PLAINTEXT", count: many(50), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(request(kmsg.NewPtrMetadataRequest()), 10_000))},
-			attack{name: "1,000 lists of connections, answers never read", spares: "it has no such request", listener: "PLAINTEXT", count: many(20), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(connections, 1000))},
-			attack{name: "answers read byte by byte", listener: "PLAINTEXT", count: many(50), reason: "client_reset", room: unread, do: func(a *assailant) error {
+			attack{name: "10,000 requests at once, responses never read", listener: "PLAINTEXT", count: many(50), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(request(kmsg.NewPtrMetadataRequest()), 10_000))},
+			attack{name: "1,000 connection listings, responses never read", spares: "it has no such request", listener: "PLAINTEXT", count: many(20), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(connections, 1000))},
+			attack{name: "responses read byte by byte", listener: "PLAINTEXT", count: many(50), reason: "client_reset", room: unread, do: func(a *assailant) error {
 				if _, err := a.Write(request(fetch("big"))); err != nil {
 					return err
 				}

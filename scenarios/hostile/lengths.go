@@ -28,7 +28,7 @@ var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
 			attack{name: "frame of 0 bytes", listener: "PLAINTEXT", count: many(hundred), reason: "malformed_request", do: says(make([]byte, 4))},
 			attack{name: "frame of 2 GiB - 1", listener: "PLAINTEXT", count: many(hundred), reason: "oversize_frame", do: says([]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3})},
 			attack{name: "frame over socket.request.max.bytes by one", listener: "PLAINTEXT", count: many(hundred), reason: "oversize_frame", do: says(binary.BigEndian.AppendUint32(nil, 100*mebibyte+1))},
-			attack{name: "frame of 100 MiB of which 8 bytes come", spares: takesAtItsWord, listener: "PLAINTEXT", count: many(hundred), reason: "client_closed", hold: time.Second, do: says(append(binary.BigEndian.AppendUint32(nil, 100*mebibyte), header(0, 3)...))},
+			attack{name: "frame of 100 MiB of which only the header is sent", spares: takesAtItsWord, listener: "PLAINTEXT", count: many(hundred), reason: "client_closed", hold: time.Second, do: says(append(binary.BigEndian.AppendUint32(nil, 100*mebibyte), header(0, 3)...))},
 			attack{name: "the same inside TLS", spares: takesAtItsWord, listener: "SSL", count: many(hundred), reason: "client_closed", hold: time.Second, do: overTLS(says(append(binary.BigEndian.AppendUint32(nil, 100*mebibyte), header(0, 3)...)))},
 			attack{name: "client id of 32,767 bytes that are not there", listener: "PLAINTEXT", count: many(hundred), reason: "malformed_request", do: says(frame([]byte{0, 3, 0, 1, 0, 0, 0, 7, 0x7f, 0xff}))},
 			attack{name: "2^31-1 topics that are not there", listener: "PLAINTEXT", count: many(hundred), reason: "malformed_request", do: says(metadata(1, 0x7f, 0xff, 0xff, 0xff))},

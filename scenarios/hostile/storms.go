@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Clients that come in storms", Label("hostile"), func() {
-	It("leave nothing behind and keep nobody from being served", Label(stage.Long), func(ctx SpecContext) {
+var _ = Describe("Connection and request storms", Label("hostile"), func() {
+	It("leak nothing, and other clients are still served", Label(stage.Long), func(ctx SpecContext) {
 		f := newField(ctx)
 		shake := kmsg.NewPtrSASLHandshakeRequest()
 		shake.Version, shake.Mechanism = 1, "PLAIN"
@@ -21,13 +21,13 @@ var _ = Describe("Clients that come in storms", Label("hostile"), func() {
 		f.endure(ctx,
 			attack{name: "connect and reset", listener: "PLAINTEXT", count: many(3000), reason: "client_reset", do: resets},
 			attack{name: "connect and reset, on TLS", listener: "SSL", count: many(3000), reason: "client_reset", do: resets},
-			attack{name: "shake hands and reset", listener: "SSL", count: many(500), reason: "client_reset", do: func(a *assailant) error {
+			attack{name: "TLS handshake and reset", listener: "SSL", count: many(500), reason: "client_reset", do: func(a *assailant) error {
 				if err := overTLS(says(nil))(a); err != nil {
 					return err
 				}
 				return resets(a)
 			}},
-			attack{name: "connect, ask once, leave", listener: "PLAINTEXT", count: many(3000), reason: "client_closed", do: func(a *assailant) error { return a.ask(versions) }},
+			attack{name: "connect, one request, close", listener: "PLAINTEXT", count: many(3000), reason: "client_closed", do: func(a *assailant) error { return a.ask(versions) }},
 			attack{name: "1,000 SASL handshakes after authentication", listener: "SASL_PLAINTEXT", count: many(50), reason: "client_closed", do: loggedIn(f.password(), func(a *assailant) error {
 				for range 1000 {
 					if err := a.ask(shake); err != nil {
@@ -44,7 +44,7 @@ var _ = Describe("Clients that come in storms", Label("hostile"), func() {
 				}
 				return a.answer()
 			}},
-			attack{name: "1,000 requests in one write, each answered", listener: "SSL", count: many(50), reason: "client_closed", do: overTLS(func(a *assailant) error {
+			attack{name: "1,000 requests in one write, all responses read", listener: "SSL", count: many(50), reason: "client_closed", do: overTLS(func(a *assailant) error {
 				const requests = 1000
 				go func() { _, _ = a.Write(bytes.Repeat(request(versions), requests)) }()
 				for range requests {

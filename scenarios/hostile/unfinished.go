@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("Clients that stop in the middle", Label("hostile"), func() {
-	It("are ended when they have been idle for long enough, 5,000 half handshakes among them", Label(stage.Long), func(ctx SpecContext) {
+	It("are closed at the idle timeout, including 5,000 unfinished handshakes", Label(stage.Long), func(ctx SpecContext) {
 		f := newField(ctx, "connections.max.idle.ms=4000")
 		hello, err := fleet.ClientHello(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not care whom it talks to
 		Expect(err).NotTo(HaveOccurred())

@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
-	It("moves for the TLS listener whose acceptor waited for a slot, when the wait is over, and for no other", func(ctx SpecContext) {
+	It("rises only for the TLS listener that waited for a slot, once the wait is over", func(ctx SpecContext) {
 		g := newGround(ctx, "max.ssl.connections=1")
 		inside := g.in(ctx, g.Group(clientNet, ssl, "alice", 1))
 		begin := time.Now()

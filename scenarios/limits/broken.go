@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A broker that is broken on purpose by one slot", Label("limits"), func() {
-	It("is caught by the kernel's mark, whichever limit it is and whatever its own counts say", func(ctx SpecContext) {
+var _ = Describe("A broker that admits one connection too many", Label("limits"), func() {
+	It("is caught by the kernel's high-water mark, for each limit", func(ctx SpecContext) {
 		const n = 20
 		g := newGround(ctx, "listener.name.internal.max.connections=1000")
 		for _, limit := range []struct {
@@ -43,7 +43,7 @@ var _ = Describe("A broker that is broken on purpose by one slot", Label("limits
 				}
 				w.over()
 				w.witness.Close()
-				Expect(crowd.Close()).To(Succeed(), "those that wait too")
+				Expect(crowd.Close()).To(Succeed(), "waiting clients count too")
 				g.Unset(ctx, limit.key)
 				g.atRest(ctx)
 			}

@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("is one budget for SSL and SASL_SSL together", func(ctx SpecContext) {
+	It("is shared by the SSL and SASL_SSL listeners", func(ctx SpecContext) {
 		g := newGround(ctx, "max.ssl.connections=4")
 		w := g.watch(ctx, 4, ssl, saslSSL)
 		certified := g.in(ctx, g.Group(clientNet, ssl, "alice", 2))
@@ -20,9 +20,9 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		g.held(ctx, ssl)
 		g.held(ctx, saslSSL)
 		g.counts(ctx, counts{4, 4})
-		Expect(g.Reconcile(ctx)).To(stage.BeExplained(), "those that wait have a class")
+		Expect(g.Reconcile(ctx)).To(stage.BeExplained(), "waiting connections are explained")
 
-		By("one leaves, of whichever kind: one of those that wait comes in")
+		By("a client of either listener disconnects, and a waiting one is admitted")
 		leave(certified, 1, fleet.FIN)
 		both := func() int { return overSSL.UpCount() + overSASL.UpCount() }
 		Eventually(both).WithContext(ctx).WithTimeout(patience).Should(Equal(1))

@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A listener that is added and removed while TLS clients have all their slots", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("keeps SslConnectionsCount the truth, as SSL, then as PLAINTEXT, then as SSL again", func(ctx SpecContext) {
+var _ = Describe("A listener that is added and removed while max.ssl.connections is reached", Label("limits"), stage.Needs(stage.MaxSSL), func() {
+	It("keeps SslConnectionsCount exact, as SSL, then as PLAINTEXT, then as SSL again", func(ctx SpecContext) {
 		const port = 9096
 		protocols := "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,PARTNERS:"
 		g := newGroundOf(ctx, standard(), "max.ssl.connections=5", protocols+"SSL")
@@ -46,7 +46,7 @@ var _ = Describe("A listener that is added and removed while TLS clients have al
 			g.Unset(ctx, "listeners")
 			Eventually(there.UpCount).WithContext(ctx).WithTimeout(patience).Should(BeZero(), "its connections end with it")
 			if held != nil {
-				Eventually(func() error { return held.FirstError() }).WithContext(ctx).WithTimeout(patience).Should(HaveOccurred(), "and who waited")
+				Eventually(func() error { return held.FirstError() }).WithContext(ctx).WithTimeout(patience).Should(HaveOccurred(), "the waiting client is closed too")
 			}
 			g.counts(ctx, counts{2, 2})
 			stage.AllUp(staying)

@@ -24,7 +24,7 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		again := g.in(ctx, g.Group(otherNet, plain, "", 1)) // there is a place, and not for TLS
 		unanswered(ctx, next, 1)
 
-		By("the other way round: a place that TLS frees is anybody's who may have it")
+		By("a slot that a TLS client frees is available to any client")
 		late := g.waiter(ctx, otherNet, plain, "")
 		g.held(ctx, plain)
 		leave(again, 1, fleet.FIN)

@@ -11,16 +11,16 @@ import (
 )
 
 var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
-	It("are the truth after clients came, left, were reset, failed, were refused and were held back", func(ctx SpecContext) {
+	It("are exact after connects, closes, resets, failed handshakes, refusals and throttling", func(ctx SpecContext) {
 		g := newGround(ctx, "max.connections.per.ip.overrides=10.1.200.1:1", "quota.window.num=2", "max.ssl.connections=1000")
 		g.counts(ctx, counts{})
 
-		By("they come")
+		By("clients connect")
 		tls := g.in(ctx, g.Group(clientNet, ssl, "alice", 3), g.Group(clientNet, saslSSL, "bob", 3))
 		clean := g.in(ctx, g.Group(clientNet, plain, "", 4), g.Group(clientNet, saslPlain, "bob", 2))
 		g.counts(ctx, counts{12, 6})
 
-		By("some leave, some reset")
+		By("some close, some reset")
 		leave(tls, 1, fleet.FIN)
 		leave(clean, 1, fleet.FIN)
 		g.counts(ctx, counts{10, 5})
@@ -39,7 +39,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)))
 		g.counts(ctx, counts{6, 3})
 
-		By("an address has its maximum")
+		By("an address reaches its limit")
 		single := g.Group(clientNet, ssl, "alice", 1)
 		single.Source = g.Network(clientNet).At("10.1.200.1")
 		first := g.in(ctx, single)
@@ -52,7 +52,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		leave(first, 0, fleet.FIN)
 		g.counts(ctx, counts{6, 3})
 
-		By("an address is too fast: what is held back is not counted")
+		By("an address exceeds its rate: throttled connections are not counted")
 		g.rate(ctx, "10.1.200.2", 1)
 		hasty := g.Group(clientNet, saslSSL, "bob", 8)
 		hasty.Source = g.Network(clientNet).At("10.1.200.2")
@@ -68,8 +68,8 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			s := crowd.Stats()
 			in = s.Up
 			return s.Up + s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
-		}).WithContext(ctx).WithTimeout(patience).Should(Equal(8), "each is in, or was held and closed")
-		Expect(in).To(BeNumerically("<=", 2), "at 1 a second with two windows")
+		}).WithContext(ctx).WithTimeout(patience).Should(Equal(8), "each client is admitted, or was throttled and closed")
+		Expect(in).To(BeNumerically("<=", 2), "at 1 per second with two quota windows")
 		g.closed(ctx, "per_ip_rate", 8-in)
 		g.counts(ctx, counts{6 + in, 3 + in})
 

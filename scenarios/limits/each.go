@@ -15,7 +15,7 @@ import (
 )
 
 var _ = Describe("Each limit", Label("limits"), func() {
-	It("that is set to N lets N in and not one more", func(ctx SpecContext) {
+	It("that is set to N admits exactly N connections", func(ctx SpecContext) {
 		const n = 7
 		g := newGround(ctx, "listener.name.internal.max.connections=1000", "listener.name.internal.max.connection.creation.rate=1000", "quota.window.num=2")
 		one := func(addr, listener, user string, count int) fleet.Group {
@@ -63,7 +63,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			g.counts(ctx, counts{})
 		}
 
-		By("rates, by the waiting that they cause")
+		By("rates, measured by the delay that they cause")
 		for key, listener := range map[string]string{
 			"max.connection.creation.rate":                        saslPlain,
 			"listener.name.sasl_ssl.max.connection.creation.rate": saslSSL,

@@ -195,10 +195,10 @@ func (s *sight) end(ctx context.Context, what string) {
 	if what != "" {
 		what += ": "
 	}
-	report.Attach(report.Figure{Name: what + "served at one instant, the most", Value: float64(r.Group.ServedMax), Note: fmt.Sprintf("kernel, exact; limit %d", s.limit)})
-	report.Attach(report.Figure{Name: what + "served in all", Value: float64(r.Group.ServedTotal), Note: "kernel"})
-	report.Attach(report.Figure{Name: what + "established, the most", Value: seen[0], Note: fmt.Sprintf("in %.0f looks", seen[2])})
-	report.Attach(report.Figure{Name: what + "in accept queues, the most", Value: seen[1]})
+	report.Attach(report.Figure{Name: what + "most connections served at once", Value: float64(r.Group.ServedMax), Note: fmt.Sprintf("kernel, exact; limit %d", s.limit)})
+	report.Attach(report.Figure{Name: what + "connections served in total", Value: float64(r.Group.ServedTotal), Note: "kernel"})
+	report.Attach(report.Figure{Name: what + "most established connections", Value: seen[0], Note: fmt.Sprintf("kernel, %.0f samples", seen[2])})
+	report.Attach(report.Figure{Name: what + "most connections in accept queues", Value: seen[1]})
 	Expect(s.findings(ctx)).To(BeEmpty())
 	s.witness.Close()
 }

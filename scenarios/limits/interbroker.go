@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("The listener between brokers", Label("limits"), func() {
-	It("is exempt from max.ssl.connections, counts in it, and makes room for itself among the others", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
+var _ = Describe("The inter-broker listener", Label("limits"), func() {
+	It("is exempt from max.ssl.connections, counts toward it, and evicts other connections", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
 		g := newGroundOf(ctx, []string{plain + "://:9092", ssl + "://:9093", saslSSL + "://:9095"},
 			"inter.broker.listener.name=SSL", "max.ssl.connections=3")
 		w := g.watch(ctx, 3, saslSSL)
@@ -22,7 +22,7 @@ var _ = Describe("The listener between brokers", Label("limits"), func() {
 		g.counts(ctx, counts{4, 4})
 		g.closed(ctx, "evicted_max_ssl_connections", 3)
 
-		By("a client waits until there are fewer of them than the limit")
+		By("a client waits until the count is below the limit")
 		next := g.waiter(ctx, clientNet, saslSSL, "bob")
 		g.held(ctx, saslSSL)
 		leave(brokers, 1, fleet.FIN)
@@ -37,7 +37,7 @@ var _ = Describe("The listener between brokers", Label("limits"), func() {
 		g.atRest(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("is let in beyond max.connections, which costs the others their places", Label("kafka"), func(ctx SpecContext) {
+	It("is admitted beyond max.connections, which evicts other connections", Label("kafka"), func(ctx SpecContext) {
 		g := newGround(ctx, "max.connections=20", "listener.name.internal.max.connections=1000")
 		own := int(g.own(ctx))
 		w := g.watch(ctx, 20, plain, ssl, saslPlain, saslSSL)

@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("A limit that is lowered", Label("limits"), func() {
-	It("closes the TLS clients that were active least recently, no plaintext one, and lets the next in when it is raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
+	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
 		g := newGround(ctx, "num.network.threads=1") // least recently of each thread, in Kafka as here
 		plaintext := g.in(ctx, g.Group(clientNet, plain, "", 5), g.Group(clientNet, saslPlain, "bob", 5))
 		tls := g.in(ctx, g.Group(clientNet, ssl, "alice", 3))
@@ -22,7 +22,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		}
 		g.Set(ctx, "max.ssl.connections=1")
 		admitted(ctx, tls, 1)
-		Expect(tls.Up()[0].ID).To(Equal(1), "the last one that asked stays")
+		Expect(tls.Up()[0].ID).To(Equal(1), "the most recently active client stays")
 		Eventually(g.Closed).WithContext(ctx).WithTimeout(patience).Should(HaveKeyWithValue("evicted_max_ssl_connections", 2))
 		stage.AllUp(plaintext)
 		w := g.watch(ctx, 1, ssl, saslSSL)
@@ -43,11 +43,11 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		g.atRest(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("evicts down to it if it is the broker's, and nobody if it is a listener's", func(ctx SpecContext) {
+	It("evicts connections if it is broker-wide, and none if it is a listener's", func(ctx SpecContext) {
 		g := newGround(ctx, "listener.name.internal.max.connections=1000")
 		f := g.in(ctx, g.Group(clientNet, plain, "", 40), g.Group(clientNet, ssl, "alice", 60))
 
-		By("the listener's")
+		By("the listener's limit")
 		g.Set(ctx, "listener.name.ssl.max.connections=20")
 		next := g.waiter(ctx, otherNet, ssl, "bob")
 		g.held(ctx, ssl)
@@ -59,7 +59,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		leave(next, 0, fleet.FIN)
 		g.counts(ctx, counts{100, 60})
 
-		By("the broker's")
+		By("the broker-wide limit")
 		own := int(g.own(ctx))
 		g.Set(ctx, "max.connections=50")
 		Eventually(f.UpCount).WithContext(ctx).WithTimeout(patience).Should(BeNumerically("<=", 50-own))
@@ -73,7 +73,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 })
 
 var _ = Describe("max.connections that is lowered", Label("limits"), func() {
-	It("closes the clients that were active least recently, one after another, until there are as many as it says", Label("kafka"), func(ctx SpecContext) {
+	It("closes the least recently active clients one by one until the limit is met", Label("kafka"), func(ctx SpecContext) {
 		g := newGround(ctx, "num.network.threads=1", "listener.name.internal.max.connections=1000") // least recently of each thread
 		f := g.in(ctx, g.Group(clientNet, plain, "", 6))
 		for _, id := range []int{4, 0, 3, 5, 2, 1} {

@@ -32,8 +32,8 @@ func (g *ground) flood(ctx context.Context, churn fleet.Churn, timeout time.Dura
 	}
 }
 
-var _ = Describe("A limit that moves in a storm", Label("limits"), func() {
-	It("is never exceeded but by those whom it found inside, and these go at once", Label(stage.Long), func(ctx SpecContext) {
+var _ = Describe("A limit that changes during a connection storm", Label("limits"), func() {
+	It("is exceeded only by existing connections, which are evicted at once", Label(stage.Long), func(ctx SpecContext) {
 		// A listener's own limit lets those stay whom it finds inside.
 		g := newGround(ctx, "listener.name.internal.max.connections=1000")
 		key, own, listeners := "max.ssl.connections", 0, []string{ssl, saslSSL}
@@ -59,9 +59,9 @@ var _ = Describe("A limit that moves in a storm", Label("limits"), func() {
 			total := g.Kernel(ctx).Group.ServedTotal
 			Eventually(func() int64 { return w.mark(ctx) }).WithContext(ctx).WithTimeout(patience).Should(BeNumerically(">=", limit), "the storm reaches it")
 			Eventually(func() uint64 { return g.Kernel(ctx).Group.ServedTotal - total }).WithContext(ctx).WithTimeout(patience).
-				Should(BeNumerically(">", 2*limit), "and goes on at it")
+				Should(BeNumerically(">", 2*limit), "clients are still admitted at the limit")
 			Expect(w.findings(ctx)).To(BeEmpty())
-			report.Attach(report.Figure{Name: "limit " + text(limit) + ": served at one instant, the most", Value: float64(w.mark(ctx)), Note: "kernel, exact"})
+			report.Attach(report.Figure{Name: "limit " + text(limit) + ": most connections served at once", Value: float64(w.mark(ctx)), Note: "kernel, exact"})
 		}
 		stop()
 		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
@@ -70,7 +70,7 @@ var _ = Describe("A limit that moves in a storm", Label("limits"), func() {
 		g.fits(ctx, g.Group(otherNet, ssl, "alice", 40))
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 
-	It("is one of two values to each client, when max.connections.per.ip changes 20 times a second", Label(stage.Long), func(ctx SpecContext) {
+	It("applies the old or the new value when max.connections.per.ip changes 20 times per second", Label(stage.Long), func(ctx SpecContext) {
 		g := newGround(ctx, "max.connections.per.ip=100")
 		group := g.Group(clientNet, plain, "", 1)
 		group.Source = g.Network(clientNet).At("10.1.0.10")

@@ -74,7 +74,7 @@ func (w *gateway) join(ctx context.Context, inner net.Conn) {
 }
 
 var _ = Describe("Clients behind one address", Label("limits"), func() {
-	It("share its maximum: 100 of 150 are served, and the broker names the address that 50 were turned away from", func(ctx SpecContext) {
+	It("share its limit: 100 of 150 are served, and the broker names the address of the 50 refused", func(ctx SpecContext) {
 		const shared = "10.2.0.99"
 		g := newGround(ctx, "max.connections.per.ip=100")
 		w := g.watch(ctx, 110, plain, ssl)
@@ -93,23 +93,23 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 			}
 		}
 		Expect(inner.UpCount()).To(Equal(100))
-		Expect(lost).To(HaveLen(50), "of so many addresses behind the shared one")
+		Expect(lost).To(HaveLen(50), "refused clients, by their address behind the NAT")
 		rows := map[string]int{}
 		for _, row := range g.Connections(ctx) {
 			rows[row.ClientAddress]++
 		}
 		Expect(rows).To(HaveKeyWithValue(shared, 100))
-		Expect(rows).To(HaveLen(1+10), "no address behind it is known")
+		Expect(rows).To(HaveLen(1+10), "the broker sees no address behind the NAT")
 		turned := g.logged(`Rejected connection from (/\S+), address already has the configured maximum of 100 connections`)
 		Expect(turned).To(HaveEach("/" + shared))
 		g.closed(ctx, "per_ip_limit", 50)
 		report.Attach(report.Table{
-			Name: "Who shares an address", Columns: []string{"address", "maximum", "served", "turned away", "addresses behind it that lost"},
+			Name: "Clients behind one address", Columns: []string{"address", "maximum", "served", "refused", "refused addresses behind it"},
 			Rows: [][]string{{shared, "100", "100", "50", strconv.Itoa(len(lost))}},
 		})
 		stage.AllUp(others)
 
-		By("one leaves: another can come, whoever it is")
+		By("one client disconnects, and any other is admitted")
 		leave(inner, 1, fleet.FIN)
 		g.counts(ctx, counts{109, 109})
 		again := group

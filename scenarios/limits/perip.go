@@ -18,7 +18,7 @@ import (
 )
 
 var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
-	It("is refused at the start without overrides, in a text that names both keys", func(ctx SpecContext) {
+	It("is refused at startup without overrides, with a message that names both configs", func(ctx SpecContext) {
 		stage.Alone()
 		out, err := start(ctx, "max.connections.per.ip=0")
 		exit, failed := errors.AsType[*exec.ExitError](err)
@@ -27,7 +27,7 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		Expect(out).To(ContainSubstring("max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("lets in only the addresses that have overrides", func(ctx SpecContext) {
+	It("admits only the addresses that have overrides", func(ctx SpecContext) {
 		g := newGround(ctx)
 		overrides := []string{"10.1.0.10:3"}
 		for _, address := range g.OwnAddresses(ctx) {

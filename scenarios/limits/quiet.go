@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Clients that say nothing", Label("limits"), func() {
-	It("hold their slots until they idle out, and those that half-close give them back at once", func(ctx SpecContext) {
+var _ = Describe("Clients that send nothing", Label("limits"), func() {
+	It("hold their slots until the idle timeout, but free them at once if they half-close", func(ctx SpecContext) {
 		const idle = 5 * time.Second
 		g := newGround(ctx, tlsLimit()+"=30", "connections.max.idle.ms="+text(int(idle.Milliseconds())))
 		w := g.watch(ctx, 30, tlsListeners()...)
@@ -47,7 +47,7 @@ var _ = Describe("Clients that say nothing", Label("limits"), func() {
 		for _, c := range open {
 			Expect(c.SetReadDeadline(time.Now().Add(patience))).To(Succeed())
 			_, err := c.Read(make([]byte, 1))
-			Expect(err).To(HaveOccurred(), "the broker ends it too")
+			Expect(err).To(HaveOccurred(), "the broker closes its side too")
 			Expect(c.Close()).To(Succeed())
 		}
 		w.end(ctx, "")

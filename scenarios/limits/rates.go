@@ -37,14 +37,14 @@ func admissions(f *fleet.Fleet) []time.Duration {
 func within(rate, burst int, since []time.Duration) error {
 	for i, t := range since {
 		if most := float64(burst) + float64(rate)*t.Seconds(); float64(i+1) > most {
-			return fmt.Errorf("%d were admitted within %v, at most %.1f are at %d a second", i+1, t, most, rate)
+			return fmt.Errorf("%d were admitted within %v, but at most %.1f are allowed at %d per second", i+1, t, most, rate)
 		}
 	}
 	return nil
 }
 
 var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), func() {
-	It("acts from the first connection on, lets a burst of its window through, and leaves the other listeners alone", func(ctx SpecContext) {
+	It("applies from the first connection, allows a burst of one window, and does not affect other listeners", func(ctx SpecContext) {
 		const rate, windows = 10, 2
 		g := newGround(ctx, "listener.name.sasl_plaintext.max.connection.creation.rate=10", "quota.window.num=2")
 		crowd := g.come(ctx, fleet.Plan{Groups: []fleet.Group{g.Group(clientNet, saslPlain, "alice", 50)}})
@@ -52,12 +52,12 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		Eventually(crowd.UpCount).WithContext(ctx).WithTimeout(patience).Should(Equal(50))
 		since := admissions(crowd)
 		Expect(within(rate, windows*rate, since)).To(Succeed())
-		Expect(crowd.FirstError()).NotTo(HaveOccurred(), "a rate lets wait, it turns nobody away")
+		Expect(crowd.FirstError()).NotTo(HaveOccurred(), "a listener's rate delays clients and refuses none")
 		g.wasBlocked(ctx, saslPlain, BeNumerically(">", time.Second.Nanoseconds()))
 		g.wasBlocked(ctx, plain, BeZero())
-		report.Attach(report.Figure{Name: "50 clients at 10 a second and two windows", Value: round(since[49].Seconds()), Unit: "s"})
+		report.Attach(report.Figure{Name: "time to admit 50 clients at 10 per second with two quota windows", Value: round(since[49].Seconds()), Unit: "s"})
 		report.Attach(report.Figure{
-			Name: "of them at once", Note: "within 0.8 s; Kafka: 19",
+			Name: "clients admitted in the first burst", Note: "within 0.8 s; Kafka: 19",
 			Value: float64(len(slices.DeleteFunc(slices.Clone(since), func(t time.Duration) bool { return t > 800*time.Millisecond }))),
 		})
 		leave(crowd, 0, fleet.FIN)
@@ -65,7 +65,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		g.atRest(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("lets ten seconds' worth through at once with the usual windows, as Kafka does", func(ctx SpecContext) {
+	It("allows a burst of ten seconds' worth with the default quota windows, as Kafka does", func(ctx SpecContext) {
 		g := newGround(ctx, "listener.name.sasl_plaintext.max.connection.creation.rate=10")
 		for range 2 { // no more at once than the queues of three threads hold: what waits there counts as blocked too
 			leave(g.in(ctx, g.Group(clientNet, saslPlain, "alice", 45)), 0, fleet.FIN)
@@ -73,7 +73,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		g.wasBlocked(ctx, saslPlain, BeZero())
 		g.atRest(ctx)
 
-		By("a client's side that runs out of ports says so itself")
+		By("clients that run out of ports report it")
 		n := g.Network(otherNet)
 		n.SetPortRange(ctx, 20000, 20039)
 		group := g.Group(otherNet, plain, "", 1000)
@@ -96,7 +96,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 })
 
 var _ = Describe("A rate and a limit together", Label("limits"), func() {
-	It("let a client wait as long as the longer of the two, and its timeline tells for which", func(ctx SpecContext) {
+	It("delay a client by the longer of the two waits, and its timeline shows which", func(ctx SpecContext) {
 		g := newGround(ctx, "max.connection.creation.rate=5", "listener.name.internal.max.connections=1000",
 			"listener.name.internal.max.connection.creation.rate=1000")
 		g.Set(ctx, fmt.Sprintf("max.connections=%d", 10+g.own(ctx)))
@@ -115,7 +115,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 			return
 		}
 		events := g.timeline(ctx, next.Records()[0])
-		Expect(events).NotTo(HaveKey(protocol.EventWaitedRate), "ten at 5 a second are no burst yet")
+		Expect(events).NotTo(HaveKey(protocol.EventWaitedRate), "ten connections are within the burst at 5 per second")
 		Expect(events).To(HaveKey(protocol.EventWaitedSlot))
 		slot := events[protocol.EventWaitedSlot]
 		Expect(slot.Limit).To(Equal("max.connections"))
@@ -128,7 +128,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 })
 
 var _ = Describe("An address's connection_creation_rate", Label("limits"), func() {
-	It("holds what is too much and closes it, uncounted, and costs other addresses nothing", func(ctx SpecContext) {
+	It("throttles and closes excess connections without counting them, and does not affect other addresses", func(ctx SpecContext) {
 		const rate, windows = 10, 2
 		g := newGround(ctx, "quota.window.num=2")
 		g.rate(ctx, "10.1.0.10", rate)
@@ -148,9 +148,9 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		g.counts(ctx, counts{30 + crowd.UpCount(), 0})
 		stage.AllUp(others)
 		g.wasBlocked(ctx, plain, BeZero(), "an address's rate never blocks the acceptor")
-		report.Attach(report.Figure{Name: "of 30 at once, let in", Value: float64(crowd.UpCount()), Note: "10 a second, two windows"})
+		report.Attach(report.Figure{Name: "admitted of 30 simultaneous clients", Value: float64(crowd.UpCount()), Note: "10 per second, two quota windows"})
 
-		By("another value, then none")
+		By("changing the quota, then deleting it")
 		g.SetIPRate(ctx, "10.1.0.10", -1)
 		Eventually(func() error {
 			late := g.NewFleet()

@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("Clients that connect and reset", Label("limits"), func() {
-	It("cost no slot, a thousand from one address, half of them in the middle of a handshake", func(ctx SpecContext) {
+	It("leak no slot: 1,000 from one address, half of them during the handshake", func(ctx SpecContext) {
 		g := newGround(ctx, tlsLimit()+"=50", "max.connections.per.ip=60")
 		w := g.watch(ctx, 50, tlsListeners()...)
 		silent, half := g.Group(clientNet, ssl, "", 1), g.Group(clientNet, ssl, "", 1)
@@ -49,7 +49,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		g.fits(ctx, g.Group(otherNet, ssl, "alice", 50))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("leave no file and no CLOSE_WAIT when they do so before they are accepted", func(ctx SpecContext) {
+	It("before they are accepted leave no file descriptor and no CLOSE_WAIT socket", func(ctx SpecContext) {
 		g := newGround(ctx, tlsLimit()+"=5", "max.connections.per.ip=10")
 		thaw := g.Freeze(ctx)
 		for _, how := range []fleet.How{fleet.RST, fleet.FIN} {
@@ -70,7 +70,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		g.fits(ctx, g.Group(otherNet, ssl, "alice", 5))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("by the thousand keep nobody else from being served, nor from being closed", Label(stage.Long), func(ctx SpecContext) {
+	It("by the thousand do not keep other clients from being served or closed", Label(stage.Long), func(ctx SpecContext) {
 		g := newGround(ctx, tlsLimit()+"="+text(stage.Scale(3000)), "socket.listen.backlog.size=4096", "connections.max.idle.ms=5000")
 		others := g.steadily(ctx, "steady clients'", ssl, "alice", 100)
 		w := g.watch(ctx, stage.Scale(3000), tlsListeners()...)
@@ -81,7 +81,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		begin := time.Now()
 		leave(crowd, crowd.UpCount()/2, fleet.FIN)
 		Eventually(g.CloseWait).WithContext(ctx).WithTimeout(patience).Should(BeZero())
-		report.Attach(report.Figure{Name: "until no CLOSE_WAIT was left", Value: round(time.Since(begin).Seconds() * 1000), Unit: "ms"})
+		report.Attach(report.Figure{Name: "time until no CLOSE_WAIT socket was left", Value: round(time.Since(begin).Seconds() * 1000), Unit: "ms"})
 		Eventually(crowd.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(BeZero(), "the others idle out")
 		others.served()
 		w.end(ctx, "")

@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A broker that comes back", Label("limits"), func() {
-	It("loses nobody of those who all come back at once, and turns away the fewer the larger its backlog is", Label(stage.Long), func(ctx SpecContext) {
+var _ = Describe("A broker that restarts", Label("limits"), func() {
+	It("serves all clients that reconnect at once, with fewer overflows at a larger backlog", Label(stage.Long), func(ctx SpecContext) {
 		crowd := stage.Scale(2000)
 		table := report.Table{
 			Name:    "All clients reconnect while the broker does not accept yet",
@@ -40,7 +40,7 @@ var _ = Describe("A broker that comes back", Label("limits"), func() {
 				return now > full || back.Stats().Connected == crowd
 			}).WithContext(ctx).WithTimeout(patience).Should(BeTrue(), "the queue is full, or has room for all")
 			thaw()
-			Eventually(back.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(crowd), "everybody is back")
+			Eventually(back.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(crowd), "every client has reconnected")
 			fullNow, droppedNow := g.Overflows(ctx)
 			overflows = append(overflows, fullNow-full)
 			h := back.Latencies()[fleet.ReadyLatency]
@@ -55,7 +55,7 @@ var _ = Describe("A broker that comes back", Label("limits"), func() {
 		}
 		report.Attach(table)
 		if crowd > 200 {
-			Expect(overflows[0]).To(BeNumerically(">", 0), "50 are too few for so many")
+			Expect(overflows[0]).To(BeNumerically(">", 0), "a backlog of 50 overflows")
 			Expect(overflows[1]).To(BeNumerically("<", overflows[0]))
 		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))

@@ -39,14 +39,14 @@ func (s *steady) served() {
 	meanwhile := stage.Since(s.fleet.Latencies()[fleet.RequestLatency], s.quiet)
 	Expect(meanwhile.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()), "%s", s.name)
 	report.Attach(report.NewLatency(s.name+" requests before", s.quiet))
-	report.Attach(report.NewLatency(s.name+" requests meanwhile", meanwhile))
+	report.Attach(report.NewLatency(s.name+" requests during the storm", meanwhile))
 	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.quiet, "meanwhile": meanwhile} {
 		report.Attach(report.Figure{Name: s.name + " request p99 " + name, Value: round(float64(h.ValueAtQuantile(99)) / 1000), Unit: "ms"})
 	}
 }
 
 var _ = Describe("A storm of TLS clients", Label("limits"), func() {
-	It("gets 1,000 of 10,000 in, as the limit says, while plaintext clients and brokers keep their service", Label(stage.Long), func(ctx SpecContext) {
+	It("is held to the TLS connection limit: 1,000 of 10,000 are admitted, and other listeners are served", Label(stage.Long), func(ctx SpecContext) {
 		const processes = 4
 		step := 6 * time.Second
 		if stage.Target().IsKafka() {
@@ -59,7 +59,7 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		brokers := g.steadily(ctx, "brokers'", internal, "", 10)
 		w := g.watch(ctx, limit, tlsListeners()...)
 
-		By("all at once")
+		By("all clients connect at once")
 		plans := make([]fleet.Plan, processes)
 		for i := range plans {
 			listener, user := ssl, stage.Nobody
@@ -83,11 +83,11 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		if step > 10*time.Second {
 			waited += storm.Outcomes[fleet.Reset] // by the kernel, which gives up after a while those that an accept queue has no room for
 		}
-		Expect(waited).To(Equal(storm.Begun-limit), "the others were let wait, not turned away: %v", storm.Outcomes)
+		Expect(waited).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v", storm.Outcomes)
 
-		Expect(g.Reconcile(ctx)).To(stage.BeExplained(), "each socket in between has a class")
+		Expect(g.Reconcile(ctx)).To(stage.BeExplained(), "every difference is explained")
 
-		By("coming and going at the limit")
+		By("churn at the limit")
 		churns := make([]fleet.Churn, processes)
 		for i := range churns {
 			churns[i] = fleet.Churn{

@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("refuses values that make no sense, keeps what it was, and is unlimited again when it is deleted", func(ctx SpecContext) {
+	It("refuses invalid values, keeps its old value, and is unlimited again when it is deleted", func(ctx SpecContext) {
 		const invalidRequest = 42
 		g := newGround(ctx)
 		g.Set(ctx, "max.ssl.connections=2")

@@ -13,7 +13,7 @@ import (
 )
 
 var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() {
-	It("hold their slots, with their age in the list, until they idle out; then others have them, and counts are exact", Label(stage.Long), func(ctx SpecContext) {
+	It("hold their slots and stay listed until the idle timeout; then others are admitted, and counts are exact", Label(stage.Long), func(ctx SpecContext) {
 		crowd := stage.Scale(2000)
 		g := newGround(ctx, tlsLimit()+"="+text(crowd), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
 		w := g.watch(ctx, crowd, tlsListeners()...)
@@ -31,7 +31,7 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		begin := time.Now()
 		others := g.come(ctx, fleet.Plan{Groups: []fleet.Group{g.Group(otherNet, ssl, "bob", 50)}})
 		Eventually(others.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
-		report.Attach(report.Figure{Name: "until others had their slots", Value: round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
+		report.Attach(report.Figure{Name: "time until other clients had their slots", Value: round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
 		g.closed(ctx, "idle", BeNumerically(">=", crowd))
 		w.end(ctx, "")
 		leave(gone, 0, fleet.Vanish)

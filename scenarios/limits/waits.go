@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
-	It("lets the next TLS client connect and wait, unanswered, until another leaves, while plaintext clients come and go", func(ctx SpecContext) {
+	It("makes the next TLS client wait until another disconnects, while plaintext clients are served", func(ctx SpecContext) {
 		g := newGround(ctx, "max.ssl.connections=2")
 		w := g.watch(ctx, 2, ssl, saslSSL)
 		inside := g.in(ctx, g.Group(clientNet, ssl, "alice", 2))
@@ -24,7 +24,7 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		unanswered(ctx, third, 1)
 		g.counts(ctx, counts{2, 2})
 
-		By("one leaves")
+		By("one client disconnects")
 		leave(inside, 1, fleet.FIN)
 		admitted(ctx, third, 1)
 		Expect(third.Records()[0].TLS).To(BeNumerically(">", 0))

@@ -22,7 +22,7 @@ type answer struct {
 }
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing, stage.Faces), func() {
-	It("of three brokers has each connection at its own, as the kernel has, and the rest when one of them is down", func(ctx SpecContext) {
+	It("of three brokers has each connection at its broker, matches the kernel, and works with one broker down", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet("10.1.0.0/24", "fd00:1::/64"),
 			stage.Broker("broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"))
 		fleets := make([]*fleet.Fleet, len(s.All()))

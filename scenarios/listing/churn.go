@@ -48,7 +48,7 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 			possible = possible || c.Started.Before(s.answered) && (c.Ended.IsZero() || c.Ended.Add(lag).After(s.asked))
 		}
 		if !possible {
-			out = append(out, fmt.Sprintf("%v is listed but was no client of ours then", from))
+			out = append(out, fmt.Sprintf("%v is listed but no client had that address then", from))
 		}
 	}
 	for i := range clients {
@@ -62,7 +62,7 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 }
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("differs from clients and kernel only by what comes and goes, under 300 connections a second", Label(stage.Long), func(ctx SpecContext) {
+	It("differs from clients and kernel only by connections in transit, at 300 new connections per second", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		steady := s.Fleet(ctx, mix(ctx, s, stage.Scale(200))...)
 		stage.AllUp(steady)
@@ -93,7 +93,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 
 		clients := append(steady.Records(), churning.Records()...)
 		stats := churning.Stats()
-		report.Attach(report.Figure{Name: "connections a second", Value: float64(stats.Connected) / lasting.Seconds()})
+		report.Attach(report.Figure{Name: "connections per second", Value: float64(stats.Connected) / lasting.Seconds()})
 		report.Attach(report.Figure{Name: "lists compared", Value: float64(len(taken))})
 		report.Attach(report.Figure{Name: "reconciliations with the kernel", Value: float64(reconciled)})
 		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)))
@@ -101,7 +101,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			Expect(taken[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(taken))
 		}
 
-		By("coming to rest")
+		By("waiting for the churn to end")
 		Eventually(func() []string { return differences(append(steady.Up(), churning.Up()...), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Eventually(churning.Stats).WithContext(ctx).WithTimeout(30 * time.Second).Should(HaveField("Up", 0))

@@ -38,7 +38,7 @@ func everyBroker(ctx context.Context, s *stage.Stage, id string, address int) {
 }
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing, stage.Faces), func() {
-	It("of three brokers tells of each producer and consumer how many connections it has, may have, and has too many", func(ctx SpecContext) {
+	It("of three brokers gives each producer's and consumer's actual, expected and excess connections", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet("10.1.0.0/24"))
 		s.CreateTopic(ctx, "orders", 3)
 		producers, consumers := stage.Scale(90), stage.Scale(4) // 900 and 40 where somebody first asked
@@ -72,7 +72,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			return members
 		}).WithContext(ctx).WithTimeout(time.Minute).WithPolling(time.Second).Should(Equal(consumers), "members of the group")
 		report.Attach(report.Figure{Name: "clients", Value: float64(len(seen))})
-		report.Attach(report.Figure{Name: "connections of theirs", Value: float64(connections)})
+		report.Attach(report.Figure{Name: "their connections", Value: float64(connections)})
 		Expect(seen).To(HaveLen(producers + consumers))
 		Expect(answer.Clients[0].ClientID).To(Equal(twin), "the greatest excess comes first: %v", answer.Clients[0])
 		Expect(answer.Clients[0].Excess).To(And(BeNumerically(">", 0), Equal(answer.Clients[0].Actual-answer.Clients[0].Bound)))

@@ -41,7 +41,7 @@ func differences(clients []fleet.Record, rows []admin.ClientConnection) []string
 		seen[from] = true
 		client, ok := missing[from]
 		if !ok {
-			out = append(out, fmt.Sprintf("%v is listed as %s but no client of ours", from, row.ConnectionID))
+			out = append(out, fmt.Sprintf("%v is listed as %s but is not a client of this spec", from, row.ConnectionID))
 			continue
 		}
 		delete(missing, from)

@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("goes when its SASL session has expired, for 100 sessions together, and other listeners' stay", func(ctx SpecContext) {
+var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+	It("is removed when its SASL session expires, for 100 sessions at once, and other listeners are unaffected", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.reauth.ms=2000"))
 		busy := func(prefix, listener, user string, count int) fleet.Group {
 			g := s.Group(prefix, listener, user, count)

@@ -28,7 +28,7 @@ func spellings(addr netip.Addr) []string {
 }
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("is cut by principal, address in any spelling, and listener, alone and together", func(ctx SpecContext) {
+	It("can be filtered by principal, address in any notation, and listener, alone and combined", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		all := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 5),
@@ -83,7 +83,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		}
 	}, SpecTimeout(2*time.Minute))
 
-	It("is cut by network, protocol and software in its rich form, and page by page", func(ctx SpecContext) {
+	It("can be filtered by network, protocol and software with DescribeConnections, and paged", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		var groups []fleet.Group
 		for i, listener := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
@@ -126,7 +126,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		for _, size := range []int32{1, 7, 1000} {
 			describe(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
 		}
-		By("all that is known of each")
+		By("all fields of each connection")
 		exact := s.KernelExact(ctx)
 		for _, row := range s.Describe(ctx, admin.DescribeFilter{Kernel: true}) {
 			Expect(row.ClientID).To(HaveValue(Equal("who-" + row.ListenerName)))

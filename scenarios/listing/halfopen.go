@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("shows clients that have not said who they are, and is not broken by them", func(ctx SpecContext) {
+	It("includes clients that have not authenticated yet", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		half := func(prefix, listener, principal string, b fleet.Behaviour) fleet.Group {
 			user := stage.Nobody
@@ -41,14 +41,14 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		Expect(s.Connections(ctx)).To(HaveLen(45))
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
-		By("filtering by a principal, of which those who have none match only the empty one")
+		By("filtering by principal: clients without one match only the empty principal")
 		for _, principal := range []string{"", "User:alice", stage.Anonymous, "User:"} {
 			want := where(f.Up(), func(r *fleet.Record) bool { return r.Principal == principal })
 			Expect(differences(want, s.ListWhere(ctx, admin.ListFilter{Principal: &principal}))).To(BeEmpty())
 		}
 	}, SpecTimeout(2*time.Minute))
 
-	It("keeps a client's principal while it authenticates again", func(ctx SpecContext) {
+	It("keeps a client's principal during re-authentication", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=600000"))
 		f := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 3))
 		stage.AllUp(f)

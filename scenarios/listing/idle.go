@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("goes when its connection has been idle for connections.max.idle.ms, and a busy one stays", func(ctx SpecContext) {
+var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+	It("is removed after connections.max.idle.ms without traffic, and a busy one stays", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.idle.ms=2000"))
 		idle := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 10),
@@ -37,7 +37,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 			Should(HaveKeyWithValue("idle", BeNumerically(">=", 30)))
 	}, SpecTimeout(2*time.Minute))
 
-	It("goes by idle expiry when its client vanished without a packet", func(ctx SpecContext) {
+	It("is removed at the idle timeout when its client disappeared without a packet", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000"))
 		f := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 10),
@@ -58,7 +58,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		Expect(closed["idle"]).To(BeNumerically(">", 0), "%v", closed)
 	}, SpecTimeout(2*time.Minute))
 
-	It("stays with its age when the whole network of its client is cut off, until idle expiry", Label(stage.Long), func(ctx SpecContext) {
+	It("stays, with its age, until the idle timeout when its client's network is partitioned", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24"),
 			stage.Broker("connections.max.idle.ms=6000", "socket.listen.backlog.size=4096"))
 		count := stage.Scale(2000)
@@ -88,7 +88,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		stage.AllUp(others)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		if s.KernelExact(ctx) {
-			By("brokerlab kernel reconcile, which has a name for what the broker has closed and nobody acknowledges")
+			By("brokerlab kernel reconcile explains sockets whose close is not acknowledged")
 			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).To(ContainSubstring("CLOSING"))
 		}
 		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).

@@ -62,8 +62,8 @@ func ask(ctx context.Context, f *fleet.Fleet, id int, until time.Time) (answers 
 	return answers
 }
 
-var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("goes at each lifetime of a client that cannot re-authenticate (SaslAuthenticate v0), and stays with one that can", Label(stage.Long), func(ctx SpecContext) {
+var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+	It("is removed at each session expiry if the client cannot re-authenticate (SaslAuthenticate v0), and stays if it can", Label(stage.Long), func(ctx SpecContext) {
 		const lifetimes, lifetime = 5, 1500 * time.Millisecond
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=1500"))
 		group := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 1)
@@ -73,8 +73,8 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		ableID := able.Records()[0].ID
 		Expect(authenticate(ctx, able, ableID, 2, "alice")).To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)))
 		table := report.Table{
-			Name:    "A client of SaslAuthenticate v0 that asks 20 times a second",
-			Columns: []string{"connection", "told lifetime", "lived", "answers", "how it ended"},
+			Name:    "A SaslAuthenticate v0 client that sends 20 requests per second",
+			Columns: []string{"connection", "lifetime in the response", "lived", "answers", "how it ended"},
 		}
 		for i := range lifetimes {
 			old := s.Fleet(ctx, group)
@@ -82,7 +82,7 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 			id := old.Records()[0].ID
 			begin := time.Now()
 			told := authenticate(ctx, old, id, 0, "alice")
-			Expect(told).To(BeZero(), "v0 has no word for it")
+			Expect(told).To(BeZero(), "v0 has no field for it")
 			Expect(s.Connections(ctx)).To(HaveLen(2))
 			answers := ask(ctx, old, id, begin.Add(10*lifetime))
 			lived := time.Since(begin)
@@ -100,6 +100,6 @@ var _ = Describe("A row of the list", Label("listing"), stage.Needs(stage.Listin
 		report.Attach(table)
 		stage.AllUp(able)
 		Eventually(s.Closed).WithContext(ctx).WithTimeout(20*time.Second).
-			Should(HaveKeyWithValue("session_expired", lifetimes), "one disconnect a lifetime")
+			Should(HaveKeyWithValue("session_expired", lifetimes), "one disconnect per session lifetime")
 	}, SpecTimeout(time.Minute))
 })

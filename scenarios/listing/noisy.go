@@ -15,7 +15,7 @@ import (
 )
 
 var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("names who has opened 500 sockets too many, by subnet, principal or software, in one command each", func(ctx SpecContext) {
+	It("finds the source of 500 extra sockets by subnet, principal or software, in one command each", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24", "10.3.0.0/24", "fd00:1::/64"),
 			stage.Broker("socket.listen.backlog.size=4096"))
 		columns := regexp.MustCompile(` {2,}`) // a subnet of a lab has its name behind one space
@@ -48,7 +48,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Listin
 			Expect(len(rows)).To(BeNumerically("<=", 4))
 		}
 
-		By("the same for sockets that do not stay")
+		By("the same for short-lived sockets")
 		_, err := noisy.CloseWhere(nil, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
 		var doc struct {

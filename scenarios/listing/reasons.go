@@ -22,7 +22,7 @@ type closedRow struct {
 }
 
 var _ = Describe("The list of closed connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("tells of each client that left or was sent away who it was and why it ended", func(ctx SpecContext) {
+	It("gives the identity and close reason of each client that disconnected or was closed", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connection.failed.authentication.delay.ms=0"))
 		leaving := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 10), s.Group("fd00:1::/64", "SASL_SSL", "bob", 10))
 		resetting := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 10), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 10))
@@ -41,7 +41,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		_, err = resetting.CloseWhere(nil, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
 
-		By("clients that the broker sends away")
+		By("clients that the broker closes")
 		send := func(port, text, listener, reason string) {
 			GinkgoHelper()
 			c, err := s.Network("10.1.0.0/24").Dialer(netip.MustParseAddr("10.1.0.77"))(ctx, "tcp", "broker:"+port)
@@ -81,7 +81,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		}
 		Eventually(list).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(want))
 
-		By("one reason of them as a table")
+		By("one reason as a table")
 		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason", "authentication_failed")
 		Expect(strings.Split(strings.TrimSpace(table), "\n")).To(HaveLen(1 + 3))
 	}, SpecTimeout(2*time.Minute))

@@ -11,7 +11,7 @@ import (
 )
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("begins anew with a broker that was killed, and the kernel's count with it", func(ctx SpecContext) {
+	It("and the kernel's count start from zero after the broker is killed", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		groups := []fleet.Group{
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 50), s.Group("fd00:1::/64", "SSL", "alice", 50),

@@ -29,7 +29,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		Expect(hostile.FirstError()).NotTo(HaveOccurred())
 		Eventually(func() []string { return differences(append(hostile.Up(), served.Up()...), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "all are accepted and listed")
-		report.Attach(report.Figure{Name: "of them listed at once", Value: float64(hostile.UpCount())})
+		report.Attach(report.Figure{Name: "listed at once", Value: float64(hostile.UpCount())})
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		late := s.Fleet(ctx, s.Group("10.2.0.0/24", "SSL", "bob", 20))
 		Expect(late.FirstError()).NotTo(HaveOccurred(), "clients that come now are served")
@@ -37,8 +37,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
 		stage.AllUp(served)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})
-		report.Attach(report.Figure{Name: "request p99 of the others before", Value: p99(quiet), Unit: "ms"})
-		report.Attach(report.Figure{Name: "request p99 of the others in all", Value: p99(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
+		report.Attach(report.Figure{Name: "other clients' request p99 before", Value: p99(quiet), Unit: "ms"})
+		report.Attach(report.Figure{Name: "other clients' request p99 overall", Value: p99(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
 		for _, r := range hostile.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}

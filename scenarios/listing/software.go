@@ -27,7 +27,7 @@ func apiVersions(version int16, name, softwareVersion string) *kmsg.ApiVersionsR
 var _ = Describe("The software column of the list", Label("listing"), stage.Needs(stage.Listing), func() {
 	const invalidRequest = 42
 
-	It("shows only names that KIP-511 allows, and a bad one costs an answer, not the connection", func(ctx SpecContext) {
+	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"))
 		fresh := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 1)
 		fresh.HelloVersion = -1
@@ -76,6 +76,6 @@ var _ = Describe("The software column of the list", Label("listing"), stage.Need
 			Expect(software(f)).To(Equal(good.name + "/" + good.version))
 		}
 		Expect(code(f, apiVersions(3, "a_b", "1"))).To(BeEquivalentTo(invalidRequest))
-		Expect(software(f)).To(Equal("librdkafka/2.16.0"), "a bad name leaves the good one")
+		Expect(software(f)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
 	}, SpecTimeout(time.Minute))
 })

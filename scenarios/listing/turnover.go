@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Clients that are made anew for each question", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("are counted one by one: 100 a second, how long they live and who keeps their TIME_WAIT", Label(stage.Long), func(ctx SpecContext) {
+var _ = Describe("Clients that are re-created for each request", Label("listing"), stage.Needs(stage.Listing), func() {
+	It("are counted exactly at 100 per second, with their lifetime and TIME_WAIT sockets", Label(stage.Long), func(ctx SpecContext) {
 		const network, lasting = "10.1.0.0/16", 5 * time.Second
 		s := stage.New(ctx, stage.Subnet(network), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
@@ -51,7 +51,7 @@ var _ = Describe("Clients that are made anew for each question", Label("listing"
 		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)))
 		brokers, clients := s.TimeWait(ctx, network, "SASL_PLAINTEXT")
 		Expect(brokers).To(BeZero(), "the clients closed first")
-		Expect(clients).To(BeNumerically(">", len(lifetimes)/2), "within a minute none has gone")
+		Expect(clients).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")
 
 		report.Attach(report.Figure{Name: "opens", Value: round(float64(opened) / took.Seconds()), Unit: "/s"})
 		report.Attach(report.Figure{Name: "median lifetime", Value: milliseconds(lifetimes[len(lifetimes)/2]), Unit: "ms", Note: "from the client's SYN to its FIN"})

@@ -44,7 +44,7 @@ func forged(trusted string) (certificate, key string) {
 }
 
 var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("are served and listed while others try an untrusted certificate again and again", Label(stage.Long), func(ctx SpecContext) {
+	It("are served and listed while other clients keep retrying with an untrusted certificate", Label(stage.Long), func(ctx SpecContext) {
 		const lasting = 5 * time.Second
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.9.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		good := s.Group("10.1.0.0/24", "SSL", "alice", 20)
@@ -94,9 +94,9 @@ var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), f
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
 		report.Attach(report.Figure{Name: "refused handshakes", Value: round(float64(len(refused)) / took.Seconds()), Unit: "/s"})
-		report.Attach(report.Figure{Name: "broker CPU", Value: round(100 * cpu.Seconds() / took.Seconds()), Unit: "%", Note: "of one processor, with the good clients' requests and the lists"})
+		report.Attach(report.Figure{Name: "broker CPU", Value: round(100 * cpu.Seconds() / took.Seconds()), Unit: "%", Note: "of one CPU, including the good clients' requests and the listing"})
 		report.Attach(report.Figure{Name: "good clients' p99 before", Value: p99(quiet), Unit: "ms"})
-		report.Attach(report.Figure{Name: "good clients' p99 meanwhile", Value: p99(busy), Unit: "ms"})
+		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: p99(busy), Unit: "ms"})
 		report.Attach(report.NewLatency("from SYN to refusal, with connection.failed.authentication.delay.ms", delays))
 	}, SpecTimeout(time.Minute))
 })
