@@ -6,6 +6,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -24,7 +25,7 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 		refused := 0
 		for range 150 {
 			if code := repush(ctx, f, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode; code != 0 {
-				Expect(code).To(BeEquivalentTo(unknownServerError))
+				Expect(code).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 				refused++
 			}
 		}
@@ -49,8 +50,8 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 	It("is refused for an empty or duplicate key", func(ctx SpecContext) {
 		s := newGround(ctx, store)
 		f := in(ctx, s, one(s, "PLAINTEXT", "", fleet.Config{Key: "", Value: "1"}))
-		Expect(f.Records()[0].Push).To(BeEquivalentTo(invalidRequest))
-		Expect(repush(ctx, f, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(invalidRequest))
+		Expect(f.Records()[0].Push).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(repush(ctx, f, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(kept(ctx, s)).To(BeEmpty())
 		Expect(repush(ctx, f, fleet.Config{Key: "acks"}).ErrorCode).To(BeZero(), "an empty value is valid")
 		Expect(repush(ctx, f).ErrorCode).To(BeZero(), "an empty push is valid")

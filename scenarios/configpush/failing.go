@@ -8,6 +8,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -38,7 +39,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		for _, p := range protocols() {
 			By(p.listener)
 			f := in(ctx, s, one(s, p.listener, p.user, fated("panic")), one(s, p.listener, p.user, fated("fail")), one(s, p.listener, p.user, fated("none")))
-			for i, want := range []int16{unknownServerError, unknownServerError, 0} {
+			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
 				Expect(f.Records()[i].Push).To(Equal(want))
 			}
 			Expect(textOf(repush(ctx, f, fated("panic")).ErrorMessage)).To(Equal("The policy for client configurations failed."))
@@ -61,7 +62,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		for _, p := range protocols() {
 			By(p.listener)
 			f := in(ctx, s, one(s, p.listener, p.user, fated("sleep")))
-			Expect(f.Records()[0].Push).To(BeEquivalentTo(unknownServerError))
+			Expect(f.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 			Expect(textOf(repush(ctx, f, fated("sleep")).ErrorMessage)).To(Equal("The policy for client configurations took longer than 400ms."))
 			Eventually(func() int16 { return repush(ctx, f, fated("none")).ErrorCode }).WithContext(ctx).WithTimeout(patience).Should(BeZero())
 		}
@@ -153,7 +154,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			By(p.listener)
 			f := in(ctx, s, s.Group(clientNet, p.listener, p.user, 1))
 			answer := repush(ctx, f, big...)
-			Expect(answer.ErrorCode).To(BeEquivalentTo(unknownServerError))
+			Expect(answer.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 			Expect(textOf(answer.ErrorMessage)).To(Equal("The policy for client configurations has too much to do."))
 			Expect(lists(ctx, f)).To(BeTrue(), "the connection stays open")
 		}

@@ -26,11 +26,7 @@ const (
 	// patience bounds what should happen at once on a machine that is busy with other things.
 	patience = 30 * time.Second
 
-	tooLarge           = protocol.CodeConfigTooLarge
-	illegalSASLState   = 34
-	unsupportedVersion = 35
-	invalidRequest     = 42
-	unknownServerError = -1
+	tooLarge = protocol.CodeConfigTooLarge
 
 	policy = "client.config.policy.class.name="
 	store  = policy + "store"

@@ -5,6 +5,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,7 +27,7 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			}
 			// Who pushes all the same is told so and keeps its connection.
 			f := in(ctx, s, one(s, p.listener, p.user, fleet.Config{Key: "acks", Value: "1"}))
-			Expect(f.Records()[0].Push).To(BeEquivalentTo(unsupportedVersion))
+			Expect(f.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))
 			Expect(lists(ctx, f)).To(BeFalse())
 
 			r, hook := &recorder{}, push.New(push.Config{})

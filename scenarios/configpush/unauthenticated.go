@@ -5,6 +5,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -18,7 +19,7 @@ var _ = Describe("A push before authentication", Label("configpush"), stage.Need
 			g := one(s, listener, "alice")
 			g.Behaviour = fleet.HalfSASL
 			f := in(ctx, s, g)
-			Expect(repush(ctx, f, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(illegalSASLState), "the error that Kafka returns before it closes")
+			Expect(repush(ctx, f, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(kerr.IllegalSaslState.Code), "the error that Kafka returns before it closes")
 			Eventually(func() fleet.Outcome { return f.Records()[0].Outcome }).WithContext(ctx).WithTimeout(patience).
 				Should(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
 

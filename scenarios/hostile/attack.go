@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/dustin/go-humanize"
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"golang.org/x/sys/unix"
@@ -97,21 +98,11 @@ func newField(ctx SpecContext, properties ...string) *field {
 
 func (f *field) row(name string, count int, sent, growth int64, h *hdrhistogram.Histogram, reason string) {
 	f.rows = append(f.rows, []string{
-		name, strconv.Itoa(count), size(sent), size(growth), milliseconds(h.ValueAtQuantile(50)), milliseconds(h.ValueAtQuantile(99)), reason,
+		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)), milliseconds(h.ValueAtQuantile(50)), milliseconds(h.ValueAtQuantile(99)), reason,
 	})
 }
 
 func milliseconds(micros int64) string { return fmt.Sprintf("%.1f", float64(micros)/1000) }
-
-func size(n int64) string {
-	switch {
-	case n >= mebibyte:
-		return fmt.Sprintf("%.1f MiB", float64(n)/mebibyte)
-	case n >= 1<<10:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	}
-	return strconv.FormatInt(n, 10)
-}
 
 // endure lets the attacks happen one after another, holds the broker to what each may cost, and puts the table into the report.
 func (f *field) endure(ctx context.Context, attacks ...attack) {
@@ -120,6 +111,7 @@ func (f *field) endure(ctx context.Context, attacks ...attack) {
 	for _, a := range attacks {
 		if a.spares != "" && stage.Target().IsKafka() {
 			f.rows = append(f.rows, []string{a.name, "0", "", "", "", "", "not run against Kafka: " + a.spares})
+			report.Attach(report.Unchecked(a.name + ", because " + a.spares))
 			continue
 		}
 		By(a.name)
@@ -127,7 +119,9 @@ func (f *field) endure(ctx context.Context, attacks ...attack) {
 	}
 	By("checking for leaks")
 	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(patience).Should(BeNumerically("<=", files+2))
-	if !stage.Target().IsKafka() { // a JVM keeps the heap that it has grown
+	if stage.Target().IsKafka() {
+		report.Attach(report.Unchecked("memory bounds and close reasons: a JVM keeps its heap, and Kafka reports no reasons"))
+	} else {
 		Eventually(func() int64 { return f.Memory(ctx).Resident - memory }).WithContext(ctx).WithTimeout(time.Minute).
 			Should(BeNumerically("<", allowedGrowth), "memory was not released")
 	}

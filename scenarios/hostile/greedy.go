@@ -58,7 +58,7 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 			attack{name: "a Fetch of 2 GiB, never read", listener: "PLAINTEXT", count: many(50), reason: "client_reset", unread: true, room: unread, hold: time.Second, do: says(request(fetch("big")))},
 			attack{name: "a Fetch of 2 GiB, never read, inside TLS", listener: "SSL", count: many(50), reason: "client_reset", unread: true, room: unread, hold: time.Second, do: overTLS(says(request(fetch("big"))))},
 			attack{name: "10,000 requests at once, responses never read", listener: "PLAINTEXT", count: many(50), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(request(kmsg.NewPtrMetadataRequest()), 10_000))},
-			attack{name: "1,000 connection listings, responses never read", spares: "it has no such request", listener: "PLAINTEXT", count: many(20), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(connections, 1000))},
+			attack{name: "1,000 connection listings, responses never read", spares: "Kafka has no such request", listener: "PLAINTEXT", count: many(20), reason: "client_reset", unread: true, hold: time.Second, do: shouts(bytes.Repeat(connections, 1000))},
 			attack{name: "responses read byte by byte", listener: "PLAINTEXT", count: many(50), reason: "client_reset", room: unread, do: func(a *assailant) error {
 				if _, err := a.Write(request(fetch("big"))); err != nil {
 					return err

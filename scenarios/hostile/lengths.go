@@ -47,7 +47,7 @@ var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
 
 // takesAtItsWord is why Apache Kafka is spared long frames that do not come: unless queued.max.request.bytes says otherwise, it allocates what
 // a frame's length claims, and a hundred of them are more than it has.
-const takesAtItsWord = "it allocates what the length of a frame claims"
+const takesAtItsWord = "Kafka allocates what a frame's length claims"
 
 // produce is a request with one batch for partition 0 of a topic that may not exist.
 func produce(batch []byte) kmsg.Request {

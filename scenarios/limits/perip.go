@@ -12,6 +12,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -43,8 +44,7 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		known.Source = g.Network(clientNet).At("10.1.0.10")
 		f := g.Fleet(ctx, known)
 		Expect(f.UpCount()).To(Equal(3), "%v", f.Stats().Outcomes)
-		const invalidRequest = 42
-		Expect(g.TrySet(ctx, "max.connections.per.ip.overrides=")).To(HaveField("Code", BeEquivalentTo(invalidRequest)))
+		Expect(g.TrySet(ctx, "max.connections.per.ip.overrides=")).To(HaveField("Code", BeEquivalentTo(kerr.InvalidRequest.Code)))
 		w.end(ctx, "")
 		leave(f, 0, fleet.FIN)
 		g.atRest(ctx)

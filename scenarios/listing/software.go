@@ -6,6 +6,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -25,7 +26,6 @@ func apiVersions(version int16, name, softwareVersion string) *kmsg.ApiVersionsR
 }
 
 var _ = Describe("The software column of the list", Label("listing"), stage.Needs(stage.Listing), func() {
-	const invalidRequest = 42
 
 	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"))
@@ -63,7 +63,7 @@ var _ = Describe("The software column of the list", Label("listing"), stage.Need
 			{"a\x00", "1"},
 			{strings.Repeat("x", 10<<10) + "_", "1"},
 		} {
-			Expect(code(f, apiVersions(3, bad.name, bad.version))).To(BeEquivalentTo(invalidRequest), "name %q version %q", bad.name, bad.version)
+			Expect(code(f, apiVersions(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
 			Expect(software(f)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
 		}
 		Expect(code(f, apiVersions(2, "", ""))).To(BeZero())
@@ -75,7 +75,7 @@ var _ = Describe("The software column of the list", Label("listing"), stage.Need
 			Expect(code(f, apiVersions(3, good.name, good.version))).To(BeZero())
 			Expect(software(f)).To(Equal(good.name + "/" + good.version))
 		}
-		Expect(code(f, apiVersions(3, "a_b", "1"))).To(BeEquivalentTo(invalidRequest))
+		Expect(code(f, apiVersions(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(software(f)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
 	}, SpecTimeout(time.Minute))
 })
