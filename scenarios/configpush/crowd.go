@@ -33,7 +33,7 @@ func application() []fleet.Config {
 }
 
 var _ = Describe("Thousands of clients that push at once", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("have their configurations stored, while other clients are served", Label(stage.Long), func(ctx SpecContext) {
+	It("have their configurations stored, while other clients are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
 		crowd := stage.Scale(5000)
 		s := newGround(ctx, store, "client.config.policy.timeout.ms=60000") // the report has the slowest, for the usual 5000
 		steady := s.Group(otherNet, "SASL_SSL", "alice", 20)
@@ -62,10 +62,13 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		took := time.Since(begin)
 		meanwhile, err := others.Latencies()
 		Expect(err).NotTo(HaveOccurred())
-		report.Attach(report.Figure{Name: "clients that pushed", Value: float64(crowd)})
-		report.Attach(report.Figure{Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s"})
+		growth := s.Memory(ctx).Resident - memory.Resident
+		rows := kept(ctx, s)
+		report.Attach(report.Figure{Name: "pushes accepted", Value: float64(codes[0]), Note: fmt.Sprintf("clients; %d configs in each", len(application()))})
+		report.Attach(report.Figure{Name: "configurations stored", Value: float64(len(rows)), Note: "broker"})
+		report.Attach(report.Figure{Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s", Note: "clients"})
 		report.Attach(report.Figure{Name: "pushes per second", Value: float64(crowd) / took.Seconds()})
-		report.Attach(report.Figure{Name: "growth of the broker's memory", Value: float64(s.Memory(ctx).Resident-memory.Resident) / (1 << 20), Unit: "MiB"})
+		report.Attach(report.Figure{Name: "growth of the broker's memory", Value: float64(growth) / (1 << 20), Unit: "MiB"})
 		report.Attach(report.Figure{Name: "slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
 		report.Attach(report.NewLatency("config push", latency))
 		Expect(codes).To(Equal(map[int16]int{0: crowd}), "every push is accepted in time")
@@ -76,7 +79,6 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		report.Attach(report.NewLatency("other clients' requests during the pushes", meanwhile[fleet.RequestLatency]))
 
 		Expect(counted(ctx, s, "accepted")).To(Equal(crowd))
-		rows := kept(ctx, s)
 		Expect(rows).To(HaveLen(crowd))
 		instances := map[string]int{}
 		for i := range rows {

@@ -40,13 +40,13 @@ func (s *steady) served() {
 	Expect(meanwhile.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()), "%s", s.name)
 	report.Attach(report.NewLatency(s.name+" requests before", s.quiet))
 	report.Attach(report.NewLatency(s.name+" requests during the storm", meanwhile))
-	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.quiet, "meanwhile": meanwhile} {
+	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.quiet, "during the storm": meanwhile} {
 		report.Attach(report.Figure{Name: s.name + " request p99 " + name, Value: round(float64(h.ValueAtQuantile(99)) / 1000), Unit: "ms"})
 	}
 }
 
 var _ = Describe("A storm of TLS clients", Label("limits"), func() {
-	It("is held to the TLS connection limit: 1,000 of 10,000 are admitted, and other listeners are served", Label(stage.Long), func(ctx SpecContext) {
+	It("is held to the TLS connection limit: 1,000 of 10,000 are admitted, and other listeners are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
 		const processes = 4
 		step := 6 * time.Second
 		if stage.Target().IsKafka() {
@@ -71,12 +71,14 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		}
 		begin := time.Now()
 		workers := g.Workers(ctx, plans...)
-		report.Attach(report.Figure{Name: "until each was in or had given up", Value: round(time.Since(begin).Seconds()), Unit: "s"})
+		took := time.Since(begin)
 		records, err := workers.Records()
 		Expect(err).NotTo(HaveOccurred())
 		storm := fleet.Count(records)
-		report.Attach(report.Figure{Name: "TLS clients", Value: float64(storm.Begun)})
-		report.Attach(report.Figure{Name: "of them in", Value: float64(storm.Up), Note: "their own count"})
+		report.Attach(report.Figure{Name: "TLS clients connecting at once", Value: float64(storm.Begun), Note: "clients"})
+		report.Attach(report.Figure{Name: "admitted with " + tlsLimit() + "=" + text(limit), Value: float64(storm.Up), Note: "clients"})
+		report.Attach(report.Figure{Name: "most served at once in the storm", Value: float64(w.mark(ctx)), Note: "kernel, exact"})
+		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: round(took.Seconds()), Unit: "s"})
 		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
 		Expect(w.mark(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
 		waited := storm.Outcomes[fleet.TimedOut]

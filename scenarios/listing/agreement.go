@@ -50,24 +50,30 @@ func mix(ctx context.Context, s *stage.Stage, total int) []fleet.Group {
 }
 
 var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
-	It("matches the records of 3,000 clients of all protocols and the kernel's count", func(ctx SpecContext) {
+	It("matches the records of 3,000 clients of all protocols and the kernel's count", Label(stage.Demo), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		f := s.Fleet(ctx, mix(ctx, s, stage.Scale(3000))...)
 		stage.AllUp(f)
 		clients := f.Up()
-		report.Attach(report.Figure{Name: "clients", Value: float64(len(clients))})
-		report.Attach(report.Figure{Name: "of them over TLS", Value: float64(len(where(clients, func(r *fleet.Record) bool {
-			return r.Protocol.TLS()
-		})))})
+		overTLS := where(clients, func(r *fleet.Record) bool { return r.Protocol.TLS() })
+		report.Attach(report.Figure{
+			Name: "clients connected", Value: float64(len(clients)),
+			Note: fmt.Sprintf("clients; %d over TLS, from %d IPv4 and IPv6 subnets", len(overTLS), len(subnets())),
+		})
 
 		begin := time.Now()
 		rows := s.Connections(ctx)
-		report.Attach(report.Figure{Name: "listed in", Value: float64(time.Since(begin).Milliseconds()), Unit: "ms"})
+		report.Attach(report.Figure{Name: "listed", Value: float64(len(rows)), Note: fmt.Sprintf("broker; in %d ms", time.Since(begin).Milliseconds())})
 		Expect(differences(clients, rows)).To(BeEmpty())
 		if !s.KernelExact(ctx) {
 			return // the kernel has nothing to be compared with, and the report says so
 		}
-		Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(clients)), "connections by client address, kernel against clients")
+		byClient, counted := s.KernelByClient(ctx), int64(0)
+		for _, n := range byClient {
+			counted += n
+		}
+		report.Attach(report.Figure{Name: "counted", Value: float64(counted), Note: fmt.Sprintf("kernel, exact; compared for each of %d addresses", len(byClient))})
+		Expect(byClient).To(Equal(stage.CountByClient(clients)), "connections by client address, kernel against clients")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		for _, port := range s.Kernel(ctx).Ports {
 			of := where(clients, func(r *fleet.Record) bool { return r.Listener == port.ListenerName })

@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strings"
+	"testing"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -15,6 +17,9 @@ import (
 // Long is the label of slow specs, such as those with thousands of clients or with Apache Kafka. `go test` skips them unless
 // BROKERLAB_LONG is set; `brokerlab run` runs them unless its label filter says otherwise.
 const Long = "long"
+
+// Demo is the label of the specs that `make demo` runs. The summary of a run shows the first three figures of each.
+const Demo = "demo"
 
 // LongVariable is the environment variable that has `go test` run specs that are [Long], too.
 const LongVariable = "BROKERLAB_LONG"
@@ -62,5 +67,29 @@ func RunSuite(t Tester, name string) {
 	}
 	BeforeEach(SkipForTarget)
 	BeforeEach(skipLong)
+	var specs []report.Spec
+	ReportAfterSuite("collect the results", func(r Report) { specs = report.New(name, r).Specs })
 	RunSpecs(t, name)
+	asSubtests(t, specs)
+}
+
+// asSubtests repeats each result as a subtest. To `go test` a whole suite is otherwise one test, which passes even if all its specs
+// were skipped.
+func asSubtests(t Tester, specs []report.Spec) {
+	parent, ok := t.(*testing.T)
+	if !ok {
+		return
+	}
+	for i := range specs {
+		s := &specs[i]
+		parent.Run(strings.ReplaceAll(s.Name, "/", "_"), func(t *testing.T) { // a slash would begin another level
+			switch s.State {
+			case report.Failed:
+				t.Errorf("failed at %s; the message is in the suite's output", s.Location)
+			case report.Skipped:
+				t.Skip(s.Message)
+			case report.Passed:
+			}
+		})
+	}
 }
