@@ -1,4 +1,4 @@
-# An example for GitHub Actions: the suites in four parts, each on a machine of its own. Copy it to .github/workflows/.
+# Runs brokerlab's suites on GitHub Actions, split over four machines. Copy it to .github/workflows/ in any repository.
 name: brokerlab
 on:
   push:
@@ -12,17 +12,19 @@ jobs:
       matrix:
         part: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
-      - run: CGO_ENABLED=0 go build -o bin/brokerlab ./cmd/brokerlab
-      - name: What this machine can do
+          go-version: stable
+          cache: false # the cache needs a go.sum, which your repository may not have
+      - name: Install brokerlab
+        # Replace "latest" with a tag or a commit to pin the version.
+        run: CGO_ENABLED=0 GOBIN="$PWD/bin" go install github.com/brokerlab/brokerlab/cmd/brokerlab@latest
+      - name: Show what this kernel supports
         run: sudo bin/brokerlab doctor || [ $? = 3 ]
-      - name: Run a quarter of the promises
-        # 3: none was broken, but this kernel lacks what some need. Take the last part away to fail then.
-        run: sudo bin/brokerlab run --shard ${{ matrix.part }}/4 --scale 0.5 --report-dir report --pcap || [ $? = 3 ]
-      - name: The report, and what was saved of broken promises
+      - name: Run a quarter of the specs
+        # Exit status 3: no spec failed, but some need a feature that this kernel lacks. Remove "|| ..." to fail on it.
+        run: sudo bin/brokerlab run --shard ${{ matrix.part }}/4 --scale 0.5 --report-dir report || [ $? = 3 ]
+      - name: Upload the report and the evidence of failed specs
         if: always()
         uses: actions/upload-artifact@v4
         with:
