@@ -94,7 +94,7 @@ func printAll(w io.Writer, all []*netlab.Status) error {
 		_, err := io.WriteString(w, "No lab is up.\n")
 		return err
 	}
-	rows := [][]string{{"LAB", "STATE", "NODES", "SUBNETS", "SINCE", "FOLDER"}}
+	rows := [][]string{{"LAB", "STATE", "NODES", "SUBNETS", "SINCE"}}
 	const nodes = 2 // the column that is cut where the table is too wide
 	for _, st := range all {
 		since := cli.Unknown
@@ -102,7 +102,7 @@ func printAll(w io.Writer, all []*netlab.Status) error {
 			since = st.Since.Format(time.DateTime)
 		}
 		rows = append(rows, []string{
-			st.Name, st.State, cmp.Or(strings.Join(nodeNames(st), " "), cli.Unknown), strconv.Itoa(len(st.Subnets)), since, cmp.Or(st.Folder, cli.Unknown),
+			st.Name, st.State, cmp.Or(strings.Join(nodeNames(st), " "), cli.Unknown), strconv.Itoa(len(st.Subnets)), since,
 		})
 	}
 	return cli.PrintTable(w, rows, nodes)
