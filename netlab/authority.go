@@ -9,7 +9,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
-	"net"
+	"net/netip"
 	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
@@ -109,14 +109,16 @@ func certPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// server is a node's identity: its name, all its addresses, and what exposed ports call it.
-func (a *authority) server(n *topology.Node) (*identity, error) {
-	t := a.template(n.Name)
+// server is a node's identity, valid for these names and addresses.
+func (a *authority) server(name string, hosts []string) (*identity, error) {
+	t := a.template(name)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	t.DNSNames = []string{n.Name, "localhost"}
-	t.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	for _, addr := range n.Addresses {
-		t.IPAddresses = append(t.IPAddresses, addr.AsSlice())
+	for _, host := range hosts {
+		if addr, err := netip.ParseAddr(host); err == nil {
+			t.IPAddresses = append(t.IPAddresses, addr.AsSlice())
+		} else {
+			t.DNSNames = append(t.DNSNames, host)
+		}
 	}
 	return a.issue(t, nil)
 }

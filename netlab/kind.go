@@ -19,6 +19,7 @@ type kind interface {
 type program struct {
 	args []string
 	env  []string // added to the owner's environment
+	dir  string   // where it starts; "": the node's folder
 	// before, unless nil, gives programs that run one after another before each start, in the node's network and cgroup. Each
 	// must end with 0.
 	before func() ([][]string, error)

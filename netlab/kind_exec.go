@@ -12,8 +12,9 @@ type execKind struct{}
 
 func (execKind) prepare(home, *state, *topology.Node, string) error { return nil }
 
-func (execKind) command(_ home, _ *state, n *topology.Node) (program, error) {
-	return program{args: n.Cmd, env: environment(n)}, nil
+func (execKind) command(h home, _ *state, n *topology.Node) (program, error) {
+	env := []string{"BROKERLAB_LAB_DIR=" + string(h), "BROKERLAB_NODE_DIR=" + h.path("nodes", n.Name)}
+	return program{args: n.Cmd, env: append(env, environment(n)...), dir: n.Dir}, nil
 }
 
 // environment is what the lab file adds to that of a node's program.

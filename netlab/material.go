@@ -3,7 +3,6 @@ package netlab
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,7 +47,7 @@ func (a *authority) files(lab *topology.Lab) (map[string][]byte, error) {
 	}
 	files := map[string][]byte{"ca.pem": certPEM(a.cert.Raw), "ca.p12": trust}
 	for i := range lab.Nodes {
-		id, err := a.server(&lab.Nodes[i])
+		id, err := a.server(lab.Nodes[i].Name, certificateHosts(lab, &lab.Nodes[i]))
 		if err != nil {
 			return nil, err
 		}
@@ -173,7 +172,9 @@ func (h home) writeClientProperties(lab *topology.Lab) error {
 			if n.Kind != g.first.Kind || n.ClusterName() != g.first.ClusterName() {
 				continue
 			}
-			g.servers = append(g.servers, advertised(n, l))
+			if server := bootstrap(lab, n, l); !slices.Contains(g.servers, server) {
+				g.servers = append(g.servers, server)
+			}
 		}
 	}
 	for name, g := range groups {
@@ -334,15 +335,3 @@ func allListeners(n *topology.Node) []topology.Listener {
 }
 
 func exposedName(e topology.Expose) string { return fmt.Sprintf("EXPOSED_%d", e.Port) }
-
-// advertised is the address that clients are told for a listener.
-func advertised(n *topology.Node, l topology.Listener) string {
-	host := n.Name
-	switch {
-	case slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedName(e) == l.Name }):
-		host = "127.0.0.1"
-	case l.Host != "" && l.Host != "0.0.0.0" && l.Host != "::":
-		host = l.Host
-	}
-	return net.JoinHostPort(host, strconv.Itoa(int(l.Port)))
-}

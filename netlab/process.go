@@ -2,6 +2,7 @@ package netlab
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,7 +94,7 @@ func (p *process) launch(ctx context.Context) error {
 	}
 	defer log.Close() //nolint:errcheck // the process has its own
 	born := func(cmd *exec.Cmd, out io.Writer) error {
-		cmd.Dir, cmd.Env = folder, append(os.Environ(), p.program.env...)
+		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, folder), append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, UseCgroupFD: true, CgroupFD: int(group.Fd())}
 		return p.ns.Start(p.view, func() error {

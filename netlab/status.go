@@ -93,7 +93,7 @@ func (h home) describe(s *state) *Status {
 		}
 		if n.Serves() {
 			for _, l := range allListeners(n) {
-				ns.Listeners = append(ns.Listeners, h.listener(n, l, s.Lab.Users))
+				ns.Listeners = append(ns.Listeners, h.listener(s.Lab, n, l))
 			}
 		}
 		st.Nodes = append(st.Nodes, ns)
@@ -106,13 +106,13 @@ func (h home) describe(s *state) *Status {
 }
 
 // listener describes a listener of a broker.
-func (h home) listener(n *topology.Node, l topology.Listener, users []topology.User) ListenerStatus {
-	ls := ListenerStatus{Name: l.Name, Protocol: l.Protocol, Port: l.Port, Advertised: advertised(n, l)}
+func (h home) listener(lab *topology.Lab, n *topology.Node, l topology.Listener) ListenerStatus {
+	ls := ListenerStatus{Name: l.Name, Protocol: l.Protocol, Port: l.Port, Advertised: bootstrap(lab, n, l)}
 	if l.Protocol == "PLAINTEXT" {
 		ls.Properties = []string{h.properties(l.Name, anonymous)}
 		return ls
 	}
-	for _, u := range users {
+	for _, u := range lab.Users {
 		ls.Properties = append(ls.Properties, h.properties(l.Name, u.Name))
 		if encrypted(l.Protocol) {
 			ls.PKCS12 = append(ls.PKCS12, h.pkcs12Properties(l.Name, u.Name))

@@ -52,6 +52,7 @@ type Node struct {
 	Listeners []Listener        `json:"listeners,omitempty"` // broker, kafka: without the exposed ones
 	Expose    []Expose          `json:"expose,omitempty"`
 	Cmd       []string          `json:"cmd,omitempty"` // exec
+	Dir       string            `json:"dir,omitempty"` // exec: where it starts, the lab file's folder, absolute; "": the node's own
 	Env       map[string]string `json:"env,omitempty"` // exec, kafka
 	Ports     []uint16          `json:"ports"`         // what it listens on when it is ready, exposed ports included, ascending
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -416,6 +417,12 @@ func (r *resolver) exec(path string, n FileNode, node *Node) {
 	}
 	if len(n.Cmd) == 1 {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
+	}
+	if r.folder != "" {
+		var err error
+		if node.Dir, err = filepath.Abs(r.folder); err != nil {
+			r.at(path, "find the lab file's directory: %v", err)
+		}
 	}
 	for _, p := range n.Ports {
 		node.Ports = append(node.Ports, uint16(p))
