@@ -25,11 +25,13 @@ func examples() map[string][]string {
 		"four-protocols.yaml": {
 			"at broker1:29092", "at broker1:29093", "at broker1:29094", "at broker1:29095", "User:alice",
 		},
-		"kafka.yaml":        {"kafka kafka1 at 198.18.0.2", "hello\n", "broker 1 at broker1:9092", "node kafka1: counted in the kernel"},
-		"many-subnets.yaml": {"200 subnets with 400 prefixes", "10.8.0.1", "10.8.199.1"},
-		"nat.yaml":          {"203.0.113.7", "198.51.100.1"},
-		"one-broker.yaml":   {"hello\n"},
-		"quickstart.yaml":   {"at broker1:9092", "at 127.0.0.1:29195"},
+		"kafka.yaml":         {"kafka kafka1 at 198.18.0.2", "hello\n", "broker 1 at broker1:9092", "node kafka1: counted in the kernel"},
+		"load-balancer.yaml": {"broker 1 at lb:9095", "User:alice", "192.0.2.20"},
+		"wan.yaml":           {"at broker1:9092", "branch  200ms  5ms     1%"},
+		"many-subnets.yaml":  {"200 subnets with 400 prefixes", "10.8.0.1", "10.8.199.1"},
+		"nat.yaml":           {"203.0.113.7", "198.51.100.1"},
+		"one-broker.yaml":    {"hello\n"},
+		"quickstart.yaml":    {"at broker1:9092", "at 127.0.0.1:29195"},
 		"rolling-upgrade.yaml": {
 			"CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.", "metadata.version was upgraded to 33.", "hello\n",
 		},
@@ -68,7 +70,10 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) { //nolint:tparallel // besi
 			}
 			text := read(t, file)
 			if strings.Contains(text, "python3") {
-				needPython(t)
+				needProgram(t, "python3")
+			}
+			if strings.Contains(text, "haproxy") {
+				needProgram(t, "haproxy")
 			}
 			for _, version := range kafkaVersions(text) {
 				kit.Long(t, "it starts Apache Kafka")
@@ -107,11 +112,11 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) { //nolint:tparallel // besi
 	}
 }
 
-// needPython skips t where there is no python3, the foreign program of some examples.
-func needPython(t *testing.T) {
+// needProgram skips t where a program that an example runs as a node is missing.
+func needProgram(t *testing.T, name string) {
 	t.Helper()
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed")
+	if _, err := exec.LookPath(name); err != nil {
+		t.Skip(name + " is not installed")
 	}
 }
 

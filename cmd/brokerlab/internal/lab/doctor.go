@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernel"
+	"github.com/brokerlab/brokerlab/netlab"
 )
 
 // ExitDegraded is doctor's exit code when something is missing.
@@ -67,7 +68,7 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
-	d, degraded := diagnose(kernel.Probe(ctx, off))
+	d, degraded := diagnose(append(kernel.Probe(ctx, off), probeLinks()))
 	if f == cli.FormatJSON {
 		err = cli.PrintJSON(env.Stdout, d)
 	} else {
@@ -80,6 +81,15 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 		return &cli.ExitError{Code: ExitDegraded}
 	}
 	return nil
+}
+
+// probeLinks tries what a subnet with a link needs.
+func probeLinks() kernel.Status {
+	s := kernel.Status{Feature: "links", Serves: "delay, loss and idle timeouts on a lab's subnets", Err: netlab.ProbeLinks()}
+	if s.Err != nil {
+		s.Get = "run as root on a kernel with CONFIG_TUN (modprobe tun); in a container, add --device /dev/net/tun"
+	}
+	return s
 }
 
 func diagnose(statuses []kernel.Status) (d Diagnosis, degraded bool) {

@@ -28,7 +28,7 @@ The format of lab files is described in docs/guide-lab.md, and by the JSON schem
   sudo brokerlab lab exec quickstart office -- kcat -L -b broker1:9092
   sudo brokerlab lab down quickstart`,
 	}
-	for _, add := range []func(cli.Env) *cobra.Command{newLabInit, newLabUp, newLabDown, newLabList, newLabInspect, newLabGraph, newLabLogs, newLabExec, newLabCut, newLabHeal, newLabValidate, newLabOwner} {
+	for _, add := range []func(cli.Env) *cobra.Command{newLabInit, newLabUp, newLabDown, newLabList, newLabInspect, newLabGraph, newLabLogs, newLabExec, newLabCut, newLabHeal, newLabLink, newLabValidate, newLabOwner} {
 		c.AddCommand(add(env))
 	}
 	for _, op := range nodeOperations() {

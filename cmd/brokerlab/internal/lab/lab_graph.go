@@ -145,6 +145,9 @@ func drawingOf(lab *topology.Lab, wide bool) drawing {
 			}
 			b = append(b, text)
 		}
+		if first.Link != nil {
+			b = append(b, first.Link.String())
+		}
 		d.subnets, rest = append(d.subnets, b), rest[some:]
 	}
 	return d

@@ -193,8 +193,16 @@ func printSubnets(b *strings.Builder, st *netlab.Status, wide bool) {
 	if len(shown) > someSubnets && !wide {
 		shown = shown[:someSubnets]
 	}
+	links := map[string]string{}
+	for i := range st.Links {
+		links[st.Links[i].Subnet] = st.Links[i].String()
+	}
+	if len(links) > 0 {
+		rows[0] = append(rows[0], "LINK")
+	}
 	for i := range shown {
-		rows = append(rows, []string{shown[i].Name, Joined(shown[i].Prefixes)})
+		row := []string{shown[i].Name, Joined(shown[i].Prefixes), cmp.Or(links[shown[i].Name], "-")}
+		rows = append(rows, row[:len(rows[0])])
 	}
 	section(b, rows)
 	if more := len(st.Subnets) - len(shown); more > 0 {

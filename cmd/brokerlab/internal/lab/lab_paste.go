@@ -38,7 +38,7 @@ func pastes(st *netlab.Status) []paste {
 		for _, l := range n.Listeners {
 			if k := slices.IndexFunc(all, func(p paste) bool { return p.listener == l.Name }); k >= 0 {
 				if first := all[k].first; n.Kind == first.Kind && n.Cluster == first.Cluster {
-					all[k].servers = append(all[k].servers, l.Advertised)
+					all[k].servers = slices.Compact(append(all[k].servers, l.Advertised)) // brokers may share a load balancer
 				} else {
 					all[k].others = append(all[k].others, l.Advertised)
 				}
