@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/lab.schema.json
 # Apache Kafka beside our broker, with the same users, certificates, listeners and configs. It needs Java, and Maven where
 # Kafka is not on this machine yet.
 #

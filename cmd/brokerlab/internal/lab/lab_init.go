@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/aclsource"
@@ -27,14 +28,21 @@ type labInitOptions struct {
 	output string
 	name   string
 	force  bool
+
+	example string
+	list    bool
+	format  cli.Format
 }
 
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
-		Use:   "init --from-acls FILE --properties FILE",
-		Short: "Write a lab file that reproduces a cluster's ACLs",
-		Long: fmt.Sprintf(`Write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
+		Use:   "init (--example NAME | --list | --from-acls FILE --properties FILE)",
+		Short: "Write an example lab file, or one that reproduces a cluster's ACLs",
+		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
+schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.
+
+Otherwise, write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
 files (the output of kafka-acls.sh --list, or another format that acls import reads) or from the cluster itself. The lab has:
 
 - the broker's listeners, with their protocols, client authentication and principal mapping rules. Passwords replace Kerberos
@@ -52,16 +60,23 @@ expectations in JSON-lines files beside the lab file. The limits are %d ACLs and
 files.
 
 Exit status: 0 when the file was written, 2 when the input is wrong.`, reproduce.MaxACLs, reproduce.MaxPrincipals),
-		Example: `  brokerlab lab init --from-acls examples/acls/acls.txt --properties examples/acls/server.properties`,
-		Args:    cobra.NoArgs,
+		Example: `  brokerlab lab init --list
+  brokerlab lab init --example quickstart
+  brokerlab lab init --example acls
+  brokerlab lab init --from-acls acls.txt --properties server.properties`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := o.run(c.Context(), env); err != nil {
+			if err := o.run(c, env); err != nil {
 				return &cli.ExitError{Code: 2, Err: err}
 			}
 			return nil
 		},
 	}
 	f := c.Flags()
+	f.StringVar(&o.example, "example", "", "write the example with this `NAME`")
+	f.BoolVar(&o.list, "list", false, "list the examples")
+	cli.AddFormat(c, &o.format)
+	f.Lookup("format").Usage = "the output format of --list"
 	f.StringArrayVar(&o.source.Files, "from-acls", nil, "read the ACLs from `FILE`, - is standard input; may be repeated")
 	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
 	f.StringVar(&o.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
@@ -70,17 +85,49 @@ Exit status: 0 when the file was written, 2 when the input is wrong.`, reproduce
 	f.StringArrayVar(&o.source.Overrides, "override", nil, "replace a property, `KEY=VALUE`, such as one from a config provider; may be repeated")
 	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `release` that the cluster runs, such as 3.9.1")
 	f.StringVarP(&o.output, "output", "o", "", "write the lab file to `FILE` instead of standard output")
-	f.StringVar(&o.name, "name", "", "the lab's name; without it that of the output file, or reproduced")
+	f.StringVar(&o.name, "name", "", "the lab's `name` (default: that of the output file, or reproduced)")
 	f.BoolVar(&o.force, "force", false, "replace the output files if they exist")
-	if err := c.MarkFlagRequired("properties"); err != nil {
-		panic(err) // the flag was added above
-	}
 	return c
 }
 
-func (o *labInitOptions) run(ctx context.Context, env cli.Env) error {
+func (o *labInitOptions) run(c *cobra.Command, env cli.Env) error {
+	switch {
+	case o.list:
+		if err := onlyFlags(c, "list", "format"); err != nil {
+			return err
+		}
+		return listExamples(env.Stdout, o.format)
+	case c.Flags().Changed("example"):
+		if err := onlyFlags(c, "example", "force"); err != nil {
+			return err
+		}
+		return writeExample(env.Stdout, o.example, o.force)
+	case c.Flags().Changed("format"):
+		return errors.New("--format works only with --list")
+	case o.source.Properties == "":
+		return errors.New("give --example NAME (--list shows the names), or a cluster's ACLs and --properties FILE")
+	}
+	return o.fromACLs(c.Context(), env)
+}
+
+// onlyFlags returns an error if a flag other than mode and its option was given.
+func onlyFlags(c *cobra.Command, mode, option string) (err error) {
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name != mode && f.Name != option && c.LocalFlags().Lookup(f.Name) != nil {
+			err = fmt.Errorf("--%s cannot be combined with --%s", mode, f.Name)
+		}
+	})
+	return err
+}
+
+func (o *labInitOptions) fromACLs(ctx context.Context, env cli.Env) error {
 	if (o.Servers == "") == (len(o.source.Files) == 0) {
 		return errors.New("give the ACLs with either --from-acls FILE or --bootstrap-server HOST:PORT")
+	}
+	if o.output != "" { // the names of side files are known only later
+		if err := o.mayWrite(o.output); err != nil {
+			return err
+		}
 	}
 	p := cli.NewProgress(env.Stderr)
 	setup, files, err := o.plan(ctx, env, p)
@@ -182,7 +229,7 @@ func (o *labInitOptions) mayWrite(path string) error {
 	existing, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil
+		return cli.CheckOutputPath("--output", path)
 	case err != nil:
 		return err
 	}
@@ -194,7 +241,7 @@ func (o *labInitOptions) mayWrite(path string) error {
 	if !o.force {
 		return fmt.Errorf("%s is there already: --force replaces it", path)
 	}
-	return nil
+	return cli.CheckOutputPath("--output", path)
 }
 
 // nameFromFile makes a lab's name of a file's.

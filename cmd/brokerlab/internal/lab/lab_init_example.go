@@ -1,0 +1,88 @@
+//go:build linux
+
+package lab
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/brokerlab/brokerlab"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/examples"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+func listExamples(w io.Writer, f cli.Format) error {
+	all, err := examples.List(brokerlab.Files)
+	if err != nil {
+		return err
+	}
+	if f == cli.FormatJSON {
+		return cli.PrintJSON(w, all)
+	}
+	width := 0
+	for i := range all {
+		width = max(width, len(all[i].Name)+2)
+	}
+	var b strings.Builder
+	b.WriteString(textfmt.Pad("EXAMPLE", width) + "SHOWS\n")
+	for i := range all {
+		b.WriteString(textfmt.Wrap(all[i].Summary, textfmt.Pad(all[i].Name, width), strings.Repeat(" ", width), cli.HelpWidth) + "\n")
+	}
+	_, err = io.WriteString(w, b.String())
+	return err
+}
+
+// writeExample writes an example's files into the working directory. Without force it writes nothing if one exists with other
+// content.
+func writeExample(w io.Writer, name string, force bool) error {
+	e, err := examples.Find(brokerlab.Files, name)
+	if err != nil {
+		return err
+	}
+	current := make([]bool, len(e.Files))
+	for i, file := range e.Files {
+		if current[i], err = isCurrent(file, e.Content(i), force); err != nil {
+			return err
+		}
+	}
+	var b strings.Builder
+	for i, file := range e.Files {
+		if current[i] {
+			fmt.Fprintf(&b, "%s is up to date\n", file)
+			continue
+		}
+		mode := fs.FileMode(0o644)
+		if bytes.HasPrefix(e.Content(i), []byte("#!")) {
+			mode = 0o755
+		}
+		if err = os.WriteFile(file, e.Content(i), mode); err != nil {
+			return err
+		}
+		fmt.Fprintf(&b, "wrote %s\n", file)
+	}
+	if commands := e.Commands(); len(commands) > 0 && filepath.Ext(e.Files[0]) == ".yaml" {
+		fmt.Fprintf(&b, "\nTry it, as root:\n  %s\n", strings.Join(commands, "\n  "))
+	}
+	_, err = io.WriteString(w, b.String())
+	return err
+}
+
+// isCurrent reports whether a file already has this content. If not, it returns an error unless the file may be written.
+func isCurrent(file string, content []byte, force bool) (bool, error) {
+	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() && info.Size() == int64(len(content)) {
+		if have, err := os.ReadFile(file); err == nil && bytes.Equal(have, content) {
+			return true, nil
+		}
+	}
+	if _, err := os.Lstat(file); !errors.Is(err, fs.ErrNotExist) && !force {
+		return false, fmt.Errorf("%s already exists with other content, so nothing was written: use --force to replace it", file)
+	}
+	return false, cli.CheckOutputPath("write", file)
+}
