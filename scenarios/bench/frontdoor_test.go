@@ -171,7 +171,7 @@ func (f *frontDoor) topic(b *testing.B) string {
 	}
 	for _, way := range f.plain() {
 		admin := kadm.NewClient(clientOf(b, way, kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond))) // else "unknown" is remembered for 5 s
-		until(b, name+" is served at "+way.addr.String(), func() bool {
+		testenv.Eventually(b, name+" is served at "+way.addr.String(), func() bool {
 			all, err := admin.ListEndOffsets(b.Context(), name)
 			return err == nil && all.Error() == nil && len(all[name]) == partitions
 		})
@@ -189,7 +189,7 @@ func (f *frontDoor) end(b *testing.B, topic string) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	until(b, "the files of "+topic+" are gone", func() bool {
+	testenv.Eventually(b, "the files of "+topic+" are gone", func() bool {
 		left, err := filepath.Glob(filepath.Join(f.kafka.dir, "data", topic+"-*"))
 		return err == nil && len(left) == 0
 	})
@@ -357,7 +357,7 @@ func (f *frontDoor) idle(b *testing.B) {
 		b.Fatalf("%d of %d clients are up", clients.UpCount(), held)
 	}
 	settled := 0
-	until(b, "links that clients have used are given back", func() bool { settled = f.connections(b); return settled <= before+1 })
+	testenv.Eventually(b, "links that clients have used are given back", func() bool { settled = f.connections(b); return settled <= before+1 })
 	f.row(fmt.Sprintf("connections that %d idle TLS clients cost Kafka", held), float64(max(0, settled-before)), math.NaN())
 	if err := clients.Close(); err != nil {
 		b.Fatal(err)

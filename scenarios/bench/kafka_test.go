@@ -399,7 +399,7 @@ func (m *besideKafka) admissions(b *testing.B, protocol fleet.Protocol) {
 		b.Cleanup(func() { _ = queue.Close() })
 		added := make(chan error, 1)
 		go func() { added <- queue.Add(b.Context(), fleet.Plan{Groups: []fleet.Group{group}, Parallel: waiting}) }()
-		until(b, "all wait", func() bool { return queue.Stats().Connected == waiting })
+		testenv.Eventually(b, "all wait", func() bool { return queue.Stats().Connected == waiting })
 		for n := range waiting {
 			if queue.UpCount() != n {
 				b.Fatalf("%s has let %d of those in that wait, where %d slots were freed", p.name, queue.UpCount(), n)
@@ -450,7 +450,7 @@ func freed(b *testing.B, inside, queue *fleet.Fleet, n int) time.Duration {
 	if _, err := inside.CloseWhere(func(r fleet.Record) bool { return r.ID == n }, fleet.FIN); err != nil {
 		b.Fatal(err)
 	}
-	until(b, "one is let in", func() bool { return queue.UpCount() > n })
+	testenv.Eventually(b, "one is let in", func() bool { return queue.UpCount() > n })
 	up = queue.Up()
 	for i := range up {
 		if r := &up[i]; !before[r.ID] {
@@ -459,20 +459,6 @@ func freed(b *testing.B, inside, queue *fleet.Fleet, n int) time.Duration {
 	}
 	b.Fatal("nobody is in")
 	return 0
-}
-
-// until looks until is has become true, for two minutes at most.
-func until(b *testing.B, what string, is func() bool) {
-	b.Helper()
-	deadline := time.Now().Add(2 * time.Minute)
-	tick := time.NewTicker(200 * time.Microsecond)
-	defer tick.Stop()
-	for !is() {
-		if time.Now().After(deadline) {
-			b.Fatalf("waited for two minutes: %s", what)
-		}
-		<-tick.C
-	}
 }
 
 // handshakes are full ones, as [BenchmarkHandshake] makes them, with both in turns.

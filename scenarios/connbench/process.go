@@ -1,15 +1,15 @@
 package connbench
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -21,7 +21,7 @@ func (p process) cpu() (time.Duration, error) {
 	const ofProcess = 2 // CPUCLOCK_SCHED of linux/posix-timers.h: what the scheduler gave it
 	var t unix.Timespec
 	if err := unix.ClockGettime(int32(^int(p)<<3|ofProcess), &t); err != nil {
-		return 0, fmt.Errorf("read the processor time of process %d: %w", p, err)
+		return 0, fmt.Errorf("read the CPU time of process %d: %w", p, err)
 	}
 	return time.Duration(t.Nano()), nil
 }
@@ -29,66 +29,64 @@ func (p process) cpu() (time.Duration, error) {
 // memory is resident memory in bytes. growing leaves mapped files out: they are the program's, not the connections'.
 type memory struct{ all, growing int64 }
 
-func (p process) memory() (memory, error) {
-	fields, err := p.status("VmRSS:", "RssAnon:", "RssShmem:")
+// readProc reads one thing about p from /proc. what names it in the error.
+func readProc[T any](p process, what string, read func(procfs.Proc) (T, error)) (value T, _ error) {
+	proc, err := procfs.NewProc(int(p))
+	if err == nil {
+		value, err = read(proc)
+	}
 	if err != nil {
-		return memory{}, err
+		return value, fmt.Errorf("read the %s of process %d: %w", what, p, err)
+	}
+	return value, nil
+}
+
+func (p process) memory() (memory, error) {
+	s, err := readProc(p, "memory", procfs.Proc.NewStatus)
+	if err == nil && s.VmRSS == 0 {
+		err = fmt.Errorf("read the memory of process %d: it has ended", p)
 	}
 	// Shared memory is where some of Java's collectors have the heap.
-	return memory{all: fields["VmRSS:"], growing: fields["RssAnon:"] + fields["RssShmem:"]}, nil
+	return memory{all: int64(s.VmRSS), growing: int64(s.RssAnon + s.RssShmem)}, err
 }
 
-// status reads sizes of /proc/PID/status in bytes.
-func (p process) status(names ...string) (map[string]int64, error) {
-	f, err := os.Open(p.path("status"))
-	if err != nil {
-		return nil, fmt.Errorf("read the memory of process %d: %w", p, err)
-	}
-	defer f.Close() //nolint:errcheck // nothing was written
-	found := map[string]int64{}
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		for _, name := range names {
-			rest, ok := strings.CutPrefix(lines.Text(), name)
-			if !ok {
-				continue
-			}
-			kb, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-			if err != nil {
-				return nil, fmt.Errorf("read the memory of process %d: %w", p, err)
-			}
-			found[name] = kb << 10
-		}
-	}
-	if len(found) != len(names) {
-		return nil, fmt.Errorf("read the memory of process %d: it has ended", p)
-	}
-	return found, nil
-}
-
-// files is how many files the process has open, and how many it may have.
+// files is how many files the process has open, and how many it may have; 0: unlimited.
 func (p process) files() (open, limit int, err error) {
-	names, err := os.ReadDir(p.path("fd"))
-	if err != nil {
-		return 0, 0, fmt.Errorf("count the open files of process %d: %w", p, err)
+	if open, err = readProc(p, "file descriptors", procfs.Proc.FileDescriptorsLen); err != nil {
+		return 0, 0, err
 	}
-	text, err := os.ReadFile(p.path("limits"))
-	if err != nil {
-		return 0, 0, fmt.Errorf("read the limits of process %d: %w", p, err)
+	limits, err := readProc(p, "limits", procfs.Proc.Limits)
+	if limits.OpenFiles <= math.MaxInt32 {
+		limit = int(limits.OpenFiles)
 	}
-	_, rest, ok := strings.Cut(string(text), "Max open files")
-	if _, err := fmt.Sscan(rest, &limit); !ok || err != nil {
-		limit = 0 // unlimited
-	}
-	return len(names), limit, nil
+	return open, limit, err
 }
 
 // program is the name of what the process runs.
 func (p process) program() string {
-	name, err := os.Readlink(p.path("exe"))
-	if err != nil {
+	name, err := readProc(p, "executable", procfs.Proc.Executable)
+	if err != nil || name == "" {
 		return ""
 	}
 	return filepath.Base(strings.TrimSuffix(name, " (deleted)"))
+}
+
+// overflows is how many connections found the accept queue full, in the process's network namespace.
+func (p process) overflows() (int64, error) {
+	stat, err := readProc(p, "network counters", procfs.Proc.Netstat)
+	if err != nil {
+		return 0, err
+	}
+	if stat.ListenOverflows == nil {
+		return 0, errors.New("the kernel has no ListenOverflows counter")
+	}
+	return int64(*stat.ListenOverflows), nil
+}
+
+// network identifies the process's network namespace.
+func (p process) network() (uint32, error) {
+	all, err := readProc(p, "namespaces", procfs.Proc.Namespaces)
+	return all["net"].Inode, err
 }
 
 func (p process) java() bool { return p.program() == "java" }
@@ -105,33 +103,18 @@ func (p process) alive() error {
 	return nil
 }
 
-func (p process) path(name string) string {
-	return "/proc/" + strconv.Itoa(int(p)) + "/" + name
-}
-
 // busy is the processor time of all that runs on this machine, and how many processors it has.
 func busy() (spent time.Duration, processors int, err error) {
-	text, err := os.ReadFile("/proc/stat")
+	var stat procfs.Stat
+	fs, err := procfs.NewDefaultFS()
+	if err == nil {
+		stat, err = fs.Stat()
+	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("read the machine's processor time: %w", err)
+		return 0, 0, fmt.Errorf("read the machine's CPU time: %w", err)
 	}
-	const tick = 10 * time.Millisecond // USER_HZ is 100 wherever Go runs on Linux
-	for line := range strings.Lines(string(text)) {
-		fields := strings.Fields(line)
-		switch {
-		case len(fields) > 8 && fields[0] == "cpu":
-			for _, i := range []int{1, 2, 3, 6, 7} { // user, nice, system, irq, softirq
-				n, err := strconv.ParseInt(fields[i], 10, 64)
-				if err != nil {
-					return 0, 0, fmt.Errorf("read the machine's processor time: %w", err)
-				}
-				spent += time.Duration(n) * tick
-			}
-		case len(fields) > 0 && strings.HasPrefix(fields[0], "cpu"):
-			processors++
-		}
-	}
-	return spent, processors, nil
+	c := stat.CPUTotal
+	return time.Duration((c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ) * float64(time.Second)), len(stat.CPU), nil
 }
 
 // kernelMemory is what the kernel of this machine holds for sockets, of all programs and both ends of local connections.
@@ -155,30 +138,29 @@ func (k *kernelMemory) by(before *kernelMemory, n int) (bytes float64, ok bool) 
 // readKernelMemory needs root for the slabs; without them the error says so.
 func readKernelMemory() (kernelMemory, error) {
 	k := kernelMemory{}
-	text, err := os.ReadFile("/proc/net/sockstat")
+	fs, err := procfs.NewDefaultFS()
 	if err != nil {
-		return k, fmt.Errorf("read the kernel's sockets: %w", err)
+		return k, err
 	}
-	_, rest, _ := strings.Cut(string(text), "TCP: inuse ")
-	_, rest, _ = strings.Cut(rest, " mem ")
-	var pages int64
-	if _, err = fmt.Sscan(rest, &pages); err != nil {
-		return k, fmt.Errorf("read the kernel's sockets: %w", err)
-	}
-	k.Buffers = pages * int64(os.Getpagesize())
-	slabs, err := os.ReadFile("/proc/slabinfo")
+	sockets, err := fs.NetSockstat()
 	if err != nil {
-		return k, fmt.Errorf("read the kernel's slabs: %w", err)
+		return k, fmt.Errorf("read the socket statistics: %w", err)
 	}
-	for line := range strings.Lines(string(slabs)) {
-		var name string
-		var active, total, size int64
-		if _, err := fmt.Sscan(line, &name, &active, &total, &size); err != nil || !ofConnection(name) {
-			continue
+	for _, p := range sockets.Protocols {
+		if p.Protocol == "TCP" && p.Mem != nil {
+			k.Buffers = int64(*p.Mem) * int64(os.Getpagesize())
 		}
-		k.Slab += active * size
-		if name == "TCP" || name == "TCPv6" {
-			k.Sockets += active
+	}
+	info, err := fs.SlabInfo()
+	if err != nil {
+		return k, fmt.Errorf("read the slab caches: %w", err)
+	}
+	for _, s := range info.Slabs {
+		if ofConnection(s.Name) {
+			k.Slab += s.ObjActive * s.ObjSize
+		}
+		if s.Name == "TCP" || s.Name == "TCPv6" {
+			k.Sockets += s.ObjActive
 		}
 	}
 	return k, nil
@@ -193,30 +175,4 @@ func ofConnection(cache string) bool {
 		return true
 	}
 	return false
-}
-
-// overflows is how many connections found the accept queue full, in the process's network namespace.
-func (p process) overflows() (int64, error) {
-	text, err := os.ReadFile(p.path("net/netstat"))
-	if err != nil {
-		return 0, fmt.Errorf("read the network's counters: %w", err)
-	}
-	var names []string
-	for line := range strings.Lines(string(text)) {
-		rest, ok := strings.CutPrefix(line, "TcpExt:")
-		if !ok {
-			continue
-		}
-		fields := strings.Fields(rest)
-		if names == nil {
-			names = fields
-			continue
-		}
-		for i, name := range names {
-			if name == "ListenOverflows" && i < len(fields) {
-				return strconv.ParseInt(fields[i], 10, 64)
-			}
-		}
-	}
-	return 0, errors.New("read the network's counters: there is no ListenOverflows")
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -610,10 +611,4 @@ func (r *run) end(ctx context.Context) error {
 }
 
 // number prints n with a comma each three digits.
-func number(n int) string {
-	text := strconv.Itoa(n)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return strings.Replace(text, "-,", "-", 1)
-}
+func number(n int) string { return humanize.Comma(int64(n)) }

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -356,11 +357,11 @@ func sizeText(bytes int64) string { return FormatSize(float64(bytes)) }
 
 // heapLimit is the most that a Java process's heap may grow to; 0: unknown.
 func (p process) heapLimit(ctx context.Context) int64 {
-	text, err := os.ReadFile(p.path("cmdline"))
+	args, err := readProc(p, "command line", procfs.Proc.CmdLine)
 	if err != nil {
 		return 0
 	}
-	if limit := heapMax(strings.Split(string(text), "\x00")); limit > 0 {
+	if limit := heapMax(args); limit > 0 {
 		return limit
 	}
 	ctx, cancel := context.WithTimeout(ctx, jcmdTimeout)

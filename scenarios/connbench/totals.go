@@ -67,8 +67,8 @@ func (r *run) total(ctx context.Context, records []fleet.Record) {
 		t.Listed = r.listed(ctx)
 	}
 	if pids := r.result.Target.PIDs; len(pids) == 1 {
-		theirs, err := os.Readlink(process(pids[0]).path("ns/net"))
-		ours, _ := os.Readlink("/proc/self/ns/net") // readable wherever theirs is
+		theirs, err := process(pids[0]).network()
+		ours, _ := process(os.Getpid()).network() // readable wherever theirs is
 		t.OwnNetwork = err == nil && theirs != ours
 	}
 	r.result.Totals = t

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 const (
@@ -53,7 +54,7 @@ func TestAMillionConnectionsLeaveNothing(t *testing.T) {
 	}
 	b := startBroker(t, config)
 	c := newClient(t, kgo.SeedBrokers(churnPlain))
-	until(t, "the broker answers", func() bool { return c.Ping(t.Context()) == nil })
+	testenv.Eventually(t, "the broker answers", func() bool { return c.Ping(t.Context()) == nil })
 	a := admin.New(c)
 	look := func() what {
 		rows, err := a.ListClientConnections(t.Context(), admin.ListFilter{})
@@ -102,12 +103,12 @@ func TestAMillionConnectionsLeaveNothing(t *testing.T) {
 	}
 	took := time.Since(p.begin)
 	var after what
-	until(t, "files, goroutines and the list are as before", func() bool {
+	testenv.Eventually(t, "files, goroutines and the list are as before", func() bool {
 		after = look()
 		return after.files <= before.files+1 && after.goroutines <= before.goroutines+4 && after.listed <= before.listed
 	})
 	const room = 32 << 20
-	until(t, "memory has settled", func() bool {
+	testenv.Eventually(t, "memory has settled", func() bool {
 		after = look()
 		return after.resident <= before.resident+room
 	})

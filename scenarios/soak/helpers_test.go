@@ -27,6 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // number reads an environment variable that says how much to do.
@@ -165,26 +166,11 @@ func newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 // untilAnswers waits until c's broker answers.
 func untilAnswers(t *testing.T, c *kgo.Client) {
 	t.Helper()
-	until(t, "the broker answers", func() bool {
+	testenv.Eventually(t, "the broker answers", func() bool {
 		ctx, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
 		return c.Ping(ctx) == nil
 	})
-}
-
-// until polls for a condition.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for tick := time.NewTicker(10 * time.Millisecond); ; <-tick.C {
-		if ok() {
-			tick.Stop()
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after a minute still not: %s", what)
-		}
-	}
 }
 
 // metric is a series of a broker's metrics, or the sum of those that differ in labels only; 0 if it has none.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/cilium/ebpf"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -99,8 +100,8 @@ func TestLabsLeaveNothingWhateverIsKilled(t *testing.T) {
 		}
 		p.at(round+1, fmt.Sprintf(", killed %v", killed))
 	}
-	until(t, "the host's links are as before", func() bool { return countLinks(t) <= links })
-	until(t, "the kernel's BPF programs are as before", func() bool { return programs(t) <= loaded })
+	testenv.Eventually(t, "the host's links are as before", func() bool { return countLinks(t) <= links })
+	testenv.Eventually(t, "the kernel's BPF programs are as before", func() bool { return programs(t) <= loaded })
 	p.summary("%d labs of 20 subnets, killed %v (victims that lived at that moment); left: no file, mount, cgroup, process, link (%d) or BPF program (%d)",
 		rounds, killed, countLinks(t), programs(t))
 }

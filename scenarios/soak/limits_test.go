@@ -23,6 +23,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 const (
@@ -88,9 +89,9 @@ func TestAMillionConnectionsStayWithinTheLimits(t *testing.T) {
 	if turned == 0 || turned < int(refused) {
 		t.Errorf("the broker turned away %d, clients saw %d", turned, refused)
 	}
-	until(t, "every count is what it was", func() bool { return atRest(t, a, b, files) == "" })
+	testenv.Eventually(t, "every count is what it was", func() bool { return atRest(t, a, b, files) == "" })
 	fillAll(t, int(metric(t, limitsMetrics, totalSeries)))
-	until(t, "every count is what it was again", func() bool { return atRest(t, a, b, files) == "" })
+	testenv.Eventually(t, "every count is what it was again", func() bool { return atRest(t, a, b, files) == "" })
 	p.summary("%d connections, %.0f a second, with %d clients at once; served at one instant at most %d of max.connections=%d, TLS %d of max.ssl.connections=%d, "+
 		"SASL_PLAINTEXT %d of its %d (kernel, %s, %d served in all); %d turned away by max.connections.per.ip=%d; afterwards no slot missing",
 		total, float64(total)/took.Seconds(), limitsVisits, k.Group.ServedMax, mostInAll, k.Group.ServedTLSMax, mostTLS,

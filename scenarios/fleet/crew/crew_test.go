@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
@@ -103,17 +104,6 @@ func (p *process) said(part string) bool {
 	return slices.ContainsFunc(p.lines, func(line string) bool { return strings.Contains(line, part) })
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(patient); !ok(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", patient, what)
-		}
-	}
-}
-
 func gather(t *testing.T, at netip.AddrPort, name string, workers int) *crew.Coordinator {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patient)
@@ -178,11 +168,11 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 	}
 
 	late := worker(t, at, "late")
-	eventually(t, "the late one waits", func() bool { return late.said("waits at topic") })
+	testenv.Eventually(t, "the late one waits", func() bool { return late.said("waits at topic") })
 	if killed := doomed.cmd.Process.Signal(unix.SIGKILL); killed != nil {
 		t.Fatal(killed)
 	}
-	eventually(t, "its shares are lost", func() bool {
+	testenv.Eventually(t, "its shares are lost", func() bool {
 		_, _ = workers.Stats()
 		return len(workers.Lost()) > 0
 	})
@@ -289,7 +279,7 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 		}), 1)
 		second <- gathered{c, err}
 	}()
-	eventually(t, "the second says for whom it waits", func() bool {
+	testenv.Eventually(t, "the second says for whom it waits", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return slices.ContainsFunc(said, func(line string) bool { return strings.Contains(line, "has a coordinator: first") })
@@ -312,7 +302,7 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	if !slices.Equal(holders, []string{"one", "one"}) {
 		t.Errorf("holders = %v", holders)
 	}
-	eventually(t, "the first's shares are dropped", func() bool { return one.said("is dropped: ") })
+	testenv.Eventually(t, "the first's shares are dropped", func() bool { return one.said("is dropped: ") })
 	if err := again.Close(); err != nil {
 		t.Errorf("Close() = %v", err)
 	}
@@ -323,7 +313,7 @@ func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
 	t.Parallel()
 	at := cluster(t)
 	w := worker(t, at, "steady")
-	eventually(t, "it waits", func() bool { return w.said("waits at topic") })
+	testenv.Eventually(t, "it waits", func() bool { return w.said("waits at topic") })
 	cl, err := kgo.NewClient(kgo.SeedBrokers(at.String()))
 	if err != nil {
 		t.Fatal(err)
@@ -332,7 +322,7 @@ func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
 	if _, err := kadm.NewClient(cl).DeleteTopics(t.Context(), topic, topic+"-reports"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it says so", func() bool { return w.said("it was made anew; coming back") })
+	testenv.Eventually(t, "it says so", func() bool { return w.said("it was made anew; coming back") })
 	workers, holders := give(t, gather(t, at, "after", 1), 2)
 	defer workers.Close()
 	if err := workers.Add(t.Context(), crew.Split(idle(at, 10), 2), nil); err != nil {
@@ -362,7 +352,7 @@ func TestWhoWaitsIsToldByName(t *testing.T) {
 		t.Errorf("Waiting() = %v, %v, want nobody where there is no topic", names, err)
 	}
 	worker(t, at, "early")
-	eventually(t, "the worker waits", func() bool {
+	testenv.Eventually(t, "the worker waits", func() bool {
 		names, err := crew.Waiting(t.Context(), o)
 		return err == nil && slices.Equal(names, []string{"early"})
 	})
