@@ -306,7 +306,7 @@ func (f *frontDoor) paced(b *testing.B) {
 		took[i] = make([][]float64, len(quantiles))
 	}
 	for round := range turns {
-		f.doing("latency at %d records a second, round %d of %d", frontDoorRate, round+1, turns)
+		f.doing("latency at %d records per second, round %d of %d", frontDoorRate, round+1, turns)
 		for _, i := range inTurn(round) {
 			turn := fleet.NewHistogram()
 			pace(b, f.plain()[i], f.topic(b), turn)
@@ -316,7 +316,7 @@ func (f *frontDoor) paced(b *testing.B) {
 		}
 	}
 	for k, q := range quantiles {
-		f.row(fmt.Sprintf("until a record is acknowledged, at %d a second, ms, %.0fth percentile", frontDoorRate, q), median(took[1][k]), median(took[0][k]))
+		f.row(fmt.Sprintf("produce latency at %d records per second, ms, p%.0f", frontDoorRate, q), median(took[1][k]), median(took[0][k]))
 	}
 }
 
@@ -358,7 +358,7 @@ func (f *frontDoor) idle(b *testing.B) {
 	}
 	settled := 0
 	testenv.Eventually(b, "links that clients have used are given back", func() bool { settled = f.connections(b); return settled <= before+1 })
-	f.row(fmt.Sprintf("connections that %d idle TLS clients cost Kafka", held), float64(max(0, settled-before)), math.NaN())
+	f.row(fmt.Sprintf("connections to Kafka for %d idle TLS clients", held), float64(max(0, settled-before)), math.NaN())
 	if err := clients.Close(); err != nil {
 		b.Fatal(err)
 	}
@@ -385,12 +385,12 @@ func (f *frontDoor) connections(b *testing.B) int {
 
 // table is Markdown.
 func (f *frontDoor) table() string {
-	f.notes = append(f.notes, "| load | rounds | MB/s, through / directly | ratio | its middle half | brokerlab, ms/MB | Kafka, ms/MB, through / directly |\n"+
+	f.notes = append(f.notes, "| load | rounds | MB/s, proxied / direct | ratio | interquartile range | brokerlab CPU, ms/MB | Kafka CPU, ms/MB, proxied / direct |\n"+
 		"|---|---|---|---|---|---|---|\n"+strings.Join(f.flows, "\n"))
 	if control, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control"); err == nil {
-		f.notes = append(f.notes, "Congestion control of the machine: "+strings.TrimSpace(string(control))+".")
+		f.notes = append(f.notes, "TCP congestion control: "+strings.TrimSpace(string(control))+".")
 	}
 	text := f.besideKafka.table()
 	text = strings.Replace(text, "; the authorizer alone: "+authorizerHeap, "", 1)
-	return strings.Replace(text, "| | brokerlab | Apache Kafka | Kafka by brokerlab |", "| | through brokerlab | directly | directly by through |", 1)
+	return strings.Replace(text, "| | brokerlab | Apache Kafka | Kafka/brokerlab |", "| | proxied | direct | direct/proxied |", 1)
 }

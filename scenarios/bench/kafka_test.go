@@ -71,7 +71,7 @@ func BenchmarkBesideKafka(b *testing.B) {
 	held := held
 	if text := os.Getenv(connectionsEnv); text != "" {
 		if held, err = strconv.Atoi(text); err != nil || held < 1 {
-			b.Fatalf("%s=%s is no number of connections", connectionsEnv, text)
+			b.Fatalf("invalid %s=%s: want a number of connections", connectionsEnv, text)
 		}
 	}
 	testenv.NeedFiles(b, uint64(held)+500)
@@ -125,7 +125,7 @@ func (m *besideKafka) table() string {
 	var t strings.Builder
 	fmt.Fprintf(&t, "%s, %d cores (%s), %s, %s, %s. Kafka %s, %s, %s; the authorizer alone: %s.\n\n", m.began.UTC().Format("2006-01-02"), runtime.NumCPU(), firstOf("/proc/cpuinfo", "model name"),
 		memoryOf(), kernelOf(), runtime.Version(), m.home.Version, javaOf(), heap()+" "+strings.Join(collectorOptions(), " "), authorizerHeap)
-	t.WriteString("| | brokerlab | Apache Kafka | Kafka by brokerlab |\n|---|---|---|---|\n")
+	t.WriteString("| | brokerlab | Apache Kafka | Kafka/brokerlab |\n|---|---|---|---|\n")
 	for _, r := range m.rows {
 		ratio := "–"
 		if r.ours > 0 {
@@ -325,7 +325,7 @@ func (m *besideKafka) starts(b *testing.B) {
 			p.end()
 		}
 	}
-	m.row("from exec to the first answer, ms, median of "+strconv.Itoa(rounds), median(took[0]), median(took[1]))
+	m.row("startup to first response, ms, median of "+strconv.Itoa(rounds), median(took[0]), median(took[1]))
 }
 
 func median(values []float64) float64 {
@@ -361,14 +361,14 @@ func (m *besideKafka) connections(b *testing.B, protocol fleet.Protocol) {
 	a, k := &steps[0], &steps[1]
 	name := words(protocol)
 	n := strconv.Itoa(m.held)
-	m.row(name+" connection, idle, bytes of the process's memory, settled, at "+n, *a.SettledBytes, *k.SettledBytes)
-	m.row("the same right after all of them came at once", *a.StormBytes, *k.StormBytes)
+	m.row(name+": bytes per idle connection, at "+n, *a.SettledBytes, *k.SettledBytes)
+	m.row(name+": bytes per connection right after the storm", *a.StormBytes, *k.StormBytes)
 	if k.HeapBytes != nil {
-		m.row("the same, live in Java's heap", math.NaN(), *k.HeapBytes)
+		m.row(name+": live Java heap per connection, bytes", math.NaN(), *k.HeapBytes)
 	}
-	m.rows = append(m.rows, besideRow{what: name + " connections admitted a second, first answer included", ours: a.PerSecond, kafkas: k.PerSecond, more: true})
+	m.rows = append(m.rows, besideRow{what: name + ": connections per second", ours: a.PerSecond, kafkas: k.PerSecond, more: true})
 	if a.CPU != nil && k.CPU != nil {
-		m.row(name+" connection, processor time of the broker until its first answer, µs", a.CPU.TargetMicros, k.CPU.TargetMicros)
+		m.row(name+": broker CPU time per connection, µs", a.CPU.TargetMicros, k.CPU.TargetMicros)
 	}
 }
 
@@ -386,7 +386,7 @@ func (m *besideKafka) admissions(b *testing.B, protocol fleet.Protocol) {
 	const inside, waiting, warm = 200, 120, 20
 	var took [2]*hdrhistogram.Histogram
 	for i, p := range m.peers(b, protocol, "listener.name.bench.max.connections="+strconv.Itoa(inside)) {
-		m.doing("slots that get free, over %s: %s", words(protocol), p.name)
+		m.doing("freed slots, over %s: %s", words(protocol), p.name)
 		p.run(b)
 		took[i] = fleet.NewHistogram()
 		group := fleet.Group{Name: "inside", Count: inside, Target: p.addr, Protocol: protocol, Source: fleet.Loopback(netip.MustParsePrefix("127.1.0.0/24"))}
@@ -420,7 +420,7 @@ func (m *besideKafka) admissions(b *testing.B, protocol fleet.Protocol) {
 		p.end()
 	}
 	for _, q := range []float64{50, 99} {
-		m.row(fmt.Sprintf("%s, from a slot that gets free to the first answer to who waited, ms, %.0fth percentile", words(protocol), q),
+		m.row(fmt.Sprintf("%s: freed slot to first response, ms, p%.0f", words(protocol), q),
 			float64(took[0].ValueAtQuantile(q))/1000, float64(took[1].ValueAtQuantile(q))/1000)
 	}
 }
@@ -481,7 +481,7 @@ func (m *besideKafka) handshakes(b *testing.B) {
 	for _, p := range both {
 		p.end()
 	}
-	m.row("full TLS 1.3 handshake, processor time of the broker, µs", micros(spent[0], rounds*turn), micros(spent[1], rounds*turn))
+	m.row("broker CPU time per full TLS 1.3 handshake, µs", micros(spent[0], rounds*turn), micros(spent[1], rounds*turn))
 }
 
 // decisions asks both authorizers, each in a process of its own and without a broker: rules for 97 users on one topic, each of one
@@ -517,7 +517,7 @@ func (m *besideKafka) decisions(b *testing.B) {
 	}
 	out, err = exec.CommandContext(b.Context(), args[0], args[1:]...).Output()
 	if err != nil {
-		m.notes = append(m.notes, fmt.Sprintf("Kafka's authorizer ended before it had decided about all: %v.", err))
+		m.notes = append(m.notes, fmt.Sprintf("Kafka's authorizer exited before all sizes were measured: %v.", err))
 	}
 	theirs := map[int]float64{}
 	for line := range strings.Lines(string(out)) {
@@ -538,6 +538,6 @@ func (m *besideKafka) decisions(b *testing.B) {
 		if !okK {
 			k = math.NaN()
 		}
-		m.row(fmt.Sprintf("decision of the authorizer among %d CIDR ACLs, ns", n), a, k)
+		m.row(fmt.Sprintf("authorization with %d CIDR ACLs, ns", n), a, k)
 	}
 }
