@@ -62,7 +62,7 @@ func (i *inside) close() error {
 // openInside opens them, at most half of the first step, and measures how long answers take while nothing else happens.
 func (r *run) openInside(ctx context.Context) error {
 	n := min(insideClients, (r.o.Steps[0]+1)/2)
-	r.doing("connecting inside", n)
+	r.doing("connecting the latency probes", n)
 	f, err := fleet.New(r.o.Timeout)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (r *run) openInside(ctx context.Context) error {
 	}
 	if err != nil {
 		_ = f.Close() // the other error says why
-		return fmt.Errorf("connect the clients that measure from inside: %w", err)
+		return fmt.Errorf("connect the clients that measure request latency: %w", err)
 	}
 	in := &inside{fleet: f}
 	in.before = in.calls(ctx)
@@ -139,7 +139,7 @@ func (r *run) atLimit(ctx context.Context) {
 	full := v.Kind == EndUndetermined || v.Kind == EndLimit && !v.Limit.rate()
 	if full && len(v.Failures) > 0 && v.Failures[0].Outcome == fleet.TimedOut {
 		if err := r.admission(ctx, a); err != nil {
-			r.unknown("what happens at the limit: " + err.Error())
+			r.unknown("admission at the limit: " + err.Error())
 		}
 	} else {
 		a.During = report.NewLatency("request inside, at the end", r.inside.calls(ctx))
@@ -213,7 +213,7 @@ func queued(ctx context.Context, queue *fleet.Fleet) error {
 	const least = 2
 	_ = until(ctx, func() bool { return queue.UpCount() > 0 && queue.Stats().Connected == waiters }) // it is looked at below
 	if s := queue.Stats(); s.Connected < least {
-		return fmt.Errorf("%d of %d clients that were to wait got as far as the accept queue", s.Connected, waiters)
+		return fmt.Errorf("only %d of %d waiting clients reached the accept queue", s.Connected, waiters)
 	}
 	return nil
 }
@@ -228,7 +228,7 @@ func closeOne(f *fleet.Fleet) (time.Time, error) {
 		return first
 	}, fleet.FIN)
 	if err == nil && n == 0 {
-		err = errors.New("no connection is left to be closed")
+		err = errors.New("no connection is left to close")
 	}
 	return start, err
 }

@@ -242,7 +242,9 @@ func Compare(runs []Named) [][]string {
 			}
 			rows = append(rows, p99)
 		default:
-			rows = append(rows, f.row())
+			row := f.row()
+			row[1] = strings.Replace(row[1], " per connection", " by connection", 1) // the label that programs match
+			rows = append(rows, row)
 		}
 	}
 	return rows

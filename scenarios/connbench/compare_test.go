@@ -48,6 +48,9 @@ func TestEachPercentileHasItsOwnRatio(t *testing.T) {
 		!hasRow(rows, "100", "first response p99", "153 ms", "5.66 s", "37.00") {
 		t.Errorf("Compare() = %q, want both ratios in one row", rows)
 	}
+	if !slices.ContainsFunc(Compare(runs), func(row []string) bool { return row[1] == "target cpu by connection" }) {
+		t.Errorf("Compare() = %q, want the labels of the first release", Compare(runs))
+	}
 	f := c.Figures[slices.IndexFunc(c.Figures, func(f ComparedFigure) bool { return f.Name == "response.p99" && f.Step == 100 })]
 	if f.Unit != "microseconds" || *f.Values[1] != 5_661_000 || *f.Ratios[1] != 37 {
 		t.Errorf("response.p99 = %+v, want 5,661,000 microseconds and a ratio of 37", f)

@@ -139,7 +139,7 @@ func TestASlotThatIsFreedAtTheLimitGoesToWhoWaits(t *testing.T) {
 	if a.Before.Count == 0 || a.During.Count == 0 {
 		t.Errorf("requests inside: before %+v, during %+v", a.Before, a.During)
 	}
-	if text := strings.Join(r.Findings(), "\n"); !strings.Contains(text, "one slot free to the first response") {
+	if text := strings.Join(r.Findings(), "\n"); !strings.Contains(text, "from a freed slot to a waiting client's first response") {
 		t.Errorf("Findings() = %s", text)
 	}
 }
@@ -186,7 +186,7 @@ func TestAnInterruptedRampKeepsWhatItMeasured(t *testing.T) {
 func TestATargetThatTakesNobodyIsToldAtOnce(t *testing.T) {
 	o := against(t, fleet.Plaintext)
 	o.Targets[0].Addr = netip.MustParseAddrPort("127.0.0.1:1")
-	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "not even one connection") {
+	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "the first connection to") {
 		t.Errorf("Run() = %v, want that nobody listens", err)
 	}
 	o.Sources[0].Prefix = netip.MustParsePrefix("192.0.2.1/32") // nobody's address
@@ -198,7 +198,7 @@ func TestATargetThatTakesNobodyIsToldAtOnce(t *testing.T) {
 func TestOptionsTellAllThatIsWrongWithThem(t *testing.T) {
 	o := &Options{Steps: []int{5, 5}, Rate: -1, Targets: []Target{{Name: "x", PID: 1 << 30}}}
 	err := o.Validate()
-	for _, want := range []string{"more than the one before", "negative", "has no address", "process 1073741824", "parallel 0", "time-out", "client processes"} {
+	for _, want := range []string{"more than the one before", "negative", "has no address", "process 1073741824", "parallel 0", "timeout", "client processes"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Validate() lacks %q: %v", want, err)
 		}
@@ -208,7 +208,7 @@ func TestOptionsTellAllThatIsWrongWithThem(t *testing.T) {
 func TestAShortageOfTheClientsIsNotTheTargets(t *testing.T) {
 	for text, want := range map[string]string{
 		"connect: cannot assign requested address":  "ran out of ports at 28,231 connections",
-		"make a TCP socket: too many open files":    "ran out of files at 28,231 connections",
+		"make a TCP socket: too many open files":    "ran out of file descriptors at 28,231 connections",
 		"make a TCP socket: cannot allocate memory": "ran out of memory at 28,231 connections",
 	} {
 		v := Verdict{Connections: 28231}

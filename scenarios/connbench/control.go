@@ -83,7 +83,7 @@ func (l *LimitValue) String() string {
 	switch {
 	case l.owner() != "":
 	case l.perAddress():
-		text += ", which each client address has to itself"
+		text += " per client address"
 	case l.Listener != "":
 		text += " of listener " + l.Listener
 	default:
@@ -235,7 +235,7 @@ func brokersRequest() *kmsg.MetadataRequest {
 func (c *Cluster) node(ctx context.Context) (int32, error) {
 	resp, err := brokersRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
-		return 0, fmt.Errorf("find out which broker %s is: %w", c.Name, err)
+		return 0, fmt.Errorf("identify the broker at %s: %w", c.Name, err)
 	}
 	for _, b := range resp.Brokers {
 		at := fmt.Sprintf("%s:%d", b.Host, b.Port)
@@ -246,7 +246,7 @@ func (c *Cluster) node(ctx context.Context) (int32, error) {
 	if len(resp.Brokers) == 1 {
 		return resp.Brokers[0].NodeID, nil
 	}
-	return 0, fmt.Errorf("find out which broker %s is: none of the cluster's %d is advertised so", c.Name, len(resp.Brokers))
+	return 0, fmt.Errorf("identify the broker at %s: none of the cluster's %d brokers advertises that address", c.Name, len(resp.Brokers))
 }
 
 // Limits reads the broker's configs, and the quotas of addresses.
@@ -425,7 +425,7 @@ func (c *Cluster) ipRates(ctx context.Context) ([]LimitValue, error) {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the quotas of addresses from %s: %w", c.Name, err)
+		return nil, fmt.Errorf("read the IP quotas of %s: %w", c.Name, err)
 	}
 	var all []LimitValue
 	for _, entry := range resp.Entries {

@@ -48,7 +48,7 @@ func (r *Result) sections() []report.Section {
 		verdict.Tables = append(verdict.Tables, t)
 	}
 	if len(r.Verdict.Failures) > 0 {
-		t := report.Table{Name: "what clients saw that failed", Columns: []string{"clients", "outcome", "step", "after", "error"}}
+		t := report.Table{Name: "client failures", Columns: []string{"clients", "outcome", "phase", "after", "error"}}
 		for _, f := range r.Verdict.Failures {
 			t.Rows = append(t.Rows, []string{number(f.Count), string(f.Outcome), string(f.Phase), fmt.Sprintf("%.1f s", f.After), f.Error})
 		}
@@ -58,7 +58,7 @@ func (r *Result) sections() []report.Section {
 		Name: "Steps", Text: bottlenecks(r.Steps), Plots: r.plots(), Timelines: r.timelines(),
 	}
 	if len(rows) > 0 {
-		steps.Tables = []report.Table{{Name: "by step", Columns: rows[0], Rows: rows[1:]}}
+		steps.Tables = []report.Table{{Name: "per step", Columns: rows[0], Rows: rows[1:]}}
 	}
 	if peak := r.Peak(); peak != nil {
 		steps.Latencies = peak.shown()
@@ -113,7 +113,7 @@ func addLimits(all []report.Limit, more ...report.Limit) []report.Limit {
 func bottlenecks(steps []Step) []string {
 	var lines []string
 	for i := range steps {
-		lines = append(lines, fmt.Sprintf("To %s connections, what kept it from being faster: %s.", number(steps[i].Want), steps[i].Bottleneck))
+		lines = append(lines, fmt.Sprintf("Bottleneck of the step to %s connections: %s.", number(steps[i].Want), steps[i].Bottleneck))
 	}
 	return lines
 }
@@ -128,7 +128,7 @@ func (s *Step) shown() []report.Latency {
 	}
 	all = slices.DeleteFunc(all, func(l report.Latency) bool { return l.Count == 0 })
 	for i := range all {
-		all[i].Name += fmt.Sprintf(", of the %s that came last", number(s.New))
+		all[i].Name += fmt.Sprintf(", last %s connections", number(s.New))
 	}
 	return all
 }
@@ -173,7 +173,7 @@ func (r *Result) plots() []report.Plot {
 			line("right after the storm", pointed(func(s *Step) *float64 { return s.StormBytes })),
 			line("idle", pointed(func(s *Step) *float64 { return s.SettledBytes })),
 			line("kernel", pointed(func(s *Step) *float64 { return s.KernelBytes })),
-		}, Note: "Growth of the target's resident memory since before the first step. The kernel's is of both ends where both are on this machine."},
+		}, Note: "Growth of the target's resident memory since before the first step. Kernel memory covers both ends if both are on this machine."},
 		{Name: "CPU time per connection", Unit: "µs", Lines: []report.Line{
 			line("target", micros(func(c *CPU) float64 { return c.TargetMicros })),
 			line("clients", micros(func(c *CPU) float64 { return c.ClientMicros })),
@@ -224,7 +224,9 @@ func (r *Result) timelines() []report.Timeline {
 
 func (a *AtLimit) section() report.Section {
 	s := report.Section{Name: "At the limit", Text: a.findings()}
-	for _, l := range []report.Latency{a.Before, a.During} {
+	before, during := a.Before, a.During
+	before.Name, during.Name = "requests of connected clients, before the first step", "requests of connected clients, after the last step"
+	for _, l := range []report.Latency{before, during} {
 		if l.Count > 0 {
 			s.Latencies = append(s.Latencies, l)
 		}
@@ -235,7 +237,7 @@ func (a *AtLimit) section() report.Section {
 	if a.Rate == nil {
 		return s
 	}
-	plot := report.Plot{Name: "admitted a second, " + a.Rate.Limit.Key, Lines: []report.Line{{Name: "measured"}, {Name: "Kafka's rule"}}}
+	plot := report.Plot{Name: "admitted per second, " + a.Rate.Limit.Key, Lines: []report.Line{{Name: "measured"}, {Name: "Kafka's rule"}}}
 	for i := range a.Rate.Admitted {
 		plot.Labels = append(plot.Labels, fmt.Sprintf("%d s", i))
 		plot.Lines[0].Values = append(plot.Lines[0].Values, new(float64(a.Rate.Admitted[i])))

@@ -73,7 +73,7 @@ func headlines(runs []Named) []report.Headline {
 
 // overlaid has the charts with a line for each run, and the table of all figures.
 func overlaid(runs []Named, c *Comparison) report.Section {
-	s := report.Section{Name: "Side by side", Text: []string{"Each point is a step of the ramp, labelled with the connections that it asked for."}}
+	s := report.Section{Name: "Side by side", Text: []string{"Each point is a step of the ramp, labelled with its requested connection count."}}
 	overTime := report.Timeline{Name: "connections over time"}
 	var rates []report.Limit
 	for _, r := range runs {

@@ -26,7 +26,7 @@ func (p process) liveHeap(ctx context.Context) (int64, error) {
 	}
 	used, ok := heapUsed(text)
 	if !ok {
-		return 0, fmt.Errorf("jcmd GC.heap_info of process %d says nothing of the heap's use: %.200q", p, text)
+		return 0, fmt.Errorf("jcmd GC.heap_info of process %d does not report heap usage: %.200q", p, text)
 	}
 	return used, nil
 }
@@ -87,5 +87,5 @@ func ParseSize(text string) (int64, error) {
 	if bytes := n * float64(int64(1)<<shift); err == nil && ok && bytes >= 1 && bytes < most {
 		return int64(bytes), nil
 	}
-	return 0, fmt.Errorf("%q is no size such as 8GiB", text)
+	return 0, fmt.Errorf("invalid size %q (example: 8GiB)", text)
 }

@@ -92,13 +92,15 @@ func (o *Options) Validate() error {
 	}
 	note(len(o.Targets) == 0, "no target")
 	note(len(o.Steps) == 0, "no steps")
-	note(len(o.Steps) > 0 && o.Steps[0] < 1, "a step of %v connections: at least 1", o.Steps)
+	note(len(o.Steps) > 0 && o.Steps[0] < 1, "invalid steps %v: each must be at least 1", o.Steps)
 	note(!slices.IsSorted(o.Steps) || len(slices.Compact(slices.Clone(o.Steps))) != len(o.Steps), "steps %v: each must be more than the one before", o.Steps)
 	note(o.Rate < 0, "rate %v is negative", o.Rate)
-	note(o.Parallel < 1, "parallel %d: at least 1", o.Parallel)
-	note(o.Timeout <= 0, "a time-out of %v: it must be more than nothing", o.Timeout)
-	note(o.MaxLatency < 0 || o.Settle < 0 || o.WarmUp < 0 || o.PerProcess < 0, "neither latency, settling, warm-up nor size of a process may be negative")
-	note(o.Worker == nil, "nothing starts client processes")
+	note(o.Parallel < 1, "invalid parallel %d: must be at least 1", o.Parallel)
+	note(o.Timeout <= 0, "invalid timeout %v: must be positive", o.Timeout)
+	note(o.MaxLatency < 0 || o.Settle < 0 || o.WarmUp < 0 || o.PerProcess < 0,
+		"maximum latency (%v), settle time (%v), warm-up (%d) and connections per process (%d) must not be negative",
+		o.MaxLatency, o.Settle, o.WarmUp, o.PerProcess)
+	note(o.Worker == nil, "no Worker to start client processes")
 	for i := range o.Targets {
 		t := &o.Targets[i]
 		note(!t.Addr.IsValid(), "target %s has no address", t.Name)

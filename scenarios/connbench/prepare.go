@@ -94,7 +94,7 @@ func (r *run) probe(ctx context.Context, t *Target) error {
 	case client != nil && client.Phase == fleet.Handshaking && client.Outcome != fleet.TimedOut && r.o.TLS.KeyExchange != 0:
 		return fmt.Errorf("no TLS handshake with %s: does it support the key exchange %s? %w", t.Name, tlsparams.KeyExchangeOf(r.o.TLS.KeyExchange), err)
 	case err != nil:
-		return fmt.Errorf("not even one connection to %s: %w", t.Name, err)
+		return fmt.Errorf("the first connection to %s failed: %w", t.Name, err)
 	case unserved == nil:
 		return nil
 	}
@@ -152,7 +152,7 @@ func (r *run) once(ctx context.Context, t *Target, use func(*fleet.Fleet)) error
 // askLimits reads the limits of t, and notes what could not be read.
 func (r *run) askLimits(ctx context.Context, t *Target) {
 	if t.Control == nil {
-		r.unknown("limits: the target was not asked")
+		r.unknown("limits: they were not requested from the target")
 		return
 	}
 	k := r.known[t.Name]

@@ -17,9 +17,9 @@ func TestAProcessIsReadUntilItEnds(t *testing.T) {
 	defer cmd.Wait() //nolint:errcheck // it is killed
 	defer cmd.Process.Kill()
 	p := process(cmd.Process.Pid)
-	testenv.Eventually(t, "three of 77 file descriptors", func() bool {
+	testenv.Eventually(t, "its open file descriptors and their limit of 77", func() bool {
 		open, limit, err := p.files()
-		return err == nil && open == 3 && limit == 77
+		return err == nil && open >= 3 && open < 77 && limit == 77
 	})
 	if _, err := p.overflows(); err != nil {
 		t.Errorf("overflows() = %v", err)

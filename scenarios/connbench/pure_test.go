@@ -48,7 +48,7 @@ func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 		l := configs.limits(listener, beside, true)
 		got := l.Listener + ":"
 		for i := range l.Apply {
-			got += " " + strings.Split(l.Apply[i].String(), ",")[0]
+			got += " " + strings.TrimSuffix(l.Apply[i].String(), " per client address")
 			got = strings.ReplaceAll(strings.ReplaceAll(got, " of the broker", ""), " of listener ", "@")
 		}
 		if got != want {

@@ -100,7 +100,7 @@ func newRun(o *Options) *run {
 		}
 	}
 	if len(info.PIDs) == 0 {
-		r.unknown("memory and processor time of the target: its process is not known (--pid, or a node of a lab)")
+		r.unknown("memory and CPU time of the target: its process is not known (use --pid or --lab)")
 	}
 	return r
 }
@@ -134,7 +134,7 @@ func (r *run) measure(ctx context.Context) error {
 	}
 	records, err := r.records()
 	if err != nil {
-		r.unknown("what the clients saw in all steps: " + err.Error())
+		r.unknown("totals of all steps: " + err.Error())
 	} else {
 		r.total(ctx, records)
 	}
@@ -284,7 +284,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	s.Listing = r.listing(ctx)
 	s.perConnection(r.result.Baseline, r.inside.count())
 	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
-		r.unknown("memory of the kernel by connection: other programs opened or closed sockets meanwhile")
+		r.unknown("kernel memory per connection: other programs opened or closed sockets meanwhile")
 	}
 	r.mu.Lock()
 	r.result.Steps = append(r.result.Steps, s)
@@ -405,18 +405,18 @@ func (c clock) since(before clock, n int) *CPU {
 func (r *run) bottleneck(s *Step) string {
 	c := s.CPU
 	if r.o.Rate > 0 && s.PerSecond > 0.9*r.o.Rate {
-		return "the rate that was asked for"
+		return "the requested --rate"
 	}
 	of := func(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }
 	if c.BusyCores < busyShare*float64(c.Processors) {
 		if r.result.Target.PIDs == nil && !r.local() {
-			return fmt.Sprintf("not this machine's processors (%s of %d busy): the target, the way to it, or %d clients connecting at a time",
+			return fmt.Sprintf("the target, the network or --parallel %[3]d; this machine's CPUs were not saturated (%[1]s of %[2]d busy)",
 				of(c.BusyCores), c.Processors, r.o.Parallel)
 		}
-		return fmt.Sprintf("no processor was busy all the time (%s of %d): waiting, with %d clients connecting at a time",
+		return fmt.Sprintf("waiting for responses at --parallel %[3]d; the CPUs were not saturated (%[1]s of %[2]d busy)",
 			of(c.BusyCores), c.Processors, r.o.Parallel)
 	}
-	text := fmt.Sprintf("processors of the clients' machine: %s of %d busy, clients %s", of(c.BusyCores), c.Processors, of(c.ClientCores))
+	text := fmt.Sprintf("this machine's CPUs, %s of %d busy: clients %s", of(c.BusyCores), c.Processors, of(c.ClientCores))
 	if c.TargetCores > 0 {
 		text += ", target " + of(c.TargetCores)
 	}
@@ -476,7 +476,7 @@ func (r *run) memory(ctx context.Context, collect bool) *Memory {
 	}
 	kernel, err := readKernelMemory()
 	if err != nil {
-		r.unknown("memory of the kernel: " + err.Error())
+		r.unknown("kernel memory: " + err.Error())
 	} else {
 		m.Kernel = &kernel
 	}
@@ -523,7 +523,7 @@ func (r *run) overflows() int64 {
 	}
 	n, err := process(r.result.Target.PIDs[0]).overflows()
 	if err != nil {
-		r.unknown("overflows of the accept queue: " + err.Error())
+		r.unknown("accept queue overflows: " + err.Error())
 		return -1
 	}
 	return n

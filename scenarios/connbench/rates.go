@@ -62,7 +62,7 @@ func (r *run) rates(ctx context.Context) (*RateAccuracy, error) {
 	if err := r.closeAll(); err != nil {
 		return nil, err
 	}
-	r.doing("waiting until the windows of the rate are empty", 0)
+	r.doing("waiting for the quota windows to expire", 0)
 	// Those that gave up during the ramp are still in the accept queue, and count. Who comes after them tells when they are through.
 	plan, err := r.ownPlan(1)
 	if err != nil {

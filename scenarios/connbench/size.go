@@ -73,10 +73,10 @@ func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
 	o.Steps = []int{o.Connections}
 	err := o.Validate()
 	if err == nil && !o.Protocol.TLS() {
-		err = fmt.Errorf("the target's protocol is %s: sizes are those of TLS connections, SSL or SASL_SSL", o.Protocol)
+		err = fmt.Errorf("the target's protocol is %s: only TLS connections are measured, so use an SSL or SASL_SSL listener", o.Protocol)
 	}
 	if err == nil && (len(o.Targets) != 1 || o.Targets[0].PID == 0) {
-		err = errors.New("the process behind the target must be known: its memory is what is measured")
+		err = errors.New("need exactly one target and its PID, to measure its memory")
 	}
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func clientHello(t *fleet.TLS) ([]byte, error) {
 		CurvePreferences: t.KeyExchanges(),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("make a ClientHello: %w", err)
+		return nil, fmt.Errorf("create a ClientHello: %w", err)
 	}
 	return hello, nil
 }
@@ -155,14 +155,14 @@ func (s *sizing) idle(ctx context.Context, base *Memory) (KindSize, error) {
 	}
 	const exact = 4 << 20 // beside what a broker allocates and frees for other reasons
 	if grown := now.Growing - base.Growing; grown < exact {
-		s.unknown(fmt.Sprintf("the exact size of an idle connection: %s of them took %s together, too little beside all else (more --connections)",
+		s.unknown(fmt.Sprintf("the exact size of an idle connection: %s connections took only %s, which is within the noise (raise --connections)",
 			number(s.o.Connections), sizeText(grown)))
 	}
 	if now.Kernel != nil && base.Kernel != nil {
 		if each, ok := now.Kernel.by(base.Kernel, s.o.Connections); ok {
 			s.size.KernelBytes = new(each / 2) // both ends of a connection are on this machine and of one size
 		} else {
-			s.unknown("memory of the kernel: other programs opened or closed sockets meanwhile")
+			s.unknown("kernel memory: other programs opened or closed sockets meanwhile")
 		}
 	}
 	return s.kind("idle", base, now), s.closeAll()
@@ -222,7 +222,7 @@ func (s *sizing) open(ctx context.Context, kind string, change func(*fleet.Group
 			return err
 		}
 		v := s.ended(ctx, records, start)
-		return fmt.Errorf("measure %s connections each: %s", number(s.o.Connections), v.Text)
+		return fmt.Errorf("open %s connections: %s", number(s.o.Connections), v.Text)
 	}
 	return nil
 }
@@ -238,14 +238,14 @@ func (s *sizing) propose(ctx context.Context) {
 	}
 	free := float64(z.Memory) * (1 - s.o.Reserve)
 	room := free - float64(z.Base.Resident)
-	z.say("of %s, %.0f %% stay free for requests and bursts; %s are the broker's without connections: %s are left for connections",
+	z.say("of %s, %.0f %% is reserved and the idle broker uses %s, which leaves %s for connections",
 		sizeText(z.Memory), 100*s.o.Reserve, sizeText(z.Base.Resident), sizeText(int64(max(0, room))))
 	p := process(s.o.Targets[0].PID)
 	if p.java() {
 		s.proposeJava(ctx, p, room, worst, heap, kernel)
 	} else {
-		z.say("a connection takes most while it is %s: %s bytes%s", worst.Kind, number(int(worst.Bytes)), withKernel(kernel))
-		z.bound("memory", room/(worst.Bytes+kernel), fmt.Sprintf("%s by %s bytes", sizeText(int64(max(0, room))), number(int(worst.Bytes+kernel))))
+		z.say("a connection is largest while %s: %s bytes%s", worst.Kind, number(int(worst.Bytes)), withKernel(kernel))
+		z.bound("memory", room/(worst.Bytes+kernel), fmt.Sprintf("%s at %s bytes each", sizeText(int64(max(0, room))), number(int(worst.Bytes+kernel))))
 	}
 	s.boundFiles(p)
 	lowest := z.Bounds[0]
@@ -259,7 +259,7 @@ func (s *sizing) propose(ctx context.Context) {
 	if s.apache(ctx) {
 		listener := strings.ToLower(strings.Join(s.result.Target.Listeners, ""))
 		z.Key = "listener.name." + listener + "." + MaxConnections
-		z.say("Apache Kafka has no %s: its limit of the listener is the nearest, and each TLS listener has its own", MaxSSLConnections)
+		z.say("Apache Kafka has no %s: the closest is the listener's limit, set separately for each TLS listener", MaxSSLConnections)
 	}
 }
 
@@ -282,37 +282,37 @@ func (z *Size) worst() (resident KindSize, heap *KindSize) {
 func (s *sizing) proposeJava(ctx context.Context, p process, room float64, worst KindSize, heap *KindSize, kernel float64) {
 	z := s.size
 	if heap == nil || z.Base.Heap == nil {
-		s.unknown("live heap of the target: without it resident memory stands for it, garbage included, which is too much")
-		z.bound("memory", room/(math.Max(worst.Bytes, 1)+kernel), fmt.Sprintf("%s by %s bytes", sizeText(int64(max(0, room))), number(int(worst.Bytes+kernel))))
+		s.unknown("live heap of the target: resident memory was used instead, which includes garbage and overstates the cost")
+		z.bound("memory", room/(math.Max(worst.Bytes, 1)+kernel), fmt.Sprintf("%s at %s bytes each", sizeText(int64(max(0, room))), number(int(worst.Bytes+kernel))))
 		return
 	}
-	z.say("a connection takes most while it is %s: %s bytes of live heap%s", heap.Kind, number(int(*heap.Heap)), withKernel(kernel))
+	z.say("a connection is largest while %s: %s bytes of live heap%s", heap.Kind, number(int(*heap.Heap)), withKernel(kernel))
 	// A collector needs room beside what is live.
 	const collector = 0.3
-	z.say("of the heap %.0f %% stay free for the collector", 100*collector)
+	z.say("%.0f %% of the heap is reserved for the garbage collector", 100*collector)
 	if limit := p.heapLimit(ctx); limit > 0 {
 		left := float64(limit)*(1-collector) - float64(*z.Base.Heap)
 		z.bound("the heap that it has", left/(*heap.Heap), fmt.Sprintf("-Xmx is %s, %s of it live without connections", sizeText(limit), sizeText(*z.Base.Heap)))
 	} else {
-		s.unknown("the most that the heap may grow to: neither -Xmx nor jcmd tells")
+		s.unknown("the maximum heap size: neither -Xmx nor jcmd gives it")
 	}
 	outside := max(0, float64(z.Base.Growing-*z.Base.Heap)) // code, stacks, buffers and garbage
 	left := (float64(z.Memory)*(1-s.o.Reserve)-outside)*(1-collector) - float64(*z.Base.Heap)
 	z.bound("memory, with a heap as large as it allows", left/(*heap.Heap+kernel),
-		fmt.Sprintf("%s less %s outside of the live heap", sizeText(int64(float64(z.Memory)*(1-s.o.Reserve))), sizeText(int64(outside))))
+		fmt.Sprintf("%s minus %s outside the live heap", sizeText(int64(float64(z.Memory)*(1-s.o.Reserve))), sizeText(int64(outside))))
 }
 
 func (s *sizing) boundFiles(p process) {
 	_, limit, err := p.files()
 	if err != nil {
-		s.unknown("how many files the target may open: " + err.Error())
+		s.unknown("the target's file descriptor limit: " + err.Error())
 		return
 	}
 	if limit == 0 {
 		return
 	}
 	const spare = 256 // what a broker needs beside connections
-	s.size.bound("files", float64(limit-s.files-spare), fmt.Sprintf("the process may have %s open, has %s, and keeps %d for other than connections",
+	s.size.bound("files", float64(limit-s.files-spare), fmt.Sprintf("limit of %s file descriptors, %s in use, %d reserved",
 		number(limit), number(s.files), spare))
 }
 
@@ -338,9 +338,9 @@ func (z *Size) bound(what string, connections float64, why string) {
 
 func withKernel(kernel float64) string {
 	if kernel == 0 {
-		return "; the kernel's part is not known"
+		return "; kernel memory is not known"
 	}
-	return fmt.Sprintf(", and %s of the kernel's", number(int(kernel)))
+	return fmt.Sprintf(", plus %s in the kernel", number(int(kernel)))
 }
 
 // roundDown keeps two digits.

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -85,13 +87,13 @@ func stepFields() []field {
 		{id: "handshake", name: "tls handshake p50 / p99", unit: "µs", value: tls, print: micros, p99: tls99},
 		{id: "sasl", name: "sasl exchange p50 / p99", unit: "µs", value: sasl, print: micros, p99: sasl99},
 		{id: "response", name: "first response p50 / p99", unit: "µs", value: first, print: micros, p99: first99},
-		{id: "broker.cpu", name: "target cpu by connection", unit: "µs", value: func(s *Step) float64 {
+		{id: "broker.cpu", name: "target cpu per connection", unit: "µs", value: func(s *Step) float64 {
 			if s.CPU == nil || s.CPU.TargetMicros == 0 {
 				return math.NaN()
 			}
 			return s.CPU.TargetMicros
 		}, print: micros},
-		{id: "client.cpu", name: "client cpu by connection", unit: "µs", value: func(s *Step) float64 {
+		{id: "client.cpu", name: "client cpu per connection", unit: "µs", value: func(s *Step) float64 {
 			if s.CPU == nil || s.CPU.ClientMicros == 0 {
 				return math.NaN()
 			}
@@ -106,10 +108,10 @@ func stepFields() []field {
 			}
 			return math.NaN()
 		}, print: FormatSize},
-		{id: "bytes.storm", name: "bytes by connection, storm", unit: "B", value: pointed(func(s *Step) *float64 { return s.StormBytes }), print: whole},
-		{id: "bytes.idle", name: "bytes by connection, idle", unit: "B", value: pointed(func(s *Step) *float64 { return s.SettledBytes }), print: whole},
-		{id: "bytes.heap", name: "live heap by connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.HeapBytes }), print: whole},
-		{id: "bytes.kernel", name: "kernel bytes by connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.KernelBytes }), print: whole},
+		{id: "bytes.storm", name: "bytes per connection, storm", unit: "B", value: pointed(func(s *Step) *float64 { return s.StormBytes }), print: whole},
+		{id: "bytes.idle", name: "bytes per connection, idle", unit: "B", value: pointed(func(s *Step) *float64 { return s.SettledBytes }), print: whole},
+		{id: "bytes.heap", name: "live heap per connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.HeapBytes }), print: whole},
+		{id: "bytes.kernel", name: "kernel bytes per connection", unit: "B", value: pointed(func(s *Step) *float64 { return s.KernelBytes }), print: whole},
 		{id: "overflows", name: "accept queue overflows", value: func(s *Step) float64 {
 			if s.Overflows == nil {
 				return math.NaN()
@@ -170,12 +172,12 @@ func (r *Result) Describe() []string {
 	what += strings.Join(processes, "")
 	pace := "as fast as possible"
 	if l.Rate > 0 {
-		pace = strconv.FormatFloat(l.Rate, 'f', -1, 64) + " a second"
+		pace = strconv.FormatFloat(l.Rate, 'f', -1, 64) + " per second"
 	}
 	lines := []string{
 		"target: " + what,
-		fmt.Sprintf("load: %s, at most %d connecting at a time, from %d client processes; a first response has %g s",
-			pace, l.Parallel, l.Processes, l.TimeoutSecs),
+		fmt.Sprintf("load: %s, at most %d connecting at a time, %g s timeout, %s",
+			pace, l.Parallel, l.TimeoutSecs, english.Plural(l.Processes, "client process", "")),
 	}
 	if text := r.TLSText(); text != "" {
 		lines = append(lines, "tls: "+text)
@@ -209,7 +211,7 @@ func (r *Result) Findings() []string {
 		lines = append(lines, "limits of the target: "+r.limits())
 	}
 	if r.Target.Protected {
-		lines = append(lines, "the listener is the inter-broker listener beside others: "+MaxConnections+" and "+MaxSSLConnections+" of the broker do not hold it")
+		lines = append(lines, "this is the inter-broker listener, which is exempt from the broker-wide "+MaxConnections+" and "+MaxSSLConnections)
 	}
 	if a := r.AtLimit; a != nil {
 		lines = append(lines, a.findings()...)
@@ -227,18 +229,18 @@ func (r *Result) Findings() []string {
 func (a *AtLimit) findings() []string {
 	var lines []string
 	if l := a.Admission; l != nil {
-		lines = append(lines, fmt.Sprintf("at the limit: one slot free to the first response of who waited: p50 %s, max %s (%d times)",
+		lines = append(lines, fmt.Sprintf("at the limit: from a freed slot to a waiting client's first response: p50 %s, max %s (%d samples)",
 			report.Micros(l.P50), report.Micros(l.Max), l.Count))
 	}
 	if a.NotSeen > 0 {
-		lines = append(lines, fmt.Sprintf("at the limit: %d slots were freed, and none of the %d that waited was let in within %v", a.NotSeen, a.Waiting, admissionTimeout))
+		lines = append(lines, fmt.Sprintf("at the limit: %d slots were freed, and none of the %d waiting clients was admitted within %v", a.NotSeen, a.Waiting, admissionTimeout))
 	}
 	if a.During.Count > 0 {
-		lines = append(lines, fmt.Sprintf("clients inside: a request took p50 %s, p99 %s; before the first step p50 %s, p99 %s; %d lost their connection",
+		lines = append(lines, fmt.Sprintf("connected clients: request latency p50 %s, p99 %s; before the first step p50 %s, p99 %s; %d disconnected",
 			report.Micros(a.During.P50), report.Micros(a.During.P99), report.Micros(a.Before.P50), report.Micros(a.Before.P99), a.Lost))
 	}
 	if r := a.Rate; r != nil {
-		lines = append(lines, fmt.Sprintf("rate %s: %d connections in %d s, Kafka's rule gives %d (%+.1f %%); the first second %d (%d)",
+		lines = append(lines, fmt.Sprintf("rate %s: %d connections in %d s, Kafka's rule gives %d (%+.1f %%); first second %d (rule: %d)",
 			r.Limit.Key, r.Sum, r.Seconds, r.SumPredicted, 100*r.Deviation, r.Admitted[0], r.Predicted[0]))
 	}
 	return lines

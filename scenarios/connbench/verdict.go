@@ -96,13 +96,13 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 			Text: fmt.Sprintf("ended at %s connections, before the next step: %s%s", number(up), fleet.ShortageText, r.short),
 		}
 	case s == nil:
-		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was made"}
+		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was run"}
 	case s.Failed > 0 || s.Connections < s.Want:
 		*v = r.ended(ctx, records, r.batches[0].begin)
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
 		*v = Verdict{
 			Kind: EndLatency, Connections: up, Side: sideOf(s), Certain: true,
-			Text: fmt.Sprintf("latency bound reached at %s connections: 99 %% of first responses came within %s, the bound is %v. %s",
+			Text: fmt.Sprintf("latency bound reached at %s connections: the p99 of first responses is %s, the bound is %v. Bottleneck: %s",
 				number(up), report.Micros(s.First.P99), r.o.MaxLatency, s.Bottleneck),
 		}
 		if len(rates.reached) > 0 {
@@ -111,7 +111,7 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	case len(rates.reached)+len(rates.possible) > 0:
 		*v = Verdict{Connections: up, Side: "target"}
 		rates.possible = append(rates.possible, Candidate{Name: string(EndSlow), Why: s.Bottleneck})
-		v.attribute(rates, fmt.Sprintf("All %s connections came up, but slowly", number(up)))
+		v.attribute(rates, fmt.Sprintf("All %s connections were opened, but slowly", number(up)))
 	default:
 		*v = r.allUp(up, s)
 	}
@@ -130,7 +130,7 @@ func (r *run) allUp(up int, last *Step) Verdict {
 	case rate != nil:
 		limits = "and this run alone stayed below " + rate.String()
 	}
-	v.Text = fmt.Sprintf("all %s connections are up, %s. What kept it from being faster: %s", number(up), limits, last.Bottleneck)
+	v.Text = fmt.Sprintf("all %s connections are up, %s. Bottleneck: %s", number(up), limits, last.Bottleneck)
 	return v
 }
 
@@ -150,7 +150,7 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 		return rec.Err() == nil || rec.Outcome == fleet.Abandoned || rec.Ended.Before(since)
 	})
 	if len(failed) == 0 {
-		v.Text = "clients failed, and none of them says how"
+		v.Text = "clients failed, but none recorded an error"
 		return v
 	}
 	slices.SortFunc(failed, func(a, b fleet.Record) int { return a.Ended.Compare(b.Ended) })
@@ -169,7 +169,7 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 			v.Text = fmt.Sprintf("clients failed at %s connections. %s, and the target has no limit for that address", number(v.Connections), seen)
 		}
 	default:
-		v.Text = fmt.Sprintf("clients failed at %s connections, at the step %q: %s", number(v.Connections), first.Phase, first.Error)
+		v.Text = fmt.Sprintf("clients failed at %s connections, in phase %q: %s", number(v.Connections), first.Phase, first.Error)
 	}
 	return v
 }
@@ -211,18 +211,18 @@ func shortage(v *Verdict, records []fleet.Record) bool {
 		if rec.Outcome != fleet.Shortage {
 			continue
 		}
-		what := "files, memory or ports"
+		what := "file descriptors, memory or ports"
 		hint := ""
 		switch text := rec.Error; {
 		case strings.Contains(text, "cannot assign requested address"), strings.Contains(text, "address already in use"):
 			what, hint = "ports", " (EADDRNOTAVAIL): use more source addresses, or widen net.ipv4.ip_local_port_range"
 		case strings.Contains(text, "too many open files"):
-			what, hint = "files", ": raise ulimit -Hn, or use more processes"
+			what, hint = "file descriptors", ": raise ulimit -Hn, or use more processes"
 		case strings.Contains(text, "cannot allocate"), strings.Contains(text, "no buffer space"):
 			what = "memory"
 		}
 		v.Kind, v.Side, v.Certain = EndShortage, "client", true
-		v.Text = fmt.Sprintf("the clients' side ran out of %s at %s connections%s. The target did not refuse anything", what, number(v.Connections), hint)
+		v.Text = fmt.Sprintf("the clients ran out of %s at %s connections%s. The target did not refuse anything", what, number(v.Connections), hint)
 		return true
 	}
 	return false
@@ -237,13 +237,13 @@ func (r *run) gone(v *Verdict, first *Failure) bool {
 		}
 		if err := process(t.PID).alive(); err != nil {
 			v.Kind, v.Certain = EndGone, true
-			v.Text = fmt.Sprintf("the process behind %s (%d) ended at %s connections: look for what killed it", t.Name, t.PID, number(v.Connections))
+			v.Text = fmt.Sprintf("the process behind %s (%d) ended at %s connections: check its log and the kernel's OOM messages", t.Name, t.PID, number(v.Connections))
 			return true
 		}
 	}
 	if first.Outcome == fleet.Refused {
 		v.Kind, v.Certain = EndGone, true
-		v.Text = fmt.Sprintf("nobody listens any more, at %s connections", number(v.Connections))
+		v.Text = fmt.Sprintf("the target stopped listening at %s connections", number(v.Connections))
 		return true
 	}
 	return false
@@ -269,13 +269,13 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 	if len(c.possible) > 0 {
 		c.possible = append(c.possible, Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded; try a longer --timeout"})
 	}
-	late := fmt.Sprintf("no response within %v at %s connections, at the step %q", r.o.Timeout, number(v.Connections), first.Phase)
+	late := fmt.Sprintf("no response within %v at %s connections, in phase %q", r.o.Timeout, number(v.Connections), first.Phase)
 	switch {
 	case v.attribute(c, seen):
 	case busy:
 		v.Kind, v.Side, v.Text = EndSlow, "both", late+": "+s.Bottleneck
 	case first.Phase == fleet.Connecting:
-		v.Text = late + ": the accept queue is full, or packets are dropped on the way"
+		v.Text = late + ": the accept queue is full, or packets are dropped by the network"
 	default:
 		v.Text = late + ": no limit of the target explains it"
 	}
@@ -291,7 +291,7 @@ func (r *run) outOfFiles() string {
 		}
 		open, limit, err := process(t.PID).files()
 		if err == nil && limit > 0 && open >= limit-spare {
-			return fmt.Sprintf("the process behind %s has %s of at most %s files open", t.Name, number(open), number(limit))
+			return fmt.Sprintf("the process behind %s uses %s of its %s file descriptors", t.Name, number(open), number(limit))
 		}
 	}
 	return ""

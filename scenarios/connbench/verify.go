@@ -72,7 +72,7 @@ func ClientTLS(config *tls.Config) (fleet.TLS, error) {
 	own := config.Certificates[0]
 	key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
 	if err != nil {
-		return t, fmt.Errorf("hand the client's key to the client processes: %w", err)
+		return t, fmt.Errorf("encode the client key for the client processes: %w", err)
 	}
 	for _, der := range own.Certificate {
 		t.Certificate += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

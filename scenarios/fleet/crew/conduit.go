@@ -17,7 +17,7 @@ type conduit struct {
 // longest bounds what waits in a conduit: the records of some hundred thousand clients.
 const longest = 256 << 20
 
-var errTooMuch = errors.New("more than 256 MiB wait to be read")
+var errTooMuch = errors.New("more than 256 MiB of unread data")
 
 func newConduit() *conduit {
 	c := &conduit{}

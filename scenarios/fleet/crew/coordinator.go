@@ -49,7 +49,7 @@ type given struct {
 func Gather(ctx context.Context, o Options, workers int) (*Coordinator, error) {
 	m, err := meet(ctx, o, o.coordinators(), o.reports())
 	if err != nil {
-		return nil, fmt.Errorf("come to topic %s: %w", o.Topic, err)
+		return nil, fmt.Errorf("join topic %s: %w", o.Topic, err)
 	}
 	c := &Coordinator{meeting: m, names: map[string]string{}, events: make(chan struct{})}
 	c.life, c.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -90,10 +90,10 @@ func (c *Coordinator) lead(ctx context.Context, say func(string) error) error {
 	}
 	for i := range g.Members {
 		if other := &g.Members[i]; other.MemberID != c.id() && len(partitionsOf(other, c.reports())) > 0 {
-			return say(fmt.Sprintf("topic %s has a coordinator: %s; waiting for its end", c.Topic, other.ClientID))
+			return say(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish", c.Topic, other.ClientID))
 		}
 	}
-	return errors.New("the group of coordinators is not settled")
+	return errors.New("the coordinator group is rebalancing")
 }
 
 // muster has no error once so many workers are there and their group is settled.
@@ -103,10 +103,10 @@ func (c *Coordinator) muster(ctx context.Context, workers int, say func(string) 
 		return err
 	}
 	if n := len(g.Members); n < workers {
-		return say(fmt.Sprintf("%d of %d workers are at topic %s; waiting", n, workers, c.Topic))
+		return say(fmt.Sprintf("%d of %d workers have joined topic %s; waiting", n, workers, c.Topic))
 	}
 	if g.State != "Stable" {
-		return errors.New("the group of workers is not settled: " + g.State)
+		return errors.New("the worker group is not stable: " + g.State)
 	}
 	var has [][]int32
 	for i := range g.Members {
@@ -152,7 +152,7 @@ const offerAgain = 2 * time.Second
 // it are in the order of shares; a worker may have several, about as many as each other. holders are their names.
 func (c *Coordinator) Give(ctx context.Context, n int) (shares *fleet.Workers, holders []string, err error) {
 	if n > len(c.turn) {
-		return nil, nil, fmt.Errorf("%d shares: topic %s has %d partitions", n, c.Topic, len(c.turn))
+		return nil, nil, fmt.Errorf("%d assignments requested, but topic %s has %d partitions", n, c.Topic, len(c.turn))
 	}
 	c.mu.Lock()
 	for i, p := range c.turn[:n] {
@@ -166,7 +166,7 @@ func (c *Coordinator) Give(ctx context.Context, n int) (shares *fleet.Workers, h
 	for _, s := range c.shares {
 		in := &pieces{meeting: c.meeting, ctx: c.life, topic: c.Topic, partition: s.partition, from: c.record(data, s)}
 		pipes = append(pipes, fleet.Pipe{
-			Name: fmt.Sprintf("share %d of %d (worker %s)", s.number, n, s.worker),
+			Name: fmt.Sprintf("assignment %d of %d (worker %s)", s.number, n, s.worker),
 			In:   &commands{in}, Out: s.out, Wait: s.wait,
 		})
 		holders = append(holders, s.worker)
@@ -179,7 +179,7 @@ func (s *given) wait(ctx context.Context) error {
 	case <-s.over:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("worker %s does not end its share %d: %w", s.worker, s.number, ctx.Err())
+		return fmt.Errorf("worker %s did not finish assignment %d: %w", s.worker, s.number, ctx.Err())
 	}
 }
 
@@ -219,7 +219,7 @@ func (c *Coordinator) offer(ctx context.Context) error {
 			return nil
 		}
 		if err := c.send(ctx, open...); err != nil {
-			return fmt.Errorf("offer shares: %w", err)
+			return fmt.Errorf("offer assignments: %w", err)
 		}
 		for again := time.After(offerAgain); again != nil && !c.allTaken(); {
 			select {
@@ -230,7 +230,7 @@ func (c *Coordinator) offer(ctx context.Context) error {
 			case <-again:
 				again = nil
 			case <-ctx.Done():
-				return fmt.Errorf("nobody has taken the shares %s: %w", strings.Join(names, ", "), context.Cause(ctx))
+				return fmt.Errorf("no worker accepted assignments %s: %w", strings.Join(names, ", "), context.Cause(ctx))
 			}
 		}
 	}
@@ -285,7 +285,7 @@ func (c *Coordinator) hear(r *record) {
 			s.end(err)
 		}
 	case r.kind == data && r.seq > s.next:
-		s.end(fmt.Errorf("piece %d of its answers is missing", s.next))
+		s.end(fmt.Errorf("record %d of its responses is missing", s.next))
 	case r.kind == ended && len(r.value) > 0:
 		s.end(errors.New(string(r.value)))
 	case r.kind == ended:
@@ -319,14 +319,14 @@ func (c *Coordinator) watch() {
 		case err == nil:
 			seen = time.Now()
 		case time.Since(seen) > session+rebalance:
-			c.endWhere(fmt.Errorf("the cluster of the topic cannot be reached: %w", err), func(*given) bool { return true })
+			c.endWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), func(*given) bool { return true })
 		default:
 			continue
 		}
 		if !c.owns(0) || c.id() != c.run {
 			c.endWhere(errors.New("another coordinator has taken over"), func(*given) bool { return true })
 		}
-		c.endWhere(errors.New("its worker has left the group, or died"), func(s *given) bool {
+		c.endWhere(errors.New("the worker left the group or died"), func(s *given) bool {
 			return err == nil && !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == s.holder })
 		})
 	}

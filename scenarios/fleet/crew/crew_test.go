@@ -168,7 +168,7 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 	}
 
 	late := worker(t, at, "late")
-	testenv.Eventually(t, "the late one waits", func() bool { return late.said("waits at topic") })
+	testenv.Eventually(t, "the late one waits", func() bool { return late.said("is waiting on topic") })
 	if killed := doomed.cmd.Process.Signal(unix.SIGKILL); killed != nil {
 		t.Fatal(killed)
 	}
@@ -187,7 +187,7 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 			continue
 		}
 		gone += e.Clients
-		if !errors.Is(err, e) || !strings.Contains(e.Error(), fmt.Sprintf("share %d of %d (worker doomed)", i+1, shares)) {
+		if !errors.Is(err, e) || !strings.Contains(e.Error(), fmt.Sprintf("assignment %d of %d (worker doomed)", i+1, shares)) {
 			t.Errorf("Stats() = %v, want %v in it, named by share and worker", err, e)
 		}
 	}
@@ -201,7 +201,7 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 		t.Errorf("Close() = %v", err)
 	}
 	c.Close()
-	if late.said("is taken") {
+	if late.said("accepted the assignment") {
 		t.Error("the late worker has a part in a run that had begun")
 	}
 
@@ -302,7 +302,7 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	if !slices.Equal(holders, []string{"one", "one"}) {
 		t.Errorf("holders = %v", holders)
 	}
-	testenv.Eventually(t, "the first's shares are dropped", func() bool { return one.said("is dropped: ") })
+	testenv.Eventually(t, "the first's shares are dropped", func() bool { return one.said("dropped the assignment") })
 	if err := again.Close(); err != nil {
 		t.Errorf("Close() = %v", err)
 	}
@@ -313,7 +313,7 @@ func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
 	t.Parallel()
 	at := cluster(t)
 	w := worker(t, at, "steady")
-	testenv.Eventually(t, "it waits", func() bool { return w.said("waits at topic") })
+	testenv.Eventually(t, "it waits", func() bool { return w.said("is waiting on topic") })
 	cl, err := kgo.NewClient(kgo.SeedBrokers(at.String()))
 	if err != nil {
 		t.Fatal(err)
@@ -322,7 +322,7 @@ func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
 	if _, err := kadm.NewClient(cl).DeleteTopics(t.Context(), topic, topic+"-reports"); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "it says so", func() bool { return w.said("it was made anew; coming back") })
+	testenv.Eventually(t, "it says so", func() bool { return w.said("re-created; rejoining") })
 	workers, holders := give(t, gather(t, at, "after", 1), 2)
 	defer workers.Close()
 	if err := workers.Add(t.Context(), crew.Split(idle(at, 10), 2), nil); err != nil {

@@ -85,7 +85,7 @@ func meet(ctx context.Context, o Options, group, topic string) (_ *meeting, err 
 		err = ends.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find the end of topic %s: %w", topic, err)
+		return nil, fmt.Errorf("list the end offsets of topic %s: %w", topic, err)
 	}
 	from := map[string]map[int32]kgo.Offset{topic: {}}
 	ends.Each(func(l kadm.ListedOffset) { from[topic][l.Partition] = kgo.NewOffset().At(l.Offset) })
@@ -132,7 +132,7 @@ func (m *meeting) makeTopics(ctx context.Context) error {
 		}
 		_, err = m.adm.CreateTopic(ctx, partitions, -1, map[string]*string{"retention.ms": new(hour)}, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return fmt.Errorf("make topic %s: %w", topic, err)
+			return fmt.Errorf("create topic %s: %w", topic, err)
 		}
 	}
 	return await(ctx, func() error {
@@ -146,7 +146,7 @@ func (m *meeting) makeTopics(ctx context.Context) error {
 }
 
 // errRemade is a topic that is another one of the same name: nothing is heard in it, nor is there a group's partition of the old.
-var errRemade = errors.New("it was made anew")
+var errRemade = errors.New("it was deleted or re-created")
 
 // stands tells whether the topic is still there, and is the one that it was.
 func (m *meeting) stands(ctx context.Context) error {

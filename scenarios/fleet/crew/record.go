@@ -75,10 +75,10 @@ func read(k *kgo.Record) (*record, error) {
 	switch r.kind {
 	case offered, taken, data, ended:
 	default:
-		errs = append(errs, fmt.Errorf("kind %.20q", r.kind))
+		errs = append(errs, fmt.Errorf("invalid kind %.20q", r.kind))
 	}
 	if r.run == "" || r.from == "" || r.share < 0 || len(r.value) > most {
-		errs = append(errs, errors.New("no run, no sender, no share, or too long a value"))
+		errs = append(errs, errors.New("the run, from or share header is missing, or the value is too long"))
 	}
 	return r, errors.Join(errs...)
 }
@@ -86,7 +86,7 @@ func read(k *kgo.Record) (*record, error) {
 func number[N int32 | int64](text string, errs *[]error) N {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 || int64(N(n)) != n {
-		*errs = append(*errs, fmt.Errorf("number %.20q", text))
+		*errs = append(*errs, fmt.Errorf("invalid number %.20q", text))
 	}
 	return N(n)
 }
@@ -100,7 +100,7 @@ type strangers struct {
 func (s *strangers) met(k *kgo.Record, err error) {
 	s.count++
 	if s.count&(s.count-1) == 0 { // a power of two
-		s.say(fmt.Sprintf("topic %s, partition %d, offset %d: a record that is none of ours (%s); %d so far, all left alone",
+		s.say(fmt.Sprintf("topic %s, partition %d, offset %d: ignored an unrecognized record (%s); %d so far",
 			k.Topic, k.Partition, k.Offset, strings.ReplaceAll(err.Error(), "\n", "; "), s.count))
 	}
 }

@@ -28,13 +28,13 @@ func Work(ctx context.Context, o Options, resolve func(fleet.SourceSpec) (fleet.
 		case err == nil:
 			err = attend(ctx, m, resolve)
 		case !came && ctx.Err() == nil:
-			return fmt.Errorf("come to topic %s: %w", o.Topic, err)
+			return fmt.Errorf("join topic %s: %w", o.Topic, err)
 		}
 		if ctx.Err() != nil {
-			o.say("%s ends", o.Name)
+			o.say("%s is stopping", o.Name)
 			return nil //nolint:nilerr // it was told to end
 		}
-		o.say("topic %s: %v; coming back to it", o.Topic, err)
+		o.say("topic %s: %v; rejoining", o.Topic, err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(look):
@@ -47,7 +47,7 @@ func attend(ctx context.Context, m *meeting, resolve func(fleet.SourceSpec) (fle
 	defer m.close() //nolint:contextcheck // it bounds itself
 	w := &worker{meeting: m, resolve: resolve, shares: map[held]*share{}, strangers: strangers{say: func(s string) { m.say("%s", s) }}}
 	defer func() { w.dropAll(cmp.Or(why, errEnds).Error()) }()
-	m.say("%s waits at topic %s", m.Name, m.Topic)
+	m.say("%s is waiting on topic %s", m.Name, m.Topic)
 	w.touched = time.Now()
 	tick := time.NewTicker(beat)
 	defer tick.Stop()
@@ -73,7 +73,7 @@ func attend(ctx context.Context, m *meeting, resolve func(fleet.SourceSpec) (fle
 }
 
 // errEnds is why shares are dropped in the end.
-var errEnds = errors.New("the worker ends")
+var errEnds = errors.New("the worker is stopping")
 
 // held names a share: of which run, in which partition.
 type held struct {
@@ -105,7 +105,7 @@ type worker struct {
 func (w *worker) hear(ctx context.Context, k *kgo.Record) {
 	r, err := read(k)
 	if err == nil && r.share != k.Partition {
-		err = fmt.Errorf("a share of partition %d", r.share)
+		err = fmt.Errorf("it is addressed to partition %d", r.share)
 	}
 	if err != nil {
 		w.strangers.met(k, err)
@@ -127,7 +127,7 @@ func (w *worker) hear(ctx context.Context, k *kgo.Record) {
 			w.drop(key, err.Error())
 		}
 	case r.kind == data && r.seq > s.next:
-		w.drop(key, fmt.Sprintf("piece %d of its commands is missing", s.next))
+		w.drop(key, fmt.Sprintf("record %d of its commands is missing", s.next))
 	}
 }
 
@@ -142,13 +142,13 @@ func (w *worker) offer(ctx context.Context, r *record) {
 	if err != nil {
 		if w.refused != r.run {
 			w.refused = r.run
-			w.say("an offer of %.60q is not taken: %v", r.value, err)
+			w.say("ignored an offer from %.60q: %v", r.value, err)
 		}
 		return
 	}
 	for other := range w.shares {
 		if other.run != r.run {
-			w.drop(other, "another run has begun")
+			w.drop(other, "another run has started")
 		}
 	}
 	in := newConduit()
@@ -157,9 +157,9 @@ func (w *worker) offer(ctx context.Context, r *record) {
 	w.shares[key] = s
 	take := record{kind: taken, run: r.run, share: r.share, of: r.of, from: as, value: []byte(w.Name)}
 	if err := w.send(ctx, take.write(w.reports(), 0)); err != nil {
-		w.say("the share of partition %d: %v", r.share, err)
+		w.say("assignment of partition %d: %v", r.share, err)
 	}
-	w.say("the share of partition %d, one of %d, is taken from %s", r.share, r.of, coordinator)
+	w.say("accepted the assignment of partition %d (one of %d) from %s", r.share, r.of, coordinator)
 	out := &pieces{meeting: w.meeting, topic: w.reports(), from: record{kind: data, run: r.run, share: r.share, of: r.of, from: as}}
 	go func() {
 		defer close(s.ended)
@@ -188,11 +188,11 @@ func (w *worker) coordinator(ctx context.Context, run string) (string, error) {
 			return m.ClientID, nil
 		}
 	}
-	return "", errors.New("who offers is not the coordinator")
+	return "", errors.New("the sender is not the coordinator")
 }
 
 // errDropped is the end of a share's commands when it is dropped.
-var errDropped = errors.New("the share is dropped")
+var errDropped = errors.New("the assignment was dropped")
 
 // drop ends a share and its clients.
 func (w *worker) drop(key held, why string) {
@@ -200,11 +200,11 @@ func (w *worker) drop(key held, why string) {
 	delete(w.shares, key)
 	if why == "" {
 		s.in.finish(io.EOF)
-		w.say("the share of partition %d has ended", key.share)
+		w.say("finished the assignment of partition %d", key.share)
 	} else {
 		s.in.finish(fmt.Errorf("%w: %s", errDropped, why))
 		s.stop()
-		w.say("the share of partition %d is dropped: %s", key.share, why)
+		w.say("dropped the assignment of partition %d: %s", key.share, why)
 	}
 }
 
@@ -228,7 +228,7 @@ func (w *worker) lookAround(ctx context.Context) error {
 	case errors.Is(err, errRemade):
 		return err
 	case err != nil && time.Since(w.touched) > session+rebalance:
-		return fmt.Errorf("its cluster cannot be reached: %w", err)
+		return fmt.Errorf("its cluster is unreachable: %w", err)
 	case err != nil:
 		return nil //nolint:nilerr // for a while that happens
 	}
@@ -237,9 +237,9 @@ func (w *worker) lookAround(ctx context.Context) error {
 	for key, s := range w.shares {
 		switch {
 		case !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.run }):
-			w.drop(key, "its coordinator has gone")
+			w.drop(key, "its coordinator is gone")
 		case s.as != as:
-			w.drop(key, "the group has missed this worker meanwhile")
+			w.drop(key, "this worker's group session expired")
 		}
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "bench",
-		Short:   "Measure brokers of any make",
+		Short:   "Benchmark a Kafka broker",
 		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000`,
 		Args:    cobra.NoArgs,
 	}

@@ -44,42 +44,39 @@ func newBenchConnections(env cli.Env) *cobra.Command {
 	var o benchOptions
 	c := &cobra.Command{
 		Use:   "connections (--bootstrap-server HOST:PORT | --lab LAB | --target PRODUCT)",
-		Short: "Ramp connections until a limit, and tell what each costs",
-		Long: `Open connections step by step, hold them, and tell after each step how long clients took and what they cost: connections
-a second, the times to TCP, TLS and the first response, processor time and memory of the target by connection (right
-after the storm, and idle), the kernel's memory, and how long a list of all connections takes.
+		Short: "Find a broker's connection limit and the cost per connection",
+		Long: `Open connections to a Kafka broker in steps and hold them. After each step, report the connection rate, the latency of TCP,
+TLS and the first response, and CPU time and memory per connection. End with a verdict that says why the run stopped.
 
-Any Kafka broker can be the target, by the addresses of --bootstrap-server (connections go to them in turn, not to others of
-the cluster) or as a node of a lab. --command-config says whether they use TLS, a client certificate or SASL. Memory and
-processor time are known for a node of a lab and with --pid for a process of this machine. Without
---compare, --rate and --steps, the steps are the powers of ten up to --max.
+Choose one target:
 
---target brings the target up first, in a lab of its own, which is removed in the end, after an interrupt too: brokerlab's broker, or
-Apache Kafka (get it by "brokerlab kafka fetch") with the heap that its own scripts give it, unless KAFKA_HEAP_OPTS says otherwise.
-Several of them are measured one after another and laid side by side; --save then makes a file for each, such as
-run-kafka-4.4.0.json of run.json. --gc makes the memory of Java that of what it uses.
+- --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
+--command-config sets TLS and SASL. --pid names the broker's process, for CPU time and memory. A target that is not on
+loopback needs --yes or a confirmation.
+- --lab: a broker of a running lab.
+- --target: brokerlab or Apache Kafka (see "brokerlab kafka fetch") in a temporary lab. Several targets are measured one after
+another and compared; --save run.json then writes a file for each, such as run-kafka-4.4.0.json. Kafka gets a 1 GB heap unless
+KAFKA_HEAP_OPTS is set.
 
-The run ends at --max, at the first client that fails, or where 99 % of first responses take longer than --max-latency. Under
-Kafka's rules nothing fails at most limits: a connection waits. So a first response that takes longer than
---timeout is a failure, and the verdict names the limit that was reached, read from the target's configs, or what else it
-was: a shortage of the clients' side (ports, files) is told apart from what the target did. A creation rate is also named
-when it only delays clients. Where the configs and the clients' counts do not settle the cause, the verdict is "undetermined"
-and lists the candidates. The --tls flags set key type, key exchange and session resumption; the result states what was negotiated.
+The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
+fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of
+failing, so a client with no response within --timeout counts as failed.
 
-With --at-limit it goes on there: how soon the next client is let in when a slot is freed, how long requests of the clients
-inside take meanwhile, and whether a creation rate lets through what Kafka's rule says (with its burst, see
-docs/benchmark-limits.md).
+The verdict names the limit that was reached, from the target's configs and the clients' counts. A creation rate is also named
+when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence
+does not settle the cause, the verdict is "undetermined" and lists the candidates.
 
---compare shows saved runs side by side, with a ratio for each figure; without a target it only does that. A target that is
-neither in a lab nor on the loopback needs --yes, or is asked for.
+--at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
+clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark-limits.md.
 
---assert and --baseline make the command a gate for CI and write JUnit. They check each run that is measured or, without a
-target, each run of --compare. Metrics of --assert: connected, waiting, attempts, refused, dropped, failed, rate, limit (its
-value, its config name or none), broker.connections, broker.rss, kernel.overflows, and connect, handshake and admission with
-.p50, .p90, .p99 or .max. See docs/benchmark-ci.md.
+--compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
+and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
+waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
+kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or .max. See docs/benchmark-ci.md.
 
-Needs the rights of a client that only connects; for the limits DESCRIBE_CONFIGS and for the list DESCRIBE on the cluster.
-Exit status: 0 the run came to a verdict; 1 it could not begin, or was interrupted. With --assert or --baseline: 0 all checks
+Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
+
+Exit status: 0 the run reached a verdict; 1 it could not start, or was interrupted. With --assert or --baseline: 0 all checks
 passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
 		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000
   brokerlab bench connections --bootstrap-server localhost:9093 --command-config client.properties \
@@ -100,21 +97,21 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	o.benchProducts.flags(c)
 	o.benchGate.flags(c)
 	f := c.Flags()
-	f.IntSliceVar(&o.steps, "steps", nil, "numbers of connections to stop and measure at, such as 100,1000,5000")
+	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
 	f.Lookup("steps").DefValue = "" // powers of ten
 	f.IntVar(&o.most, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
-	f.Float64Var(&o.rate, "rate", 0, "connections to begin a second; 0: as fast as possible")
-	f.IntVar(&o.parallel, "parallel", 48, "how many clients may be connecting at a time")
-	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "a first response that takes `longer` is a failure")
-	f.DurationVar(&o.maxLatency, "max-latency", 0, "end where 99 % of first responses took longer; 0: no bound")
-	f.IntVar(&o.warmUp, "warm-up", -1, "`connections` that come and go before the first step (-1: a tenth of the last step, at most 1,000)")
-	f.DurationVar(&o.settle, "settle", 3*time.Second, "memory that has not fallen for this `time` is that of idle connections; 0: do not wait")
-	f.BoolVar(&o.atLimit, "at-limit", false, "go on at the limit: admission, clients inside, rates")
-	f.BoolVar(&o.collect, "gc", false, "let a Java target collect its garbage before memory is read (jcmd; it stops for a moment)")
-	f.BoolVar(&o.yes, "yes", false, "load a target outside of labs and loopback without asking")
+	f.Float64Var(&o.rate, "rate", 0, "connections to start per second; 0: as fast as possible")
+	f.IntVar(&o.parallel, "parallel", 48, "maximum `number` of clients that are connecting at a time")
+	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "a client with no first response within this `time` has failed")
+	f.DurationVar(&o.maxLatency, "max-latency", 0, "stop when the p99 of first responses exceeds this `time`; 0: no bound")
+	f.IntVar(&o.warmUp, "warm-up", -1, "`connections` to open and close before the first step (-1: a tenth of the last step, at most 1,000)")
+	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`; 0: do not wait")
+	f.BoolVar(&o.atLimit, "at-limit", false, "at the limit, also measure admission time, request latency and rate accuracy")
+	f.BoolVar(&o.collect, "gc", false, "run a garbage collection in a Java target before reading memory (jcmd; pauses it briefly)")
+	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare and --baseline")
 	f.StringVar(&o.report, "report", "", "write a report with plots to `FILE` (HTML)")
-	f.StringArrayVar(&o.compare, "compare", nil, "lay a saved run beside this one, `FILE`; may be repeated")
+	f.StringArrayVar(&o.compare, "compare", nil, "compare with the run saved in `FILE`; may be repeated")
 	f.BoolVar(&o.numbers, "numbers", false, "print a comparison as a JSON object with named numbers; --format json prints its table")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -138,7 +135,7 @@ func (o *benchOptions) ramp() ([]int, error) {
 		steps = append(slices.DeleteFunc(steps, func(n int) bool { return n >= most }), most)
 	}
 	if steps[0] < 1 || !slices.IsSorted(steps) {
-		return nil, fmt.Errorf("--steps %v: each must be more than the one before, and --max more than nothing", steps)
+		return nil, fmt.Errorf("invalid --steps or --max %v: counts must be at least 1 and in increasing order", steps)
 	}
 	return slices.Compact(steps), nil
 }
@@ -173,7 +170,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	if !o.measuring() {
 		if len(others) == 0 {
-			return cli.Usage("what to measure: --bootstrap-server, --lab or --target (or --compare saved runs)")
+			return cli.Usage("no target: give --bootstrap-server, --lab or --target, or saved runs with --compare")
 		}
 		return o.finish(env, others, nil, nil)
 	}
@@ -185,7 +182,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	case len(o.targets) > 0:
 		return o.runProducts(ctx, env, others)
 	case len(o.configs) > 0:
-		return cli.Usage("--config is for --target: another target has its configs already")
+		return cli.Usage("--config needs --target: it does not change a running broker")
 	}
 	options, release, err := o.open(ctx, env, slices.Max(steps), o.yes)
 	if err != nil {

@@ -32,8 +32,8 @@ type benchProducts struct {
 
 func (o *benchProducts) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringArrayVar(&o.targets, "target", nil, "bring up this `PRODUCT` in a lab of its own: broker, kafka or kafka:VERSION; may be repeated")
-	f.StringArrayVar(&o.configs, "config", nil, "with --target: a `KEY=VALUE` of its server.properties; may be repeated")
+	f.StringArrayVar(&o.targets, "target", nil, "start this `PRODUCT` in a temporary lab: broker, kafka or kafka:VERSION; may be repeated")
+	f.StringArrayVar(&o.configs, "config", nil, "with --target: a `KEY=VALUE` for its server.properties; may be repeated")
 }
 
 // products reads the flags.
@@ -45,7 +45,7 @@ func (o *benchProducts) products() ([]stage.Product, error) {
 			return nil, &cli.ExitError{Code: 2, Err: fmt.Errorf("--target: %w", err)}
 		}
 		if slices.Contains(all, p) {
-			return nil, cli.Usage(fmt.Sprintf("--target %s is there twice: each run has its own place in the report", p))
+			return nil, cli.Usage(fmt.Sprintf("--target %s is given twice: name each product once", p))
 		}
 		if err := p.Find(); err != nil {
 			return nil, fmt.Errorf("--target %s: %w", text, err)
@@ -120,7 +120,7 @@ func sweepBenches(ctx context.Context) error {
 			continue
 		}
 		if err := netlab.Down(ctx, name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
-			errs = append(errs, fmt.Errorf("remove lab %s of a run that is over: %w", name, err))
+			errs = append(errs, fmt.Errorf("remove lab %s of an earlier run: %w", name, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -133,7 +133,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 		return err
 	}
 	if o.Servers != "" || o.benchTarget.lab != "" {
-		return cli.Usage("--target brings up a lab of its own: --bootstrap-server and --lab are other targets")
+		return cli.Usage("--target starts its own lab and cannot be combined with --bootstrap-server or --lab")
 	}
 	if err := o.checkConfigs(env, products); err != nil {
 		return err
@@ -172,7 +172,7 @@ func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, 
 	progress := cli.NewProgress(env.Stderr)
 	defer progress.Stop()
 	say := func(line string) { progress.Set(p.Title() + ": " + line) }
-	up, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("not up within %v", upTime))
+	up, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab did not start within %v", upTime))
 	defer cancel()
 	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say})
 	if err != nil {

@@ -44,16 +44,16 @@ type benchTarget struct {
 func (o *benchTarget) flags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of the brokers to load, separated by commas; IPv6 in brackets")
-	f.StringVar(&o.Config, "command-config", "", "a client.properties `file`: how to authenticate and encrypt")
-	f.IntSliceVar(&o.pids, "pid", nil, "`process` of the target on this machine, for its memory and processor time; one for each server")
+	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
+	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for memory and CPU time; one, or one per server")
 	f.Lookup("pid").DefValue = ""
-	f.StringSliceVar(&o.sources, "source", nil, "`prefixes` of this machine's addresses to connect from (127.1.0.0/24 for a target on 127.0.0.1)")
+	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default 127.1.0.0/24 for a target on IPv4 loopback)")
 	f.Lookup("source").DefValue = ""
-	f.StringVar(&o.lab, "lab", "", "load a node of this `lab` (name or file), which is up, instead of --bootstrap-server")
-	f.StringVar(&o.node, "node", "", "the lab's `broker` to load; not needed where it has one")
-	f.StringVar(&o.listener, "listener", "", "the node's listener to load, by `name`; the first by default")
-	f.StringVar(&o.user, "user", "", "the lab's `user` to connect as; the first by default")
-	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from; all by default")
+	f.StringVar(&o.lab, "lab", "", "connect to a node of this running `lab` (name or file) instead of --bootstrap-server")
+	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to; optional if the lab has one broker")
+	f.StringVar(&o.listener, "listener", "", "`name` of the listener to connect to (default: the first)")
+	f.StringVar(&o.user, "user", "", "the lab's `user` to connect as (default: the first)")
+	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from (default: all)")
 	f.Lookup("subnet").DefValue = ""
 	o.tls.flags(c)
 }
@@ -129,7 +129,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *target, m
 		return err
 	}
 	if len(o.pids) > 1 && len(o.pids) != len(names) {
-		return cli.Usage(fmt.Sprintf("--pid: %d processes for %d servers: give one, or one for each", len(o.pids), len(names)))
+		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), cli.Plural(len(names), "server")))
 	}
 	if err := allowed(ctx, env, names, most, yes); err != nil {
 		return err
@@ -161,7 +161,7 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 	for _, name := range names {
 		addrs, err := connbench.Addresses(ctx, name)
 		if err != nil {
-			return fmt.Errorf("find the address of %s: %w", name, err)
+			return fmt.Errorf("resolve %s: %w", name, err)
 		}
 		if !slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
 			continue
@@ -171,12 +171,12 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 	if len(outside) == 0 || yes {
 		return nil
 	}
-	what := fmt.Sprintf("%s is outside of labs and of this machine's loopback, and would get up to %d connections",
+	what := fmt.Sprintf("%s is not in a lab or on loopback, and would get up to %d connections",
 		strings.Join(outside, ", "), most)
 	if !cli.IsTerminal(env.Stderr) {
-		return &cli.ExitError{Code: 2, Err: errors.New(what + ": give --yes if that is meant")}
+		return &cli.ExitError{Code: 2, Err: errors.New(what + ": give --yes to confirm")}
 	}
-	if _, err := fmt.Fprintf(env.Stderr, "%s. Go on? [y/N] ", what); err != nil {
+	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", what); err != nil {
 		return err
 	}
 	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
@@ -200,7 +200,7 @@ func (o *benchTarget) from(t *target) error {
 		if err != nil {
 			addr, notOne := netip.ParseAddr(text)
 			if notOne != nil {
-				return cli.Usage(fmt.Sprintf("--source: %q is neither an address nor a prefix", text))
+				return cli.Usage(fmt.Sprintf("invalid --source %q: want an IP address or a CIDR range", text))
 			}
 			p = netip.PrefixFrom(addr, addr.BitLen())
 		}
@@ -255,7 +255,7 @@ func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbe
 // openLab loads a broker of a lab from the lab's subnets.
 func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *target) error {
 	if len(o.pids) > 0 || len(o.sources) > 0 || o.Config != "" {
-		return cli.Usage("--pid, --source and --command-config are for --bootstrap-server: a lab knows them")
+		return cli.Usage("--pid, --source and --command-config need --bootstrap-server: with --lab they come from the lab")
 	}
 	if err := netlab.Privileges(); err != nil {
 		return err
@@ -306,10 +306,10 @@ func (o *benchTarget) choose(status *netlab.Status) (*netlab.NodeStatus, *netlab
 		}
 	}
 	if node == nil || o.node == "" && len(brokers) > 1 {
-		return nil, nil, cli.Usage(fmt.Sprintf("--node: the brokers of lab %s are %s", status.Name, strings.Join(brokers, ", ")))
+		return nil, nil, cli.Usage(fmt.Sprintf("--node: choose a broker of lab %s: %s", status.Name, strings.Join(brokers, ", ")))
 	}
 	if node.PID == 0 {
-		return nil, nil, fmt.Errorf("node %s of lab %s does not run (%s)", node.Name, status.Name, node.State)
+		return nil, nil, fmt.Errorf("node %s of lab %s is not running (%s)", node.Name, status.Name, node.State)
 	}
 	var names []string
 	for i := range node.Listeners {
@@ -319,7 +319,7 @@ func (o *benchTarget) choose(status *netlab.Status) (*netlab.NodeStatus, *netlab
 		}
 		names = append(names, l.Name)
 	}
-	return nil, nil, cli.Usage(fmt.Sprintf("--listener: those of node %s are %s", node.Name, strings.Join(names, ", ")))
+	return nil, nil, cli.Usage(fmt.Sprintf("invalid --listener %q: node %s has %s", o.listener, node.Name, strings.Join(names, ", ")))
 }
 
 // fromLab lets connections come from the lab's subnets.
@@ -347,7 +347,7 @@ func (o *benchTarget) fromLab(t *target, opened *netlab.Lab, status *netlab.Stat
 		}
 	}
 	if t.dial == nil {
-		return cli.Usage(fmt.Sprintf("--subnet: those of lab %s are %s, and clients need one with addresses of the node's family", status.Name, strings.Join(names, ", ")))
+		return cli.Usage(fmt.Sprintf("--subnet: choose a subnet of lab %s (%s) with the node's address family", status.Name, strings.Join(names, ", ")))
 	}
 	return nil
 }

@@ -19,13 +19,13 @@ import (
 func NewFleet(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "fleet",
-		Short: "Drive thousands of clients from several machines",
-		Long: `Drive thousands of clients from several machines: workers wait at a topic of any Kafka cluster, take their share of the
-clients from it, and report into it. docs/distributed.md shows it.
+		Short: "Run thousands of clients from several machines",
+		Long: `Run thousands of clients from several machines. A coordinator (fleet run) assigns clients to workers (fleet worker) through a
+topic in any Kafka cluster, and collects their results. See docs/distributed.md.
 
-Who may write into the topic can have workers connect anywhere, and who may read it reads the credentials of the clients.
-Workers and coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and TOPIC-reports, and READ on the groups
-TOPIC-workers and TOPIC-coordinator.`,
+Protect the topic with ACLs: anyone who can write to it can make the workers connect anywhere, and anyone who can read it sees
+the clients' credentials. Workers and the coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and
+TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
   brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --target localhost:9092`,
 		Args: cobra.NoArgs,
@@ -46,7 +46,7 @@ func (o *meetingOptions) flags(c *cobra.Command) {
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
 	f.Lookup("bootstrap-server").Usage = "`host:port` of one or more brokers of the topic's cluster, separated by commas"
-	f.StringVar(&o.topic, "topic", "", "the `topic` where workers and coordinator meet; made where it is missing")
+	f.StringVar(&o.topic, "topic", "", "the `topic` that coordinates the workers; created if it does not exist")
 	f.StringVar(&o.name, "name", "", "the `name` of this process in reports (default host/pid)")
 	if err := c.MarkFlagRequired("topic"); err != nil {
 		panic(err) // the flag was added above
@@ -59,7 +59,7 @@ var topicName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,199}$`)
 // meeting makes a crew's options of the flags; say is told what goes on.
 func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, error) {
 	if !topicName.MatchString(o.topic) {
-		return crew.Options{}, cli.Usage(fmt.Sprintf("--topic: %q is no name of a topic", o.topic))
+		return crew.Options{}, cli.Usage(fmt.Sprintf("invalid --topic %q: want up to 200 letters, digits, '.', '_' or '-', not starting with '.' or '-'", o.topic))
 	}
 	seeds, config, err := cli.LoadClient(env, o.Servers, o.Config)
 	if err != nil {
@@ -68,7 +68,7 @@ func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, e
 	if o.name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return crew.Options{}, errors.Join(errors.New("this machine has no name: give --name"), err)
+			return crew.Options{}, errors.Join(errors.New("cannot read the host name: give --name"), err)
 		}
 		o.name = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}

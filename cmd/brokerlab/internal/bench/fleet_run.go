@@ -45,19 +45,19 @@ func newFleetRun(env cli.Env) *cobra.Command {
 	var o fleetRunOptions
 	c := &cobra.Command{
 		Use:   "run --bootstrap-server host:port --topic TOPIC --target host:port",
-		Short: "Give a fleet's clients out to workers at a topic, and collect what they saw",
-		Long: `Give a fleet's clients out to the workers that wait at a topic (brokerlab fleet worker), have them open all at the same time
-and hold them for --hold, close them, and show what each worker saw.
+		Short: "Assign clients to workers and collect their results",
+		Long: `Assign clients to the workers on a topic (see brokerlab fleet worker). The workers open their clients at the same time, hold
+them for --hold and close them. The command then shows each worker's results.
 
-The topic's partitions are the shares: a topic that is made here has 12, so that there may be up to 12 workers. One run has
-the topic at a time; another waits for its end, at most --wait. A worker that dies takes its clients along: its shares are
-shown as LOST, with how many clients that is, and are not given to others behind your back. One that comes in the middle
-gets its share of the next run.
+Each partition of the topic is one assignment. A topic that brokerlab creates has 12 partitions, enough for 12 workers. Only
+one run uses a topic at a time; another waits up to --wait for it to end. If a worker dies, its assignments are reported as
+LOST and are not reassigned. A worker that joins during a run takes part in the next one.
 
-With several servers in --target each gets the same number of clients. Names are resolved here, so that all workers connect to
-the same addresses; a certificate is verified here once, and workers take no other.
+Clients are divided evenly between the servers of --target. The coordinator resolves their names and verifies their
+certificates once; workers connect to those addresses and accept only those certificates.
 
-Exit status: 0 every client came up and stayed; 1 some did not, or a share was lost; 2 nothing could be given out.`,
+Exit status: 0 every client connected and stayed connected; 1 some did not, or an assignment was lost; 2 the run could not
+start.`,
 		Example: `  brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --workers 3 \
       --target localhost:9092 --connections 900 --hold 10s
   brokerlab fleet run --bootstrap-server kafka:9092 --topic fleet --workers 4 \
@@ -68,18 +68,18 @@ Exit status: 0 every client came up and stayed; 1 some did not, or a share was l
 	}
 	o.flags(c)
 	f := c.Flags()
-	f.IntVar(&o.workers, "workers", 1, "wait until this `number` of workers is there")
+	f.IntVar(&o.workers, "workers", 1, "`number` of workers to wait for")
 	f.DurationVar(&o.wait, "wait", time.Minute, "how long to wait for workers, and for the end of another run")
 	f.StringVar(&o.target, "target", "", "`host:port` of the brokers to connect to, separated by commas")
-	f.StringVar(&o.targetConfig, "target-config", "", "a client.properties `file`: how the clients authenticate and encrypt")
-	f.IntVar(&o.connections, "connections", 100, "the `number` of clients, in all")
-	f.Float64Var(&o.rate, "rate", 0, "the `number` of connections to begin a second, in all; 0: as fast as possible, which may be more than the queue of a listener takes (socket.listen.backlog.size, 50)")
-	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long the clients stay once all have come up")
+	f.StringVar(&o.targetConfig, "target-config", "", "client.properties `file` with the clients' TLS and SASL settings")
+	f.IntVar(&o.connections, "connections", 100, "total `number` of clients")
+	f.Float64Var(&o.rate, "rate", 0, "total `number` of connections to start per second; 0: as fast as possible, which can overflow the accept queue (socket.listen.backlog.size, 50)")
+	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long to hold the clients after all have connected")
 	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: idle, metadata, produce or silent")
-	f.DurationVar(&o.every, "every", time.Second, "time between two requests of a client that asks for metadata or produces")
-	f.StringVar(&o.records, "records-topic", "", "the `topic` of --target that clients produce to, or ask about")
+	f.DurationVar(&o.every, "every", time.Second, "time between a client's Metadata or Produce requests")
+	f.StringVar(&o.records, "records-topic", "", "the `topic` of --target that clients produce to or request metadata for")
 	f.StringVar(&o.clientID, "client-id", "", "the clients' `id`")
-	f.BoolVar(&o.yes, "yes", false, "load a target outside of this machine's loopback without asking")
+	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not on loopback")
 	cli.AddFormat(c, &o.format)
 	if err := c.MarkFlagRequired("target"); err != nil {
 		panic(err) // the flag was added above
@@ -133,7 +133,8 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env) (fleet.Plan, er
 
 func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 	if o.workers < 1 || o.connections < 1 || o.wait <= 0 || o.hold < 0 {
-		return cli.Usage("--workers and --connections must be at least 1, --wait more than nothing, and --hold not less")
+		return cli.Usage(fmt.Sprintf("--workers (%d) and --connections (%d) must be at least 1, --wait (%v) positive, and --hold (%v) not negative",
+			o.workers, o.connections, o.wait, o.hold))
 	}
 	p := cli.NewProgress(env.Stderr)
 	stopped := false
@@ -238,7 +239,7 @@ func (o *fleetRunOptions) drive(ctx context.Context, options crew.Options, plan 
 		}
 	}
 	note(workers.Add(ctx, plans, func(all fleet.Progress) bool {
-		p.Set(fmt.Sprintf("%d of %d clients are up, %d failed", all.Up, o.connections, all.Failed))
+		p.Set(fmt.Sprintf("%d of %d clients connected, %d failed", all.Up, o.connections, all.Failed))
 		return true
 	}))
 	note(o.keep(ctx, workers, p))
@@ -277,9 +278,9 @@ func (o *fleetRunOptions) keep(ctx context.Context, workers *fleet.Workers, p *c
 		for i := range stats {
 			up += stats[i].Up
 		}
-		p.Set(fmt.Sprintf("%d of %d clients are up", up, o.connections))
+		p.Set(fmt.Sprintf("%d of %d clients connected", up, o.connections))
 		if lost := workers.Lost(); len(lost) > 0 {
-			p.Set(fmt.Sprintf("%d of %d clients are up; %s", up, o.connections, cli.Plural(len(lost), "share")+" lost"))
+			p.Set(fmt.Sprintf("%d of %d clients connected; %s", up, o.connections, cli.Plural(len(lost), "assignment")+" lost"))
 		}
 		if err != nil && len(workers.Lost()) == 0 {
 			return err
@@ -335,7 +336,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, r)
 	}
-	rows := [][]string{{"WORKER", "SHARES", "CLIENTS", "UP", "FAILED", "LOST", "REQUESTS", "REAUTHS"}}
+	rows := [][]string{{"WORKER", "ASSIGNMENTS", "CLIENTS", "UP", "FAILED", "LOST", "REQUESTS", "REAUTHS"}}
 	for _, w := range append(r.Workers, jsonFleetWorker{"all", r.shares, r.Connections, r.Up, r.Failed, r.Lost, r.Requests, r.Reauths}) {
 		rows = append(rows, []string{
 			cli.Shown(w.Name), strconv.Itoa(w.Shares), strconv.Itoa(w.Clients), strconv.Itoa(w.Up), strconv.Itoa(w.Failed), strconv.Itoa(w.Lost),
@@ -352,15 +353,15 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	}
 	var text strings.Builder
 	for _, l := range r.LostShares {
-		fmt.Fprintf(&text, "LOST: share %d of %d, %s of worker %s: %s\n", l.Share, l.Of, cli.Plural(l.Clients, "client"), cli.Shown(l.Worker), cli.Shown(l.Why))
+		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", l.Share, l.Of, cli.Plural(l.Clients, "client"), cli.Shown(l.Worker), cli.Shown(l.Why))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Latencies)) {
 		l := r.Latencies[name]
 		fmt.Fprintf(&text, "%-15s p50 %8.1f ms   p99 %8.1f ms   max %8.1f ms\n", name, l.P50, l.P99, l.Max)
 	}
 	if o.rate == 0 && r.Latencies[string(fleet.ConnectLatency)].Max >= synAgain {
-		text.WriteString(cli.Fold("Connects that took a second or more: a listener's accept queue was full, so that they were begun again. "+
-			"--rate 1000 begins so many a second.", cli.TableWidth) + "\n")
+		text.WriteString(cli.Fold("Some TCP connects took a second or more, which usually means that the accept queue was full and the SYN was sent again. "+
+			"Use --rate to pace them.", cli.TableWidth) + "\n")
 	}
 	for _, problem := range r.Problems {
 		fmt.Fprintf(&text, "%s\n", cli.Fold(cli.Shown(problem), cli.TableWidth))

@@ -20,7 +20,7 @@ import (
 func NewFleetWorker(env cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:    "fleet-worker",
-		Short:  "Hold a part of a fleet: commands on standard input, answers on standard output",
+		Short:  "Run part of a fleet, controlled over standard input and output",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -35,16 +35,15 @@ func newFleetWait(env cli.Env) *cobra.Command {
 	var o meetingOptions
 	c := &cobra.Command{
 		Use:   "worker --bootstrap-server host:port --topic TOPIC",
-		Short: "Wait at a topic for a share of a fleet's clients, and hold them",
-		Long: `Wait at a topic for a share of a fleet's clients, open and hold them, and report into the topic: run after run, until
-interrupted. The cluster of the topic assigns shares to workers as it assigns partitions to a consumer group; it need not be
-the cluster that the clients connect to.
+		Short: "Run the clients that a coordinator assigns through a topic",
+		Long: `Wait on a topic for assignments from "brokerlab fleet run", open and hold their clients, and report the results. The worker
+serves one run after another until it is interrupted. It receives assignments as a member of a consumer group. The topic's
+cluster need not be the one that the clients connect to.
 
-The clients of a share end with its run, when the run's coordinator has gone, and when this process could not reach the
-topic for half a minute. A line tells of each share that comes and goes.
+The worker closes its clients when the run ends, when the coordinator is gone, or when the topic has been unreachable for 30
+seconds. It logs the start and end of each assignment.
 
-Exit status: 0 interrupted; 1 the topic cannot be reached at first; later the worker
-says so and comes back to it.`,
+Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startup the worker logs the error and reconnects.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
   brokerlab fleet worker --bootstrap-server kafka:9093 --command-config worker.properties \
       --topic fleet --name rack7`,

@@ -37,17 +37,16 @@ func newLimitsSize(env cli.Env) *cobra.Command {
 	var o limitsSizeOptions
 	c := &cobra.Command{
 		Use:   "size --memory SIZE (--bootstrap-server HOST:PORT --pid N | --lab LAB)",
-		Short: "Measure what a TLS connection takes, and propose max.ssl.connections",
-		Long: `Measure how much memory a TLS connection takes of a broker that runs on this machine, and propose how many it may have in
-so much memory. Three kinds are measured one after the other, --connections of each: idle ones that had one answer, ones in
-the middle of their handshake (the client has said hello and stays silent), and active ones that send a request every second.
+		Short: "Measure the memory per TLS connection and propose max.ssl.connections",
+		Long: `Measure the memory per TLS connection of a broker on this machine, and propose a connection limit that fits in --memory.
+Three kinds of connection are measured in turn, --connections of each: idle after one response, stalled in the handshake after
+the ClientHello, and active with one request per second.
 
-The proposal is the lowest of several bounds, each with its reason: memory, files, and for Apache Kafka, which works the
-same way, the heap. Of a Java process only the live heap counts, after a collection that jcmd asks for: its resident
-memory holds garbage. What could not be measured is said.
+The proposal is the lowest of the bounds set by memory, file descriptors and, for Apache Kafka, the Java heap. For a Java
+process the live heap is measured after a garbage collection (jcmd), because its resident memory includes garbage. Anything
+that could not be measured is listed.
 
-The broker serves its clients meanwhile, but the measure is best without them: what they do is counted too.
---command-config says how to connect; its protocol must be SSL or SASL_SSL.`,
+Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.`,
 		Example: `  brokerlab limits size --memory 8GiB --bootstrap-server localhost:9093 \
       --command-config client.properties --pid $(pgrep -f server.properties)
   sudo brokerlab limits size --memory 2GiB --lab quickstart --listener SSL --format json`,
@@ -56,12 +55,12 @@ The broker serves its clients meanwhile, but the measure is best without them: w
 	}
 	o.flags(c)
 	f := c.Flags()
-	f.StringVar(&o.memory, "memory", "", "the `size` of the memory that the broker may use, such as 8GiB")
-	f.Float64Var(&o.reserve, "reserve", 0.2, "the `share` of it that stays free")
-	f.IntVar(&o.connections, "connections", 1000, "how many of each kind to measure with")
-	f.DurationVar(&o.settle, "settle", 3*time.Second, "memory that has not fallen for this `time` is that of idle connections")
-	f.BoolVar(&o.collect, "gc", true, "let a Java broker collect its garbage before its heap is read (it stops for a moment)")
-	f.BoolVar(&o.yes, "yes", false, "load a target outside of labs and loopback without asking")
+	f.StringVar(&o.memory, "memory", "", "`size` of the memory that the broker may use, such as 8GiB")
+	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` of --memory to keep free")
+	f.IntVar(&o.connections, "connections", 1000, "`number` of connections of each kind to measure")
+	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`")
+	f.BoolVar(&o.collect, "gc", true, "run a garbage collection in a Java broker before reading its heap (pauses it briefly)")
+	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	if err := c.MarkFlagRequired("memory"); err != nil {
 		panic(err) // the flag was added above
 	}
@@ -75,13 +74,13 @@ func runLimitsSize(ctx context.Context, env cli.Env, o *limitsSizeOptions) error
 	case err != nil:
 		return cli.Usage("--memory: " + err.Error())
 	case !o.given():
-		return cli.Usage("whose connections: --bootstrap-server or --lab")
+		return cli.Usage("no target: give --bootstrap-server or --lab")
 	case o.lab == "" && len(o.pids) != 1:
-		return cli.Usage("--pid: the process of the broker, whose memory is measured")
-	case o.reserve < 0 || o.reserve >= 1:
-		return cli.Usage("--reserve: a share of the memory, at least 0 and below 1")
+		return cli.Usage("--bootstrap-server needs one --pid: the broker process whose memory is measured")
+	case !(o.reserve >= 0 && o.reserve < 1): // also NaN
+		return cli.Usage(fmt.Sprintf("invalid --reserve %v: want a fraction of at least 0 and below 1", o.reserve))
 	case o.connections < 1 || o.settle <= 0:
-		return cli.Usage("--connections must be at least 1, --settle more than nothing")
+		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive", o.connections, o.settle))
 	}
 	options, release, err := o.open(ctx, env, o.connections, o.yes)
 	if err != nil {
@@ -117,7 +116,7 @@ func printSize(env cli.Env, z *connbench.Size) error {
 		rows = append(rows, []string{k.Kind, strconv.FormatFloat(k.Bytes, 'f', 0, 64), heap})
 	}
 	if z.KernelBytes != nil {
-		rows = append(rows, []string{"the kernel's part", strconv.FormatFloat(*z.KernelBytes, 'f', 0, 64), cli.Unknown})
+		rows = append(rows, []string{"kernel memory", strconv.FormatFloat(*z.KernelBytes, 'f', 0, 64), cli.Unknown})
 	}
 	cli.Columns(&text, rows, 0)
 	text.WriteByte('\n')

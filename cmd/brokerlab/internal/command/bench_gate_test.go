@@ -32,7 +32,7 @@ func TestAGatedBenchSetsItsExitStatusAndAlwaysReplacesTheJUnitFile(t *testing.T)
 		{[]string{"--compare", savedBench, "--assert", ""}, 2, "want METRIC OP VALUE", "want METRIC"},
 		{[]string{"--compare", savedBench, "--baseline", ""}, 2, "--baseline is empty", "--baseline is empty"},
 		{[]string{"--compare", savedBench, "--assert", "limit=40", "--tolerance", "5%"}, 2, "need --baseline", "need --baseline"},
-		{[]string{"--baseline", savedBench}, 2, "what to measure", "what to measure"},
+		{[]string{"--baseline", savedBench}, 2, "no target", "no target"},
 		{[]string{"--bootstrap-server", "127.0.0.1:1", "--assert", "connectd=1"}, 2, "did you mean connected?", "did you mean"},
 		{[]string{"--bootstrap-server", "127.0.0.1:1", "--assert", "connected=1"}, 2, "connect to 127.0.0.1:1", `errors="1"`},
 	} {
