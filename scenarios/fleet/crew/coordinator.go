@@ -110,10 +110,15 @@ func (c *Coordinator) muster(ctx context.Context, workers int, say func(string) 
 	}
 	var has [][]int32
 	for i := range g.Members {
-		c.names[g.Members[i].MemberID] = g.Members[i].ClientID
 		has = append(has, partitionsOf(&g.Members[i], c.Topic))
 	}
-	c.turn = inTurn(has)
+	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no owner.
+	if c.turn = inTurn(has); len(c.turn) < c.partitions {
+		return say(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned", len(c.turn), c.partitions))
+	}
+	for i := range g.Members {
+		c.names[g.Members[i].MemberID] = g.Members[i].ClientID
+	}
 	return nil
 }
 

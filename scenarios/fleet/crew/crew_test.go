@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -330,6 +331,46 @@ func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
 	}
 	if stats, err := workers.Stats(); err != nil || up(stats) != 10 || holders[0] != "steady" {
 		t.Errorf("Stats() = %d up, %v, with %v, want all 10", up(stats), err, holders)
+	}
+}
+
+func TestARunWaitsForTheSecondRoundOfARebalance(t *testing.T) {
+	t.Parallel()
+	at := cluster(t)
+	ctx, cancel := context.WithTimeout(t.Context(), patient)
+	defer cancel()
+	// This member keeps the group between the rounds until the coordinator has noticed.
+	held, release := context.WithCancel(ctx)
+	defer release()
+	var assigned atomic.Bool
+	slow, err := kgo.NewClient(kgo.SeedBrokers(at.String()), kgo.ConsumerGroup(topic+"-workers"), kgo.ConsumeTopics(topic),
+		kgo.HeartbeatInterval(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assigned.Store(true) }),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
+			if len(gone) > 0 {
+				<-held.Done()
+			}
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(slow.Close)
+	if _, err = kadm.NewClient(slow).CreateTopic(ctx, crew.Partitions, 1, nil, topic); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the first member has all partitions", assigned.Load)
+	worker(t, at, "second")
+	c, err := crew.Gather(ctx, options(at.String(), topic, "coordinator", func(line string) {
+		if strings.Contains(line, "partitions are assigned") {
+			release()
+		}
+	}), 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if c.Shares() != crew.Partitions || held.Err() == nil {
+		t.Errorf("Shares() = %d, want %d after a wait for the rebalance", c.Shares(), crew.Partitions)
 	}
 }
 

@@ -52,10 +52,11 @@ func (o *Options) say(format string, args ...any) {
 type meeting struct {
 	Options
 
-	cl      *kgo.Client
-	adm     *kadm.Client
-	member  *kgo.Client
-	topicID kadm.TopicID
+	cl         *kgo.Client
+	adm        *kadm.Client
+	member     *kgo.Client
+	topicID    kadm.TopicID
+	partitions int // of the topic
 
 	mu    sync.Mutex // guards owned
 	owned map[int32]bool
@@ -140,7 +141,7 @@ func (m *meeting) makeTopics(ctx context.Context) error {
 		if err == nil {
 			err = known.Error()
 		}
-		m.topicID = known[m.Topic].ID
+		m.topicID, m.partitions = known[m.Topic].ID, len(known[m.Topic].Partitions)
 		return err
 	})
 }
