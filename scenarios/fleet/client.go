@@ -29,6 +29,12 @@ type client struct {
 	proved   time.Time
 	renew    time.Time
 
+	timeout time.Duration // of each step
+	cursor  *cursor
+	// Only a population's clients have these.
+	setupBy time.Time     // replaces timeout until the client is up
+	ended   chan struct{} // closed with the socket
+
 	mu  sync.Mutex
 	rec Record
 }
@@ -131,7 +137,9 @@ func (c *client) open(ctx context.Context) {
 
 func (c *client) step() {
 	c.sock.block = true
-	c.sock.deadline = time.Now().Add(c.fleet.timeout)
+	if c.sock.deadline = c.setupBy; c.setupBy.IsZero() {
+		c.sock.deadline = time.Now().Add(c.timeout)
+	}
 }
 
 func (c *client) connect() error {
@@ -168,7 +176,7 @@ func (c *client) greet(ctx context.Context) error {
 		return c.send(c.group.flight[:len(c.group.flight)/2], 0)
 	case Raw:
 		return c.send(c.group.Payload, c.group.Segment)
-	case Idle, Metadata, Produce, HalfSASL:
+	case Idle, Metadata, Produce, Consume, HalfSASL:
 	}
 	if c.group.Protocol.TLS() {
 		if err := c.handshake(ctx); err != nil {
@@ -268,32 +276,32 @@ func (c *client) send(b []byte, segment int) error {
 }
 
 // work sends one request of the client's behaviour and tells whether the client is still up.
-func (c *client) work(ctx context.Context) bool {
+func (c *client) work(ctx context.Context) (reply, bool) {
 	if c.acquire(ctx) != nil {
-		return false
+		return reply{}, false
 	}
 	defer c.release()
 	if !c.renewed() {
-		return false
+		return reply{}, false
 	}
 	c.step()
 	begin := time.Now()
-	req, code := c.request()
-	resp, err := c.roundTrip(req)
+	resp, err := c.roundTrip(c.request())
 	if errors.Is(err, errAbandoned) {
-		return false // whoever interrupted it waits to close it
+		return reply{}, false // whoever interrupted it waits to close it
 	}
 	if err != nil {
 		c.fail(err)
-		return false
+		return reply{}, false
 	}
 	c.fleet.observe(RequestLatency, time.Since(begin))
+	got := c.digest(resp)
 	c.answered(func(r *Record) {
-		if code(resp) != 0 {
+		if got.code != 0 {
 			r.Failures++
 		}
 	})
-	return true
+	return got, true
 }
 
 // fail ends the client because of err, which says why. The caller owns it.
@@ -353,4 +361,7 @@ func (c *client) shut() {
 	c.fleet.poll.remove(c.sock.fd)
 	closeFD(c.sock.fd)
 	c.tls = nil
+	if c.ended != nil {
+		close(c.ended)
+	}
 }

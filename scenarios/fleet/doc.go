@@ -13,5 +13,6 @@
 // file descriptors, ports or memory on the client's side, checked before the first socket is made.
 //
 // A fleet speaks just enough of the protocol by itself (kmsg for the messages, crypto/tls and xdg-go/scram for the
-// rest). It never retries, reconnects or reads metadata on its own, since each connection is one that a spec counts.
+// rest). It never retries, reconnects or reads metadata on its own, since each connection is one that a spec counts. Clients that do
+// are a [Population], which scenario files use.
 package fleet

@@ -34,7 +34,7 @@ const (
 	PushLatency    Latency = "config push"    // PushConfig and its answer
 	FirstLatency   Latency = "first response" // socket() to the first answer
 	ReadyLatency   Latency = "ready"          // socket() to as far as the behaviour goes
-	RequestLatency Latency = "request"        // a Metadata or Produce of a held client
+	RequestLatency Latency = "request"        // a Metadata, Produce or Fetch of a held client
 )
 
 // Fleet is a number of clients. Its methods are safe for concurrent use; the zero Fleet is of no use, see [Open].
@@ -156,7 +156,7 @@ func (f *Fleet) launch(ctx context.Context, c *client) {
 	if up && !renew.IsZero() {
 		f.agenda.add(renew, func() { f.reauthenticate(c) })
 	}
-	if b := c.group.behaviour(); up && (b == Metadata || b == Produce) {
+	if up && c.group.behaviour().repeats() {
 		// Spread the first requests over the interval by a stride that no group size shares.
 		first := time.Duration(float64(c.group.Every) * fraction(c.index))
 		f.agenda.add(time.Now().Add(first), func() { f.repeat(c, time.Now()) })
@@ -171,7 +171,7 @@ func fraction(i int) float64 {
 }
 
 func (f *Fleet) repeat(c *client, due time.Time) {
-	if !c.work(f.life) {
+	if _, up := c.work(f.life); !up {
 		return
 	}
 	next := due.Add(c.group.Every)
@@ -231,7 +231,7 @@ func makeReady(plan *Plan) ([]*group, error) {
 		}
 		if g.behaviour() == HalfHello {
 			if g.flight, err = ClientHello(g.config); err != nil {
-				return nil, fmt.Errorf("group %q: make a ClientHello: %w", g.Name, err)
+				return nil, fmt.Errorf("group %q: create a ClientHello: %w", g.Name, err)
 			}
 		}
 		groups = append(groups, g)
@@ -258,7 +258,7 @@ func tlsConfig(g *Group) (*tls.Config, error) {
 		c.InsecureSkipVerify = true // of chain and name: the certificate itself is compared
 		c.VerifyConnection = func(s tls.ConnectionState) error {
 			if !bytes.Equal(s.PeerCertificates[0].Raw, block.Bytes) {
-				return errors.New("the broker presents another certificate than before")
+				return errors.New("the broker presents a different certificate than before")
 			}
 			return nil
 		}
@@ -285,12 +285,20 @@ var errClosed = errors.New("the fleet is closed")
 
 // newClient registers a client that the caller owns.
 func (f *Fleet) newClient(g *group, index int) (*client, error) {
+	return f.placeClient(g, index, -1)
+}
+
+// placeClient is newClient in the place of the ended client id, or in a new place if id is negative.
+func (f *Fleet) placeClient(g *group, index int, id int32) (*client, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
 		return nil, errClosed
 	}
-	c := &client{fleet: f, group: g, id: int32(len(f.clients)), index: index, sem: make(chan struct{}, 1), over: true}
+	if id < 0 {
+		id, f.clients = int32(len(f.clients)), append(f.clients, nil)
+	}
+	c := &client{fleet: f, group: g, id: id, index: index, sem: make(chan struct{}, 1), over: true, timeout: f.timeout, cursor: &cursor{located: true}}
 	c.sock.ready = make(chan struct{}, 1)
 	c.sem <- struct{}{}
 	c.rec = Record{
@@ -298,7 +306,7 @@ func (f *Fleet) newClient(g *group, index int) (*client, error) {
 		Protocol: g.Protocol, ClientID: g.ClientID,
 		Remote: g.Target, Outcome: Opening, Phase: Connecting, Started: time.Now(),
 	}
-	f.clients = append(f.clients, c)
+	f.clients[id] = c
 	return c, nil
 }
 

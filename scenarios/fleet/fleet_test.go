@@ -425,7 +425,7 @@ func TestAPlanTellsAllThatIsWrongWithIt(t *testing.T) {
 		{Name: "b", Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.SSL, Behaviour: fleet.HalfSASL, Mechanism: "GSSAPI", TLS: fleet.TLS{Key: "x"}},
 		{Name: "c", Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.SSL, Behaviour: fleet.Produce},
 	}}
-	for _, want := range []string{"negative", "is not an address and port", `protocol "TLS"`, "needs a SASL protocol", "GSSAPI", "come together", "time between"} {
+	for _, want := range []string{"negative", "is not an address and port", `protocol "TLS"`, "needs a SASL protocol", "GSSAPI", "given together", "time between"} {
 		g.Expect(plan.Validate()).To(MatchError(ContainSubstring(want)))
 	}
 }

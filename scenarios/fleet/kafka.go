@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net"
 	"slices"
@@ -34,10 +33,10 @@ func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 		return nil, err
 	}
 	if len(frame) < 4 {
-		return nil, &badAnswerError{fmt.Sprintf("an answer of %d bytes", len(frame))}
+		return nil, &badAnswerError{fmt.Sprintf("a response of only %d bytes", len(frame))}
 	}
 	if got := int32(binary.BigEndian.Uint32(frame)); got != c.correlation {
-		return nil, &badAnswerError{fmt.Sprintf("correlation id %d answers %d", got, c.correlation)}
+		return nil, &badAnswerError{fmt.Sprintf("the response has correlation ID %d, want %d", got, c.correlation)}
 	}
 	body := frame[4:]
 	resp := req.ResponseKind()
@@ -52,7 +51,7 @@ func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 		}
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		return nil, &badAnswerError{fmt.Sprintf("answer to key %d: %v", req.Key(), err)}
+		return nil, &badAnswerError{fmt.Sprintf("decode the response to API key %d: %v", req.Key(), err)}
 	}
 	return resp, nil
 }
@@ -67,7 +66,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 		return nil, &badAnswerError{SpeaksTLSText}
 	}
 	if n > maxAnswer {
-		return nil, &badAnswerError{fmt.Sprintf("an answer that claims %d bytes", n)}
+		return nil, &badAnswerError{fmt.Sprintf("a response that claims %d bytes", n)}
 	}
 	// A claim is believed as far as its bytes arrive.
 	const atOnce = 64 << 10
@@ -85,7 +84,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 
 // skipTags drops the tagged fields of a response header.
 func skipTags(b []byte) ([]byte, error) {
-	bad := &badAnswerError{"a response header that ends in its tags"}
+	bad := &badAnswerError{"the response header has truncated tagged fields"}
 	count, n := binary.Uvarint(b)
 	if n <= 0 {
 		return nil, bad
@@ -118,66 +117,6 @@ func (c *client) hello() (int16, error) {
 		return 0, err
 	}
 	return resp.(*kmsg.ApiVersionsResponse).ErrorCode, nil //nolint:forcetypeassert // roundTrip made it
-}
-
-// request is what the client's behaviour sends next, and a function that finds the first error code in its answer.
-func (c *client) request() (kmsg.Request, func(kmsg.Response) int16) {
-	if c.group.behaviour() == Produce {
-		req := kmsg.NewPtrProduceRequest()
-		req.Version, req.Acks, req.TimeoutMillis = 9, 1, int32(c.fleet.timeout.Milliseconds())
-		topic := kmsg.NewProduceRequestTopic()
-		topic.Topic = c.group.Topic
-		partition := kmsg.NewProduceRequestTopicPartition()
-		partition.Records = oneRecord(time.Now(), fmt.Appendf(nil, "%s-%d", c.group.Name, c.index))
-		topic.Partitions = append(topic.Partitions, partition)
-		req.Topics = append(req.Topics, topic)
-		return req, produceCode
-	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
-	if c.group.Topic != "" {
-		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = &c.group.Topic
-		req.Topics = append(req.Topics, topic)
-	}
-	return req, metadataCode
-}
-
-func produceCode(resp kmsg.Response) int16 {
-	for _, t := range resp.(*kmsg.ProduceResponse).Topics { //nolint:forcetypeassert // the answer to a Produce
-		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 {
-				return p.ErrorCode
-			}
-		}
-	}
-	return 0
-}
-
-func metadataCode(resp kmsg.Response) int16 {
-	for _, t := range resp.(*kmsg.MetadataResponse).Topics { //nolint:forcetypeassert // the answer to a Metadata
-		if t.ErrorCode != 0 {
-			return t.ErrorCode
-		}
-	}
-	return 0
-}
-
-// oneRecord is a batch of one uncompressed record.
-func oneRecord(now time.Time, value []byte) []byte {
-	r := kmsg.NewRecord()
-	r.Value = value
-	r.Length = int32(len(r.AppendTo(nil)) - 1) // a zero length takes one byte
-	batch := kmsg.NewRecordBatch()
-	batch.PartitionLeaderEpoch, batch.Magic = -1, 2
-	batch.FirstTimestamp, batch.MaxTimestamp = now.UnixMilli(), now.UnixMilli()
-	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1
-	batch.NumRecords, batch.Records = 1, r.AppendTo(nil)
-	raw := batch.AppendTo(nil)
-	const lengthAt, crcAt = 8, 17
-	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
-	return raw
 }
 
 // ClientHello is the first flight that crypto/tls would send with config.

@@ -39,6 +39,8 @@ const (
 	Metadata Behaviour = "metadata"
 	// Produce is Idle, with one record to [Group.Topic] every [Group.Every].
 	Produce Behaviour = "produce"
+	// Consume is Idle, with a Fetch from [Group.Topic] every [Group.Every]. It starts at the earliest offset and joins no group.
+	Consume Behaviour = "consume"
 	// Silent connects and says nothing at all, not even a ClientHello.
 	Silent Behaviour = "silent"
 	// HalfHello sends the first half of a ClientHello, whatever the protocol, and waits.
@@ -51,11 +53,20 @@ const (
 
 func (b Behaviour) valid() bool {
 	switch b {
-	case Idle, Metadata, Produce, Silent, HalfHello, HalfSASL, Raw:
+	case Idle, Metadata, Produce, Consume, Silent, HalfHello, HalfSASL, Raw:
 		return true
 	}
 	return false
 }
+
+// followsLeader reports whether b uses a partition.
+func (b Behaviour) followsLeader() bool { return b == Produce || b == Consume }
+
+// repeats reports whether b sends a request every [Group.Every].
+func (b Behaviour) repeats() bool { return b == Metadata || b.followsLeader() }
+
+// authenticates reports whether b completes the setup of its connection.
+func (b Behaviour) authenticates() bool { return b == Idle || b.repeats() }
 
 // SASL mechanisms that clients can use.
 const (
@@ -134,10 +145,13 @@ type Group struct {
 
 	// Behaviour of each client; empty: Idle.
 	Behaviour Behaviour `json:"behaviour,omitempty"`
-	// Every is the time between two requests of a Metadata or Produce client. The clients of a group are spread over it.
+	// Every is the time between two requests of a Metadata, Produce or Consume client. The clients of a group are spread over it.
 	Every time.Duration `json:"every,omitempty"`
-	// Topic is where Produce clients write, at partition 0, and what Metadata clients ask about (empty: brokers only).
+	// Topic is what Metadata clients request (empty: brokers only), and where Produce and Consume clients write and read: at partition
+	// 0, or in a [Population] spread over all partitions.
 	Topic string `json:"topic,omitempty"`
+	// RecordSize is the size in bytes of the value that Produce clients send; 0: a few bytes.
+	RecordSize int `json:"recordSize,omitempty"`
 	// Push is what each client pushes of its configuration (KIP-1324) as soon as it is authenticated, whether the broker lists the
 	// API or not; none: it pushes nothing.
 	Push []Config `json:"push,omitempty"`
@@ -163,7 +177,7 @@ type Plan struct {
 func (p *Plan) Validate() error {
 	var errs []error
 	if p.Rate < 0 || p.Parallel < 0 || p.Timeout < 0 {
-		errs = append(errs, errors.New("rate, parallel and timeout may not be negative"))
+		errs = append(errs, errors.New("rate, parallel and timeout must not be negative"))
 	}
 	for i := range p.Groups {
 		g := &p.Groups[i]
@@ -186,7 +200,7 @@ func (g *Group) validateTarget() error {
 		errs = append(errs, fmt.Errorf("target %v is not an address and port", g.Target))
 	}
 	if !g.Protocol.valid() {
-		errs = append(errs, fmt.Errorf("protocol %q is not one of Kafka's four", g.Protocol))
+		errs = append(errs, fmt.Errorf("invalid protocol %q: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", g.Protocol))
 	}
 	return errors.Join(errs...)
 }
@@ -196,10 +210,10 @@ func (g *Group) validateCredentials() error {
 	switch g.mechanism() {
 	case Plain, ScramSHA256, ScramSHA512:
 	default:
-		errs = append(errs, fmt.Errorf("SASL mechanism %q is not supported", g.Mechanism))
+		errs = append(errs, fmt.Errorf("SASL mechanism %q is not supported: want PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", g.Mechanism))
 	}
 	if (g.TLS.Certificate == "") != (g.TLS.Key == "") {
-		errs = append(errs, errors.New("a client certificate and its key come together"))
+		errs = append(errs, errors.New("a client certificate and its key must be given together"))
 	}
 	if g.HelloVersion < -1 || g.HelloVersion > 4 {
 		errs = append(errs, fmt.Errorf("ApiVersions v%d: use 1 to 4, 0 for 3 or -1 for none", g.HelloVersion))
@@ -211,10 +225,10 @@ func (g *Group) validateBehaviour() error {
 	b := g.behaviour()
 	switch {
 	case !b.valid():
-		return fmt.Errorf("behaviour %q is not known", b)
-	case (b == Metadata || b == Produce) && g.Every <= 0:
+		return fmt.Errorf("unknown behaviour %q: want idle, metadata, produce, consume, silent, half-hello, half-sasl or raw", b)
+	case b.repeats() && g.Every <= 0:
 		return fmt.Errorf("behaviour %s needs a time between requests", b)
-	case b == Produce && g.Topic == "":
+	case b.followsLeader() && g.Topic == "":
 		return fmt.Errorf("behaviour %s needs a topic", b)
 	case b == HalfSASL && !g.Protocol.SASL():
 		return fmt.Errorf("behaviour %s needs a SASL protocol, not %s", b, g.Protocol)

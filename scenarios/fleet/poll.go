@@ -20,11 +20,11 @@ type poller struct {
 func newPoller(event func(id int32)) (*poller, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("make an epoll instance: %w", err)
+		return nil, fmt.Errorf("create an epoll instance: %w", err)
 	}
 	wake, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make an eventfd: %w", err), unix.Close(epoll))
+		return nil, errors.Join(fmt.Errorf("create an eventfd: %w", err), unix.Close(epoll))
 	}
 	p := &poller{epoll: epoll, wake: wake}
 	if err := p.ctl(wake, -1, unix.EPOLLIN); err != nil {

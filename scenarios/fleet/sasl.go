@@ -24,7 +24,7 @@ func (c *client) chooseMechanism() error {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return &saslError{answer.ErrorCode, fmt.Sprintf("the broker offers %v", answer.SupportedMechanisms)}
+		return &saslError{answer.ErrorCode, fmt.Sprintf("unsupported mechanism: the broker has %v enabled", answer.SupportedMechanisms)}
 	default:
 		return &saslError{answer.ErrorCode, err.Error()}
 	}

@@ -1,14 +1,12 @@
 package fleet
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
-	"strconv"
-	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -23,7 +21,7 @@ type ShortageError struct {
 const ShortageText = "the clients need "
 
 func (e *ShortageError) Error() string {
-	return fmt.Sprintf(ShortageText+"%d %s, this side has %d: %s", e.Need, e.What, e.Have, e.Hint)
+	return fmt.Sprintf(ShortageText+"%d %s, but only %d are available: %s", e.Need, e.What, e.Have, e.Hint)
 }
 
 const (
@@ -36,8 +34,11 @@ const (
 
 // check compares what plan needs with what is there. It joins all shortages.
 func check(plan *Plan) error {
-	return errors.Join(checkFDs(plan.Connections()), checkMemory(plan.Connections()), checkPorts(plan))
+	return errors.Join(CheckCapacity(plan.Connections()), checkPorts(plan))
 }
+
+// CheckCapacity returns a [ShortageError] if this process lacks the file descriptors or the memory for n more clients.
+func CheckCapacity(n int) error { return errors.Join(checkFDs(n), checkMemory(n)) }
 
 func checkFDs(n int) error {
 	free, err := freeFDs()
@@ -58,36 +59,32 @@ func checkFDs(n int) error {
 func freeFDs() (int64, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0, fmt.Errorf("read the limit of open files: %w", err)
+		return 0, fmt.Errorf("read the file descriptor limit: %w", err)
 	}
-	open, err := os.ReadDir("/proc/self/fd")
+	self, err := procfs.Self()
 	if err != nil {
-		return 0, fmt.Errorf("count open files: %w", err)
+		return 0, fmt.Errorf("count open file descriptors: %w", err)
 	}
-	return int64(min(limit.Cur, 1<<31)) - int64(len(open)) - spareFDs, nil
+	open, err := self.FileDescriptorsLen()
+	if err != nil {
+		return 0, fmt.Errorf("count open file descriptors: %w", err)
+	}
+	return int64(min(limit.Cur, 1<<31)) - int64(open) - spareFDs, nil
 }
 
 func checkMemory(n int) error {
-	f, err := os.Open("/proc/meminfo")
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return fmt.Errorf("read available memory: %w", err)
 	}
-	defer func() { _ = f.Close() }()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		rest, ok := strings.CutPrefix(lines.Text(), "MemAvailable:")
-		if !ok {
-			continue
-		}
-		kb, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-		if err != nil {
-			return fmt.Errorf("read available memory: %w", err)
-		}
-		if need := int64(n) * clientBytes; need > kb<<10 {
-			return &ShortageError{What: "bytes of memory", Need: need, Have: kb << 10, Hint: "use fewer clients"}
-		}
-		return nil
+	memory, err := proc.Meminfo()
+	if err != nil {
+		return fmt.Errorf("read available memory: %w", err)
 	}
-	return nil // an odd kernel: nothing to compare with
+	if need, have := int64(n)*clientBytes, memory.MemAvailableBytes; have != nil && need > int64(*have) {
+		return &ShortageError{What: "bytes of memory", Need: need, Have: int64(*have), Hint: "use fewer clients"}
+	}
+	return nil
 }
 
 // checkPorts counts connections by source address and target: each pair has one range of ephemeral ports.

@@ -31,7 +31,7 @@ var errWouldBlock error = wouldBlockError{}
 
 type wouldBlockError struct{}
 
-func (wouldBlockError) Error() string   { return "nothing there yet" }
+func (wouldBlockError) Error() string   { return "the operation would block" }
 func (wouldBlockError) Timeout() bool   { return true }
 func (wouldBlockError) Temporary() bool { return true }
 

@@ -70,7 +70,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(Source
 			a.Error = err.Error()
 		}
 		if err := s.answers.Encode(&a); err != nil {
-			return fmt.Errorf("answer a command: %w", err)
+			return fmt.Errorf("respond to a command: %w", err)
 		}
 	}
 	return nil

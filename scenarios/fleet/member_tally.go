@@ -1,0 +1,145 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// The methods in this file turn what happens to a member into its group's tally. Their callers hold the population's lock.
+
+// sample adds the connect and handshake times of the connection that are known and not yet added.
+func (m *member) sample(t *Tally, r *Record) {
+	if m.sampled == "" && r.Connect > 0 {
+		t.Finished[ConnectLatency], m.sampled = append(t.Finished[ConnectLatency], r.Connect), Connecting
+	}
+	if m.sampled == Connecting && r.TLS > 0 {
+		t.Finished[TLSLatency], m.sampled = append(t.Finished[TLSLatency], r.TLS-r.Connect), Handshaking
+	}
+}
+
+// addUnfinished adds the time so far of the connect, handshake or request that is under way.
+func (m *member) addUnfinished(to map[Latency][]time.Duration, r *Record, now time.Time) {
+	switch {
+	case r.Connect == 0:
+		to[ConnectLatency] = append(to[ConnectLatency], now.Sub(r.Started))
+	case r.Phase == Handshaking && r.TLS == 0:
+		to[TLSLatency] = append(to[TLSLatency], now.Sub(r.Started)-r.Connect)
+	case !m.sent.IsZero():
+		to[RequestLatency] = append(to[RequestLatency], now.Sub(m.sent))
+	}
+}
+
+// admit counts the member as connected. A connection in doubt must first respond to a probe.
+func (m *member) admit(t *Tally) {
+	if !m.doubted.IsZero() {
+		m.requestProbe()
+		return
+	}
+	if !m.counted {
+		t.Finished[AdmissionLatency] = append(t.Finished[AdmissionLatency], time.Since(m.since))
+	}
+	m.state, m.counted, m.admitted = connected, true, true
+}
+
+func (m *member) requestProbe() {
+	select {
+	case m.probe <- struct{}{}:
+	default:
+	}
+}
+
+// confirm ends the doubt about a connection that has responded to a later request.
+func (m *member) confirm(t *Tally, sent time.Time) {
+	if !m.doubted.IsZero() && sent.After(m.doubted) {
+		m.doubted = time.Time{}
+		m.admit(t)
+	}
+}
+
+func (m *member) responded(t *Tally, r *reply) {
+	sent := m.sent
+	m.sent = time.Time{}
+	if m.counted {
+		m.confirm(t, sent)
+	}
+	if sent.Before(m.population.since) || r.lookup && r.code == 0 {
+		return
+	}
+	t.Finished[RequestLatency] = append(t.Finished[RequestLatency], time.Since(sent))
+	t.Counts[CountResponses]++
+	t.Counts[CountRecords] += r.records
+	if r.throttle > 0 {
+		t.Counts[CountThrottled]++
+	}
+	if r.code != 0 {
+		t.Counts[CountErrors]++
+		t.LastError = kerr.TypedErrorForCode(r.code).Message
+	}
+	if r.code == kerr.TopicAuthorizationFailed.Code || r.code == kerr.ClusterAuthorizationFailed.Code {
+		t.Counts[CountDenied]++
+	}
+}
+
+// ended counts the end of the member's connection.
+func (m *member) ended(t *Tally, r *Record) {
+	m.sample(t, r)
+	if r.Outcome == TimedOut {
+		t.Counts[CountTimeouts]++
+		m.addUnfinished(t.GivenUp, r, r.Ended)
+	}
+	if m.state == connected {
+		m.state, m.since = waiting, r.Ended
+	}
+	m.client, m.sent = nil, time.Time{}
+	switch {
+	case r.Outcome == ClosedByClient || r.Outcome == Abandoned:
+		return
+	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // no socket could be set up
+		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s", r.Group, r.Error))
+	case r.Outcome == TLSFailed || r.Outcome == SASLFailed || r.Outcome == ReauthFailed:
+		t.Counts[CountFailed]++
+	case r.First == 0:
+		t.Counts[CountRefused]++
+	default:
+		t.Counts[CountDropped]++
+	}
+	t.LastError = r.Err().Error()
+}
+
+// leave ends the member. If it was still to be admitted, its wait stays in the tally.
+func (m *member) leave(t *Tally) {
+	if wait := time.Since(m.since); wait > 0 && !m.admitted && m.cohort.behaviour().authenticates() {
+		t.GivenUp[AdmissionLatency] = append(t.GivenUp[AdmissionLatency], wait)
+	}
+	m.state = gone
+}
+
+// addState adds the member to the gauges of t.
+func (m *member) addState(t *Tally, now time.Time) {
+	switch {
+	case m.state == gone:
+	case m.state == connected:
+		t.Connected++
+	case m.since.After(now):
+		t.NotDue++
+	default:
+		t.Waiting++
+		if m.cohort.behaviour().authenticates() {
+			t.Pending[AdmissionLatency] = append(t.Pending[AdmissionLatency], now.Sub(m.since))
+		}
+	}
+	if m.client == nil {
+		return
+	}
+	if !m.doubted.IsZero() {
+		t.Doubted++
+	}
+	r := m.client.record()
+	m.sample(t, &r)
+	if r.Ended.IsZero() {
+		m.addUnfinished(t.Pending, &r, now)
+	}
+}

@@ -1,0 +1,184 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// Cohort is a group of a [Population].
+type Cohort struct {
+	// Group describes the clients. Its Target is not used.
+	Group
+	// Targets are the listeners to connect to. Clients are spread evenly over them, and try the next one after a failed attempt.
+	Targets []Target
+	// Resolve finds a partition's leader by its advertised address. If it is nil, clients stay at their target.
+	Resolve func(host string, port uint16) (Target, bool)
+	// Rate is how many clients per second make their first attempt; 0: all at once.
+	Rate      float64
+	Reconnect Reconnect
+}
+
+// Target is a listener, and the name that its certificate must have.
+type Target struct {
+	Name    string
+	Address netip.AddrPort
+}
+
+// Population is groups of clients that behave like applications: they reconnect, and follow the leader of their partition. It
+// counts what they see by group. Unlike other clients of a fleet, each has a goroutine, so none waits for another's turn.
+// Safe for concurrent use.
+type Population struct {
+	fleet *Fleet
+	seed  int64
+
+	mu      sync.Mutex // guards what follows, and the shared fields of cohorts and members
+	cohorts map[string]*cohort
+	since   time.Time // responses to requests from before are not counted
+	err     error
+}
+
+// cohort is a Cohort that has been connected.
+type cohort struct {
+	Cohort
+	ready   *group
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	members []*member // nil once it is disconnected
+	how     How
+	tally   *Tally
+}
+
+// NewPopulation returns a population without clients, which ends with the fleet. The seed decides all jitter.
+func NewPopulation(f *Fleet, seed int64) *Population {
+	return &Population{fleet: f, seed: seed, cohorts: map[string]*cohort{}}
+}
+
+// Connect starts the clients of groups that are not running, and returns at once.
+func (p *Population) Connect(cohorts ...Cohort) error {
+	var plan Plan
+	for i := range cohorts {
+		g := cohorts[i].Group
+		if len(cohorts[i].Targets) > 0 {
+			g.Target = cohorts[i].Targets[0].Address
+		}
+		plan.Groups = append(plan.Groups, g)
+	}
+	if err := errors.Join(plan.Validate(), CheckCapacity(plan.Connections())); err != nil {
+		return err
+	}
+	groups, err := makeReady(&plan)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	for i, g := range groups {
+		c := &cohort{Cohort: cohorts[i], ready: g, how: RST, tally: NewTally()}
+		if earlier := p.cohorts[g.Name]; earlier != nil {
+			if earlier.members != nil {
+				return fmt.Errorf("group %q is already running", g.Name)
+			}
+			c.tally = earlier.tally
+		}
+		g.config.ClientSessionCache = p.fleet.sessions.cache(&g.Group)
+		p.cohorts[g.Name] = c
+		p.start(c, now)
+	}
+	return nil
+}
+
+func (p *Population) start(c *cohort, now time.Time) {
+	var ctx context.Context
+	ctx, c.stop = context.WithCancel(p.fleet.life)
+	name := fnv.New64a()
+	_, _ = name.Write([]byte(c.Name)) // a hash never fails
+	c.members = make([]*member, c.Count)
+	for i := range c.members {
+		m := &member{population: p, cohort: c, index: i, id: -1, since: now, state: waiting, probe: make(chan struct{}, 1)}
+		if c.Rate > 0 {
+			m.since = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
+		}
+		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), name.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
+		c.members[i] = m
+		c.running.Add(1)
+		p.fleet.done.Go(func() {
+			defer c.running.Done()
+			m.run(ctx)
+		})
+	}
+}
+
+// Disconnect ends the clients of a group, and returns when their sockets are closed.
+func (p *Population) Disconnect(name string, how How) error {
+	p.mu.Lock()
+	c := p.cohorts[name]
+	if c == nil || c.members == nil {
+		p.mu.Unlock()
+		return fmt.Errorf("group %q is not running", name)
+	}
+	c.how = how
+	p.mu.Unlock()
+	c.stop()
+	c.running.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.members = nil
+	return p.err
+}
+
+// Doubt stops counting the current connections to matching targets as connected, because their broker has ended and their clients
+// may not have noticed yet. With probe, each sends a request: a response shows that it leads to another broker, and ends the doubt.
+func (p *Population) Doubt(match func(Target) bool, probe bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	for _, c := range p.cohorts {
+		for _, m := range c.members {
+			if m.client == nil || !match(m.target) {
+				continue
+			}
+			if m.doubted = now; m.state == connected {
+				m.state, m.since = waiting, now
+			}
+			if probe {
+				m.requestProbe()
+			}
+		}
+	}
+}
+
+// ForgetResponses discards the responses since the last [Population.Take], and those to requests that are under way.
+func (p *Population) ForgetResponses() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.since = time.Now()
+	for _, c := range p.cohorts {
+		c.tally.ForgetResponses()
+	}
+}
+
+// Take returns, for each group that has been connected, the events since the last call and the current state. An error means that
+// this side has failed, for example for lack of file descriptors, so the tallies say nothing about the broker.
+func (p *Population) Take() (map[string]*Tally, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	all := map[string]*Tally{}
+	for name, c := range p.cohorts {
+		t := c.tally
+		all[name], c.tally = t, NewTally()
+		t.Started, t.Requests = true, c.members != nil && c.behaviour().repeats()
+		for _, m := range c.members {
+			m.addState(t, now)
+		}
+	}
+	return all, p.err
+}

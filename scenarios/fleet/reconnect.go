@@ -1,0 +1,89 @@
+package fleet
+
+import (
+	"math"
+	"math/rand/v2"
+	"time"
+)
+
+// Reconnect is when the clients of a [Population] give up on a connection, and when they try again. The zero value never tries again.
+type Reconnect struct {
+	// Backoff is the first wait. It doubles with each attempt until the client is connected. No wait exceeds Max.
+	Backoff, Max time.Duration
+	// JitterDown and JitterUp are the fractions by which a wait may be shorter and longer.
+	JitterDown, JitterUp float64
+	// FromAttempt counts each wait from the start of the last attempt instead of its end. The wait then returns to Backoff only
+	// after Max has passed without an attempt.
+	FromAttempt bool
+
+	// Setup bounds an attempt, from socket() until the client is authenticated; 0: the fleet's timeout. If SetupMax is set, it doubles
+	// up to that with each consecutive timeout, and has the jitter of the backoff.
+	Setup, SetupMax time.Duration
+	// Request bounds the wait for a response; 0: the fleet's timeout.
+	Request time.Duration
+}
+
+// Preset returns the defaults of a client library: java, librdkafka or franz-go. For any other name it returns the zero Reconnect.
+func Preset(library string) Reconnect {
+	switch library {
+	case "java": // Kafka 4.4.0: ProducerConfig and ClusterConnectionStates
+		return Reconnect{
+			Backoff: 50 * time.Millisecond, Max: time.Second, JitterDown: 0.2, JitterUp: 0.2,
+			Setup: 10 * time.Second, SetupMax: 30 * time.Second, Request: 30 * time.Second,
+		}
+	case "librdkafka": // CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c
+		return Reconnect{
+			Backoff: 100 * time.Millisecond, Max: 10 * time.Second, JitterDown: 0.25, JitterUp: 0.5, FromAttempt: true,
+			Setup: 30 * time.Second, Request: time.Minute,
+		}
+	case "franz-go": // v1.22.3: pkg/kgo/config.go
+		return Reconnect{
+			Backoff: 250 * time.Millisecond, Max: 5 * time.Second, JitterDown: 0.2, JitterUp: 0.2,
+			Setup: 10 * time.Second, Request: 10 * time.Second,
+		}
+	}
+	return Reconnect{}
+}
+
+// backoff is the state of one client's [Reconnect].
+type backoff struct {
+	*Reconnect
+	random   *rand.Rand
+	attempts int // since the wait was last reset
+	timeouts int // consecutive attempts that timed out
+}
+
+// grown is first, doubled n times, with jitter, and at most limit.
+func (b *backoff) grown(first, limit time.Duration, n int) time.Duration {
+	d := min(math.Ldexp(float64(first), n), float64(limit))
+	d *= 1 - b.JitterDown + b.random.Float64()*(b.JitterDown+b.JitterUp)
+	return min(time.Duration(d), limit)
+}
+
+// setup returns how long the next attempt may take.
+func (b *backoff) setup() time.Duration {
+	if b.SetupMax == 0 {
+		return b.Setup
+	}
+	return b.grown(b.Setup, b.SetupMax, b.timeouts)
+}
+
+// next returns when to try again after the connection of r has ended. connected says whether the client had been connected.
+func (b *backoff) next(r *Record, connected bool) time.Time {
+	if b.timeouts++; connected || r.Outcome != TimedOut {
+		b.timeouts = 0
+	}
+	if connected && !b.FromAttempt {
+		b.attempts = 0
+	}
+	wait := b.grown(b.Backoff, b.Max, b.attempts)
+	b.attempts++
+	if !b.FromAttempt {
+		return r.Ended.Add(wait)
+	}
+	due := r.Started.Add(wait)
+	if r.Ended.Sub(due) > b.Max {
+		b.attempts = 0
+	}
+	return due
+}

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"maps"
+	"time"
+)
+
+// Counter names a kind of event that the clients of a [Population] count.
+type Counter string
+
+// The counters. A connection that the client did not close on purpose ends as exactly one of refused, dropped and failed.
+const (
+	CountAttempts Counter = "attempts" // connections begun
+	CountRefused  Counter = "refused"  // ended before a first response
+	CountDropped  Counter = "dropped"  // ended after it
+	CountFailed   Counter = "failed"   // ended by a TLS or SASL error
+	CountTimeouts Counter = "timeouts" // of refused and dropped, those that the client gave up on
+
+	CountResponses Counter = "responses" // to the requests of a behaviour
+	CountErrors    Counter = "errors"    // of responses, those with an error code
+	CountDenied    Counter = "denied"    // of errors, the authorization errors
+	CountThrottled Counter = "throttled" // of responses, those with a throttle time
+	CountRecords   Counter = "records"   // acknowledged or fetched
+)
+
+// AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is connected.
+const AdmissionLatency Latency = "admission"
+
+// Tally is what a group of a [Population] saw in a period, and its state at the end of it. Create one with [NewTally].
+type Tally struct {
+	Started   bool // the group has been connected at some time
+	Requests  bool // it is running, and its behaviour sends requests
+	Connected int  // authenticated, got a response, and still open
+	Waiting   int  // due, and not connected yet or again
+	NotDue    int  // held back by the group's rate
+	Doubted   int  // of Waiting, those with an open connection that [Population.Doubt] has put in doubt
+	// Pending are the waits so far of what is under way.
+	Pending map[Latency][]time.Duration
+
+	Counts   map[Counter]int
+	Finished map[Latency][]time.Duration
+	// GivenUp are the waits of what never finished.
+	GivenUp map[Latency][]time.Duration
+	// LastError is why the latest connection ended, or the latest error code.
+	LastError string
+}
+
+// NewTally returns an empty tally.
+func NewTally() *Tally {
+	return &Tally{
+		Pending: map[Latency][]time.Duration{}, Counts: map[Counter]int{},
+		Finished: map[Latency][]time.Duration{}, GivenUp: map[Latency][]time.Duration{},
+	}
+}
+
+// Extend adds the period that followed t's: events are added, and the state is replaced.
+func (t *Tally) Extend(later *Tally) {
+	t.Started, t.Requests, t.Pending = later.Started, later.Requests, maps.Clone(later.Pending)
+	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
+	t.addEvents(later)
+}
+
+// Add adds another group's tally of the same period.
+func (t *Tally) Add(other *Tally) {
+	t.Started, t.Requests = t.Started || other.Started, t.Requests || other.Requests
+	t.Connected += other.Connected
+	t.Waiting += other.Waiting
+	t.NotDue += other.NotDue
+	t.Doubted += other.Doubted
+	appendSamples(t.Pending, other.Pending)
+	t.addEvents(other)
+}
+
+func (t *Tally) addEvents(other *Tally) {
+	for name, n := range other.Counts {
+		t.Counts[name] += n
+	}
+	appendSamples(t.Finished, other.Finished)
+	appendSamples(t.GivenUp, other.GivenUp)
+	if other.LastError != "" {
+		t.LastError = other.LastError
+	}
+}
+
+func appendSamples(to, from map[Latency][]time.Duration) {
+	for name, samples := range from {
+		to[name] = append(to[name], samples...)
+	}
+}
+
+// ForgetResponses removes what responses have added to t.
+func (t *Tally) ForgetResponses() {
+	for _, name := range []Counter{CountResponses, CountErrors, CountDenied, CountThrottled, CountRecords} {
+		delete(t.Counts, name)
+	}
+	delete(t.Finished, RequestLatency)
+}
