@@ -68,10 +68,10 @@ func (c *Condition) Check(o Observation) Result {
 	return r
 }
 
-// HoldsAtStart reports whether c is about a counter and holds before anything is counted.
-func (c *Condition) HoldsAtStart() bool {
+// HoldsAtZero reports whether c holds before anything is counted.
+func (c *Condition) HoldsAtZero() bool {
 	always, _ := c.holds(Exactly(0, ""))
-	return c.Metric.Counter && always
+	return always
 }
 
 // holds reports whether c is true for every value that o allows, and whether it is for none.

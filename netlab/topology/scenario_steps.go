@@ -123,13 +123,22 @@ func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
 		r.at(path, "the step is empty: want an action, until, for or assert")
 	case s.Action == ActionConnect && !waits && len(f.Assert) > 0:
 		r.at(path+".assert", "assert would be checked before the clients have connected: add until or for")
+	case s.Action == ActionConnect && len(s.Until) > 0 && !slices.ContainsFunc(s.Until, needsClients):
+		r.at(path+".until", "until holds before a client has connected: wait for a condition such as connected or waiting: 0, or use for")
 	case program || slices.Contains([]Action{ActionStop, ActionKill, ActionRestart}, s.Action):
 		// These actions take time, in which counters count.
-	case len(s.Until) > 0 && !slices.ContainsFunc(s.Until, func(c Check) bool { return !c.HoldsAtStart() }):
+	case len(s.Until) > 0 && !slices.ContainsFunc(s.Until, func(c Check) bool { return !holdsAtStart(c) }):
 		r.at(path+".until", "until holds at once, because counters start at 0 in each step: use for and assert")
 	case !waits:
-		if i := slices.IndexFunc(s.Assert, func(c Check) bool { return c.HoldsAtStart() }); i >= 0 {
+		if i := slices.IndexFunc(s.Assert, holdsAtStart); i >= 0 {
 			r.at(path+".assert", "%s holds at once, because counters start at 0 in each step: add until or for", s.Assert[i].String())
 		}
 	}
+}
+
+func holdsAtStart(c Check) bool { return c.Metric.Counter && c.HoldsAtZero() }
+
+// needsClients reports whether c can hold only after clients that have just been started have done something.
+func needsClients(c Check) bool {
+	return !c.HoldsAtZero() || c.Metric.Name == "waiting" || c.Metric.Latency != ""
 }
