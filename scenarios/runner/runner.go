@@ -6,6 +6,7 @@
 package runner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -53,6 +54,8 @@ type Options struct {
 	Keep bool
 	// Capture records the broker's packets, and saves those of failed specs in Folder.
 	Capture bool
+	// Timeout bounds the whole run; 0: an hour.
+	Timeout time.Duration
 	// Heartbeat is how long a promise may take before a line says that it still runs; 0: 10 s.
 	Heartbeat time.Duration
 	// Out gets a line for each promise.
@@ -98,7 +101,7 @@ func Run(o Options) (*report.Report, error) {
 	if err := o.choose(&suite); err != nil {
 		return nil, err
 	}
-	suite.MustPassRepeatedly = o.Repeat
+	suite.MustPassRepeatedly, suite.Timeout = o.Repeat, cmp.Or(o.Timeout, suite.Timeout)
 	if suite.RandomSeed = o.Seed; o.Seed == 0 {
 		suite.RandomSeed = time.Now().Unix()
 	}

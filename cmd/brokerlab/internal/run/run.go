@@ -44,6 +44,7 @@ type runOptions struct {
 	keep   bool
 	pcap   bool
 	target string
+	set    []string
 
 	workers, workersConfig string
 }
@@ -52,8 +53,8 @@ type runOptions struct {
 func New(env cli.Env) *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{
-		Use:   "run [SUITE …]",
-		Short: "Run scenario suites against a broker in a lab",
+		Use:   "run [SUITE … | FILE …]",
+		Short: "Run scenario suites or scenario files against a broker in a lab",
 		Long: `Run scenario suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
 
@@ -70,16 +71,28 @@ instead. Those must run as root on this machine, to enter the labs' network name
 the run starts. If a worker dies, the spec fails and names it.
 
 Exit status: 0 no spec failed and at least one passed; 1 a spec failed; 2 nothing could run, or the run was interrupted; 3 no
-spec failed, but some were skipped because this kernel lacks a feature.`,
+spec failed, but some were skipped because this kernel lacks a feature.
+
+A FILE is a scenario file: a lab file with the keys clients and steps (docs/guide-scenarios.md). Each file runs as one spec, and
+--target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs. Exit
+status for files: 0 all passed; 1 one failed; 2 one is invalid, could not run or could not be measured.`,
 		Example: `  sudo brokerlab run --report-dir report
   sudo brokerlab run listing --scale 0.1
   sudo brokerlab run --focus 'max.ssl.connections' --repeat 10 --keep
   sudo brokerlab run --shard 1/4 --report-dir report --pcap
   sudo brokerlab run limits --target kafka --scale 0.5
+  sudo brokerlab run examples/incidents/reconnect-storm.yaml
+  sudo brokerlab run examples/incidents/reconnect-storm.yaml --set num.network.threads=1 --set num.network.threads=4
   brokerlab run --list`,
 		RunE: func(c *cobra.Command, suites []string) error {
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
+			}
+			if slices.ContainsFunc(suites, isFile) {
+				return runFiles(c.Context(), env, suites, &o, c.Flags())
+			}
+			if len(o.set) > 0 {
+				return cli.Usage("--set needs a scenario file, such as storm.yaml")
 			}
 			return runSuites(c.Context(), env, suites, &o)
 		},
@@ -98,8 +111,9 @@ spec failed, but some were skipped because this kernel lacks a feature.`,
 	f.BoolVar(&o.pcap, "pcap", false, "save the first 256 bytes of the broker's packets for each failed spec, up to 64 MiB; needs --report-dir")
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
+	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
 	cli.AddFormat(c, &o.format)
-	f.Lookup("format").Usage = "output format of --list"
+	f.Lookup("format").Usage = "output format of --list and of scenario files"
 	return c
 }
 
@@ -213,15 +227,19 @@ func (o *runOptions) addRerun(r *report.Report) {
 			flags = append(flags, f.name, textfmt.ShellQuote(f.value))
 		}
 	}
-	command := "brokerlab run"
-	if os.Getenv("SUDO_USER") != "" {
-		command = "sudo " + command
-	}
 	for i := range r.Specs {
 		if s := &r.Specs[i]; s.State == report.Failed {
-			s.Rerun = fmt.Sprintf("%s %s --focus %s %s", command, s.Suite, textfmt.ShellQuote(s.Name), strings.Join(flags, " "))
+			s.Rerun = fmt.Sprintf("%s %s --focus %s %s", runCommand(), s.Suite, textfmt.ShellQuote(s.Name), strings.Join(flags, " "))
 		}
 	}
+}
+
+// runCommand is this command as the user has to type it.
+func runCommand() string {
+	if os.Getenv("SUDO_USER") != "" {
+		return "sudo brokerlab run"
+	}
+	return "brokerlab run"
 }
 
 // printPromises prints a row for each promise; long names go on below their beginning. Those that would be skipped come last,

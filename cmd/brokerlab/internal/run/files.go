@@ -1,0 +1,164 @@
+//go:build linux
+
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/runner"
+	"github.com/brokerlab/brokerlab/scenarios/scenariofile"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// isFile tells a scenario file from the name of a suite.
+func isFile(arg string) bool { return strings.ContainsAny(arg, "./") }
+
+// runFiles runs scenario files. Its exit status is 1 if one failed, and 2 for anything else that is not a pass.
+func runFiles(ctx context.Context, env cli.Env, files []string, o *runOptions, flags *pflag.FlagSet) error {
+	outcome, err := o.runFiles(ctx, env, files, flags)
+	switch {
+	case err != nil:
+		return &cli.ExitError{Code: 2, Err: err}
+	case outcome == scenariofile.Failed:
+		return &cli.ExitError{Code: 1, Err: errors.New("a scenario failed")}
+	case outcome != scenariofile.Passed:
+		return &cli.ExitError{Code: 2, Err: errors.New("a scenario could not run or could not be measured")}
+	}
+	return nil
+}
+
+func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) (scenariofile.Outcome, error) {
+	options, err := o.runnerOptions([]string{scenariofile.Suite}, io.Discard)
+	if err = errors.Join(err, o.checkFileFlags(files, flags)); err != nil {
+		return "", err
+	}
+	options.Timeout = 365 * 24 * time.Hour // each step has its own
+	err = o.check(ctx, options.Target)
+	if err != nil {
+		return "", err
+	}
+	var target *stage.Product
+	if flags.Changed("target") {
+		target = &options.Target
+	}
+	scenarios, err := o.load(env, files, target)
+	if err != nil {
+		return "", err
+	}
+	if err = netlab.Privileges(); err != nil {
+		return "", err
+	}
+	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stderr, "waiting for another run on this machine to finish") })
+	if err != nil {
+		return "", err
+	}
+	defer release() //nolint:errcheck // nothing was written
+	p := &stepPrinter{out: env.Stdout, status: env.Stderr}
+	if o.format == cli.FormatJSON {
+		p.out = env.Stderr
+	}
+	scenariofile.Register(scenarios, p)
+	r, err := runner.Run(options)
+	p.pause()
+	if err != nil {
+		return "", err
+	}
+	summary := scenariofile.Summarize(scenarios, r, o.folder)
+	for i := range min(len(r.Specs), len(scenarios)) {
+		if result := &scenarios[i].Result; result.Outcome != scenariofile.Passed {
+			r.Specs[i].Rerun = o.rerunFile(result, r, flags)
+		}
+	}
+	err = o.printResults(env.Stdout, summary, r)
+	if o.folder != "" {
+		err = errors.Join(err, r.Write(o.folder))
+	}
+	if interrupted := runner.Verdict(r); errors.Is(interrupted, runner.ErrInterrupted) {
+		return "", interrupted
+	}
+	return summary.Outcome, err
+}
+
+func (o *runOptions) checkFileFlags(files []string, flags *pflag.FlagSet) error {
+	for _, name := range []string{"focus", "label-filter", "scale", "list", "shard", "workers"} {
+		if flags.Changed(name) {
+			return fmt.Errorf("--%s is for suites, and cannot be used with scenario files", name)
+		}
+	}
+	for i, file := range files {
+		switch {
+		case !isFile(file):
+			return fmt.Errorf("%q is not a file name such as storm.yaml: run suites and scenario files separately", file)
+		case slices.ContainsFunc(files[:i], func(other string) bool { return filepath.Clean(other) == filepath.Clean(file) }):
+			return fmt.Errorf("%s is given twice: use --repeat to run it again", file)
+		}
+	}
+	for i, property := range o.set {
+		first, _, _ := strings.Cut(o.set[0], "=")
+		switch key, _, ok := strings.Cut(property, "="); {
+		case !ok || key == "":
+			return fmt.Errorf("invalid --set %q: want KEY=VALUE (example: max.connection.creation.rate=200)", property)
+		case key != first:
+			return fmt.Errorf("--set compares values of one config, not of %s and %s: put the other in the file", first, key)
+		case slices.Contains(o.set[:i], property):
+			return fmt.Errorf("--set %s is given twice: use --repeat to run it again", property)
+		}
+	}
+	return nil
+}
+
+// load reads each file once for each value of --set, and prints the warnings.
+func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([]*scenariofile.Scenario, error) {
+	sets := o.set
+	if len(sets) == 0 {
+		sets = []string{""}
+	}
+	var all []*scenariofile.Scenario
+	var problems []error
+	var warned []string
+	for _, file := range files {
+		for _, set := range sets {
+			s, err := scenariofile.Load(file, scenariofile.Options{Target: target, Set: set})
+			if err != nil {
+				problems = append(problems, err)
+				break
+			}
+			all = append(all, s)
+			for _, w := range s.Warnings {
+				if !slices.Contains(warned, w) {
+					warned = append(warned, w)
+					_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
+				}
+			}
+		}
+	}
+	if len(problems) > 0 {
+		return nil, fmt.Errorf("the scenario cannot run:\n%w", errors.Join(problems...))
+	}
+	return all, nil
+}
+
+// rerunFile returns the command that runs one scenario again with the same settings.
+func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, flags *pflag.FlagSet) string {
+	command := fmt.Sprintf("%s %s --seed %d", runCommand(), textfmt.ShellQuote(result.File), r.Seed)
+	if result.Set != "" {
+		command += " --set " + textfmt.ShellQuote(result.Set)
+	}
+	if flags.Changed("target") {
+		command += " --target " + textfmt.ShellQuote(o.target)
+	}
+	return command
+}

@@ -1,0 +1,113 @@
+//go:build linux
+
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/scenariofile"
+)
+
+// stepPrinter prints each step of a scenario as it ends, and a status line in between.
+type stepPrinter struct {
+	out, status io.Writer
+	progress    *cli.Progress // nil while it is paused
+	began       bool
+}
+
+// Began implements [scenariofile.Watcher], as do Progress and StepEnded.
+func (p *stepPrinter) Began(r *scenariofile.Result) {
+	p.pause()
+	if p.began {
+		_, _ = fmt.Fprintln(p.out)
+	}
+	p.began = true
+	_ = cli.PrintHanging(p.out, "", r.Title()+" on "+cmp.Or(r.Target, "a lab without brokers"))
+}
+
+func (p *stepPrinter) Progress(text string) {
+	if p.progress == nil {
+		p.progress = cli.NewProgress(p.status)
+	}
+	p.progress.Set(cli.Shorten(cli.Shown(text), cli.SummaryWidth-1))
+}
+
+func (p *stepPrinter) pause() {
+	if p.progress != nil {
+		p.progress.Stop()
+		p.progress = nil
+	}
+}
+
+func (p *stepPrinter) StepEnded(s *scenariofile.StepResult) {
+	p.pause()
+	_ = cli.PrintHanging(p.out, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, cli.Shown(s.Name), s.Seconds))
+	rows := make([][]string, len(s.Checks))
+	for i := range s.Checks {
+		c := &s.Checks[i]
+		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
+	}
+	_ = cli.PrintTable(p.out, rows, 3)
+	if s.Outcome == scenariofile.Passed {
+		for _, note := range s.Notes {
+			_ = cli.PrintHanging(p.out, "    ", note)
+		}
+	}
+}
+
+// printResults prints the comparisons, why scenarios did not pass, and the totals.
+func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r *report.Report) error {
+	if o.format == cli.FormatJSON {
+		return cli.PrintJSON(w, summary)
+	}
+	var text strings.Builder
+	for _, t := range summary.Comparisons {
+		text.WriteString("\n" + t.Name + "\n")
+		_ = cli.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
+	}
+	counts := map[scenariofile.Outcome]int{}
+	for i, result := range summary.Scenarios {
+		if counts[result.Outcome]++; result.Outcome == scenariofile.Passed {
+			continue
+		}
+		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), cli.Shown(result.Title()))
+		for line := range strings.Lines(report.Clean(result.Message)) {
+			text.WriteString("  " + strings.TrimRight(line, "\n") + "\n")
+		}
+		addPointers(&text, result)
+		if i < len(r.Specs) {
+			text.WriteString("  run it again: " + r.Specs[i].Rerun + "\n")
+		}
+	}
+	parts := []string{fmt.Sprintf("%d passed", counts[scenariofile.Passed])}
+	for _, outcome := range []scenariofile.Outcome{scenariofile.Failed, scenariofile.Inconclusive} {
+		if counts[outcome] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", counts[outcome], strings.ToUpper(string(outcome))))
+		}
+	}
+	fmt.Fprintf(&text, "\n%s in %.0f s: %s (seed %d)\n", cli.Plural(len(summary.Scenarios), "scenario"), r.Seconds, strings.Join(parts, ", "), r.Seed)
+	if o.folder != "" {
+		text.WriteString("report: " + filepath.Join(o.folder, report.HTMLFile) + "\n")
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
+// addPointers says what did not run, and where to look further.
+func addPointers(text *strings.Builder, result *scenariofile.Result) {
+	if left := result.StepsInFile - len(result.Steps); left > 0 {
+		fmt.Fprintf(text, "  %s did not run\n", cli.Plural(left, "step"))
+	}
+	if result.Evidence != "" {
+		text.WriteString("  logs and client records: " + result.Evidence + "\n")
+	}
+	if result.Lab != "" {
+		fmt.Fprintf(text, "  the lab is still running, without its clients:\n    brokerlab lab inspect %[1]s\n    brokerlab lab down %[1]s\n", result.Lab)
+	}
+}

@@ -1,0 +1,9 @@
+package reproduce
+
+import (
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// Bindings converts the ACLs of a lab file.
+func Bindings(acls []topology.ACL) ([]acl.Binding, error) { return bindings(acls, "") }

@@ -1,0 +1,108 @@
+package scenariofile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// act carries out the step's action.
+func (r *run) act(ctx context.Context, s *topology.Step) error {
+	var err error
+	switch s.Action {
+	case topology.ActionNone:
+		return nil
+	case topology.ActionConnect:
+		return r.connect(s.Names)
+	case topology.ActionDisconnect:
+		return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
+	case topology.ActionStop, topology.ActionStart, topology.ActionKill, topology.ActionRestart:
+		return each(s.Names, func(name string) error { return r.operate(ctx, s.Action, name) })
+	case topology.ActionExec:
+		return r.exec(ctx, s)
+	case topology.ActionCut:
+		err = r.live.Cut(ctx, s.Names[0], s.Names[1])
+	case topology.ActionHeal:
+		err = r.live.Heal(ctx, s.Names[0], s.Names[1])
+	case topology.ActionLink:
+		err = each(s.Names, func(name string) error { return r.setLink(ctx, name, s.Links[name]) })
+	case topology.ActionConfig:
+		err = each(s.Names, func(name string) error { return r.alterConfigs(ctx, name, s.Configs) })
+	case topology.ActionACLs:
+		err = r.alterACLs(ctx, s)
+	case topology.ActionQuota:
+		err = r.alterQuota(ctx, &s.Quota)
+	}
+	// Requests from before the change say nothing about it.
+	r.population.ForgetResponses()
+	for _, t := range r.tallies {
+		t.ForgetResponses()
+	}
+	return err
+}
+
+func each(names []string, do func(string) error) error {
+	for _, name := range names {
+		if err := do(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) setLink(ctx context.Context, name string, change topology.LinkChange) error {
+	subnet, err := r.live.Subnet(name)
+	if err == nil {
+		_, err = subnet.SetLink(ctx, change)
+	}
+	return err
+}
+
+// operate stops, kills, starts or restarts a node.
+func (r *run) operate(ctx context.Context, action topology.Action, name string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("%s %s took more than %v", action, name, upTime))
+	defer cancel()
+	node, err := r.live.Node(name)
+	if err == nil && !r.stopped[name] {
+		err = r.end(ctx, node, action == topology.ActionKill)
+	}
+	if err == nil && (action == topology.ActionStart || action == topology.ActionRestart) {
+		r.stopped[name] = false
+		if err = node.Start(ctx); err == nil && r.admins[name] != nil {
+			err = r.admins[name].await(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	_, err = poll(ctx, settleTime, func() (bool, error) { // until the clients have noticed
+		later, failed := r.take()
+		return later.sum("").Doubted == 0, failed
+	})
+	return err
+}
+
+// end stops a node, and makes sure that nothing of its process counts any more.
+func (r *run) end(ctx context.Context, node *netlab.Node, kill bool) error {
+	k := r.kernels[node.Name]
+	if err := errors.Join(r.inspect(ctx), k.closeOverflows(ctx)); err != nil {
+		return err
+	}
+	stop := node.Stop
+	if kill {
+		stop = node.Kill
+	}
+	if err := stop(ctx); err != nil {
+		return err
+	}
+	r.stopped[node.Name] = true
+	r.population.Doubt(func(t fleet.Target) bool { return t.Name == node.Name }, false)
+	r.population.Doubt(func(t fleet.Target) bool { return t.Name != node.Name && r.isExec(t.Name) }, true) // which may lead there
+	return k.resetMarks()
+}
+
+func (r *run) isExec(node string) bool { return r.lab.NodeNamed(node).Kind == topology.Exec }

@@ -1,0 +1,122 @@
+package scenariofile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/kernelsource"
+)
+
+// kernelCount counts the connections of one broker's client listeners, over all its restarts. It is nil if no condition needs it.
+type kernelCount struct {
+	observer *kernelsource.Observer
+	// overflows is added to the drops of the listening sockets, which count from the broker's start, to give those of the step.
+	overflows int64
+}
+
+func (r *run) countInKernel(ctx context.Context) error {
+	if !uses(r.lab, "kernel.") {
+		return nil
+	}
+	r.kernels = map[string]*kernelCount{}
+	return each(r.lab.ClientBrokers(), func(name string) error {
+		node, errNode := r.live.Node(name)
+		pid, err := r.pid(ctx, name)
+		if err = errors.Join(errNode, err); err != nil {
+			return err
+		}
+		target := kernelsource.Target{PID: pid}
+		for _, l := range node.AllListeners() {
+			if l.Name != runnerListener {
+				target.Ports = append(target.Ports, l.Port)
+			}
+		}
+		observer, err := kernelsource.Observe(target, kernelsource.Options{})
+		if err != nil {
+			return fmt.Errorf("count the connections of %s in the kernel: %w", name, err)
+		}
+		ginkgo.DeferCleanup(observer.Close)
+		r.kernels[name] = &kernelCount{observer: observer}
+		return nil
+	})
+}
+
+// resetKernel begins a step's high-water marks and overflows.
+func (r *run) resetKernel(ctx context.Context) error {
+	for _, k := range r.kernels {
+		counts, err := k.observer.Counts(ctx)
+		if err = errors.Join(err, k.resetMarks()); err != nil {
+			return err
+		}
+		k.overflows = -drops(&counts)
+	}
+	return nil
+}
+
+func (k *kernelCount) resetMarks() error {
+	if k == nil {
+		return nil
+	}
+	return k.observer.ResetMarks()
+}
+
+// closeOverflows keeps the overflows of listening sockets that are about to be closed.
+func (k *kernelCount) closeOverflows(ctx context.Context) error {
+	if k == nil {
+		return nil
+	}
+	counts, err := k.observer.Counts(ctx)
+	k.overflows += drops(&counts)
+	return err
+}
+
+func drops(counts *broker.KernelReport) (n int64) {
+	for i := range counts.Ports {
+		n += counts.Ports[i].Overflows
+	}
+	return n
+}
+
+func (k *kernelCount) observe(ctx context.Context, metric string) condition.Observation {
+	counts, err := k.observer.Counts(ctx)
+	if err != nil {
+		return condition.Unavailable(err.Error())
+	}
+	if metric == "kernel.overflows" {
+		return condition.Exactly(float64(k.overflows+drops(&counts)), "the kernel's socket table")
+	}
+	return observeKernel(&counts, metric)
+}
+
+// observeKernel reads a gauge or a mark. Sockets that the broker has closed, and that only wait for TCP to end, do not count.
+func observeKernel(counts *broker.KernelReport, metric string) condition.Observation {
+	if counts.Lost["drift"] > 0 || counts.Mode != broker.KernelModeFull && metric != "kernel.established" {
+		return condition.Unavailable("eBPF does not count here: " + counts.Why)
+	}
+	var low, high int64
+	for i := range counts.Ports {
+		p := &counts.Ports[i]
+		switch metric {
+		case "kernel.established":
+			low, high = low+p.Established-p.Closing, high+p.Established-p.Closing
+		case "kernel.tls": // the kernel does not say which of the closing sockets had TLS
+			low, high = low+max(p.TLS-p.Closing, 0), high+min(p.TLS+p.Unknown, p.Established-p.Closing)
+		case "kernel.served":
+			low, high = low+p.Served, high+p.Served
+		default:
+			low, high = counts.Group.ServedMax, counts.Group.ServedMax
+		}
+	}
+	if counts.Exactness != broker.KernelExact {
+		return condition.AtLeast(float64(low), "kernel, lower bound: "+counts.Why)
+	}
+	if low > high {
+		return condition.Unavailable("the kernel's counts changed while they were read")
+	}
+	return condition.Between(float64(low), float64(high), "eBPF")
+}

@@ -1,0 +1,119 @@
+package scenariofile
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// observeNodes reads a broker or kernel metric, summed over the brokers that the condition is about.
+func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Observation {
+	sum, running := condition.Exactly(0, ""), false
+	for _, n := range selected(r.lab, c) {
+		o := r.observeNode(ctx, n, c.Metric.Name)
+		if !o.Measured {
+			return condition.Unavailable(n.Name + ": " + o.Note)
+		}
+		if sum.Low == sum.High { // the note of a bound stays
+			sum.Note = o.Note
+		}
+		sum.Low, sum.High, running = sum.Low+o.Low, sum.High+o.High, running || !r.stopped[n.Name]
+	}
+	if !running && (c.Metric.Name == "kernel.served.max" || c.Metric.Name == "kernel.overflows") {
+		return condition.Unavailable("the broker is stopped")
+	}
+	return sum
+}
+
+func (r *run) observeNode(ctx context.Context, n *topology.Node, metric string) condition.Observation {
+	read, source := r.connections, "the broker's connection table"
+	switch {
+	case strings.HasPrefix(metric, "kernel."):
+		return r.kernels[n.Name].observe(ctx, metric)
+	case r.stopped[n.Name]:
+		return condition.Unavailable("the broker is stopped; a node prefix selects one that runs")
+	case metric == "broker.rss":
+		read, source = r.rss, "the broker's process"
+	}
+	v, err := read(ctx, n)
+	if err != nil {
+		return condition.Unavailable(err.Error())
+	}
+	return condition.Exactly(v, source)
+}
+
+func (r *run) pid(ctx context.Context, name string) (int, error) {
+	node, err := r.live.Node(name)
+	if err != nil {
+		return 0, err
+	}
+	status, err := node.Status(ctx)
+	if err == nil && status.PID == 0 {
+		err = fmt.Errorf("node %s is not running: %s", name, status.Reason)
+	}
+	return status.PID, err
+}
+
+func (r *run) rss(ctx context.Context, n *topology.Node) (float64, error) {
+	pid, err := r.pid(ctx, n.Name)
+	if err != nil {
+		return 0, err
+	}
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, err
+	}
+	status, err := process.NewStatus()
+	if err == nil && status.VmRSS == 0 {
+		err = errors.New("the process has ended")
+	}
+	return float64(status.VmRSS), err
+}
+
+// connections reads the size of the broker's connection table from its metrics, which takes no Kafka connection.
+func (r *run) connections(ctx context.Context, n *topology.Node) (float64, error) {
+	subnet, err := r.live.Subnet(runnerName)
+	if err != nil {
+		return 0, err
+	}
+	_, port, err := net.SplitHostPort(n.Config[metricsKey])
+	if err != nil {
+		return 0, err
+	}
+	from, to := r.own.route(n)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics", http.NoBody)
+	if err != nil {
+		return 0, err
+	}
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: subnet.Dialer(from), DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close() //nolint:errcheck // only read
+	const series = "kafka_server_socket_server_metrics_connection_count{"
+	total, found := 0.0, false
+	lines := bufio.NewScanner(resp.Body)
+	for lines.Scan() {
+		labels, value, _ := strings.Cut(lines.Text(), "} ")
+		if v, notNumber := strconv.ParseFloat(value, 64); notNumber == nil && strings.HasPrefix(labels, series) && !strings.Contains(labels, `"`+runnerListener+`"`) {
+			total, found = total+v, true
+		}
+	}
+	if !found {
+		return 0, cmp.Or(lines.Err(), errors.New("its metrics have no connection count"))
+	}
+	return total, lines.Err()
+}

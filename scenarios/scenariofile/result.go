@@ -1,0 +1,146 @@
+package scenariofile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// Outcome is how a scenario, a step or a condition ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Passed       Outcome = "passed"
+	Failed       Outcome = "failed"
+	Inconclusive Outcome = "inconclusive" // it could not run, or could not be measured
+)
+
+// Mark is the outcome as one character.
+func (o Outcome) Mark() string {
+	return map[Outcome]string{Passed: "✓", Failed: "✗", Inconclusive: "?"}[o]
+}
+
+// Result is one run of a scenario file.
+type Result struct {
+	File    string       `json:"file"`
+	Name    string       `json:"name"`
+	Set     string       `json:"set,omitempty"` // KEY=VALUE
+	Target  string       `json:"target"`
+	Outcome Outcome      `json:"outcome"`
+	Message string       `json:"message,omitempty"` // why it did not pass
+	Seconds float64      `json:"seconds"`
+	Steps   []StepResult `json:"steps"` // those that ran
+	// StepsInFile is more than len(Steps) if a step ended the scenario.
+	StepsInFile int    `json:"stepsInFile"`
+	Evidence    string `json:"evidence,omitempty"` // the directory with logs and client records
+	Lab         string `json:"lab,omitempty"`      // that was kept
+}
+
+// Title is the name of the scenario's spec.
+func (r *Result) Title() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s (%s) with %s", r.Name, r.File, r.Set), " with ")
+}
+
+// StepResult is one step that ran.
+type StepResult struct {
+	Number  int           `json:"number"` // from 1
+	Name    string        `json:"name"`
+	Line    int           `json:"line"`
+	Outcome Outcome       `json:"outcome"`
+	Message string        `json:"message,omitempty"` // why it did not pass
+	Seconds float64       `json:"seconds"`
+	Checks  []CheckResult `json:"checks"`
+	Notes   []string      `json:"notes,omitempty"`
+	// Groups has the gauges and counters of each client group that has been connected.
+	Groups map[string]map[string]int `json:"groups"`
+}
+
+// CheckResult is one condition.
+type CheckResult struct {
+	Kind     string  `json:"kind"` // until or assert
+	Line     int     `json:"line"`
+	Column   int     `json:"column"`
+	Metric   string  `json:"metric"` // with its prefix
+	Expected string  `json:"expected"`
+	Observed string  `json:"observed"` // "" if nothing was measured
+	Outcome  Outcome `json:"outcome"`
+	Note     string  `json:"note"` // the source of the value, or why there is none
+	// Value is in seconds, bytes or a count. Unless Exact is set, it is a lower bound.
+	Value *float64 `json:"value,omitempty"`
+	Exact bool     `json:"exact"`
+}
+
+// judge evaluates a condition. If doubt is set, it cannot pass.
+func judge(kind string, c *topology.Check, o condition.Observation, doubt string) CheckResult {
+	checked := c.Check(o)
+	metric, expected, _ := strings.Cut(c.String(), " ")
+	r := CheckResult{
+		Kind: kind, Line: c.At.Line, Column: c.At.Column, Metric: metric, Expected: expected,
+		Observed: checked.Observed, Note: checked.Note, Outcome: Inconclusive,
+	}
+	if o.Measured {
+		r.Value, r.Exact = &o.Low, o.Low == o.High
+	}
+	switch {
+	case checked.Outcome == condition.Failed:
+		r.Outcome = Failed
+	case checked.Outcome == condition.Passed && doubt != "":
+		r.Note = doubt
+	case checked.Outcome == condition.Passed:
+		r.Outcome = Passed
+	}
+	return r
+}
+
+// problem describes a condition that did not pass.
+func (c *CheckResult) problem(file string) string {
+	text := fmt.Sprintf("%s:%d:%d: %s %s: expected %s", file, c.Line, c.Column, c.Kind, c.Metric, c.Expected)
+	if c.Observed != "" {
+		text += ", observed " + c.Observed
+	}
+	if c.Outcome == Inconclusive {
+		return text + "; not measured: " + c.Note
+	}
+	return text + " (" + c.Note + ")"
+}
+
+// Worst returns failed if any outcome is, else inconclusive if any is, else passed.
+func Worst(outcomes ...Outcome) Outcome {
+	for _, o := range []Outcome{Failed, Inconclusive} {
+		if slices.Contains(outcomes, o) {
+			return o
+		}
+	}
+	return Passed
+}
+
+func worstOf(checks []CheckResult) Outcome {
+	worst := Passed
+	for i := range checks {
+		worst = Worst(worst, checks[i].Outcome)
+	}
+	return worst
+}
+
+// table is the step as a report entry.
+func (s *StepResult) table() report.Table {
+	t := report.Table{
+		Name:    fmt.Sprintf("Step %d: %s (%s, %.1f s)", s.Number, s.Name, s.Outcome, s.Seconds),
+		Columns: []string{"line", "condition", "expected", "observed", "result", "source"},
+		Rows:    [][]string{},
+	}
+	for i := range s.Checks {
+		c, state := &s.Checks[i], report.Failed
+		if c.Outcome == Passed {
+			state = report.Passed
+		}
+		t.Rows = append(t.Rows, []string{fmt.Sprint(c.Line), c.Kind + " " + c.Metric, c.Expected, c.Observed, string(c.Outcome), c.Note})
+		t.States = append(t.States, state)
+	}
+	return t
+}

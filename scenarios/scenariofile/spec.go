@@ -1,0 +1,144 @@
+package scenariofile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
+
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// Suite is the suite of the specs that [Register] makes.
+const Suite = "scenario"
+
+// upTime bounds the start of a lab, and of a node.
+const upTime = 5 * time.Minute
+
+// Watcher follows a run. Its methods are called one at a time.
+type Watcher interface {
+	Began(*Result)
+	Progress(text string) // what is going on now
+	StepEnded(*StepResult)
+}
+
+// Register makes a spec of each scenario, in order. Call it once, before the runner runs [Suite].
+func Register(scenarios []*Scenario, w Watcher) {
+	ginkgo.Describe("", ginkgo.Label(Suite), func() {
+		for _, s := range scenarios {
+			s.Result.StepsInFile = len(s.lab.Scenario.Steps)
+			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
+			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
+				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, carried: tallies{}, began: time.Now()}
+				s.Result.Outcome, s.Result.Steps = Inconclusive, []StepResult{}
+				w.Began(&s.Result)
+				s.Result.Outcome, s.Result.Message = r.all(ctx)
+				s.Result.Seconds = time.Since(r.began).Seconds()
+				if s.Result.Outcome != Passed {
+					ginkgo.Fail(s.Result.Message)
+				}
+			})
+		}
+	})
+}
+
+// run is one run of a scenario. It belongs to the spec's goroutine.
+type run struct {
+	*Scenario
+	watcher Watcher
+	began   time.Time
+
+	live       *netlab.Lab
+	population *fleet.Population
+	admins     map[string]*adminConn // by node
+	kernels    map[string]*kernelCount
+	programs   []*program // in the background
+	stopped    map[string]bool
+
+	step               *StepResult
+	tallies            tallies // of the step
+	carried            tallies // events after the step's end, which belong to the next
+	inspected          time.Time
+	connected, waiting report.Series
+}
+
+// all builds the lab and runs the steps until one does not pass.
+func (r *run) all(ctx context.Context) (Outcome, string) {
+	if err := r.setUp(ctx); err != nil {
+		return Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
+	}
+	defer r.attachTimeline()
+	for i := range r.lab.Scenario.Steps {
+		result := r.runStep(ctx, i)
+		r.Result.Steps = append(r.Result.Steps, *result)
+		r.attachStep(result)
+		r.watcher.StepEnded(result)
+		if result.Outcome != Passed {
+			return result.Outcome, result.Message
+		}
+	}
+	return Passed, ""
+}
+
+func (r *run) setUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab was not up within %v", upTime))
+	defer cancel()
+	r.watcher.Progress("building the lab")
+	s, err := stage.FromLab(ctx, r.lab, r.watcher.Progress)
+	if err != nil {
+		return err
+	}
+	r.live = s.Lab()
+	if reproduce.Wants(r.lab) {
+		r.watcher.Progress("creating topics and ACLs")
+		if err = reproduce.Seed(ctx, r.live, r.lab); err != nil {
+			return err
+		}
+	}
+	seed := ginkgo.GinkgoRandomSeed()
+	err = errors.Join(r.live.SeedLinks(ctx, seed), r.connectAdmins(ctx), r.countInKernel(ctx))
+	r.population = fleet.NewPopulation(s.NewFleet(), seed)
+	return err
+}
+
+// attachStep adds a step's conditions and latencies to the report.
+func (r *run) attachStep(s *StepResult) {
+	report.Attach(s.table())
+	for i := range r.lab.Scenario.Clients {
+		group := r.lab.Scenario.Clients[i].Name
+		for _, name := range []string{"admission", "request"} {
+			h := fleet.NewHistogram()
+			for _, d := range r.tallies.sum(group).Finished[latencies()[name]] {
+				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // it is in range
+			}
+			if h.TotalCount() > 0 {
+				report.Attach(report.NewLatency(fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name), h))
+			}
+		}
+	}
+}
+
+// sample adds the clients' gauges to the report's timeline.
+func (r *run) sample(t *fleet.Tally) {
+	const every = 200 * time.Millisecond
+	at := time.Since(r.began)
+	if n := len(r.connected.Points); n > 0 && at-r.connected.Points[n-1].At < every {
+		return
+	}
+	r.connected.Points = append(r.connected.Points, report.Point{At: at, Value: float64(t.Connected)})
+	r.waiting.Points = append(r.waiting.Points, report.Point{At: at, Value: float64(t.Waiting)})
+}
+
+func (r *run) attachTimeline() {
+	if len(r.connected.Points) > 1 && len(r.lab.Scenario.Clients) > 0 {
+		r.connected.Name, r.connected.Source, r.waiting.Name, r.waiting.Source = "connected", "clients", "waiting", "clients"
+		report.Attach(report.Timeline{Name: "Clients over time", Series: []report.Series{r.connected, r.waiting}})
+	}
+}

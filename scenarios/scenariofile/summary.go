@@ -1,0 +1,91 @@
+package scenariofile
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// Summary is a whole run of scenario files.
+type Summary struct {
+	Outcome   Outcome   `json:"outcome"`
+	Seed      int64     `json:"seed"`
+	Scenarios []*Result `json:"scenarios"`
+	// Comparisons has a table for each file that ran with several values of a config.
+	Comparisons []report.Table `json:"comparisons,omitempty"`
+}
+
+// Summarize joins the scenarios' results with the runner's report of their specs, and completes both. dir is the report's directory.
+func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
+	s := &Summary{Outcome: Passed, Seed: r.Seed}
+	var targets []string
+	for _, scenario := range scenarios {
+		result := &scenario.Result
+		spec := &report.Spec{Message: "it did not run"}
+		if i := slices.IndexFunc(r.Specs, func(spec report.Spec) bool { return spec.Name == report.Clean(result.Title()) }); i >= 0 {
+			spec = &r.Specs[i]
+		}
+		result.join(spec, dir)
+		s.Scenarios, s.Outcome = append(s.Scenarios, result), Worst(s.Outcome, result.Outcome)
+		if !slices.Contains(targets, result.Target) {
+			targets = append(targets, result.Target)
+		}
+		runs := slices.DeleteFunc(slices.Clone(s.Scenarios), func(other *Result) bool { return other.File != result.File })
+		last := len(s.Scenarios) == len(scenarios) || scenarios[len(s.Scenarios)].Result.File != result.File
+		if last && len(runs) > 1 {
+			s.Comparisons = append(s.Comparisons, compare(runs))
+			spec.Tables = append(spec.Tables, s.Comparisons[len(s.Comparisons)-1])
+		}
+	}
+	r.Target = strings.Join(targets, "; ")
+	return s
+}
+
+// join takes from a spec what happened outside the steps, and gives it the place in the file.
+func (r *Result) join(spec *report.Spec, dir string) {
+	if spec.State != report.Passed && (r.Outcome == Passed || r.Message == "") { // as when the lab could not be removed
+		r.Outcome, r.Message = Inconclusive, cmp.Or(spec.Message, "it did not run")
+	}
+	if r.Lab = spec.Lab; spec.Folder != "" {
+		r.Evidence = filepath.Join(dir, spec.Folder)
+	}
+	if spec.State == report.Failed && len(r.Steps) > 0 {
+		spec.Location = fmt.Sprintf("%s:%d", r.File, r.Steps[len(r.Steps)-1].Line)
+	}
+}
+
+// compare returns a table of runs of one file, with a column for each value of --set and a row for each step and condition.
+func compare(runs []*Result) report.Table {
+	key, _, _ := strings.Cut(runs[0].Set, "=")
+	t := report.Table{Name: "Comparison of " + runs[0].File, Columns: []string{key}}
+	rows := map[[2]int][]string{} // by step and condition; -1 is the step itself
+	var order [][2]int
+	set := func(at [2]int, label string, run int, cell string) {
+		if rows[at] == nil {
+			rows[at], order = append([]string{label}, slices.Repeat([]string{"-"}, len(runs))...), append(order, at)
+		}
+		rows[at][1+run] = cell
+	}
+	outcomes := []string{"result"}
+	for run, r := range runs {
+		t.Columns, outcomes = append(t.Columns, strings.TrimPrefix(r.Set, key+"=")), append(outcomes, string(r.Outcome))
+		for i := range r.Steps {
+			s := &r.Steps[i]
+			set([2]int{i, -1}, fmt.Sprintf("%d. %s", s.Number, s.Name), run, fmt.Sprintf("%.1fs", s.Seconds))
+			for k := range s.Checks {
+				c := &s.Checks[k]
+				set([2]int{i, k}, "   "+c.Metric+" "+c.Expected, run, c.Outcome.Mark()+" "+cmp.Or(c.Observed, "not measured"))
+			}
+		}
+	}
+	slices.SortFunc(order, func(a, b [2]int) int { return slices.Compare(a[:], b[:]) })
+	for _, at := range order {
+		t.Rows = append(t.Rows, rows[at])
+	}
+	t.Rows = append(t.Rows, outcomes)
+	return t
+}
