@@ -102,7 +102,7 @@ func Load(o Options) (*Counter, error) {
 	} {
 		l, err := link.AttachCgroup(link.CgroupOptions{Path: o.Cgroup, Attach: p.attach, Program: p.prog})
 		if errors.Is(err, unix.E2BIG) {
-			err = fmt.Errorf("as many programs are attached there as the kernel allows: %w", err)
+			err = fmt.Errorf("the cgroup already has the kernel's maximum number of programs: %w", err)
 		}
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("attach the program for %s to cgroup %s: %w", p.name, o.Cgroup, err), c.Close())
@@ -246,7 +246,7 @@ func (c *Counter) WatchListener(l Listener, group uint32) error {
 	defer c.watching.Unlock()
 	if group != 0 {
 		if err := insert(c.maps.Groups, group, sockacctGauge{}); err != nil {
-			return fmt.Errorf("make group %d: %w", group, err)
+			return fmt.Errorf("create group %d: %w", group, err)
 		}
 	}
 	key := l.key()
@@ -330,10 +330,10 @@ func (c *Counter) ResetMarks(netns uint64, port uint16) error {
 func (c *Counter) ResetListenerMarks(l Listener) error {
 	ret, err := c.progs.ResetMarks.Run(&ebpf.RunOptions{Context: l.key()})
 	if err != nil {
-		return fmt.Errorf("reset marks of port %d: %w", l.Port, err)
+		return fmt.Errorf("reset high-water marks of port %d: %w", l.Port, err)
 	}
 	if ret != 0 {
-		return fmt.Errorf("reset marks of port %d: %w", l.Port, ErrNotWatched)
+		return fmt.Errorf("reset high-water marks of port %d: %w", l.Port, ErrNotWatched)
 	}
 	return nil
 }

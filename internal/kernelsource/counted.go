@@ -56,7 +56,7 @@ func (v *view) seed(added []sockacct.Listener) error {
 		if unseeded == nil {
 			return nil
 		}
-		return v.fallBack("connections were there before counting began, and the BPF programs cannot follow them: " + unseeded.Error())
+		return v.fallBack("connections existed before counting began, and the BPF programs cannot follow them: " + unseeded.Error())
 	}
 	if err := v.follow(slices.Concat(v.watched, added)); err != nil {
 		return err
@@ -231,15 +231,15 @@ func (v *view) exactness(lost map[string]uint64) (exactness, why string) {
 	var reasons []string
 	before, later := v.unfollowed()
 	if before > 0 {
-		reasons = append(reasons, fmt.Sprintf("%d connections were there before counting began and are taken from the socket table, "+
-			"without TLS and served: %v", before, cmp.Or(v.unseeded, errors.New("they are counted for their whole port"))))
+		reasons = append(reasons, fmt.Sprintf("%d connections existed before counting began and are taken from the socket table, "+
+			"without TLS and served counts: %v", before, cmp.Or(v.unseeded, errors.New("they are counted for their whole port"))))
 	}
 	if later > 0 {
 		reasons = append(reasons, fmt.Sprintf("the BPF programs missed %d connections, which are taken from the socket table", later))
 	}
 	for what, n := range lost {
 		if what == "drift" {
-			reasons = append(reasons, fmt.Sprintf("counts and sockets differ by %d for good: events were lost, and high-water marks prove nothing", n))
+			reasons = append(reasons, fmt.Sprintf("counts and sockets permanently differ by %d: events were lost, so high-water marks are unreliable", n))
 			continue
 		}
 		reasons = append(reasons, fmt.Sprintf("%d %s lost", n, what))

@@ -204,7 +204,7 @@ func (c *Client) Report(ctx context.Context) (broker.KernelReport, error) {
 		return broker.KernelReport{}, err
 	}
 	if r.Report == nil {
-		return broker.KernelReport{}, c.broken(errors.New("answer without a report"))
+		return broker.KernelReport{}, c.broken(errors.New("response without a report"))
 	}
 	return *r.Report, nil
 }

@@ -59,7 +59,7 @@ func newHub(o Options) (*hub, error) {
 	if err := h.load(o); err != nil {
 		h.why = err.Error()
 		if err := o.Without.Check(kernel.SockDiag); err != nil {
-			return nil, fmt.Errorf("nothing left to count with: %w; %s", err, h.why)
+			return nil, fmt.Errorf("no way to count connections is available: %w; %s", err, h.why)
 		}
 	}
 	h.done.Go(h.upkeep)
@@ -251,7 +251,7 @@ func (h *hub) view(within func(func() error) error) (*view, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("look into the network namespace: %w", err)
+		return nil, fmt.Errorf("inspect the network namespace: %w", err)
 	}
 	if h.counter == nil {
 		v.table = newTable(v.diag, h.why)

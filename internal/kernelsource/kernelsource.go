@@ -70,7 +70,7 @@ func Local(mode Mode, o Options) (broker.KernelSource, error) {
 		return off{}, nil
 	case Auto, Require:
 	default:
-		return nil, fmt.Errorf("kernel.accounting: %q is none of auto, require, off and lab:<socket>", mode)
+		return nil, fmt.Errorf("kernel.accounting: invalid value %q: use auto, require, off or lab:<socket>", mode)
 	}
 	l, err := newLocal(mode, here, o)
 	if err != nil {
@@ -125,7 +125,7 @@ func (off) Report(context.Context) (broker.KernelReport, error) {
 }
 
 func (off) Sockets(context.Context, uint16) ([]broker.KernelSocket, error) {
-	return nil, errors.New("kernel.accounting=off: nobody counts sockets")
+	return nil, errors.New("kernel.accounting=off: sockets are not counted")
 }
 
 func (off) Close() error { return nil }

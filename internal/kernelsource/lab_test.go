@@ -199,8 +199,8 @@ func TestHostileClientsAreRefused(t *testing.T) {
 	}{
 		"no namespace":       {helloFrame, nil, nil, "want one"},
 		"two namespaces":     {helloFrame, []*os.File{own, own}, nil, "want one"},
-		"a file":             {helloFrame, []*os.File{file}, nil, "no network namespace"},
-		"another namespace":  {helloFrame, []*os.File{uts}, nil, "no network namespace"},
+		"a file":             {helloFrame, []*os.File{file}, nil, "not a network namespace"},
+		"another namespace":  {helloFrame, []*os.File{uts}, nil, "not a network namespace"},
 		"another version":    {frame(`{"version":9,"op":"hello"}`), []*os.File{own}, nil, "different releases"},
 		"no hello":           {frame(`{"version":1,"op":"report"}`), []*os.File{own}, nil, "first request"},
 		"no JSON":            {frame(`hello`), []*os.File{own}, nil, "invalid character"},

@@ -120,7 +120,7 @@ func TestWithoutSeedingConnectionsFromBeforeComeFromTheSocketTable(t *testing.T)
 			if p := r.Ports[0]; r.Exactness != broker.KernelLowerBound || p.Established != 1 || p.Seeded != 1 || len(p.Sources) != 1 {
 				t.Errorf("report = %+v, want the connection and its source, as a lower bound", r)
 			}
-			if !strings.Contains(r.Why, "connections were there before") {
+			if !strings.Contains(r.Why, "connections existed before") {
 				t.Errorf("why = %q, want it to name the connection from before", r.Why)
 			}
 			if sockets, err := s.Sockets(t.Context(), port); err != nil || len(sockets) != 1 {
@@ -216,7 +216,7 @@ func TestDriftIsSaidInTheReport(t *testing.T) {
 	}
 	v.setDrift([]sockacct.Drift{{Port: port, Established: 3, Listed: 1}, {Port: 1, Established: 9}})
 	r := reports(t, s)
-	if r.Lost["drift"] != 2 || r.Exactness != broker.KernelLowerBound || !strings.Contains(r.Why, "differ by 2 for good") {
+	if r.Lost["drift"] != 2 || r.Exactness != broker.KernelLowerBound || !strings.Contains(r.Why, "permanently differ by 2") {
 		t.Errorf("report = %s (%s), lost %v, want a drift of 2", r.Exactness, r.Why, r.Lost)
 	}
 }

@@ -156,7 +156,7 @@ func allowed(conn *net.UnixConn) error {
 		return err
 	}
 	if !slices.Contains([]int{0, os.Geteuid()}, int(peer.Uid)) {
-		return fmt.Errorf("user %d may not ask for kernel counts", peer.Uid)
+		return fmt.Errorf("user %d may not request kernel counts", peer.Uid)
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func closeAll(files []*os.File) {
 func isNetns(f *os.File) error {
 	kind, err := unix.IoctlRetInt(int(f.Fd()), unix.NS_GET_NSTYPE)
 	if err != nil || kind != unix.CLONE_NEWNET {
-		return errors.New("the descriptor is no network namespace")
+		return errors.New("the file descriptor is not a network namespace")
 	}
 	return nil
 }

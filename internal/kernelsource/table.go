@@ -88,7 +88,7 @@ func (t *table) poll() (listeners, error) {
 func (t *table) report(watched []sockacct.Listener) (broker.KernelReport, error) {
 	r := broker.KernelReport{
 		Mode: broker.KernelModeSockDiag, Exactness: broker.KernelLowerBound,
-		Why: "the socket table is polled, so short connections are missed, and TLS and served are not known: " + t.why,
+		Why: "the socket table is polled, so short connections are missed, and TLS and served counts are unknown: " + t.why,
 	}
 	listening, err := t.poll()
 	if err != nil {

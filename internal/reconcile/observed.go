@@ -77,7 +77,7 @@ func recount(ctx context.Context, source broker.KernelSource, answers []*protoco
 			p := &a.Ports[i]
 			j := slices.IndexFunc(counted.Ports, func(c protocol.DescribeKernelResponsePort) bool { return c.Port == p.Port && c.Address == p.Address })
 			if j < 0 {
-				return errors.New("listener " + p.ListenerName + " was added meanwhile: try again")
+				return errors.New("listener " + p.ListenerName + " was added during the comparison: try again")
 			}
 			p.Gauge, p.AcceptQueue, p.Closing = counted.Ports[j].Gauge, counted.Ports[j].AcceptQueue, counted.Ports[j].Closing
 		}

@@ -40,8 +40,8 @@ type BootstrapOptions struct {
 // AddBootstrap gives c the flags --bootstrap-server, which is required, and --command-config.
 func AddBootstrap(c *cobra.Command, o *BootstrapOptions) {
 	f := c.Flags()
-	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
-	f.StringVar(&o.Config, "command-config", "", "a client.properties `file`: how to authenticate and encrypt")
+	f.StringVar(&o.Servers, "bootstrap-server", "", "comma-separated `host:port` list of brokers; IPv6 addresses in brackets")
+	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
 	if err := c.MarkFlagRequired("bootstrap-server"); err != nil {
 		panic(err) // the flag was added two lines above
 	}
@@ -64,8 +64,8 @@ func (o *BootstrapOptions) WithCluster(ctx context.Context, env Env, f func(cont
 	err = cl.Call(ctx, func(ctx context.Context) error { return f(ctx, cl.Admin) })
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	if o.Config == "" && Nobody(err) && closed {
-		return fmt.Errorf("%w: does the listener want TLS or SASL (--command-config takes a client.properties file), "+
-			"has this address reached max.connections.per.ip, or is the broker cut off from its cluster (its log says so)?", err)
+		return fmt.Errorf("%w: does the listener require TLS or SASL (--command-config takes a client.properties file), "+
+			"has this address reached max.connections.per.ip, or is the broker partitioned from its cluster (see its log)?", err)
 	}
 	return err
 }
@@ -81,18 +81,18 @@ func ParseBootstrap(list string) ([]string, error) {
 		}
 		host, port, err := net.SplitHostPort(part)
 		if err != nil || host == "" {
-			problems = append(problems, fmt.Errorf("--bootstrap-server: %q is not host:port (an IPv6 address stands in brackets: [::1]:9092)", part))
+			problems = append(problems, fmt.Errorf("--bootstrap-server: invalid address %q: use host:port, with an IPv6 address in brackets ([::1]:9092)", part))
 			continue
 		}
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
-			problems = append(problems, fmt.Errorf("--bootstrap-server: %q has no port between 1 and 65535", part))
+			problems = append(problems, fmt.Errorf("--bootstrap-server: invalid port in %q: use 1 to 65535", part))
 			continue
 		}
 		seeds = append(seeds, part)
 	}
 	if len(seeds) == 0 && len(problems) == 0 {
-		problems = append(problems, errors.New("--bootstrap-server: no server is given"))
+		problems = append(problems, errors.New("--bootstrap-server: the list is empty"))
 	}
 	return seeds, errors.Join(problems...)
 }

@@ -19,7 +19,7 @@ import (
 
 // AddNodes gives c the flag --node, which narrows a question to some brokers.
 func AddNodes(c *cobra.Command, nodes *[]int32) {
-	c.Flags().Int32SliceVar(nodes, "node", nil, "ask only the broker of this `id`; may be repeated")
+	c.Flags().Int32SliceVar(nodes, "node", nil, "query only the broker with this `id`; repeatable")
 	c.Flags().Lookup("node").DefValue = "" // all
 }
 
@@ -94,6 +94,23 @@ type Watching struct {
 	missing  map[int32]string
 }
 
+// AddFlags gives c the flags --interval and --count.
+func (w *Watching) AddFlags(c *cobra.Command) {
+	c.Flags().DurationVar(&w.Interval, "interval", time.Second, "`time` between samples")
+	c.Flags().IntVar(&w.Count, "count", 0, "stop after `N` samples; 0 runs until interrupted")
+}
+
+// Validate checks the values of --interval and --count.
+func (w *Watching) Validate() error {
+	switch {
+	case w.Interval <= 0:
+		return Usage(fmt.Sprintf("--interval must be greater than 0, not %v", w.Interval))
+	case w.Count < 0:
+		return Usage(fmt.Sprintf("--count must be at least 0, not %d", w.Count))
+	}
+	return nil
+}
+
 // patience is how long a watch waits for a broker, so that one that hangs does not hold up what the others say for long.
 const patience = 5 * time.Second
 
@@ -137,7 +154,7 @@ func (w *Watching) note(err error) error {
 	}
 	for node := range w.missing {
 		if _, still := missing[node]; !still {
-			lines = append(lines, fmt.Sprintf("broker %d: answers again", node))
+			lines = append(lines, fmt.Sprintf("broker %d: responds again", node))
 		}
 	}
 	if w.missing = missing; Nobody(err) {

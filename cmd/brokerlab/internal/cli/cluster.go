@@ -89,7 +89,7 @@ func (o *BootstrapOptions) Open(env Env, watch ...*Watching) (*Cluster, error) {
 
 // Call bounds the time of f.
 func (c *Cluster) Call(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no response within %v", c.timeout))
 	defer cancel()
 	err := f(ctx)
 	if errors.Is(err, context.DeadlineExceeded) && Nobody(err) {
@@ -112,7 +112,7 @@ func Ask[R kmsg.Response](ctx context.Context, c *Cluster, req kmsg.Request) (R,
 		}
 		var ok bool
 		if answer, ok = resp.(R); !ok {
-			return fmt.Errorf("an answer of type %T", resp)
+			return fmt.Errorf("unexpected response type %T", resp)
 		}
 		return nil
 	})

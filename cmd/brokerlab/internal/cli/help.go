@@ -20,7 +20,7 @@ func UnderOurName(examples string) string {
 // HelpWidth is how many columns --help and docs/commands.md have.
 const HelpWidth = 100
 
-// StyleHelp folds the help of c and of all below it to helpWidth, and lets a wrong command line end with status 2.
+// StyleHelp folds the help of c and of all below it to [HelpWidth], and lets a wrong command line end with status 2.
 func StyleHelp(c *cobra.Command) {
 	c.Long = Fold(c.Long, HelpWidth)
 	if c.HasSubCommands() && !c.Runnable() {
@@ -65,7 +65,7 @@ func UnknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	text := "there is no command " + c.CommandPath() + " " + args[0]
+	text := "unknown command: " + c.CommandPath() + " " + args[0]
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
 		text += ": did you mean " + strings.Join(near, " or ") + "?"
 	}

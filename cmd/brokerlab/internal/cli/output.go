@@ -32,7 +32,7 @@ func (f *Format) Set(s string) error {
 		*f = Format(s)
 		return nil
 	}
-	return fmt.Errorf("%q is not a format: use table or json", s)
+	return fmt.Errorf("invalid format %q: use table or json", s)
 }
 
 // Type names the value in --help.
@@ -41,7 +41,7 @@ func (*Format) Type() string { return "table|json" }
 // AddFormat gives c the flag --format.
 func AddFormat(c *cobra.Command, f *Format) {
 	*f = FormatTable
-	c.Flags().Var(f, "format", "how to print")
+	c.Flags().Var(f, "format", "output format")
 }
 
 // PrintJSON writes v indented, one document.

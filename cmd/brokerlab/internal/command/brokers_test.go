@@ -157,7 +157,7 @@ func TestAWatchNamesABrokerWhenItBeginsToBeMissingAndWhenItIsBack(t *testing.T) 
 	c := admintest.Start(t, new(listing).broker(1), flaky)
 	got := run(t, "brokerlab", "connections", "watch", "--bootstrap-server", c.Addr(0), "--interval", "10ms", "--count", "4", "--format", "json")
 	if lines := strings.Split(strings.TrimSpace(got.errout), "\n"); got.code != 0 || len(lines) != 2 ||
-		!strings.Contains(lines[0], "CLUSTER_AUTHORIZATION_FAILED") || lines[1] != "brokerlab: broker 2: answers again" {
+		!strings.Contains(lines[0], "CLUSTER_AUTHORIZATION_FAILED") || lines[1] != "brokerlab: broker 2: responds again" {
 		t.Errorf("watch = %+v, want two lines of errors and exit status 0", got)
 	}
 	if n := strings.Count(got.out, `"nodeId":2`); n != 2 {

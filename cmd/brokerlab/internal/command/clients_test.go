@@ -82,7 +82,7 @@ func TestClientsShowWhatWasSet(t *testing.T) {
 	c := keeper(t, &asked)
 	got := run(t, "brokerlab", "clients", "show", "--bootstrap-server", c.Addr(0))
 	for _, want := range []string{
-		"    acks       all       string  set\n", "1 key as by default (--all shows them)\n", "AMBIGUOUS: 2 configurations came from clients that look the same\n",
+		"    acks       all       string  set\n", "1 key with the default value (--all shows them)\n", "AMBIGUOUS: 2 configurations came from clients with the same identity\n",
 	} {
 		if !strings.Contains(got.out, want) {
 			t.Errorf("clients show =\n%s, want it to contain %q", got.out, want)

@@ -113,7 +113,7 @@ func TestWhereGroupsCannotBeAskedEveryClientMayHaveWhatAConsumerMay(t *testing.T
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
 		t.Fatalf("%v in %+v", err, got)
 	}
-	if got.code != 0 || !strings.Contains(got.errout, "who consumes is not known") || len(doc.Clients) != 2 {
+	if got.code != 0 || !strings.Contains(got.errout, "client roles are unknown") || len(doc.Clients) != 2 {
 		t.Fatalf("clients = %+v, want two, and that roles are not known", got)
 	}
 	for _, r := range doc.Clients {

@@ -82,15 +82,15 @@ func TestWideAndClosedHaveColumnsOfTheirOwnToSortBy(t *testing.T) {
 func TestWrongOrdersAndGroupsAreRefusedBeforeAnyoneIsAsked(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"list --sort rtt":                              `no column "rtt"`,
-		"list --sort port:up":                          `"up" is no direction`,
+		"list --sort rtt":                              `unknown column "rtt"`,
+		"list --sort port:up":                          `invalid direction "up"`,
 		"list --limit -1":                              "--limit",
-		"list --group-by colour":                       `"colour" is none of`,
-		"list --group-by subnet --subnet-prefix 33":    `"33" is not a number of bits`,
-		"list --group-by subnet --subnet-prefix a,64":  `"a" is not`,
-		"list --group-by subnet --subnet-prefix 1,2,3": "more than",
+		"list --group-by colour":                       `invalid key "colour"`,
+		"list --group-by subnet --subnet-prefix 33":    `invalid prefix length "33"`,
+		"list --group-by subnet --subnet-prefix a,64":  `invalid prefix length "a"`,
+		"list --group-by subnet --subnet-prefix 1,2,3": "too many values",
 		"list --group-by subnet --sort port":           "connections, opened, closed",
-		"list --closed --group-by subnet":              "two lists",
+		"list --closed --group-by subnet":              "cannot be used together",
 		"list --reason idle":                           "--reason needs --closed",
 		"watch --interval 0s":                          "--interval",
 		"watch --count -1":                             "--count",

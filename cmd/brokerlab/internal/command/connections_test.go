@@ -249,10 +249,10 @@ func TestWrongCommandLinesSayWhatIsWrong(t *testing.T) {
 		want []string
 	}{
 		{[]string{"brokerlab", "connections", "list"}, []string{"bootstrap-server"}},
-		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", "::1:9092,host"}, []string{`"::1:9092" is not host:port`, `"host" is not host:port`}},
+		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", "::1:9092,host"}, []string{`invalid address "::1:9092"`, `invalid address "host"`}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", "a:0,b:99999,[::1]:x"}, []string{`"a:0"`, `"b:99999"`, `"[::1]:x"`}},
-		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", " , "}, []string{"no server"}},
-		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--protocol", "SSL", "--client-address", "10.0.0.0/8"}, []string{"--protocol needs --wide", "prefix needs --wide"}},
+		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", " , "}, []string{"the list is empty"}},
+		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--protocol", "SSL", "--client-address", "10.0.0.0/8"}, []string{"--protocol needs --wide", "CIDR range needs --wide"}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--format", "yaml"}, []string{"yaml"}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--command-config", properties}, []string{properties, "security.protocol", "request.timeout.ms"}},
 		{[]string{"kafka-client-connections.sh", "--bootstrap-server", c.Addr(0)}, []string{"exactly one action: --list"}},
@@ -294,6 +294,9 @@ func TestExamplesWorkAsTheyStand(t *testing.T) {
 		}
 		examples, _, _ = strings.Cut(examples, "\n\n")
 		for line := range strings.Lines(examples) {
+			if strings.Contains(line, "--lab") {
+				continue // needs a lab; tested in e2e
+			}
 			args := strings.Fields(strings.ReplaceAll(line, "localhost:9092", c.Addr(0)))
 			if got := run(t, args...); got.code != 0 {
 				t.Errorf("%s = %+v", strings.TrimSpace(line), got)

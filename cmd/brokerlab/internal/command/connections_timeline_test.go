@@ -80,7 +80,7 @@ from 2026-09-21T14:13:20.000Z
 	if got.code != 0 || got.out != want {
 		t.Errorf("timeline = %d\n%s\nwant\n%s", got.code, got.out, want)
 	}
-	if want := "brokerlab: broker 1 has 9 such connections; the last 2 are shown (--limit)\n"; got.errout != want {
+	if want := "brokerlab: broker 1 has 9 matching connections; showing the last 2 (--limit)\n"; got.errout != want {
 		t.Errorf("standard error = %q, want %q", got.errout, want)
 	}
 	if asked.ConnectionID != nil || *asked.AddressFilter != "10.0.0.0/24" || asked.Most != 2 {
@@ -105,7 +105,7 @@ func TestAConnectionThatNoBrokerKnowsIsSaidToBeUnknown(t *testing.T) {
 		return &protocol.DescribeConnectionTimelineResponse{NodeID: 1, CompleteSince: 1_790_000_000_000}
 	}))
 	got := run(t, "brokerlab", "connections", "timeline", "gone", "--bootstrap-server", c.Addr(0))
-	if got.code != 1 || got.out != "" || !strings.Contains(got.errout, "broker 1 knows no such connection; of those that ended it remembers all since 2026-09-21T14:13:20Z") {
+	if got.code != 1 || got.out != "" || !strings.Contains(got.errout, "broker 1 has no matching connection; its history of closed connections is complete since 2026-09-21T14:13:20Z") {
 		t.Errorf("timeline = %+v", got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // newDocs prints the references in docs/ from the code, so that they cannot drift from it. Hidden: it is for the makefile.
 func newDocs(env cli.Env) *cobra.Command {
-	c := &cobra.Command{Use: "docs", Short: "Print the references of docs/", Hidden: true}
+	c := &cobra.Command{Use: "docs", Short: "Generate the reference pages in docs/", Hidden: true}
 	c.AddCommand(
 		&cobra.Command{
 			Use: "commands", Short: "Print docs/commands.md", Args: cobra.NoArgs,
@@ -31,7 +31,7 @@ func newDocs(env cli.Env) *cobra.Command {
 
 // commandReference writes the help of root and of all that is below it.
 func commandReference(w io.Writer, root *cobra.Command) error {
-	_, err := fmt.Fprint(w, "# Commands\n\nPrinted from the code by `make docs`.\n")
+	_, err := fmt.Fprint(w, "# Commands\n\nThe help of every command. `make docs` generates this page from the code.\n")
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func TestAWrongCommandLineExitsWithTwoAndSaysWhereTheRightOneIs(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"nosuch"}, "there is no command brokerlab nosuch (see brokerlab --help)"},
+		{[]string{"nosuch"}, "unknown command: brokerlab nosuch (see brokerlab --help)"},
 		{[]string{"kernel", "shw"}, "did you mean show? (see brokerlab kernel --help)"},
 		{[]string{"cluster", "shwo", "--bootstrap-server", "x:1"}, "did you mean show? (see brokerlab cluster --help)"},
 		{[]string{"cluster", "--nosuch"}, "unknown flag: --nosuch (see brokerlab cluster --help)"},
@@ -58,7 +58,7 @@ func TestAWrongCommandLineExitsWithTwoAndSaysWhereTheRightOneIs(t *testing.T) {
 func TestFiltersThatNoConnectionCanMatchAreRefused(t *testing.T) {
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", "127.0.0.1:1", "--wide",
 		"--client-address", "10.0.0", "--principal", "alice", "--protocol", "TLS")
-	for _, want := range []string{`"10.0.0" is not an IP address`, "did you mean User:alice?", `"TLS" is none of PLAINTEXT, SSL`} {
+	for _, want := range []string{`invalid IP address or CIDR range "10.0.0"`, "did you mean User:alice?", `invalid protocol "TLS": use one of PLAINTEXT, SSL`} {
 		if got.code != 1 || !strings.Contains(got.errout, want) {
 			t.Errorf("connections list = exit %d %q, want 1 and %q", got.code, got.errout, want)
 		}

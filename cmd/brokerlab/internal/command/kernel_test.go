@@ -135,7 +135,7 @@ func TestKernelShowWithoutBPFSaysAtEveryNumberThatItIsALowerBound(t *testing.T) 
 func TestKernelShowSaysThatNobodyListens(t *testing.T) {
 	t.Setenv(kernel.EnvOff, "bpf")
 	got := run(t, "brokerlab", "kernel", "show", "--port", "1")
-	if got.code != 0 || !strings.Contains(got.out, "nobody listens on port 1 in this network namespace") {
+	if got.code != 0 || !strings.Contains(got.out, "nothing listens on port 1 in this network namespace") {
 		t.Errorf("show = %+v, want it to say that nobody listens", got)
 	}
 }
@@ -342,7 +342,7 @@ func TestReconcileFailsOnALastingDifference(t *testing.T) {
 	ghost := exactly(3, 4)
 	ghost.conns[2].Kernel = nil
 	got = reconcileOf(t, ghost)
-	if got.code != 1 || !strings.Contains(got.out, "listed, and unknown to the kernel: c2 from 10.1.0.5:1002") {
+	if got.code != 1 || !strings.Contains(got.out, "listed, but unknown to the kernel: c2 from 10.1.0.5:1002") {
 		t.Errorf("a ghost = %+v, want exit status 1 and its name", got)
 	}
 }

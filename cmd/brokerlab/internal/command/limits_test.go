@@ -201,17 +201,17 @@ func TestWrongCommandLinesAboutLimitsAreRefusedBeforeABrokerIsAsked(t *testing.T
 	t.Parallel()
 	for args, want := range map[string]string{
 		"limits show --addresses 0":                     "--addresses",
-		"limits show --client-address 10.0.0":           "neither an IP address nor a prefix",
+		"limits show --client-address 10.0.0":           "invalid IP address or CIDR range",
 		"limits watch --interval 0s":                    "--interval",
 		"limits watch --count -1":                       "--count",
 		"connections close":                             "--all",
 		"connections close --all --limit -1":            "--limit",
-		"connections timeline":                          "its id",
+		"connections timeline":                          "its ID",
 		"connections timeline --client-port 65536":      "--client-port",
 		"connections timeline x --limit 0":              "--limit",
-		"connections timeline --client-address x":       "neither an IP address nor a prefix",
+		"connections timeline --client-address x":       "invalid IP address or CIDR range",
 		"connections timeline a b":                      "accepts at most 1 arg",
-		"connections timeline --client-address ::1/129": "neither an IP address nor a prefix",
+		"connections timeline --client-address ::1/129": "invalid IP address or CIDR range",
 	} {
 		got := run(t, append([]string{"brokerlab"}, append(strings.Fields(args), "--bootstrap-server", "127.0.0.1:1")...)...)
 		if got.code != 2 || !strings.Contains(got.errout, want) || got.out != "" {

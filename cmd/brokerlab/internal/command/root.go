@@ -60,8 +60,14 @@ func newRoot(env cli.Env, name string) *cobra.Command {
 		return finish(script(env), env)
 	}
 	root := &cobra.Command{
-		Use:     "brokerlab",
-		Short:   "Who may connect to Kafka, from where, how many, and who is connected right now",
+		Use:   "brokerlab",
+		Short: "Test and inspect Kafka connections, connection limits and ACLs",
+		Long: `Test and inspect Kafka connections, connection limits and ACLs.
+
+brokerlab builds network labs on one Linux machine, runs its own broker or Apache Kafka in them, and connects thousands of
+clients. It checks what a broker reports against the kernel's own counts. To get started, see brokerlab lab --help.
+
+Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a command's help says otherwise.`,
 		Version: version(),
 		Example: `  brokerlab connections list --bootstrap-server localhost:9092
   brokerlab run --list`,

@@ -19,11 +19,11 @@ func systemCommands() []func(cli.Env) *cobra.Command {
 		{"engine", "Run the engine that the brokers of a cluster share"},
 		{"bench", "Benchmark a broker's connection limits"},
 		{"lab", "Build network labs: brokers, and client subnets in IPv4 and IPv6"},
-		{"check", "Ask whether a lab or cluster decides about access as a lab file expects"},
-		{"run", "Run suites of promises against brokers in a lab"},
+		{"check", "Check a lab's or a cluster's access decisions against a lab file"},
+		{"run", "Run scenario suites against a broker in a lab"},
 		{"fleet", "Drive thousands of clients from several machines"},
-		{"kernel", "What the kernel itself counts of connections"},
-		{"doctor", "Try what brokerlab needs of this machine"},
+		{"kernel", "Count connections in the kernel"},
+		{"doctor", "Check which kernel features and privileges are available"},
 	} {
 		all = append(all, func(cli.Env) *cobra.Command { return needsLinux(c[0], c[1]) })
 	}
@@ -42,8 +42,8 @@ func needsLinux(name, short string) *cobra.Command {
 }
 
 func linuxOnly(name string) string {
-	return "brokerlab " + name + " needs Linux: it is made of namespaces, epoll and eBPF, which " + runtime.GOOS + ` does not have.
-The Vagrantfile of the source tree is a Linux machine with all that it needs:
+	return "brokerlab " + name + " needs Linux: it uses namespaces, epoll and eBPF, which " + runtime.GOOS + ` does not have.
+The Vagrantfile in the source tree starts a suitable Linux machine:
 
   git clone https://github.com/brokerlab/brokerlab && cd brokerlab
   vagrant up && vagrant ssh -c 'cd /vagrant && make demo'`

@@ -28,8 +28,8 @@ func newVersion(env cli.Env) *cobra.Command {
 	var f cli.Format
 	c := &cobra.Command{
 		Use:     "version",
-		Short:   "Print what this binary was built from and the kernel that it runs on",
-		Long:    "Print what this binary was built from and the kernel that it runs on, for reports of faults.",
+		Short:   "Print the version, the build and the kernel release",
+		Long:    `Print the version, commit and Go release of this binary, and the running kernel. Include them in bug reports.`,
 		Example: "  brokerlab version\n  brokerlab version --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -69,7 +69,7 @@ func thisBuild() build {
 func (b build) commit() string {
 	switch {
 	case b.Commit == "":
-		return "not known"
+		return "unknown"
 	case b.Modified:
 		return b.Commit + ", modified"
 	}

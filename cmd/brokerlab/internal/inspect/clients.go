@@ -15,13 +15,13 @@ import (
 func NewClients(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "clients",
-		Short: "What clients run with: the configurations that they push",
-		Long: `What clients run with: the configurations that they push to their broker (KIP-1324), where client.config.policy.class.name
-is store.
+		Short: "Inspect the configurations that clients have pushed",
+		Long: `Inspect the configurations that clients have pushed to their brokers (KIP-1324). Brokers keep them if
+client.config.policy.class.name is store.
 
-A configuration is what a client says of itself, and a push carries no id of its sender: a client is known by its principal,
-address, client id, listener and software. Clients that have all of that in common and pushed different configurations are
-ambiguous: all of them are shown, and which connection runs with which is not known.`,
+A configuration is what a client reports about itself. A push has no sender ID, so a client is identified by principal,
+address, client ID, listener and software. If clients share all of these and pushed different configurations, they are
+ambiguous: all configurations are shown, but it is not known which connection uses which.`,
 		Example: `  brokerlab clients list --bootstrap-server localhost:9092
   brokerlab clients lint --bootstrap-server localhost:9092`,
 		Args: cobra.NoArgs,
@@ -47,11 +47,11 @@ type clientsOptions struct {
 func (o *clientsOptions) add(c *cobra.Command) {
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
-	f.StringVar(&o.principal, "principal", "", "only clients of this `principal` such as User:alice")
-	f.StringVar(&o.address, "client-address", "", "only clients at this IP `address` or prefix such as 10.0.0.0/8")
-	f.StringVar(&o.clientID, "client-id", "", "only clients of this client `id`")
-	f.StringVar(&o.listener, "listener", "", "only clients of the listener of this `NAME`")
-	f.StringVar(&o.software, "software", "", "only clients of this software `name` such as franz-go")
+	f.StringVar(&o.principal, "principal", "", "only clients with this `principal`, such as User:alice")
+	f.StringVar(&o.address, "client-address", "", "only clients at this IP `address` or CIDR range, such as 10.0.0.0/8")
+	f.StringVar(&o.clientID, "client-id", "", "only clients with this client `id`")
+	f.StringVar(&o.listener, "listener", "", "only clients on the listener with this `NAME`")
+	f.StringVar(&o.software, "software", "", "only clients with this software `name`, such as franz-go")
 	f.BoolVar(&o.ambiguous, "ambiguous", false, "only clients that cannot be told apart")
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)

@@ -29,7 +29,7 @@ func (k *applicationKey) String() string { return string(*k) }
 // Set takes one of the words.
 func (k *applicationKey) Set(s string) error {
 	if !slices.Contains([]string{"principal", "client-id", "group", "software"}, s) {
-		return fmt.Errorf("%q is not what instances have in common: use principal, client-id, group or software", s)
+		return fmt.Errorf("invalid key %q: use principal, client-id, group or software", s)
 	}
 	*k = applicationKey(s)
 	return nil
@@ -42,13 +42,15 @@ func newClientsDiff(env cli.Env) *cobra.Command {
 	o := clientsDiffOptions{by: "principal"}
 	c := &cobra.Command{
 		Use:   "diff --bootstrap-server host:port",
-		Short: "Tell in what the instances of one application differ",
-		Long: `Tell in what the instances of one application differ: for each key that has more than one value among them, the values,
-how many instances have each, and some of those. What has to differ (client.id, group.instance.id, transactional.id) is
-left out, and so are values that were redacted.
+		Short: "Show the settings that differ between instances of an application",
+		Long: `Show the settings that differ between instances of an application. For each such key, the output has the values, the
+number of instances with each value, and some of those instances. Redacted values are left out, and so are client.id,
+group.instance.id and transactional.id, which must differ.
 
-Instances of one application are clients of one software that have the principal in common, or with --by the client id,
-group.id or nothing but the software. Needs DESCRIBE on the cluster. Exit status: 0 when nothing differs, else 1.`,
+Instances of an application are clients with the same software and the same principal. --by uses the client ID, group.id
+or the software alone instead.
+
+Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, otherwise 1.`,
 		Example: `  brokerlab clients diff --bootstrap-server localhost:9092
   brokerlab clients diff --bootstrap-server localhost:9092 --by group --principal User:orders`,
 		Args: cobra.NoArgs,
@@ -57,7 +59,7 @@ group.id or nothing but the software. Needs DESCRIBE on the cluster. Exit status
 		},
 	}
 	o.add(c)
-	c.Flags().Var(&o.by, "by", "what the instances of one application have in common")
+	c.Flags().Var(&o.by, "by", "the key that identifies an application")
 	return c
 }
 

@@ -20,24 +20,26 @@ func newClientsLint(env cli.Env) *cobra.Command {
 	var o clientsLintOptions
 	c := &cobra.Command{
 		Use:   "lint --bootstrap-server host:port",
-		Short: "Find known trouble in what clients run with",
-		Long: `Find known trouble in the configurations that clients have pushed: settings that lose or duplicate records, that contradict
-each other, that throw consumers out of their group, or that burden brokers. Each finding has its reason and Kafka's default.
+		Short: "Find known problems in client configurations",
+		Long: `Find known problems in the configurations that clients have pushed: settings that lose or duplicate records, contradict
+each other, get consumers removed from their group, or overload brokers. Each finding gives the reason and Kafka's
+default.
 
-With --processing-time, how long the application works on one record, max.poll.interval.ms is held against it.
-Needs DESCRIBE on the cluster. Exit status: 0 without a finding, else 1.`,
+With --processing-time, max.poll.interval.ms is also checked against the time that the application needs per record.
+
+Needs DESCRIBE on the cluster. Exit status: 0 without findings, otherwise 1.`,
 		Example: `  brokerlab clients lint --bootstrap-server localhost:9092
   brokerlab clients lint --bootstrap-server localhost:9092 --processing-time 700ms`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if o.processing < 0 {
-				return cli.Usage("--processing-time is not negative")
+				return cli.Usage(fmt.Sprintf("--processing-time must be at least 0, not %v", o.processing))
 			}
 			return o.run(c, env, true, func(rows []pusher, asked error) error { return o.print(env, rows, asked) })
 		},
 	}
 	o.add(c)
-	c.Flags().DurationVar(&o.processing, "processing-time", 0, "how `long` the application works on one record; 0 when it is not known")
+	c.Flags().DurationVar(&o.processing, "processing-time", 0, "`time` that the application needs per record; 0 if unknown")
 	return c
 }
 

@@ -13,12 +13,13 @@ func newClientsList(env cli.Env) *cobra.Command {
 	var o clientsOptions
 	c := &cobra.Command{
 		Use:   "list --bootstrap-server host:port",
-		Short: "List who pushed a configuration",
-		Long: `List the clients that have pushed a configuration to a broker of the cluster, those that have gone included, as far as
-the broker keeps them.
+		Short: "List the clients that have pushed a configuration",
+		Long: `List the clients that have pushed a configuration, including disconnected ones that a broker still keeps.
 
-CONNS is how many connections the client has open now, CONFIGS how many configurations came from clients that look like
-it: more than one is ambiguous. Needs DESCRIBE on the cluster. Exit status: 0, or 1 when a broker did not answer.`,
+CONNS is the number of the client's open connections. CONFIGS is the number of configurations from clients with the same
+identity; more than one makes the client ambiguous.
+
+Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond.`,
 		Example: `  brokerlab clients list --bootstrap-server localhost:9092
   brokerlab clients list --bootstrap-server localhost:9092 --client-address 10.0.0.0/8
   brokerlab clients list --bootstrap-server localhost:9092 --ambiguous --format json`,

@@ -25,11 +25,11 @@ func newClientsShow(env cli.Env) *cobra.Command {
 	var o clientsShowOptions
 	c := &cobra.Command{
 		Use:   "show --bootstrap-server host:port",
-		Short: "Show the configurations of clients: what differs from the defaults, or all of it",
-		Long: `Show the configurations that clients have pushed: the keys that somebody set, or with --all those that have their
-default as well. What looks like a secret is redacted by the broker, whatever the client sent.
+		Short: "Show the configurations that clients have pushed",
+		Long: `Show the keys that clients have set. --all adds the keys that have their default value. The broker redacts values that
+look like secrets, even if the client did not.
 
-Needs DESCRIBE on the cluster. Exit status: 0, or 1 when a broker did not answer or no such client has pushed.`,
+Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond or no client matches.`,
 		Example: `  brokerlab clients show --bootstrap-server localhost:9092 --client-id orders-1
   brokerlab clients show --bootstrap-server localhost:9092 --principal User:alice --all`,
 		Args: cobra.NoArgs,
@@ -39,14 +39,14 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 when a broker did not answer
 					return err
 				}
 				if len(rows) == 0 && asked == nil {
-					return &cli.ExitError{Code: 1, Err: errors.New("no such client has pushed its configuration (brokerlab clients list shows those that have)")}
+					return &cli.ExitError{Code: 1, Err: errors.New("no matching client has pushed a configuration (see brokerlab clients list)")}
 				}
 				return nil
 			})
 		},
 	}
 	o.add(c)
-	c.Flags().BoolVar(&o.all, "all", false, "with the keys that have their default")
+	c.Flags().BoolVar(&o.all, "all", false, "include the keys that have their default value")
 	return c
 }
 
@@ -60,7 +60,7 @@ func (o *clientsShowOptions) print(env cli.Env, rows []pusher, asked error) erro
 			return err
 		}
 		if r.ambiguous() {
-			text := fmt.Sprintf("AMBIGUOUS: %s came from clients that look the same", cli.Plural(len(r.Configurations)+int(r.More), "configuration"))
+			text := fmt.Sprintf("AMBIGUOUS: %s came from clients with the same identity", cli.Plural(len(r.Configurations)+int(r.More), "configuration"))
 			if _, err := fmt.Fprintf(env.Stdout, "  %s\n", text); err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.Descri
 	const key, value = 1, 2
 	err = cli.PrintTable(w, table, key, value)
 	if err == nil && left > 0 {
-		_, err = fmt.Fprintf(w, "    %s as by default (--all shows them)\n", cli.Plural(left, "key"))
+		_, err = fmt.Fprintf(w, "    %s with the default value (--all shows them)\n", cli.Plural(left, "key"))
 	}
 	return err
 }

@@ -22,9 +22,9 @@ import (
 func NewCluster(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cluster",
-		Short: "Which brokers a cluster has, and how each is with its metadata",
-		Long: `Which brokers a cluster has, and how each is with the log of ACLs, users, configs, quotas and features
-that they share.`,
+		Short: "Show brokers and their metadata status",
+		Long: `Show the brokers of a cluster and their position in the shared metadata log, which holds ACLs, users, configs, quotas
+and features.`,
 		Example: "  brokerlab cluster show --bootstrap-server localhost:9092",
 		Args:    cobra.NoArgs,
 	}
@@ -44,21 +44,20 @@ func newClusterShow(env cli.Env) *cobra.Command {
 	var o clusterOptions
 	c := &cobra.Command{
 		Use:   "show --bootstrap-server host:port",
-		Short: "Show its brokers, how far each has read the metadata log, and whether they agree",
-		Long: `Show the brokers of a cluster: where clients reach each, and the levels of metadata.version that it works
-with. Every broker is asked how it is with the metadata log:
+		Short: "Show each broker with its state, metadata offset and hash",
+		Long: `Show the brokers of a cluster with their advertised listeners and supported levels of metadata.version. STATE is one of:
 
-  live       it has registered, and follows the log
-  cut off    it answers, and does not hear of the log: it goes on with what it knows
-  fenced     clients are not led to it, and it takes no new ones: it has stopped, or was cut off for
-             longer than broker.session.timeout.ms
-  no answer  it has registered, and does not answer
+  live       registered, and follows the metadata log
+  cut off    responds, but cannot reach the metadata log; it serves with the metadata that it has
+  fenced     not advertised to clients, and accepts no new ones; it has stopped, or could not reach
+             the log for longer than broker.session.timeout.ms
+  no answer  registered, but does not respond
 
-OFFSET is the next entry of the log that a broker is to apply, LAG how many entries another broker has
-seen that it has not applied. HASH is of all metadata: brokers with the same offset have the same one.
+OFFSET is the next log entry that the broker will apply. LAG is the number of entries that another broker has seen and
+this one has not applied. HASH covers all metadata: brokers at the same offset have the same hash.
 
-Needs DESCRIBE on the cluster. Exit status: 0 when every broker answered, else 1; what the others said is
-printed, and an error of each that did not, fenced ones included, goes to standard error.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers,
+including fenced ones, go to standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab cluster show --bootstrap-server localhost:9092
   brokerlab cluster show --bootstrap-server localhost:9092 --format json`,
 		Args: cobra.NoArgs,
@@ -70,7 +69,7 @@ printed, and an error of each that did not, fenced ones included, goes to standa
 		},
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
-	c.Flags().BoolVar(&o.hash, "hash", true, "have each broker hash all its metadata, which takes a second for a million ACLs")
+	c.Flags().BoolVar(&o.hash, "hash", true, "request a hash of each broker's metadata (about a second per million ACLs)")
 	cli.AddFormat(c, &o.format)
 	return c
 }

@@ -39,11 +39,12 @@ type connectionsOptions struct {
 func NewConnections(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "connections",
-		Short: "Who is connected to a cluster right now",
-		Long: `Who is connected to a cluster right now: a list, once or again and again, how one connection came and goes, who has more or
-fewer than expected, and an end to some. Every broker of the cluster is asked.`,
+		Short: "List, watch and close client connections",
+		Long: `List, watch and close the client connections of a cluster, and show the history of a connection. The commands query
+every broker.`,
 		Example: `  brokerlab connections list --bootstrap-server localhost:9092
-  brokerlab connections list --bootstrap-server localhost:9092 --group-by principal`,
+  brokerlab connections list --bootstrap-server localhost:9092 --group-by principal
+  sudo brokerlab connections list --lab quickstart`,
 		Args: cobra.NoArgs,
 	}
 	c.AddCommand(newConnectionsList(env), newConnectionsWatch(env), newConnectionsTimeline(env), newConnectionsClose(env),
@@ -56,36 +57,36 @@ func newConnectionsList(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list (--bootstrap-server host:port | --lab LAB)",
 		Short: "List the client connections of every broker",
-		Long: `List the connections that every broker of a cluster has open, those of half-finished TLS handshakes and SASL exchanges
-and this command's own included.
+		Long: `List the open connections of every broker. The list includes connections that are still in a TLS handshake or a SASL
+exchange, and this command's own. A "-" is a value that the broker does not know yet. With several brokers, the first
+column is NODE.
 
-The list is KIP-1329's: any broker that has its request ListClientConnections answers. Filters are applied by the
-brokers, and all that are given must match; those on protocol, software and a prefix of addresses are brokerlab's own
-and need --wide, --closed or --group-by. A "-" stands for what a broker does not know (yet). With several brokers a column
-NODE comes first. brokerlab connections clients holds how many connections each client has against how many are expected.
+The default list uses the ListClientConnections request of KIP-1329. These flags use brokerlab's own requests:
 
-With --wide the list is brokerlab's own and comes with everything that the broker and the kernel know of each
-connection, every fact under the name of its source: broker, tls, sasl or kernel.
+- --wide shows all details of each connection, grouped by source: broker, tls, sasl or kernel.
+- --group-by counts connections per group, the largest first. It adds how many opened and closed in the last
+  minute, and the median lifetime of the closed ones.
+- --closed lists closed and refused connections with the reason, the latest first. A broker keeps the last 4,096.
 
-With --group-by connections are counted by what they have in common, the fullest group first, with how many opened and
-closed in the last minute and how long those that closed had lasted.
+The brokers apply the filters, and all filters must match. --protocol, --software and a CIDR range in --client-address
+need --wide, --closed or --group-by.
 
-With --closed the list is of the connections that ended last, the latest first, each with its reason: a broker remembers
-4,096. Connections that were refused are among them.
+--sort takes the column names of the default list in lower case. --wide adds client-id, state, idle, in, out, rtt and
+certificate-until. --closed adds closed-at, lasted, reason, in and out. With --group-by the names are group,
+connections, opened, closed and lifetime.
 
---sort takes the names of the table's columns in lower case; with --wide also client-id, state, idle, in, out, rtt and
-certificate-until, with --closed also closed-at, lasted, reason, in and out, and with --group-by group, connections,
-opened, closed and lifetime.
+` + labHelp + `
 
-Needs DESCRIBE on the cluster. Exit status: 0 when every broker answered, else 1; the connections of those that did are
-printed, and an error of each that did not goes to standard error.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers go to
+standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab connections list --bootstrap-server localhost:9092
   brokerlab connections list --bootstrap-server localhost:9092 --principal User:alice
   brokerlab connections list --bootstrap-server localhost:9092 --wide --client-address 127.0.0.0/8
   brokerlab connections list --bootstrap-server localhost:9092 --sort port:desc --limit 10
   brokerlab connections list --bootstrap-server localhost:9092 --group-by subnet
   brokerlab connections list --bootstrap-server localhost:9092 --closed --limit 20
-  brokerlab connections list --bootstrap-server localhost:9092 --format json`,
+  brokerlab connections list --bootstrap-server localhost:9092 --format json
+  sudo brokerlab connections list --lab quickstart --group-by subnet`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runConnectionsList(c, env, &o) },
 	}
@@ -95,9 +96,9 @@ printed, and an error of each that did not goes to standard error.`,
 	addOrder(c, &o.orderOptions, 0)
 	addGrouping(c, &o, "")
 	f := c.Flags()
-	f.BoolVar(&o.wide, "wide", false, "show all that is known of each connection, with its source")
-	f.BoolVar(&o.closed, "closed", false, "list the connections that ended last, with the reason")
-	f.StringVar(&o.reason, "reason", "", "only connections that ended for this `reason`, such as client_reset (with --closed)")
+	f.BoolVar(&o.wide, "wide", false, "show all details of each connection, grouped by source")
+	f.BoolVar(&o.closed, "closed", false, "list recently closed connections with the reason")
+	f.StringVar(&o.reason, "reason", "", "only connections that closed for this `reason`, such as client_reset (with --closed)")
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)
 	return c
@@ -106,18 +107,18 @@ printed, and an error of each that did not goes to standard error.`,
 // addListFilters gives c the filters of KIP-1329, and the key of its request.
 func addListFilters(c *cobra.Command, o *connectionsOptions) {
 	f := c.Flags()
-	f.StringVar(&o.principal, "principal", "", "only connections of this `Type:name`, such as User:alice")
+	f.StringVar(&o.principal, "principal", "", "only connections of this principal (`Type:name`), such as User:alice")
 	f.StringVar(&o.clientAddress, "client-address", "", "only connections from this IP `address`")
-	f.StringVar(&o.listener, "listener", "", "only connections to the listener of this `NAME`")
-	f.Int16Var(&o.ListKey, "api-key", 0, "the API `key` of ListClientConnections on brokers that moved it (list.client.connections.api.key)")
+	f.StringVar(&o.listener, "listener", "", "only connections to the listener with this `NAME`")
+	f.Int16Var(&o.ListKey, "api-key", 0, "API `key` of ListClientConnections, if the brokers set list.client.connections.api.key")
 }
 
 // addOwnFilters gives c the filters of brokerlab's own lists, with a note on when they can be used, and which broker to ask.
 func addOwnFilters(c *cobra.Command, o *connectionsOptions, note string) {
 	f := c.Flags()
-	f.Lookup("client-address").Usage = "only connections from this IP `address` or prefix such as 10.0.0.0/8"
-	f.StringVar(&o.protocol, "protocol", "", "only connections of this security `protocol`"+note)
-	f.StringVar(&o.software, "software", "", "only clients of this software `name`"+note)
+	f.Lookup("client-address").Usage = "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8"
+	f.StringVar(&o.protocol, "protocol", "", "only connections with this security `protocol`"+note)
+	f.StringVar(&o.software, "software", "", "only clients with this software `name`"+note)
 	cli.AddNodes(c, &o.nodes)
 }
 
@@ -184,7 +185,7 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 		_, address := netip.ParseAddr(text)
 		_, prefix := netip.ParsePrefix(text)
 		if address != nil && prefix != nil {
-			problems = append(problems, fmt.Errorf("--client-address: %q is not an IP address", text))
+			problems = append(problems, fmt.Errorf("--client-address: invalid IP address or CIDR range %q", text))
 		}
 	}
 	if o.principal != "" && !strings.Contains(o.principal, ":") {
@@ -192,24 +193,24 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 	}
 	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	if o.protocol != "" && !slices.Contains(protocols, strings.ToUpper(o.protocol)) {
-		problems = append(problems, fmt.Errorf("--protocol: %q is none of %s", o.protocol, strings.Join(protocols, ", ")))
+		problems = append(problems, fmt.Errorf("--protocol: invalid protocol %q: use one of %s", o.protocol, strings.Join(protocols, ", ")))
 	}
 	if o.closed && o.groupBy != "" {
-		problems = append(problems, errors.New("--closed and --group-by are two lists: ask for one"))
+		problems = append(problems, errors.New("--closed and --group-by cannot be used together"))
 	}
 	if o.reason != "" && !o.closed {
-		problems = append(problems, errors.New("--reason needs --closed: an open connection has none"))
+		problems = append(problems, errors.New("--reason needs --closed"))
 	}
 	if o.wide || o.closed || o.groupBy != "" {
 		return errors.Join(problems...)
 	}
 	for _, name := range []string{"protocol", "software"} {
 		if c.Flags().Changed(name) {
-			problems = append(problems, errors.New("--"+name+" needs --wide: the request of KIP-1329 has no such filter"))
+			problems = append(problems, errors.New("--"+name+" needs --wide: ListClientConnections has no such filter"))
 		}
 	}
 	if strings.Contains(o.clientAddress, "/") {
-		problems = append(problems, errors.New("--client-address with a prefix needs --wide: the request of KIP-1329 takes one address"))
+		problems = append(problems, errors.New("--client-address with a CIDR range needs --wide: ListClientConnections takes one address"))
 	}
 	return errors.Join(problems...)
 }

@@ -21,21 +21,25 @@ func newConnectionsClients(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	c := &cobra.Command{
 		Use:   "clients (--bootstrap-server host:port | --lab LAB)",
-		Short: "Hold how many connections each client has against how many one such client makes",
-		Long: `Hold how many connections each client has to all brokers together against how many one client of its kind makes at most:
-ACTUAL, BOUND, and EXCESS where there are more. The greatest excess comes first.
+		Short: "Compare each client's connection count with the expected maximum",
+		Long: `Compare each client's connection count over all brokers (ACTUAL) with the expected maximum for its software (BOUND). The
+largest EXCESS comes first.
 
-A client is what has principal, address, client id and software in common, so name clients apart by client.id: several that
-look the same are one row, whose excess then is the others. A ROLE of consumer is known from the members of consumer groups.
+A client is identified by principal, address, client ID and software. Clients that share all four are one row and show
+up as excess, so give each its own client.id.
 
-The bound with N brokers is N, one to find the cluster (bootstrap), and for a consumer one to its coordinator, as clients of
-Java and librdkafka (also confluent-kafka-*) make them; of franz-go 2 N in place of N, as records have connections of their
-own. Other software gets the same bound as Java, with a ~.
+With N brokers, the bound for Java and librdkafka clients (including confluent-kafka-*) is N, plus one bootstrap
+connection, plus one to the coordinator for a consumer. For franz-go it is 2N instead of N, because records use separate
+connections. Other software gets Java's bound, marked with ~. A replaced connection counts until the broker has closed
+it.
 
-Who is no member of a group is taken for a producer. Where groups cannot be asked (DESCRIBE on them), roles are dashes
-and every client may have what a consumer may. A connection that replaces another, which the broker has not closed yet, counts.
+Members of consumer groups have the ROLE consumer, and all other clients count as producers. If the groups cannot be
+described, which needs DESCRIBE on them, ROLE is "-" and every client gets a consumer's bound.
 
-Needs DESCRIBE on the cluster. Exit status: 0 when every broker answered, else 1.`,
+` + labHelp + `
+
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers go to
+standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab connections clients --bootstrap-server localhost:9092
   brokerlab connections clients --bootstrap-server localhost:9092 --principal User:alice --limit 20
   brokerlab connections clients --bootstrap-server localhost:9092 --sort actual:desc --format json`,
@@ -186,7 +190,7 @@ func (o *connectionsOptions) runClients(c *cobra.Command, env cli.Env) error {
 	rows = order(rows)
 	return cli.Printed(env, err, func() error {
 		if groupsErr != nil {
-			if _, failed := fmt.Fprintf(env.Stderr, "brokerlab: who consumes is not known: %v\n", groupsErr); failed != nil {
+			if _, failed := fmt.Fprintf(env.Stderr, "brokerlab: client roles are unknown: %v\n", groupsErr); failed != nil {
 				return failed
 			}
 		}

@@ -33,18 +33,20 @@ func newConnectionsClose(env cli.Env) *cobra.Command {
 	var o closeOptions
 	c := &cobra.Command{
 		Use:   "close (--bootstrap-server host:port | --lab LAB) (FILTER… | --all)",
-		Short: "Close connections, so that others get their slots",
-		Long: `Show the connections that match, and with --yes close them: exactly those that are shown. Their slots are free when the
-command ends, so that who waits for one is admitted. What a client does then is its own affair: most connect again.
+		Short: "Close connections to free their slots",
+		Long: `Show the connections that match the filters. With --yes, close exactly those. Their slots are free when the command
+ends, so waiting connections are admitted. Most clients reconnect.
 
-Filters are those of list, and all that are given must match. With --limit only so many are closed, those that have been
-idle for longest. The connections of this command itself are left, unless one is named by --id. Without a filter nothing is
-closed, unless --all says that every connection is meant.
+The filters are those of connections list, plus --id, and all must match. Without a filter you must give --all. --limit
+selects the connections that have been idle longest. This command's own connections are left open unless --id names
+them.
 
-The broker's log says who has closed what, and connections list --closed shows them with the reason killed.
+The broker logs who closed which connections. connections list --closed shows them with the reason killed.
 
-Needs ALTER on the cluster, also without --yes. Exit status: 0 when what is to be closed is shown, or closed; 1 when a broker
-did not answer, no broker has a connection of an --id, or one is still open; 2 when there is neither filter nor --all.`,
+` + labHelp + `
+
+Needs ALTER on the cluster, even without --yes. Exit status: 0 if the connections were shown or closed; 1 if a broker
+did not respond, an --id was not found or a connection is still open; 2 without a filter or --all.`,
 		Example: `  brokerlab connections close --bootstrap-server localhost:9092 --client-address 10.0.0.0/8
   brokerlab connections close --bootstrap-server localhost:9092 --principal User:alice --yes
   brokerlab connections close --bootstrap-server localhost:9092 --listener SSL --limit 10 --yes
@@ -55,15 +57,14 @@ did not answer, no broker has a connection of an --id, or one is still open; 2 w
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	addListFilters(c, &o.connectionsOptions)
 	f := c.Flags()
-	f.Lookup("client-address").Usage = "only connections from this IP `address` or prefix such as 10.0.0.0/8"
-	f.StringVar(&o.protocol, "protocol", "", "only connections of this security `protocol`")
-	f.StringVar(&o.software, "software", "", "only clients of this software `name`")
-	f.StringSliceVar(&o.ids, "id", nil, "only the connection of this `id`, as lists show it; may be repeated")
-	f.Lookup("id").DefValue = "" // any
+	f.Lookup("client-address").Usage = "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8"
+	f.StringVar(&o.protocol, "protocol", "", "only connections with this security `protocol`")
+	f.StringVar(&o.software, "software", "", "only clients with this software `name`")
+	f.StringSliceVar(&o.ids, "id", nil, "only the connection with this `id`, as connections list shows it; repeatable")
 	cli.AddNodes(c, &o.nodes)
-	f.Int32Var(&o.limit, "limit", 0, "close only so `many`, those that have been idle for longest; 0 for all")
-	f.BoolVar(&o.all, "all", false, "close every connection that the filters leave, also without any filter")
-	f.BoolVar(&o.yes, "yes", false, "close them; without it they are shown and left")
+	f.Int32Var(&o.limit, "limit", 0, "close only the `N` connections that have been idle longest; 0 for all")
+	f.BoolVar(&o.all, "all", false, "allow closing without a filter, which selects every connection")
+	f.BoolVar(&o.yes, "yes", false, "close the connections instead of only showing them")
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)
 	return c
@@ -91,9 +92,9 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 	f := o.closeFilter(c)
 	switch {
 	case o.limit < 0:
-		return cli.Usage("--limit: must be at least 0")
+		return cli.Usage(fmt.Sprintf("--limit must be at least 0, not %d", o.limit))
 	case f.Principal == nil && f.Address == nil && f.Listener == nil && f.Protocol == nil && f.Software == nil && len(f.IDs) == 0 && !o.all:
-		return cli.Usage("which connections: a filter, --id, or --all for every one of them (see brokerlab connections close --help)")
+		return cli.Usage("select connections with a filter, --id or --all (see brokerlab connections close --help)")
 	}
 	cl, err := o.Open(env)
 	if err != nil {
@@ -308,7 +309,7 @@ func (o *closeOptions) noteClosing(env cli.Env, r *closeResult, closed int) erro
 		notes = append(notes, "no broker has an open connection "+cli.Shown(id))
 	}
 	if r.pending > 0 {
-		notes = append(notes, cli.Plural(int(r.pending), "connection")+" told to close, and still open")
+		notes = append(notes, cli.Plural(int(r.pending), "connection")+" still open after the request to close")
 	}
 	for _, note := range notes {
 		if _, err := fmt.Fprintf(env.Stderr, "brokerlab: %s\n", note); err != nil {

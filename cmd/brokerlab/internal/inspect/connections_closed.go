@@ -145,7 +145,7 @@ func (o *connectionsOptions) printClosed(
 		if a.CompleteSince == 0 {
 			continue
 		}
-		_, err := fmt.Fprintf(env.Stderr, "brokerlab: broker %d remembers the last %d of %d, all since %s\n", a.NodeID, a.Capacity, a.Sequence, since(a.CompleteSince))
+		_, err := fmt.Fprintf(env.Stderr, "brokerlab: broker %d keeps only the last %d of %d closed connections; the list is complete since %s\n", a.NodeID, a.Capacity, a.Sequence, since(a.CompleteSince))
 		if err != nil {
 			return err
 		}

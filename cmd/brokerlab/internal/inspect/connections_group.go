@@ -49,9 +49,9 @@ func (g *group) median() (d time.Duration, ok bool) {
 // addGrouping gives c the flags --group-by and --subnet-prefix.
 func addGrouping(c *cobra.Command, o *connectionsOptions, groupBy string) {
 	f := c.Flags()
-	f.StringVar(&o.groupBy, "group-by", groupBy, "count by `WHAT`: principal, subnet, software or listener, the fullest first")
-	f.StringVar(&o.subnetPrefix, "subnet-prefix", "", "`bits` of a subnet with --group-by subnet: of IPv4, then of IPv6\n"+
-		"(default the subnets of the lab, where the bootstrap is a lab's; else 24,64)")
+	f.StringVar(&o.groupBy, "group-by", groupBy, "count connections per `KEY`: principal, subnet, software or listener")
+	f.StringVar(&o.subnetPrefix, "subnet-prefix", "", "prefix `lengths` for --group-by subnet, as IPv4[,IPv6]\n"+
+		"(default: the lab's subnets for a broker in a lab, otherwise 24,64)")
 }
 
 // grouping reads --group-by and --subnet-prefix into the function that names a connection's group.
@@ -70,7 +70,7 @@ func (o *connectionsOptions) grouping() (func(*admin.ClientConnection) string, e
 		return func(r *admin.ClientConnection) string { return r.ListenerName }, nil
 	case groupSubnet:
 	default:
-		return nil, fmt.Errorf("--group-by: %q is none of principal, subnet, software, listener", o.groupBy)
+		return nil, fmt.Errorf("--group-by: invalid key %q: use principal, subnet, software or listener", o.groupBy)
 	}
 	bits := [2]int{cli.PrefixBits4, cli.PrefixBits6}
 	if o.subnetPrefix == "" {
@@ -82,13 +82,13 @@ func (o *connectionsOptions) grouping() (func(*admin.ClientConnection) string, e
 	}
 	parts := strings.Split(o.subnetPrefix, ",")
 	if len(parts) > len(bits) {
-		return nil, fmt.Errorf("--subnet-prefix: %q is more than a number of bits for IPv4 and one for IPv6", o.subnetPrefix)
+		return nil, fmt.Errorf("--subnet-prefix: too many values in %q: give one prefix length for IPv4 and one for IPv6", o.subnetPrefix)
 	}
 	for i, part := range parts {
 		most := [2]int{32, 128}[i]
 		n, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(part), "/"))
 		if err != nil || n < 0 || n > most {
-			return nil, fmt.Errorf("--subnet-prefix: %q is not a number of bits between 0 and %d", part, most)
+			return nil, fmt.Errorf("--subnet-prefix: invalid prefix length %q: use 0 to %d", part, most)
 		}
 		bits[i] = n
 	}

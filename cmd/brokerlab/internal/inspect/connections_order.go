@@ -23,7 +23,7 @@ type orderOptions struct {
 // addOrder gives c the flags --sort and --limit.
 func addOrder(c *cobra.Command, o *orderOptions, limit int) {
 	f := c.Flags()
-	f.StringSliceVar(&o.sort, "sort", nil, "sort by these `COLUMN[:desc]`, separated by commas")
+	f.StringSliceVar(&o.sort, "sort", nil, "sort by a comma-separated list of `COLUMN[:desc]`")
 	f.IntVar(&o.limit, "limit", limit, "print only the first `N` rows, after sorting; 0 for all")
 }
 
@@ -71,7 +71,7 @@ type arranger[T any] func(rows []T) []T
 // arrange reads --sort and --limit for rows that have these columns; what is wrong is said before a broker is asked.
 func arrange[T any](o *orderOptions, columns []column[T]) (arranger[T], error) {
 	if o.limit < 0 {
-		return nil, cli.Usage("--limit: must be at least 0")
+		return nil, cli.Usage(fmt.Sprintf("--limit must be at least 0, not %d", o.limit))
 	}
 	keys := make([]func(a, b *T) int, len(o.sort))
 	problems := make([]error, len(o.sort))
@@ -102,7 +102,7 @@ func sortKey[T any](text string, columns []column[T]) (func(a, b *T) int, error)
 	name, direction, _ := strings.Cut(strings.ToLower(strings.TrimSpace(text)), ":")
 	i := slices.IndexFunc(columns, func(c column[T]) bool { return c.name == name })
 	if i < 0 {
-		return nil, fmt.Errorf("--sort: there is no column %q here, but %s", name, names(columns))
+		return nil, fmt.Errorf("--sort: unknown column %q: use one of %s", name, names(columns))
 	}
 	compare := columns[i].compare
 	switch direction {
@@ -111,7 +111,7 @@ func sortKey[T any](text string, columns []column[T]) (func(a, b *T) int, error)
 	case "desc":
 		return func(a, b *T) int { return compare(b, a) }, nil
 	}
-	return nil, fmt.Errorf("--sort: %q is no direction of %s: use asc or desc", direction, name)
+	return nil, fmt.Errorf("--sort: invalid direction %q for %s: use asc or desc", direction, name)
 }
 
 func names[T any](columns []column[T]) string {

@@ -31,18 +31,21 @@ func newConnectionsTimeline(env cli.Env) *cobra.Command {
 	var o timelineOptions
 	c := &cobra.Command{
 		Use:   "timeline [ID] (--bootstrap-server host:port | --lab LAB)",
-		Short: "Tell what happened to a connection, step by step",
-		Long: `Tell what happened to a connection, step by step: established, accepted, waited for a rate, waited for a slot (each with
-the limit), admitted, registered, TLS, authenticated, first request, last active, closed by whom and why. Open connections
-are told of, those that ended last (a broker remembers 4,096), and sockets that were refused, which have no id.
+		Short: "Show the history of a connection",
+		Long: `Show the events of a connection in order: established, accepted, waits for a rate or a slot (with the limit), admitted,
+registered, TLS, authenticated, first request, last active, and closed (by whom and why).
 
-Name a connection by its id, as the lists show it, or the connections of a client by where they are from; those that came
-last are at the end. Each line has its source. When a connection was established the kernel tells, to a few milliseconds:
-what lies between that and accepted it spent in the accept queue. The rest the broker has noted.
+Select a connection by the ID that connections list shows, or select several by client address, port or listener. The
+latest come last. The command covers open connections, the last 4,096 closed ones of each broker, and refused ones,
+which have no ID.
 
-The bar beside a line is the time from the line before to this one, drawn to scale.
+Each line names its source. The time of "established" comes from the kernel and is accurate to a few milliseconds; the
+connection was in the accept queue from then until "accepted". The broker records the other events. The bar shows the
+time since the previous event, to scale.
 
-Needs DESCRIBE on the cluster. Exit status: 0, or 1 when a broker did not answer or no broker knows such a connection.`,
+` + labHelp + `
+
+Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond or no connection matches.`,
 		Example: `  brokerlab connections timeline --bootstrap-server localhost:9092 --client-address 10.0.0.7
   brokerlab connections timeline --bootstrap-server localhost:9092 --listener PLAINTEXT --limit 1
   brokerlab connections timeline --bootstrap-server localhost:9092 --client-port 41234 --format json`,
@@ -51,10 +54,10 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 when a broker did not answer
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
-	f.StringVar(&o.address, "client-address", "", "only connections from this IP `address` or prefix such as 10.0.0.0/8")
+	f.StringVar(&o.address, "client-address", "", "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f.Int32Var(&o.port, "client-port", 0, "only connections from this `port` of the client; 0 for any")
-	f.StringVar(&o.listener, "listener", "", "only connections to the listener of this `NAME`")
-	f.Int32Var(&o.limit, "limit", 10, "of each broker at most so `many`, those that came last")
+	f.StringVar(&o.listener, "listener", "", "only connections to the listener with this `NAME`")
+	f.Int32Var(&o.limit, "limit", 10, "show only the latest `N` connections of each broker")
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)
@@ -71,11 +74,11 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 	const ports = 1 << 16
 	switch {
 	case f.ID == nil && f.Address == nil && f.Listener == nil && f.Port == 0:
-		return cli.Usage("which connection: its id, --client-address, --client-port or --listener (see brokerlab connections timeline --help)")
+		return cli.Usage("select a connection with its ID, --client-address, --client-port or --listener (see brokerlab connections timeline --help)")
 	case o.port < 0 || o.port >= ports:
-		return cli.Usage("--client-port is between 1 and 65535, and 0 is any")
+		return cli.Usage(fmt.Sprintf("--client-port: invalid port %d: use 1 to 65535, or 0 for any", o.port))
 	case o.limit < 1:
-		return cli.Usage("--limit must be at least 1")
+		return cli.Usage(fmt.Sprintf("--limit must be at least 1, not %d", o.limit))
 	}
 	if err := checkAddress(c, o.address); err != nil {
 		return err
@@ -156,12 +159,12 @@ func (o *timelineOptions) printTimelines(env cli.Env, answers []*protocol.Descri
 		note := ""
 		switch {
 		case len(a.Connections) == 0:
-			note = "knows no such connection"
+			note = "has no matching connection"
 			if a.CompleteSince != 0 {
-				note += "; of those that ended it remembers all since " + since(a.CompleteSince)
+				note += "; its history of closed connections is complete since " + since(a.CompleteSince)
 			}
 		case a.Matched > int64(len(a.Connections)):
-			note = fmt.Sprintf("has %d such connections; the last %d are shown (--limit)", a.Matched, len(a.Connections))
+			note = fmt.Sprintf("has %d matching connections; showing the last %d (--limit)", a.Matched, len(a.Connections))
 		}
 		if note == "" {
 			continue

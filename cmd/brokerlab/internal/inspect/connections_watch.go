@@ -21,30 +21,32 @@ const watchRows = 20
 
 func newConnectionsWatch(env cli.Env) *cobra.Command {
 	var o connectionsOptions
-	var interval time.Duration
-	var count int
+	w := &cli.Watching{Env: env}
 	c := &cobra.Command{
 		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
-		Short: "Count the client connections again and again, with opens and closes a second",
-		Long: `Count the client connections again and again, until interrupted or --count times, with how many opened and closed a
-second since the time before. On a terminal the picture is refreshed in place and shows the fullest groups; elsewhere
-each time is a line of key=value pairs, or with --format json a document on a line.
+		Short: "Watch connection counts and the rates of opens and closes",
+		Long: `Count client connections repeatedly, until interrupted or --count times, with the opens and closes per second since the
+previous sample. A terminal shows the largest groups and is refreshed in place. Other output gets one line of key=value
+pairs per sample, or one JSON document with --format json. The filters are those of connections list.
 
-Connections that opened and closed between two times are counted too: brokers remember those that closed last. Where one
-has forgotten some of them, or has no such request, numbers are lower bounds (≥).
+Connections that open and close between two samples are counted too, from the brokers' history of closed connections. If
+that history is incomplete or missing, the numbers are lower bounds (≥).
 
-A broker that does not answer is named on standard error when that begins, and when it answers again; one that hangs
-holds a look up for some seconds. Filters are those of list. Needs DESCRIBE on the cluster. Exit status: 1 when a broker did not answer the
-last time.`,
+A broker is named on standard error when it stops responding and when it responds again. A broker that hangs delays each
+sample by a few seconds.
+
+` + labHelp + `
+
+Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the last sample, otherwise 0.`,
 		Example: `  brokerlab connections watch --bootstrap-server localhost:9092 --count 3
   brokerlab connections watch --bootstrap-server localhost:9092 --group-by subnet --count 2
   brokerlab connections watch --bootstrap-server localhost:9092 --format json --count 1`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if interval <= 0 || count < 0 {
-				return cli.Usage("--interval must be more than nothing, --count at least 0")
+			if err := w.Validate(); err != nil {
+				return err
 			}
-			return o.runWatch(c, env, interval, count)
+			return o.runWatch(c, env, w)
 		},
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
@@ -52,8 +54,7 @@ last time.`,
 	addOwnFilters(c, &o, "")
 	addGrouping(c, &o, groupListener)
 	addOrder(c, &o.orderOptions, watchRows)
-	c.Flags().DurationVar(&interval, "interval", time.Second, "`time` between two counts")
-	c.Flags().IntVar(&count, "count", 0, "`times` to count; 0 until interrupted")
+	w.AddFlags(c)
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)
 	return c
@@ -191,7 +192,7 @@ func (ch *change) perSecond(n int) float64 {
 	return math.Round(float64(n)/max(ch.elapsed.Seconds(), time.Millisecond.Seconds())*tenth) / tenth
 }
 
-func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, interval time.Duration, count int) error {
+func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching) error {
 	if err := o.validate(c); err != nil {
 		return err
 	}
@@ -203,7 +204,6 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, interval ti
 	if err != nil {
 		return err
 	}
-	w := &cli.Watching{Env: env, Interval: interval, Count: count}
 	cl, err := o.Open(env, w)
 	if err != nil {
 		return err

@@ -16,11 +16,11 @@ import (
 func NewLimits(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limits",
-		Short: "How many connections there may be, and who waits",
-		Long: `How many connections there may be, how many there are, and who waits for one.
+		Short: "Show connection limits, their usage and waiting connections",
+		Long: `Show connection limits, their usage and waiting connections.
 
-Limits are set as Kafka's: in server.properties, by configs alter or kafka-configs.sh while brokers run, and for the rate of
-an address by client quotas.`,
+Set limits as in Kafka: in server.properties, or at run time with brokerlab configs or kafka-configs.sh. The connection
+rate of an IP address is a client quota.`,
 		Example: `  brokerlab limits show --bootstrap-server localhost:9092`,
 		Args:    cobra.NoArgs,
 	}
@@ -47,30 +47,32 @@ func newLimitsShow(env cli.Env) *cobra.Command {
 	var o limitsOptions
 	c := &cobra.Command{
 		Use:   "show (--bootstrap-server host:port | --lab LAB)",
-		Short: "Show each limit, who set it, how far it is used, and what the next connection meets",
-		Long: `Show each limit on connections that the brokers of a cluster have: its value, how much of it is in use, what is left, and
-where it was set, in the words of Kafka's DescribeConfigs: dynamic broker, dynamic default, static, default; client quota
-for the rate of an address. "broker's" marks a value that a listener has from the broker, as it has none of its own: the
-base value of max.connections also caps the inter-broker listener, which the broker's own limits do not hold.
+		Short: "Show each limit with its usage, its source and the waiting connections",
+		Long: `Show the connection limits of every broker, in these tables:
 
-Then who is in front of each listener, in the order in which a client passes: the kernel's accept queue, the one socket that
-the acceptor holds until there is a slot or a rate allows it, those held for the rate of their address and closed then,
-those admitted that wait for their network thread. BLOCKED is the share of the last minute in which the acceptor waited; as
-in Kafka a wait is added when it ends.
+- Limits: the value, the usage, what is left, and the source: dynamic broker, dynamic default, static, default or
+  client quota. "(broker's)" marks a listener that inherits the broker's value. So max.connections also caps the
+  inter-broker listener, although that is exempt from the broker-wide limits.
+- Listeners: the open connections, then the waiting ones in the order in which a client passes. ACCEPT QUEUE is the
+  kernel's queue. HELD is the one socket that the acceptor holds until a slot is free or a rate allows it. HELD BY RATE
+  are over the rate of their address and will be closed. QUEUED are admitted and wait for a network thread. BLOCKED is
+  the share of the last minute that the acceptor waited; as in Kafka, a wait counts when it ends.
+- NEXT CONNECTION: what would happen now to a connection from a new address: admitted, waits for a slot, waits for a
+  rate, closed at once, or held, then closed.
+- Addresses: the busiest client addresses, and what would happen to their next connection.
 
-NEXT CONNECTION is what a client meets that comes now from an address without connections: admitted, waits for a slot
-(until one closes), waits for a rate, closed at once, or held, then closed. Addresses are listed the busiest first, with
-what their next connection meets.
+Accept queues are read from the kernel. All other numbers are the broker's own exact counts. A value that is not
+available is "-", and the reason goes to standard error.
 
-Numbers are the broker's own and exact, accept queues the kernel's. What could not be counted is a dash, with the reason on
-standard error.
+` + labHelp + `
 
-Needs DESCRIBE on the cluster. Exit status: 0 when every broker answered, else 1; what the others said is printed, and an
-error of each that did not goes to standard error.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers go to
+standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab limits show --bootstrap-server localhost:9092
   brokerlab limits show --bootstrap-server localhost:9092 --listener SSL --addresses 3
   brokerlab limits show --bootstrap-server localhost:9092 --client-address 10.0.0.0/8
-  brokerlab limits show --bootstrap-server localhost:9092 --format json`,
+  brokerlab limits show --bootstrap-server localhost:9092 --format json
+  sudo brokerlab limits show --lab quickstart`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			f, err := o.filter(c)
@@ -92,9 +94,9 @@ error of each that did not goes to standard error.`,
 func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
-	f.StringVar(&o.listener, "listener", "", "only the listener of this `NAME`, beside the broker's limits")
-	f.StringVar(&o.address, "client-address", "", "only client addresses in this IP `address` or prefix such as 10.0.0.0/8")
-	f.Int32Var(&o.addresses, "addresses", addresses, "how many client addresses to show, the busiest first, at most 1000")
+	f.StringVar(&o.listener, "listener", "", "only the listener with this `NAME`, and the broker-wide limits")
+	f.StringVar(&o.address, "client-address", "", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
+	f.Int32Var(&o.addresses, "addresses", addresses, "`number` of client addresses to show, the busiest first; at most 1000")
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)
@@ -103,7 +105,7 @@ func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
 // filter is what the command line asks for.
 func (o *limitsOptions) filter(c *cobra.Command) (admin.LimitsFilter, error) {
 	if o.addresses < 1 {
-		return admin.LimitsFilter{}, cli.Usage("--addresses must be at least 1")
+		return admin.LimitsFilter{}, cli.Usage(fmt.Sprintf("--addresses must be at least 1, not %d", o.addresses))
 	}
 	if err := checkAddress(c, o.address); err != nil {
 		return admin.LimitsFilter{}, err
@@ -121,7 +123,7 @@ func checkAddress(c *cobra.Command, text string) error {
 	_, address := netip.ParseAddr(text)
 	_, prefix := netip.ParsePrefix(text)
 	if address != nil && prefix != nil {
-		return cli.Usage(fmt.Sprintf("--client-address: %q is neither an IP address nor a prefix", text))
+		return cli.Usage(fmt.Sprintf("--client-address: invalid IP address or CIDR range %q", text))
 	}
 	return nil
 }

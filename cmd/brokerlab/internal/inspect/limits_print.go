@@ -339,7 +339,7 @@ func heldRows(a *protocol.DescribeLimitsResponse) [][]string {
 		}
 		waits := limitPhrase(h.WaitsFor, h.Scope)
 		if h.DelayMillis > 0 {
-			waits += ", " + age(time.Duration(h.DelayMillis)*time.Millisecond) + " in all"
+			waits += ", " + age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
 		}
 		rows = append(rows, []string{cli.Shown(l.ListenerName), cli.Shown(h.Address), age(time.Duration(a.Time-h.Since) * time.Millisecond), waits})
 	}

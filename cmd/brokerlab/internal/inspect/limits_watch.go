@@ -6,7 +6,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,42 +15,41 @@ import (
 
 func newLimitsWatch(env cli.Env) *cobra.Command {
 	var o limitsOptions
-	var interval time.Duration
-	var count int
+	w := &cli.Watching{Env: env}
 	c := &cobra.Command{
 		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
-		Short: "Show limits, use and who waits again and again",
-		Long: `Show limits, how far they are used and who waits again and again, until interrupted or --count times. On a terminal the
-picture of limits show is refreshed in place, without the limits that are off; elsewhere each listener of each broker is a line of key=value pairs each
-time, or with --format json each time a document on a line.
+		Short: "Watch limits, their usage and waiting connections",
+		Long: `Show limits, their usage and waiting connections repeatedly, until interrupted or --count times. A terminal shows the
+tables of limits show without the unset limits, and is refreshed in place. Other output gets one line of key=value pairs
+per listener and sample, or one JSON document per sample with --format json. An unknown value or an unset limit is "-".
 
-A value that is not known, or a limit that is none, is a dash. A broker that does not answer is named on standard error when
-that begins, and when it answers again. Needs DESCRIBE on the cluster. Exit status: 1 when a broker did not answer the last
-time.`,
+A broker is named on standard error when it stops responding and when it responds again.
+
+` + labHelp + `
+
+Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the last sample, otherwise 0.`,
 		Example: `  brokerlab limits watch --bootstrap-server localhost:9092 --count 3
   brokerlab limits watch --bootstrap-server localhost:9092 --listener SSL --interval 200ms --count 2
   brokerlab limits watch --bootstrap-server localhost:9092 --format json --count 1`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if interval <= 0 || count < 0 {
-				return cli.Usage("--interval must be more than nothing, --count at least 0")
+			if err := w.Validate(); err != nil {
+				return err
 			}
-			return o.runWatch(c, env, interval, count)
+			return o.runWatch(c, env, w)
 		},
 	}
 	const most = 3 // so that the picture fits a terminal
 	o.flags(c, most)
-	c.Flags().DurationVar(&interval, "interval", time.Second, "`time` between two looks")
-	c.Flags().IntVar(&count, "count", 0, "`times` to look; 0 until interrupted")
+	w.AddFlags(c)
 	return c
 }
 
-func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, interval time.Duration, count int) error {
+func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching) error {
 	f, err := o.filter(c)
 	if err != nil {
 		return err
 	}
-	w := &cli.Watching{Env: env, Interval: interval, Count: count}
 	cl, err := o.Open(env, w)
 	if err != nil {
 		return err

@@ -25,12 +25,12 @@ import (
 func NewKernel(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kernel",
-		Short: "What the kernel itself counts of connections",
-		Long: `What the kernel itself counts of connections, on a port of this machine or on the brokers of a cluster.
+		Short: "Count connections in the kernel",
+		Long: `Count connections in the kernel, for a port of this machine, the brokers of a cluster or a lab.
 
-A number is never shown without its source. Counted by BPF programs it is exact, and whatever was lost is said. Without
-the privileges for them, or where they cannot see a listener's cgroup, the socket table is polled: then a number is a
-lower bound (≥), and what is not known is a dash.`,
+Every count names its source. BPF programs count exactly, and report any events that they lost. Without the privileges
+for BPF, or if the programs cannot see a listener's cgroup, the socket table is polled instead. Counts are then lower
+bounds (≥), and unknown values are "-".`,
 		Example: "  sudo brokerlab kernel show --port 9092\n  sudo brokerlab kernel show --lab quickstart",
 	}
 	c.AddCommand(newKernelShow(env), newKernelWatch(env), newKernelReconcile(env))
@@ -48,23 +48,20 @@ type kernelOptions struct {
 	listener string
 	sources  int
 	format   cli.Format
-	interval time.Duration // of watch
-	count    int           // of watch
 }
 
 func (o *kernelOptions) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.UintSliceVar(&o.ports, "port", nil, "a `port` of any program, with all listeners on it; may be repeated")
+	f.UintSliceVar(&o.ports, "port", nil, "count all listeners on this `port`, of any program; repeatable")
 	f.Lookup("port").DefValue = "" // none
 	f.StringVar(&o.address, "address", "", "only the listener that is bound to this IP `address` (with --port or --pid)")
 	addPID(c, &o.pid)
-	f.StringVar(&o.listener, "listener", "", "only the listener of this `name` (not with --port or --pid)")
-	f.StringVar(&o.lab, "lab", "", "the brokers of a `lab` of this machine, also those that are Apache Kafka")
-	f.StringSliceVar(&o.nodes, "node", nil, "only the broker of this `id`, with --lab the node of this name; may be repeated")
-	f.Lookup("node").DefValue = "" // all
-	f.IntVar(&o.sources, "sources", 10, "how many source prefixes to print, the fullest first; 0 for all")
-	f.StringVar(&o.cluster.Servers, "bootstrap-server", "", "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
-	f.StringVar(&o.cluster.Config, "command-config", "", "a client.properties `file`: how to authenticate and encrypt")
+	f.StringVar(&o.listener, "listener", "", "only the listener with this `name` (not with --port or --pid)")
+	f.StringVar(&o.lab, "lab", "", "count the brokers of this `lab` (name or file), including Apache Kafka")
+	f.StringSliceVar(&o.nodes, "node", nil, "only the broker with this `id`, or with --lab this node name; repeatable")
+	f.IntVar(&o.sources, "sources", 10, "`number` of source prefixes to show, the busiest first; 0 for all")
+	f.StringVar(&o.cluster.Servers, "bootstrap-server", "", "comma-separated `host:port` list of brokers; IPv6 addresses in brackets")
+	f.StringVar(&o.cluster.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
 	cli.AddFormat(c, &o.format)
 }
 
@@ -84,18 +81,19 @@ func newKernelShow(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show (--port N | --pid PID | --bootstrap-server HOST:PORT | --lab LAB)",
 		Short: "Count the connections of a port, a cluster or a lab once",
-		Long: `Count the connections of a port, a cluster or a lab once: in all, TLS and plaintext by their first bytes, undecided ones,
-those that are served, by listener and by source prefix (/24 and /64).
+		Long: `Count the connections of a port, a cluster or a lab once, per listener and per source prefix (/24 and /64). The first
+bytes of a connection decide between TLS and PLAINTEXT; until they arrive it is UNDECIDED. SERVED connections have
+received data from the server, which has not closed them yet.
 
-With --port this command attaches to the kernel for a moment and counts the connections that are there, of whatever
-program: a Kafka that runs already, too. What they sent before cannot be known any more, so those that have sent
-something are shown as unknown. The start-up gap is how many of them the BPF programs cannot follow; those are taken
-from the socket table. A port belongs to a network namespace: for a program in a container, add --pid with one of its
-processes. --pid without --port counts every listener of that process.
+--port counts the existing connections of any program, such as a running Kafka. A connection that sent data before the
+command started is UNKNOWN. The start-up gap is the number of existing connections that the BPF programs cannot follow;
+they are taken from the socket table. For a program in a container, add --pid with one of its processes. --pid without
+--port counts every listener of that process.
 
-With --bootstrap-server the brokers are asked, all of the cluster at once, who have counted since they started: one that
-does not answer is named on standard error, and the exit status is 1. With --lab the lab's owner is asked, who has counted
-since the lab was built; the brokers may be Apache Kafka.`,
+--bootstrap-server queries all brokers of a cluster, which count from their start. A broker that does not respond is
+named on standard error, and the exit status is 1.
+
+--lab queries the lab's owner process, which counts from the start of the lab. This also works for Apache Kafka.`,
 		Example: `  brokerlab kernel show --port 9092
   brokerlab kernel show --port 9092 --port 9093 --format json
   brokerlab kernel show --port 9092 --address 127.0.0.1
@@ -112,20 +110,20 @@ since the lab was built; the brokers may be Apache Kafka.`,
 
 func newKernelWatch(env cli.Env) *cobra.Command {
 	var o kernelOptions
+	w := &cli.Watching{Env: env}
 	c := &cobra.Command{
 		Use:   "watch (--port N | --pid PID | --bootstrap-server HOST:PORT | --lab LAB)",
-		Short: "Count the connections of a port, a cluster or a lab again and again",
-		Long: `Count the connections of a port, a cluster or a lab again and again, until interrupted or --count times. On a terminal the
-picture is refreshed in place; elsewhere each listener is a line of key=value pairs, or with --format json each count a
-document on a line. A broker that does not answer is named when that begins, and when it answers again.`,
+		Short: "Watch the connection counts of a port, a cluster or a lab",
+		Long: `Count the connections of a port, a cluster or a lab repeatedly, until interrupted or --count times. A terminal is
+refreshed in place. Other output gets one line of key=value pairs per listener and sample, or one JSON document per
+sample with --format json. A broker is named on standard error when it stops responding and when it responds again.`,
 		Example: `  brokerlab kernel watch --port 9092
   brokerlab kernel watch --bootstrap-server broker1:9092 --interval 5s --format json`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return runKernelWatch(c.Context(), env, &o) },
+		RunE: func(c *cobra.Command, _ []string) error { return runKernelWatch(c.Context(), w, &o) },
 	}
 	o.flags(c)
-	c.Flags().DurationVar(&o.interval, "interval", time.Second, "`time` between two counts")
-	c.Flags().IntVar(&o.count, "count", 0, "`times` to count; 0 until interrupted")
+	w.AddFlags(c)
 	return c
 }
 
@@ -160,23 +158,23 @@ func (o *kernelOptions) begin(env cli.Env, watch ...*cli.Watching) (*counting, e
 	here := len(o.ports) > 0 || o.pid != 0
 	switch {
 	case here && o.cluster.Servers != "":
-		return nil, cli.Usage("--port or --pid and --bootstrap-server are two questions: ask one")
+		return nil, cli.Usage("--bootstrap-server cannot be used with --port or --pid")
 	case o.lab != "" && (here || o.cluster.Servers != ""):
-		return nil, cli.Usage("--lab and --port, --pid or --bootstrap-server are two questions: ask one")
+		return nil, cli.Usage("--lab cannot be used with --port, --pid or --bootstrap-server")
 	case len(o.nodes) > 0 && here:
-		return nil, cli.Usage("--node needs --bootstrap-server or --lab: a port is of this machine")
+		return nil, cli.Usage("--node needs --bootstrap-server or --lab")
 	case o.address != "" && !here:
 		return nil, cli.Usage("--address needs --port or --pid")
 	case o.lab != "":
 		return o.beginLab()
 	case here && o.listener != "":
-		return nil, cli.Usage("--listener needs --bootstrap-server or --lab: a port does not know the names of its program's listeners")
+		return nil, cli.Usage("--listener needs --bootstrap-server or --lab: the kernel does not know listener names")
 	case here:
 		return o.beginHere(len(watch) > 0)
 	case o.cluster.Servers != "":
 		return o.beginCluster(env, watch...)
 	}
-	return nil, cli.Usage("what to count: --port, --pid, --bootstrap-server or --lab")
+	return nil, cli.Usage("one of --port, --pid, --bootstrap-server or --lab is required")
 }
 
 // target returns the listeners that --port, --address and --pid name.
@@ -184,7 +182,7 @@ func (o *kernelOptions) target() (t kernelsource.Target, err error) {
 	t.PID = o.pid
 	for _, p := range o.ports {
 		if p == 0 || p > 65535 {
-			return t, cli.Usage(fmt.Sprintf("%d is no port", p))
+			return t, cli.Usage(fmt.Sprintf("--port: invalid port %d: use 1 to 65535", p))
 		}
 		t.Ports = append(t.Ports, uint16(p))
 	}
@@ -225,7 +223,7 @@ func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watching) (*coun
 	for _, node := range o.nodes {
 		id, err := strconv.ParseInt(node, 10, 32)
 		if err != nil {
-			return nil, cli.Usage(fmt.Sprintf("--node: %q is no broker's id", node))
+			return nil, cli.Usage(fmt.Sprintf("--node: invalid broker ID %q: node names need --lab", node))
 		}
 		filter.Nodes = append(filter.Nodes, int32(id))
 	}
@@ -313,12 +311,11 @@ func withMissing(counts []KernelCounts, asked error) []KernelCounts {
 	return counts
 }
 
-func runKernelWatch(ctx context.Context, env cli.Env, o *kernelOptions) error {
-	if o.interval <= 0 || o.count < 0 {
-		return cli.Usage("--interval must be more than nothing, --count at least 0")
+func runKernelWatch(ctx context.Context, w *cli.Watching, o *kernelOptions) error {
+	if err := w.Validate(); err != nil {
+		return err
 	}
-	w := &cli.Watching{Env: env, Interval: o.interval, Count: o.count}
-	c, err := o.begin(env, w) //nolint:contextcheck // what it connects to bounds itself
+	c, err := o.begin(w.Env, w) //nolint:contextcheck // what it connects to bounds itself
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		if slices.ContainsFunc(all, func(c nodeCounting) bool { return c.node.Name == name }) {
 			continue
 		}
-		err := fmt.Errorf("node %s of lab %s is no broker: brokerlab lab exec %s %s -- brokerlab kernel show --port PORT counts there", name, lab.Name(), lab.Name(), name)
+		err := fmt.Errorf("node %s of lab %s is not a broker: count its ports with brokerlab lab exec %s %s -- brokerlab kernel show --port PORT", name, lab.Name(), lab.Name(), name)
 		if _, unknown := lab.Node(name); unknown != nil {
 			err = unknown
 		}

@@ -161,9 +161,9 @@ func addListeners(text *strings.Builder, c *KernelCounts) {
 		switch {
 		case p.Backlog > 0 || p.Listening > 0 || c.Node != nil:
 		case p.Address.IsValid():
-			fmt.Fprintf(text, "nobody listens on %s in this network namespace\n", netip.AddrPortFrom(p.Address, p.Port))
+			fmt.Fprintf(text, "nothing listens on %s in this network namespace\n", netip.AddrPortFrom(p.Address, p.Port))
 		default:
-			fmt.Fprintf(text, "nobody listens on port %d in this network namespace\n", p.Port)
+			fmt.Fprintf(text, "nothing listens on port %d in this network namespace\n", p.Port)
 		}
 	}
 	for _, e := range c.Elsewhere[:min(len(c.Elsewhere), mostElsewhere)] {

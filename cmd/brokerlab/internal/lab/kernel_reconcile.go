@@ -38,20 +38,25 @@ func newKernelReconcile(env cli.Env) *cobra.Command {
 	var o reconcileOptions
 	c := &cobra.Command{
 		Use:   "reconcile --bootstrap-server HOST:PORT",
-		Short: "Compare each broker's list of connections with the kernel's count",
-		Long: `Compare each broker's list of connections with the kernel's count, listener by listener.
+		Short: "Compare each broker's connection list with the kernel's count",
+		Long: `Compare each broker's connection list with the kernel's count, per listener. Differences with a known cause get a
+column:
 
-The two differ for known reasons, which are named and counted: a connection waits in the accept queue (QUEUE), the
-acceptor holds it (HELD), it waits for its network thread (PENDING), it is being closed (CLOSING), or it came or went
-while the two were read (CHANGED). What is left is unexplained; it is a finding only if it is still there when both are
-read again, up to --reads times.
+  QUEUE      in the kernel's accept queue
+  HELD       held by the acceptor
+  PENDING    waiting for a network thread
+  CLOSING    being closed
+  CHANGED    opened or closed while the two sides were read
+  UNCOUNTED  listed, but missing from a kernel count that is a lower bound
+
+Any other difference is KERNEL ONLY or BROKER ONLY. It is reported only if it persists over --reads readings.
 
 With --pid this command counts the kernel's side itself, in the network namespace of that process, and compares the
 brokers that run there. Use it for a broker in a container that may not load BPF programs. It connects to the brokers
-from inside that namespace, or from this one where that fails.
+from inside that namespace, or from this one if that fails.
 
-Exit status: 0 everything is explained; 1 something is not, or a broker did not answer: the others are compared all the
-same, and it is named on standard error; 2 it could not be found out.`,
+Exit status: 0 if every difference is explained; 1 if one is not, or if a broker did not respond (it is named on
+standard error, and the others are still compared); 2 if the comparison could not be made.`,
 		Example: `  brokerlab kernel reconcile --bootstrap-server broker1:9092
   brokerlab kernel reconcile --bootstrap-server broker1:9092 --node 1 --node 2
   sudo brokerlab kernel reconcile --bootstrap-server localhost:9092 --pid 4242
@@ -63,18 +68,18 @@ same, and it is named on standard error; 2 it could not be found out.`,
 	cli.AddNodes(c, &o.nodes)
 	addPID(c, &o.pid)
 	cli.AddFormat(c, &o.format)
-	c.Flags().IntVar(&o.reads, "reads", 5, "how many `times` to read at most, before a difference is believed")
+	c.Flags().IntVar(&o.reads, "reads", 5, "number of `readings` over which a difference must persist")
 	c.Flags().DurationVar(&o.pause, "pause", 300*time.Millisecond, "`time` between two readings")
 	return c
 }
 
 func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	if o.reads < 2 {
-		return cli.Usage("--reads must be at least 2: a difference that is seen once may only be a delay")
+		return cli.Usage(fmt.Sprintf("--reads must be at least 2, not %d: a difference in one reading may only be a delay", o.reads))
 	}
 	results, err := o.compare(ctx, env)
 	if errors.Is(err, admin.ErrNotOffered) {
-		err = fmt.Errorf("%w\nApache Kafka has no list of its connections to compare with. What the kernel counts for it in a lab: brokerlab kernel show --lab LAB", err)
+		err = fmt.Errorf("%w\nApache Kafka has no connection list to compare. For its kernel counts in a lab, run brokerlab kernel show --lab LAB", err)
 	}
 	if err != nil && len(results) == 0 {
 		return &cli.ExitError{Code: 2, Err: err}
@@ -202,7 +207,7 @@ func addLone(text *strings.Builder, r *reconcile.Broker) {
 		fmt.Fprintf(text, "UNEXPLAINED on %s: %d in the kernel only, %d in the broker only\n",
 			cmp.Or(l.Listener, strconv.Itoa(int(l.Port))), l.KernelOnly, l.BrokerOnly)
 		for _, c := range l.BrokerConns[:min(len(l.BrokerConns), mostLone)] {
-			fmt.Fprintf(text, "  listed, and unknown to the kernel: %s from %s\n", c.ID, c.Remote)
+			fmt.Fprintf(text, "  listed, but unknown to the kernel: %s from %s\n", c.ID, c.Remote)
 		}
 	}
 }
