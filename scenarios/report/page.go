@@ -18,6 +18,7 @@ type Section struct {
 	Timelines []Timeline
 	Latencies []Latency
 	Tables    []Table
+	Search    *Search // nil for no search field
 }
 
 // Headline is a key figure, shown in large type at the top of its section.
@@ -50,4 +51,4 @@ type Line struct {
 }
 
 // HTML is the page.
-func (p *Page) HTML() ([]byte, error) { return fill("page.gohtml", p, nil) }
+func (p *Page) HTML() ([]byte, error) { return fill("page.gohtml", p, p.searchFuncs()) }

@@ -60,7 +60,7 @@ func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	expectACLs(t, matrix+" --principal User:mirror", 0, "on TOPIC * READ, DESCRIBE", "on TOPIC t7 DESCRIBE", "most specific", "!t8")
 	expectACLs(t, matrix+" --principal User:x --topic t1", 0, "User:x may do nothing on TOPIC t1.")
 	expectACLs(t, matrix+" --principal User:x --super-users User:x", 0, "User:x is a super user", "!denied", "!nothing")
-	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tbody>"); n != 102 {
+	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tr><td>"); n != 102 {
 		t.Errorf("the page has %d entries, want 102", n)
 	}
 	var rows []struct{ Allowed []string }
@@ -100,7 +100,7 @@ func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
 	matrix := "matrix --allow-everyone --topic t --acls " + readACLsFile(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
 	expectACLs(t, matrix, 0, "from 10.0.0.0/8 before Kafka 4.4: nothing User:b", "Kafka 4.4 is assumed")
-	expectACLs(t, matrix+" --html", 0, "before Kafka 4.4: nothing", "Kafka 4.4 is assumed")
+	expectACLs(t, matrix+" --html", 0, "from 10.0.0.0/8</td><td>nothing</td>", "<td>the same</td>", "Kafka 4.4 is assumed")
 	expectACLs(t, matrix+" --format json", 0, `"known": false`, `"before44": [ { "from": [ "10.0.0.0/8" ], "allowed": [] } ]`)
 	expectACLs(t, matrix+" --principal User:b", 0, "!4.4")
 	expectACLs(t, matrix+" --kafka-version 4.4", 0, "from 10.0.0.0/8", "Kafka 4.4 (from --kafka-version)", "!before")
