@@ -95,7 +95,7 @@ func TestClientPropertiesWithoutServersAndUnknownOnesAreWarnedOf(t *testing.T) {
 		t.Errorf("Warnings = %q, want one", c.Warnings)
 	}
 	c = load(t, "engine.bootstrap.servers=a:1\nengine.ssl.trustore.type=PEM\n")
-	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "engine.ssl.trustore.type means nothing here; did you mean ssl.truststore.type?") {
+	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "engine.ssl.trustore.type is not supported and is ignored; did you mean ssl.truststore.type?") {
 		t.Errorf("Warnings = %q, want one", c.Warnings)
 	}
 }

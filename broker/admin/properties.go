@@ -102,7 +102,7 @@ func NewClientConfig(props map[string]string) (*ClientConfig, error) {
 	protocol := strings.ToUpper(r.text("security.protocol", "PLAINTEXT"))
 	known := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	if !slices.Contains(known, protocol) {
-		r.problem("security.protocol", fmt.Sprintf("%q is none of %s", protocol, strings.Join(known, ", ")))
+		r.problem("security.protocol", fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(known, ", ")))
 	}
 	tlsConfig := r.tls(strings.HasSuffix(protocol, "SSL"), c)
 	if tlsConfig != nil {
@@ -174,7 +174,7 @@ func (r *reader) millis(key string, standard time.Duration) time.Duration {
 	n, err := strconv.ParseInt(v, 10, 64)
 	switch {
 	case err != nil:
-		r.problem(key, fmt.Sprintf("%q is not a number of milliseconds", v))
+		r.problem(key, fmt.Sprintf("invalid value %q (allowed: a number of milliseconds)", v))
 	case n < 0 || n > math.MaxInt32:
 		r.problem(key, fmt.Sprintf("%d is not between 0 and %d milliseconds", n, math.MaxInt32))
 	default:
@@ -311,7 +311,7 @@ func (r *reader) unread() []string {
 		if r.read[key] || slices.Contains(harmless(), key) || !javaprops.Printable(key) {
 			continue
 		}
-		text := key + " means nothing here"
+		text := key + " is not supported and is ignored"
 		if i := slices.IndexFunc(known, func(k string) bool { return levenshtein.ComputeDistance(key, k) <= near }); i >= 0 {
 			text += "; did you mean " + known[i] + "?"
 		}

@@ -65,7 +65,7 @@ func TestAllProblemsOfClientPropertiesAreToldAtOnce(t *testing.T) {
 	if err == nil {
 		t.Fatal("a wrong file is no error")
 	}
-	for _, want := range []string{"client.properties", "security.protocol: \"SASL_TLS\"", "request.timeout.ms: \"soon\"", "socket.connection.setup.timeout.ms: -1", "sasl.mechanism: GSSAPI"} {
+	for _, want := range []string{"client.properties", "security.protocol: invalid value \"SASL_TLS\"", "request.timeout.ms: invalid value \"soon\"", "socket.connection.setup.timeout.ms: -1", "sasl.mechanism: GSSAPI"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error lacks %q:\n%v", want, err)
 		}
@@ -98,7 +98,7 @@ func TestKeysThatMeanNothingAreWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := strings.Join(c.Warnings, "\n")
-	if want := "my.key means nothing here\nsasl.mechanisms means nothing here; did you mean sasl.mechanism?"; got != want {
+	if want := "my.key is not supported and is ignored\nsasl.mechanisms is not supported and is ignored; did you mean sasl.mechanism?"; got != want {
 		t.Errorf("warnings = %q, want %q", got, want)
 	}
 }

@@ -58,10 +58,10 @@ func MarshalDN(dn string) ([]byte, error) {
 // are IA5Strings, as openssl and keytool write them. [Text] gives the text of either.
 func ParseDN(text string) (pkix.RDNSequence, error) {
 	wrong := func(err error) (pkix.RDNSequence, error) {
-		return nil, fmt.Errorf("%.200q is no distinguished name such as CN=alice,OU=billing: %w", text, err)
+		return nil, fmt.Errorf("invalid distinguished name %.200q (example: CN=alice,OU=billing): %w", text, err)
 	}
 	if len(text) > maxDN {
-		return wrong(fmt.Errorf("it has %d bytes, and at most %d are possible", len(text), maxDN))
+		return wrong(fmt.Errorf("it has %d bytes (limit: %d)", len(text), maxDN))
 	}
 	empty := true
 	var name pkix.RDNSequence
@@ -162,12 +162,12 @@ func attributeType(keyword string) (asn1.ObjectIdentifier, error) {
 	for part := range strings.SplitSeq(strings.TrimPrefix(strings.ToUpper(keyword), "OID."), ".") {
 		n, err := strconv.ParseUint(part, 10, 31)
 		if err != nil {
-			return nil, fmt.Errorf("unknown part %.100q", keyword)
+			return nil, fmt.Errorf("unknown attribute %.100q", keyword)
 		}
 		oid = append(oid, int(n))
 	}
 	if len(oid) < 2 || oid[0] > 2 || oid[0] < 2 && oid[1] > 39 {
-		return nil, fmt.Errorf("unknown part %.100q", keyword)
+		return nil, fmt.Errorf("unknown attribute %.100q", keyword)
 	}
 	return oid, nil
 }

@@ -181,8 +181,8 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 		{"node ids", "name: x\nnodes:\n  a: {kind: broker, config: {node.id: 2}}\n  b: {kind: broker}", []string{"4:3: node.id 2 is that of a"}},
 		{"users", "name: x\nnodes: {b: {kind: broker}}\nusers: {'a b': {}, c: {pasword: x}}", []string{`3:9: user "a b"`, `3:24: unknown key "pasword": did you mean "password"?`}},
 		{"names of certificates", "name: x\nnodes: {b: {kind: broker}}\nusers:\n  a: {dn: alice}\n  b: {dn: 'CN=a,WHO=x'}\n  c: {dn: 'CN=\"a'}", []string{
-			`4:7: "alice" is no distinguished name such as CN=alice,OU=billing: "alice" has no =`, `5:7: "CN=a,WHO=x" is no distinguished name such as CN=alice,OU=billing: unknown part "WHO"`,
-			"6:7: \"CN=\\\"a\" is no distinguished name such as CN=alice,OU=billing: the value of CN: a quote is not closed",
+			`4:7: invalid distinguished name "alice" (example: CN=alice,OU=billing): "alice" has no =`, `5:7: invalid distinguished name "CN=a,WHO=x" (example: CN=alice,OU=billing): unknown attribute "WHO"`,
+			"6:7: invalid distinguished name \"CN=\\\"a\" (example: CN=alice,OU=billing): the value of CN: a quote is not closed",
 		}},
 		{"topics", "name: x\nnodes: {b: {kind: broker}}\ntopics:\n  a b:\n  ..: {partitions: 0}\n  c: {partitions: -1}\n  d: {partitions: 1000001}", []string{
 			`4:3: topic "a b": want`, `5:3: topic ".."`, "6:7: partitions is -1", "7:7: partitions is 1000001",

@@ -278,7 +278,7 @@ func TestPropertiesThatMeanNothingAreWarnedOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--command-config", properties)
-	if got.code != 0 || !strings.Contains(got.errout, "my.key means nothing here") {
+	if got.code != 0 || !strings.Contains(got.errout, "my.key is not supported and is ignored") {
 		t.Errorf("list = %+v, want a warning", got)
 	}
 }
