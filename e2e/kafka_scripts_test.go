@@ -75,7 +75,7 @@ func TestACLsTakeTheNameOfTheCluster(t *testing.T) {
 	} {
 		r.want(t, 0, "ResourcePattern(resourceType=CLUSTER, name=kafka-cluster, patternType=LITERAL)")
 	}
-	brokerlab(t, "acls", "lnt").want(t, 2, "there is no command brokerlab acls lnt: did you mean lint?")
+	brokerlab(t, "acls", "lnt").want(t, 2, "unknown command: brokerlab acls lnt: did you mean lint?")
 }
 
 func TestACLsAreKeptOverTLSAndSCRAM(t *testing.T) {
