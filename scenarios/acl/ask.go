@@ -11,6 +11,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -18,18 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// Error codes of Kafka that specs expect.
-const (
-	fine                   = 0
-	unknownTopic           = 3
-	topicRefused           = 29
-	groupRefused           = 30
-	clusterRefused         = 31
-	unsupportedVersion     = 35
-	invalidRequest         = 42
-	transactionalIDRefused = 53
-	invalidUpdate          = 95
-)
+// fine is the error code of a successful response.
+const fine = 0
 
 // The subnets of most specs: room around the ranges that the rules are about.
 const (
@@ -39,7 +30,9 @@ const (
 
 // refused tells whether a code is one by which Kafka refuses for want of a right.
 func refused(code int16) bool {
-	return slices.Contains([]int16{topicRefused, groupRefused, clusterRefused, transactionalIDRefused}, code)
+	return slices.Contains([]int16{
+		kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.TransactionalIDAuthorizationFailed.Code,
+	}, code)
 }
 
 // A question is a request and where its answer has the code that matters.
@@ -224,8 +217,7 @@ func (p *people) codes(ctx context.Context, q question) map[string]int16 {
 
 // nobodyYet tells whether a code is one of a group or transaction that has no coordinator yet, which says nothing of rights.
 func nobodyYet(code int16) bool {
-	const loading, unavailable, elsewhere = 14, 15, 16
-	return slices.Contains([]int16{loading, unavailable, elsewhere}, code)
+	return slices.Contains([]int16{kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code}, code)
 }
 
 // allowed gives the addresses that are not refused, in order.
@@ -249,12 +241,12 @@ func (d *decisions) check(ctx context.Context, what string, p *people, q questio
 	GinkgoHelper()
 	got := p.allowed(ctx, q)
 	d.rows = append(d.rows, []string{what, strings.Join(p.addresses, " "), strings.Join(want, " "), strings.Join(got, " ")})
-	Expect(got).To(ConsistOf(asAny(want)...), "%s: who may, of %v", what, p.addresses)
+	Expect(got).To(ConsistOf(asAny(want)...), "%s: the allowed addresses among %v", what, p.addresses)
 }
 
 // attach puts the table into the report.
 func (d *decisions) attach() {
-	report.Attach(report.Table{Name: "decisions", Columns: []string{"rules and request", "asked from", "may by the rules", "may by the broker"}, Rows: d.rows})
+	report.Attach(report.Table{Name: "decisions", Columns: []string{"ACLs and request", "sent from", "expected to be allowed", "allowed by the broker"}, Rows: d.rows})
 }
 
 func asAny(texts []string) []any {

@@ -5,13 +5,14 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A change of rules", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("acts on connections that are open, each time that they ask", func(ctx SpecContext) {
+var _ = Describe("An ACL change", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("applies to the next request on open connections", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
@@ -26,10 +27,10 @@ var _ = Describe("A change of rules", Label("acl"), stage.Needs(stage.Ranges), f
 			s.RevokeAll(ctx)
 		}
 		stage.AllUp(p.fleet)
-		Expect(s.Connections(ctx)).To(HaveLen(3), "nobody was cut off")
+		Expect(s.Connections(ctx)).To(HaveLen(3), "no connection was closed")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("acts on a fetch session that was granted, at its next fetch", func(ctx SpecContext) {
+	It("applies to the next fetch of an existing fetch session", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
@@ -42,9 +43,9 @@ var _ = Describe("A change of rules", Label("acl"), stage.Needs(stage.Ranges), f
 		session := resp.(*kmsg.FetchResponse) //nolint:forcetypeassert // the answer to a Fetch
 		Expect(fetchCode(session)).To(BeZero())
 		if session.SessionID == 0 {
-			By("the broker keeps no sessions: each fetch names its partitions")
+			By("the broker has no fetch sessions, so each fetch names its partitions")
 			s.Revoke(ctx, rule)
-			Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", int16(topicRefused)))
+			Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code))
 			return
 		}
 		s.Revoke(ctx, rule)
@@ -52,10 +53,10 @@ var _ = Describe("A change of rules", Label("acl"), stage.Needs(stage.Ranges), f
 		next.SessionID, next.SessionEpoch, next.Topics = session.SessionID, 1, nil // nothing named: what the session has
 		resp, err = p.fleet.Call(ctx, 0, next)
 		Expect(err).NotTo(HaveOccurred())
-		Expect(fetchCode(resp.(*kmsg.FetchResponse))).To(BeEquivalentTo(topicRefused)) //nolint:forcetypeassert // the answer to a Fetch
+		Expect(fetchCode(resp.(*kmsg.FetchResponse))).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code)) //nolint:forcetypeassert // the answer to a Fetch
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("leaves a fetch that waits its connection, and refuses the one after it", func(ctx SpecContext) {
+	It("keeps the connection of a waiting fetch open, and denies the next fetch", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
@@ -71,7 +72,7 @@ var _ = Describe("A change of rules", Label("acl"), stage.Needs(stage.Ranges), f
 		s.Revoke(ctx, rule)
 		Expect(producer.codes(ctx, write("orders"))).To(HaveKeyWithValue("10.1.9.1", int16(fine)))
 		Eventually(answer).WithContext(ctx).WithTimeout(15 * time.Second).Should(Receive(Not(HaveOccurred())))
-		Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", int16(topicRefused)))
+		Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code))
 		stage.AllUp(p.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

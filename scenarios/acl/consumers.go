@@ -6,6 +6,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,7 +14,7 @@ import (
 )
 
 var _ = Describe("A consumer group", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("of the classic kind takes members from its range alone, and reads what they may read", func(ctx SpecContext) {
+	It("with the classic protocol admits members only from its CIDR range, and they consume with READ", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.0.0/16", "allow alice READ Group:billing from 10.1.7.0/24",
@@ -26,23 +27,24 @@ var _ = Describe("A consumer group", Label("acl"), stage.Needs(stage.Ranges), fu
 		Expect(inside.CommitUncommittedOffsets(ctx)).To(Succeed())
 
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		both := func(code int16) map[string]int16 { return map[string]int16{"10.1.7.0": code, "10.1.8.0": groupRefused} }
-		const unknownMember = 25
+		both := func(code int16) map[string]int16 {
+			return map[string]int16{"10.1.7.0": code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}
+		}
 		Expect(p.allowed(ctx, join("billing"))).To(Equal([]string{"10.1.7.0"}))
-		Expect(p.codes(ctx, heartbeat("billing"))).To(Equal(both(unknownMember)))
+		Expect(p.codes(ctx, heartbeat("billing"))).To(Equal(both(kerr.UnknownMemberID.Code)))
 		Expect(p.codes(ctx, offsets("billing"))).To(Equal(both(fine)))
 		Expect(p.codes(ctx, describeGroup("billing"))).To(Equal(both(fine)))
-		Expect(p.codes(ctx, join("other"))).To(Equal(map[string]int16{"10.1.7.0": groupRefused, "10.1.8.0": groupRefused}))
+		Expect(p.codes(ctx, join("other"))).To(Equal(map[string]int16{"10.1.7.0": kerr.GroupAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("of the new kind takes members from its range alone, and only for topics that they may describe", func(ctx SpecContext) {
+	It("with the consumer protocol admits members only from its CIDR range, and only for topics that they may describe", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.CreateTopic(ctx, "secret", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.0.0/16", "allow alice READ Group:billing from 10.1.7.0/24")
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(p.codes(ctx, member("billing", "orders"))).To(Equal(map[string]int16{"10.1.7.0": fine, "10.1.8.0": groupRefused}))
-		Expect(p.codes(ctx, member("billing", "secret"))).To(Equal(map[string]int16{"10.1.7.0": topicRefused, "10.1.8.0": groupRefused}))
+		Expect(p.codes(ctx, member("billing", "orders"))).To(Equal(map[string]int16{"10.1.7.0": fine, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
+		Expect(p.codes(ctx, member("billing", "secret"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 

@@ -1,7 +1,7 @@
-// Package acl is the suite that holds the authorizer to Kafka's rules, and CIDR hosts to KIP-1276: over real connections from
-// the addresses that the rules are about.
+// Package acl is the suite that checks the authorizer against Kafka's behaviour, and CIDR hosts against KIP-1276, over real
+// connections from the addresses that the ACLs name.
 //
-// Each file is one promise. Importing the package registers its specs; `brokerlab run acl` and `go test` run them. A spec
-// writes down who may do what from where, creates rules, and asks: every answer is a broker's, to a request that needs the
-// right. What catches a broker that decides wrongly is held by a promise of its own.
+// Importing the package registers its specs; `brokerlab run acl` and `go test` run them. A spec creates ACLs, sends requests
+// that need a permission, and compares the broker's decisions with the expected ones. honesty.go checks that the suite
+// detects a broker that decides wrongly.
 package acl

@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Fifty rules for single hosts", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("can be one rule for their range, and none of the fifty, nor anybody outside, sees a difference", func(ctx SpecContext) {
+var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("can be replaced by one CIDR ACL with the same decisions inside and outside the range", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		var old, clients []string
@@ -39,6 +39,6 @@ var _ = Describe("Fifty rules for single hosts", Label("acl"), stage.Needs(stage
 		s.Revoke(ctx, old...)
 		Expect(matrix()).To(Equal(before))
 		Expect(p.allowed(ctx, read("orders"))).To(Equal(clients))
-		asked(2*len(questions)*(len(p.addresses)+len(stranger.addresses)), "the whole matrix, before and after")
+		asked(2*len(questions)*(len(p.addresses)+len(stranger.addresses)), "every request from every address, before and after")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -22,7 +22,7 @@ func wrongly(ctx SpecContext, p *people, q question, want ...string) []string {
 }
 
 var _ = Describe("This suite", Label("acl"), func() {
-	It("catches a broker that lets everybody in", func(ctx SpecContext) {
+	It("detects a broker that allows every request", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(net4)) // without an authorizer
 		s.CreateTopic(ctx, "orders", 1)
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
@@ -31,7 +31,7 @@ var _ = Describe("This suite", Label("acl"), func() {
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("catches a broker that lets nobody in, one that looks at no address, and a wrong expectation", stage.Needs(stage.Ranges), func(ctx SpecContext) {
+	It("detects a broker that denies every request, one that ignores addresses, and a wrong expectation", stage.Needs(stage.Ranges), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
@@ -42,7 +42,7 @@ var _ = Describe("This suite", Label("acl"), func() {
 		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
 			Expect(wrongly(ctx, p, read("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
 		}
-		Expect(wrongly(ctx, p, write("orders"), "10.1.7.0")).NotTo(BeEmpty(), "this rule is for every address")
-		Expect(wrongly(ctx, p, read("orders"), "10.1.7.0")).To(BeEmpty(), "and this is right")
+		Expect(wrongly(ctx, p, write("orders"), "10.1.7.0")).NotTo(BeEmpty(), "this ACL matches every address")
+		Expect(wrongly(ctx, p, read("orders"), "10.1.7.0")).To(BeEmpty(), "this expectation is correct")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -6,6 +6,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -24,8 +25,8 @@ func listing() question {
 	return question{protocol.NewPtrListClientConnectionsRequest(), answerOf(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode })}
 }
 
-var _ = Describe("The list of connections", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("is for those who may describe the cluster, from where they may: others get code 31 and an empty list", stage.Needs(stage.Listing), func(ctx SpecContext) {
+var _ = Describe("Listing connections", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("needs DESCRIBE on the cluster from the client's address; others get CLUSTER_AUTHORIZATION_FAILED (31) and an empty list", stage.Needs(stage.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		both := []string{"10.1.7.0", "10.1.8.0"}
@@ -41,10 +42,10 @@ var _ = Describe("The list of connections", Label("acl"), stage.Needs(stage.Rang
 			{"DESCRIBE for a range", []string{"allow alice DESCRIBE Cluster from 10.1.7.0/24"}, []string{"10.1.7.0"}},
 			{"ALTER implies it", []string{"allow alice ALTER Cluster from 10.1.8.0/24"}, []string{"10.1.8.0"}},
 			{"ALL", []string{"allow alice ALL Cluster"}, both},
-			{"DENY DESCRIBE beats ALTER", []string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0/24"}, []string{"10.1.8.0"}},
+			{"DENY DESCRIBE overrides ALTER", []string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0/24"}, []string{"10.1.8.0"}},
 			{"DENY ALTER leaves DESCRIBE", []string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"}, both},
 			{"CREATE does not imply it", []string{"allow alice CREATE Cluster"}, nil},
-			{"DESCRIBE for somebody else", []string{"allow bob DESCRIBE Cluster"}, nil},
+			{"DESCRIBE for another principal", []string{"allow bob DESCRIBE Cluster"}, nil},
 		} {
 			if test.rules != nil {
 				s.Grant(ctx, test.rules...)
@@ -55,7 +56,7 @@ var _ = Describe("The list of connections", Label("acl"), stage.Needs(stage.Rang
 				Expect(err).NotTo(HaveOccurred())
 				list := answer.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the answer to the request
 				if list.ErrorCode != 0 {
-					Expect(list.ErrorCode).To(BeEquivalentTo(clusterRefused), "%s from %s", test.name, address)
+					Expect(list.ErrorCode).To(BeEquivalentTo(kerr.ClusterAuthorizationFailed.Code), "%s from %s", test.name, address)
 					Expect(list.Connections).To(BeEmpty(), "%s from %s", test.name, address)
 					continue
 				}
@@ -65,7 +66,7 @@ var _ = Describe("The list of connections", Label("acl"), stage.Needs(stage.Rang
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("and everything else is for a super user, whatever rules say and wherever they are", func(ctx SpecContext) {
+	It("is allowed for a super user from any address despite DENY ACLs, like every other request", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin; "+stage.Anonymous), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "deny * ALL Topic:* from 0.0.0.0/0", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",

@@ -5,14 +5,15 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A rule that is created", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("is taken, or refused with Kafka's words, one by one", func(ctx SpecContext) {
+var _ = Describe("CreateAcls", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("accepts or refuses each ACL separately, with Kafka's error messages", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		refusals := map[string]string{
 			"0010.0.0.0/8": "Could not parse [0010.0.0.0/8]", "10.0.0.0/33": "Value [33] not in range [0,32]", "10.0.0.0/-1": "Could not parse [10.0.0.0/-1]",
@@ -25,7 +26,7 @@ var _ = Describe("A rule that is created", Label("acl"), stage.Needs(stage.Range
 			"g::/32":                "Could not parse [g::]", "[::1]:80/64": "Could not parse [[::1]:80]",
 		}
 		for host, reason := range refusals {
-			Expect(s.Create(ctx, hosts(host)...)).To(Equal([]stage.Refusal{{Code: invalidRequest, Text: "Invalid CIDR notation '" + host + "': " + reason}}), "%q", host)
+			Expect(s.Create(ctx, hosts(host)...)).To(Equal([]stage.Refusal{{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}}), "%q", host)
 		}
 		good := []string{"10.0.0.0/8", "10.0.0.5/8", "010.0.0.0/08", "2001:db8::/32", "2001:000000db8::/032", "::192.168.1.0/24", "::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9"}
 		for i, r := range s.Create(ctx, hosts(good...)...) {
@@ -33,12 +34,12 @@ var _ = Describe("A rule that is created", Label("acl"), stage.Needs(stage.Range
 		}
 		cluster := stage.Rule("allow alice DESCRIBE Cluster")
 		cluster.Name = "cluster"
-		Expect(s.Create(ctx, cluster)[0]).To(Equal(stage.Refusal{Code: invalidRequest, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
+		Expect(s.Create(ctx, cluster)[0]).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
 		nobody := stage.Rule("allow alice READ Topic:orders")
 		nobody.Principal = "alice"
-		Expect(s.Create(ctx, nobody)[0].Code).To(BeEquivalentTo(invalidRequest))
+		Expect(s.Create(ctx, nobody)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 
-		By("as many rules as there are spellings, each found by its own alone")
+		By("each spelling of a CIDR range is a separate ACL, found only by that spelling")
 		for _, host := range good {
 			Expect(find(ctx, s, host)).To(Equal([]string{host}))
 		}
@@ -47,7 +48,7 @@ var _ = Describe("A rule that is created", Label("acl"), stage.Needs(stage.Range
 		}
 		s.Revoke(ctx, "allow alice READ Topic:orders from 10.0.0.0/8")
 		Expect(find(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
-		Expect(s.Create(ctx, append(hosts("10.0.0.5/8"), hosts("10.0.0.5/8")...)...)).To(Equal([]stage.Refusal{{}, {}}), "a rule that is there already is a success")
+		Expect(s.Create(ctx, append(hosts("10.0.0.5/8"), hosts("10.0.0.5/8")...)...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
 		Expect(find(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Among rules for nested ranges", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("a DENY wins over every ALLOW, whichever is wider and whichever came first, and ALLOWs add up", func(ctx SpecContext) {
+var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("a DENY overrides every ALLOW, regardless of range size and creation order, and ALLOWs add up", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/8", "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.CreateTopic(ctx, "payments", 1)
@@ -32,14 +32,14 @@ var _ = Describe("Among rules for nested ranges", Label("acl"), stage.Needs(stag
 				[]string{"2001:db8:1::5"},
 			},
 			{"ALLOW inside a wider DENY", []string{"deny alice READ Topic:orders from 10.0.0.0/8", ab + "10.1.0.0/24", ab + "*", "deny alice READ Topic:orders from 2001:db8::/32"}, nil, nil},
-			{"DENY inside an ALLOW for everywhere", []string{ab + "*", "deny alice READ Topic:orders from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, v6.addresses},
+			{"DENY inside an ALLOW for all hosts", []string{ab + "*", "deny alice READ Topic:orders from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, v6.addresses},
 			{"DENY for one address", []string{ab + "10.1.0.0/16", "deny alice READ Topic:orders from 10.1.0.5"}, []string{"10.1.0.200", "10.1.1.5"}, nil},
 			{"DENY for everybody", []string{ab + "10.0.0.0/8", "deny * READ Topic:orders from 10.1.0.0/16"}, []string{outside}, nil},
 			{"DENY on a prefix of the name", []string{ab + "10.0.0.0/8", "deny alice READ Topic:or* from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, nil},
 			{"DENY on all topics", []string{ab + "10.0.0.0/8", "deny alice ALL Topic:* from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, nil},
 			{"DENY on another topic", []string{ab + "10.0.0.0/8", "deny alice READ Topic:payments from 10.0.0.0/8"}, v4.addresses, nil},
 			{"DENY of another operation", []string{ab + "10.0.0.0/8", "deny alice DESCRIBE Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
-			{"DENY for somebody else", []string{ab + "10.0.0.0/8", "deny bob READ Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
+			{"DENY for another principal", []string{ab + "10.0.0.0/8", "deny bob READ Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
 			{"DENY of the other family", []string{ab + "10.1.0.0/24", "deny alice READ Topic:orders from ::/0"}, []string{a, "10.1.0.200"}, nil},
 			{"overlapping ALLOWs", []string{ab + "10.1.0.0/25", ab + "10.1.0.128/25", ab + "10.1.0.0/24", ab + "10.200.0.1"}, []string{a, "10.1.0.200", outside}, nil},
 		} {
@@ -56,11 +56,11 @@ var _ = Describe("Among rules for nested ranges", Label("acl"), stage.Needs(stag
 				s.RevokeAll(ctx)
 			}
 		}
-		d.check(ctx, "no rule at all", v4, read("orders"))
-		asked(len(d.rows), "one a group of connections, which stay open")
+		d.check(ctx, "no ACL", v4, read("orders"))
+		asked(len(d.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("the same holds for producing, consuming, describing and producer ids", func(ctx SpecContext) {
+	It("a DENY overrides an ALLOW for producing, consuming, describing and producer IDs", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx,

@@ -6,12 +6,13 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A rule for a CIDR range", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("holds for each of the 256 addresses of an IPv4 /24 and of an IPv6 /120, and for none beside them", func(ctx SpecContext) {
+var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no address outside them", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice READ Topic:orders from fd00:1::700/120")
@@ -28,12 +29,12 @@ var _ = Describe("A rule for a CIDR range", Label("acl"), stage.Needs(stage.Rang
 		Expect(inside6.allowed(ctx, read("orders"))).To(Equal(inside6.addresses))
 		Expect(beside4.allowed(ctx, read("orders"))).To(BeEmpty())
 		Expect(beside6.allowed(ctx, read("orders"))).To(BeEmpty())
-		Expect(others.allowed(ctx, read("orders"))).To(BeEmpty(), "the range is alice's alone")
-		Expect(inside4.allowed(ctx, write("orders"))).To(BeEmpty(), "and to read")
+		Expect(others.allowed(ctx, read("orders"))).To(BeEmpty(), "the ACL allows only alice")
+		Expect(inside4.allowed(ctx, write("orders"))).To(BeEmpty(), "the ACL allows only READ")
 		asked(256*4+12, "one connection each")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("holds at every length, with host bits set and however it is spelled, and never across families", func(ctx SpecContext) {
+	It("matches at every prefix length, with host bits set and in any spelling, but never the other address family", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, "200.1.0.0/16", net6, "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
 		near := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255", "10.1.8.0")
@@ -73,7 +74,7 @@ var _ = Describe("A rule for a CIDR range", Label("acl"), stage.Needs(stage.Rang
 			rule := stage.Rule("allow alice READ Topic:orders from " + test.host)
 			refusal := s.Create(ctx, rule)[0]
 			if test.host == "10.1.7.0/023" {
-				Expect(refusal).To(Equal(stage.Refusal{Code: invalidRequest, Text: "Invalid CIDR notation '10.1.7.0/023': Could not parse [10.1.7.0/023]"}))
+				Expect(refusal).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '10.1.7.0/023': Could not parse [10.1.7.0/023]"}))
 				continue
 			}
 			Expect(refusal).To(Equal(stage.Refusal{}), test.host)
@@ -82,10 +83,10 @@ var _ = Describe("A rule for a CIDR range", Label("acl"), stage.Needs(stage.Rang
 			}
 			s.Revoke(ctx, "allow alice READ Topic:orders from "+test.host)
 		}
-		asked(len(d.rows), "one a group of connections, which stay open")
+		asked(len(d.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("holds on a socket for both families as on one for each: IPv4 clients are IPv4", Label("kafka"), func(ctx SpecContext) {
+	It("matches IPv4 clients as IPv4 on both dual-stack and single-family listeners", Label("kafka"), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6),
 			stage.Listeners("PLAINTEXT://:9092", "BOTH://[::]:9094", "FOUR://0.0.0.0:9095"),
 			stage.Broker("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BOTH:SASL_PLAINTEXT,FOUR:SASL_PLAINTEXT"))

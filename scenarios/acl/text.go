@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A host without a slash", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("is only the text that Java prints: a compressed IPv6 address never matches, its /128 does", func(ctx SpecContext) {
+var _ = Describe("An exact host", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("matches only as Java prints it: a compressed IPv6 address never matches, but its /128 does", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		v4 := from(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")
@@ -48,7 +48,7 @@ var _ = Describe("A host without a slash", Label("acl"), stage.Needs(stage.Range
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("is compared with the address alone, and so the broker's log has it, whatever names the address has", func(ctx SpecContext) {
+	It("is compared with the client's address, never its host name, and the log shows that address", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.0.0.5")

@@ -5,13 +5,14 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A topic that is missing", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("is created for whoever may create it, from their range alone, by asking for it or by name", func(ctx SpecContext) {
+var _ = Describe("A missing topic", Label("acl"), stage.Needs(stage.Ranges), func() {
+	It("is auto-created or created by CreateTopics only with CREATE from the client's address", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("auto.create.topics.enable=true"), stage.Subnet(net4))
 		s.Grant(ctx, "allow alice DESCRIBE Topic:new* from 10.1.0.0/16", "allow alice CREATE Topic:new* from 10.1.7.0/24",
 			"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from 10.1.8.0/24")
@@ -23,34 +24,34 @@ var _ = Describe("A topic that is missing", Label("acl"), stage.Needs(stage.Rang
 			return q.code(s.Ask(ctx, q.request))
 		}
 
-		By("asking for it")
-		Expect(alice.codes(ctx, metadata("secret", true))).To(Equal(map[string]int16{"10.1.8.0": topicRefused, "10.1.7.0": topicRefused}))
-		Expect(exists("secret")).To(BeEquivalentTo(unknownTopic), "a refused request creates nothing")
-		Expect(alice.codes(ctx, metadata("new-1", false))).To(Equal(map[string]int16{"10.1.8.0": unknownTopic, "10.1.7.0": unknownTopic}))
+		By("auto-creation by Metadata")
+		Expect(alice.codes(ctx, metadata("secret", true))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
+		Expect(exists("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code), "a refused request creates nothing")
+		Expect(alice.codes(ctx, metadata("new-1", false))).To(Equal(map[string]int16{"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code}))
 		codes := alice.codes(ctx, metadata("new-1", true)) // first from where it is refused
-		Expect(codes["10.1.8.0"]).To(BeEquivalentTo(topicRefused))
+		Expect(codes["10.1.8.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
 		Expect(refused(codes["10.1.7.0"])).To(BeFalse())
 		Eventually(func() int16 { return exists("new-1") }).WithContext(ctx).Should(BeZero())
 		codes = bob.codes(ctx, metadata("new-2", true))
-		Expect(codes["10.1.7.0"]).To(BeEquivalentTo(topicRefused))
+		Expect(codes["10.1.7.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
 		Expect(refused(codes["10.1.8.0"])).To(BeFalse())
 
 		By("CreateTopics")
-		Expect(alice.codes(ctx, create("new-3"))).To(Equal(map[string]int16{"10.1.8.0": topicRefused, "10.1.7.0": fine}))
-		Expect(alice.codes(ctx, create("other"))).To(Equal(map[string]int16{"10.1.8.0": topicRefused, "10.1.7.0": topicRefused}))
-		Expect(bob.codes(ctx, create("other"))).To(Equal(map[string]int16{"10.1.7.0": topicRefused, "10.1.8.0": fine}))
+		Expect(alice.codes(ctx, create("new-3"))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": fine}))
+		Expect(alice.codes(ctx, create("other"))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
+		Expect(bob.codes(ctx, create("other"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": fine}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("does not show: who may not describe it is refused it, there or not", func(ctx SpecContext) {
+	It("gets the same error as an existing topic for a client without DESCRIBE", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "there", 1)
 		s.CreateTopic(ctx, "mine", 1)
 		s.Grant(ctx, "allow alice DESCRIBE Topic:mine from 10.1.7.0/24", "allow alice DESCRIBE Topic:gone from 10.1.7.0/24")
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, q := range []question{describe("there"), describe("missing"), write("there"), write("missing"), read("there"), read("missing")} {
-			Expect(p.codes(ctx, q)).To(Equal(map[string]int16{"10.1.7.0": topicRefused, "10.1.8.0": topicRefused}))
+			Expect(p.codes(ctx, q)).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))
 		}
-		Expect(p.codes(ctx, describe("gone"))).To(Equal(map[string]int16{"10.1.7.0": unknownTopic, "10.1.8.0": topicRefused}))
+		Expect(p.codes(ctx, describe("gone"))).To(Equal(map[string]int16{"10.1.7.0": kerr.UnknownTopicOrPartition.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))
 		all := kmsg.NewPtrMetadataRequest()
 		all.Version = 9
 		for id, want := range [][]string{{"mine"}, {}} {
