@@ -27,7 +27,7 @@ func Detect(name string, head []byte) (Format, error) {
 	case ".tf":
 		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, pullState)
 	}
-	return "", fmt.Errorf("%s: fits no format by its name and content (supported: %s): %s", name, formatNames(), listInstead)
+	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s): %s", name, formatNames(), listInstead)
 }
 
 // formatOfContent is empty where the content does not tell.

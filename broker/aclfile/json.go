@@ -64,7 +64,7 @@ func (p *reading) jsonRow(line int, object []byte) {
 	}
 	// Decode keeps the last value of a repeated key. Seven valid fields are 14 strings.
 	if countStrings(object) > 14 {
-		p.problem(line, "a field is there twice")
+		p.problem(line, "duplicate field")
 		return
 	}
 	p.add(line, row{r.ResourceType, r.Name, r.PatternType, r.Principal, r.Host, r.Operation, r.Permission})
@@ -185,7 +185,7 @@ func parts(text []byte, start int, kind json.Delim, f func(string, []byte, int))
 		return syntaxAt(start, d, err)
 	}
 	if _, err = d.Token(); !errors.Is(err, io.EOF) {
-		return &syntaxError{start + int(d.InputOffset()), errors.New("something follows the document")}
+		return &syntaxError{start + int(d.InputOffset()), errors.New("unexpected text after the document")}
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (l *listReader) line(number int, line string) {
 	default:
 		l.foreign++
 		if l.foreign <= maxUnreadProblems {
-			l.problem(number, "is no line that kafka-acls.sh --list prints: %q", shorten(line))
+			l.problem(number, "not a line of kafka-acls.sh --list: %q", shorten(line))
 		}
 	}
 }

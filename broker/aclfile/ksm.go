@@ -99,7 +99,7 @@ func (p *reading) ksmHeader(line int, fields []string) []int {
 		columns = append(columns, i)
 	}
 	if known != len(fields) {
-		p.problem(line, "the header has columns that are none of %s", strings.Join(ksmColumns(), ","))
+		p.problem(line, "the header has unknown columns (allowed: %s)", strings.Join(ksmColumns(), ","))
 	}
 	if len(p.problems) > 0 {
 		return nil

@@ -122,7 +122,7 @@ func (y *yamlReader) collect(what string, n *yaml.Node, m *mapping, depth int) {
 		case key.Kind != yaml.ScalarNode:
 			y.problem(key.Line, "%s: want text as a key", what)
 		case seen[key.Value]:
-			y.problem(key.Line, "%s: %q is there twice", what, shorten(key.Value))
+			y.problem(key.Line, "%s: duplicate key %q", what, shorten(key.Value))
 		case key.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
 			merged = value.Content
 		case key.Tag == "!!merge":

@@ -39,7 +39,7 @@ func New(cl *kgo.Client, opts ...Option) *Client {
 var ErrNotOffered = errors.New("not offered by the broker")
 
 // ErrFenced is inside the [BrokerError] of a broker that the cluster leads nobody to: it has stopped, or is out of touch.
-var ErrFenced = errors.New("is fenced: it has stopped, or is cut off from its cluster")
+var ErrFenced = errors.New("is fenced: it has stopped, or is partitioned from its cluster")
 
 // BrokerError is why one broker did not answer, or not completely.
 type BrokerError struct {
@@ -152,7 +152,7 @@ func (c *Client) describe(ctx context.Context, b *kgo.Broker, node int32, f Desc
 			return rows, nil
 		}
 		if slices.Equal(resp.NextCursor, req.Cursor) {
-			return rows, errors.New("the list has no end: a page is its own next one")
+			return rows, errors.New("invalid DescribeConnections response: the next cursor equals the current one")
 		}
 		req.Cursor = resp.NextCursor
 	}

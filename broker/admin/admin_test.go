@@ -109,7 +109,7 @@ func TestOneBrokersTroubleIsItsOwn(t *testing.T) {
 		!strings.Contains(errs[4].Error(), "ListClientConnections (key 93) is not offered by the broker") {
 		t.Errorf("error of broker 4 = %v, want %v", errs[4], admin.ErrNotOffered)
 	}
-	if !strings.Contains(errs[5].Error(), "may be another API") {
+	if !strings.Contains(errs[5].Error(), "for another API") {
 		t.Errorf("error of broker 5 = %v, want a hint at the number's other meaning", errs[5])
 	}
 }

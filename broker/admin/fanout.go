@@ -31,7 +31,7 @@ func fanOut[T any](
 	if end, ok := ctx.Deadline(); ok {
 		half := time.Until(end) / 2
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, half, fmt.Errorf("no answer within %v", half.Round(time.Millisecond)))
+		ctx, cancel = context.WithTimeoutCause(ctx, half, fmt.Errorf("no response within %v", half.Round(time.Millisecond)))
 		defer cancel()
 	}
 	rows, errs := make([][]T, len(brokers)), make([]error, len(brokers))
@@ -69,7 +69,7 @@ func (c *Client) brokers(ctx context.Context, nodes []int32) (brokers []kmsg.Met
 	}
 	resp, ok := answer.Resp.(*kmsg.MetadataResponse)
 	if !ok {
-		return nil, nil, fmt.Errorf("find the cluster's brokers: Metadata was answered by a %T", answer.Resp)
+		return nil, nil, fmt.Errorf("find the cluster's brokers: unexpected %T in response to Metadata", answer.Resp)
 	}
 	brokers = resp.Brokers
 	if len(nodes) > 0 {
@@ -121,14 +121,14 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 	name := c.keys.Names()[req.Key()]
 	const firstOwn = 10001 // keys from here on are brokerlab's own
 	if most < 0 && (req.Key() >= firstOwn || req.Key() == c.keys.ListClientConnections) {
-		return none, fmt.Errorf("%s (key %d) is %w: only brokerlab's brokers have it, not an engine behind them", name, req.Key(), ErrNotOffered)
+		return none, fmt.Errorf("%s (key %d) is %w: only brokerlab brokers support it, not their engine", name, req.Key(), ErrNotOffered)
 	}
 	if most < 0 {
 		return none, fmt.Errorf("%s (key %d) is %w", name, req.Key(), ErrNotOffered)
 	}
 	resp, err := request(ctx, b, req)
 	if closedByPeer(err) && req.Key() == protocol.DefaultListClientConnectionsKey {
-		return none, fmt.Errorf("%s is %w: it closed the connection at key %d, which may be another API there, as it is in Apache Kafka 4.4, "+
+		return none, fmt.Errorf("%s is %w: it closed the connection. It may use key %d for another API, as Apache Kafka 4.4 does, "+
 			"which has no request that lists connections", name, ErrNotOffered, req.Key())
 	}
 	if err != nil {
@@ -136,7 +136,7 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 	}
 	typed, ok := resp.(R)
 	if !ok {
-		return none, fmt.Errorf("%s was answered by a %T", name, resp)
+		return none, fmt.Errorf("unexpected %T in response to %s", resp, name)
 	}
 	return typed, nil
 }
@@ -166,7 +166,7 @@ func (c *Client) apiVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.ApiVe
 	}
 	resp, ok := answer.(*kmsg.ApiVersionsResponse)
 	if !ok {
-		return nil, fmt.Errorf("ApiVersions was answered by a %T", answer)
+		return nil, fmt.Errorf("unexpected %T in response to ApiVersions", answer)
 	}
 	return resp, errorOf(resp.ErrorCode, nil)
 }

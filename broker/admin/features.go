@@ -29,7 +29,7 @@ func (c *Client) BootstrapMetadataVersion(ctx context.Context) (MetadataVersion,
 		}
 		errs = append(errs, err)
 	}
-	return MetadataVersion{}, fmt.Errorf("no bootstrap server answered ApiVersions: %w", errors.Join(errs...))
+	return MetadataVersion{}, fmt.Errorf("no bootstrap server responded to ApiVersions: %w", errors.Join(errs...))
 }
 
 // MetadataVersions asks every broker. Sorting and errors are those of [Client.ListClientConnections].

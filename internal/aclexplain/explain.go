@@ -108,7 +108,7 @@ func (e *Explainer) Explain(q Query) Answer { return e.answer(q, e.own.Explain(q
 func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
 	a := Answer{Query: q, Explanation: own, Notes: slices.Clone(q.Identity.Notes)}
 	if why := e.own.Bypass(q.Query); !own.Allowed && why != "" {
-		a.Notes = append(a.Notes, "the request succeeds all the same: "+why)
+		a.Notes = append(a.Notes, "the request still succeeds: "+why)
 	}
 	if e.other == nil {
 		return a

@@ -118,7 +118,7 @@ func authorizerWarnings(c *serverconfig.Config) []string {
 func (s *Setup) readCluster(ctx context.Context, o Options) (err error) {
 	s.From = o.ClusterName
 	if s.ACLs, err = admin.New(o.Cluster).DescribeACLs(ctx); err != nil {
-		return fmt.Errorf("ask %s for its ACLs: %w", o.ClusterName, err)
+		return fmt.Errorf("list the ACLs of %s: %w", o.ClusterName, err)
 	}
 	s.Entries = make([]Entry, len(s.ACLs))
 	for i, b := range s.ACLs {

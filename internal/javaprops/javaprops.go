@@ -99,7 +99,7 @@ func Parse(name string, content []byte) (*File, error) {
 				`one character for each byte; write characters outside ASCII as \uXXXX`)
 		}
 		if _, twice := f.last[key]; twice && label(key) != "" {
-			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last one holds")
+			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last value is used")
 		}
 		f.last[key] = len(f.Entries)
 		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number})

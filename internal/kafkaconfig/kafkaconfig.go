@@ -106,13 +106,13 @@ func (c Config) PerMechanism() bool {
 func proposed() []Config {
 	return []Config{{
 		Name: "max.ssl.connections", Type: Int, Default: new("2147483647"), Importance: "MEDIUM", Valid: "[0,...]", Min: new(0.0), Mode: ClusterWide,
-		Doc: "The maximum number of connections over TLS that the broker has at any time (KIP-1015)",
+		Doc: "The maximum number of TLS connections that the broker allows at any time (KIP-1015)",
 	}, {
 		Name: "client.config.policy.class.name", Type: Class, Importance: "MEDIUM", Mode: ReadOnly,
-		Doc: "The policy that is given the configurations which clients push (KIP-1324)",
+		Doc: "The policy that receives the configurations that clients push (KIP-1324)",
 	}, {
 		Name: "client.config.max.bytes", Type: Int, Default: new("10240"), Importance: "MEDIUM", Valid: "[1,...]", Min: new(1.0), Mode: ClusterWide,
-		Doc: "The most bytes of keys and values that a client may push of its configuration (KIP-1324)",
+		Doc: "The maximum size in bytes of the keys and values in a pushed client configuration (KIP-1324)",
 	}}
 }
 

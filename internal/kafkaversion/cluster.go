@@ -33,7 +33,7 @@ func ForCluster(ctx context.Context, cl *kgo.Client, name, flag string) (v Versi
 	}
 	brokers, warnings, err := askBrokers(ctx, admin.New(cl))
 	if err != nil {
-		return Version{}, nil, fmt.Errorf("ask %s for its Kafka version: %w", name, err)
+		return Version{}, nil, fmt.Errorf("get the Kafka version of %s: %w", name, err)
 	}
 	bySupported := func(a, b admin.MetadataVersion) int { return cmp.Compare(a.Supported, b.Supported) }
 	oldest, newest := slices.MinFunc(brokers, bySupported), slices.MaxFunc(brokers, bySupported)
@@ -80,7 +80,7 @@ func askBrokers(ctx context.Context, c *admin.Client) (brokers []admin.MetadataV
 	}
 	for _, f := range failed {
 		if !errors.Is(f, admin.ErrFenced) { // a fenced broker gets no clients
-			warnings = append(warnings, "assuming that a broker that did not answer runs the same Kafka version as the others: "+f.Error())
+			warnings = append(warnings, "assuming that a broker that did not respond runs the same Kafka version as the others: "+f.Error())
 		}
 	}
 	if !slices.ContainsFunc(brokers, func(b admin.MetadataVersion) bool { return b.Supported == bootstrap.Supported }) {

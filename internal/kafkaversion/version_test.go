@@ -85,7 +85,7 @@ func TestClusterVersionIsThatOfItsBrokers(t *testing.T) {
 		{name: "flag names another old release", levels: []int16{30}, flag: "3.9", want: "4.3", warning: "3.9 is ignored"},
 		{name: "flag is too new", levels: []int16{30}, flag: "4.4", err: "contradicts"},
 		{name: "flag is too old", levels: []int16{33}, flag: "4.3", err: "contradicts"},
-		{name: "cluster down", levels: []int16{down}, err: "ask prod for its Kafka version"},
+		{name: "cluster down", levels: []int16{down}, err: "get the Kafka version of prod"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var brokers []*admintest.Broker

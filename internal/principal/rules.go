@@ -227,7 +227,7 @@ func escapeMissingGroups(text string, groups int) (string, error) {
 		}
 		n, err := strconv.ParseInt(digits, 10, 32)
 		if err != nil {
-			return "", fmt.Errorf("group reference $%s is no number", digits)
+			return "", fmt.Errorf("invalid group reference $%s", digits)
 		}
 		for n > int64(groups) && n >= 10 {
 			n /= 10

@@ -131,7 +131,7 @@ func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) 
 		total += len(b.Rows[i].Cells)
 	}
 	if total == 0 {
-		return nil, errors.New("the lab file expects nothing: it has no key expect")
+		return nil, errors.New("the lab file has no expected decisions: add the key expect")
 	}
 	results := make([]Result, total)
 	var done atomic.Int64
@@ -228,11 +228,11 @@ func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Re
 func (b *Book) judge(cell Expected, q acl.Query, seen, byRules bool) (Outcome, string) {
 	switch {
 	case seen != cell.Allow && seen == byRules:
-		return Mismatch, "the rules say " + verdict(seen) + ", too: the expectation is wrong"
+		return Mismatch, "the ACLs " + verdict(seen) + " it too, so the expectation and the ACLs disagree"
 	case seen != cell.Allow:
-		return Mismatch, "the rules say " + verdict(byRules) + ": the broker decides otherwise"
+		return Mismatch, "the ACLs " + verdict(byRules) + " it, but the broker does not"
 	case cell.Rule > 0 && !b.decides(cell.Rule, q):
-		return Mismatch, fmt.Sprintf("rule %d does not decide", cell.Rule)
+		return Mismatch, fmt.Sprintf("ACL %d does not decide", cell.Rule)
 	}
 	return Kept, ""
 }
@@ -250,7 +250,8 @@ func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, expected 
 	if s.err != nil {
 		return false, s.err
 	}
-	one, bypass := probeOf(q.Type, q.Name, q.Operation, p.node()), b.bypassed(q)
+	one, obscured := probeOf(q.Type, q.Name, q.Operation, p.node()), b.obscured(q)
+	bypass := b.bypassedBy(q, obscured)
 	var unsent string // why the request cannot be sent
 	switch {
 	case !hasProbe(q):
@@ -261,7 +262,7 @@ func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, expected 
 	if bypass != "" && (!expected || unsent != "") {
 		return false, unprovenError(bypass)
 	}
-	if unsent != "" || bypass == "" && b.obscured(q) != "" {
+	if unsent != "" || bypass == "" && obscured != "" {
 		bits, told, err := s.authorized(ctx, q.Type, q.Name)
 		switch {
 		case err != nil:

@@ -111,7 +111,7 @@ func rowOf(e *topology.Expectation, acls int) (Row, error) {
 		op, err := acl.ParseOperation(o.Operation)
 		errs = append(errs, err)
 		if o.Rule > acls {
-			errs = append(errs, fmt.Errorf("%s: there is no rule %d: the last one is %d", op, o.Rule, acls))
+			errs = append(errs, fmt.Errorf("%s: there is no ACL %d: the last one is %d", op, o.Rule, acls))
 		}
 		row.Cells = append(row.Cells, Expected{op, o.Allow, o.Rule})
 	}
@@ -158,9 +158,9 @@ func (all logins) find(name, listener string) (login, error) {
 	case ok:
 		return l, nil
 	case listener != "":
-		return l, fmt.Errorf("no user of the lab is %s at listener %s", name, listener)
+		return l, fmt.Errorf("no user of the lab is %s on listener %s", name, listener)
 	}
-	return l, fmt.Errorf("no user of the lab is %s at any listener", name)
+	return l, fmt.Errorf("no user of the lab is %s on any listener", name)
 }
 
 // LogIns returns all that is wrong with who asks in a lab: principals that no user of the file is, each with its line.

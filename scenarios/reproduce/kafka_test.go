@@ -333,7 +333,7 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 		}
 		allowed := must(one.decision(resp))(t)
 		counts[verdict(allowed)]++
-		if allowed != (answers[i].Allowed || strings.Contains(strings.Join(answers[i].Notes, " "), "succeeds all the same")) {
+		if allowed != (answers[i].Allowed || strings.Contains(strings.Join(answers[i].Notes, " "), "still succeeds")) {
 			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], verdict(allowed), answers[i])
 		}
 	}

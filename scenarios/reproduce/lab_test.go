@@ -245,7 +245,7 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 		}
 	}
 	r := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--principal", "User:ops", "--host", "10.0.0.1", "--operation", "Create", "--topic", "pay")
-	if !strings.Contains(r.stdout, "succeeds all the same: CREATE on the cluster") {
+	if !strings.Contains(r.stdout, "still succeeds: CREATE on the cluster") {
 		t.Errorf("explain = %d, %s, want a note about the cluster's ACL", r.ExitCode(), r.stdout)
 	}
 }

@@ -131,7 +131,7 @@ func (s *Setup) note(format string, args ...any) {
 
 // checkACLs returns the first problems of the ACLs.
 func checkACLs(acls []acl.Binding) error {
-	const mostProblems, anyLevel = 20, 1<<15 - 1
+	const listed, anyLevel = 20, 1<<15 - 1
 	const smaller = "reproduce the ACLs of some principals at a time (kafka-acls.sh --list --principal)"
 	switch {
 	case len(acls) == 0:
@@ -146,9 +146,9 @@ func checkACLs(acls []acl.Binding) error {
 		anywhere := b
 		anywhere.Host = acl.AnyHost // releases before 4.4 store any host
 		switch refusal := acl.Validate(anywhere, anyLevel); {
-		case len(errs) == mostProblems:
+		case len(errs) == listed:
 		case refusal != nil:
-			errs = append(errs, fmt.Errorf("ACL %d is one that Kafka refuses: %s", i+1, refusal.Message))
+			errs = append(errs, fmt.Errorf("ACL %d is invalid in Kafka: %s", i+1, refusal.Message))
 		case b.Host == "":
 			errs = append(errs, fmt.Errorf("ACL %d has no host", i+1))
 		case b.Principal == "User:"+adminUser:

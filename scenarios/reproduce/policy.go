@@ -104,9 +104,12 @@ func (p *policy) obscured(q acl.Query) string {
 }
 
 // bypassed explains why a q that its own ACLs deny succeeds all the same, or returns "". Such a denial must never pass a check.
-func (p *policy) bypassed(q acl.Query) string {
-	if why := p.obscured(q); why != "" && !p.may(q, q.Operation, q.Type, q.Name) {
-		return "the denial has no effect: " + why
+func (p *policy) bypassed(q acl.Query) string { return p.bypassedBy(q, p.obscured(q)) }
+
+// bypassedBy is [policy.bypassed] for a caller that has the result of [policy.obscured].
+func (p *policy) bypassedBy(q acl.Query, obscured string) string {
+	if obscured != "" && !p.may(q, q.Operation, q.Type, q.Name) {
+		return "the denial has no effect: " + obscured
 	}
 	return ""
 }

@@ -14,7 +14,7 @@ import (
 func ReadRules(path string) ([]acl.Binding, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("read rules: %w", err)
+		return nil, fmt.Errorf("read ACLs: %w", err)
 	}
 	defer file.Close() //nolint:errcheck // it is only read
 	read, err := aclfile.Load(file, path, "")

@@ -69,7 +69,7 @@ func (r *Result) spec(labFile string) types.SpecReport {
 		state, message = types.SpecStateSkipped, "unproven: "+r.Why
 	case Mismatch:
 		state = types.SpecStateFailed
-		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndeciding rule: %s", r.Expected, r.Seen, r.Request, r.Why, r.Rule)
+		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndecided by: %s", r.Expected, r.Seen, r.Request, r.Why, r.Rule)
 	case Failed:
 		state, message = types.SpecStateFailed, "could not be checked: "+r.Why
 	}

@@ -25,7 +25,7 @@ func (r *Run) Inconclusive() error {
 	switch n := Tally(r.Results); {
 	case n[Failed] > 0:
 		first := slices.IndexFunc(r.Results, func(one Result) bool { return one.Outcome == Failed })
-		return fmt.Errorf("%d of %d decisions could not be checked, the first because of: %s", n[Failed], len(r.Results), r.Results[first].Why)
+		return fmt.Errorf("%d of %d decisions could not be checked; the first error: %s", n[Failed], len(r.Results), r.Results[first].Why)
 	case n[Kept]+n[Mismatch] == 0:
 		var reason Reason
 		if all := r.Unproven(); len(all) > 0 {

@@ -108,7 +108,7 @@ func (p *labPlace) administer(own *policy) (*kgo.Client, error) {
 			return kgo.NewClient(append(options, kgo.DisableClientMetrics())...)
 		}
 	}
-	return nil, fmt.Errorf("none of the super users (%s) can log in to create topics and rules: a lab file needs one among its users, and a listener for passwords (PLAIN) or certificates",
+	return nil, fmt.Errorf("none of the super users (%s) can log in to create topics and ACLs: add one to users, and a listener with SASL PLAIN or client certificates",
 		strings.Join(super, ", "))
 }
 
@@ -124,7 +124,7 @@ func (p *labPlace) anyAddress() (netip.Addr, error) {
 			}
 		}
 	}
-	return netip.Addr{}, errors.New("no subnet of the lab has addresses of the broker's family: nobody could ask")
+	return netip.Addr{}, errors.New("no subnet of the lab has the broker's address family, so no client can reach it")
 }
 
 func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic) error {
@@ -165,7 +165,7 @@ func seedUsers(ctx context.Context, client *kgo.Client, node *netlab.Node, users
 			continue
 		}
 		if err := seedSCRAM(ctx, kadm.NewClient(client), mechanism, users); err != nil {
-			return fmt.Errorf("make users of %s: %w", name, err)
+			return fmt.Errorf("create %s credentials: %w", name, err)
 		}
 	}
 	return nil
@@ -218,7 +218,7 @@ func await(ctx context.Context, what string, applied func() (bool, error)) error
 func (p *policy) seedRules(ctx context.Context, client *kgo.Client) error {
 	stored := p.stored()
 	if len(stored) > 0 && p.authorizer == nil {
-		return errors.New("there are rules, and no authorizer: set authorizer.class.name in the broker's config")
+		return errors.New("the lab has ACLs but no authorizer: set authorizer.class.name in the broker's config")
 	}
 	var errs []error
 	number := 0

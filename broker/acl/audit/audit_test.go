@@ -226,10 +226,10 @@ func TestExpandRefusesWhatWouldBeTooManyOrDifferent(t *testing.T) {
 	rule := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:a", Operation: acl.Read, Permission: acl.Allow}
 	for host, want := range map[string]string{
 		"10.0.0.0/8":         "16777216 addresses of 10.0.0.0/8",
-		"::/0":               "clients have with a zone",
-		"fe80::1/128":        "clients have with a zone",
-		"10.0.0.0/33":        "is no range",
-		"2001:db8::/32":      "more than 1000 rules",
+		"::/0":               "addresses have a zone",
+		"fe80::1/128":        "addresses have a zone",
+		"10.0.0.0/33":        "is not a valid CIDR range",
+		"2001:db8::/32":      "more than 1000 ACLs",
 		"10.0.0.0/22":        "1024 addresses",
 		"::ffff:1.2.3.4/128": "not an IPv6 address",
 	} {
@@ -300,7 +300,7 @@ func TestLintSaysWhatToWriteInstead(t *testing.T) {
 		" 10.0.0.1":              "host-spelling: 10.0.0.1",
 		"[2001:db8::1]":          "host-spelling: 2001:db8::1/128 or 2001:db8:0:0:0:0:0:1",
 		"fe80::1%eth0":           "host-spelling: fe80::1/128 or fe80:0:0:0:0:0:0:1",
-		"fe80:0:0:0:0:0:0:1%4":   "host-zone: fe80::1/128, whatever the zone",
+		"fe80:0:0:0:0:0:0:1%4":   "host-zone: fe80::1/128, which matches in any zone",
 		"10.0.0.*":               "host-pattern: 10.0.0.0/24",
 		"10.0.*.*":               "host-pattern: 10.0.0.0/16",
 		"10.0.0.":                "host-pattern: 10.0.0.0/24",

@@ -114,15 +114,15 @@ func Expand(rules []acl.Binding, limit int, tell func(done, of int)) ([]acl.Bind
 		if acl.IsCIDR(b.Host) {
 			p, err := acl.ParseCIDR(b.Host)
 			if err != nil {
-				return nil, Proof{}, fmt.Errorf("%s: the host %q is no range, and nothing else that an older cluster takes: %w", b, b.Host, err)
+				return nil, Proof{}, fmt.Errorf("%s: the host %q is not a valid CIDR range, and an older cluster would refuse it: %w", b, b.Host, err)
 			}
 			n.Lsh(n, uint(p.Addr().BitLen()-p.Bits()))
 			if p.Overlaps(netip.MustParsePrefix("fe80::/10")) || p.Overlaps(netip.MustParsePrefix("fec0::/10")) {
-				return nil, Proof{}, fmt.Errorf("%s: the range %s has addresses that clients have with a zone, which exact hosts would have to name", b, b.Host)
+				return nil, Proof{}, fmt.Errorf("%s: the range %s cannot be expanded: its clients' addresses have a zone, which an exact host must name", b, b.Host)
 			}
 		}
 		if total.Add(total, n).Cmp(big.NewInt(int64(limit))) > 0 {
-			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d rules", b, n, b.Host, limit)
+			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d ACLs", b, n, b.Host, limit)
 		}
 	}
 	return rewrite(rules, tell, expand)

@@ -128,7 +128,7 @@ func (l *linter) one(i int) {
 		return
 	}
 	if b.Operation != acl.All && !slices.Contains(acl.Operations(b.Type), b.Operation) {
-		l.add(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: nothing ever asks for it", b.Type, b.Operation), "one of "+words(acl.Operations(b.Type)))
+		l.add(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: no request needs it", b.Type, b.Operation), "one of "+words(acl.Operations(b.Type)))
 	}
 	l.name(i)
 	l.principal(i)
@@ -144,11 +144,11 @@ func (l *linter) name(i int) {
 		}
 	case star < 0 || b.Type == acl.Cluster:
 	case b.Kind == acl.Prefixed && b.Name == acl.AnyName:
-		l.add(NamePattern, i, `a prefix * is for names that begin with an asterisk, which there are none of`, "pattern LITERAL, name *")
+		l.add(NamePattern, i, `a prefix * is not a wildcard: it matches only names that begin with an asterisk`, "pattern LITERAL, name *")
 	case b.Kind == acl.Literal && b.Name != acl.AnyName && star == len(b.Name)-1:
-		l.add(NamePattern, i, "a literal name is the name itself: an asterisk stands for nothing", fmt.Sprintf("pattern PREFIXED, name %q", b.Name[:star]))
+		l.add(NamePattern, i, "an asterisk in a literal name is not a wildcard", fmt.Sprintf("pattern PREFIXED, name %q", b.Name[:star]))
 	case b.Name != acl.AnyName:
-		l.add(NamePattern, i, "an asterisk inside of a name stands for nothing", "")
+		l.add(NamePattern, i, "an asterisk inside a name is not a wildcard", "")
 	}
 }
 
@@ -158,15 +158,15 @@ func (l *linter) principal(i int) {
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
 	switch {
 	case kind != "User" && strings.EqualFold(kind, "User"):
-		l.add(WhoPattern, i, fmt.Sprintf("the type of principals is User, not %s: case counts", kind), "User:"+name)
+		l.add(WhoPattern, i, fmt.Sprintf("the principal type is case-sensitive: User, not %s", kind), "User:"+name)
 	case kind != "User":
-		l.add(WhoPattern, i, fmt.Sprintf("Kafka's own principals are of type User: without a principal builder that makes %s, nobody is that", kind), "")
+		l.add(WhoPattern, i, fmt.Sprintf("Kafka's principals have the type User: the type %s matches only with a custom principal builder", kind), "")
 	case name == "":
 		l.add(WhoPattern, i, "no client has an empty name", "")
 	case name != "*" && strings.Contains(name, "*"):
-		l.add(WhoPattern, i, "an asterisk inside of a principal stands for nothing: only User:* is everybody", "")
+		l.add(WhoPattern, i, "an asterisk inside a principal is not a wildcard: only User:* matches everybody", "")
 	case strings.TrimSpace(name) != name:
-		l.add(WhoPattern, i, "the name has spaces around it, which count", "User:"+strings.TrimSpace(name))
+		l.add(WhoPattern, i, "the spaces around the name are part of it", "User:"+strings.TrimSpace(name))
 	case l.Principal != nil:
 		if why, instead := l.Principal(b); why != "" {
 			l.add(WhoPattern, i, why, instead)
@@ -190,11 +190,11 @@ func (l *linter) host(i int) {
 	b, h := l.rules[i], l.hosts[i]
 	switch {
 	case h.kind == exact && h.addr.Zone() != "":
-		instead := h.prefix.String() + ", whatever the zone"
+		instead := h.prefix.String() + ", which matches in any zone"
 		if l.NoCIDRAdvice {
 			instead = ""
 		}
-		l.add(HostZone, i, "the number of a zone is that of the broker's interface, and may be another after a restart", instead)
+		l.add(HostZone, i, "the zone is the index of the broker's interface, which may change after a restart", instead)
 	case h.kind == everyone || h.kind == exact:
 	case h.kind == ranged:
 		l.ranged(i, h.prefix)
@@ -235,11 +235,11 @@ func (l *linter) ranged(i int, p netip.Prefix) {
 		if bits >= 0 {
 			instead = netip.PrefixFrom(v4, bits).Masked().String()
 		}
-		l.add(RangeV4Compat, i, "is a range of IPv6 addresses ("+p.String()+") that no IPv4 client is in", l.advise(instead))
+		l.add(RangeV4Compat, i, "is an IPv6 range ("+p.String()+") and matches no IPv4 client", l.advise(instead))
 		return
 	}
 	if single, err := acl.ParseCIDR(address + singleBits(address)); err == nil && single.Addr() != p.Addr() {
-		l.add(RangeHostBits, i, "has bits set behind its length: it is all of "+p.String(), l.advise(p.String()))
+		l.add(RangeHostBits, i, "has host bits set: it matches all of "+p.String(), l.advise(p.String()))
 	}
 }
 
@@ -263,7 +263,7 @@ func (l *linter) unparsed(i int) {
 		if p, e := netip.ParsePrefix(text); e == nil && p.Bits() >= 96 {
 			instead = netip.PrefixFrom(a.Unmap(), p.Bits()-96).Masked().String()
 		}
-		l.add(RangeMapped, i, "is an IPv4-mapped range, which Kafka does not take: IPv4 clients are always shown as IPv4", l.advise(instead))
+		l.add(RangeMapped, i, "is an IPv4-mapped range, which Kafka refuses: IPv4 clients always have IPv4 addresses", l.advise(instead))
 		return
 	}
 	instead := ""
@@ -278,7 +278,7 @@ func (l *linter) unparsed(i int) {
 	} else if p, e := netip.ParsePrefix(strings.TrimSpace(text)); e == nil {
 		instead = p.Masked().String()
 	}
-	l.add(RangeUnparsed, i, "is no range, and matches nobody: "+err.Error(), l.advise(instead))
+	l.add(RangeUnparsed, i, "is not a valid CIDR range, and matches nobody: "+err.Error(), l.advise(instead))
 }
 
 func maskBits(mask netip.Addr) (bits int, ok bool) {
@@ -309,10 +309,10 @@ func (l *linter) lintHost(text string) (code Code, why, instead string) {
 		}
 	}
 	if p, ok := glob(trimmed); ok {
-		return HostPattern, "never matches: an asterisk or a missing part stands for nothing", l.advise(p.String())
+		return HostPattern, "never matches: an asterisk or a missing part is not a wildcard", l.advise(p.String())
 	}
 	if strings.Contains(text, "*") {
-		return HostPattern, "never matches: an asterisk stands for nothing but alone", ""
+		return HostPattern, "never matches: an asterisk is a wildcard only as the whole host", ""
 	}
 	return HostName, "never matches: names are never resolved", "the addresses of that host"
 }
@@ -380,7 +380,7 @@ func (l *linter) duplicate(i int) bool {
 	}
 	text := fmt.Sprintf("is the same as %q of another ACL", l.rules[first].Host)
 	if l.rules[first].Host == b.Host {
-		text = "is there twice"
+		text = "is a duplicate"
 	}
 	l.add(Duplicate, i, text, "nothing: remove it")
 	return true
@@ -411,7 +411,7 @@ func (l *linter) covered(i int) {
 	}
 	switch {
 	case denied == effect:
-		l.add(Hidden, i, "has no effect: "+l.short(denier)+" takes it away", "nothing, or narrow the DENY")
+		l.add(Hidden, i, "has no effect: "+l.short(denier)+" overrides it", "nothing, or narrow the DENY")
 	case doer >= 0 && l.isImplied(b):
 		l.implied = append(l.implied, i)
 	case doer >= 0:
@@ -473,11 +473,11 @@ func (l *linter) groups() {
 		if n.exacts > 1 && n.everyone == 0 && !l.NoCIDRAdvice {
 			if folded := fold(g.hosts); len(folded) < len(g.hosts) {
 				ranges := slices.DeleteFunc(slices.Clone(folded), func(h string) bool { return !acl.IsCIDR(h) })
-				l.add(Foldable, at, fmt.Sprintf("%d hosts of this ACL are %d when folded", len(g.hosts), len(folded)), list(ranges))
+				l.add(Foldable, at, fmt.Sprintf("the %d hosts of this ACL can be folded into %d", len(g.hosts), len(folded)), list(ranges))
 			}
 		}
 		if l.DualStack && n.v4 > 0 && n.v6 == 0 && n.everyone == 0 {
-			l.add(OneFamily, at, fmt.Sprintf("is for IPv4 clients only (hosts: %d): over IPv6 the same clients are not meant", n.v4), "ACLs for their IPv6 addresses as well")
+			l.add(OneFamily, at, fmt.Sprintf("matches IPv4 clients only (hosts: %d), not the same clients over IPv6", n.v4), "ACLs for their IPv6 addresses as well")
 		}
 	}
 }

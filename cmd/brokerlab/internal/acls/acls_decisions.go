@@ -8,13 +8,13 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // withProgress calls f, which reports its progress, and waits for it until ctx ends. f may then go on for as long as the
@@ -55,7 +55,7 @@ func (w wrapped) line(lead, text string) {
 // heading prints a principal and resources: on one line if they fit, else with the resources indented below.
 func (w wrapped) heading(indent, principal, resources string) {
 	who := principalText(principal) + " on"
-	if utf8.RuneCountInString(indent+who+" "+resources) <= cli.HelpWidth {
+	if textfmt.Width(indent+who+" "+resources) <= cli.HelpWidth {
 		w.line(indent, who+" "+resources)
 		return
 	}

@@ -28,8 +28,8 @@ func newACLsDiff(env cli.Env) *cobra.Command {
 		Use:   "diff BEFORE AFTER",
 		Short: "Show which decisions change between two sets of ACLs, or with an upgrade to Kafka 4.4",
 		Long: `Show which decisions change from one set of ACLs to another: who is now allowed or denied what, and from where, with
-one such address as a witness. ACLs that are written differently but decide the same, such as folded ones, are not a change. The
-answer holds for every address, name and principal. "TOPIC (at least one)" is WRITE on any topic, which an idempotent producer
+one example address (the witness). ACLs that are written differently but decide the same, such as folded ones, are not a change. The
+result holds for every address, name and principal. "TOPIC (at least one)" is WRITE on any topic, which an idempotent producer
 needs unless it has IDEMPOTENT_WRITE on the cluster.
 
 BEFORE and AFTER are files in any format that acls export reads. With --bootstrap-server the cluster's ACLs are BEFORE, and
@@ -159,7 +159,7 @@ func (o *aclsDiffOptions) compareSets(ctx context.Context, env cli.Env, args []s
 func (o *aclsDiffOptions) loadBoth(ctx context.Context, env cli.Env, args []string) (before, after *aclsource.Setup, err error) {
 	switch live := o.Servers != ""; {
 	case len(o.files) > 0, live && len(args) != 1, !live && len(args) != 2:
-		return nil, nil, cli.Usage("say what to compare: two files, --bootstrap-server host:port and one file, or --upgrade and one set of ACLs")
+		return nil, nil, cli.Usage("nothing to compare: give two files, --bootstrap-server host:port and one file, or --upgrade and one set of ACLs")
 	case slices.Equal(args, []string{"-", "-"}):
 		return nil, nil, cli.Usage("only one of the two files can be standard input")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // diffReport is the result of acls diff.
@@ -76,7 +77,7 @@ func (r *diffReport) print(out io.Writer) error {
 	for _, g := range groups {
 		printChangeGroup(w, "", g)
 		if r.differs {
-			w.line("  "+cli.Pad("before 4.4", changeLabelWidth), r.earlierText(g))
+			w.line("  "+textfmt.Pad("before 4.4", changeLabelWidth), r.earlierText(g))
 		}
 	}
 	switch {
@@ -132,7 +133,7 @@ func printChangeGroup(w wrapped, indent string, g audit.ChangeGroup) {
 		names[i] = changedName(&g.Listed[i])
 	}
 	w.heading(indent, c.Principal, c.Resource.Type.String()+" "+strings.Join(names, ", "))
-	field := func(label, text string) { w.line(indent+"  "+cli.Pad(label, changeLabelWidth), text) }
+	field := func(label, text string) { w.line(indent+"  "+textfmt.Pad(label, changeLabelWidth), text) }
 	field("allowed now", operationsText(c.Allowed))
 	field("denied now", operationsText(c.Denied))
 	field("from", fromText(c.Ranges))

@@ -28,7 +28,7 @@ type explainOptions struct {
 func newACLsExplain(env cli.Env) *cobra.Command {
 	var o explainOptions
 	c := &cobra.Command{
-		Use:   "explain --principal WHO --host ADDRESS --operation WHAT --topic NAME",
+		Use:   "explain --principal NAME --host ADDRESS --operation OP --topic NAME",
 		Short: "Show whether a request is allowed, and which ACL decides",
 		Long: `Show whether a principal may perform an operation on a resource from an address, which ACL decides, and why the other
 ACLs do not apply. The ACLs come from a cluster or from files. Nothing is changed, and the request is not sent.
@@ -58,10 +58,10 @@ cannot be read, or no such client can connect.`,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	f := c.Flags()
-	f.StringVar(&o.principal, "principal", "", "`who`: Type:name, or the distinguished name of a certificate")
+	f.StringVar(&o.principal, "principal", "", "the `principal`: Type:name, or the distinguished name of a certificate")
 	f.StringVar(&o.listener, "listener", "", "`name` of the listener in --properties that the client connects to")
 	f.StringVar(&o.host, "host", "", "the `address` that the client connects from")
-	f.StringVar(&o.operation, "operation", "", "`what`, such as Read")
+	f.StringVar(&o.operation, "operation", "", "the `operation`, such as Read")
 	f.StringVar(&o.topic, "topic", "", "`name` of a topic")
 	f.StringVar(&o.group, "group", "", "`name` of a group")
 	f.BoolVar(&o.cluster, "cluster", false, "the cluster")

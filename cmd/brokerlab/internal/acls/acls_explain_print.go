@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // textRow is a text that is wrapped to the right of its lead.
@@ -102,7 +103,7 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 	hint := false
 	for i := range answers {
 		a := &answers[i]
-		rows := []textRow{{cli.Pad(verdict(a.Allowed), 9), queryText(a.Query.Query)}, {indent, "by " + decidedBy(a.Reason)}}
+		rows := []textRow{{textfmt.Pad(verdict(a.Allowed), 9), queryText(a.Query.Query)}, {indent, "by " + decidedBy(a.Reason)}}
 		for _, r := range contextRows(v, a) {
 			rows = append(rows, textRow{indent + r.lead + ": ", r.text})
 		}
@@ -133,7 +134,7 @@ func printExplanation(w io.Writer, v kafkaversion.Version, a *aclexplain.Answer,
 		rows = append(rows, textRow{"ACLs", "none for the resource, and none for the principal on this type of resource"})
 	}
 	for i := range rows {
-		rows[i].lead = cli.Pad(rows[i].lead, labelWidth)
+		rows[i].lead = textfmt.Pad(rows[i].lead, labelWidth)
 	}
 	if len(a.Candidates) > 0 {
 		rows = append(rows, textRow{}, textRow{"", "The ACLs for the resource, then the principal's other ACLs for its type, in Kafka's order:"})
@@ -154,7 +155,7 @@ func candidateText(c acl.Candidate, r acl.Reason) string {
 	case c.Mismatch == acl.Applies && r.Deciding != nil && *r.Deciding == c.Binding:
 		text = "applies, and decides"
 	case c.Mismatch == acl.Applies && c.Binding.Permission == acl.Allow && !r.Allowed:
-		text = "applies, but a DENY beats it"
+		text = "applies, but a DENY overrides it"
 	}
 	if p, err := acl.ParseCIDR(c.Binding.Host); err == nil && acl.IsCIDR(c.Binding.Host) && p.String() != c.Binding.Host {
 		text += " (the range is " + p.String() + ")"

@@ -49,7 +49,8 @@ example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
 Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
 --strimzi-api-version and --strimzi-cluster.
 
-Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 an ACL cannot be kept, 2 the ACLs cannot be read.`,
+Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL, 2 the ACLs
+cannot be read.`,
 		Example: `  brokerlab acls export --acls examples/acls/acls.txt --to jsonl
   brokerlab acls export --acls examples/acls/acls.txt --to ksm-csv --output /tmp/acls.csv
   grep -v -e 'User:\*' -e auditor examples/acls/acls.txt |
@@ -59,7 +60,7 @@ Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	addACLSource(c, &o.aclSource)
-	addACLFormat(c, &o.to, "to", "what to write")
+	addACLFormat(c, &o.to, "to", "output")
 	c.Flags().StringVarP(&o.output, "output", "o", "", "write this `file` instead of standard output")
 	c.Flags().StringVar(&o.options.StrimziAPIVersion, "strimzi-api-version", "", "the API `version` of KafkaUser resources: v1 or v1beta2 (default v1beta2)")
 	c.Flags().StringVar(&o.options.StrimziCluster, "strimzi-cluster", "", "set the label strimzi.io/cluster to this `name` of a Kafka resource")
@@ -72,10 +73,10 @@ func (o *exportOptions) format() (to aclfile.Format, err error) {
 	case o.to != "":
 		to, err = aclfile.ParseFormat(o.to)
 	case o.output == "":
-		return "", cli.Usage("say what to write: --to format")
+		return "", cli.Usage("missing output format: give --to FORMAT")
 	default:
 		if to, err = aclfile.Detect(o.output, nil); err != nil {
-			return "", cli.Usage(fmt.Sprintf("the name %q does not tell the format: add --to format", o.output))
+			return "", cli.Usage(fmt.Sprintf("cannot detect the format from the name %q: add --to FORMAT", o.output))
 		}
 	}
 	if err = errors.Join(err, o.options.Validate()); err != nil {

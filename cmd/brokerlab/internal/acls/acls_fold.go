@@ -35,7 +35,7 @@ error shows how many. Hosts that never match stay as they are ("acls lint" lists
 CIDR hosts match nobody before Kafka 4.4, so fold refuses to run for such a version. To create the result, a cluster needs
 metadata.version 4.4-IV1.
 
-The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 not.`,
+The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt
   brokerlab acls fold --acls examples/acls/acls.txt --to jsonl > /tmp/folded.jsonl`,
 		Args: cobra.NoArgs,
@@ -57,7 +57,7 @@ ACLs, and ranges of addresses that clients have with a zone.
 The result decides on every version as the input does on Kafka 4.4. As with "acls fold", both are evaluated for every address at
 or next to the end of a range, and standard error shows how many.
 
-The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 not.`,
+The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt --to jsonl > /tmp/folded.jsonl
   brokerlab acls expand --acls /tmp/folded.jsonl --limit 100 || true`,
 		Args: cobra.NoArgs,
@@ -70,7 +70,7 @@ The ACLs come from a cluster or from files, and are printed in the format --to. 
 
 func (o *aclsFoldOptions) flags(c *cobra.Command) {
 	addACLSource(c, &o.aclSource)
-	addACLFormat(c, &o.to, "to", "how to print the ACLs")
+	addACLFormat(c, &o.to, "to", "output")
 	cli.AddFormat(c, &o.format)
 }
 

@@ -27,16 +27,16 @@ func newACLsImport(env cli.Env) *cobra.Command {
 	var o importOptions
 	c := &cobra.Command{
 		Use:   "import --bootstrap-server host:port --acls FILE",
-		Short: "Create the ACLs of files in a cluster, after a preview",
-		Long: `Create the ACLs of files that a cluster does not have yet. Without --yes it only shows what it would do. ACLs of the
-cluster that are in no file stay, and are counted. Hosts are kept byte for byte.
+		Short: "Import ACLs from files into a cluster, with a preview",
+		Long: `Create the ACLs that are in the files but not in the cluster. Without --yes, only show a preview. The cluster's other
+ACLs are kept and counted. Hosts are kept byte for byte.
 
 A warning comes first for each host that can never match, such as 2001:db8::1 or a host name, and for CIDR hosts that will
 not work. Kafka before 4.4 stores CIDR hosts, but they match nobody. Kafka 4.4 refuses them below metadata.version 4.4-IV1.
 "acls expand" rewrites them as exact hosts.
 
-Needs DESCRIBE on the cluster, with --yes also ALTER. Exit status: 0 when the cluster has all the ACLs or, without --yes,
-could be asked for them; 1 when it refused some; 2 when files cannot be read.`,
+Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview was shown or the cluster has all the ACLs,
+1 a request failed or an ACL was refused, 2 the files cannot be read.`,
 		Example: `  brokerlab acls import --bootstrap-server localhost:9092 --acls examples/acls/acls.txt
   brokerlab acls import --bootstrap-server localhost:9092 --acls examples/acls/acls.txt --yes`,
 		Args: cobra.NoArgs,
@@ -45,7 +45,7 @@ could be asked for them; 1 when it refused some; 2 when files cannot be read.`,
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
 	f.StringArrayVar(&o.files, "acls", nil, "a `file` of ACLs, - is standard input; may be repeated")
-	addACLFormat(c, &o.from, "from", "what kind of files they are")
+	addACLFormat(c, &o.from, "from", "input")
 	f.BoolVar(&o.yes, "yes", false, "create the ACLs instead of showing a preview")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -69,7 +69,7 @@ type jsonRefused struct {
 
 func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if len(o.files) == 0 {
-		return cli.Usage("say which ACLs: --acls file")
+		return cli.Usage("missing ACLs: give --acls FILE")
 	}
 	entries, warnings, err := aclsource.ReadFiles(o.files, o.from, env.Stdin)
 	if err != nil {
@@ -154,9 +154,9 @@ func (o *importOptions) print(env cli.Env, created []acl.Binding, done *jsonImpo
 			return err
 		}
 	}
-	text := fmt.Sprintf("%d created, %d were there already, %d of the cluster's are in no file and stay, %d refused.", len(created), done.Present, done.Others, len(done.Refused))
+	text := fmt.Sprintf("%d created, %d already present, %d only in the cluster (kept), %d refused.", len(created), done.Present, done.Others, len(done.Refused))
 	if !o.yes {
-		text = fmt.Sprintf("%d to create, %d are there already, %d of the cluster's are in no file and stay. Nothing is changed yet: --yes creates them.",
+		text = fmt.Sprintf("%d to create, %d already present, %d only in the cluster (kept). Nothing was changed: add --yes to create them.",
 			len(created), done.Present, done.Others)
 	}
 	return cli.PrintHanging(env.Stdout, "", text)

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acllint"
 	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // findingsPerKind is how many findings of one kind the text output shows without --all.
@@ -33,9 +34,9 @@ func newACLsLint(env cli.Env) *cobra.Command {
 	var o aclsLintOptions
 	c := &cobra.Command{
 		Use:   "lint",
-		Short: "Find ACLs that cannot do what they seem to",
-		Long: `Find ACLs that cannot do what they seem to, and show what to write instead. The ACLs come from a cluster or from files.
-It reports:
+		Short: "Find ACLs that never match, have no effect or are misleading",
+		Long: `Find ACLs that never match, have no effect or are misleading, and show what to write instead. The ACLs come from a
+cluster or from files. It reports:
 
 - hosts that never match: host names, globs, IPv6 addresses that Java prints differently, invalid ranges, and CIDR ranges on
 Kafka before 4.4
@@ -122,14 +123,14 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])})
 		}
 		previous = f.Rule
-		rows = append(rows, textRow{"    " + cli.Pad(string(f.Code), 16), cli.Shown(f.Text)})
+		rows = append(rows, textRow{"    " + textfmt.Pad(string(f.Code), 16), cli.Shown(f.Text)})
 		if f.Instead != "" {
-			rows = append(rows, textRow{"    " + cli.Pad("instead", 16), cli.Shown(f.Instead)})
+			rows = append(rows, textRow{"    " + textfmt.Pad("instead", 16), cli.Shown(f.Instead)})
 		}
 	}
 	for _, f := range result.Findings {
 		if f.Code.IsRemark() {
-			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])}, textRow{"    " + cli.Pad("remark", 16), f.Text})
+			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])}, textRow{"    " + textfmt.Pad("remark", 16), f.Text})
 		}
 	}
 	rows = append(rows, textRow{"", fmt.Sprintf("Findings: %d in %s.", result.Count(), cli.Plural(len(s.ACLs), "ACL"))})

@@ -29,7 +29,7 @@ func newACLsMatrix(env cli.Env) *cobra.Command {
 	var o aclsMatrixOptions
 	c := &cobra.Command{
 		Use:   "matrix",
-		Short: "Show who may do what, from where",
+		Short: "List each principal's permissions by resource and address",
 		Long: `Show which operations each principal may perform on which resources, and from which addresses. The ACLs are those of
 a cluster or of files. The matrix holds for every client address.
 
@@ -41,7 +41,7 @@ the most specific one applies.
 A row with "standsFor" covers the names under that prefix that no ACL names.
 
 CIDR hosts match nobody before Kafka 4.4. If the version is not known, 4.4 is assumed, and each entry that differs also shows
-the answer before 4.4.
+the permissions before 4.4.
 
 The limit is 1,000,000 rows. Beyond it, select a principal or a resource.
 
@@ -82,7 +82,7 @@ func (o *aclsMatrixOptions) want(env cli.Env, s *aclsource.Setup) (audit.Want, e
 	}
 	switch {
 	case given > 1:
-		return want, cli.Usage("name one resource at most")
+		return want, cli.Usage("give at most one of --topic, --group, --transactional-id and --cluster")
 	case o.principal == "" && o.listener != "":
 		return want, cli.Usage("--listener needs --principal")
 	case o.principal == "":

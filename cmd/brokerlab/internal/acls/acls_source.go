@@ -33,12 +33,12 @@ type aclSource struct {
 func addACLSource(c *cobra.Command, s *aclSource) {
 	f := c.Flags()
 	f.StringVar(&s.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
-	f.StringVar(&s.Config, "command-config", "", "a client.properties `file`: how to authenticate and encrypt")
+	f.StringVar(&s.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	f.StringArrayVar(&s.files, "acls", nil, "read the ACLs from this `file`, - is standard input; may be repeated")
-	addACLFormat(c, &s.from, "from", "what kind of files they are")
+	addACLFormat(c, &s.from, "from", "input")
 	f.StringVar(&s.properties, "properties", "", "a broker's server.properties `file`: its listeners, mapping rules, super.users and allow.everyone.if.no.acl.found")
 	f.StringArrayVar(&s.overrides, "override", nil, "set a broker property, `KEY=VALUE`, in place of the value in --properties; may be repeated")
-	f.StringVar(&s.superUsers, "super-users", "", "`users` who may do everything, as in super.users: Type:name;Type:name")
+	f.StringVar(&s.superUsers, "super-users", "", "the super `users`, as in super.users: Type:name;Type:name")
 	f.BoolVar(&s.allowEveryone, "allow-everyone", false, "allow access to resources without ACLs, as allow.everyone.if.no.acl.found=true does")
 	f.StringVar(&s.kafkaVersion, "kafka-version", "", "the Apache Kafka `release` that evaluates the ACLs, such as 3.9.1; CIDR hosts match only from 4.4 on "+
 		"(default: that of the cluster, else what --properties implies, else 4.4)")
@@ -49,9 +49,9 @@ func addACLFormat(c *cobra.Command, format *string, flag, what string) {
 	for _, f := range aclfile.Formats() {
 		names = append(names, string(f))
 	}
-	usage := what + ": a `format` of " + strings.Join(names, ", ")
+	usage := "the " + what + " `format`: " + strings.Join(names, ", ")
 	if flag != "to" { // only what is read can be recognised
-		usage += " (default: by name and content)"
+		usage += " (default: detected from the file)"
 	}
 	c.Flags().StringVar(format, flag, "", usage)
 }
@@ -59,7 +59,7 @@ func addACLFormat(c *cobra.Command, format *string, flag, what string) {
 // load reads the setup and prints its warnings. Any failure ends the command with status 2.
 func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, error) {
 	if (s.Servers == "") == (len(s.files) == 0) {
-		return nil, cli.Usage("say where the ACLs are: --bootstrap-server host:port or --acls file, one of the two")
+		return nil, cli.Usage("give exactly one source of ACLs: --bootstrap-server host:port or --acls FILE")
 	}
 	setup, err := s.read(ctx, env)
 	if err != nil {

@@ -31,7 +31,7 @@ func TestExplainSaysWhatDecidesAndWhyOtherRulesDoNot(t *testing.T) {
 		texts []string
 	}{
 		"--principal User:alice --host 10.20.1.1 --operation Write --topic orders":                                                                 {0, []string{"ALLOWED", "applies, and decides", "address outside the range"}},
-		"--principal User:alice --host 10.20.99.1 --operation Write --topic orders":                                                                {1, []string{"DENIED", "by DENY User:alice from 10.20.99.0/24", "applies, but a DENY beats it"}},
+		"--principal User:alice --host 10.20.99.1 --operation Write --topic orders":                                                                {1, []string{"DENIED", "by DENY User:alice from 10.20.99.0/24", "applies, but a DENY overrides it"}},
 		"--principal User:alice --host ::ffff:10.20.1.1 --operation Write --topic orders":                                                          {0, []string{"address    10.20.1.1, as Kafka prints it"}},
 		"--principal User:bob --host 2001:db8:20::17 --operation read --topic orders":                                                              {1, []string{"DefaultDeny", "2001:db8:20:0:0:0:0:17", "same address, other text: never matches"}},
 		"--principal User:Alice --host 10.20.1.1 --operation Write --topic orders":                                                                 {1, []string{"principal differs in case"}},
@@ -122,7 +122,7 @@ func TestRulesGoThroughAClusterAndComeBackAsTheyWere(t *testing.T) {
 	if err != nil || len(entries) != 14 {
 		t.Errorf("%d rules came back, %v, want 14", len(entries), err)
 	}
-	if code, out, errs = runIn(t, "acls", "import", "--bootstrap-server", server, "--acls", copied, "--yes"); code != 0 || !strings.Contains(out, "0 created, 14 were there already") {
+	if code, out, errs = runIn(t, "acls", "import", "--bootstrap-server", server, "--acls", copied, "--yes"); code != 0 || !strings.Contains(out, "0 created, 14 already present") {
 		t.Errorf("import of an export = %d, %s%s", code, out, errs)
 	}
 	code, out, errs = runIn(t, "acls", "explain", "--bootstrap-server", server, "--principal", "User:bob", "--host", "10.20.0.17", "--operation", "Describe", "--topic", "orders")

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
@@ -19,14 +18,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // The ACLs are created on Kafka 4.3.0. Then 4.4.0 runs on the same data, first at the old metadata.version and then at its own.
 func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
-	if os.Getenv("BROKERLAB_LONG") != "1" {
-		t.Skip("set BROKERLAB_LONG=1 to run this test")
-	}
+	testenv.Long(t, "it starts two releases of Apache Kafka")
 	old, oldErr := kafkahome.Find("4.3.0")
 	current, currentErr := kafkahome.Find("4.4.0")
 	if err := errors.Join(oldErr, currentErr, kafkahome.CheckJava()); err != nil {

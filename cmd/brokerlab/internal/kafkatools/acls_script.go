@@ -38,12 +38,12 @@ func NewACLsScript(env cli.Env) *cobra.Command {
 	var o aclsOptions
 	c := &cobra.Command{
 		Use:   "kafka-acls.sh --bootstrap-server host:port --add|--remove|--list",
-		Short: "This tool helps to manage acls on kafka.",
-		Long: `Add, remove and list the rules (ACLs) of a cluster, with the command line and the output of kafka-acls.sh. A host is
-"*", an address as Java prints it, or, from metadata.version 4.4-IV1 on, a range such as 10.0.0.0/8.
+		Short: "Add, remove and list ACLs, as kafka-acls.sh does",
+		Long: `Add, remove and list the ACLs of a cluster, with the flags and output of kafka-acls.sh. A host is "*", an address as
+Java prints it, or, from metadata.version 4.4-IV1 on, a CIDR range such as 10.0.0.0/8.
 As in Kafka, --add also stores a host that can never match; it then prints a warning on standard error.
 
-Needs DESCRIBE on the cluster, to add and remove also ALTER. Exit status: 0 when done, else 1.`,
+Needs DESCRIBE on the cluster, and ALTER to add or remove. Exit status: 0 success, 1 failure.`,
 		Example: `  kafka-acls.sh --bootstrap-server localhost:9092 --list
   kafka-acls.sh --bootstrap-server localhost:9092 --list --format json
   kafka-acls.sh --bootstrap-server localhost:9092 --add --allow-principal User:alice \
@@ -55,26 +55,26 @@ Needs DESCRIBE on the cluster, to add and remove also ALTER. Exit status: 0 when
 	}
 	f := c.Flags()
 	addKafkaBootstrap(c, &o.BootstrapOptions, env)
-	f.BoolVar(&o.add, "add", false, "add rules")
-	f.BoolVar(&o.remove, "remove", false, "remove rules")
-	f.BoolVar(&o.list, "list", false, "list rules, all or those of the resources given")
-	f.StringArrayVar(&o.topics, "topic", nil, "`name` of a topic, * is all; may be repeated, as all resources")
+	f.BoolVar(&o.add, "add", false, "add ACLs")
+	f.BoolVar(&o.remove, "remove", false, "remove ACLs")
+	f.BoolVar(&o.list, "list", false, "list all ACLs, or those of the given resources")
+	f.StringArrayVar(&o.topics, "topic", nil, "`name` of a topic, or * for all; every resource flag may be repeated")
 	f.StringArrayVar(&o.groups, "group", nil, "`name` of a consumer group")
 	f.StringArrayVar(&o.transactionalIDs, "transactional-id", nil, "a transactional `id`")
 	f.StringArrayVar(&o.tokens, "delegation-token", nil, "`id` of a delegation token")
 	f.StringArrayVar(&o.users, "user-principal", nil, "a principal, `Type:name`, as the resource of CreateTokens and DescribeTokens")
 	f.BoolVar(&o.cluster, "cluster", false, "the cluster")
-	f.StringArrayVar(&o.patterns, "resource-pattern-type", []string{"literal"}, "how names stand for resources: literal or prefixed; to list and remove also any or match")
+	f.StringArrayVar(&o.patterns, "resource-pattern-type", []string{"literal"}, "the pattern type: literal or prefixed; --list and --remove also take any and match")
 	f.StringArrayVar(&o.operations, "operation", []string{"All"}, "an `operation`, such as Read; may be repeated")
 	f.StringArrayVar(&o.allow, "allow-principal", nil, "a `Type:name` that is allowed; may be repeated")
 	f.StringArrayVar(&o.deny, "deny-principal", nil, "a `Type:name` that is denied; may be repeated")
 	f.StringArrayVar(&o.allowHosts, "allow-host", nil, "a `host` from which --allow-principal is allowed (default *); may be repeated")
 	f.StringArrayVar(&o.denyHosts, "deny-host", nil, "a `host` from which --deny-principal is denied (default *); may be repeated")
-	f.StringArrayVar(&o.principals, "principal", nil, "list only rules of this `Type:name`; may be repeated")
-	f.BoolVar(&o.producer, "producer", false, "what a producer needs: Write, Describe and Create on topics")
-	f.BoolVar(&o.consumer, "consumer", false, "what a consumer needs: Read and Describe on topics, Read on groups")
+	f.StringArrayVar(&o.principals, "principal", nil, "list only the ACLs of this `Type:name`; may be repeated")
+	f.BoolVar(&o.producer, "producer", false, "a producer's operations: Write, Describe and Create on topics")
+	f.BoolVar(&o.consumer, "consumer", false, "a consumer's operations: Read and Describe on topics, Read on groups")
 	f.BoolVar(&o.idempotent, "idempotent", false, "with --producer: also IdempotentWrite on the cluster")
-	f.BoolVar(&o.force, "force", false, "do not ask before removing")
+	f.BoolVar(&o.force, "force", false, "remove without a confirmation prompt")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -409,7 +409,7 @@ func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *cli.Cluste
 			}
 			line, err := answers.ReadString('\n')
 			if errors.Is(err, io.EOF) && line == "" {
-				return errors.New("nobody answers: --force removes without asking")
+				return errors.New("no confirmation on stdin: use --force to skip the prompt")
 			}
 			if !strings.EqualFold(strings.TrimRight(line, "\r\n"), "y") {
 				continue

@@ -59,14 +59,14 @@ func shortEntities() []shortEntity {
 		{flag: "client", kind: typeClients, usage: "a client's `id`"},
 		{flag: "user", kind: typeUsers, usage: "a user's principal `name`"},
 		{flag: "broker", kind: typeBrokers, usage: "a broker's `id`"},
-		{flag: "broker-logger", kind: typeBrokerLoggers, usage: "the `id` of the broker whose loggers are meant"},
-		{flag: "ip", kind: typeIPs, usage: "an `address`"},
-		{flag: "client-metrics", kind: typeClientMetrics, usage: "the `name` of a subscription to client metrics"},
+		{flag: "broker-logger", kind: typeBrokerLoggers, usage: "the `id` of a broker, for its loggers"},
+		{flag: "ip", kind: typeIPs, usage: "a client's IP `address`"},
+		{flag: "client-metrics", kind: typeClientMetrics, usage: "the `name` of a client metrics subscription"},
 		{flag: "group", kind: typeGroups, usage: "a group's `id`"},
-		{flag: "client-defaults", kind: typeClients, usage: "all clients that have none of their own", defaults: true},
-		{flag: "user-defaults", kind: typeUsers, usage: "all users that have none of their own", defaults: true},
-		{flag: "broker-defaults", kind: typeBrokers, usage: "all brokers that have none of their own", defaults: true},
-		{flag: "ip-defaults", kind: typeIPs, usage: "all addresses that have none of their own", defaults: true},
+		{flag: "client-defaults", kind: typeClients, usage: "the defaults for all clients", defaults: true},
+		{flag: "user-defaults", kind: typeUsers, usage: "the defaults for all users", defaults: true},
+		{flag: "broker-defaults", kind: typeBrokers, usage: "the defaults for all brokers", defaults: true},
+		{flag: "ip-defaults", kind: typeIPs, usage: "the defaults for all IP addresses", defaults: true},
 	}
 }
 
@@ -84,11 +84,11 @@ func NewConfigsScript(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kafka-configs.sh --bootstrap-server host:port --describe|--alter",
 		Short: "Describe and alter configs of topics, brokers, users, clients, addresses and groups",
-		Long: `Describe and alter what is configured for topics, brokers and their loggers, users (SCRAM credentials and quotas), clients,
-addresses, groups and client metrics, with the command line and the output of kafka-configs.sh.
+		Long: `Describe and alter the configs of topics, brokers and their loggers, users (SCRAM credentials and quotas), clients,
+IP addresses, groups and client metrics, with the flags and output of kafka-configs.sh.
 
-Needs DESCRIBE_CONFIGS and ALTER_CONFIGS on the topic, the group or the cluster; for SCRAM credentials DESCRIBE and ALTER
-on the cluster. Exit status: 0 when done, else 1.`,
+Needs DESCRIBE_CONFIGS and ALTER_CONFIGS on the topic, the group or the cluster. SCRAM credentials need DESCRIBE and
+ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 		Example: `  kafka-configs.sh --bootstrap-server localhost:9092 --describe --broker 1 --all
   kafka-configs.sh --bootstrap-server localhost:9092 --alter --broker-defaults \
     --add-config max.connections=2000
@@ -104,20 +104,20 @@ on the cluster. Exit status: 0 when done, else 1.`,
 	addKafkaBootstrap(c, &o.BootstrapOptions, env)
 	f := c.Flags()
 	f.BoolVar(&o.alter, "alter", false, "alter the configs of the entity")
-	f.BoolVar(&o.describe, "describe", false, "list the configs of the entity, or of all of the type")
-	f.BoolVar(&o.all, "all", false, "with --describe: also what is static or the default")
+	f.BoolVar(&o.describe, "describe", false, "list the configs of the entity, or of all entities of the type")
+	f.BoolVar(&o.all, "all", false, "with --describe: include static and default values")
 	f.StringArrayVar(&o.types, "entity-type", nil, "`type` of the entity: topics, clients, users, brokers, broker-loggers, ips, client-metrics, groups")
 	f.Func("entity-name", "`name` of the entity", func(name string) error {
 		o.names, o.named = append(o.names, name), true
 		return nil
 	})
-	f.BoolFunc("entity-default", "the default of clients, users, brokers or ips", func(string) error {
+	f.BoolFunc("entity-default", "select the default entity of clients, users, brokers or ips", func(string) error {
 		o.names, o.defaulted = append(o.names, ""), true
 		return nil
 	})
-	f.StringArrayVar(&o.add, "add-config", nil, "what to set, `key=value,key=[a,b]`: brackets keep commas together")
-	f.StringArrayVar(&o.addFile, "add-config-file", nil, "a properties `file` of what to set")
-	f.StringArrayVar(&o.deleteKeys, "delete-config", nil, "what to delete, `key,key`")
+	f.StringArrayVar(&o.add, "add-config", nil, "the configs to set, `key=value,key=[a,b]`; put a value with commas in brackets")
+	f.StringArrayVar(&o.addFile, "add-config-file", nil, "a properties `file` with the configs to set")
+	f.StringArrayVar(&o.deleteKeys, "delete-config", nil, "the configs to delete, `key,key`")
 	for i := range o.short {
 		s := &o.short[i]
 		if s.defaults {

@@ -35,10 +35,10 @@ func NewFeaturesScript(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kafka-features.sh",
 		Short: "Describe, upgrade and downgrade a cluster's features, such as metadata.version",
-		Long: `Describe, upgrade and downgrade the features of a cluster, such as metadata.version, with the command line and the output
-of kafka-features.sh.
+		Long: `Describe, upgrade and downgrade the features of a cluster, such as metadata.version, with the flags and output of
+kafka-features.sh.
 
-To change them needs ALTER on the cluster. Exit status: 0 when done, else 1.`,
+A change needs ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 		Example: `  kafka-features.sh --bootstrap-server localhost:9092 describe
   kafka-features.sh --bootstrap-server localhost:9092 upgrade --dry-run \
     --feature metadata.version=33
@@ -58,7 +58,7 @@ To change them needs ALTER on the cluster. Exit status: 0 when done, else 1.`,
 	f := c.PersistentFlags()
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Controllers, "bootstrap-controller", "", "`host:port` of controllers, instead of brokers")
-	f.StringVar(&o.Config, "command-config", "", "a client.properties `file`: how to authenticate and encrypt")
+	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return featuresUsage(env, argparseText(err)) })
 	c.AddCommand(newFeaturesDescribe(env, o), newFeaturesUpdate(env, o, "upgrade"), newFeaturesUpdate(env, o, "downgrade"),
 		newFeaturesUpdate(env, o, "disable"), newFeaturesMapping(env), newFeaturesDependencies(env))
@@ -129,7 +129,7 @@ func (o *featuresOptions) runFeatures(c *cobra.Command, env cli.Env, f func(cont
 func newFeaturesDescribe(env cli.Env, o *featuresOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "describe --bootstrap-server host:port",
-		Short:   "Describe the features that are supported, and their levels",
+		Short:   "Describe the supported features and their levels",
 		Example: "  kafka-features.sh describe --bootstrap-server localhost:9092",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -138,7 +138,7 @@ func newFeaturesDescribe(env cli.Env, o *featuresOptions) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().Int32Var(&o.node, "node-id", 0, "the `id` of the broker to ask; any when not given")
+	c.Flags().Int32Var(&o.node, "node-id", 0, "the `id` of the broker to query (default: any broker)")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -239,14 +239,14 @@ func newFeaturesUpdate(env cli.Env, o *featuresOptions, verb string) *cobra.Comm
 		c.Example = "  kafka-features.sh disable --bootstrap-server localhost:9092 --dry-run --feature group.version"
 	}
 	f := c.Flags()
-	f.StringArrayVar(&o.features, "feature", nil, "`feature=level`, to disable only the feature; may be repeated")
-	f.BoolVar(&o.dryRun, "dry-run", false, "only ask whether it can be done")
+	f.StringArrayVar(&o.features, "feature", nil, "`feature=level`, or only the feature for disable; may be repeated")
+	f.BoolVar(&o.dryRun, "dry-run", false, "validate the change without applying it")
 	if verb != "disable" {
 		f.StringVar(&o.metadata, "metadata", "", "the `version` of metadata.version, such as 4.4-IV1; deprecated")
-		f.StringVar(&o.release, "release-version", "", "the `version` whose levels all features get, such as 4.4 or 4.4-IV1")
+		f.StringVar(&o.release, "release-version", "", "set all features to the levels of this release `version`, such as 4.4 or 4.4-IV1")
 	}
 	if verb != "upgrade" {
-		f.BoolVar(&o.unsafe, "unsafe", false, "even if metadata may be lost")
+		f.BoolVar(&o.unsafe, "unsafe", false, "proceed even if metadata may be lost")
 	}
 	return c
 }

@@ -31,7 +31,7 @@ func newFeaturesMapping(env cli.Env) *cobra.Command {
 	var text string
 	c := &cobra.Command{
 		Use:     "version-mapping",
-		Short:   "Tell which level of each feature belongs to a version; asks no cluster",
+		Short:   "Show the feature levels of a release, without a cluster",
 		Example: "  kafka-features.sh version-mapping --release-version 4.4",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -59,7 +59,7 @@ func newFeaturesDependencies(env cli.Env) *cobra.Command {
 	var texts []string
 	c := &cobra.Command{
 		Use:     "feature-dependencies --feature feature=level",
-		Short:   "Tell what levels of other features a level needs; asks no cluster",
+		Short:   "Show the dependencies of a feature level, without a cluster",
 		Example: "  kafka-features.sh feature-dependencies --feature eligible.leader.replicas.version=1",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

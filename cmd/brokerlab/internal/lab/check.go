@@ -39,7 +39,7 @@ func NewCheck(env cli.Env) *cobra.Command {
 	var o checkOptions
 	c := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check that a lab or cluster decides about access as a lab file expects",
+		Short: "Check a lab file's expected ACL decisions in a lab or on a cluster",
 		Long: `Bring up the lab of a lab file with its ACLs, and check every decision that the file expects: as that principal, from
 that address, with a request that needs that permission. Then remove the lab, unless it was up before. brokerlab lab init writes
 such a file from a cluster's ACLs. --target runs the same file on Apache Kafka.
@@ -53,8 +53,8 @@ that change nothing are sent, and the decisions that they do not show are unprov
 
 With --report-dir the directory gets report.html, report.json and junit.xml, as from brokerlab run.
 
-Exit status: 0 every decision that was seen is as expected; 1 one is not; 2 the file is wrong, a decision could not be checked,
-no decision was proven, or --require-coverage is set and an ACL was not exercised.`,
+Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, a decision could not be
+checked, no decision was proven, or --require-coverage is set and an ACL was not exercised.`,
 		Example: `  sudo brokerlab check reproduced.yaml --report-dir report
   sudo brokerlab check reproduced.yaml --target kafka --require-coverage
   brokerlab check reproduced.yaml --bootstrap-server kafka1:9094 --command-config alice.properties`,
@@ -68,13 +68,13 @@ no decision was proven, or --require-coverage is set and an ACL was not exercise
 	}
 	f := c.Flags()
 	f.StringVar(&o.folder, "report-dir", "", "write the report into `DIR`")
-	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `product`: broker, kafka or kafka:VERSION (default: as the file says)")
+	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `product`: broker, kafka or kafka:VERSION (default: as in the lab file)")
 	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was exercised")
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab running")
-	f.DurationVar(&o.wait, "wait", 3*time.Minute, "how long the lab may take until every listener is open")
+	f.DurationVar(&o.wait, "wait", 3*time.Minute, "timeout for all listeners of the lab to open")
 	f.StringVar(&o.servers, "bootstrap-server", "", "check this cluster: `host:port` of one or more brokers, separated by commas")
-	f.StringVar(&o.config, "command-config", "", "a client.properties `file`: how to authenticate and encrypt at that cluster")
+	f.StringVar(&o.config, "command-config", "", "a client.properties `file` with the TLS and SASL settings for that cluster")
 	f.StringVar(&o.principal, "principal", "", "the client's principal at that cluster (default: the SASL user name of the file)")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -134,7 +134,7 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*topology.Lab, *reproduce.Book, error) {
 	switch {
 	case o.servers == "" && o.config+o.principal != "":
-		return nil, nil, errors.New("--command-config and --principal are for --bootstrap-server")
+		return nil, nil, errors.New("--command-config and --principal need --bootstrap-server")
 	case o.servers != "" && o.target != "":
 		return nil, nil, errors.New("--target is for a lab and cannot be combined with --bootstrap-server")
 	}
@@ -157,7 +157,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 	case err != nil:
 		return nil, nil, fmt.Errorf("lab file cannot be used:\n%w", err)
 	case len(file.Expect) == 0:
-		return nil, nil, errors.New("the lab file expects nothing: it has no key expect (brokerlab lab init writes one)")
+		return nil, nil, errors.New("the lab file has no expected decisions: add the key expect (brokerlab lab init writes it)")
 	case o.servers == "":
 		if err = checkConfigs(env, file); err == nil {
 			err = haveKafkas(ctx, env, file)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
@@ -153,15 +154,16 @@ func addResults(w io.Writer, results []reproduce.Result) {
 		}
 		if h != head {
 			head = h
-			fmt.Fprintf(w, "\n%s\n", cli.Shorten(cli.Shown(h), cli.SummaryWidth))
+			fmt.Fprintf(w, "\n%s\n", textfmt.Truncate(cli.Shown(h), cli.SummaryWidth))
 			fmt.Fprintf(w, "  %-*s %-*s %-8s %-8s %s\n", resourceWidth, "RESOURCE", operationWidth, "OPERATION", "EXPECTED", "SEEN", "DECIDED BY")
 		}
 		rule := r.Rule
 		if r.Outcome == reproduce.Unproven {
 			rule = "unproven: " + r.Why
 		}
-		line := fmt.Sprintf("%s %-*s %-*s %-8s %-8s %s", mark[r.Outcome], resourceWidth, cli.Shorten(cli.Shown(r.Resource), resourceWidth), operationWidth, r.Operation,
+		resource := textfmt.Pad(textfmt.Truncate(cli.Shown(r.Resource), resourceWidth), resourceWidth)
+		line := fmt.Sprintf("%s %s %-*s %-8s %-8s %s", mark[r.Outcome], resource, operationWidth, r.Operation,
 			r.Expected, cmp.Or(r.Seen, "–"), cli.Shown(rule))
-		fmt.Fprintln(w, cli.Shorten(line, cli.SummaryWidth))
+		fmt.Fprintln(w, textfmt.Truncate(line, cli.SummaryWidth))
 	}
 }
