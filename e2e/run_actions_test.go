@@ -28,6 +28,7 @@ func TestTheActionsExampleWorksOutsideThisTree(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(read(t, "../docs/github-actions.yml")), &workflow); err != nil {
 		t.Fatal(err)
 	}
+	inTree(t, "go", "mod", "graph") // downloads any go.mod that a build of this tree does not need
 	repository := t.TempDir()
 	env := append(os.Environ(), "GOSUMDB=off", "GONOPROXY=", "GOPRIVATE=", "BROKERLAB_BINARY=",
 		// Its own module cache keeps the made-up version out of the real one, which serves the dependencies.

@@ -80,6 +80,8 @@ var _ = Describe("After a restart", Label("accounting"), func() {
 		c := comeBack(ctx, 50, count, 500*time.Millisecond)
 		if count > 300 {
 			Expect(c.overflows).To(BeNumerically(">", 0))
+		} else if c.overflows == 0 {
+			report.Attach(report.Unchecked("overflows: too few clients at this scale"))
 		}
 		Expect(c.drops).To(BeNumerically(">=", c.overflows))
 		// The machine's counters may lose an increment to another on the same processor, the listener's may not.

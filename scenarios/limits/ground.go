@@ -13,6 +13,7 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -215,10 +216,19 @@ func (g *ground) blocked(ctx context.Context, listener string) float64 {
 	return g.metric(ctx, fmt.Sprintf("%s{listener=%q}", blockedSeries, listener))
 }
 
+// canCheck tells whether the target has metrics. If not, the report says that what was not checked.
+func canCheck(what string) bool {
+	has := stage.Has(stage.Metrics)
+	if !has {
+		report.Attach(report.Unchecked(what + ": the target has no HTTP metrics"))
+	}
+	return has
+}
+
 // wasBlocked holds the time for which the acceptor of a listener has been blocked to what it should be, where the broker tells of it.
 func (g *ground) wasBlocked(ctx context.Context, listener string, want types.GomegaMatcher, what ...any) {
 	GinkgoHelper()
-	if stage.Has(stage.Metrics) {
+	if canCheck("AcceptorBlockedPercent") {
 		Expect(g.blocked(ctx, listener)).To(want, what...)
 	}
 }
@@ -226,7 +236,7 @@ func (g *ground) wasBlocked(ctx context.Context, listener string, want types.Gom
 // closed waits until as many connections have ended for this reason as there should, where the broker tells of it.
 func (g *ground) closed(ctx context.Context, reason string, want any) {
 	GinkgoHelper()
-	if stage.Has(stage.Metrics) {
+	if canCheck("close reasons") {
 		Eventually(g.Closed).WithContext(ctx).WithTimeout(patience).Should(HaveKeyWithValue(reason, want))
 	}
 }
