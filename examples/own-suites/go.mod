@@ -8,7 +8,7 @@ require (
 	github.com/onsi/gomega v1.44.0
 )
 
-// In a checkout of brokerlab: the checkout itself. Outside of it: take this line away, or point it at yours.
+// Point this at your checkout of brokerlab, or remove it and require a released version.
 replace github.com/brokerlab/brokerlab => ../..
 
 tool github.com/brokerlab/brokerlab/cmd/brokerlab

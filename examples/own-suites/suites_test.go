@@ -1,4 +1,4 @@
-// Package suites holds brokers to promises of one's own, in labs of brokerlab.
+// Package suites is an example of your own specs, run in brokerlab's labs.
 package suites
 
 import (
@@ -13,10 +13,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-func TestSuites(t *testing.T) { stage.RunSuite(t, "our own promises") }
+func TestSuites(t *testing.T) { stage.RunSuite(t, "our own specs") }
 
 var _ = Describe("Our services", Label("ours"), func() {
-	It("are told apart by principal from two offices, over IPv4 and IPv6", func(ctx SpecContext) {
+	It("are listed by principal from two offices, over IPv4 and IPv6", func(ctx SpecContext) {
 		s := stage.New(ctx,
 			stage.Subnet("10.20.0.0/24", "fd00:20::/64"),
 			stage.Broker("connections.max.idle.ms=60000"), // what you set in server.properties
