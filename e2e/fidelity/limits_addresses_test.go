@@ -32,6 +32,7 @@ func addressCases() []limitCase {
 			g.come("silent", "SSL", "127.0.0.2")
 			g.enter("broker", "PLAINTEXT", "127.0.0.2", 1)
 			g.enter("sasl", "SASL_SSL", "127.0.0.2", 1)
+			g.accepted()
 			for _, listener := range []string{"EXT", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
 				g.leaves(eof, g.come("silent at "+listener, listener, "127.0.0.2"))
 			}

@@ -32,7 +32,7 @@ type ground struct {
 	wrong   []string        // what Kafka is known to do otherwise
 	timed   bool            // whoever is held is held for a window
 	entered time.Time       // when the last began to enter together
-	late    string          // why what was seen tells nothing
+	late    string          // the step that missed its wall-clock window, if any
 }
 
 // desk asks a peer over one connection at a time, which counts as one wherever connections are counted.
@@ -87,42 +87,45 @@ func runLimits(t *testing.T, b *both, cases []limitCase) {
 		t.Cleanup(desks[p].close)
 	}
 	for _, c := range cases {
-		name := "limits/" + c.name
-		t.Run(name, func(t *testing.T) {
-			const tries = 3
-			for try := range tries {
-				before := b.timeouts()
-				ours, kafka := c.on(t, b.ours, desks[b.ours]), c.on(t, b.kafka, desks[b.kafka])
-				one, other := <-ours, <-kafka
-				if b.kafkaTimedOut(before) {
-					theList.incomplete.Store(true)
-					t.Fatalf("%s: %s", name, referenceTimedOut)
-				}
-				if one == nil || other == nil {
-					theList.incomplete.Store(true)
-					return
-				}
-				if late := one.late + other.late; late != "" {
-					t.Log("again, for the machine is too slow: " + late)
-					continue
-				}
-				// What is another thing each time is the machine's doing: what the brokers do is seen again.
-				if try < tries-1 && !c.last {
-					if odd := slices.Concat(other.wrong, theList.odd(name, one.seen, other.seen)); len(odd) > 0 {
-						t.Logf("again, to see whether it is so each time: %s", strings.Join(odd, "; "))
-						continue
-					}
-				}
-				for _, wrong := range other.wrong {
-					t.Errorf("kafka: %s", wrong)
-				}
-				theList.judge(t, name, one.seen, other.seen)
-				return
-			}
-			theList.incomplete.Store(true)
-			t.Skip("the machine is too slow to tell what waits from what is answered late")
-		})
+		t.Run("limits/"+c.name, func(t *testing.T) { c.compare(t, b, desks) })
 	}
+}
+
+// rateMemory is how long a broker with the default quota windows counts a connection in its rates.
+const rateMemory = 12 * time.Second
+
+// compare runs a case on both peers and compares what was seen. Only an attempt that has set ground.late is repeated.
+func (c limitCase) compare(t *testing.T, b *both, desks map[*peer]*desk) {
+	t.Helper()
+	name, compared := "limits/"+c.name, false
+	defer func() {
+		if !compared {
+			theList.incomplete.Store(true)
+		}
+	}()
+	var ours, kafka *ground
+	if !onTime(t, func(n int) lateness {
+		if n > 0 {
+			ours.pause(rateMemory)
+		}
+		before := b.timeouts()
+		one, other := c.on(t, b.ours, desks[b.ours]), c.on(t, b.kafka, desks[b.kafka])
+		ours, kafka = <-one, <-other
+		if b.kafkaTimedOut(before) {
+			t.Fatalf("%s: %s", name, referenceTimedOut)
+		}
+		if ours == nil || kafka == nil {
+			t.Fatalf("%s: the case did not run to its end", name)
+		}
+		return lateness{ours.late, kafka.late}
+	}) {
+		return
+	}
+	for _, wrong := range kafka.wrong {
+		t.Errorf("kafka: %s", wrong)
+	}
+	compared = true
+	theList.judge(t, name, ours.seen, kafka.seen)
 }
 
 // on runs a case on one peer, in a subtest of its name, and sends what came of it, nil where it did not come to its end.
@@ -235,11 +238,31 @@ func (g *ground) punctual(one *guest) {
 	if !g.timed {
 		return
 	}
-	if took := time.Since(one.came); took > 3*window/4 {
-		g.late = "it took " + took.String() + " to see whether " + one.name + " waits"
+	g.within("seeing whether "+one.name+" waits", one.came, 3*window/4)
+	if !g.entered.IsZero() { // a crowd is forgotten after two windows
+		g.within("connecting "+one.name+" after the crowd", g.entered, time.Since(one.came)+7*window/4)
 	}
-	if took := one.came.Sub(g.entered); !g.entered.IsZero() && took > 7*window/4 { // a crowd is forgotten after two
-		g.late = "it took " + took.String() + " until " + one.name + " came after a crowd"
+}
+
+// within marks the attempt as late if a step that began at start has taken longer than limit.
+func (g *ground) within(step string, start time.Time, limit time.Duration) {
+	if late := overdue(step, start, limit); late != "" {
+		g.late = late
+	}
+}
+
+// accepted waits until the broker has accepted every guest that has not left or been ended. Listeners accept independently, so
+// the order of connections to different listeners is otherwise open.
+func (g *ground) accepted() {
+	g.t.Helper()
+	want := 1 + g.desk.leaked
+	for _, one := range g.guests {
+		if one.end == "" {
+			want++
+		}
+	}
+	if !g.until(func() bool { return g.sockets() >= want }) {
+		g.t.Fatalf("%s has accepted %d connections, want %d", g.p.name, g.sockets(), want)
 	}
 }
 
@@ -270,17 +293,23 @@ func (g *ground) leaves(want string, guests ...*guest) {
 // evicts waits until n of the guests are gone, and notes who and how.
 func (g *ground) evicts(n int, want string, guests ...*guest) {
 	g.t.Helper()
-	found := func() []*guest {
-		return slices.DeleteFunc(slices.Clone(guests), func(one *guest) bool { return one.look(time.Millisecond) == "" })
-	}
-	g.until(func() bool { return len(found()) >= n })
-	g.quiet()
-	out := found()
+	out := g.ended(n, guests)
 	ways := map[string]bool{}
 	for _, one := range out {
 		ways[one.end] = true
 	}
 	g.say(fmt.Sprintf("gone of %d", len(guests)), strings.Join(append([]string{names(out)}, ordered(ways)...), ", "), want)
+}
+
+// ended waits until n of the guests are gone, and returns all that are gone a moment later.
+func (g *ground) ended(n int, guests []*guest) []*guest {
+	g.t.Helper()
+	found := func() []*guest {
+		return slices.DeleteFunc(slices.Clone(guests), func(one *guest) bool { return one.look(time.Millisecond) == "" })
+	}
+	g.until(func() bool { return len(found()) >= n })
+	g.quiet()
+	return found()
 }
 
 // quiet lets a time pass in which nothing is to happen to who waits. The broker answers at its end.

@@ -18,19 +18,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// idleAfter is connections.max.idle.ms of the pair for cases about what becomes of connections.
-const idleAfter = 5 * time.Second
+const (
+	// idleAfter is connections.max.idle.ms of the pair for the idle case.
+	idleAfter = 5 * time.Second
+	// failureDelay is connection.failed.authentication.delay.ms of the pair for the other cases.
+	failureDelay = 3 * time.Second
+)
+
+// idleOf returns the properties for the idle case. It has its own pair, so that a slow step of another case loses no connection.
+func idleOf() []string {
+	return hall("connections.max.idle.ms=" + strconv.Itoa(int(idleAfter.Milliseconds())))
+}
+
+func idleCases() []limitCase {
+	return []limitCase{{name: "life/who is idle is ended, whatever it is in the middle of, and who asks is not", run: idlers}}
+}
 
 func lifeOf() []string {
 	return hall(
-		"connections.max.idle.ms="+strconv.Itoa(int(idleAfter.Milliseconds())), "queued.max.requests=1", "num.io.threads=2", "socket.listen.backlog.size=5",
-		"connection.failed.authentication.delay.ms=3000", "auto.create.topics.enable=false",
+		"queued.max.requests=1", "num.io.threads=2", "socket.listen.backlog.size=5", "auto.create.topics.enable=false",
+		"connection.failed.authentication.delay.ms="+strconv.Itoa(int(failureDelay.Milliseconds())),
+		"quota.window.size.seconds=600", // a connection that is held for its rate outlasts the case
 	)
 }
 
 func lifeCases() []limitCase {
 	return []limitCase{
-		{name: "life/who is idle is ended, whatever it is in the middle of, and who asks is not", run: idlers},
 		{name: "life/requests of one connection are answered in their order", run: func(g *ground) {
 			g.topic()
 			one := g.come("a", "EXT", "")
@@ -107,6 +120,7 @@ func lifeCases() []limitCase {
 			}()
 			w := g.come("w", "SASL_PLAINTEXT", "")
 			g.waits(w)
+			g.within("seeing whether w waits", failing.came, failureDelay)
 			g.say("failing", <-told)
 			g.leaves(eof, failing)
 			g.serves(w)
@@ -140,14 +154,11 @@ func lifeCases() []limitCase {
 			g.set(threads + "=1")
 			g.serves(w1, w2)
 			g.waits(w3)
-			left := 0
-			for _, one := range in {
-				if one.look(time.Millisecond) != "" {
-					left++
-					g.say("one of those that go", one.end, eof)
-				}
+			left := g.ended(2, in)
+			for _, one := range left {
+				g.say("one of those that go", one.end, eof)
 			}
-			g.say("gone of 4", strconv.Itoa(left), "2")
+			g.say("gone of 4", strconv.Itoa(len(left)), "2")
 		}},
 		{name: "life/a listener that is removed ends its connections, and begins anew when it is added", run: func(g *ground) {
 			g.open("listener.name.new.max.connections=2")
@@ -180,9 +191,7 @@ func lifeCases() []limitCase {
 		}},
 		{name: "life/a broker that stops ends all connections, also those that have waited", last: true, run: func(g *ground) {
 			const from = "127.0.1.30"
-			g.rate(from, 1_000_000)
-			g.enter("fast", "TWO", from, crowd)
-			g.rate(from, 1)
+			g.rate(from, 1e-7) // holds every connection
 			g.set("listener.name.ext.max.connections=2")
 			in := g.enter("a", "EXT", "", 2)
 			secure := g.enter("s", "SSL", "", 1)
@@ -246,11 +255,10 @@ func idlers(g *ground) {
 	ctx, stop := context.WithCancel(g.ctx)
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		for last := time.Now(); ctx.Err() == nil && busy.answer(bound) == served; last = time.Now() {
-			if took := time.Since(last); took > idleAfter/2 {
-				g.late = "an answer took " + took.String()
-			}
-			g.pause(100 * time.Millisecond)
+		for last, got := busy.came, served; ctx.Err() == nil && got == served; g.pause(100 * time.Millisecond) {
+			got = busy.answer(bound)
+			g.within("the next response to the busy client", last, idleAfter/2)
+			last = time.Now()
 		}
 	})
 	for _, one := range idle {

@@ -195,12 +195,15 @@ func rateCases() []limitCase {
 			const one, two = "127.0.1.10", "127.0.1.11"
 			g.rate(one, fast)
 			g.rate(two, fast)
+			begun := time.Now()
 			g.enter("a", "EXT", one, crowd)
 			g.enter("b", "EXT", two, crowd)
 			g.rate(one, 2)
 			g.rate(two, 1)
 			short, long := g.come("short", "EXT", one), g.come("long", "EXT", two)
 			g.waits(short, long)
+			g.within("holding both", begun, window) // after a window the delays shrink
+			g.within("seeing whether the short one waits", short.came, window/2)
 			first := "nobody"
 			g.until(func() bool {
 				// Where both have ended since the last look, they ended together.

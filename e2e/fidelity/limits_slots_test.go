@@ -199,15 +199,15 @@ func slotCases() []limitCase {
 			g.set("listener.name.two.max.connection.creation.rate=10")
 			begun := time.Now()
 			g.enter("a", "TWO", "", 99)
-			if took := time.Since(begun); took > 7*time.Second { // ten seconds, if they were not let in at once
-				g.t.Skipf("%s took %v for 99 connections: too slow to tell a burst from a rate", g.p.name, took)
-			}
+			g.within("a burst of 99 connections", begun, 7*time.Second) // ten seconds, if they were not let in at once
+			begun = time.Now()
 			late := make([]*guest, 40)
 			for i := range late {
 				late[i] = g.come("late"+strconv.Itoa(i), "TWO", "")
 				late[i].ask()
 			}
 			g.waits(late[39])
+			g.within("seeing whether the last one waits", begun, 3*time.Second) // the rate admits the 40 in four seconds
 		}},
 	}
 }

@@ -44,6 +44,7 @@ func TestLimits(t *testing.T) {
 			slices.Concat(slotCases(), addressCases(), unfinishedCases(), metricCases()),
 		},
 		"rates": {ratesOf(), rateCases()},
+		"idle":  {idleOf(), idleCases()},
 		"life":  {lifeOf(), lifeCases()},
 	} {
 		t.Run(name, func(t *testing.T) { runLimits(t, pair(t, group.properties...), group.cases) })

@@ -105,8 +105,8 @@ func unfinishedCases() []limitCase {
 			for _, i := range []int{5, 3, 1, 0, 2, 4} {
 				g.serves(in[i])
 			}
-			g.come("silent", "SSL", "")
-			silent := g.guests[len(g.guests)-1]
+			silent := g.come("silent", "SSL", "")
+			g.accepted()
 			for _, one := range in[:1] {
 				g.serves(one)
 			}
@@ -130,6 +130,7 @@ func unfinishedCases() []limitCase {
 			g.set("listener.name.plaintext.max.connections=1000", "max.connections=9")
 			in := g.enter("a", "EXT", "", 5)
 			silent := []*guest{g.come("silent", "SSL", ""), g.come("silent too", "SASL_SSL", ""), g.come("silent as well", "SASL_PLAINTEXT", "")}
+			g.accepted()
 			g.quiet()
 			w := g.come("w", "TWO", "")
 			g.waits(w)

@@ -442,7 +442,7 @@ func findKafka() (folder, reason string) {
 		}
 		tried = append(tried, folder)
 	}
-	return "", "there is no Kafka " + kafkaVersion + " in " + strings.Join(tried, " or ") + " (make kafka gets it)"
+	return "", "Apache Kafka " + kafkaVersion + " is not in " + strings.Join(tried, " or ") + " (make kafka fetches it)"
 }
 
 // needKafka skips t where Kafka cannot be started here. Its first call builds every program that a case runs, so that no compiler
@@ -451,7 +451,7 @@ func needKafka(t *testing.T) {
 	t.Helper()
 	if noKafka != "" {
 		theList.incomplete.Store(true)
-		t.Skip(noKafka)
+		t.Skip("missing dependency: " + noKafka)
 	}
 	for _, build := range []func() (string, error){theBinary, theClasses} {
 		if _, err := build(); err != nil {

@@ -245,6 +245,24 @@ func TestAuthenticationsEndAlike(t *testing.T) {
 	})
 }
 
+// compareRenewal plays a script within one session on both peers. An attempt that outlasts the session is repeated.
+func compareRenewal(t *testing.T, b *both, s script) {
+	t.Helper()
+	limit := 5 * time.Second
+	if strings.Contains(s.name, "at once") { // a second after a renewal, the next one is allowed
+		limit = 900 * time.Millisecond
+	}
+	var ours, kafka any
+	play := func(p *peer, seen *any) string {
+		c, begun := p.dial(t, "SASL_PLAINTEXT", how{noSASL: true}), time.Now()
+		*seen = c.play(s.sends)
+		return overdue("the script", begun, limit)
+	}
+	if onTime(t, func(int) lateness { return lateness{play(b.ours, &ours), play(b.kafka, &kafka)} }) {
+		theList.judge(t, "sasl/renewal/"+s.name, ours, kafka)
+	}
+}
+
 // A session that ends: connections.max.reauth.ms.
 func TestSessionsAreRenewedAlike(t *testing.T) {
 	kit.Long(t, "it starts an Apache Kafka of its own")
@@ -280,15 +298,7 @@ func TestSessionsAreRenewedAlike(t *testing.T) {
 		{"authenticate alone", then(alice(1), []sent{request(authenticate(1, plainToken("", "alice", "alice")))})},
 		{"raw client", []sent{request(handshake(0, "PLAIN")), token(plainToken("", "alice", "alice"))}},
 	} {
-		b.compare(t, "sasl/renewal/"+s.name, func(t *testing.T, p *peer) any {
-			c, begun := p.dial(t, "SASL_PLAINTEXT", how{noSASL: true}), time.Now()
-			seen := c.play(s.sends)
-			// A second after a renewal the next one may begin; what was to be at once has to be sooner.
-			if time.Since(begun) > 900*time.Millisecond && strings.Contains(s.name, "at once") || time.Since(begun) > 5*time.Second {
-				t.Skip("this machine is too slow for what has to be sooner than a session's end")
-			}
-			return seen
-		})
+		t.Run("sasl/renewal/"+s.name, func(t *testing.T) { compareRenewal(t, b, s) })
 		if strings.HasPrefix(s.name, "lifetime") {
 			b.compare(t, "sasl/renewal/own/"+s.name, func(t *testing.T, p *peer) any {
 				return p.dial(t, "SASL_SSL", how{noSASL: true}).play(s.sends)

@@ -1,0 +1,84 @@
+package fidelity
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// lateness says, for each broker, which step of an attempt missed its wall-clock window. It is empty for a broker that was on time.
+type lateness struct{ ours, kafka string }
+
+// attempts is how often a case is tried that misses a wall-clock window. Nothing else is retried.
+const attempts = 4
+
+// reporter is the part of [testing.T] that [onTime] uses.
+type reporter interface {
+	Helper()
+	Logf(format string, args ...any)
+	Errorf(format string, args ...any)
+	Skipf(format string, args ...any)
+}
+
+// onTime repeats attempt until both brokers are on time, and reports whether they were. It does not look at results, so a
+// difference is never retried. If only brokerlab is late, the case fails. If Kafka is late too, the machine is the cause and there
+// is no reference, so the case is skipped.
+func onTime(t reporter, attempt func(n int) lateness) bool {
+	t.Helper()
+	var last lateness
+	kafkaLate := ""
+	for n := range attempts {
+		if last = attempt(n); last == (lateness{}) {
+			return true
+		}
+		t.Logf("attempt %d missed its time window: brokerlab %q, Kafka %q", n+1, last.ours, last.kafka)
+		if last.kafka != "" {
+			kafkaLate = last.kafka
+		}
+	}
+	if kafkaLate == "" {
+		t.Errorf("brokerlab was too slow in all %d attempts and Kafka in none: %s", attempts, last.ours)
+		return false
+	}
+	t.Skipf("not compared: this machine is too slow for the reference (Apache Kafka): %s", kafkaLate)
+	return false
+}
+
+// overdue describes a step that began at start if it took longer than limit, and is empty otherwise.
+func overdue(step string, start time.Time, limit time.Duration) string {
+	if took := time.Since(start); took > limit {
+		return fmt.Sprintf("%s took %v, more than %v", step, took.Round(time.Millisecond), limit)
+	}
+	return ""
+}
+
+// outcome records how a case ended.
+type outcome string
+
+func (*outcome) Helper()                 {}
+func (*outcome) Logf(string, ...any)     {}
+func (o *outcome) Errorf(string, ...any) { *o = "failed" }
+func (o *outcome) Skipf(string, ...any)  { *o = "skipped" }
+
+func TestOnlyALateAttemptIsRetried(t *testing.T) {
+	ours, kafka, both := lateness{ours: "late"}, lateness{kafka: "late"}, lateness{"late", "late"}
+	for name, c := range map[string]struct {
+		attempts []lateness
+		want     outcome
+	}{
+		"on time":                {[]lateness{{}}, "compared"},
+		"late once":              {[]lateness{ours, {}}, "compared"},
+		"only brokerlab is late": {[]lateness{ours, ours, ours, ours}, "failed"},
+		"only Kafka is late":     {[]lateness{kafka, kafka, kafka, kafka}, "skipped"},
+		"both are late":          {[]lateness{both, ours, both, ours}, "skipped"},
+	} {
+		var got outcome
+		made := 0
+		if onTime(&got, func(n int) lateness { made++; return c.attempts[n] }) {
+			got = "compared"
+		}
+		if got != c.want || made != len(c.attempts) {
+			t.Errorf("%s: %s after %d attempts, want %s after %d", name, got, made, c.want, len(c.attempts))
+		}
+	}
+}
