@@ -40,7 +40,6 @@ func TestEveryClientReadsABacklogExactly(t *testing.T) {
 			if *only == "" && !*matrix && !slices.Contains([]string{"kafka-clients", "kcat", "confluent-kafka"}, c.name) {
 				kit.Long(t, "it reads 130 MB")
 			}
-			c.alone = ""
 			p := &program{command: c.program(t, w), serves: c.serves}
 			read := func(t *testing.T, from *backlog, defaultIsolation bool) {
 				t.Helper()

@@ -101,7 +101,7 @@ func goProgram(name string, arguments ...string) func(*workshop) ([]string, erro
 		w.goOnce.Do(func() {
 			out, err := runBuild(module, nil, "go", "mod", "download")
 			if err != nil {
-				w.goErr = unavailableError{"its Go modules cannot be had: " + lastLine(out)}
+				w.goErr = unavailableError{"cannot download its Go modules: " + lastLine(out)}
 			}
 		})
 		if w.goErr != nil {

@@ -81,7 +81,7 @@ var theWorkshop = sync.OnceValues(func() (*workshop, error) {
 		return nil, err
 	}
 	for _, c := range list() {
-		if why := c.leftOut(); why == "" || why == c.alone { // a client that is tried only alone still writes for others to read
+		if c.leftOut() == "" {
 			command, failed := c.build(w)
 			w.built[c.name] = built{command, failed}
 		}
@@ -130,7 +130,7 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			command, err := w.command(c)
 			if why, missing := unavailable(err); missing {
 				run.skip(c.name, why)
-				t.Skipf("%s: %s", c.name, why)
+				t.Skipf("missing dependency: %s: %s", c.name, why)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -163,7 +163,7 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			for _, p := range survives {
 				t.Run("survives "+p.String(), func(t *testing.T) {
 					if first, ok := known.Cells[p.String()]["metadata"]; ok && !first.Works {
-						t.Skip("it does not connect this way, says the page")
+						t.Skip("docs/clients.md records that the client cannot connect over this protocol and IP version")
 					}
 					t.Parallel()
 					survive(t, w, known, got, command, p)
@@ -183,7 +183,7 @@ func TestThePageIsMadeOfTheResults(t *testing.T) {
 		readResults(t).writePage(t)
 	}
 	if *update {
-		t.Skip("the page is being made")
+		t.Skip("-update is rewriting the page")
 	}
 	got, err := os.ReadFile(filepath.Join(tree(), "docs", "clients.md"))
 	if err != nil {
@@ -197,7 +197,7 @@ func TestThePageIsMadeOfTheResults(t *testing.T) {
 // The page has each client of the list, and no other.
 func TestThePageHasEachClientOfTheList(t *testing.T) {
 	if *update {
-		t.Skip("the page is being made")
+		t.Skip("-update is rewriting the page")
 	}
 	var listed, there []string
 	for _, c := range list() {

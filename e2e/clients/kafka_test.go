@@ -86,7 +86,7 @@ func kafkaCommand(t *testing.T, class string, args ...string) []string {
 	t.Helper()
 	libs, err := kafkaLibs()
 	if err != nil {
-		t.Skip(err)
+		t.Skipf("missing dependency: %v", err)
 	}
 	log := filepath.Join(tree(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
 	return append(append(java(), "-Xmx512m", "-Dlog4j2.configurationFile="+log, "-cp", libs+"/*", class), args...)

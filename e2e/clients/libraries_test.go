@@ -50,7 +50,7 @@ func (c client) program(t *testing.T, w *workshop) []string {
 	}
 	command, err := w.command(c)
 	if why, missing := unavailable(err); missing {
-		t.Skipf("%s: %s", c.name, why)
+		t.Skipf("missing dependency: %s: %s", c.name, why)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -317,10 +317,10 @@ func (m member) wait(t *testing.T, what string, ok func(has []int) bool) {
 func TestANameOfBothFamiliesIsReachedByTheOneThatListens(t *testing.T) {
 	t.Parallel()
 	if err := need("unshare", "mount"); err != nil || os.Geteuid() != 0 {
-		t.Skipf("a hosts file of its own needs root, unshare and mount: %v", err)
+		t.Skipf("a private hosts file needs root, unshare and mount: %v", err)
 	}
 	if !hasIPv6() {
-		t.Skip("there is no IPv6 here")
+		t.Skip("this machine has no IPv6 loopback address")
 	}
 	w := readyWorkshop(t)
 	b := startBroker(t, w)
@@ -332,7 +332,7 @@ func TestANameOfBothFamiliesIsReachedByTheOneThatListens(t *testing.T) {
 		return append([]string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/hosts && exec "$@"`, hosts}, command...)
 	}
 	if out, err := exec.Command("unshare", apart([]string{"true"})[1:]...).CombinedOutput(); err != nil {
-		t.Skipf("a hosts file of its own cannot be had here: %s", lastLine(string(out)))
+		t.Skipf("cannot mount a private hosts file: %s", lastLine(string(out)))
 	}
 	for _, c := range list() {
 		t.Run(c.name, func(t *testing.T) {

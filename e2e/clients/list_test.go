@@ -18,8 +18,6 @@ type client struct {
 	// Patience is how many times longer than others it may take for an operation, 0 is once: a client that starts many
 	// processes for one.
 	patience int
-	// Alone is why a run that is not the whole matrix leaves the client out, unless it is named; "" for those that it tries.
-	alone string
 	// Long is whether only make test-long tries the client, unless it is named or the run is the whole matrix.
 	long bool
 	// NoReadCommitted is why the client cannot hide aborted records; "" where it can.
@@ -38,7 +36,7 @@ func (c client) leftOut() string {
 	case c.long && !kit.RunsLong():
 		return "long test (each client needs several brokers): run make test-long, or set BROKERLAB_LONG=1"
 	}
-	return c.alone
+	return ""
 }
 
 // list has every client there is. To add one, write its program (programs/README.md) and a line here.
@@ -55,10 +53,7 @@ func list() []client {
 		},
 		{name: "confluent-kafka", language: "Python", build: pythonProgram("confluent")},
 		{name: "aiokafka", language: "Python", build: pythonProgram("aiokafka"), long: true},
-		{
-			name: "kafka-python", language: "Python", build: pythonProgram("kafkapython"),
-			alone: "on a busy machine it may join a group before it knows the topic, and then waits for minutes: make clients tries it",
-		},
+		{name: "kafka-python", language: "Python", build: pythonProgram("kafkapython"), long: true},
 		{name: "kafkajs", language: "JavaScript", build: nodeProgram("kafkajs"), long: true},
 	}
 }

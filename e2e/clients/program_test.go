@@ -238,25 +238,29 @@ type program struct {
 	running *running // the one that serves, nil where none does yet
 }
 
-// asks is ask for an answer that a busy machine may be too slow for: what is not enough is asked again, once, with minutes of
-// time, and under names of its own. Before runs ahead of each try, where it is not nil.
-func (p *program) asks(t *testing.T, r request, enough func(*line) bool, before func()) *line {
+// generous is the timeout, in ms, of an operation that must work. It is never retried, so the timeout allows for a busy machine.
+const generous = 120_000
+
+// refused is ask for an operation that the broker must refuse. Some clients report the reason only when their timeout expires, so
+// that timeout is short, and a busy machine may use it up before the broker has responded. Only then is the request repeated, once,
+// with a generous timeout: a success or an early error is final. named reports whether an error is the expected one. before, if
+// not nil, runs ahead of each attempt.
+func (p *program) refused(t *testing.T, r request, named func(*line) bool, before func()) *line {
 	t.Helper()
-	for again := false; ; again = true {
+	attempt := func() *line {
 		if before != nil {
 			before()
 		}
-		l := p.ask(t, r)
-		if again || enough(l) {
-			return l
-		}
-		t.Logf("asked again with more time: within %d ms %s said %q", r.TimeoutMS, r.Op, l.said())
-		r.TimeoutMS = max(r.TimeoutMS, 120_000)
-		r.TxID, r.Group = r.TxID+"-again", r.Group+"-again"
-		if r.Op == "admin" {
-			r.Topic += "-again"
-		}
+		return p.ask(t, r)
 	}
+	l := attempt()
+	timedOut := l.took() >= r.TimeoutMS*3/4 // some programs give their client less than the whole timeout
+	if l.Error == "" || named(l) || !timedOut {
+		return l
+	}
+	t.Logf("%s used up its timeout of %d ms with %q: repeating it with %d ms", r.Op, r.TimeoutMS, l.said(), generous)
+	r.TimeoutMS, r.Group = generous, r.Group+"-again"
+	return attempt()
 }
 
 // ask has the program do one request and returns the line that tells how it went: the first error, else the last of its lines. An

@@ -46,5 +46,5 @@ func (w *workshop) install(folder string) error {
 	if err != nil {
 		return fmt.Errorf("scripts/clients.sh made neither %s nor a reason: %w", folder, err)
 	}
-	return unavailableError{"its packages cannot be had: " + strings.TrimSpace(string(why))}
+	return unavailableError{"cannot install its packages: " + strings.TrimSpace(string(why))}
 }

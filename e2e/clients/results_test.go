@@ -135,17 +135,17 @@ func (r *result) note(p pair, op string, c cell, opened int) {
 	}
 }
 
-// refusal notes what a client said; told matches words that say what was refused, nil where none can.
-func (r *result) refusal(what string, l *line, told *regexp.Regexp, times int) {
+// refusal notes what a client said; told matches words that say what was refused, nil where none can. It fails t if the
+// operation succeeded.
+func (r *result) refusal(t *testing.T, what string, l *line, told *regexp.Regexp, times int) {
+	t.Helper()
+	if l.Error == "" {
+		t.Errorf("%s, refusal %q: the operation returned %s, want an error", r.Client, what, l.raw)
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seen := refusal{Said: steady(l.said()), Class: l.Error, Retriable: l.Retriable, MS: l.took(), Times: max(times, 0)}
-	if l.Error == "" {
-		seen.Said = "nothing"
-		if l.Unsupported != "" {
-			seen.Said = "–"
-		}
-	}
 	seen.Told = told == nil || told.MatchString(l.said())
 	r.Refusals[what] = seen
 }

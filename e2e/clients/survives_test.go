@@ -107,7 +107,7 @@ func survive(t *testing.T, w *workshop, known, got *result, command []string, p 
 	if p == primary() {
 		other := b.request(pair{"PLAINTEXT", "IPv4"}, "metadata", "loop")
 		other.Bootstrap, other.TimeoutMS = b.other(), 5000
-		got.refusal("eof", (&program{command: command}).ask(t, other), nil, b.metric("brokerlab_connections_outcome_total", `listener="OTHER"`, `reason="per_ip_limit"`))
+		got.refusal(t, "eof", (&program{command: command}).ask(t, other), nil, b.metric("brokerlab_connections_outcome_total", `listener="OTHER"`, `reason="per_ip_limit"`))
 	}
 	b.set("max.connections.per.ip=1000")
 	s.resumes("eof", began, trouble{Times: times})

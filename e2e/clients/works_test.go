@@ -27,14 +27,12 @@ func (b *broker) tryPair(t *testing.T, c client, known, got *result, program *pr
 		return b.metric("kafka_server_socket_server_metrics_connection_creation_total", `listener="`+p.listener()+`"`)
 	}
 	try := func(op string, r request) *line {
-		r.TimeoutMS *= int64(max(1, c.patience))
-		enough := func(l *line) bool { return l.Error == "" }
+		r.TimeoutMS = generous * int64(max(1, c.patience))
 		if known, ok := known.Cells[p.String()][op]; ok && !known.Works {
 			r.TimeoutMS = 8000 // whether it still does not
-			enough = func(*line) bool { return true }
 		}
-		var before int
-		l := program.asks(t, r, enough, func() { before = opened() })
+		before := opened()
+		l := program.ask(t, r)
 		got.note(p, op, cellOf(l), opened()-before)
 		return l
 	}
@@ -71,20 +69,21 @@ func (b *broker) tryRanges(t *testing.T, known *result, program *program, p pair
 	for family, topic := range topics {
 		r := b.request(p, "produce", topic)
 		produce, ok := known.Cells[p.String()]["produce"]
-		cannot := ok && !produce.Works
-		if family == p.family || cannot {
+		var l *line
+		switch {
+		case ok && !produce.Works:
 			r.TimeoutMS = 20_000
-		}
-		l := program.asks(t, r, func(l *line) bool {
-			switch {
-			case cannot:
-				return true
-			case family != p.family:
-				return l.Error == ""
-			}
+			l = program.ask(t, r)
+		case family != p.family:
+			r.TimeoutMS = generous
+			l = program.ask(t, r)
+		default:
+			r.TimeoutMS = 20_000
 			remark := known.Cells[p.String()]["refused"].Said // some are told something else
-			return authorization.MatchString(l.said()) || remark != "" && strings.HasSuffix(remark, steady(l.said()))
-		}, nil)
+			l = program.refused(t, r, func(l *line) bool {
+				return authorization.MatchString(l.said()) || remark != "" && strings.HasSuffix(remark, steady(l.said()))
+			}, nil)
+		}
 		switch {
 		case family != p.family && l.Error != "":
 			return cell{Said: "is refused from outside the range: " + steady(l.said())}
@@ -111,8 +110,7 @@ func (b *broker) rule(rules *kadm.ACLBuilder) {
 	}
 }
 
-// tryRefusals finds out what a client says when it is not let in, and when it has no right. It may only have been slow to say
-// what the page has.
+// tryRefusals finds out what a client says when it is not let in, and when it has no right.
 func (b *broker) tryRefusals(t *testing.T, known, got *result, program *program) {
 	t.Helper()
 	plaintext := pair{"PLAINTEXT", "IPv4"}
@@ -122,8 +120,8 @@ func (b *broker) tryRefusals(t *testing.T, known, got *result, program *program)
 	try := func(what string, r request, told *regexp.Regexp, times func() int) {
 		page, ok := known.Refusals[what]
 		before := 0
-		l := program.asks(t, r, func(l *line) bool { return ok && !page.Told || told.MatchString(l.said()) }, func() { before = times() })
-		got.refusal(what, l, told, times()-before)
+		l := program.refused(t, r, func(l *line) bool { return ok && !page.Told || told.MatchString(l.said()) }, func() { before = times() })
+		got.refusal(t, what, l, told, times()-before)
 	}
 	uncounted := func() int { return 0 }
 

@@ -14,10 +14,10 @@ import (
 // Go runs this test before TestCluster, which is in the external test package. The specs then find the program compiled.
 func TestTheJavaLoadProgramIsCompiledAndKept(t *testing.T) {
 	if _, err := kafkahome.Find(stage.EngineVersion); err != nil {
-		t.Skip(err)
+		t.Skipf("missing dependency: %v", err)
 	}
 	if _, err := exec.LookPath(jdk("javac")); err != nil {
-		t.Skip(err)
+		t.Skipf("missing dependency: %v", err)
 	}
 	line, err := javaProgram(t.Context())
 	if err != nil {

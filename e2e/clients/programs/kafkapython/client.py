@@ -115,6 +115,8 @@ def consuming(job, **more):
         "enable_auto_commit": False,
         "session_timeout_ms": job.session_ms,
         "heartbeat_interval_ms": 1000,
+        # A member that joins before it knows the topic gets no partitions until its next refresh: five minutes by default.
+        "metadata_max_age_ms": 5000,
         **more,
     }
     if not job.default_isolation:
