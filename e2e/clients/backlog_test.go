@@ -141,18 +141,15 @@ func (l *backlog) check(t *testing.T, got *line) {
 
 // backlogs prints the section of docs/clients.md about this test.
 func backlogs(p *printer) {
-	p.line("## Reading a backlog")
-	p.line("")
-	p.line("`TestEveryClientReadsABacklogExactly` has each client read %d records of %d bytes from %d partitions as a group member, with its",
-		backlogRecords, recordSize, backlogPartitions)
-	p.line("default fetch sizes and isolation level. The values and their order are compared per partition. The client then reads a topic with")
-	p.line("%d aborted records with `read_committed`, and must see none of them. `make test` runs kafka-clients, kcat and confluent-kafka;", abortedRecords)
-	p.line("`make test-long` runs all clients. Not checked with `read_committed`:")
-	p.line("")
+	p.text("## Reading a backlog")
+	p.text("`TestEveryClientReadsABacklogExactly` has each client read %d records of %d bytes from %d partitions as a group member, with its "+
+		"default fetch sizes and isolation level. The values and their order are compared per partition. The client then reads a topic with "+
+		"%d aborted records with `read_committed`, and must see none of them. `make test` runs kafka-clients, kcat and confluent-kafka; "+
+		"`make test-long` runs all clients. Not checked with `read_committed`:", backlogRecords, recordSize, backlogPartitions, abortedRecords)
 	for _, c := range list() {
 		if c.noReadCommitted != "" {
 			p.item("%s: %s.", c.name, c.noReadCommitted)
 		}
 	}
-	p.line("")
+	p.blank()
 }

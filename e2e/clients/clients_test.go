@@ -14,11 +14,11 @@ import (
 )
 
 var (
-	matrix = flag.Bool("matrix", false, "try every protocol and family with every client (many minutes)")
+	matrix = flag.Bool("matrix", false, "test every client over every protocol and IP version (20 minutes)")
 	update = flag.Bool("update", false, "write docs/clients.md and testdata/results.json from this run")
-	kafka  = flag.Bool("kafka", false, "use a broker of Apache Kafka in place of ours, to compare it with the page")
+	kafka  = flag.Bool("kafka", false, "test Apache Kafka instead of brokerlab, and compare the results with docs/clients.md")
 	page   = flag.Bool("page", false, "write docs/clients.md from testdata/results.json")
-	over   = flag.String("over", "", "try only these `pairs`, such as SSL/IPv6, separated by commas")
+	over   = flag.String("over", "", "test only these `pairs`, such as SSL/IPv6, separated by commas")
 	only   = flag.String("only", "", "run only these `clients`, separated by commas")
 )
 
@@ -190,7 +190,7 @@ func TestThePageIsMadeOfTheResults(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := readResults(t).page(); string(got) != want {
-		t.Errorf("docs/clients.md is not what testdata/results.json makes: go test ./e2e/clients -run ^TestThePage -page writes it")
+		t.Errorf("docs/clients.md is out of date with testdata/results.json: run go test ./e2e/clients -run ^TestThePage -page")
 	}
 }
 

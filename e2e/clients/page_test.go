@@ -1,7 +1,9 @@
 package clients
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -12,16 +14,13 @@ func primary() pair { return pair{"SASL_PLAINTEXT", "IPv4"} }
 // page prints docs/clients.md.
 func (r *results) page() string {
 	p := &printer{}
-	p.line("# Real clients")
-	p.line("")
-	p.line("What clients that people use do against a brokerlab broker, and what they do when it gives them trouble. This page is made by")
-	p.line("`make clients`, which runs every client over every protocol and family; `make test` and `make test-long` check a part of it. Clients that")
-	p.line("could not be had on the machine of a run keep what an earlier one saw. Their programs are in `e2e/clients/programs`.")
-	p.line("")
-	p.line("Whether Apache Kafka 4.4.0 treats a client alike is seen by `go test ./e2e/clients -kafka -only CLIENT`, which tries the same there and")
-	p.line("compares it with this page. What does not work here was tried there, too: \"nor with Kafka\" is what does not work there either, and so is")
-	p.line("the client's own doing.")
-	p.line("")
+	p.text("# Client compatibility")
+	p.text("This page records what real Kafka clients can do with a standalone brokerlab broker, and how they react to limits, restarts " +
+		"and denied requests. `make clients` generates it by running every client over every security protocol and IP version. " +
+		"A client that cannot be installed keeps its earlier results. `make test` and `make test-long` check a subset. " +
+		"The test programs are in `e2e/clients/programs`.")
+	p.text("Every combination that fails here was also run against Apache Kafka %s. \"Also with Kafka\" means that it fails there too, "+
+		"so the cause is in the client. To repeat the comparison, run `go test ./e2e/clients -kafka -only CLIENT`.", kafkaVersion)
 	r.operations(p)
 	r.pairs(p)
 	backlogs(p)
@@ -34,30 +33,33 @@ func (r *results) page() string {
 
 type printer struct{ b strings.Builder }
 
-func (p *printer) line(format string, args ...any) {
-	if len(args) == 0 {
-		p.b.WriteString(format + "\n")
-		return
-	}
-	fmt.Fprintf(&p.b, format+"\n", args...)
+func (p *printer) blank() { p.b.WriteString("\n") }
+
+// text prints a paragraph or a heading.
+func (p *printer) text(format string, args ...any) {
+	p.wrap("", "", fmt.Sprintf(format, args...))
+	p.blank()
 }
 
-// item prints an item of a list, in lines of at most 120 columns.
-func (p *printer) item(format string, args ...any) {
+// item prints an item of a list.
+func (p *printer) item(format string, args ...any) { p.wrap("- ", "  ", fmt.Sprintf(format, args...)) }
+
+// wrap prints text in lines of at most 120 columns. The first line starts with first, the others with indent.
+func (p *printer) wrap(first, indent, text string) {
 	const width = 120
-	line := "-"
-	for word := range strings.FieldsSeq(fmt.Sprintf(format, args...)) {
-		if len([]rune(line))+1+len([]rune(word)) > width {
+	line, space := first, ""
+	for word := range strings.FieldsSeq(text) {
+		if len([]rune(line+space+word)) > width {
 			p.b.WriteString(line + "\n")
-			line = " "
+			line, space = indent, ""
 		}
-		line += " " + word
+		line, space = line+space+word, " "
 	}
 	p.b.WriteString(line + "\n")
 }
 
 // row prints a row of a table.
-func (p *printer) row(cells ...string) { p.line("| %s |", strings.Join(cells, " | ")) }
+func (p *printer) row(cells ...string) { p.b.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
 
 // head prints the head of a table.
 func (p *printer) head(cells ...string) {
@@ -67,9 +69,8 @@ func (p *printer) head(cells ...string) {
 
 // operations prints which client can do what.
 func (r *results) operations(p *printer) {
-	p.line("## What works")
-	p.line("")
-	p.head("client", "version", "metadata", "admin", "produce", "idempotent", "transactions", "group", "refused by range", "says it is")
+	p.text("## Operations")
+	p.head("client", "version", "metadata", "admin", "produce", "idempotent", "transactions", "group", "CIDR ACL", "software name")
 	for _, c := range r.Clients {
 		cells := []string{c.Client, c.Version}
 		for _, op := range operations() {
@@ -78,18 +79,20 @@ func (r *results) operations(p *printer) {
 				cells = append(cells, yes(c.Idempotent))
 			}
 		}
-		says := "nothing"
+		says := "none"
 		if c.Software != "" {
 			says = "`" + c.Software + "`"
 		}
 		p.row(append(cells, says)...)
 	}
-	p.line("")
-	p.line("*Admin* creates, describes and deletes a topic; with Kafka's tools also configs, rules and groups. *Group* reads as a member of a group,")
-	p.line("committed records only. *Refused by range*: one topic is closed to the addresses that the client comes from (127.0.0.0/8 or ::1/128),")
-	p.line("another to the other family's; it must write to one alone and be told of the other. \"–\": the client has no such thing. \"some\": not over")
-	p.line("every protocol and family, see its section. *Says it is*: name and version in ApiVersions (KIP-511).")
-	p.line("")
+	p.blank()
+	p.item("**admin** creates, describes and deletes a topic. Kafka's tools also manage configs, ACLs and groups.")
+	p.item("**group** consumes committed records as a member of a consumer group.")
+	p.item("**CIDR ACL** produces to two topics. One denies the client's own range (127.0.0.0/8 or ::1/128) and must return an error. " +
+		"The other denies the range of the other IP version and must accept the records.")
+	p.item("**software name** is the name and version that the client sends in ApiVersions (KIP-511).")
+	p.item("\"–\" means that the client lacks the feature. \"some\" means that it fails over some protocols or IP versions.")
+	p.blank()
 }
 
 func yes(is bool) string {
@@ -126,8 +129,7 @@ func (r *result) word(op string) string {
 
 // pairs prints which client works over which protocol and family.
 func (r *results) pairs(p *printer) {
-	p.line("## Over which protocol and family")
-	p.line("")
+	p.text("## Protocols and IP versions")
 	head := []string{"client"}
 	for _, x := range pairs() {
 		name := x.protocol + " " + x.family
@@ -147,18 +149,17 @@ func (r *results) pairs(p *printer) {
 			case works == all:
 				cells = append(cells, "yes")
 			case works == 0 && r.kafka.refuses(c.Client, x):
-				cells = append(cells, "no, nor with Kafka")
+				cells = append(cells, "fails, also with Kafka")
 			case works == 0:
-				cells = append(cells, "no")
+				cells = append(cells, "fails")
 			default:
 				cells = append(cells, fmt.Sprintf("%d of %d", works, all))
 			}
 		}
 		p.row(cells...)
 	}
-	p.line("")
-	p.line("Bootstrap is `127.0.0.1:port` or `[::1]:port`, IPv6 in brackets. Over SSL and IPv4 the client has a certificate of its own.")
-	p.line("")
+	p.blank()
+	p.text("The bootstrap address is `127.0.0.1:port` or `[::1]:port`. Over SSL and IPv4 the client presents a certificate.")
 }
 
 // over counts the operations that a client has, and those that work over a pair.
@@ -178,21 +179,19 @@ func (r *result) over(x pair) (works, all int) {
 // troubles are what a client is put through, in this order, with the words of the page.
 func troubles() [][2]string {
 	return [][2]string{
-		{"slot", "no slot is free (`max.connections`)"},
-		{"reauth", "its session ends (`connections.max.reauth.ms`)"},
-		{"idle", "it is idle for longer than `connections.max.idle.ms`"},
-		{"evicted", "its idle connections are evicted (`max.connections`)"},
-		{"restart", "the broker stops and starts again"},
-		{"eof", "the broker is killed, and then closes at accept (`max.connections.per.ip`)"},
+		{"slot", "Listener is full (`max.connections`)"},
+		{"reauth", "SASL session expires (`connections.max.reauth.ms`)"},
+		{"idle", "Idle timeout (`connections.max.idle.ms`)"},
+		{"evicted", "Connections are evicted (`max.connections` lowered)"},
+		{"restart", "Broker restarts"},
+		{"eof", "Broker is killed, then closes new connections (`max.connections.per.ip`)"},
 	}
 }
 
 // survivors prints which client goes on after which trouble.
 func (r *results) survivors(p *printer) {
-	p.line("## What they survive")
-	p.line("")
-	p.line("A producer and a consumer in a group send records and read them again, round after round, while this happens to them:")
-	p.line("")
+	p.text("## Recovery")
+	p.text("A producer and a group consumer exchange records in a loop during each of these events.")
 	head := []string{"client"}
 	for _, t := range troubles() {
 		head = append(head, t[1])
@@ -211,81 +210,110 @@ func (r *results) survivors(p *printer) {
 					again += s.Times
 				}
 			}
-			word := "goes on"
+			word := "recovers"
 			switch {
 			case all == 0:
 				word = "?"
 			case works == 0:
-				word = "does not go on"
+				word = "does not recover"
 			case works < all:
-				word = fmt.Sprintf("goes on over %d of %d", works, all)
+				word = fmt.Sprintf("recovers over %d of %d protocols", works, all)
 			case t[0] == "reauth" && again > 0:
-				word = "authenticates again"
+				word = "re-authenticates"
 			case t[0] == "reauth":
-				word = "is cut, and connects again"
+				word = "reconnects"
 			}
 			cells = append(cells, word)
 		}
 		p.row(cells...)
 	}
-	p.line("")
+	p.blank()
+	p.text("The sections below give the details for each client, with recovery measured over SASL_PLAINTEXT and IPv4. " +
+		"Times are ranges because they depend on the machine. In quoted errors, PORT, TIME and N replace values that vary.")
 }
 
 // section prints all that is known of a client.
 func (r *result) section(p *printer, kafka cellsOfKafka) {
-	p.line("## %s", r.Client)
-	p.line("")
-	p.line("%s, `%s` %s.", capital(r.Language), r.Library, r.Version)
-	p.line("")
-	p.item("Connections that it opens: %s. A producer and a consumer in a group have %d open.", r.opens(), r.AtOnce)
+	p.text("## %s", r.Client)
+	p.text("%s, `%s` %s.", capital(r.Language), r.Library, r.Version)
+	p.item("Connections opened per operation: %s. A producer and a group consumer together keep %d open.", r.opens(), r.AtOnce)
 	p.item("Bootstrap `[::1]:port`: %s", r.brackets())
+	for _, op := range operations() {
+		if why := r.unsupported(op); why != "" {
+			p.item("%s not supported: %s.", operationName(op), why)
+		}
+	}
+	r.remarks(p, kafka)
+	p.blank()
+	p.head("event", "client behaviour")
 	for _, t := range troubles() {
-		if seen, ok := r.Troubles[primary().String()][t[0]]; ok {
-			p.item("When %s: %s", t[1], seen.words(t[0]))
+		for _, x := range pairs() {
+			switch seen, ok := r.Troubles[x.String()][t[0]]; {
+			case ok && x == primary():
+				p.row(t[1], seen.words(t[0]))
+			case ok && !seen.Works:
+				p.row(t[1]+", over "+x.String(), seen.words(t[0]))
+			}
 		}
 	}
 	for _, t := range refusals() {
 		if seen, ok := r.Refusals[t[0]]; ok {
-			p.item("%s: %s", t[1], seen.words())
+			p.row(t[1], seen.words())
 		}
 	}
-	for _, x := range pairs() {
-		r.remarks(p, kafka, x)
-	}
-	for _, op := range operations() {
-		if why := r.unsupported(op); why != "" {
-			p.item("No %s: %s.", op, why)
-		}
-	}
-	p.line("")
+	p.blank()
 }
 
-// remarks prints what is to be said of operations and troubles over a pair.
-func (r *result) remarks(p *printer, kafka cellsOfKafka, x pair) {
-	nor := func(ops ...string) string {
-		if kafka.refuses(r.Client, x, ops...) {
-			return " So it is with Apache Kafka."
+// remarks prints the operations that failed or had a notable result. A remark that several pairs share is printed once.
+func (r *result) remarks(p *printer, kafka cellsOfKafka) {
+	var order []remark
+	over := map[remark][]string{}
+	for _, x := range pairs() {
+		for _, one := range r.remarksOver(kafka, x) {
+			if over[one] == nil {
+				order = append(order, one)
+			}
+			over[one] = append(over[one], x.String())
 		}
-		return ""
+	}
+	for _, one := range order {
+		where := strings.Join(over[one], ", ")
+		if len(over[one]) == len(pairs()) {
+			where = "every protocol"
+		}
+		p.item("%s over %s%s", one.subject, where, one.result)
+	}
+}
+
+// remark is a sentence about an operation, without the pairs that it applies to.
+type remark struct{ subject, result string }
+
+func (r *result) remarksOver(kafka cellsOfKafka, x pair) []remark {
+	failure := func(said string, ops ...string) string {
+		if kafka.refuses(r.Client, x, ops...) {
+			return ", also with Kafka: " + quote(said)
+		}
+		return ": " + quote(said)
 	}
 	if works, all := r.over(x); works == 0 && all > 0 {
-		p.item("Nothing works over %s %s. Asked for metadata it says %s.%s", x.protocol, x.family, quote(r.Cells[x.String()]["metadata"].Said), nor())
-		return
+		return []remark{{"Every operation fails", failure(r.Cells[x.String()]["metadata"].Said)}}
 	}
+	var found []remark
 	for _, op := range operations() {
-		switch c, ok := r.Cells[x.String()][op]; {
-		case !ok || c.Said == "":
+		switch c := r.Cells[x.String()][op]; {
+		case c.Said == "":
 		case c.Works:
-			p.item("%s over %s %s: %s", capital(op), x.protocol, x.family, quote(c.Said))
+			found = append(found, remark{operationName(op), ": " + quote(c.Said)})
 		default:
-			p.item("%s over %s %s does not work: %s.%s", capital(op), x.protocol, x.family, quote(c.Said), nor(op))
+			found = append(found, remark{operationName(op) + " fails", failure(c.Said, op)})
 		}
 	}
-	for _, t := range troubles() {
-		if seen, ok := r.Troubles[x.String()][t[0]]; ok && !seen.Works && x != primary() {
-			p.item("Over %s %s, when %s: %s", x.protocol, x.family, t[1], seen.words(t[0]))
-		}
-	}
+	return found
+}
+
+// operationName is the name of an operation on the page.
+func operationName(op string) string {
+	return cmp.Or(map[string]string{"transact": "Transactions", "refused": "CIDR ACL"}[op], capital(op))
 }
 
 func (r *result) unsupported(op string) string {
@@ -322,99 +350,102 @@ func (r *result) brackets() string {
 	}
 	switch {
 	case len(works)+len(fails) == 0:
-		return "not tried."
+		return "not tested."
 	case len(fails) == 0:
 		return "works."
 	case len(works) == 0:
-		return "does not work (" + strings.Join(fails, ", ") + ")."
+		return "fails over " + strings.Join(fails, ", ") + "."
 	}
-	return "works over " + strings.Join(works, ", ") + ", not over " + strings.Join(fails, ", ") + "."
+	return "works over " + strings.Join(works, ", ") + "; fails over " + strings.Join(fails, ", ") + "."
 }
 
 func refusals() [][2]string {
 	return [][2]string{
-		{"eof", "A new client that is closed at accept"},
-		{"write", "Without WRITE on the topic"},
-		{"read", "Without READ on the topic"},
-		{"group", "Without READ on the group"},
-		{"password", "With a wrong password"},
-		{"certificate", "When it does not trust the broker's certificate"},
+		{"eof", "New client is closed at accept"},
+		{"write", "No WRITE on the topic"},
+		{"read", "No READ on the topic"},
+		{"group", "No READ on the group"},
+		{"password", "Wrong password"},
+		{"certificate", "Untrusted broker certificate"},
 	}
 }
 
-// words tell of a refusal.
+// words describes a refusal.
 func (s refusal) words() string {
-	switch s.Said {
-	case "–":
-		return "–"
-	case "nothing":
-		return "it tells of no error."
-	}
-	text := roughly(s.MS)
-	if s.Told {
-		text += " it says "
-	} else {
-		text += ", not naming the reason, it says "
-	}
-	text += quote(s.Said)
-	if s.Retriable != nil && *s.Retriable {
-		text += ", for the caller to retry"
-	}
+	text := "Fails " + roughly(s.MS)
 	if s.Times > 1 {
-		text += fmt.Sprintf("; it tried %d times", s.Times)
+		text += fmt.Sprintf(", after %d connection attempts", s.Times)
 	}
-	return text + "."
+	text += "."
+	if !s.Told {
+		text += " The error does not name the cause."
+	}
+	if s.Retriable != nil && *s.Retriable {
+		text += " The error is marked retriable."
+	}
+	return text + " " + reported(s.Said)
 }
 
-// words tell how a client fared.
+// words describes how a client behaved during an event.
 func (s trouble) words(name string) string {
-	var text string
+	var parts []string
 	switch {
-	case name == "slot" && len(s.Said) == 0:
-		text = "it waits and tells of nothing"
 	case name == "reauth" && s.Times > 0:
-		text = fmt.Sprintf("it authenticates again (%d times in 7 s, with sessions of 3 s)", s.Times)
+		parts = append(parts, fmt.Sprintf("Re-authenticates %d times in 7 s, with 3 s sessions.", s.Times))
 		if s.Killed > 0 {
-			text += fmt.Sprintf(", too late on %d connections, which were cut", s.Killed)
+			parts = append(parts, fmt.Sprintf("The broker closed %d connections that were too late.", s.Killed))
 		}
 	case name == "reauth":
-		text = fmt.Sprintf("it does not authenticate again: %d connections were cut in 7 s, with sessions of 3 s; it connects again", s.Killed)
+		parts = append(parts, fmt.Sprintf("Does not re-authenticate. The broker closed %d connections in 7 s, with 3 s sessions.", s.Killed))
 	case name == "idle":
-		text = fmt.Sprintf("the broker closed %d of its connections, and it goes on with others", s.Times)
+		parts = append(parts, fmt.Sprintf("The broker closed %d connections.", s.Times))
 	case name == "eof":
-		text = fmt.Sprintf("it connects %d times in 4 s", s.Times)
-	case len(s.Said) == 0:
-		text = "it tells of nothing"
-	default:
-		text = "it tells of errors"
+		parts = append(parts, fmt.Sprintf("Connects %d times in 4 s.", s.Times))
 	}
-	if !s.Works {
-		text += ", and it does not go on"
-	} else if name != "reauth" && name != "idle" {
-		text += "; when it is over it goes on " + roughly(s.ResumedMS)
+	switch {
+	case !s.Works:
+		parts = append(parts, "Does not recover.")
+	case name != "reauth" && name != "idle":
+		parts = append(parts, "Recovers "+roughly(s.ResumedMS)+".")
+	case name == "idle" || s.Times == 0:
+		parts = append(parts, "The client reconnects.")
 	}
-	if len(s.Said) > 0 {
-		said := slices.Clone(s.Said)
-		slices.SortFunc(said, func(a, b string) int { return len(a) - len(b) })
-		text += "; it said " + quote(said[0])
-		if len(said) > 1 {
-			text += fmt.Sprintf(", and %d more", len(said)-1)
-		}
+	if len(s.Said) == 0 {
+		return strings.Join(append(parts, "No error."), " ")
 	}
-	return text + "."
+	parts = append(parts, reported(slices.MinFunc(s.Said, func(a, b string) int { return len(a) - len(b) })))
+	if len(s.Said) > 1 {
+		parts = append(parts, fmt.Sprintf("(and %d more)", len(s.Said)-1))
+	}
+	return strings.Join(parts, " ")
 }
 
-// roughly is a time in words: the machine of a run may be slow.
+// stopped matches the error of a test program that stopped a command-line client at its timeout. The group is the client's output.
+var stopped = regexp.MustCompile(`^timeout: (?:\w+: )?context deadline exceeded(?:; output: (.*))?$`)
+
+// reported quotes a client's error, without what the test program added to it.
+func reported(said string) string {
+	switch m := stopped.FindStringSubmatch(said); {
+	case m == nil:
+		return "Error: " + quote(said)
+	case m[1] == "":
+		return "The test's timeout expires with no error from the client."
+	default:
+		return "The test's timeout expires. Error: " + quote(m[1])
+	}
+}
+
+// roughly is the range that a duration falls in.
 func roughly(ms int64) string {
 	switch {
 	case ms < 2500:
-		return "at once"
+		return "within 2.5 s"
 	case ms < 10_000:
-		return "after seconds"
+		return "in 2.5 to 10 s"
 	case ms < 25_000:
-		return "after ten or twenty seconds"
+		return "in 10 to 25 s"
 	}
-	return "after half a minute or more"
+	return "after 25 s or more"
 }
 
 // quote is a text as code, on one line.

@@ -86,11 +86,11 @@ func (b *broker) tryRanges(t *testing.T, known *result, program *program, p pair
 		}
 		switch {
 		case family != p.family && l.Error != "":
-			return cell{Said: "is refused from outside the range: " + steady(l.said())}
+			return cell{Said: "denied from outside the CIDR range: " + steady(l.said())}
 		case family == p.family && l.Error == "":
-			return cell{Said: "writes from inside the range"}
+			return cell{Said: "allowed from inside the denied CIDR range"}
 		case family == p.family && !authorization.MatchString(l.said()):
-			seen.Said = "is told something else: " + steady(l.said())
+			seen.Said = "not an authorization error: " + steady(l.said())
 		}
 	}
 	return seen

@@ -21,7 +21,7 @@ func main() {
 		Name: "kcat", Version: version(),
 		Metadata: metadata, Produce: produce, Transact: transact, Consume: consume, Open: open,
 		Admin: func(context.Context, contract.Request) (contract.Fields, error) {
-			return nil, contract.UnsupportedError{Why: "it does not administer"}
+			return nil, contract.UnsupportedError{Why: "kcat has no admin commands"}
 		},
 	})
 }

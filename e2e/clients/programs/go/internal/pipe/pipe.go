@@ -31,11 +31,19 @@ func Run(ctx context.Context, stdin string, told func(string) string, command ..
 	case err == nil:
 		return stdout.String(), said, nil
 	case ctx.Err() != nil:
-		return stdout.String(), said, fmt.Errorf("%w; it said: %s", ctx.Err(), said)
+		return stdout.String(), said, timedOut(ctx, said)
 	case said == "":
 		return stdout.String(), said, err
 	}
 	return stdout.String(), said, errors.New(said)
+}
+
+// timedOut returns the error of ctx, followed by the client's error output if there is any.
+func timedOut(ctx context.Context, output string) error {
+	if output == "" {
+		return ctx.Err()
+	}
+	return fmt.Errorf("%w; output: %s", ctx.Err(), output)
 }
 
 // Process is a command that goes on.
@@ -175,9 +183,9 @@ func (s *Session) Round(ctx context.Context, value string) error {
 			return fmt.Errorf("consume: it has ended: %s", s.told(s.consumer.Said()))
 		case <-ctx.Done():
 			if said := s.told(s.producer.Said()); said != "" {
-				return fmt.Errorf("produce: %w; it said: %s", ctx.Err(), said)
+				return fmt.Errorf("produce: %w", timedOut(ctx, said))
 			}
-			return fmt.Errorf("consume: %w; it said: %s", ctx.Err(), s.told(s.consumer.Said()))
+			return fmt.Errorf("consume: %w", timedOut(ctx, s.told(s.consumer.Said())))
 		}
 	}
 }
