@@ -17,7 +17,7 @@ const (
 	listEnds        = "<!-- end of differences -->\n"
 )
 
-var update = flag.Bool("update", false, "print docs/fidelity.md anew")
+var update = flag.Bool("update", false, "regenerate the table in docs/fidelity.md")
 
 // quoted is how a reason begins: with words of the page of differences.
 var quoted = regexp.MustCompile(`^"([^"]+)"`)
@@ -40,7 +40,7 @@ func TestThePageListsWhatDiffers(t *testing.T) {
 		return
 	}
 	if is != want {
-		t.Errorf("%s is not what differences.txt says: go test ./e2e/fidelity -run Page -update", fidelityPage)
+		t.Errorf("%s is out of date with differences.txt: run go test ./e2e/fidelity -run Page -update", fidelityPage)
 	}
 }
 
@@ -57,7 +57,7 @@ func listed(lines []*allowed) string {
 		}
 	}
 	var b strings.Builder
-	b.WriteString("\n| what differs, and why | in cases |\n|---|---|\n")
+	b.WriteString("\n| difference | cases |\n|---|---|\n")
 	for _, reason := range reasons {
 		fmt.Fprintf(&b, "| %s | %s |\n", strings.ReplaceAll(reason, "|", `\|`), strings.Join(cases[reason], ", "))
 	}
@@ -77,7 +77,7 @@ func TestEachReasonIsAnEntryOfThePageOfDifferences(t *testing.T) {
 	for _, line := range theList.lines {
 		words := quoted.FindStringSubmatch(line.why)
 		if len(words) == 0 || !strings.Contains(text, words[1]) {
-			t.Errorf("differences.txt:%d: the reason %q does not begin with words of %s in quotes", line.number, line.why, pageDifferences)
+			t.Errorf("differences.txt:%d: the reason %q does not begin with a quotation from %s", line.number, line.why, pageDifferences)
 		}
 	}
 }
