@@ -168,8 +168,12 @@ func lifeCases() []limitCase {
 			_, refused := call(g.ctx, g.p.address("NEW"), "")
 			g.say("a connection", refused, denied)
 			g.open("listener.name.new.max.connections=2")
-			g.serves(g.enter("b", "NEW", "", 2)...)
-			g.waits(g.come("w", "NEW", ""))
+			in = g.enter("b", "NEW", "", 2)
+			g.serves(in...)
+			w := g.come("w", "NEW", "")
+			g.waits(w)
+			in[0].leave()
+			g.serves(w) // Kafka would leak its socket if it still waited: that is the next case
 			g.shut()
 		}},
 		{name: "life/a listener that is removed ends who waits for a slot of it", run: func(g *ground) {

@@ -196,14 +196,15 @@ func rateCases() []limitCase {
 			g.rate(one, fast)
 			g.rate(two, fast)
 			begun := time.Now()
-			g.enter("a", "EXT", one, crowd)
 			g.enter("b", "EXT", two, crowd)
-			g.rate(one, 2)
 			g.rate(two, 1)
+			// 14 connections at 2 a second take 7 s, of which one window counts as past: the last is held until 3 s after the first.
+			g.enter("a", "EXT", one, crowd+1)
+			g.rate(one, 2)
 			short, long := g.come("short", "EXT", one), g.come("long", "EXT", two)
 			g.waits(short, long)
-			g.within("holding both", begun, window) // after a window the delays shrink
-			g.within("seeing whether the short one waits", short.came, window/2)
+			g.within("seeing whether short waits", g.entered, 3*time.Second)
+			g.within("seeing whether long waits", begun, 5*time.Second) // later it is held for less than a window
 			first := "nobody"
 			g.until(func() bool {
 				// Where both have ended since the last look, they ended together.
