@@ -1,12 +1,13 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# Apache Kafka, three nodes, behind three brokers of ours: records and groups stay in Kafka, and what clients see of it is ours. It
-# needs Java, and Maven where Kafka is not on this machine yet. docs/in-front-of-kafka.md tells how it is done on real machines.
+# Proxy mode: three brokerlab brokers in front of three Apache Kafka brokers. Records and groups stay in Kafka.
+# Needs Java, and Maven to fetch Kafka. Kafka is open to everyone in this lab, including the proxy's metadata topics,
+# so that you can compare both paths. docs/in-front-of-kafka.md shows how to protect it on real machines.
 #
 #   brokerlab lab up examples/in-front-of-kafka.yaml
 #   shell="brokerlab lab exec in-front-of-kafka office --"
 #   files=/run/brokerlab/in-front-of-kafka/properties/sasl_ssl
 #   admin="--bootstrap-server broker1:9095,broker2:9095,broker3:9095 --command-config $files/admin.properties"
-#   echo "through a face" | $shell kcat -F $files/alice.kcat -P -t orders -p 1
+#   echo "through the proxy" | $shell kcat -F $files/alice.kcat -P -t orders -p 1
 #   brokerlab lab exec in-front-of-kafka kafka1 -- kcat -b kafka1:9092 -C -t orders -o beginning -c 1
 #   $shell kcat -F $files/alice.kcat -L -t orders
 #   $shell brokerlab cluster show $admin
@@ -25,7 +26,7 @@ defaults:
     config:
       authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
       client.config.policy.class.name: store
-      broker.session.timeout.ms: 30000   # longer than Kafka takes to elect another leader
+      broker.session.timeout.ms: 30000   # must exceed Kafka's leader election time
   kafka:
     version: 4.4.0
     env: {KAFKA_HEAP_OPTS: -Xmx384m, KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1}

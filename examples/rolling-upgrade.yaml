@@ -1,5 +1,5 @@
-# Three nodes of Apache Kafka 4.3, upgraded one after another while the cluster goes on, up to rules for ranges of addresses:
-# they are refused until metadata.version is 4.4-IV1 or later.
+# A rolling upgrade of three Apache Kafka nodes from 4.3 to 4.4. Kafka refuses ACLs with CIDR hosts until
+# metadata.version is 4.4-IV1 or later.
 #
 #   brokerlab lab up examples/rolling-upgrade.yaml
 #   shell="brokerlab lab exec rolling-upgrade office --"

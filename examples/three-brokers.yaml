@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# Three brokers that are one cluster: each is the face of one node of an engine that nobody but they can reach. What is changed
-# at one of them holds at all.
+# Shared engine mode: three brokers form one cluster and keep their topics in an engine that only they can reach.
+# An ACL or config change on one broker applies to all.
 #
 #   brokerlab lab up examples/three-brokers.yaml
 #   shell="brokerlab lab exec three-brokers office --"

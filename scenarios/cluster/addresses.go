@@ -11,10 +11,10 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("tells no client where its engine is, and lets nobody but its brokers reach it", func(ctx SpecContext) {
+	It("hides the engine's address from clients, and lets only brokers reach the engine", func(ctx SpecContext) {
 		s := three(ctx)
 		l := begin(ctx, s)
-		By("asking each broker by each listener")
+		By("collecting the advertised addresses from every broker and listener")
 		names := map[string]bool{}
 		for _, b := range s.All() {
 			for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
@@ -23,11 +23,11 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				}
 			}
 		}
-		Expect(names).To(And(HaveLen(12), HaveKey("broker2:9093")), "every address that a client is told: each broker's, at each listener")
+		Expect(names).To(And(HaveLen(12), HaveKey("broker2:9093")), "advertised addresses: one per broker and listener")
 		for host := range names {
 			Expect(host).To(HavePrefix("broker"))
 		}
-		By("trying to reach the engine")
+		By("connecting to the engine from a client subnet")
 		var trying sync.WaitGroup
 		for _, port := range s.Part("engine").Ports { // each answers nothing until its time is over
 			trying.Go(func() {
@@ -36,7 +36,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			})
 		}
 		trying.Wait()
-		By("ending")
+		By("checking records, metadata and connections")
 		l.finish(ctx)
 	}, SpecTimeout(3*time.Minute))
 })

@@ -15,9 +15,9 @@ func agree(ctx context.Context, s *stage.Stage) {
 	GinkgoHelper()
 	Eventually(func(g Gomega) {
 		images := s.Images(ctx)
-		g.Expect(images).To(HaveLen(len(s.All())), "who answers")
+		g.Expect(images).To(HaveLen(len(s.All())), "brokers that respond")
 		for i := range images {
-			g.Expect(images[i]).To(Equal(images[0]), "metadata that brokers have")
+			g.Expect(images[i]).To(Equal(images[0]), "each broker's metadata")
 		}
 	}).WithContext(ctx).WithTimeout(patience).Should(Succeed())
 }
@@ -30,7 +30,7 @@ func nobodyLeft(ctx context.Context, s *stage.Stage) {
 		Eventually(func() []admin.ClientConnection { return b.Connections(ctx) }).WithContext(ctx).WithTimeout(patience).
 			Should(BeEmpty(), "clients that %s still lists", b.Name())
 		Eventually(func() []string { return b.Held(ctx) }).WithContext(ctx).WithTimeout(patience).
-			Should(BeEmpty(), "what %s still counts for clients that are gone", b.Name())
+			Should(BeEmpty(), "slots that %s still holds for disconnected clients", b.Name())
 		if b.KernelExact(ctx) {
 			Eventually(func() int64 { return sum(b.KernelByClient(ctx)) }).WithContext(ctx).WithTimeout(patience).
 				Should(BeZero(), "clients that the kernel still counts at %s", b.Name())

@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("loses nothing that was acknowledged and has nothing twice when its engine is killed, and none of its brokers restarts for that", func(ctx SpecContext) {
+	It("loses and duplicates no acknowledged record when the engine is killed, and no broker restarts", func(ctx SpecContext) {
 		s := three(ctx)
 		l := begin(ctx, s)
 		before := mark(ctx, s.Broker(1), "before-the-kill")
@@ -25,25 +25,25 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for range 3 { // each in the middle of other batches
 			Expect(engine.Kill(ctx)).To(Succeed())
 			for _, b := range s.All() {
-				Expect(b.PID(ctx)).NotTo(BeZero(), "%s goes on", b.Name())
+				Expect(b.PID(ctx)).NotTo(BeZero(), "%s must keep running", b.Name())
 			}
 			Expect(engine.Start(ctx)).To(Succeed())
 			at := time.Now()
 			l.flows(ctx)
 			slowest = max(slowest, time.Since(at))
 		}
-		report.Attach(report.Figure{Name: "records flow again after the engine's start in, at most", Value: slowest.Seconds(), Unit: "s"})
+		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
 		for i, b := range s.All() {
-			Expect(b.PID(ctx)).To(Equal(pids[i]), "%s is the process that it was", b.Name())
+			Expect(b.PID(ctx)).To(Equal(pids[i]), "process ID of %s", b.Name())
 		}
 		everywhere(ctx, s, before)
 		everywhere(ctx, s, mark(ctx, s.Broker(2), "after-the-kill"))
 		Expect(s.HasUser(ctx, "dave")).To(BeTrue())
 		l.finish(ctx)
-		Expect(l.refusals()).To(BeEmpty(), "clients wait for their engine, and give up nothing")
+		Expect(l.refusals()).To(BeEmpty(), "records that producers gave up on")
 	}, SpecTimeout(4*time.Minute))
 
-	It("loses nothing and has nothing twice however often its engine is killed", Label(stage.Long), func(ctx SpecContext) {
+	It("loses and duplicates no record across 60 engine kills", Label(stage.Long), func(ctx SpecContext) {
 		const kills, rest, longest = 60, 4, 600 * time.Millisecond
 		s := three(ctx)
 		l := begin(ctx, s)
@@ -59,8 +59,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			l.flows(ctx)
 			slowest = max(slowest, time.Since(at))
 		}
-		report.Attach(report.Figure{Name: "records flow again after the engine's start in, at most", Value: slowest.Seconds(), Unit: "s"})
+		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
 		l.finish(ctx)
-		Expect(l.refusals()).To(BeEmpty(), "clients wait for their engine, and give up nothing")
+		Expect(l.refusals()).To(BeEmpty(), "records that producers gave up on")
 	}, SpecTimeout(10*time.Minute))
 })

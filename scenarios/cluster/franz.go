@@ -94,7 +94,7 @@ func (f *franz) settle(ctx context.Context) error {
 	f.stop()
 	for _, p := range f.producers {
 		if err := p.Flush(ctx); err != nil {
-			return fmt.Errorf("records without an answer: %w", err)
+			return fmt.Errorf("wait for acknowledgements: %w", err)
 		}
 	}
 	return nil

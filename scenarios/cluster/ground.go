@@ -30,7 +30,7 @@ func everywhere(ctx context.Context, s *stage.Stage, rule string) {
 	GinkgoHelper()
 	for _, b := range s.All() {
 		Eventually(func() bool { return b.HasRule(ctx, rule) }).WithContext(ctx).WithTimeout(patience).WithPolling(10*time.Millisecond).
-			Should(BeTrue(), "%s knows %q", b.Name(), rule)
+			Should(BeTrue(), "%s must have the ACL %q", b.Name(), rule)
 	}
 }
 

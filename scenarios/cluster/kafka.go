@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A cluster before Apache Kafka", Label("cluster", stage.Long), stage.Needs(stage.Faces), func() {
-	It("loses nothing and has nothing twice when a node of Kafka is killed, and a broker before another", func(ctx SpecContext) {
+var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Long), stage.Needs(stage.Faces), func() {
+	It("loses and duplicates no record when a Kafka broker is killed, and then a proxy broker", func(ctx SpecContext) {
 		s := three(ctx, stage.BeforeKafka(), stage.Broker("broker.session.timeout.ms=30000")) // longer than Kafka takes to elect a leader
 		l := begin(ctx, s)
 		before := mark(ctx, s.Broker(1), "before-the-kill")
@@ -19,7 +19,7 @@ var _ = Describe("A cluster before Apache Kafka", Label("cluster", stage.Long), 
 		Expect(node.Kill(ctx)).To(Succeed())
 		at := time.Now()
 		l.flows(ctx) // its partitions have another leader now, and that has a face
-		report.Attach(report.Figure{Name: "all partitions go on after the kill in", Value: time.Since(at).Seconds(), Unit: "s"})
+		report.Attach(report.Figure{Name: "time until all partitions accept records after the kill", Value: time.Since(at).Seconds(), Unit: "s"})
 		everywhere(ctx, s, before)
 		Expect(node.Start(ctx)).To(Succeed())
 		l.flows(ctx)

@@ -71,7 +71,7 @@ func javaProgram(ctx context.Context) ([]string, error) {
 	}
 	for _, tool := range []string{"java", "javac", "jar"} {
 		if _, err = exec.LookPath(jdk(tool)); err != nil {
-			return nil, fmt.Errorf("a client of Java has to be compiled: %w (install a JDK of 17 or later, such as Debian's openjdk-17-jdk-headless)", err)
+			return nil, fmt.Errorf("compile the Java client: %w (install JDK 17 or later, such as Debian's openjdk-17-jdk-headless)", err)
 		}
 	}
 	cache, err := os.UserCacheDir()

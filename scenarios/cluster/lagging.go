@@ -13,14 +13,14 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("allows nothing any more that was denied elsewhere, a moment after a broker that lagged behind its log has read on", Label(stage.Long), func(ctx SpecContext) {
+	It("enforces a new DENY ACL on a lagging broker as soon as that broker catches up", Label(stage.Long), func(ctx SpecContext) {
 		s := three(ctx)
 		l := begin(ctx, s)
 		s.Grant(ctx, "allow carol READ Topic:"+topic)
 		lags := s.Broker(3)
 		Eventually(func() bool { return lags.HasRule(ctx, "allow carol READ Topic:"+topic) }).WithContext(ctx).WithTimeout(patience).Should(BeTrue())
 
-		By("while it keeps up")
+		By("adding and removing an ACL while the broker keeps up")
 		var slowest time.Duration
 		for range 20 {
 			s.Broker(1).Grant(ctx, "deny carol READ Topic:"+topic)
@@ -33,16 +33,16 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				Eventually(func() bool { return b.HasRule(ctx, "deny carol READ Topic:"+topic) }).WithContext(ctx).WithTimeout(patience).WithPolling(time.Millisecond).Should(BeFalse())
 			}
 		}
-		report.Attach(report.Figure{Name: "slowest of 20 changes at another broker", Value: float64(slowest.Microseconds()) / 1000, Unit: "ms"})
+		report.Attach(report.Figure{Name: "slowest of 20 ACL changes to reach another broker", Value: float64(slowest.Microseconds()) / 1000, Unit: "ms"})
 
-		By("after it was stopped in the middle of what it did")
+		By("adding an ACL while the broker is frozen")
 		thaw := lags.Freeze(ctx)
 		s.Broker(1).Grant(ctx, "deny alice WRITE Topic:"+topic)
 		thaw()
 		at := time.Now()
 		Eventually(func() bool { return lags.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).WithContext(ctx).WithTimeout(patience).WithPolling(time.Millisecond).Should(BeTrue())
-		report.Attach(report.Figure{Name: "a broker that was stopped knows after", Value: float64(time.Since(at).Microseconds()) / 1000, Unit: "ms"})
-		Expect(refused(ctx, s)).To(BeTrue(), "a record by someone who may not write any more")
+		report.Attach(report.Figure{Name: "time until the resumed broker has the ACL", Value: float64(time.Since(at).Microseconds()) / 1000, Unit: "ms"})
+		Expect(refused(ctx, s)).To(BeTrue(), "Produce must fail after the DENY ACL")
 		s.Revoke(ctx, "deny alice WRITE Topic:"+topic)
 		for _, b := range s.All() {
 			Eventually(func() bool { return b.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).WithContext(ctx).WithTimeout(patience).Should(BeFalse())

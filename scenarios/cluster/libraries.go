@@ -13,7 +13,7 @@ import (
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	names := map[kind]string{java: "apache-kafka-java", librdkafka: "confluent-kafka-python"}
 	for _, k := range []kind{java, librdkafka} {
-		It("serves clients of "+string(k)+" by themselves, and lists them by the name of their library", Label(stage.Long), func(ctx SpecContext) {
+		It("serves "+string(k)+" clients and lists them with their software name", Label(stage.Long), func(ctx SpecContext) {
 			if _, err := k.command(ctx); err != nil {
 				stage.Without(string(k), err)
 			}
@@ -27,7 +27,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 					}
 				}
 				return principals
-			}).WithContext(ctx).WithTimeout(patience).Should(Equal(map[string]string{"User:alice": names[k], "User:bob": names[k]}), "who uses the cluster with what")
+			}).WithContext(ctx).WithTimeout(patience).Should(Equal(map[string]string{"User:alice": names[k], "User:bob": names[k]}), "client software per principal")
 			l.finish(ctx)
 		}, SpecTimeout(3*time.Minute))
 	}

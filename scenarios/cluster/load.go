@@ -57,13 +57,13 @@ func beginWith(ctx context.Context, s *stage.Stage, kinds ...kind) *load {
 	GinkgoHelper()
 	s.CreateTopic(ctx, topic, partitions)
 	l := &load{journal: newJournal(), s: s}
-	table := report.Table{Name: "Clients of the load", Columns: []string{"library", "is there"}}
+	table := report.Table{Name: "Client libraries", Columns: []string{"library", "available"}}
 	DeferCleanup(func(ctx SpecContext) { l.end(ctx) }, NodeTimeout(2*patience)) //nolint:contextcheck // the spec's own context has ended by then
 	for _, k := range kinds {
 		line, err := k.command(ctx)
 		if err != nil {
 			table.Rows = append(table.Rows, []string{string(k), "no: " + err.Error()})
-			GinkgoWriter.Printf("without clients of %s: %v\n", k, err)
+			GinkgoWriter.Printf("running without %s clients: %v\n", k, err)
 			continue
 		}
 		table.Rows = append(table.Rows, []string{string(k), "yes"})
@@ -85,7 +85,7 @@ func (l *load) flows(ctx context.Context) {
 	GinkgoHelper()
 	since := time.Now()
 	Eventually(func() []lane { return l.silent(l.kinds, since) }).WithContext(ctx).WithTimeout(patience).
-		Should(BeEmpty(), func() string { return "where nothing is acknowledged; so far was refused: " + counted(l.refusals()) })
+		Should(BeEmpty(), func() string { return "partitions without acknowledgements; errors so far: " + counted(l.refusals()) })
 }
 
 // end stops the load: what is not acknowledged by now never is. It may be called twice.
@@ -111,12 +111,12 @@ func (l *load) finish(ctx context.Context) {
 	settled, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for i, c := range l.clients {
-		Expect(c.settle(settled)).To(Succeed(), "clients of %s", l.kinds[i])
+		Expect(c.settle(settled)).To(Succeed(), "%s clients", l.kinds[i])
 	}
 	l.compare(l.read(ctx))
 	for _, k := range l.kinds {
 		Eventually(func() []string { return l.unconsumed(k) }).WithContext(ctx).WithTimeout(patience).
-			Should(BeEmpty(), "acknowledged, and not consumed by the group of %s", k)
+			Should(BeEmpty(), "acknowledged records that the %s group has not consumed", k)
 	}
 	l.clerk.finish(ctx)
 	agree(ctx, l.s)
@@ -140,13 +140,13 @@ func (l *load) compare(found map[string][]place) {
 	}
 	count, longest := l.by()
 	for _, k := range l.kinds {
-		report.Attach(report.Figure{Name: "records of " + string(k) + " acknowledged", Value: float64(count[k])})
-		report.Attach(report.Figure{Name: "longest wait of " + string(k) + " for an acknowledgement", Value: longest[k].Seconds(), Unit: "s"})
+		report.Attach(report.Figure{Name: "records acknowledged, " + string(k), Value: float64(count[k])})
+		report.Attach(report.Figure{Name: "longest wait for an acknowledgement, " + string(k), Value: longest[k].Seconds(), Unit: "s"})
 	}
 	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(l.refusals()))})
 	GinkgoWriter.Printf("not acknowledged: %s\n", counted(l.refusals()))
-	Expect(lost).To(BeEmpty(), "acknowledged records that are not there")
-	Expect(again).To(BeEmpty(), "records that are there more than once, of producers that are idempotent")
+	Expect(lost).To(BeEmpty(), "acknowledged records that are missing")
+	Expect(again).To(BeEmpty(), "duplicate records from idempotent producers")
 }
 
 // read tells where each record of the topic is, from its beginning to its end of now.

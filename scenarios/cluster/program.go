@@ -77,12 +77,12 @@ func note(j *journal, k kind, line string) bool {
 }
 
 // errGone is returned for a program that ended by itself.
-var errGone = errors.New("the program has ended")
+var errGone = errors.New("the client program has exited")
 
 // settle ends the producing, and waits until each record has an answer.
 func (p *program) settle(ctx context.Context) error {
 	if err := p.job.Tell("stop"); err != nil {
-		return fmt.Errorf("stop it: %w", err)
+		return fmt.Errorf("stop the client program: %w", err)
 	}
 	select {
 	case <-p.settled:
@@ -90,7 +90,7 @@ func (p *program) settle(ctx context.Context) error {
 	case <-p.job.Ended():
 		return errGone
 	case <-ctx.Done():
-		return fmt.Errorf("records without an answer: %w", ctx.Err())
+		return fmt.Errorf("wait for acknowledgements: %w", ctx.Err())
 	}
 }
 

@@ -25,24 +25,24 @@ const (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("has the same metadata at every broker after two of them were asked at once for what excludes each other", func(ctx SpecContext) {
+	It("has the same metadata on every broker after conflicting concurrent changes on two brokers", func(ctx SpecContext) {
 		const older, newer = "4.3-IV0", "4.4-IV1"
 		s := three(ctx, stage.Broker("metadata.version="+older))
 
-		By("rules for ranges of addresses at two brokers, while the third is told that the cluster may have them")
+		By("creating CIDR ACLs on two brokers while the third upgrades metadata.version")
 		made, refused := ranges(ctx, s, func() { Expect(s.Broker(3).Upgrade(ctx, newer)).To(BeZero()) })
 		agree(ctx, s)
 		for _, b := range s.All() {
-			Expect(slices.Collect(maps.Keys(rulesAt(ctx, b)))).To(ConsistOf(slices.Collect(maps.Keys(made))), "rules at %s: those that were made, and none that was refused", b.Name())
+			Expect(slices.Collect(maps.Keys(rulesAt(ctx, b)))).To(ConsistOf(slices.Collect(maps.Keys(made))), "ACLs on %s: all that were created, and none that was refused", b.Name())
 		}
-		report.Attach(report.Figure{Name: "rules for ranges refused before the change", Value: float64(refused)})
-		report.Attach(report.Figure{Name: "and made after it", Value: float64(len(made))})
+		report.Attach(report.Figure{Name: "CIDR ACLs refused before the upgrade", Value: float64(refused)})
+		report.Attach(report.Figure{Name: "CIDR ACLs created after the upgrade", Value: float64(len(made))})
 
-		By("the same rules, users and quotas")
+		By("changing the same ACLs, users and quotas on two brokers")
 		begin := time.Now()
 		scribble(ctx, s)
-		report.Attach(report.Figure{Name: "changes of the same entries", Value: 4 * writers * rounds})
-		report.Attach(report.Figure{Name: "took", Value: time.Since(begin).Seconds(), Unit: "s"})
+		report.Attach(report.Figure{Name: "concurrent changes", Value: 4 * writers * rounds})
+		report.Attach(report.Figure{Name: "time for the concurrent changes", Value: time.Since(begin).Seconds(), Unit: "s"})
 		agree(ctx, s)
 		nobodyLeft(ctx, s)
 	}, SpecTimeout(4*time.Minute))

@@ -10,13 +10,13 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("is upgraded one broker after another under load, and then to rules for ranges of addresses", func(ctx SpecContext) {
+	It("survives a rolling upgrade under load, and then accepts CIDR ACLs", func(ctx SpecContext) {
 		const older, level = "supported.metadata.version.max", "4.3-IV0"
 		s := three(ctx, stage.Broker(older+"="+level, "metadata.version="+level))
 		l := begin(ctx, s)
 		ranges := "allow carol READ Topic:" + topic + " from 10.1.0.0/24"
 		for _, b := range s.All() {
-			Expect(s.Upgrade(ctx, "4.4-IV1")).NotTo(BeZero(), "while %s is of the older version", b.Name())
+			Expect(s.Upgrade(ctx, "4.4-IV1")).NotTo(BeZero(), "the upgrade must fail while %s runs the older version", b.Name())
 			b.Rewrite(older, "")
 			Expect(b.Node().Restart(ctx)).To(Succeed())
 			Eventually(b.Ping).WithContext(ctx).WithTimeout(patience).Should(Succeed())

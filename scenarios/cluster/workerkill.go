@@ -17,7 +17,7 @@ import (
 const branch = "10.2.0.0/24"
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("is loaded by workers in two networks, and the clients of one that is killed are told of as lost", Label(stage.Long), func(ctx SpecContext) {
+	It("takes load from workers in two subnets, and a killed worker's clients are reported as lost", Label(stage.Long), func(ctx SpecContext) {
 		const meet, load, connections = "fleet", "load", 60
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet(office), stage.Subnet(branch))
 		binary, err := stage.Binary(ctx)
@@ -64,26 +64,26 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			}
 			return there[office] + there[branch]
 		}).WithContext(ctx).WithTimeout(patience).Should(Equal(connections), "clients of the fleet")
-		Expect(there).To(HaveLen(2), "networks that they come from")
+		Expect(there).To(HaveLen(2), "source subnets")
 		dies.Kill()
-		Expect(dies.Code(ctx)).To(Equal(-1), "a signal ended it")
-		Expect(run.Code(ctx)).To(Equal(1), "what the run ends with when a share is lost")
+		Expect(dies.Code(ctx)).To(Equal(-1), "exit status of the killed worker")
+		Expect(run.Code(ctx)).To(Equal(1), "exit status of a run that lost a worker")
 
 		Expect(json.Unmarshal(text, &printed)).To(Succeed(), "%s", text)
 		GinkgoWriter.Printf("%+v\n", printed)
-		Expect(printed.Lost).To(Equal(there[branch]), "clients that are lost")
-		Expect(printed.Up).To(Equal(there[office]), "clients that stayed")
+		Expect(printed.Lost).To(Equal(there[branch]), "lost clients")
+		Expect(printed.Up).To(Equal(there[office]), "clients still connected")
 		Expect(printed.Failed).To(BeZero())
 		Expect(printed.LostShares).NotTo(BeEmpty())
 		for _, l := range printed.LostShares {
-			Expect(l.Worker).To(Equal("dies"), "whose share is lost")
+			Expect(l.Worker).To(Equal("dies"), "worker of the lost assignment")
 		}
 		for _, w := range printed.Workers {
 			if w.Name == "lives" {
-				Expect([]int{w.Clients, w.Up, w.Lost}).To(Equal([]int{there[office], there[office], 0}), "clients, up and lost of the worker that lives")
+				Expect([]int{w.Clients, w.Up, w.Lost}).To(Equal([]int{there[office], there[office], 0}), "assigned, connected and lost clients of the surviving worker")
 			}
 		}
-		Expect(lives.Ended()).NotTo(BeClosed(), "it waits for the next run")
+		Expect(lives.Ended()).NotTo(BeClosed(), "the surviving worker must wait for the next run")
 		lives.Kill()
 		nobodyLeft(ctx, s)
 	}, SpecTimeout(4*time.Minute))
