@@ -1,41 +1,39 @@
 package netlab
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
 // cgroup is a folder of the unified hierarchy.
 type cgroup string
 
-// cgroupRoot finds where cgroup v2 is mounted; hybrid machines have it beside v1.
+// cgroupRoot finds where cgroup v2 is mounted; hybrid machines have it beside v1. It prefers a mount of the whole hierarchy.
 func cgroupRoot() (string, error) {
-	f, err := os.Open("/proc/self/mountinfo")
+	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup2"))
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("find cgroup v2: %w", err)
 	}
-	defer f.Close() //nolint:errcheck // only read
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		before, after, ok := strings.Cut(lines.Text(), " - ")
-		if fields := strings.Fields(before); ok && strings.HasPrefix(after, "cgroup2 ") && len(fields) > 4 {
-			return fields[4], nil
-		}
+	mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool { // covered by a later mount
+		_, hidden := os.Stat(filepath.Join(m.Mountpoint, "cgroup.controllers"))
+		return hidden != nil
+	})
+	if len(mounts) == 0 {
+		return "", errors.New("cgroup v2 is not mounted, and a lab needs it to stop its processes: run mount -t cgroup2 none /sys/fs/cgroup")
 	}
-	if err := lines.Err(); err != nil {
-		return "", err
-	}
-	return "", errors.New("no cgroup v2 is mounted: a lab needs it to end its processes (mount -t cgroup2 none /sys/fs/cgroup)")
+	whole := slices.IndexFunc(mounts, func(m *mountinfo.Info) bool { return m.Root == "/" })
+	return mounts[max(whole, 0)].Mountpoint, nil
 }
 
 // node is the cgroup of one node; names of nodes cannot begin with a dot, so the lab's own have one.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -199,14 +200,14 @@ type access struct {
 }
 
 func accessTo(n *topology.Node, l topology.Listener) access {
-	clientAuth := n.Config["listener.name."+strings.ToLower(l.Name)+".ssl.client.auth"]
-	return access{l.Protocol, Mechanism(n, l), l.Protocol == "SSL" || l.Protocol == "SASL_SSL" && strings.EqualFold(clientAuth, "required")}
+	clientAuth := n.Config[serverconfig.ClientAuthKey(n.Config, l.Name, l.Protocol)]
+	return access{l.Protocol, Mechanism(n, l), l.Protocol == "SSL" || strings.EqualFold(clientAuth, "required")}
 }
 
 // Mechanism is the SASL mechanism by which a lab's users log in at a listener: PLAIN, or where the broker is told to do
 // without it the first SCRAM mechanism that it has. SCRAM credentials are the business of whoever uses the lab.
 func Mechanism(n *topology.Node, l topology.Listener) string {
-	enabled := entries(cmp.Or(n.Config["listener.name."+strings.ToLower(l.Name)+".sasl.enabled.mechanisms"], n.Config["sasl.enabled.mechanisms"]))
+	enabled := entries(cmp.Or(n.Config[serverconfig.Prefix(l.Name)+"sasl.enabled.mechanisms"], n.Config["sasl.enabled.mechanisms"]))
 	if i := slices.IndexFunc(enabled, func(m string) bool { return strings.HasPrefix(m, "SCRAM-") }); i >= 0 && !slices.Contains(enabled, "PLAIN") {
 		return enabled[i]
 	}
@@ -263,7 +264,7 @@ func (h home) clientProperties(a access, servers string, u topology.User, storeT
 			module = scramModule
 		}
 		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", a.mechanism,
-			property(fmt.Sprintf(`%s required username=%s password=%s;`, module, quote(u.SASLName()), quote(u.Password))))
+			javaprops.EscapeValue(fmt.Sprintf(`%s required username=%s password=%s;`, module, quote(u.SASLName()), quote(u.Password))))
 	}
 	if encrypted(a.protocol) {
 		store("truststore", trust)
@@ -300,9 +301,6 @@ const (
 func quote(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
-
-// property writes a value of a properties file.
-func property(s string) string { return javaprops.EscapeValue(s) }
 
 // handOver gives keys and properties to the person who called sudo: clients on the machine are theirs.
 func (h home) handOver() error {

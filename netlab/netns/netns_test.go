@@ -239,13 +239,17 @@ func TestListenersOfOneNamespaceAreNotInAnother(t *testing.T) {
 	}
 }
 
-func TestMountPathsAreUnescaped(t *testing.T) {
-	t.Parallel()
-	for in, want := range map[string]string{
-		`/a`: "/a", `/a\040b`: "/a b", `/a\011b\134`: "/a\tb\\", `/a\04`: `/a\04`, `/a\999`: `/a\999`, `\`: `\`,
-	} {
-		if got := unescape(in); got != want {
-			t.Errorf("unescape(%q) = %q, want %q", in, got, want)
+func TestMountsBelowFindsPathsWithBlanksAndNoNeighbours(t *testing.T) {
+	testenv.NeedRoot(t)
+	dir := t.TempDir()
+	inner := filepath.Join(dir, "lab", "a b")
+	for _, point := range []string{inner, filepath.Join(dir, "lab2")} {
+		if err := errors.Join(os.MkdirAll(point, 0o700), unix.Mount("none", point, "tmpfs", 0, "")); err != nil {
+			t.Fatal(err)
 		}
+		defer unix.Unmount(point, unix.MNT_DETACH) //nolint:revive // both stay until the end
+	}
+	if got, err := MountsBelow(filepath.Join(dir, "lab")); err != nil || len(got) != 1 || got[0] != inner {
+		t.Errorf("MountsBelow = %q, %v, want %q", got, err, inner)
 	}
 }
