@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# A broker with an address of each family, and clients with IPv4, with IPv6, and with both.
+# A broker with IPv4 and IPv6, and clients with either or both.
 #
 #   brokerlab lab up examples/dual-stack.yaml
 #   brokerlab lab exec dual-stack old -- brokerlab connections list --bootstrap-server broker1:9092

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# A program of your own as a node, reachable from this machine too.
+# Your own program as a node, with a port exposed on the host.
 #
 #   brokerlab lab up examples/exec.yaml
 #   brokerlab lab exec exec office -- python3 -c 'import urllib.request as u; print(u.urlopen("http://web:29180").status)'

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# A program that is not ours beside a broker, on the same port number of a machine of its own. Clients reach both by name.
-# The kernel's count of the broker knows nothing of the other: a port is counted in one network namespace.
+# A web server and a broker on the same port number, each in its own node. Clients reach both by name.
+# The kernel's count for the broker excludes the web server, because ports are counted per network namespace.
 #
 #   brokerlab lab up examples/foreign-program.yaml
 #   brokerlab lab exec foreign-program office -- kcat -L -b broker1:9092

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# One listener for each of Kafka's security protocols, under names of one's own. SSL asks for a client certificate.
+# One listener for each of Kafka's security protocols, with custom names. The SSL listener requires a client certificate.
 #
 #   brokerlab lab up examples/four-protocols.yaml
 #   cd /run/brokerlab/four-protocols/properties

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# Apache Kafka beside our broker, with the same users, certificates, listeners and configs. It needs Java, and Maven where
-# Kafka is not on this machine yet.
+# Apache Kafka beside a brokerlab broker, with the same users, certificates, listeners and configs. Needs Java, and Maven
+# if Kafka has not been fetched yet.
 #
 #   brokerlab lab up examples/kafka.yaml
 #   echo hello | brokerlab lab exec kafka office -- kcat -b kafka1:9092 -P -t test
@@ -12,9 +12,9 @@ name: kafka
 nodes:
   kafka1:
     kind: kafka
-    version: 4.4.0                     # or home: a folder with a release of Kafka
+    version: 4.4.0                     # or home: a directory with a Kafka release
     config: {max.connections.per.ip: 100}
-    env:                               # what Kafka's own scripts read; these make it start in half the time
+    env:                               # as for Kafka's scripts; these settings halve the startup time
       KAFKA_HEAP_OPTS: -Xms128m -Xmx512m
       KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1
   broker1:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# Two hundred dual-stack client networks around one broker.
+# One broker and 200 dual-stack subnets.
 #
 #   brokerlab lab up examples/many-subnets.yaml
 #   brokerlab lab exec many-subnets many-1 -- brokerlab connections list --bootstrap-server broker1:9092

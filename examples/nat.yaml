@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# What a broker sees of clients behind NAT: one address with many ports, beside clients that have addresses of their own.
-# No packet is rewritten: a subnet of a single address is all that a broker, its limits or the kernel can tell of it.
+# Clients that share one address, as behind NAT, beside clients with their own addresses.
+# No packet is rewritten: to a broker, its limits and the kernel, a subnet with a single address looks the same as NAT.
 #
 #   brokerlab lab up examples/nat.yaml
 #   brokerlab lab exec nat behind-nat -- brokerlab connections list --bootstrap-server broker1:9092

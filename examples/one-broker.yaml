@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# The least that is a lab: one broker and one client network.
+# The smallest lab: one broker and one subnet.
 #
 #   brokerlab lab up examples/one-broker.yaml
 #   echo hello | brokerlab lab exec one-broker office -- kcat -P -t greetings -b broker1:9092

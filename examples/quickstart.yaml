@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# One broker with Kafka's four security protocols, and eight client networks in IPv4 and IPv6.
+# One broker with Kafka's four security protocols, and six subnets in IPv4 and IPv6.
 #
 #   brokerlab lab up examples/quickstart.yaml
 #   brokerlab lab exec quickstart office -- kcat -L -b broker1:9092
@@ -13,7 +13,7 @@ nodes:
     config:
       num.network.threads: 3
     expose:
-      - 29192 # 127.0.0.1:29192 on this machine
+      - 29192 # 127.0.0.1:29192 on the host
       - {port: 29195, protocol: SASL_SSL}
 
 subnets:

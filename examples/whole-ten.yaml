@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../docs/lab.schema.json
-# All of 10.0.0.0/8 as client addresses; the machine's own routes and VPN do not notice.
+# All of 10.0.0.0/8 as client addresses. The host's routes and VPN are not affected.
 #
 #   brokerlab lab up examples/whole-ten.yaml
 #   brokerlab lab exec whole-ten ten -- brokerlab connections list --bootstrap-server broker1:9092

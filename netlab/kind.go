@@ -37,7 +37,7 @@ func kindOf(name string) (kind, error) {
 	}
 	k, ok := kinds[name]
 	if !ok {
-		return nil, fmt.Errorf("node kind %q is not known to this version", name)
+		return nil, fmt.Errorf("unknown node kind %q", name)
 	}
 	return k, nil
 }

@@ -81,9 +81,9 @@ func Privileges() error {
 	}
 	switch {
 	case os.Geteuid() != 0:
-		return errors.New("labs need root, to make network namespaces: run it with sudo")
+		return errors.New("labs need root to create network namespaces: run the command with sudo")
 	case len(missing) > 0:
-		return fmt.Errorf("labs need %s, which this root does not have: in a container, run it with --privileged", strings.Join(missing, ", "))
+		return fmt.Errorf("labs need %s, which this process lacks: start the container with --privileged", strings.Join(missing, ", "))
 	}
 	return nil
 }
@@ -129,9 +129,9 @@ func up(ctx context.Context, h home, lab *topology.Lab, o Options) (*Lab, error)
 		}
 	}
 	if h.exists() {
-		o.progress("removing what is left of an earlier lab %s", lab.Name)
+		o.progress("removing the remains of an earlier lab %s", lab.Name)
 		if err := h.teardown(ctx); err != nil {
-			return nil, fmt.Errorf("remove what is left of an earlier lab %s: %w", lab.Name, err)
+			return nil, fmt.Errorf("remove the remains of an earlier lab %s: %w", lab.Name, err)
 		}
 	}
 	err := h.raise(ctx, lab, o)
@@ -272,7 +272,7 @@ func (h home) startOwner(s *state) (<-chan struct{}, error) {
 func (h home) await(ctx context.Context, ended <-chan struct{}, o Options) error {
 	err := until(ctx, func() (bool, error) {
 		if closed(ended) {
-			return false, fmt.Errorf("the lab's owner ended%s", lastLines(h.path("owner.log")))
+			return false, fmt.Errorf("the lab's owner process exited%s", lastLines(h.path("owner.log")))
 		}
 		_, err := h.call(ctx, request{Op: opStatus}, nil)
 		return err == nil, nil // an error: it does not listen yet
@@ -503,7 +503,7 @@ func (l *Lab) Subnet(name string) (*Subnet, error) {
 	}
 	for _, s := range l.state.Skipped {
 		if s.Name == name {
-			return nil, fmt.Errorf("lab %s is without subnet %s (%s): %s", l.Name(), name, s.What, s.Why)
+			return nil, fmt.Errorf("lab %s was built without subnet %s (%s): %s", l.Name(), name, s.What, s.Why)
 		}
 	}
 	return nil, fmt.Errorf("lab %s has no subnet %q", l.Name(), name)
@@ -543,11 +543,11 @@ func (l *Lab) resolve(address string, v6 bool) (netip.AddrPort, error) {
 	}
 	i := strings.LastIndexByte(address, ':')
 	if i < 0 {
-		return netip.AddrPort{}, fmt.Errorf("%q is no host:port", address)
+		return netip.AddrPort{}, fmt.Errorf("invalid address %q: want host:port", address)
 	}
 	port, err := strconv.ParseUint(address[i+1:], 10, 16)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("%q has no port", address)
+		return netip.AddrPort{}, fmt.Errorf("invalid address %q: want a port from 0 to 65535", address)
 	}
 	n, err := l.Node(address[:i])
 	if err != nil {
@@ -555,7 +555,7 @@ func (l *Lab) resolve(address string, v6 bool) (netip.AddrPort, error) {
 	}
 	a := n.Addr(v6)
 	if !a.IsValid() {
-		return netip.AddrPort{}, fmt.Errorf("node %s has no address of the source's family", n.Name)
+		return netip.AddrPort{}, fmt.Errorf("node %s has no address in the source's address family", n.Name)
 	}
 	return netip.AddrPortFrom(a, uint16(port)), nil
 }

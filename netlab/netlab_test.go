@@ -264,7 +264,7 @@ func TestNodesStopStartAndRestart(t *testing.T) {
 		t.Errorf("process after Restart = %d, want another than %d", now, first)
 	}
 	first = pid()
-	if err := n.RestartKafka(ctx, kafkahome.Home{}); err == nil || !strings.Contains(err.Error(), "only one of kind kafka") {
+	if err := n.RestartKafka(ctx, kafkahome.Home{}); err == nil || !strings.Contains(err.Error(), "only a node of kind kafka") {
 		t.Errorf("RestartKafka of another kind = %v, want a refusal", err)
 	}
 	if now := pid(); now != first {

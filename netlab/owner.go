@@ -422,7 +422,7 @@ func (o *Owner) operate(ctx context.Context, i int, r request) error {
 		return p.kill(ctx)
 	case opRestart:
 		if r.Kafka != nil && p.node.Kind != topology.Kafka { // before anything is stopped
-			return fmt.Errorf("node %s is of kind %s: only one of kind %s runs another version", p.node.Name, p.node.Kind, topology.Kafka)
+			return fmt.Errorf("node %s is of kind %s: only a node of kind %s can change its version", p.node.Name, p.node.Kind, topology.Kafka)
 		}
 		if err := p.stop(ctx); err != nil {
 			return err
@@ -434,7 +434,7 @@ func (o *Owner) operate(ctx context.Context, i int, r request) error {
 		}
 	case opStart:
 	default:
-		return fmt.Errorf("operation %q is not known to this version", r.Op)
+		return fmt.Errorf("the lab's owner process does not support the operation %q", r.Op)
 	}
 	if err := p.start(ctx); err != nil {
 		return err

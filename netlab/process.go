@@ -159,7 +159,7 @@ func (p *process) runBefore(ctx context.Context, born func(*exec.Cmd, io.Writer)
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)
 			}
-			return fmt.Errorf("%s: %w%s", filepath.Base(args[0]), err, lastOf(out.Bytes(), "what it printed"))
+			return fmt.Errorf("%s: %w%s", filepath.Base(args[0]), err, lastOf(out.Bytes(), "its output"))
 		}
 	}
 	return nil
@@ -193,7 +193,7 @@ func (p *process) ready(ctx context.Context) error {
 		if ended == nil || closed(ended) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return false, fmt.Errorf("node %s ended before it was ready (%s)%s", p.node.Name, p.reason, lastLines(p.logPath()))
+			return false, fmt.Errorf("node %s exited before it was ready (%s)%s", p.node.Name, p.reason, lastLines(p.logPath()))
 		}
 		open, err := listening(p.ns)
 		missing = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return open[port] })
@@ -204,7 +204,7 @@ func (p *process) ready(ctx context.Context) error {
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && len(missing) == 0:
-		return fmt.Errorf("node %s listens, but does not serve yet: %w%s", p.node.Name, err, lastLines(p.logPath()))
+		return fmt.Errorf("node %s is listening but has not finished starting: %w%s", p.node.Name, err, lastLines(p.logPath()))
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missing, err, lastLines(p.logPath()))
 	}
@@ -261,7 +261,7 @@ func (p *process) end(ctx context.Context, state string, how func() error) error
 				p.state = StateRunning // it was asked, and goes on
 			}
 			p.mu.Unlock()
-			return fmt.Errorf("end node %s: %w", p.node.Name, err)
+			return fmt.Errorf("stop node %s: %w", p.node.Name, err)
 		}
 	}
 	return p.group.kill(ctx)

@@ -60,7 +60,7 @@ func fence(lab *topology.Lab, all []member) error {
 			r := rule(fencePriority, to)
 			r.Type = actProhibit
 			if err := netlink.RuleAdd(r); err != nil {
-				return fmt.Errorf("keep others from %s: %w", n.Name, err)
+				return fmt.Errorf("block access to %s: %w", n.Name, err)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (l *Lab) between(ctx context.Context, what, a, b string, do func(*netlink.R
 		}
 	}
 	if a == b {
-		return fmt.Errorf("%s %s and %s: want two of them", what, a, b)
+		return fmt.Errorf("%s %s and %s: want two different nodes or subnets", what, a, b)
 	}
 	router, err := l.home.openNetns(routerName)
 	if err != nil {

@@ -214,7 +214,7 @@ func (h home) own() (*os.File, error) {
 		return nil, err
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("lab %s has an owner already: %w", h.name(), err), f.Close())
+		return nil, errors.Join(fmt.Errorf("lab %s already has an owner process: %w", h.name(), err), f.Close())
 	}
 	return f, nil
 }

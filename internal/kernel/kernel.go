@@ -53,26 +53,26 @@ func table() []row {
 	bpf := []capability{capBPF, capPerfmon, capNetAdmin}
 	return []row{
 		{
-			SockDiag, "lower bounds of all counts, without privileges",
+			SockDiag, "connection counts as lower bounds, without privileges",
 			"use a kernel with CONFIG_INET_DIAG (modprobe tcp_diag)", probeSockDiag, nil,
 		},
 		{
-			BTF, "BPF programs that fit any kernel",
+			BTF, "loading the BPF programs on this kernel",
 			"use a kernel with CONFIG_DEBUG_INFO_BTF, as those of current distributions are", probeBTF, nil,
 		},
-		{BPF, "counting in the kernel", getPrivileges, probeBPF, bpf},
+		{BPF, "counting connections in the kernel", getPrivileges, probeBPF, bpf},
 		{
 			Cgroup2, "seeing the sockets of all processes and network namespaces",
 			getHierarchy, probeCgroup2, nil,
 		},
-		{Accounting, "exact counts, TLS told from plaintext, the proof of a limit", getPrivileges, probeAccounting, bpf},
+		{Accounting, "exact counts, separate TLS counts, and checking that a limit held", getPrivileges, probeAccounting, bpf},
 		{
-			Seeding, "exact counts of connections that were there before the programs (brokers and labs attach before they listen)",
+			Seeding, "exact counts of connections that were open before counting began (not needed for brokers and labs)",
 			"run as root on Linux 6.12 or later", probeSeeding, bpf,
 		},
-		{Listing, "single connections with bytes and round-trip times", getPrivileges, probeListing, bpf},
+		{Listing, "listing connections with their bytes and round-trip times", getPrivileges, probeListing, bpf},
 		{Namespaces, "labs", "run as root (CAP_SYS_ADMIN), on a kernel with CONFIG_NET_NS", probeNamespaces, []capability{capSysAdmin}},
-		{Repair, "fleets whose clients vanish", "run as root (CAP_NET_ADMIN)", probeRepair, []capability{capNetAdmin}},
+		{Repair, "clients that disappear without FIN or RST", "run as root (CAP_NET_ADMIN)", probeRepair, []capability{capNetAdmin}},
 		{
 			Files, "thousands of connections in one process",
 			fmt.Sprintf("raise the limit of open files to %d: ulimit -n, or LimitNOFILE= of the service", wantFiles), probeFiles, nil,
@@ -138,7 +138,7 @@ func ParseSet(s string) (Set, error) {
 			continue
 		}
 		if !slices.Contains(Features(), Feature(name)) {
-			return nil, fmt.Errorf("%q is no kernel feature: they are %s", name, join(Features()))
+			return nil, fmt.Errorf("unknown kernel feature %q: want one of %s", name, join(Features()))
 		}
 		set[Feature(name)] = true
 	}

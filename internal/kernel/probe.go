@@ -81,13 +81,13 @@ func seedOne(ctx context.Context, c *sockacct.Counter) error {
 	lc := net.ListenConfig{}
 	l, err := lc.Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
-		return fmt.Errorf("try it on a connection: %w", err)
+		return fmt.Errorf("open a test connection: %w", err)
 	}
 	defer l.Close() //nolint:errcheck // nobody else knows it
 	d := net.Dialer{}
 	conn, err := d.DialContext(ctx, "tcp", l.Addr().String())
 	if err != nil {
-		return fmt.Errorf("try it on a connection: %w", err)
+		return fmt.Errorf("open a test connection: %w", err)
 	}
 	defer conn.Close() //nolint:errcheck // nothing was sent
 	return seedPort(c, l.Addr())
@@ -140,7 +140,7 @@ func probeFiles(context.Context) error {
 		return err
 	}
 	if limit.Max < wantFiles {
-		return fmt.Errorf("this process may open %d files", limit.Max)
+		return fmt.Errorf("this process is limited to %d file descriptors", limit.Max)
 	}
 	return nil
 }

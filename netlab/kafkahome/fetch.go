@@ -20,7 +20,7 @@ import (
 )
 
 // ErrNoRelease is in the error of [Fetch] for a version that no repository has that Maven asks.
-var ErrNoRelease = errors.New("no such release in the repositories that Maven asks")
+var ErrNoRelease = errors.New("no such release in Maven's repositories")
 
 // ErrNoMaven is in the error of [Fetch] where there is no Maven.
 var ErrNoMaven = errors.New("Maven (mvn) is not on this machine") //nolint:staticcheck // a name
@@ -71,7 +71,7 @@ func Fetch(ctx context.Context, dir, version string, progress func(string)) (Hom
 func fetch(ctx context.Context, dir, version string, progress func(string)) (err error) {
 	maven, err := exec.LookPath("mvn")
 	if err != nil {
-		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or unpack a release of Kafka and name its folder (home: in a lab file)", ErrNoMaven)
+		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or unpack a release of Kafka and name its directory (home: in a lab file)", ErrNoMaven)
 	}
 	who, err := caller()
 	if err != nil {
@@ -106,13 +106,13 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	cmd.Stdout, cmd.Stderr = seen, seen
 	err = run(ctx, cmd)
 	if err != nil && unknown(seen.errors.String(), version) {
-		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists what there is)", ErrNoRelease)
+		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
 	}
 	if err != nil {
 		return fmt.Errorf("maven: %w%s", err, said(seen.why()))
 	}
 	if _, err = At(home); err != nil {
-		return fmt.Errorf("what Maven gave is not Kafka: %w", err)
+		return fmt.Errorf("the download is not a Kafka release: %w", err)
 	}
 	err = os.Rename(home, filepath.Join(dir, version))
 	if _, there := findIn(dir, version); there == nil {
@@ -221,7 +221,7 @@ func caller() (owner, error) {
 	}
 	u, err := user.LookupId(strconv.Itoa(uid))
 	if err != nil {
-		return none, fmt.Errorf("find who called sudo: %w", err)
+		return none, fmt.Errorf("look up the sudo user: %w", err)
 	}
 	return owner{uid, gid, u.HomeDir}, nil
 }

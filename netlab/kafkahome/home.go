@@ -41,12 +41,12 @@ func Dir() (string, error) {
 	if name := os.Getenv("SUDO_USER"); name != "" && os.Geteuid() == 0 {
 		u, errUser := user.Lookup(name)
 		if errUser != nil {
-			return "", fmt.Errorf("find the home of %s, who called sudo: %w", name, errUser)
+			return "", fmt.Errorf("find the home directory of the sudo user %s: %w", name, errUser)
 		}
 		cache, err = filepath.Join(u.HomeDir, ".cache"), nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("find the folder for Kafka: %w (set %s to name one)", err, Variable)
+		return "", fmt.Errorf("find the directory for Kafka releases: %w (set %s to name one)", err, Variable)
 	}
 	return filepath.Join(cache, "brokerlab", "kafka"), nil
 }
@@ -56,7 +56,7 @@ func Dir() (string, error) {
 func CheckVersion(text string) error {
 	match := regexp.MustCompile(`^(\d{1,4})\.\d{1,4}\.\d{1,4}(-[A-Za-z0-9.-]{1,32})?$`).FindStringSubmatch(text)
 	if match == nil {
-		return fmt.Errorf("%.100q is no version of Kafka such as %s", text, Default)
+		return fmt.Errorf("invalid Kafka version %.100q (example: %s)", text, Default)
 	}
 	if major, err := strconv.Atoi(match[1]); err != nil || major < 4 {
 		return fmt.Errorf("version %s: want 4.0.0 or later", text)
@@ -80,14 +80,14 @@ func findIn(dir, version string) (Home, error) {
 	folder := filepath.Join(dir, version)
 	h, err := At(folder)
 	_, missing := os.Lstat(folder)
-	again := fmt.Sprintf("remove it, and brokerlab kafka fetch %s gets it with Maven", version)
+	again := fmt.Sprintf("remove it and run brokerlab kafka fetch %s", version)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && missing == nil:
 		return Home{}, fmt.Errorf("%s has no libs: %s", folder, again) // not ErrNotFetched: nothing can be put there
 	case errors.Is(err, errNoServer):
 		return Home{}, fmt.Errorf("%w: %s", err, again)
 	case errors.Is(err, fs.ErrNotExist):
-		return Home{}, fmt.Errorf("Kafka %s is %w: %s is not there (brokerlab kafka fetch %s gets it with Maven)", version, ErrNotFetched, folder, version) //nolint:staticcheck // a name
+		return Home{}, fmt.Errorf("Kafka %s is %w: %s does not exist (download it with brokerlab kafka fetch %s)", version, ErrNotFetched, folder, version) //nolint:staticcheck // a name
 	case err != nil:
 		return Home{}, err
 	case h.Version != version:
@@ -155,11 +155,11 @@ func At(folder string) (Home, error) {
 		return Home{}, err
 	}
 	if strings.ContainsRune(folder, os.PathListSeparator) {
-		return Home{}, fmt.Errorf("%s: no class path of Java can name a folder with %q in it", folder, os.PathListSeparator)
+		return Home{}, fmt.Errorf("%s: a directory on a Java class path cannot contain %q", folder, os.PathListSeparator)
 	}
 	entries, err := os.ReadDir(filepath.Join(folder, "libs"))
 	if err != nil {
-		return Home{}, fmt.Errorf("no release of Kafka: %w", err)
+		return Home{}, fmt.Errorf("not a Kafka release: %w", err)
 	}
 	jar := regexp.MustCompile(`^kafka_\d+\.\d+-(\d.*)\.jar$`)
 	classified := regexp.MustCompile(`-(sources|javadoc|scaladoc|test|test-sources)\.jar$`)
@@ -173,5 +173,5 @@ func At(folder string) (Home, error) {
 		}
 		return Home{Version: match[1], Folder: folder}, nil
 	}
-	return Home{}, fmt.Errorf("no release of Kafka: %s %w", filepath.Join(folder, "libs"), errNoServer)
+	return Home{}, fmt.Errorf("not a Kafka release: %s %w", filepath.Join(folder, "libs"), errNoServer)
 }

@@ -69,7 +69,7 @@ func TestAVersionThatIsMissingSaysHowToGetIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, rest := range []string{"4.5.0", "4.6.0"} { // Fetch could not put a home in its place
-		if _, err := Find(rest); errors.Is(err, ErrNotFetched) || err == nil || !strings.Contains(err.Error(), "remove it, and brokerlab kafka fetch "+rest) {
+		if _, err := Find(rest); errors.Is(err, ErrNotFetched) || err == nil || !strings.Contains(err.Error(), "remove it and run brokerlab kafka fetch "+rest) {
 			t.Errorf("Find = %v, want that the folder is to be removed", err)
 		}
 	}
@@ -177,7 +177,7 @@ func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	maven(t, `mkdir -p $out; touch $out/other.jar`)
-	if _, err = Fetch(t.Context(), dir, "4.9.9", nil); err == nil || !strings.Contains(err.Error(), "what Maven gave is not Kafka") {
+	if _, err = Fetch(t.Context(), dir, "4.9.9", nil); err == nil || !strings.Contains(err.Error(), "the download is not a Kafka release") {
 		t.Errorf("Fetch = %v, want that it is not Kafka", err)
 	}
 	if err = os.RemoveAll(recent); err != nil {

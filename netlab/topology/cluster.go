@@ -48,7 +48,7 @@ func (r *resolver) engine(path string, n FileNode) {
 		"config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "listeners": len(n.Listeners) > 0,
 	})
 	if n.Cluster == "" {
-		r.at(path, "cluster is missing: the one that the brokers belong to which keep their records here")
+		r.at(path, "cluster is missing: want the cluster of the brokers that use this engine")
 	}
 }
 
@@ -65,11 +65,11 @@ func (r *resolver) clusters(nodes []Node) {
 		case n.Kind == Engine:
 			faces := lab.With(n, Broker)
 			if len(faces) == 0 {
-				r.at(path+".cluster", "cluster %s has no broker that would keep its records here", n.Cluster)
+				r.at(path+".cluster", "cluster %s has no broker that uses this engine", n.Cluster)
 			}
 			others := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool { return o.Name == n.Name })
 			if len(others) > 0 {
-				r.at(path+".cluster", "cluster %s has an engine already: %s", n.Cluster, others[0].Name)
+				r.at(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, others[0].Name)
 			}
 			n.Ports = append(n.Ports, EngineMetadataPort)
 			for p := range len(faces) + 1 {
@@ -86,7 +86,7 @@ func (r *resolver) face(path string, lab *Lab, n *Node) {
 	}
 	ours, kafka := lab.With(n, Engine), lab.With(n, Kafka)
 	if len(ours)+len(kafka) == 0 {
-		r.at(path+".cluster", "cluster %s has neither a node of kind engine nor nodes of kind kafka: nothing that its brokers could keep records in", n.Cluster)
+		r.at(path+".cluster", "cluster %s has neither a node of kind engine nor nodes of kind kafka: its brokers need one of them to store records", n.Cluster)
 		return
 	}
 	id := n.Config["node.id"]
@@ -100,6 +100,6 @@ func (r *resolver) face(path string, lab *Lab, n *Node) {
 		}
 	}
 	if !slices.Contains(has, id) {
-		r.at(path, "node.id is %s: a broker is the face of the engine's node with its node.id, and that has %s", id, strings.Join(has, ", "))
+		r.at(path, "invalid node.id %s: want the ID of the engine or Kafka node behind this broker, one of %s", id, strings.Join(has, ", "))
 	}
 }

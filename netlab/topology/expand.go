@@ -47,7 +47,7 @@ func (r *resolver) brokers(f *File, asked bool) {
 	}
 	switch {
 	case f.Brokers == 0 && !asked:
-		r.at("engine", "whose engine? Say how many brokers there are, such as brokers: 3, or give nodes of kind broker and %s the same cluster", behind)
+		r.at("engine", "engine needs the key brokers, such as brokers: 3; or give nodes of kind broker and %s the same cluster", behind)
 		return
 	case f.Brokers < 1 || f.Brokers > maxBrokers:
 		r.at("brokers", "brokers is %d: want 1 to %d", f.Brokers, maxBrokers)
@@ -71,7 +71,7 @@ func (r *resolver) made(f *File, by, kind, name string) {
 		r.at(path+".kind", "kind is %s: %s makes %s a node of kind %s", n.Kind, by, name, kind)
 	}
 	if n.Cluster != "" {
-		r.at(path+".cluster", "%s makes %s a node of its own cluster", by, name)
+		r.at(path+".cluster", "%s already puts %s in a cluster: remove cluster", by, name)
 	}
 	n.Kind, n.Cluster = kind, theCluster
 	f.Nodes[name] = n
@@ -89,7 +89,7 @@ func (r *resolver) defaults(f *File, kind string, d FileNode) {
 		"kind": d.Kind != "", "addresses": len(d.Addresses) > 0, "expose": len(d.Expose) > 0, "cluster": d.Cluster != "",
 	} {
 		if set {
-			r.at(path+"."+key, "%s cannot be that of all nodes of a kind: give it to each node", key)
+			r.at(path+"."+key, "%s cannot have a default: set it on each node", key)
 		}
 	}
 	for name := range f.Nodes {

@@ -26,14 +26,14 @@ func (r *resolver) kafka(path string, n FileNode, node *Node, ids *ids) {
 	}
 	node.Release = n.Release
 	if n.Release != "" && !regexp.MustCompile(`^\d{1,4}\.\d{1,4}(-IV\d{1,4})?$`).MatchString(n.Release) {
-		r.at(path+".release", "%.100q is no level of metadata.version such as 4.3 or 4.4-IV1", n.Release)
+		r.at(path+".release", "invalid metadata.version %.100q (examples: 4.3, 4.4-IV1)", n.Release)
 	}
 }
 
 // home finds the release in a folder that the file names.
 func (r *resolver) home(path string, n FileNode, node *Node) {
 	if n.Version != "" {
-		r.at(path+".home", "version is here, too: a folder has one version, and that is what runs")
+		r.at(path+".home", "home and version are both set: keep one of them")
 	}
 	folder := n.Home
 	if !filepath.IsAbs(folder) {
@@ -63,9 +63,9 @@ func (r *resolver) levels(nodes []Node) {
 		path := "nodes." + n.Name
 		switch {
 		case one.Release != n.Release:
-			r.at(path+".release", "release is %q, that of %s in the same cluster is %q: a cluster is formatted at one level", n.Release, one.Name, one.Release)
+			r.at(path+".release", "release is %q, but %s in the same cluster has %q: all nodes of a cluster need the same release", n.Release, one.Name, one.Release)
 		case one.Release == "" && one.Version != n.Version:
-			r.at(path+".version", "version is %s, that of %s in the same cluster is %s: a cluster of several versions needs a release that all have", n.Version, one.Name, one.Version)
+			r.at(path+".version", "version is %s, but %s in the same cluster has %s: set release to a metadata.version that all nodes support", n.Version, one.Name, one.Version)
 		}
 	}
 }

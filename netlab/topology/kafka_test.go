@@ -46,11 +46,11 @@ func TestAHomeIsRelativeToTheLabFileAndHasItsVersion(t *testing.T) {
 
 func TestWhatIsWrongWithAKafkaNodeIsToldAtItsPlace(t *testing.T) {
 	for _, c := range []struct{ nodes, want string }{
-		{"{k: {kind: kafka, version: 4.x}}", `lab.yaml:2:26: "4.x" is no version of Kafka such as 4.4.0`},
+		{"{k: {kind: kafka, version: 4.x}}", `lab.yaml:2:26: invalid Kafka version "4.x" (example: 4.4.0)`},
 		{"{k: {kind: kafka, version: 3.9.1}}", "lab.yaml:2:26: version 3.9.1: want 4.0.0 or later"},
-		{"{k: {kind: kafka, home: /nowhere}}", "lab.yaml:2:26: no release of Kafka: open /nowhere/libs"},
-		{"{k: {kind: kafka, version: 4.3.0, home: /nowhere}}", "lab.yaml:2:42: version is here, too"},
-		{"{k: {kind: kafka, release: latest}}", `lab.yaml:2:26: "latest" is no level of metadata.version`},
+		{"{k: {kind: kafka, home: /nowhere}}", "lab.yaml:2:26: not a Kafka release: open /nowhere/libs"},
+		{"{k: {kind: kafka, version: 4.3.0, home: /nowhere}}", "lab.yaml:2:42: home and version are both set"},
+		{"{k: {kind: kafka, release: latest}}", `lab.yaml:2:26: invalid metadata.version "latest"`},
 		{"{k: {kind: kafka, cluster: a b}}", `lab.yaml:2:26: name "a b" may have letters`},
 		{"{k: {kind: kafka, cmd: ls}}", "lab.yaml:2:26: a node of kind kafka has no cmd"},
 		{"{k: {kind: kafka, ports: [1]}}", "lab.yaml:2:26: a node of kind kafka has no ports"},
@@ -58,9 +58,9 @@ func TestWhatIsWrongWithAKafkaNodeIsToldAtItsPlace(t *testing.T) {
 		{"{b: {kind: broker, env: {A: b}}}", "lab.yaml:2:27: a node of kind broker has no env"},
 		{"{e: {kind: exec, cmd: ls, cluster: c}}", "lab.yaml:2:34: a node of kind exec has no cluster"},
 		{"{k: {kind: kafak}}", `lab.yaml:2:13: unknown kind "kafak": did you mean "kafka"?`},
-		{"{a: {kind: kafka, cluster: c, release: 4.3}, b: {kind: kafka, cluster: c}}", `release is "", that of a in the same cluster is "4.3"`},
-		{"{a: {kind: kafka, cluster: c, version: 4.3.0}, b: {kind: kafka, cluster: c}}", "version is 4.4.0, that of a in the same cluster is 4.3.0"},
-		{"{a: {kind: kafka, config: {node.id: 2}}, b: {kind: kafka}}", "node.id 2 is that of a"},
+		{"{a: {kind: kafka, cluster: c, release: 4.3}, b: {kind: kafka, cluster: c}}", `release is "", but a in the same cluster has "4.3"`},
+		{"{a: {kind: kafka, cluster: c, version: 4.3.0}, b: {kind: kafka, cluster: c}}", "version is 4.4.0, but a in the same cluster has 4.3.0"},
+		{"{a: {kind: kafka, config: {node.id: 2}}, b: {kind: kafka}}", "node.id 2 is already used by a"},
 	} {
 		_, err := Parse("lab.yaml", []byte("name: x\nnodes: "+c.nodes))
 		if err == nil || !strings.Contains(err.Error(), c.want) {

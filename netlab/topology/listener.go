@@ -23,7 +23,7 @@ func protocolMap(text string) map[string]string {
 func parseListener(text string, byName map[string]string) (Listener, error) {
 	match := regexp.MustCompile(`^([A-Za-z0-9_.-]+)://(\[[0-9A-Fa-f:.]*\]|[^:/\[\]]*):(\d{1,5})$`).FindStringSubmatch(text)
 	if match == nil {
-		return Listener{}, fmt.Errorf("%q is no listener such as SASL_SSL://:9095", text)
+		return Listener{}, fmt.Errorf("invalid listener %q (example: SASL_SSL://:9095)", text)
 	}
 	port, err := strconv.ParseUint(match[3], 10, 16)
 	if err != nil {
@@ -35,7 +35,7 @@ func parseListener(text string, byName map[string]string) (Listener, error) {
 		l.Protocol = p
 	}
 	if !slices.Contains(protocols(), l.Protocol) {
-		return Listener{}, fmt.Errorf("listener %s: %s is no security protocol: name one in listener.security.protocol.map", l.Name, l.Protocol)
+		return Listener{}, fmt.Errorf("listener %s: invalid security protocol %s: map the listener to one in listener.security.protocol.map", l.Name, l.Protocol)
 	}
 	return l, nil
 }

@@ -122,7 +122,7 @@ func tooDeep(text []byte) int {
 func parseYAML(text []byte) (root ast.Node, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("is no YAML that can be read (%v)", p)
+			err = fmt.Errorf("is not valid YAML (%v)", p)
 		}
 	}()
 	parsed, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey()) // duplicates are reported with all the rest
@@ -362,14 +362,14 @@ func (d *decoder) entries(path string, n ast.Node) ([]entry, bool) {
 			continue
 		case !ok || v.Value == nil:
 			d.place(at, v.Key)
-			d.at(at, "is no key with a value")
+			d.at(at, "invalid entry: want KEY: VALUE")
 			continue
 		case seen[key]:
 			was := d.places[at]
 			if t := v.Key.GetToken(); t != nil && t.Position != nil {
 				d.places[at] = place{t.Position.Line, t.Position.Column}
 			}
-			d.at(at, "%q is here twice: it was set in line %d", key, was.line)
+			d.at(at, "duplicate key %q: it is already set in line %d", key, was.line)
 			d.places[at] = was
 			continue
 		}
@@ -422,7 +422,7 @@ func nearest(word string, known []string) string {
 		}
 	}
 	if best == "" {
-		return ": known are " + strings.Join(known, ", ")
+		return ": want one of " + strings.Join(known, ", ")
 	}
 	return fmt.Sprintf(": did you mean %q?", best)
 }

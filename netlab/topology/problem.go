@@ -90,7 +90,7 @@ func (r *report) err() error {
 	r.problems = slices.Compact(r.problems) // what is wrong with a default is wrong with each node that has it
 	if len(r.problems) > maxProblems {
 		last := &r.problems[maxProblems]
-		last.Text = "there are more problems than these"
+		last.Text = "further problems are not shown"
 	}
 	return r.problems
 }

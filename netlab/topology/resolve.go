@@ -30,7 +30,7 @@ func (f *File) Resolve(folder string) (*Lab, error) {
 }
 
 func (f *File) resolve(r *report, folder string) *Lab {
-	res := resolver{report: r, folder: folder, names: map[string]string{"router": "the lab's router", "localhost": "every machine itself"}}
+	res := resolver{report: r, folder: folder, names: map[string]string{"router": "the lab's router", "localhost": "the loopback host name"}}
 	lab := &Lab{Name: f.Name}
 	if f.Name == "" {
 		r.at("name", "name is missing")
@@ -106,7 +106,7 @@ func digits(s string) int {
 func (r *resolver) name(path, name string) {
 	switch {
 	case len(name) > maxName:
-		r.at(path, "name %q has %d characters: at most %d are possible", name, len(name), maxName)
+		r.at(path, "name %q has %d characters: at most %d are allowed", name, len(name), maxName)
 	case !regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?$`).MatchString(name):
 		r.at(path, "name %q may have letters, digits and hyphens only, and no hyphen at either end", name)
 	}
@@ -162,7 +162,7 @@ func printPrefix(p netip.Prefix) string {
 func (r *resolver) prefix(path, text string) (netip.Prefix, bool) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil {
-		r.at(path, "%q is no CIDR prefix such as 10.1.0.0/24 or fd00:1::/64", text)
+		r.at(path, "invalid CIDR range %q (examples: 10.1.0.0/24, fd00:1::/64)", text)
 		return p, false
 	}
 	if p.Addr().Is4In6() {
@@ -179,7 +179,7 @@ func (r *resolver) prefix(path, text string) (netip.Prefix, bool) {
 	}
 	for _, reserved := range reserved() {
 		if p.Overlaps(reserved.prefix) {
-			r.at(path, "%s overlaps %s, which is for %s", text, reserved.prefix, reserved.owner)
+			r.at(path, "%s overlaps %s, which is reserved for %s", text, reserved.prefix, reserved.owner)
 			return p, false
 		}
 	}
@@ -190,7 +190,7 @@ func (r *resolver) prefix(path, text string) (netip.Prefix, bool) {
 func (r *resolver) address(path, text string) (netip.Addr, bool) {
 	a, err := netip.ParseAddr(text)
 	if err != nil || a.Zone() != "" {
-		r.at(path, "%q is no IPv4 or IPv6 address", text)
+		r.at(path, "invalid IP address %q", text)
 		return a, false
 	}
 	_, ok := r.prefix(path, netip.PrefixFrom(a, a.BitLen()).String())
@@ -218,7 +218,7 @@ func (r *resolver) subnets(f *File) []Subnet {
 		first := len(all)
 		switch {
 		case len(s.CIDR) > 0 && (s.Count != 0 || len(s.From) > 0 || len(s.Prefix) > 0):
-			r.at(path, "subnet %q has both cidr and count, from or prefix: one subnet, or a number of them", name)
+			r.at(path, "subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
 		case len(s.CIDR) > 0:
 			r.claimName(path, name, "a subnet")
 			subnet := Subnet{Name: name}
@@ -250,13 +250,13 @@ func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
 		r.at(path+".count", "count is %d: want 1 to %d", s.Count, maxSubnets)
 		return nil
 	case len(s.From) == 0:
-		r.at(path, "subnet %q needs from: the pool to cut %d subnets out of", name, s.Count)
+		r.at(path, "subnet %q needs from: the CIDR range to divide into %d subnets", name, s.Count)
 		return nil
 	case len(s.Prefix) > 0 && len(s.Prefix) != len(s.From):
 		r.at(path+".prefix", "prefix has %d lengths for %d pools", len(s.Prefix), len(s.From))
 		return nil
 	case len(name)+1+len(strconv.Itoa(s.Count)) > maxName:
-		r.at(path, "name %q leaves no room for a number: at most %d characters are possible in all", name, maxName)
+		r.at(path, "name %q leaves no room for a number: at most %d characters are allowed in total", name, maxName)
 		return nil
 	}
 	all := make([]Subnet, s.Count)
@@ -278,7 +278,7 @@ func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
 			bits = s.Prefix[k]
 		}
 		if bits < pool.Bits() || bits > pool.Addr().BitLen() {
-			r.at(at, "subnets of length %d cannot be cut from %s", bits, pool)
+			r.at(at, "subnets with prefix length %d do not fit in %s", bits, pool)
 			continue
 		}
 		next := pool.Addr()
@@ -349,7 +349,7 @@ func (r *resolver) addresses(path string, n FileNode) []netip.Addr {
 		p := netip.MustParsePrefix(pool)
 		a, ok := r.taken.cut(p, p.Addr().Next(), p.Addr().BitLen())
 		if !ok {
-			r.at(path, "%s, where nodes get their addresses, is used up: give the node addresses", pool)
+			r.at(path, "the default range for nodes, %s, has no free address: set the node's addresses", pool)
 			continue
 		}
 		r.taken.add(a, path)
@@ -391,7 +391,7 @@ func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
 			continue
 		}
 		if seen[l.Name] {
-			r.at(at, "listener %s is here twice", l.Name)
+			r.at(at, "duplicate listener %s", l.Name)
 			continue
 		}
 		seen[l.Name] = true
@@ -403,7 +403,7 @@ func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
 	taken := ids.among(node)
 	id := cmp.Or(node.Config["node.id"], node.Config["broker.id"], strconv.Itoa(len(taken)+1))
 	if other, is := taken[id]; is {
-		r.at(path, "node.id %s is that of %s", id, other)
+		r.at(path, "node.id %s is already used by %s", id, other)
 	}
 	taken[id] = node.Name
 	node.Config["node.id"] = id
@@ -447,10 +447,10 @@ func (r *resolver) expose(path string, n FileNode, node *Node) {
 		if node.Serves() {
 			protocol = cmp.Or(protocol, "PLAINTEXT")
 			if !slices.Contains(protocols(), protocol) {
-				r.at(at, "%q is no security protocol%s", protocol, nearest(protocol, protocols()))
+				r.at(at, "invalid security protocol %q%s", protocol, nearest(protocol, protocols()))
 			}
 			if slices.Contains(node.Ports, uint16(e.Port)) {
-				r.at(at, "port %d is that of another listener of the node: an exposed port is a listener of its own", e.Port)
+				r.at(at, "port %d is already used by another listener of the node: an exposed port gets its own listener", e.Port)
 			}
 		} else if protocol != "" {
 			r.at(at, "only a broker's exposed port has a protocol")
@@ -462,7 +462,7 @@ func (r *resolver) expose(path string, n FileNode, node *Node) {
 			continue
 		}
 		if by, taken := r.exposed[e.Port]; taken {
-			r.at(at, "port %d is exposed by %s already", e.Port, by)
+			r.at(at, "port %d is already exposed by %s", e.Port, by)
 			continue
 		}
 		r.exposed[e.Port] = node.Name

@@ -124,12 +124,12 @@ func (r *resolver) expectation(path string, e *FileExpectation, f *File, lab *La
 // from reads an address that a client of the lab can have.
 func (r *resolver) from(path, text string, lab *Lab) netip.Addr {
 	if text == "" {
-		r.at(path, "from is missing: the address of one who asks")
+		r.at(path, "from is missing: want the client's address")
 		return netip.Addr{}
 	}
 	a, err := netip.ParseAddr(text)
 	if err != nil || a.Zone() != "" {
-		r.at(path+".from", "%q is no IPv4 or IPv6 address", text)
+		r.at(path+".from", "invalid IP address %q", text)
 		return netip.Addr{}
 	}
 	for i := range lab.Subnets {
@@ -161,7 +161,7 @@ func (r *resolver) listener(path, name string, lab *Lab) string {
 
 func (r *resolver) expectedOperations(path string, f *File, e *FileExpectation, resourceType string) []ExpectedOperation {
 	if len(e.Operations) == 0 {
-		r.at(path, "operations is missing: what is expected of which operation")
+		r.at(path, "operations is missing: want allow or deny for each operation, such as {READ: allow}")
 	}
 	known, typed := operationsOf()[resourceType]
 	if !typed {
@@ -178,17 +178,17 @@ func (r *resolver) expectedOperations(path string, f *File, e *FileExpectation, 
 		verdict, number, numbered := strings.Cut(strings.TrimSpace(text), " ")
 		one := ExpectedOperation{Operation: operation, Allow: strings.EqualFold(verdict, "allow")}
 		if !one.Allow && !strings.EqualFold(verdict, "deny") {
-			r.at(at, "%.100q: want allow or deny, and perhaps the number of the rule that decides, such as allow 2", text)
+			r.at(at, "%.100q: want allow or deny, optionally with the number of the deciding ACL, such as allow 2", text)
 			continue
 		}
 		if numbered {
 			n, err := strconv.Atoi(strings.TrimSpace(number))
 			if err != nil || n < 1 {
-				r.at(at, "%.100q: %q is not the number of a rule", text, number)
+				r.at(at, "%.100q: %q is not the number of an ACL", text, number)
 				continue
 			}
 			if n > len(f.ACLs) && f.ACLFile == "" {
-				r.at(at, "%.100q: the last rule is %d", text, len(f.ACLs))
+				r.at(at, "%.100q: the last ACL is %d", text, len(f.ACLs))
 				continue
 			}
 			one.Rule = n
@@ -211,7 +211,7 @@ func (r *resolver) principal(path, text string) {
 
 func (r *resolver) short(path, what, text string) {
 	if len(text) > maxTextField {
-		r.at(path, "%s has %d bytes: at most %d are possible", what, len(text), maxTextField)
+		r.at(path, "%s has %d bytes: at most %d are allowed", what, len(text), maxTextField)
 	}
 }
 

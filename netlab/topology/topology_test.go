@@ -95,7 +95,7 @@ subnets:
 }
 
 func TestNodeAddressesAvoidSubnets(t *testing.T) {
-	lab := parse(t, "name: x\nnodes: {b: {kind: broker}}\nsubnets: {s: {cidr: [198.18.0.0/16, \"fd00::/16\"]}}", wantProblem("is used up"))
+	lab := parse(t, "name: x\nnodes: {b: {kind: broker}}\nsubnets: {s: {cidr: [198.18.0.0/16, \"fd00::/16\"]}}", wantProblem("has no free address"))
 	if lab != nil {
 		t.Fatal("a lab whose node has no free IPv6 address was accepted")
 	}
@@ -133,11 +133,11 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 			`2:1: unknown key "nods": did you mean "nodes"?`,
 			`4:7: unknown key "cdir": did you mean "cidr"?`,
 		}},
-		{"unlike any key", "name: x\nsubnets: {a: {cidr: 11.0.0.0/8, qqqqqqqqq: 1}}", []string{`2:33: unknown key "qqqqqqqqq": known are cidr, count, from, prefix`}},
+		{"unlike any key", "name: x\nsubnets: {a: {cidr: 11.0.0.0/8, qqqqqqqqq: 1}}", []string{`2:33: unknown key "qqqqqqqqq": want one of cidr, count, from, link, prefix`}},
 		{"unknown kind", "name: x\nnodes: {b: {kind: brokr}}", []string{`2:13: unknown kind "brokr": did you mean "broker"?`}},
 		{"twice", "name: x\nname: y\nsubnets: {a: {cidr: 11.0.0.0/8}, a: {cidr: 12.0.0.0/8}}", []string{
-			`2:1: "name" is here twice: it was set in line 1`,
-			`3:34: "a" is here twice: it was set in line 3`,
+			`2:1: duplicate key "name": it is already set in line 1`,
+			`3:34: duplicate key "a": it is already set in line 3`,
 		}},
 		{"one name for two things", "name: x\nnodes: {Office: {kind: broker}}\nsubnets: {office: {cidr: 10.0.0.0/8}}", []string{`3:11: name "office" is taken: it is a node`}},
 		{"reserved name", "name: x\nsubnets: {router: {cidr: 10.0.0.0/8}}", []string{`2:11: name "router" is taken: it is the lab's router`}},
@@ -145,12 +145,12 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 		{"odd names", "name: ../x\nnodes: {a_b: {kind: broker}}", []string{"1:1: name", "2:9: name"}},
 		{"bad CIDRs", "name: x\nsubnets:\n  a:\n    cidr:\n    - 10.0.0.1/24\n    - 10.0.0.0/33\n    - ten\n    - 127.0.0.0/8\n    - 0.0.0.0/0\n    - \"::ffff:10.0.0.0/104\"\n    - 169.254.1.0/24", []string{
 			"5:7: 10.0.0.1/24 has host bits set: did you mean 10.0.0.0/24?",
-			"6:7: \"10.0.0.0/33\" is no CIDR prefix",
-			"7:7: \"ten\" is no CIDR prefix",
-			"8:7: 127.0.0.0/8 overlaps 127.0.0.0/8, which is for loopback",
+			"6:7: invalid CIDR range \"10.0.0.0/33\"",
+			"7:7: invalid CIDR range \"ten\"",
+			"8:7: 127.0.0.0/8 overlaps 127.0.0.0/8, which is reserved for loopback",
 			"9:7: 0.0.0.0/0 is the whole address space",
 			"10:7: ::ffff:10.0.0.0/104 is an IPv4-mapped prefix",
-			"11:7: 169.254.1.0/24 overlaps 169.254.0.0/16, which is for the links inside the lab",
+			"11:7: 169.254.1.0/24 overlaps 169.254.0.0/16, which is reserved for the links inside the lab",
 		}},
 		{"overlaps", "name: x\nnodes: {b: {kind: broker, addresses: [10.1.0.9, 10.1.0.9]}}\nsubnets:\n  a: {cidr: [10.0.0.0/8, 'fd00::/16']}\n  b2: {cidr: [10.2.0.0/16, 'fd00:1::/32']}", []string{
 			"2:39: 10.1.0.9 overlaps 10.0.0.0/8 of subnet a",
@@ -162,7 +162,7 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 			"3:17: 10.0.0.0/22 has room for 4 of the 5 subnets of length 24",
 			"4:7: count is 0: want 1 to 2000",
 			"5:3: subnet \"c\" needs from",
-			"6:17: subnets of length 8 cannot be cut from 11.0.0.0/24",
+			"6:17: subnets with prefix length 8 do not fit in 11.0.0.0/24",
 			"7:36: prefix has 2 lengths for 1 pools",
 			"8:3: subnet \"f\" needs cidr, or count and from",
 			"9:3: subnet \"g\" has both cidr and count",
@@ -172,13 +172,13 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 		}},
 		{"anchors", "name: &n x\nsubnets: {a: {cidr: *n}}", []string{"1:1: anchors", "2:15: anchors"}},
 		{"listeners", "name: x\nnodes:\n  b:\n    kind: broker\n    listeners: [PLAINTEXT://:70000, nonsense, CLIENTS://:9092, 'SSL://:1', 'SSL://:2']\n    expose: [1, 0, 2, 2]", []string{
-			`5:5: "PLAINTEXT://:70000"`, `5:5: "nonsense" is no listener`, "5:5: listener CLIENTS: CLIENTS is no security protocol", "5:5: listener SSL is here twice",
-			"6:14: port 1 is that of another listener", `6:17: "0" is not a port`, "6:23: port 2 is that of another listener", "6:23: port 2 is exposed by b already",
+			`5:5: "PLAINTEXT://:70000"`, `5:5: invalid listener "nonsense"`, "5:5: listener CLIENTS: invalid security protocol CLIENTS", "5:5: duplicate listener SSL",
+			"6:14: port 1 is already used by another listener", `6:17: "0" is not a port`, "6:23: port 2 is already used by another listener", "6:23: port 2 is already exposed by b",
 		}},
 		{"exec", "name: x\nnodes:\n  a: {kind: exec}\n  b: {kind: exec, cmd: x, config: {a: b}}\n  c: {kind: broker, cmd: x}", []string{
 			"3:3: cmd is missing", "4:27: a node of kind exec has no config", "5:21: a node of kind broker has no cmd",
 		}},
-		{"node ids", "name: x\nnodes:\n  a: {kind: broker, config: {node.id: 2}}\n  b: {kind: broker}", []string{"4:3: node.id 2 is that of a"}},
+		{"node ids", "name: x\nnodes:\n  a: {kind: broker, config: {node.id: 2}}\n  b: {kind: broker}", []string{"4:3: node.id 2 is already used by a"}},
 		{"users", "name: x\nnodes: {b: {kind: broker}}\nusers: {'a b': {}, c: {pasword: x}}", []string{`3:9: user "a b"`, `3:24: unknown key "pasword": did you mean "password"?`}},
 		{"names of certificates", "name: x\nnodes: {b: {kind: broker}}\nusers:\n  a: {dn: alice}\n  b: {dn: 'CN=a,WHO=x'}\n  c: {dn: 'CN=\"a'}", []string{
 			`4:7: invalid distinguished name "alice" (example: CN=alice,OU=billing): "alice" has no =`, `5:7: invalid distinguished name "CN=a,WHO=x" (example: CN=alice,OU=billing): unknown attribute "WHO"`,
@@ -196,8 +196,8 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 		{"expectations", "name: x\nnodes: {b: {kind: broker}}\nsubnets: {s: {cidr: 10.1.0.0/24}}\nacls: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]\nexpect:\n- {}\n- {principal: 'User:a', from: 10.2.0.1, resource: 'Topic:t', listener: SLL, operations: {READ: maybe, WRITE: allow 2, CREATE: deny x, TWO_PHASE_COMMIT: deny}}\n- {principal: 'User:a', from: ten, resource: 'Group:g', operations: {WRITE: deny}}", []string{
 			"6:3: principal is missing", "6:3: resource is missing", "6:3: from is missing", "6:3: operations is missing",
 			"7:25: 10.2.0.1 is in no subnet", `7:62: no broker has a listener "SLL": did you mean "SSL"?`,
-			`7:90: "maybe": want allow or deny`, `7:103: "allow 2": the last rule is 1`, `7:119: "deny x": "x" is not the number of a rule`, `7:135: TOPIC has no operation "TWO_PHASE_COMMIT"`,
-			`8:25: "ten" is no IPv4 or IPv6 address`, `8:70: GROUP has no operation "WRITE"`,
+			`7:90: "maybe": want allow or deny`, `7:103: "allow 2": the last ACL is 1`, `7:119: "deny x": "x" is not the number of an ACL`, `7:135: TOPIC has no operation "TWO_PHASE_COMMIT"`,
+			`8:25: invalid IP address "ten"`, `8:70: GROUP has no operation "WRITE"`,
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -237,7 +237,7 @@ func TestDeepAndLargeFilesAreRefused(t *testing.T) {
 func TestHundredProblemsAreEnough(t *testing.T) {
 	_, err := Parse("lab.yaml", []byte("name: x\nsubnets:\n"+strings.Repeat("  a: {}\n", 1000)))
 	var problems InvalidError
-	if !errors.As(err, &problems) || len(problems) != maxProblems+1 || problems[maxProblems].Text != "there are more problems than these" {
+	if !errors.As(err, &problems) || len(problems) != maxProblems+1 || problems[maxProblems].Text != "further problems are not shown" {
 		t.Errorf("problems = %d, want %d and a last word", len(problems), maxProblems)
 	}
 }

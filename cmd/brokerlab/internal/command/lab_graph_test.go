@@ -91,7 +91,7 @@ func TestWhatCannotBeDrawnSaysWhy(t *testing.T) {
 	if code, _, errs := commandLine(t, "", "lab", "graph", file); code != 2 || !strings.Contains(errs, "brokr") {
 		t.Errorf("lab graph of a wrong file = %d %s, want 2 and the problem", code, errs)
 	}
-	if code, _, errs := commandLine(t, "", "lab", "graph", file, "--format", "png"); code != 2 || !strings.Contains(errs, "use mermaid or dot") {
+	if code, _, errs := commandLine(t, "", "lab", "graph", file, "--format", "png"); code != 2 || !strings.Contains(errs, "want mermaid or dot") {
 		t.Errorf("lab graph --format png = %d %s, want 2 and the formats", code, errs)
 	}
 }

@@ -25,15 +25,15 @@ func NewDoctor(env cli.Env) *cobra.Command {
 	var f cli.Format
 	c := &cobra.Command{
 		Use:   "doctor",
-		Short: "Try what this kernel and these privileges allow",
-		Long: `Try every kernel feature that brokerlab can use, and say what is missing, what for, and how to get it.
+		Short: "Check which kernel features are available",
+		Long: `Check each kernel feature that brokerlab can use. For a missing one, show what needs it and how to enable it.
 
-Nothing is asked by version: programs are loaded and attached, sockets and namespaces made, and taken away again.
-What is missing takes something away, it stops nothing: without privileges connections are counted from the socket
-table, as lower bounds, and every number says so. The environment variable ` + kernel.EnvOff + ` names features,
-separated by commas, that are not to be used.
+Features are tested by using them, not by kernel version: BPF programs, sockets, namespaces and a TUN device are created
+and removed again. A missing feature affects only what needs it. Without privileges, for example, connections are counted
+from the socket table and labelled as lower bounds. To turn off features other than links, list them in the environment
+variable ` + kernel.EnvOff + `, separated by commas.
 
-Exit status: 0 everything works, 3 something is missing.`,
+Exit status: 0 if everything works, 3 if something is missing.`,
 		Example: `  brokerlab doctor
   brokerlab doctor --format json
   ` + kernel.EnvOff + `=seeding brokerlab doctor`,
@@ -141,7 +141,7 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 	case d.works(kernel.Accounting) && !d.works(kernel.Cgroup2):
 		text.WriteString("Brokers and labs that are started here are still counted exactly, by BPF programs.\n")
 	case d.works(kernel.Accounting) && !d.works(kernel.Seeding):
-		text.WriteString("Connections from before counting began are taken from the socket table, as lower bounds.\n")
+		text.WriteString("Connections that were open before counting began are taken from the socket table, as lower bounds.\n")
 	}
 	_, err := io.WriteString(w, text.String())
 	return err

@@ -17,9 +17,9 @@ import (
 func NewKafka(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kafka",
-		Short: "Get released versions of Apache Kafka, for labs and comparisons",
-		Long: `Get released versions of Apache Kafka, for nodes of kind kafka in labs and for comparisons with it. Versions are kept
-side by side in $BROKERLAB_KAFKA_DIR, or else below the user's folder for caches. Maven gets them; Java runs them.`,
+		Short: "Fetch and list Apache Kafka releases",
+		Long: `Manage the Apache Kafka releases that labs and comparisons run. They are stored in $BROKERLAB_KAFKA_DIR, or else in the
+user's cache directory. Fetching them needs Maven, and running them needs Java.`,
 		Example: "  brokerlab kafka fetch 4.4.0\n  brokerlab kafka list",
 	}
 	for _, add := range []func(cli.Env) *cobra.Command{newKafkaFetch, newKafkaList, newKafkaPath} {
@@ -32,16 +32,16 @@ func newKafkaFetch(env cli.Env) *cobra.Command {
 	var dir string
 	c := &cobra.Command{
 		Use:   "fetch [VERSION …]",
-		Short: "Get versions of Kafka with Maven",
-		Long: `Get versions of Apache Kafka with Maven (mvn), from whatever repositories it is set up for: the server, its tools, and
-what they need. What is there already stays. Without a version: ` + kafkahome.Default + `.
+		Short: "Download Kafka releases with Maven",
+		Long: `Download the Apache Kafka server, its tools and their dependencies with Maven (mvn), from the repositories that Maven is
+configured for. A version that is already present is not downloaded again. The default version is ` + kafkahome.Default + `.
 
-Exit status: 0 when all versions are there, 1 when one could not be had.`,
+Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
 		Example: "  brokerlab kafka fetch\n  brokerlab kafka fetch 4.3.0 4.4.0 --dir build/kafka",
 		Args:    versions,
 		RunE:    func(c *cobra.Command, args []string) error { return kafkaFetch(c.Context(), env, dir, args) },
 	}
-	c.Flags().StringVar(&dir, "dir", "", "the `FOLDER` to keep them in (default: where labs look for them)")
+	c.Flags().StringVar(&dir, "dir", "", "the `DIRECTORY` to store them in (default: where labs look for them)")
 	return c
 }
 
@@ -101,7 +101,7 @@ func newKafkaList(env cli.Env) *cobra.Command {
 	var f cli.Format
 	c := &cobra.Command{
 		Use:     "list",
-		Short:   "List the versions of Kafka that are on this machine",
+		Short:   "List the Kafka releases on this machine",
 		Example: "  brokerlab kafka list\n  brokerlab kafka list --format json",
 		Args:    cobra.NoArgs,
 		RunE:    func(*cobra.Command, []string) error { return kafkaList(env, f) },
@@ -123,10 +123,10 @@ func kafkaList(env cli.Env, f cli.Format) error {
 		if dir, err = kafkahome.Dir(); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(env.Stdout, "No version of Kafka is in %s: brokerlab kafka fetch gets one.\n", dir)
+		_, err = fmt.Fprintf(env.Stdout, "There is no Kafka release in %s. Download one with brokerlab kafka fetch.\n", dir)
 		return err
 	}
-	rows := [][]string{{"VERSION", "FOLDER"}}
+	rows := [][]string{{"VERSION", "DIRECTORY"}}
 	for _, h := range all {
 		rows = append(rows, []string{h.Version, h.Folder})
 	}
@@ -139,12 +139,13 @@ func kafkaList(env cli.Env, f cli.Format) error {
 func newKafkaPath(env cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "path [VERSION]",
-		Short: "Print the folder of a version of Kafka",
-		Long: `Print the folder of a version of Apache Kafka that is on this machine; its libs are the class path of Kafka's own
-tools. Without a version: ` + kafkahome.Default + `.
+		Short: "Print the directory of a Kafka release",
+		Long: `Print the directory of an Apache Kafka release on this machine. Its libs directory is the class path for Kafka's
+tools. The default version is ` + kafkahome.Default + `.
 
-Exit status: 0 when it is there, 1 when it is not.`,
-		Example: `  brokerlab kafka path 4.3.0
+Exit status: 0 if the release is present, 1 if it is not.`,
+		Example: `  brokerlab kafka fetch
+  brokerlab kafka path
   java -cp "$(brokerlab kafka path)/libs/*" org.apache.kafka.tools.TopicCommand --help`,
 		Args: cobra.MatchAll(cobra.MaximumNArgs(1), versions),
 		RunE: func(_ *cobra.Command, args []string) error {

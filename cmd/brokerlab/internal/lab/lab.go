@@ -14,19 +14,19 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
+// runningLab starts the help examples that need a running lab. Both commands can be repeated.
+const runningLab = "  brokerlab lab init --example one-broker\n  sudo brokerlab lab up one-broker.yaml\n"
+
 // New returns the command brokerlab lab.
 func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "lab",
-		Short: "Build network labs: brokers, and client subnets in IPv4 and IPv6",
-		Long: `Build network labs from lab files: brokers in network namespaces of their own, and client subnets in which every
-address can be a source. A lab changes nothing in the machine's own network. It stays up until lab down, which leaves
-nothing, whatever was killed before. Labs need root.
+		Short: "Build and operate network labs with brokers and client subnets",
+		Long: `Build and operate network labs. A lab file describes brokers, each in its own network namespace, and IPv4 or IPv6
+subnets from whose addresses clients connect. A lab does not change the host's network, and runs until lab down. Labs need root.
 
-The format of lab files is described in docs/guide-lab.md, and by the JSON schema docs/lab.schema.json.`,
-		Example: `  sudo brokerlab lab up examples/quickstart.yaml
-  sudo brokerlab lab exec quickstart office -- kcat -L -b broker1:9092
-  sudo brokerlab lab down quickstart`,
+lab init --example NAME writes a lab file to start from, and lab.schema.json, which describes every key. See also docs/guide-lab.md.`,
+		Example: runningLab + "  sudo brokerlab lab exec one-broker office -- kcat -L -b broker1:9092\n  sudo brokerlab lab down one-broker",
 	}
 	for _, add := range []func(cli.Env) *cobra.Command{newLabInit, newLabUp, newLabDown, newLabList, newLabInspect, newLabGraph, newLabLogs, newLabExec, newLabCut, newLabHeal, newLabLink, newLabValidate, newLabOwner} {
 		c.AddCommand(add(env))
@@ -77,5 +77,5 @@ func upLabs() string {
 	if err != nil || len(names) == 0 {
 		return " (no lab is up)"
 	}
-	return " (there are: " + strings.Join(names, ", ") + ")"
+	return " (labs that are up: " + strings.Join(names, ", ") + ")"
 }

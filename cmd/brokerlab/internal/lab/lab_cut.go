@@ -13,21 +13,22 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
+const cutExample = runningLab + "  sudo brokerlab lab cut one-broker office broker1\n  sudo brokerlab lab heal one-broker office broker1"
+
 func newLabCut(env cli.Env) *cobra.Command {
 	return newBetween(env, "cut", &cobra.Command{
-		Short: "Let no packet pass between two parts of a lab",
-		Long: `Let no packet pass between two nodes or subnets of a lab, in either direction, as if a cable between them were broken: both
-run on, neither is told, and all that each has to do with others goes on. lab heal takes it back. The lab may be left out
-where only one is up.`,
-		Example: "  sudo brokerlab lab cut three-brokers broker2 engine\n  sudo brokerlab lab heal three-brokers broker2 engine",
-	}, "cut from each other", (*netlab.Lab).Cut)
+		Short: "Partition two nodes or subnets from each other",
+		Long: `Drop all packets between two nodes or subnets, in both directions. Neither side is notified, and their other traffic
+continues. lab heal ends the partition. The lab can be omitted if only one is up.`,
+		Example: cutExample,
+	}, "are partitioned", (*netlab.Lab).Cut)
 }
 
 func newLabHeal(env cli.Env) *cobra.Command {
 	return newBetween(env, "heal", &cobra.Command{
-		Short:   "Take back a lab cut",
-		Long:    "Let packets pass again between two nodes or subnets of a lab that lab cut has cut from each other.",
-		Example: "  sudo brokerlab lab heal three-brokers broker2 engine",
+		Short:   "End a partition that lab cut created",
+		Long:    "Let packets pass again between two nodes or subnets that lab cut partitioned.",
+		Example: cutExample,
 	}, "can reach each other", (*netlab.Lab).Heal)
 }
 

@@ -20,14 +20,14 @@ func newLabDown(env cli.Env) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "down FILE|NAME",
-		Short: "Remove a lab, with everything that runs in it",
-		Long: `Remove a lab: its processes, namespaces, links, cgroups, mounts and files. It does not matter what of the lab is
-still alive. A lab that is not there is no error.`,
-		Example: "  sudo brokerlab lab down quickstart\n  sudo brokerlab lab down --all",
+		Short: "Remove a lab and stop everything in it",
+		Long: `Remove a lab's processes, namespaces, interfaces, cgroups, mounts and files. This also works after parts of the lab were
+killed. It is not an error if the lab does not exist.`,
+		Example: runningLab + "  sudo brokerlab lab down one-broker",
 		Args:    oneOrAll(&all),
 		RunE:    func(c *cobra.Command, args []string) error { return labDown(c.Context(), env, args, all) },
 	}
-	c.Flags().BoolVar(&all, "all", false, "remove all labs of this machine")
+	c.Flags().BoolVar(&all, "all", false, "remove all labs on this machine")
 	return c
 }
 
@@ -58,7 +58,7 @@ func labDown(ctx context.Context, env cli.Env, args []string, all bool) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("not down within a minute"))
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("timed out after one minute"))
 	defer cancel()
 	p := cli.NewProgress(env.Stderr)
 	var failed error

@@ -18,15 +18,15 @@ func newLabExec(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "exec [FILE|NAME] NODE|SUBNET -- COMMAND [ARG …]",
 		Short: "Run a program in the network of a node or subnet",
-		Long: `Run a program in the network namespace of a node or subnet, where it finds the nodes by name; there is no
-DNS. A lab's router is called router. The lab may be left out where only one is up.
+		Long: `Run a program in the network namespace of a node or subnet, or of the lab's router (router). Node names
+resolve through /etc/hosts; there is no DNS. The lab can be omitted if only one is up.
 
 As with ip netns exec, the program replaces this process: it receives every signal itself, and /sys/class/net shows the
 interfaces of the node or subnet. lab down kills the program and its children.
 
 Exit status: that of the program; 126 when it cannot be run, 127 when it is not found. If a signal ends the program, a
 shell reports 128 plus the signal's number.`,
-		Example: "  sudo brokerlab lab exec quickstart office -- kcat -L -b broker1:9092\n  sudo brokerlab lab exec broker1 -- ss -ltn",
+		Example: runningLab + "  sudo brokerlab lab exec one-broker office -- kcat -L -b broker1:9092\n  sudo brokerlab lab exec one-broker broker1 -- ss -ltn",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			where, program := splitExec(args)
@@ -65,7 +65,7 @@ func labExec(env cli.Env, where, program []string) error {
 		where = []string{name, where[0]}
 	}
 	if len(where) != 2 || len(program) == 0 {
-		return &cli.ExitError{Code: 126, Err: errors.New("want a lab, a node or subnet, and after -- a command")}
+		return &cli.ExitError{Code: 126, Err: errors.New("want a lab, a node or subnet, then -- and a command")}
 	}
 	lab, err := OpenLab(where[0])
 	if err != nil {

@@ -36,7 +36,7 @@ func (f *graphFormat) Set(s string) error {
 		*f = graphFormat(s)
 		return nil
 	}
-	return fmt.Errorf("%q is not a format: use mermaid or dot", s)
+	return fmt.Errorf("invalid format %q: want mermaid or dot", s)
 }
 
 // Type names the value in --help.
@@ -51,11 +51,12 @@ func newLabGraph(env cli.Env) *cobra.Command {
 	o := labGraphOptions{format: graphMermaid}
 	c := &cobra.Command{
 		Use:   "graph FILE|NAME",
-		Short: "Draw a lab",
-		Long: `Print a drawing of a lab, for documents: as a Mermaid diagram, which many of them render, or for Graphviz's dot. A lab
-file is enough; the lab need not be up, and no privileges are needed.`,
-		Example: `  brokerlab lab graph examples/quickstart.yaml
-  brokerlab lab graph examples/quickstart.yaml --format dot`,
+		Short: "Draw a lab as a Mermaid or Graphviz diagram",
+		Long: `Print a diagram of a lab in Mermaid, which many Markdown viewers render, or in Graphviz's dot language. With a lab file,
+the lab need not be up and root is not needed.`,
+		Example: `  brokerlab lab init --example quickstart
+  brokerlab lab graph quickstart.yaml
+  brokerlab lab graph quickstart.yaml --format dot`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			lab, err := topologyOf(args[0])
@@ -66,8 +67,8 @@ file is enough; the lab need not be up, and no privileges are needed.`,
 			return err
 		},
 	}
-	c.Flags().Var(&o.format, "format", "how to print")
-	c.Flags().BoolVar(&o.wide, "wide", false, "draw each subnet, also those of a count")
+	c.Flags().Var(&o.format, "format", "the output format")
+	c.Flags().BoolVar(&o.wide, "wide", false, "draw each subnet of a count separately")
 	return c
 }
 

@@ -59,7 +59,7 @@ Assumptions and the ACLs that no request can exercise are printed on standard er
 expectations in JSON-lines files beside the lab file. The limits are %d ACLs and %d principals. The same input gives the same
 files.
 
-Exit status: 0 when the file was written, 2 when the input is wrong.`, reproduce.MaxACLs, reproduce.MaxPrincipals),
+Exit status: 0 if the files were written, 2 if the input is invalid or a file would be replaced.`, reproduce.MaxACLs, reproduce.MaxPrincipals),
 		Example: `  brokerlab lab init --list
   brokerlab lab init --example quickstart
   brokerlab lab init --example acls

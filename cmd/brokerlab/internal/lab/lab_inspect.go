@@ -32,15 +32,14 @@ func newLabInspect(env cli.Env) *cobra.Command {
 	var o labInspectOptions
 	c := &cobra.Command{
 		Use:   "inspect FILE|NAME",
-		Short: "Show what a lab consists of and how it is",
-		Long: `Show a lab's nodes, listeners and subnets, whether its processes run, and where its files are. Clients of an exposed
-port all have the router's address. Commands that produce and consume are printed too, ready to be pasted into a root
-shell; with --wide for every listener.`,
-		Example: "  sudo brokerlab lab inspect quickstart\n  sudo brokerlab lab inspect --all --format json",
+		Short: "Show a lab's nodes, listeners and subnets",
+		Long: `Show a lab's nodes and their state, its listeners, subnets and links, and where its files are. The output ends with
+commands that produce and consume, to paste into a root shell. Clients of an exposed port all have the router's address.`,
+		Example: runningLab + "  sudo brokerlab lab inspect one-broker\n  sudo brokerlab lab inspect --all --format json",
 		Args:    oneOrAll(&o.all),
 		RunE:    func(c *cobra.Command, args []string) error { return labInspect(c.Context(), env, args, o) },
 	}
-	c.Flags().BoolVar(&o.all, "all", false, "show all labs of this machine")
+	c.Flags().BoolVar(&o.all, "all", false, "show all labs on this machine")
 	c.Flags().BoolVar(&o.wide, "wide", false, "show all subnets, all properties files, and commands for every listener")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -76,7 +75,7 @@ func labInspect(ctx context.Context, env cli.Env, args []string, o labInspectOpt
 
 // Inspect asks the owner, which answers at once or is in trouble.
 func Inspect(ctx context.Context, lab *netlab.Lab) (*netlab.Status, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, fmt.Errorf("the owner of lab %s does not answer", lab.Name()))
+	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, fmt.Errorf("the owner process of lab %s does not respond", lab.Name()))
 	defer cancel()
 	return lab.Inspect(ctx)
 }
@@ -89,19 +88,19 @@ func printStatus(w io.Writer, st *netlab.Status, wide bool) error {
 	}
 	fmt.Fprintf(&b, "\nFiles are below %s\n", st.Folder)
 	if st.State == netlab.LabOwnerless {
-		b.WriteString("Its owner is gone: nodes, exposed ports and counts may not work. Bring it up again, or take it down.\n")
+		b.WriteString("The owner process has ended: exposed ports, links and kernel counts do not work. Run lab up or lab down.\n")
 	}
 	if st.Error != "" {
 		fmt.Fprintf(&b, "Error: %s\n", st.Error)
 	}
 	if st.Kernel != "" {
-		fmt.Fprintf(&b, "Its connections are counted by: %s\n", cmp.Or(countedBy()[st.Kernel], st.Kernel))
+		fmt.Fprintf(&b, "Connections are counted by: %s\n", cmp.Or(countedBy()[st.Kernel], st.Kernel))
 	}
 	for _, s := range st.Skipped {
 		fmt.Fprintf(&b, "Without %s %s: %s\n", s.Name, s.What, s.Why)
 	}
 	for _, c := range st.Cuts {
-		fmt.Fprintf(&b, "Cut from each other: %s and %s (brokerlab lab heal takes it back)\n", c.A, c.B)
+		fmt.Fprintf(&b, "Partitioned: %s and %s (undo with brokerlab lab heal)\n", c.A, c.B)
 	}
 	printNodes(&b, st)
 	printClusters(&b, st)
@@ -146,7 +145,7 @@ func printClusters(b *strings.Builder, st *netlab.Status) {
 			continue
 		}
 		told = append(told, c)
-		fmt.Fprintf(b, "\nCluster %s: %s, before %s\n", c, strings.Join(faces, ", "), strings.Join(engine, ", "))
+		fmt.Fprintf(b, "\nCluster %s: %s, in front of %s\n", c, strings.Join(faces, ", "), strings.Join(engine, ", "))
 	}
 }
 

@@ -43,7 +43,8 @@ Exit status: 0 on success, 1 if the lab has no such link or refuses the change, 
 		Example: `  brokerlab lab init --example wan
   sudo brokerlab lab up wan.yaml
   sudo brokerlab lab link wan branch --rtt 200ms --loss 1%
-  sudo brokerlab lab link wan --format json`,
+  sudo brokerlab lab link wan --format json
+  sudo brokerlab lab down wan`,
 		Args: cobra.MaximumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			o.reseed = c.Flags().Changed("seed")

@@ -20,9 +20,9 @@ func newLabList(env cli.Env) *cobra.Command {
 	var f cli.Format
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "List the labs of this machine",
-		Long: `List the labs of this machine: the name of each, how it is, its nodes, since when it is up, and where its files are.
-lab inspect shows one of them.`,
+		Short: "List the labs on this machine",
+		Long: `List the labs on this machine, with their state, nodes, number of subnets and start time. lab inspect shows the details
+of one lab.`,
 		Example: "  sudo brokerlab lab list\n  sudo brokerlab lab list --format json",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return labList(c.Context(), env, f) },

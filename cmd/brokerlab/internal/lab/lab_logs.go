@@ -30,15 +30,14 @@ func newLabLogs(env cli.Env) *cobra.Command {
 	var o labLogsOptions
 	c := &cobra.Command{
 		Use:   "logs [FILE|NAME] NODE",
-		Short: "Print what a node's program printed",
-		Long: `Print what the program of a node has written to its standard output and error, over all its starts. The lab may be
-left out where only one is up. With --follow it goes on until it is interrupted or the lab is taken down.`,
-		Example: `  sudo brokerlab lab logs quickstart broker1 --tail 20
-  sudo brokerlab lab logs quickstart broker1 --follow`,
-		Args: cobra.RangeArgs(1, 2),
-		RunE: func(c *cobra.Command, args []string) error { return labLogs(c.Context(), env, args, o) },
+		Short: "Print a node's log",
+		Long: `Print the standard output and error of a node's program, across restarts. The lab can be omitted if only one is up.
+--follow continues until it is interrupted or the lab is removed.`,
+		Example: runningLab + "  sudo brokerlab lab logs one-broker broker1 --tail 20",
+		Args:    cobra.RangeArgs(1, 2),
+		RunE:    func(c *cobra.Command, args []string) error { return labLogs(c.Context(), env, args, o) },
 	}
-	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "go on printing what is added")
+	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "keep printing new lines")
 	c.Flags().IntVar(&o.tail, "tail", -1, "print only the last `N` lines")
 	c.Flags().Lookup("tail").DefValue = "" // all
 	return c

@@ -26,21 +26,21 @@ type nodeOperation struct {
 func nodeOperations() []nodeOperation {
 	return []nodeOperation{
 		{
-			"start", "Start a node's program", "Start the program of a node, unless it runs, and wait until it listens on all its ports.",
+			"start", "Start a node's program", "Start a node's program if it is not running, and wait until it listens on all its ports.",
 			(*netlab.Node).Start,
 		},
 		{
-			"stop", "Ask a node's program to end", "Ask the program of a node to end (SIGTERM) and wait until it has. What it leaves running is killed.",
+			"stop", "Stop a node's program with SIGTERM", "Send SIGTERM to a node's program and wait until it exits. Processes that it leaves behind are killed.",
 			(*netlab.Node).Stop,
 		},
 		{
-			"kill", "Kill a node's program",
-			"End the program of a node and all its children at once (SIGKILL), as a crash would. Its network and its data stay.",
+			"kill", "Kill a node's program with SIGKILL",
+			"Send SIGKILL to a node's program and all its children, to simulate a crash. The node keeps its network and its data.",
 			(*netlab.Node).Kill,
 		},
 		{
-			"restart", "Stop a node's program and start it again",
-			"Ask the program of a node to end (SIGTERM), start it again, and wait until it listens on all its ports. A program that\nwas killed or has ended is started.",
+			"restart", "Restart a node's program",
+			"Stop a node's program with SIGTERM, start it again, and wait until it listens on all its ports. A program that\nis not running is started.",
 			(*netlab.Node).Restart,
 		},
 	}
@@ -52,8 +52,8 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 	c := &cobra.Command{
 		Use:     op.verb + " [FILE|NAME] NODE",
 		Short:   op.short,
-		Long:    op.long + " The lab may be left out where only one is up.",
-		Example: "  sudo brokerlab lab " + op.verb + " quickstart broker1",
+		Long:    op.long + " The lab can be omitted if only one is up.",
+		Example: runningLab + "  sudo brokerlab lab " + op.verb + " one-broker broker1",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if other.asked() {
@@ -63,18 +63,17 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 				}
 				op.do = func(n *netlab.Node, ctx context.Context) error { return n.RestartKafka(ctx, kafka) }
 			}
-			ctx, cancel := context.WithTimeoutCause(c.Context(), wait, fmt.Errorf("not done within %v (--wait)", wait))
+			ctx, cancel := context.WithTimeoutCause(c.Context(), wait, fmt.Errorf("timed out after %v (--wait)", wait))
 			defer cancel()
 			return operate(ctx, env, op, args)
 		},
 	}
-	c.Flags().DurationVar(&wait, "wait", 3*time.Minute, "how long it may take")
+	c.Flags().DurationVar(&wait, "wait", 3*time.Minute, "how long to wait")
 	if op.verb == "restart" {
-		c.Long += "\n\n--version and --home are for nodes of kind kafka, which run another release from then on and keep their data: restarted\n" +
-			"one after another, they make a rolling upgrade. A version that is missing is fetched with Maven."
-		c.Example += "\n  sudo brokerlab lab restart rolling kafka1 --version 4.4.0"
+		c.Long += "\n\n--version and --home restart a node of kind kafka with another release and the same data. A missing version is\n" +
+			"fetched with Maven. For a rolling upgrade, see lab init --example rolling-upgrade."
 		c.Flags().StringVar(&other.version, "version", "", "the `VERSION` of Kafka to run from now on")
-		c.Flags().StringVar(&other.home, "home", "", "a `FOLDER` with a release of Kafka to run from now on")
+		c.Flags().StringVar(&other.home, "home", "", "a `DIRECTORY` with the Kafka release to run from now on")
 		c.MarkFlagsMutuallyExclusive("version", "home")
 	}
 	return c
@@ -147,7 +146,7 @@ func onlyLab(args []string) (string, error) {
 		return "", err
 	}
 	if len(names) != 1 {
-		return "", errors.New("which lab?" + upLabs())
+		return "", errors.New("name the lab" + upLabs())
 	}
 	return names[0], nil
 }

@@ -20,8 +20,8 @@ import (
 // newLabOwner is the process behind each lab. Nobody calls it but lab up.
 func newLabOwner(env cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:    "owner FOLDER",
-		Short:  "Be the owner of a lab that lab up prepared",
+		Use:    "owner DIRECTORY",
+		Short:  "Run the owner process of a lab that lab up prepared",
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -27,18 +27,18 @@ func newLabUp(env cli.Env) *cobra.Command {
 	var o labUpOptions
 	c := &cobra.Command{
 		Use:   "up FILE",
-		Short: "Build the lab of a lab file and leave it running",
-		Long: `Build the lab of a lab file, wait until every listener of every node is open, create its topics and rules, print how to
-reach it, and leave it running. A lab that is up already is completed: nodes that do not run are started. If building fails, nothing is left.
-Versions of Apache Kafka that nodes run and this machine does not have are fetched first, with Maven.
+		Short: "Build a lab from a lab file and leave it running",
+		Long: `Build a lab, wait until all listeners are open, create its topics and ACLs, and print how to connect. If the lab is
+already up, only its stopped nodes are started. If the build fails, everything is removed again. Missing Apache Kafka versions are
+fetched first, with Maven.
 
-Exit status: 0 when the lab is up, 1 when it could not be built, 2 when the file is wrong.`,
-		Example: "  sudo brokerlab lab up examples/quickstart.yaml",
+Exit status: 0 if the lab is up, 1 if it could not be built, 2 if the file is invalid.`,
+		Example: runningLab + "  sudo brokerlab lab down one-broker",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(c *cobra.Command, args []string) error { return labUp(c.Context(), env, args[0], o) },
 	}
-	c.Flags().DurationVar(&o.wait, "wait", 3*time.Minute, "how long the lab may take until every listener is open")
-	c.Flags().BoolVar(&o.noIPv6, "no-ipv6", false, "leave IPv6 out, as on a machine without it")
+	c.Flags().DurationVar(&o.wait, "wait", 3*time.Minute, "how long to wait for all listeners to open")
+	c.Flags().BoolVar(&o.noIPv6, "no-ipv6", false, "build the lab without IPv6")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -59,7 +59,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
+	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("the lab did not come up within %v (--wait)", o.wait))
 	defer cancel()
 	p := cli.NewProgress(env.Stderr)
 	options := netlab.Options{Progress: p.Set}
@@ -68,7 +68,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	}
 	lab, err := netlab.Up(ctx, topo, options)
 	if err == nil && reproduce.Wants(topo) {
-		p.Set("creating topics and rules")
+		p.Set("creating topics and ACLs")
 		err = reproduce.Seed(ctx, lab, topo)
 	}
 	p.Stop()

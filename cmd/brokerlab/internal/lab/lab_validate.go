@@ -15,16 +15,17 @@ func newLabValidate(env cli.Env) *cobra.Command {
 	var f cli.Format
 	c := &cobra.Command{
 		Use:   "validate FILE",
-		Short: "Check a lab file, with every problem at its line and column",
-		Long: `Check a lab file without building anything; needs no root. With --format json it prints the lab as it would be
-built, every default applied.
+		Short: "Check a lab file and report each problem with its line and column",
+		Long: `Check a lab file or scenario file without building anything. Root is not needed. --format json prints the lab
+with all defaults applied.
 
 The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
 is a warning on standard error. Key stores and host names are checked only when the broker starts.
 
-Exit status: 0 when the file can be built, 2 when it is wrong.`,
-		Example: "  brokerlab lab validate examples/quickstart.yaml",
-		Args:    cobra.ExactArgs(1),
+Exit status: 0 if the file is valid, 2 if it is not.`,
+		Example: `  brokerlab lab init --example quickstart
+  brokerlab lab validate quickstart.yaml`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			lab, err := topology.Load(args[0])
 			if err != nil {

@@ -38,7 +38,7 @@ func generate() ([]byte, error) {
 		return nil, fmt.Errorf("read comments: %w", err)
 	}
 	schema := r.Reflect(&topology.File{})
-	schema.ID = "https://github.com/brokerlab/brokerlab/docs/lab.schema.json"
+	schema.ID = "https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json"
 	schema.Title = "brokerlab lab file"
 	text, err := json.MarshalIndent(schema, "", "  ")
 	if err != nil {

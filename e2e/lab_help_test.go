@@ -1,0 +1,43 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// The examples are run without sudo, since the test is root already.
+func TestTheHelpExamplesOfLabWorkInAnEmptyDirectory(t *testing.T) {
+	needRoot(t)
+	needKcat(t)
+	bin := t.TempDir()
+	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		brokerlab(t, "lab", "down", "one-broker")
+		brokerlab(t, "lab", "down", "wan")
+	})
+	helps := []string{mustRun(t, "", path(t), "lab", "--help")}
+	for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z]+) `).FindAllStringSubmatch(section(helps[0], "Available Commands"), -1) {
+		helps = append(helps, mustRun(t, "", path(t), "lab", m[1], "--help"))
+	}
+	if len(helps) < 15 {
+		t.Fatalf("found %d commands in\n%s", len(helps), helps[0])
+	}
+	for _, help := range helps {
+		examples := section(help, "Examples")
+		ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
+		shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", "sudo() { \"$@\"; }\n"+examples)
+		shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
+		if out, err := shell.CombinedOutput(); err != nil || examples == "" {
+			t.Errorf("the examples of\n%s\n= %v: %s", help, err, kit.Last(string(out), kit.Told))
+		}
+		cancel()
+	}
+}
