@@ -55,7 +55,7 @@ install: build ## copy the binary to PREFIX/bin (default /usr/local/bin), with s
 
 demo: ## show connection listing, CIDR ACLs, max.ssl.connections and config push in about a minute (root)
 	@scripts/deps.sh go
-	@scripts/as-root.sh true
+	@scripts/as-root.sh
 	@$(MAKE) --no-print-directory build
 	@scripts/as-root.sh scripts/demo.sh $(BIN)
 

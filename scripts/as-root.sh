@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command as root, through sudo if necessary. sudo asks for a password only on a terminal.
-# usage: as-root.sh COMMAND [ARG …]              exits 2 if root is not available
+# usage: as-root.sh [COMMAND [ARG …]]            exits 2 if root is not available
 #        as-root.sh --or-skip NAME COMMAND …     reports NAME as not run instead
 #        as-root.sh --check                      exits 0 if root is available
 set -euo pipefail
@@ -12,7 +12,7 @@ available() {
 }
 why="network namespaces and eBPF need root, and sudo is not installed or did not grant it"
 
-case "$1" in
+case "${1:-}" in
 --check)
 	available
 	exit
@@ -25,11 +25,13 @@ case "$1" in
 	available || { echo "cannot continue: $why" >&2; exit 2; }
 	;;
 esac
+[ $# -gt 0 ] || exit 0
 [ "$(id -u)" != 0 ] || exec "$@"
 
 # Variables are passed by name, because sudo-rs ignores -E. Root shares the user's Go caches, so nothing is compiled twice.
 go=${GO:-go}
 caches=("$("$go" env GOCACHE)" "$("$go" env GOMODCACHE)")
+mkdir -p "${caches[@]}"
 variables=("GOCACHE=${caches[0]}" "GOMODCACHE=${caches[1]}" "GOENV=$("$go" env GOENV)" "GOPATH=$("$go" env GOPATH)")
 for name in $(compgen -e | grep -E '^(PATH|CI|TMPDIR|JAVA_HOME|TEST_RESULTS|CGO_ENABLED|GO[A-Z0-9]*|(BROKERLAB|SOAK|BENCH)_.*)$'); do
 	variables+=("$name=${!name}")
