@@ -7,7 +7,7 @@
 #   shell="brokerlab lab exec in-front-of-kafka office --"
 #   files=/run/brokerlab/in-front-of-kafka/properties/sasl_ssl
 #   admin="--bootstrap-server broker1:9095,broker2:9095,broker3:9095 --command-config $files/admin.properties"
-#   echo "through a face" | $shell kcat -F $files/alice.kcat -P -t orders -p 1
+#   echo "through the proxy" | $shell kcat -F $files/alice.kcat -P -t orders -p 1
 #   brokerlab lab exec in-front-of-kafka kafka1 -- kcat -b kafka1:9092 -C -t orders -o beginning -c 1
 #   $shell kcat -F $files/alice.kcat -L -t orders
 #   $shell brokerlab cluster show $admin
