@@ -13,8 +13,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/brokerlab/brokerlab/broker"
 )
 
 // Conn is a connection in a broker's list.
@@ -70,8 +68,7 @@ type Result struct {
 	KernelOnly int64 `json:"kernelOnly"`
 	BrokerOnly int64 `json:"brokerOnly"`
 
-	KernelSockets []broker.KernelSocket `json:"kernelSockets,omitempty"` // where they are known: KernelOnly of these
-	BrokerConns   []Conn                `json:"brokerConns,omitempty"`   // of BrokerOnly, where they are known
+	BrokerConns []Conn `json:"brokerConns,omitempty"` // of BrokerOnly, where they are known
 }
 
 // Explained tells whether every difference has a name.

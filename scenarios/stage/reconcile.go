@@ -61,9 +61,6 @@ func Explain(results []reconcile.Result) string {
 	for i := range results {
 		r := &results[i]
 		fmt.Fprintln(&b, r.String())
-		for _, k := range r.KernelSockets {
-			fmt.Fprintf(&b, "    kernel only: %v %s cookie %d\n", k.Remote, k.State, k.Cookie)
-		}
 		for _, c := range r.BrokerConns {
 			fmt.Fprintf(&b, "    broker only: %s cookie %d\n", c.ID, c.Cookie)
 		}

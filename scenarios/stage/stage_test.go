@@ -7,7 +7,6 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/reconcile"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -27,8 +26,7 @@ func TestScaleMultipliesAndNeverReachesZero(t *testing.T) {
 func TestBeExplainedShowsTheConnectionsBehindADifference(t *testing.T) {
 	g := NewWithT(t)
 	fine := reconcile.Result{Listener: "SSL", Kernel: 3, Broker: 2, AcceptQueue: 1}
-	socket := broker.KernelSocket{Remote: netip.MustParseAddrPort("10.1.0.9:4711"), State: "ESTAB", Cookie: 42}
-	bad := reconcile.Result{Listener: "PLAINTEXT", Kernel: 1, KernelOnly: 1, KernelSockets: []broker.KernelSocket{socket}}
+	bad := reconcile.Result{Listener: "PLAINTEXT", Broker: 1, BrokerOnly: 1, BrokerConns: []reconcile.Conn{{ID: "10.1.0.9:4711", Cookie: 42}}}
 
 	g.Expect([]reconcile.Result{fine}).To(BeExplained())
 	g.Expect([]reconcile.Result(nil)).To(BeExplained(), "a kernel that does not count has nothing to explain")
