@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -8,11 +9,12 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no address outside them", func(ctx SpecContext) {
+	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no address outside them", Label(stage.Demo), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice READ Topic:orders from fd00:1::700/120")
@@ -25,10 +27,24 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 
 		Expect(slices.Equal(inside4.addresses, numbered("10.1.7.", "%d", 0, 255))).To(BeTrue())
 		Expect(slices.Equal(inside6.addresses, numbered("fd00:1::", "%x", 0x700, 0x7ff))).To(BeTrue())
-		Expect(inside4.allowed(ctx, read("orders"))).To(Equal(inside4.addresses))
-		Expect(inside6.allowed(ctx, read("orders"))).To(Equal(inside6.addresses))
-		Expect(beside4.allowed(ctx, read("orders"))).To(BeEmpty())
-		Expect(beside6.allowed(ctx, read("orders"))).To(BeEmpty())
+		for _, c := range []struct {
+			where   string
+			clients []*people
+			want    []string
+		}{
+			{"in 10.1.7.0/24", []*people{inside4}, inside4.addresses},
+			{"in fd00:1::700/120", []*people{inside6}, inside6.addresses},
+			{"outside both ranges", []*people{beside4, beside6}, nil},
+		} {
+			var tried, allowed []string
+			for _, p := range c.clients {
+				tried, allowed = append(tried, p.addresses...), append(allowed, p.allowed(ctx, read("orders"))...)
+			}
+			report.Attach(report.Figure{
+				Name: "addresses allowed to read " + c.where, Value: float64(len(allowed)), Note: fmt.Sprintf("clients; %d tried", len(tried)),
+			})
+			Expect(allowed).To(Equal(c.want), c.where)
+		}
 		Expect(others.allowed(ctx, read("orders"))).To(BeEmpty(), "the ACL allows only alice")
 		Expect(inside4.allowed(ctx, write("orders"))).To(BeEmpty(), "the ACL allows only READ")
 		asked(256*4+12, "one connection each")

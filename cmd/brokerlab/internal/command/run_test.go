@@ -94,6 +94,21 @@ func TestSpecsThatStartNoBrokerAreSkippedAgainstKafka(t *testing.T) {
 	}
 }
 
+func TestTheDemoHasOneSpecOfEachFeature(t *testing.T) {
+	got := run(t, "brokerlab", "run", "--list", "--format", "json", "--label-filter", "demo")
+	var specs []runner.Promise
+	if err := json.Unmarshal([]byte(got.out), &specs); err != nil {
+		t.Fatalf("run --list = exit %d %s: %v", got.code, got.errout, err)
+	}
+	var suites []string
+	for _, s := range specs {
+		suites = append(suites, s.Suite)
+	}
+	if got, want := strings.Join(suites, " "), "acl configpush limits listing"; got != want {
+		t.Errorf("the demo has specs of %s, want %s", got, want)
+	}
+}
+
 func TestTheShardsOfARunAreTheWholeRun(t *testing.T) {
 	list := func(args ...string) []runner.Promise {
 		t.Helper()
