@@ -65,7 +65,7 @@ func moduleProxy(t *testing.T) string {
 	t.Helper()
 	const module, version = "github.com/brokerlab/brokerlab", "v0.0.1"
 	list := []string{"ls-files", "--", "."}
-	for _, nested := range strings.Fields(inTree(t, "git", "ls-files", "*/go.mod")) {
+	for nested := range strings.FieldsSeq(inTree(t, "git", "ls-files", "*/go.mod")) {
 		list = append(list, ":!"+filepath.Dir(nested)) // a module does not include the modules below it
 	}
 	var zipped bytes.Buffer

@@ -26,7 +26,6 @@ func apiVersions(version int16, name, softwareVersion string) *kmsg.ApiVersionsR
 }
 
 var _ = Describe("The software column of the list", Label("listing"), stage.Needs(stage.Listing), func() {
-
 	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"))
 		fresh := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 1)
