@@ -49,11 +49,11 @@ func TestEveryDifferenceIsSeen(t *testing.T) {
 	}{
 		{"missing", rows[:1], "is up but not listed"},
 		{"twice", []admin.ClientConnection{oneRow, twoRow, twoRow}, "listed twice"},
-		{"a stranger", changed(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "no client of ours"},
+		{"a stranger", changed(func(r *admin.ClientConnection) { r.ClientPort = 3 }), "not a client of this spec"},
 		{"no address", changed(func(r *admin.ClientConnection) { r.ClientAddress = "x" }), "is not an address"},
 		{"no port", changed(func(r *admin.ClientConnection) { r.ClientPort = 0 }), "is not an address"},
 		{"principal", changed(func(r *admin.ClientConnection) { r.Principal = "User:bob" }), `principal = "User:bob", want "User:alice"`},
-		{"listener", changed(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }), "at ssl is listed as id but no client of ours"},
+		{"listener", changed(func(r *admin.ClientConnection) { r.ListenerName = "ssl" }), "at ssl is listed as id but is not a client of this spec"},
 		{"protocol", changed(func(r *admin.ClientConnection) { r.SecurityProtocol = "PLAINTEXT" }), "protocol ="},
 		{"software", changed(func(r *admin.ClientConnection) { r.SoftwareName = "unknown" }), "software name ="},
 		{"version", changed(func(r *admin.ClientConnection) { r.SoftwareVersion = "" }), "software version ="},
