@@ -448,7 +448,7 @@ func (l *Lab) Inspect(ctx context.Context) (*Status, error) {
 	}
 	l.home.locateNamespaces(st)
 	if st.State == LabUp {
-		if st.Links, err = l.Links(ctx); err != nil {
+		if st.Links, err = l.Links(ctx); err != nil && !errors.Is(err, errNoOwner) { // it may be going down
 			return st, err
 		}
 	}
