@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/gofrs/flock"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
@@ -21,7 +21,7 @@ import (
 // dataDir is a log directory that this process alone uses. A nil one is memory.
 type dataDir struct {
 	path    string
-	lock    *os.File
+	lock    *flock.Flock
 	cluster string
 }
 
@@ -40,15 +40,12 @@ func openDataDir(path, cluster string, node int32) (*dataDir, error) {
 	if err := onlyOurs(path); err != nil {
 		return nil, err
 	}
-	lock, err := os.OpenFile(filepath.Join(path, ".lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	lock, err := datadir.Lock(filepath.Join(path, ".lock"))
 	if err != nil {
-		return nil, fmt.Errorf("lock log directory: %w", err)
+		return nil, fmt.Errorf("lock log directory %s: %w", path, err)
 	}
+	datadir.RemoveLeftovers(path)
 	d := &dataDir{path: path, lock: lock, cluster: cluster}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		err = fmt.Errorf("log directory %s is in use by another process: %w", path, err)
-		return nil, errors.Join(err, lock.Close())
-	}
 	if err := d.claim(node); err != nil {
 		return nil, errors.Join(err, d.release())
 	}
@@ -91,6 +88,9 @@ func onlyOurs(path string) error {
 		switch e.Name() {
 		case metaFile, metaFile + ".tmp", ".lock", "data", "metadata", policyDir, "lost+found":
 		default:
+			if target, ok := datadir.Leftover(e.Name()); ok && target == metaFile {
+				continue
+			}
 			return fmt.Errorf("log directory %s holds %s, which is not brokerlab's (is it a Kafka's?): give log.dirs a directory of its own",
 				path, strconv.Quote(e.Name()))
 		}
@@ -137,8 +137,7 @@ func (d *dataDir) release() error {
 	if d == nil {
 		return nil
 	}
-	// Unlocked by name: a child of this process may hold a copy of the file between fork and exec.
-	return errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
+	return d.lock.Unlock()
 }
 
 // randomUUID is a random UUID as Kafka prints them: 22 characters that do not begin with a dash.

@@ -1,10 +1,16 @@
 package broker
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 func TestTheDirectoryOfARealKafkaIsRefusedUntouched(t *testing.T) {
@@ -41,5 +47,29 @@ func TestADirectoryOfOursIsOpenedAgain(t *testing.T) {
 		if err := d.release(); err != nil {
 			t.Fatalf("release = %v, want nil", err)
 		}
+	}
+}
+
+func TestTemporaryFilesOfAKilledStartAreRemoved(t *testing.T) {
+	dir := t.TempDir()
+	pending, err := renameio.TempFile(dir, filepath.Join(dir, metaFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err = pending.Close(); err != nil {
+		t.Fatal(err)
+	}
+	d, err := openDataDir(dir, "", 1)
+	if err != nil {
+		t.Fatalf("openDataDir = %v, want nil", err)
+	}
+	if _, err = os.Stat(pending.Name()); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Stat(%s) = %v, want it removed", pending.Name(), err)
+	}
+	if _, err = openDataDir(dir, "", 1); !errors.Is(err, datadir.ErrInUse) {
+		t.Errorf("a second openDataDir = %v, want %v", err, datadir.ErrInUse)
+	}
+	if err = d.release(); err != nil {
+		t.Errorf("release = %v, want nil", err)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sys/unix"
 )
 
 // privateTopic is the log where it is this broker's alone.
@@ -31,7 +31,7 @@ type topicLog struct {
 
 	remote *Remote // nil for a private log, which has what follows instead
 
-	lock    *os.File // held while the folder is in use; nil in memory
+	lock    *flock.Flock // held while the folder is in use; nil in memory
 	cluster *kfake.Cluster
 }
 
@@ -79,17 +79,15 @@ func (l *topicLog) lockDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil { // the log holds SCRAM keys
 		return fmt.Errorf("make metadata folder: %w", err)
 	}
-	f, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	lock := flock.New(filepath.Join(dir, ".lock"), flock.SetFlag(os.O_CREATE|os.O_RDWR))
+	locked, err := lock.TryLock()
+	if err == nil && !locked {
+		err = ErrInUse
+	}
 	if err != nil {
-		return fmt.Errorf("lock metadata folder: %w", err)
+		return fmt.Errorf("lock metadata folder %s: %w", dir, err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			err = ErrInUse
-		}
-		return errors.Join(fmt.Errorf("lock metadata folder %s: %w", dir, err), f.Close())
-	}
-	l.lock = f
+	l.lock = lock
 	return nil
 }
 
@@ -122,8 +120,7 @@ func (l *topicLog) close() error {
 	if l.lock == nil {
 		return nil
 	}
-	// Closing alone would leave the lock to a child process that is between fork and exec just now.
-	return errors.Join(unix.Flock(int(l.lock.Fd()), unix.LOCK_UN), l.lock.Close())
+	return l.lock.Unlock()
 }
 
 // kfakeLogger passes on what the in-process Kafka complains of.

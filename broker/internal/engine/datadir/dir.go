@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,29 +40,24 @@ type Dir struct {
 	Transactions *Transactions
 
 	path string
-	lock *os.File
+	lock *flock.Flock
 }
 
-// Open locks a directory and makes it ready for kfake. It changes nothing in one of another cluster or format version. With
-// durable, the journal of transactions survives a power failure.
+// Open locks a directory that has passed [CheckVersion] and makes it ready for kfake. It changes nothing in one of another
+// cluster. With durable, the journal of transactions survives a power failure.
 func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) {
-	if err := CheckVersion(path); err != nil {
-		return nil, err
-	}
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
 	}
-	lock, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+	lock, err := Lock(filepath.Join(path, lockFile))
 	if err != nil {
-		return nil, fmt.Errorf("lock data directory: %w", err)
-	}
-	if err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, errors.Join(fmt.Errorf("lock data directory %s, is another broker using it? %w", path, err), lock.Close())
+		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}
 	d := &Dir{path: path, lock: lock}
 	if err = checkCluster(path, clusterID); err != nil {
 		return nil, errors.Join(err, d.Release())
 	}
+	RemoveLeftovers(path)
 	if err = d.prepare(durable, log); err != nil {
 		return nil, errors.Join(fmt.Errorf("recover data directory %s: %w", path, err), d.Release())
 	}
@@ -159,8 +155,7 @@ func (d *Dir) Release() error {
 	if d == nil {
 		return nil
 	}
-	// Unlocked by name: a child of this process may hold a copy of the file between fork and exec.
-	return errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
+	return d.lock.Unlock()
 }
 
 // Disk tells the directory and the size of its disk, -1 when that is not known.

@@ -7,6 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"github.com/google/renameio/v2"
 )
 
 // ReadJSON decodes a JSON file. A missing file leaves v unchanged.
@@ -36,15 +39,30 @@ func WriteJSON(path string, v any) error {
 	return WriteFile(path, raw)
 }
 
-// WriteFile replaces a file atomically and durably. A kill may leave a file named path.tmp.
+// WriteFile replaces a file atomically and durably. A kill may leave a temporary file beside it: see [RemoveLeftovers].
 func WriteFile(path string, data []byte) error {
-	if err := write(path+".tmp", os.O_TRUNC, data, true); err != nil {
+	dir := filepath.Dir(path)
+	if err := renameio.WriteFile(path, data, 0o600, renameio.WithTempDir(dir)); err != nil {
 		return err
 	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return err
+	return syncDir(dir) // renameio syncs only the file
+}
+
+// Leftover reports whether name is that of a temporary file of [WriteFile], and which file it was to replace.
+func Leftover(name string) (target string, ok bool) {
+	stem := strings.TrimRight(name, "0123456789")
+	target, hidden := strings.CutPrefix(stem, ".")
+	return target, hidden && stem != name && strings.Contains(target, ".")
+}
+
+// RemoveLeftovers removes the temporary files that kills left in a locked directory. One that stays only takes space.
+func RemoveLeftovers(dir string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if _, ok := Leftover(e.Name()); ok {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
+		}
 	}
-	return syncDir(filepath.Dir(path))
 }
 
 // write creates or opens a file with [os.O_TRUNC] or [os.O_APPEND], and writes data.

@@ -156,7 +156,7 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	// No fsync: there may be thousands, and after a power failure they are rebuilt.
+	// Not WriteFile, which syncs: there may be thousands, and after a power failure they are rebuilt.
 	file := filepath.Join(p.dir, snapshotFile)
 	if err := write(file+".tmp", os.O_TRUNC, raw, false); err != nil {
 		return err
