@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func brokerConfig(r *raw, resource string, names ...string) map[string]kmsg.DescribeConfigsResponseResourceConfig {
@@ -340,7 +341,7 @@ func TestMetricsAreServedAndNothingElse(t *testing.T) {
 		}
 	}
 	var body string
-	eventually(t, "counters of the closed connection", func() bool {
+	testenv.Eventually(t, "counters of the closed connection", func() bool {
 		_, body = get("/metrics")
 		return strings.Contains(body, `brokerlab_connections_closed_total{listener="PLAINTEXT",reason="malformed_request"} 1`)
 	})

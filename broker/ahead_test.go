@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // slowKafka is a cluster whose answers can be held back or lost, and a face of it at which alice may write to the topic "t" and not to
@@ -85,7 +86,7 @@ func (k *slowKafka) holding(t *testing.T, arrived int64, frames ...[]byte) *raw 
 	k.gate.Lock()
 	defer k.gate.Unlock()
 	r.bytes(bytes.Join(frames, nil))
-	until(t, "requests arrive before the first is answered", func() bool { return k.received.Load()/fullBatch == arrived })
+	testenv.Eventually(t, "requests arrive before the first is answered", func() bool { return k.received.Load()/fullBatch == arrived })
 	return r
 }
 

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // A listing is no snapshot, but what was open all the time is in it, once.
@@ -21,7 +22,7 @@ func TestListingDuringChurnMissesNobodyWhoStays(t *testing.T) {
 	for range 40 {
 		stay = append(stay, dial(t, b.Addr("PLAINTEXT_V6")))
 	}
-	eventually(t, "those who stay are listed", func() bool { return len(list(me, nil, nil, nil).Connections) == len(stay) })
+	testenv.Eventually(t, "those who stay are listed", func() bool { return len(list(me, nil, nil, nil).Connections) == len(stay) })
 	ctx, stop := context.WithCancel(t.Context())
 	var churn sync.WaitGroup
 	for _, listener := range []string{"PLAINTEXT_V4", "SASL_PLAINTEXT_V4", "SSL_V4", "SSL_V6"} {
@@ -50,7 +51,7 @@ func TestListingDuringChurnMissesNobodyWhoStays(t *testing.T) {
 	}
 	stop()
 	churn.Wait()
-	eventually(t, "only those who stay are left", func() bool { return len(list(me, nil, nil, nil).Connections) == len(stay) })
+	testenv.Eventually(t, "only those who stay are left", func() bool { return len(list(me, nil, nil, nil).Connections) == len(stay) })
 }
 
 func TestAnIdleConnectionExpiresAndItsRowVanishes(t *testing.T) {
@@ -60,7 +61,7 @@ func TestAnIdleConnectionExpiresAndItsRowVanishes(t *testing.T) {
 	b := start(t, cfg)
 	silent := dial(t, b.Addr("PLAINTEXT"))
 	me := dial(t, b.Addr("PLAINTEXT"))
-	eventually(t, "the silent connection is gone from the list", func() bool {
+	testenv.Eventually(t, "the silent connection is gone from the list", func() bool {
 		rows := list(me, nil, nil, nil).Connections
 		return find(rows, silent) == nil && find(rows, me) != nil
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestConnectionsThatEndedAreRememberedWithTheirReason(t *testing.T) {
@@ -49,7 +50,7 @@ func TestConnectionsThatEndedAreRememberedWithTheirReason(t *testing.T) {
 	})
 	end("malformed_request", send(0xff, 0xff, 0xff, 0xff))
 	end("oversize_frame", send(0x7f, 0xff, 0xff, 0xff))
-	eventually(t, "four connections ended", func() bool { return closed(nil).Sequence == int64(len(want)) })
+	testenv.Eventually(t, "four connections ended", func() bool { return closed(nil).Sequence == int64(len(want)) })
 
 	all := closed(nil)
 	for i := range all.Connections {

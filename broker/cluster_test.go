@@ -22,6 +22,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // engineHost is where the engines of these tests are. Nothing else is there, so that no client may ever read it.
@@ -121,21 +122,6 @@ func topicsOf(r *raw, topics ...string) *kmsg.MetadataResponse {
 	return ask[*kmsg.MetadataResponse](r, req)
 }
 
-// until waits for what must happen, within a minute.
-func until(t *testing.T, what string, happened func() bool) {
-	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(time.Minute)
-	for !happened() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited a minute for %s", what)
-		}
-	}
-}
-
 func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
 	t.Parallel()
 	all, stops := threeFaces(t)
@@ -168,7 +154,7 @@ func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
 	stops[2]()
 	r := dial(t, all[0].Addr("PLAINTEXT"))
 	var resp *kmsg.MetadataResponse
-	eventually(t, "broker 1 knows that broker 3 has left", func() bool {
+	testenv.Eventually(t, "broker 1 knows that broker 3 has left", func() bool {
 		resp = topicsOf(r, "spread")
 		return len(resp.Brokers) == 2
 	})
@@ -312,7 +298,7 @@ func TestNobodySeesTheTopicsOfTheMetadataLog(t *testing.T) {
 		}
 	}
 	join.SubscribedTopicRegex, join.Topics = new(".*"), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	until(t, "the member to have its topic", func() bool {
+	testenv.Eventually(t, "the member to have its topic", func() bool {
 		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](r, join)
 		if resp.ErrorCode != 0 {
 			t.Fatalf("ConsumerGroupHeartbeat = %+v", resp)
@@ -387,7 +373,7 @@ func TestABrokerThatIsUnregisteredIsForgottenUnlessItLives(t *testing.T) {
 		cluster.Version, cluster.IncludeFencedBrokers = 2, true
 		return ask[*kmsg.DescribeClusterResponse](r, cluster).Brokers
 	}
-	until(t, "broker 1 to see that broker 2 is fenced", func() bool {
+	testenv.Eventually(t, "broker 1 to see that broker 2 is fenced", func() bool {
 		got := brokers()
 		return len(got) == 2 && got[1].IsFenced
 	})
@@ -401,7 +387,7 @@ func TestABrokerThatIsUnregisteredIsForgottenUnlessItLives(t *testing.T) {
 			t.Errorf("UnregisterBroker(%d) = %+v, want %d %q", c.id, resp, c.code, c.message)
 		}
 	}
-	until(t, "broker 1, which lives, to be registered again", func() bool {
+	testenv.Eventually(t, "broker 1, which lives, to be registered again", func() bool {
 		got := brokers()
 		return len(got) == 1 && got[0].NodeID == 1 && !got[0].IsFenced
 	})
@@ -414,7 +400,7 @@ func TestWhatIsAlteredForAllBrokersActsAtEach(t *testing.T) {
 		t.Fatalf("alter: %d %s", code, message)
 	}
 	held := dial(t, all[1].Addr("INTERNAL"))
-	until(t, "broker 2 to refuse a second connection", func() bool {
+	testenv.Eventually(t, "broker 2 to refuse a second connection", func() bool {
 		r := dial(t, all[1].Addr("INTERNAL"))
 		defer r.close()
 		if _, err := r.conn.Write(framed(18, 0, false, nil)); err != nil {
@@ -436,7 +422,7 @@ func TestAFencedBrokerTakesNoNewClientsUntilItHasCaughtUp(t *testing.T) {
 	ask[*kmsg.ApiVersionsResponse](served, versionsRequest(3))
 	stopLog()
 	answers := func(listener string) bool { return letsIn(t, b, listener) }
-	until(t, "the broker to be fenced", func() bool { return !answers("PLAINTEXT") })
+	testenv.Eventually(t, "the broker to be fenced", func() bool { return !answers("PLAINTEXT") })
 	if !answers("INTERNAL") {
 		t.Error("the inter-broker listener takes nobody, want it open")
 	}
@@ -451,7 +437,7 @@ func TestAFencedBrokerTakesNoNewClientsUntilItHasCaughtUp(t *testing.T) {
 		t.Errorf("DescribeMetadata = %+v, want it fenced and not connected", status)
 	}
 	engineAt(t, broker.EngineConfig{Listen: metadata, Dir: dir})
-	until(t, "the broker to be let in again", func() bool { return answers("PLAINTEXT") })
+	testenv.Eventually(t, "the broker to be let in again", func() bool { return answers("PLAINTEXT") })
 	if text := metrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 0\n") {
 		t.Error("metrics do not say brokerlab_fenced 0")
 	}

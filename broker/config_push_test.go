@@ -26,6 +26,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/configpush/store"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // recorder is a policy that tells what it was told, and behaves as it is asked to.
@@ -403,7 +404,7 @@ func TestAPolicyThatSleepsHoldsUpNobodyElse(t *testing.T) {
 		pushers = append(pushers, r)
 	}
 	other := dial(t, b.Addr("PLAINTEXT"))
-	eventually(t, "the policy has all that it takes at a time", func() bool { return rec.calls() == 4 })
+	testenv.Eventually(t, "the policy has all that it takes at a time", func() bool { return rec.calls() == 4 })
 	ask[*kmsg.ApiVersionsResponse](other, versionsRequest(3)) // served meanwhile
 	for _, r := range pushers {
 		answer, err := r.answer(true)
@@ -466,7 +467,7 @@ func TestAPolicyThatTakesSeveralPushesIsGivenThoseThatWait(t *testing.T) {
 		r.request(pushing("n", strconv.Itoa(i)))
 		rest = append(rest, r)
 	}
-	eventually(t, "all wait", func() bool { return series(metrics(t, broke), "brokerlab_config_push_queue") == waiting })
+	testenv.Eventually(t, "all wait", func() bool { return series(metrics(t, broke), "brokerlab_config_push_queue") == waiting })
 	alone[0].answer <- func(int) []error { return []error{nil} }
 	many := <-b.batches
 	if len(many.pushes) != 256 {
@@ -531,7 +532,7 @@ func stuckInProcess(t *testing.T) (b *broker.Broker, rec *recorder, stopping <-c
 	t.Cleanup(func() { release(); served.Wait() })
 	<-b.Ready()
 	dial(t, b.Addr("PLAINTEXT")).request(pushing("acks", "all"))
-	eventually(t, "the policy has the push", func() bool { return rec.calls() == 1 })
+	testenv.Eventually(t, "the policy has the push", func() bool { return rec.calls() == 1 })
 	return b, rec, ended, release
 }
 

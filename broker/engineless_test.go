@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // Who looks after a cluster does so when its engine is gone, too.
@@ -35,7 +36,7 @@ func TestWithoutItsEngineAClusterTellsOfItsBrokers(t *testing.T) {
 		req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
 		return len(ask[*kmsg.MetadataResponse](r, req).Brokers)
 	}
-	until(t, "both brokers are known", func() bool { return brokers() == len(all) })
+	testenv.Eventually(t, "both brokers are known", func() bool { return brokers() == len(all) })
 	stop()
 	if n := brokers(); n != len(all) {
 		t.Errorf("Metadata of no topics names %d brokers without an engine, want %d", n, len(all))
@@ -255,7 +256,7 @@ func TestNothingIsWrittenBeforeWhatWasGivenUp(t *testing.T) {
 	if code := produce(1, 1); code != kerr.RequestTimedOut.Code {
 		t.Errorf("Produce without an answer = error %d, want REQUEST_TIMED_OUT", code)
 	}
-	until(t, "the gap is the data plane's to judge", func() bool { return produce(1, 2) == kerr.OutOfOrderSequenceNumber.Code })
+	testenv.Eventually(t, "the gap is the data plane's to judge", func() bool { return produce(1, 2) == kerr.OutOfOrderSequenceNumber.Code })
 }
 
 // ends fails unless a request ends its connection, for the reason that the engine is gone.
@@ -265,7 +266,7 @@ func ends(t *testing.T, r *raw, b *broker.Broker, req kmsg.Request) {
 	r.closed(fmt.Sprintf("%s v%d", kmsg.NameForKey(req.Key()), req.GetVersion()))
 	port := int32(local(r).Port())
 	listed := protocol.NewPtrDescribeClosedConnectionsRequest()
-	until(t, "the closed connection is listed", func() bool {
+	testenv.Eventually(t, "the closed connection is listed", func() bool {
 		ended := ask[*protocol.DescribeClosedConnectionsResponse](dial(t, b.Addr("PLAINTEXT")), listed).Connections
 		for i := range ended {
 			if c := &ended[i]; c.ClientPort == port {
@@ -304,5 +305,5 @@ func TestAProduceWithoutAnAnswerMayHaveBeenWritten(t *testing.T) {
 		t.Errorf("Produce without an answer = error %d, want REQUEST_TIMED_OUT", code)
 	}
 	gone()
-	until(t, "the broker knows", func() bool { return produced() == kerr.NotLeaderForPartition.Code })
+	testenv.Eventually(t, "the broker knows", func() bool { return produced() == kerr.NotLeaderForPartition.Code })
 }

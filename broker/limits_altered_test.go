@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // hold connects n clients that are all served.
@@ -138,7 +139,7 @@ func TestListenersHaveLimitsOfTheirOwn(t *testing.T) {
 	eighth.served("the eighth, when one of its listener has gone")
 
 	// That is twelve with a limit of ten: clients have paid for it.
-	eventually(t, "the total is ten again", func() bool { return inUse(inside, "max.connections", "") == 10 })
+	testenv.Eventually(t, "the total is ten again", func() bool { return inUse(inside, "max.connections", "") == 10 })
 	if left := inUse(inside, "max.connections", "CLIENT"); left != 3 {
 		t.Errorf("CLIENT has %d connections, want 3", left)
 	}
@@ -156,7 +157,7 @@ func TestInterBrokerConnectionsComeInAtTheLimitAndOthersGo(t *testing.T) {
 		a.stays("a client that is active")
 	}
 	brokers = append(brokers, hold(t, 2, "127.0.0.1", b, "INSIDE")...)
-	eventually(t, "the total is ten again", func() bool { return inUse(admin, "max.connections", "") == 10 })
+	testenv.Eventually(t, "the total is ten again", func() bool { return inUse(admin, "max.connections", "") == 10 })
 	for _, a := range clients[3:] {
 		a.ended("one of the two least recently active clients")
 	}
@@ -290,7 +291,7 @@ func TestCountsAreTrueHoweverAConnectionEnds(t *testing.T) {
 	setIPRate(admin, new("127.0.0.4"), 1e-7)
 	at := func(what string, connections, ssl int) {
 		t.Helper()
-		eventually(t, what, func() bool {
+		testenv.Eventually(t, what, func() bool {
 			return inUse(admin, "max.connections", "") == connections && inUse(admin, "max.ssl.connections", "") == ssl
 		})
 	}
@@ -373,7 +374,7 @@ func TestALimitThatIsLoweredEndsConnectionsIfItIsTheBrokers(t *testing.T) {
 		a.stays("a client that will have been active last")
 	}
 	mustAlter(admin, "1", map[string]*string{"max.connections": new("21"), "listener.name.client.max.connections": new("100")})
-	eventually(t, "there are as many as the broker's limit", func() bool { return inUse(admin, "max.connections", "") == 21 })
+	testenv.Eventually(t, "there are as many as the broker's limit", func() bool { return inUse(admin, "max.connections", "") == 21 })
 	for i, a := range all {
 		if i < 20 {
 			a.stays(fmt.Sprintf("client %d of a broker whose limit was lowered, one of the most recently active", i))
@@ -413,12 +414,12 @@ func TestAMaximumOfAddressesThatIsToggledIsAlwaysOneOfItsValues(t *testing.T) {
 		}
 		first.close()
 		second.close()
-		eventually(t, "the address has none", func() bool { return inUse(watch, "max.connections", "CLIENT") == 0 })
+		testenv.Eventually(t, "the address has none", func() bool { return inUse(watch, "max.connections", "CLIENT") == 0 })
 	}
 	if n := <-toggled; n < 2 || served == 0 || refused == 0 {
 		t.Errorf("toggled %d times, %d served, %d refused: want all of them to have happened", n, served, refused)
 	}
-	eventually(t, "the two that watch alone", func() bool { return inUse(admin, "max.connections", "") == 2 })
+	testenv.Eventually(t, "the two that watch alone", func() bool { return inUse(admin, "max.connections", "") == 2 })
 }
 
 // P10: what a rate of ten lets through at once is the burst of its windows.
@@ -445,7 +446,7 @@ func TestAStaticRateActsFromTheFirstConnectionOn(t *testing.T) {
 			continue
 		}
 		var held *protocol.DescribeLimitsResponseHeld
-		eventually(t, "the acceptor holds one for the rate", func() bool {
+		testenv.Eventually(t, "the acceptor holds one for the rate", func() bool {
 			held = limitListener(describeLimits(admin, nil), "CLIENT").Held
 			return held != nil && held.DelayMillis > 0
 		})
@@ -656,7 +657,7 @@ func TestALimitedListenerMayGoAndComeBackOverTLS(t *testing.T) {
 	for _, a := range full {
 		a.ended("who was served by a listener that goes")
 	}
-	eventually(t, "the others alone are counted", func() bool { return inUse(admin, "max.connections", "") == 3 })
+	testenv.Eventually(t, "the others alone are counted", func() bool { return inUse(admin, "max.connections", "") == 3 })
 
 	add["listener.security.protocol.map"] = new("CLIENT:PLAINTEXT,SECURE:SSL,LOGIN:SASL_SSL,INSIDE:PLAINTEXT,ADDED:SSL")
 	mustAlter(admin, "1", add)
@@ -671,7 +672,7 @@ func TestALimitedListenerMayGoAndComeBackOverTLS(t *testing.T) {
 	third.served("a third over TLS, when one has gone")
 	mustAlter(admin, "1", map[string]*string{"listeners": nil, "listener.name.added.max.connections": nil, "listener.security.protocol.map": nil})
 	third.ended("who was served by the listener")
-	eventually(t, "TLS has the other one", func() bool {
+	testenv.Eventually(t, "TLS has the other one", func() bool {
 		return inUse(admin, "max.ssl.connections", "") == 1 && inUse(admin, "max.connections", "") == 4
 	})
 	for _, a := range inside {

@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // limited is a broker with a listener for clients and one for brokers, which the limits of the broker do not hold.
@@ -205,7 +206,7 @@ func TestLimitsShowWhoWaitsAndWhatTheNextOneMeets(t *testing.T) {
 		waiting = append(waiting, r)
 	}
 	var l protocol.DescribeLimitsResponseListener
-	eventually(t, "the acceptor holds one", func() bool {
+	testenv.Eventually(t, "the acceptor holds one", func() bool {
 		l = limitListener(describeLimits(me, nil), "CLIENT")
 		return l.Held != nil
 	})
@@ -254,7 +255,7 @@ func TestLimitsTellForHowLongARateHoldsTheNextOne(t *testing.T) {
 	b := limited(t, nil, "quota.window.num=2", "quota.window.size.seconds=5", "listener.name.client.max.connection.creation.rate=1")
 	me := dial(t, b.Addr("INSIDE"))
 	var next protocol.DescribeLimitsResponseNext
-	eventually(t, "a rate is used up", func() bool {
+	testenv.Eventually(t, "a rate is used up", func() bool {
 		next = limitListener(describeLimits(me, nil), "CLIENT").Next
 		if next.Outcome == "admitted" {
 			ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
@@ -288,7 +289,7 @@ func TestAWaitForARateAndThenForASlotIsToldApart(t *testing.T) {
 	waiter := dial(t, b.Addr("CLIENT"))
 	waiter.request(versionsRequest(3))
 	var for1, for2 *protocol.DescribeLimitsResponseHeld
-	eventually(t, "it waits for the rate, then for the slot", func() bool {
+	testenv.Eventually(t, "it waits for the rate, then for the slot", func() bool {
 		h := limitListener(describeLimits(me, nil), "CLIENT").Held
 		switch {
 		case h == nil:
@@ -324,7 +325,7 @@ func TestAnAddressThatConnectsTooOftenIsToldOfBothWays(t *testing.T) {
 	for range 3 {
 		_ = from(t, "127.0.0.6", b.Addr("CLIENT"))
 	}
-	eventually(t, "one is held", func() bool { return limitListener(describeLimits(me, nil), "CLIENT").Throttled > 0 })
+	testenv.Eventually(t, "one is held", func() bool { return limitListener(describeLimits(me, nil), "CLIENT").Throttled > 0 })
 	resp := describeLimits(me, func(req *protocol.DescribeLimitsRequest) { req.AddressFilter = new("127.0.0.6") })
 	if len(resp.Addresses) != 1 || resp.Addresses[0].Next.Outcome != "held, then closed" || resp.Addresses[0].Next.Limit != "connection_creation_rate" ||
 		resp.Addresses[0].Next.Millis <= 0 || resp.Addresses[0].Rate != 1 || !resp.Addresses[0].RateOwn {
@@ -333,7 +334,7 @@ func TestAnAddressThatConnectsTooOftenIsToldOfBothWays(t *testing.T) {
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
 	timeline.AddressFilter = new("127.0.0.6")
 	var refused []protocol.DescribeConnectionTimelineResponseConnection
-	eventually(t, "it is closed", func() bool {
+	testenv.Eventually(t, "it is closed", func() bool {
 		refused = slices.DeleteFunc(ask[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections,
 			func(c protocol.DescribeConnectionTimelineResponseConnection) bool { return c.State != "refused" })
 		return len(refused) > 0
@@ -548,7 +549,7 @@ func TestTimelinesOfTheLatestConnectionsComeLastAndAreBounded(t *testing.T) {
 		return ask[*protocol.DescribeConnectionTimelineResponse](me, req)
 	}
 	var all *protocol.DescribeConnectionTimelineResponse
-	eventually(t, "all are remembered, and the closes seen", func() bool {
+	testenv.Eventually(t, "all are remembered, and the closes seen", func() bool {
 		all = lines(nil)
 		return all.Matched == 14 && len(all.Connections) == 10 && all.Connections[8].ClosedBy != ""
 	})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // attempt is a client that connects, shakes hands where it has to, and asks once: done says how that ended.
@@ -263,7 +264,7 @@ func exhaust(t *testing.T, b *broker.Broker, k *limitKey) {
 	if k.fate == "refused" {
 		more.refused("one more")
 		inside[0].close()
-		eventually(t, "a place is free again", func() bool {
+		testenv.Eventually(t, "a place is free again", func() bool {
 			again := connect(t, "127.0.0.2", at, config)
 			return <-again.done == nil
 		})

@@ -15,19 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
-
-// eventually waits until a condition holds.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(30 * time.Second); !holds(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within 30 s", what)
-		}
-	}
-}
 
 func list(r *raw, principal, address, listener *string) *protocol.ListClientConnectionsResponse {
 	r.t.Helper()
@@ -93,7 +82,7 @@ func TestTheListShowsConnectionsInEveryStateOfBecomingSomebody(t *testing.T) {
 		halfway:     {"", "SASL_PLAINTEXT_V4", "raw-test"},
 	}
 	var rows []protocol.ListClientConnectionsResponseConnection
-	eventually(t, "all six connections are listed as they should be", func() bool {
+	testenv.Eventually(t, "all six connections are listed as they should be", func() bool {
 		resp := list(me, nil, nil, nil)
 		rows = resp.Connections
 		for r, w := range want {
@@ -122,7 +111,7 @@ func TestTheListShowsConnectionsInEveryStateOfBecomingSomebody(t *testing.T) {
 	unmappable.request(versionsRequest(3))
 	unmappable.closed("the first request of a certificate that no rule maps")
 	silent.close()
-	eventually(t, "rows vanish with their connections", func() bool {
+	testenv.Eventually(t, "rows vanish with their connections", func() bool {
 		rows := list(me, nil, nil, nil).Connections
 		return len(rows) == len(want)-2 && find(rows, silent) == nil && find(rows, unmappable) == nil
 	})
@@ -137,7 +126,7 @@ func TestFiltersOfTheListAreThoseOfTheSpecification(t *testing.T) {
 	ask[*kmsg.SASLAuthenticateResponse](alice, token("\x00alice\x00alice-secret"))
 	halfway := dial(t, b.Addr("SASL_PLAINTEXT_V6"))
 	ask[*kmsg.SASLHandshakeResponse](halfway, handshake("PLAIN"))
-	eventually(t, "four connections", func() bool { return len(list(v4, nil, nil, nil).Connections) == 4 })
+	testenv.Eventually(t, "four connections", func() bool { return len(list(v4, nil, nil, nil).Connections) == 4 })
 
 	text := func(s string) *string { return &s }
 	for what, c := range map[string]struct {
@@ -232,7 +221,7 @@ func TestPagesOfTheRichListMeetEveryConnectionOnce(t *testing.T) {
 	for range 24 {
 		open = append(open, dial(t, b.Addr("PLAINTEXT")))
 	}
-	eventually(t, "all connections are listed", func() bool { return describe(me, nil).Total == int64(len(open)) })
+	testenv.Eventually(t, "all connections are listed", func() bool { return describe(me, nil).Total == int64(len(open)) })
 	seen := map[int32]int{}
 	var cursor []byte
 	for pages := 1; ; pages++ {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // series is the value of one series, -1 when there is none.
@@ -37,7 +39,7 @@ func TestMetricsTellWhatLimitsDidToConnections(t *testing.T) {
 				t.Log(strings.Join(wrong, "\n"))
 			}
 		}()
-		eventually(t, what, func() bool {
+		testenv.Eventually(t, what, func() bool {
 			body := metrics(t, b)
 			wrong = nil
 			for name, value := range want {
@@ -190,7 +192,7 @@ func TestMetricsCountAuthentications(t *testing.T) {
 		`connection_creation_total{listener="LOGIN"}`: 5, `connection_close_total{listener="LOGIN"}`: 4,
 	}
 	var body string
-	eventually(t, "the counts", func() bool {
+	testenv.Eventually(t, "the counts", func() bool {
 		body = metrics(t, b)
 		for name, value := range want {
 			if series(body, "kafka_server_socket_server_metrics_"+name) != value {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // otherHost is where the engines of these tests are, which are started again at the ports that they had.
@@ -93,7 +94,7 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 			_, _, stop = engineAt(t, cfg) // with no directory
 			const said = "another cluster is at its address"
 			for i, b := range all {
-				until(t, "the broker to refuse new clients", func() bool { return !letsIn(t, b, "PLAINTEXT") })
+				testenv.Eventually(t, "the broker to refuse new clients", func() bool { return !letsIn(t, b, "PLAINTEXT") })
 				if !letsIn(t, b, "INTERNAL") {
 					t.Errorf("broker %d refuses whoever looks after it, too", i+1)
 				}
@@ -112,7 +113,7 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 			engineAt(t, right)
 			for i, b := range all {
 				const let = "this broker is not fenced any more"
-				until(t, "the broker to be let in again", func() bool { return letsIn(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), let) })
+				testenv.Eventually(t, "the broker to be let in again", func() bool { return letsIn(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), let) })
 				lines := slices.Collect(strings.Lines(logs[i].String()))
 				last := func(text string) int {
 					at := -1

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // placementOf prints each partition's leader and replicas, which Metadata and DescribeTopicPartitions must agree on.
@@ -120,7 +121,7 @@ func TestAnElectionFailsForAPartitionWhoseBrokerIsDown(t *testing.T) {
 	r := dial(t, all[0].Addr("PLAINTEXT"))
 	createWithReplicas(r, "t", []int32{1, 3}, []int32{3, 1})
 	stops[2]()
-	until(t, "only broker 3 to be fenced", func() bool { return len(topicsOf(r, "t").Brokers) == 2 })
+	testenv.Eventually(t, "only broker 3 to be fenced", func() bool { return len(topicsOf(r, "t").Brokers) == 2 })
 	elect := func(election int8, topics ...kmsg.ElectLeadersRequestTopic) string {
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.Version, req.ElectionType, req.Topics = 2, election, topics

@@ -23,6 +23,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // reconfigurable is a broker whose listener ADDED may come and go: the listeners that are advertised must stay.
@@ -102,8 +103,8 @@ func TestAListenerComesAndGoesWhileClientsAreConnected(t *testing.T) {
 	// Asked through the listener that goes, and answered all the same.
 	mustAlter(through, "1", map[string]*string{"listeners": nil})
 	through.closed("a connection of a listener that was removed")
-	eventually(t, "the connection leaves the list", func() bool { return len(list(old, nil, nil, new("ADDED")).Connections) == 0 })
-	eventually(t, "the connection is remembered as closed by the change", func() bool {
+	testenv.Eventually(t, "the connection leaves the list", func() bool { return len(list(old, nil, nil, new("ADDED")).Connections) == 0 })
+	testenv.Eventually(t, "the connection is remembered as closed by the change", func() bool {
 		closed := ask[*protocol.DescribeClosedConnectionsResponse](old, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
 		return slices.ContainsFunc(closed, func(c protocol.DescribeClosedConnectionsResponseConnection) bool {
 			return c.ListenerName == "ADDED" && c.Reason == "listener_changed"
@@ -306,7 +307,7 @@ func TestWatchedStoresAreLoadedWhenTheirFilesChange(t *testing.T) {
 	}
 	first := shown()
 	writeStore(t, filepath.Join(dir, "one.pem"), "one", []string{"localhost"})
-	eventually(t, "the renewed certificate is shown", func() bool { return !shown().Equal(first) })
+	testenv.Eventually(t, "the renewed certificate is shown", func() bool { return !shown().Equal(first) })
 	second := shown()
 	if err := os.WriteFile(filepath.Join(dir, "one.pem"), []byte("broken"), 0o600); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // saying is a log whose lines can be waited for.
@@ -54,7 +55,7 @@ func TestASessionThatKafkaMayOutlastIsSaidAtTheStart(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			served := make(chan error, 1)
 			go func() { served <- b.Serve(ctx) }()
-			until(t, "the engine is reached and the metadata is asked for", func() bool {
+			testenv.Eventually(t, "the engine is reached and the metadata is asked for", func() bool {
 				return log.has("reached the engine") && (log.has(warning) || log.has("metadata"))
 			})
 			if got := log.has(warning); got != warned {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // Whoever learns a topic's id from the broker that made it, and may not read it, is faster at another than that broker's next look
@@ -31,7 +32,7 @@ func TestATopicThatAnotherBrokerHasJustMadeIsNobodysWithoutARight(t *testing.T) 
 		}
 	}
 	r := dial(t, two.Addr("PLAINTEXT"))
-	until(t, "broker 2 to know the rules", func() bool {
+	testenv.Eventually(t, "broker 2 to know the rules", func() bool {
 		return topicsOf(r, "none").Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
 	})
 	maker := dial(t, one.Addr("PLAINTEXT"))

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // regexMember is a member of a consumer group that subscribes by a regular expression.
@@ -142,11 +143,11 @@ func TestARegularExpressionGivesNewTopicsAlsoAfterARestart(t *testing.T) {
 	}
 	beat.Version, beat.MemberID = 1, "AAAAAAAAAAAAAAAAAAAAAQ"
 	joinAnew()
-	until(t, "the member to have its topic", given(1))
+	testenv.Eventually(t, "the member to have its topic", given(1))
 	stop()
 	start()
 	makeTopic("seen-2")
-	until(t, "the member to have the topic that was made after the restart", given(2))
+	testenv.Eventually(t, "the member to have the topic that was made after the restart", given(2))
 }
 
 // A page's cursor names the topic that the next begins with, which must be one that its reader may describe.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // topicConfig returns the value and the source of a config of the topic "t".
@@ -67,7 +68,7 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 		t.Fatalf("altering all brokers = %v, %v", altered, err)
 	}
 	const want = "500 DYNAMIC_DEFAULT_BROKER_CONFIG"
-	until(t, "the cluster default", func() bool { return topicConfig(t, adm, "max.message.bytes") == want })
+	testenv.Eventually(t, "the cluster default", func() bool { return topicConfig(t, adm, "max.message.bytes") == want })
 	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 600)}).FirstErr(); !errors.Is(err, kerr.MessageTooLarge) {
 		t.Errorf("producing 600 bytes = %v, want MESSAGE_TOO_LARGE", err)
 	}
@@ -107,5 +108,5 @@ func TestAClusterDefaultReachesAnEngineThatWasDown(t *testing.T) {
 	}
 	engineAt(t, cfg)
 	direct := kadm.NewClient(client(t, netip.MustParseAddrPort(bootstrap)))
-	until(t, "the cluster default", func() bool { return topicConfig(t, direct, "retention.ms") == "-1 DYNAMIC_DEFAULT_BROKER_CONFIG" })
+	testenv.Eventually(t, "the cluster default", func() bool { return topicConfig(t, direct, "retention.ms") == "-1 DYNAMIC_DEFAULT_BROKER_CONFIG" })
 }

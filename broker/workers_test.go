@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // One worker serves everybody: whoever waits for records or for a group does not hold it.
@@ -23,7 +25,7 @@ func TestALongPollHoldsNoWorker(t *testing.T) {
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "quiet", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		dial(t, b.Addr("PLAINTEXT")).request(fetch)
 	}
-	eventually(t, "all eleven are connected", func() bool { return len(list(me, nil, nil, nil).Connections) == 11 })
+	testenv.Eventually(t, "all eleven are connected", func() bool { return len(list(me, nil, nil, nil).Connections) == 11 })
 	for range 20 {
 		if resp := ask[*kmsg.MetadataResponse](me, autoCreate("quiet")); len(resp.Brokers) != 1 {
 			t.Fatalf("Metadata = %+v", resp)

@@ -1,12 +1,13 @@
 package api
 
 import (
-	"encoding/binary"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 )
 
 // Kafka sends records from its files; here they wait in memory, more than once while they are on their
@@ -137,10 +138,8 @@ func shorten(resp *kmsg.FetchResponse, room int64) (size int) {
 
 // firstBatch is a copy of the first of some batches: a part would keep the memory of all.
 func firstBatch(batches []byte) []byte {
-	const sizeAt, sizeEnd = 8, 12
-	if len(batches) < sizeEnd {
+	if len(batches) < batch.HeaderSize {
 		return batches
 	}
-	size := sizeEnd + int64(binary.BigEndian.Uint32(batches[sizeAt:]))
-	return append([]byte(nil), batches[:min(size, int64(len(batches)))]...)
+	return slices.Clone(batches[:min(max(batch.Size(batches), batch.HeaderSize), int64(len(batches)))])
 }

@@ -9,17 +9,13 @@ import (
 
 // addPartitionsToTxn enlists partitions in a transaction.
 //
-// Versions: 0-5.
-// Needs: WRITE on TRANSACTIONAL_ID, then WRITE on each TOPIC; from v4 CLUSTER_ACTION on CLUSTER.
-// Differs from Kafka: nothing known.
+// Versions: 0-3.
+// Needs: WRITE on TRANSACTIONAL_ID, then WRITE on each TOPIC.
+// Differs from Kafka: versions 4 and 5, which only brokers send, are not served.
 func addPartitionsToTxn() through[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse] {
 	return through[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse]{
 		topics: []string{"Topics.Topic", "Transactions.Topics.Topic"},
 		permit: func(q *call, req *kmsg.AddPartitionsToTxnRequest) bool {
-			const forBrokers = 4
-			if req.Version >= forBrokers {
-				return q.permit(req, cluster(acl.ClusterAction))
-			}
 			if !q.permit(req, right{acl.Write, acl.TransactionalID, "TransactionalID"}, right{acl.Write, acl.Topic, "Topics"}) {
 				return false
 			}

@@ -34,7 +34,7 @@ func table(o Options) []row {
 		forward(kmsg.DeleteRecords, 0, 2, deleteRecords()),
 		forward(kmsg.InitProducerID, 0, 5, initProducerID()),
 		forward(kmsg.OffsetForLeaderEpoch, 2, 4, offsetForLeaderEpoch()),
-		forward(kmsg.AddPartitionsToTxn, 0, 5, addPartitionsToTxn()),
+		forward(kmsg.AddPartitionsToTxn, 0, 3, addPartitionsToTxn()),
 		forward(kmsg.AddOffsetsToTxn, 0, 4, addOffsetsToTxn()),
 		forward(kmsg.EndTxn, 0, 5, endTxn()),
 		forward(kmsg.TxnOffsetCommit, 0, 6, txnOffsetCommit()),

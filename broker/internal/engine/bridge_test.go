@@ -223,18 +223,6 @@ func createTopic(tb testing.TB, e *Engine, name string, partitions int32) [16]by
 	return resp.Topics[0].TopicID
 }
 
-// eventually polls until the condition holds.
-func eventually(tb testing.TB, what string, cond func() bool) {
-	tb.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	for !cond() {
-		if time.Now().After(deadline) {
-			tb.Fatalf("not within 20 s: %s", what)
-		}
-		time.Sleep(2 * time.Millisecond) //nolint:forbidigo // polling a condition
-	}
-}
-
 func isRefused(err error, code int16) bool {
 	var r *RefusedError
 	return errors.As(err, &r) && r.Code == code

@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestAClientProducesAndConsumesInAGroup(t *testing.T) {
@@ -123,7 +124,7 @@ func TestIdleClientsHoldNoLink(t *testing.T) {
 	}
 	wg.Wait()
 	plane := e.plane.(*kfakePlane)
-	eventually(t, "only idle links are left", func() bool { return plane.count() == e.leases.idleLinks() })
+	testenv.Eventually(t, "only idle links are left", func() bool { return plane.count() == e.leases.idleLinks() })
 	if n := plane.count(); n > maxIdleLinks {
 		t.Errorf("%d links are kept, want at most %d", n, maxIdleLinks)
 	}
@@ -161,7 +162,7 @@ func TestAVanishedClientCancelsItsLongPoll(t *testing.T) {
 	got := make(chan error, 1)
 	c.Do(fetch("empty", time.Minute), func(_ kmsg.Response, err error) { got <- err })
 	plane := e.plane.(*kfakePlane)
-	eventually(t, "the fetch holds a link", func() bool { return plane.count()-e.leases.idleLinks() == 1 })
+	testenv.Eventually(t, "the fetch holds a link", func() bool { return plane.count()-e.leases.idleLinks() == 1 })
 	c.Close()
 	select {
 	case err := <-got:
@@ -171,7 +172,7 @@ func TestAVanishedClientCancelsItsLongPoll(t *testing.T) {
 	case <-timeout(t).Done():
 		t.Fatal("the fetch was not cancelled")
 	}
-	eventually(t, "its link is closed", func() bool { return plane.count() == e.leases.idleLinks() })
+	testenv.Eventually(t, "its link is closed", func() bool { return plane.count() == e.leases.idleLinks() })
 	c.Do(kmsg.NewPtrListGroupsRequest(), func(_ kmsg.Response, err error) { got <- err })
 	if err := <-got; !errors.Is(err, link.ErrClosed) {
 		t.Errorf("Do() after Close = %v, want %v", err, link.ErrClosed)
@@ -205,7 +206,7 @@ func TestACallbackThatBlocksHoldsUpItsOwnClientOnly(t *testing.T) {
 			blocked.Done()
 		})
 	}
-	eventually(t, "the links of the 50 have lingered", func() bool {
+	testenv.Eventually(t, "the links of the 50 have lingered", func() bool {
 		e.leases.mu.Lock()
 		defer e.leases.mu.Unlock()
 		return e.leases.oldest == nil
@@ -222,12 +223,12 @@ func TestALinkThatCarriedMuchIsNotKept(t *testing.T) {
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
 	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Make(10_000, -1, -1, -1)))
-	eventually(t, "the producer's link is idle", func() bool { return e.leases.idleLinks() == 1 })
+	testenv.Eventually(t, "the producer's link is idle", func() bool { return e.leases.idleLinks() == 1 })
 	resp := ask[*kmsg.FetchResponse](t, e, fetch("t", 0))
 	if n := len(resp.Topics[0].Partitions[0].RecordBatches); n < bulkyAnswer {
 		t.Fatalf("the answer has %d bytes only", n)
 	}
-	eventually(t, "the consumer's link is closed", func() bool { return e.plane.(*kfakePlane).count() == 0 })
+	testenv.Eventually(t, "the consumer's link is closed", func() bool { return e.plane.(*kfakePlane).count() == 0 })
 }
 
 func TestAClientMayAskAgainFromItsCallback(t *testing.T) {
@@ -306,7 +307,7 @@ func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
 		t.Fatalf("opening the session = error %d", code)
 	}
 	first := held()
-	eventually(t, "other leases have ended", func() bool {
+	testenv.Eventually(t, "other leases have ended", func() bool {
 		e.leases.mu.Lock()
 		defer e.leases.mu.Unlock()
 		return e.leases.oldest == nil
@@ -320,7 +321,7 @@ func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
 	if code := share(-1); code != 0 {
 		t.Errorf("ending the session = error %d", code)
 	}
-	eventually(t, "the link is given back after the session", func() bool { return held() == nil })
+	testenv.Eventually(t, "the link is given back after the session", func() bool { return held() == nil })
 }
 
 // Java's share consumer rejects a whole answer for null, and loses what it had.

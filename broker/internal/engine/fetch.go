@@ -14,8 +14,6 @@ import (
 const (
 	// maxWait bounds a long poll. The data plane goes on remembering one whose client vanished.
 	maxWait = 60_000
-	// fetchByID is the first version of Fetch that names topics by ID.
-	fetchByID = 13
 	// readCommitted is the isolation level of that name.
 	readCommitted = 1
 )
@@ -96,7 +94,7 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) passage {
 // takeBack removes the last partition of a topic from resp if it must be read again, and returns the size of its records.
 func takeBack(resp *kmsg.FetchResponse, asked *kmsg.FetchRequestTopic) int {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.FetchResponseTopic) bool {
-		if resp.Version >= fetchByID {
+		if resp.Version >= link.FirstFetchByID {
 			return t.TopicID == asked.TopicID
 		}
 		return t.Topic == asked.Topic

@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestLargeRecordsPassThroughAFace(t *testing.T) {
@@ -88,7 +89,7 @@ func TestARequestHasNoAnswerWhileItIsBeingSent(t *testing.T) {
 		}
 		done <- err
 	})
-	eventually(t, "it is being written", func() bool { return writers.Load() == 1 })
+	testenv.Eventually(t, "it is being written", func() bool { return writers.Load() == 1 })
 	client.Close()
 	if err := <-done; !errors.Is(err, link.ErrClosed) {
 		t.Errorf("answer = %v, want ErrClosed", err)

@@ -80,9 +80,6 @@ func (e *Engine) Available() error {
 
 // Recall responds to Metadata while the upstream node is unreachable, from the last known topics, as a partitioned Kafka broker
 // does. An unknown topic has no leader, so that clients retry.
-// Recall answers a Metadata as a data plane somewhere else would have when it was last looked at, for while it is away: so does a
-// broker of Kafka that is cut off, and leaders are told apart by their epochs. Where only our node is away the others are asked. Of a
-// topic that is not known it is not known either whether there is one; clients ask for its leader again.
 func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	pass, err := e.admit(req)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // pair is a group of two that have joined and not synced. The follower's session is the shorter.
@@ -36,7 +38,7 @@ func (p *pair) begin(req kmsg.Request) (answer func() kmsg.Response) {
 	p.t.Cleanup(client.Close)
 	client.Do(req, func(resp kmsg.Response, _ error) { got <- resp })
 	return func() kmsg.Response {
-		eventually(p.t, "who waits is answered", func() bool { return len(got) > 0 })
+		testenv.Eventually(p.t, "who waits is answered", func() bool { return len(got) > 0 })
 		return <-got
 	}
 }
@@ -58,7 +60,7 @@ func (p *pair) described() kmsg.DescribeGroupsResponseGroup {
 
 func (p *pair) hasMembers(n int) {
 	p.t.Helper()
-	eventually(p.t, "the group has its members", func() bool { return len(p.described().Members) == n })
+	testenv.Eventually(p.t, "the group has its members", func() bool { return len(p.described().Members) == n })
 }
 
 func TestAMemberOutlivesItsSessionWhileItWaitsToJoin(t *testing.T) {
@@ -85,9 +87,9 @@ func TestAMemberThatIsRemovedWhileItWaitsIsToldSo(t *testing.T) {
 	client, got := p.Client(netip.AddrPort{}, ""), make(chan error, 1)
 	defer client.Close()
 	client.Do(p.rejoin(), func(_ kmsg.Response, err error) { got <- err })
-	eventually(t, "it waits", func() bool { return p.described().State == "PreparingRebalance" })
+	testenv.Eventually(t, "it waits", func() bool { return p.described().State == "PreparingRebalance" })
 	ask[*kmsg.LeaveGroupResponse](t, p.Engine, &kmsg.LeaveGroupRequest{Group: "g", MemberID: p.follower.MemberID})
-	eventually(t, "it is answered", func() bool { return len(got) > 0 })
+	testenv.Eventually(t, "it is answered", func() bool { return len(got) > 0 })
 	if err := <-got; !isRefused(err, kerr.UnknownMemberID.Code) {
 		t.Errorf("JoinGroup = %v, want UNKNOWN_MEMBER_ID", err)
 	}

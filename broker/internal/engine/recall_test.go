@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // halting is a connection that takes half of what is written once it is told to.
@@ -100,7 +101,7 @@ func TestWhatWasNotSentWholeIsNotUnanswered(t *testing.T) {
 			t.Errorf("a request %s = %v, want ErrUnavailable and not ErrUnanswered", what, err)
 		}
 		broken.Store(false)
-		eventually(t, "the engine is there again", func() bool {
+		testenv.Eventually(t, "the engine is there again", func() bool {
 			_, err := face.Request(timeout(t), req)
 			return err == nil
 		})
@@ -172,7 +173,7 @@ func TestTheOtherNodesTellWhoLeadsWhileOursIsAway(t *testing.T) {
 		}
 	}
 	way.shut()
-	eventually(t, "all is led by the other node", func() bool {
+	testenv.Eventually(t, "all is led by the other node", func() bool {
 		if face.Available() == nil {
 			return false
 		}
@@ -198,7 +199,7 @@ func TestTheOtherNodesTellWhoLeadsWhileOursIsAway(t *testing.T) {
 		}
 	}
 	// The hash of "d" is 100, that of "g" 103.
-	eventually(t, "coordinators are found by their partition", func() bool {
+	testenv.Eventually(t, "coordinators are found by their partition", func() bool {
 		return face.RecallCoordinator(0, "d") == 0 && face.RecallCoordinator(0, "g") == 1
 	})
 }
@@ -214,7 +215,7 @@ func TestWhoWaitsForTheEngineIsWokenOnce(t *testing.T) {
 		t.Errorf("woken %s, want who came while the engine was there", got)
 	}
 	way.shut()
-	eventually(t, "the face knows", func() bool { return face.Available() != nil })
+	testenv.Eventually(t, "the face knows", func() bool { return face.Available() != nil })
 	wait("patient", time.Hour)
 	wait("impatient", time.Millisecond)
 	if got := <-woken; got != "impatient" {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // hostEngine serves a data plane of n nodes on the loopback.
@@ -94,7 +95,7 @@ func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 	h := hostEngine(t, 2)
 	one, two := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}}), openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, one, "t", 3)
-	eventually(t, "the other face sees the topic", func() bool { _, ok := two.TopicID("t"); return ok })
+	testenv.Eventually(t, "the other face sees the topic", func() bool { _, ok := two.TopicID("t"); return ok })
 	if got := two.Partitions("t"); got != 3 {
 		t.Errorf("Partitions(t) = %d, want 3", got)
 	}
@@ -103,7 +104,7 @@ func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 	if got := ask[*kmsg.DeleteTopicsResponse](t, one, gone).Topics[0].ErrorCode; got != 0 {
 		t.Fatalf("DeleteTopics(t) = error %d, want 0", got)
 	}
-	eventually(t, "the other face sees that it is gone", func() bool {
+	testenv.Eventually(t, "the other face sees that it is gone", func() bool {
 		two.remote.LookAgain()
 		_, ok := two.TopicID("t")
 		return !ok
@@ -180,7 +181,7 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 				_, err := Open(ctx, Options{NodeID: 7, Remote: &upstream.Config{Seeds: []string{seed}}, Log: slog.New(slog.NewTextHandler(&said, nil))})
 				opened <- err
 			}()
-			eventually(t, "the reason is logged: "+want, func() bool { return said.have("waiting for the engine") && said.have(want) })
+			testenv.Eventually(t, "the reason is logged: "+want, func() bool { return said.have("waiting for the engine") && said.have(want) })
 			cancel()
 			if err := <-opened; err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Open = %v, want the reason %q", err, want)

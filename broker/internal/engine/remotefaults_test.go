@@ -22,6 +22,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // line is a network between a face and its engine that can be cut, as one whose cable was pulled: nothing arrives any more, and
@@ -142,14 +143,14 @@ func TestRequestsEndWhenTheEngineIsGoneAndGoOnWhenItIsBack(t *testing.T) {
 		_, failed := face.Request(t.Context(), longPoll())
 		polled <- failed
 	}()
-	eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
+	testenv.Eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
 	if err = h.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err = <-polled; !errors.Is(err, link.ErrUnavailable) || !errors.Is(err, link.ErrUnanswered) {
 		t.Errorf("the poll = %v, want ErrUnavailable and ErrUnanswered", err)
 	}
-	eventually(t, "the face knows", func() bool { return face.Available() != nil })
+	testenv.Eventually(t, "the face knows", func() bool { return face.Available() != nil })
 	if _, err = face.Request(t.Context(), metadataRequest()); !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) {
 		t.Errorf("a request while it is gone = %v, want ErrUnavailable and not ErrUnanswered", err)
 	}
@@ -158,7 +159,7 @@ func TestRequestsEndWhenTheEngineIsGoneAndGoOnWhenItIsBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = h.Close() }()
-	eventually(t, "the face is back", func() bool { return face.Available() == nil })
+	testenv.Eventually(t, "the face is back", func() bool { return face.Available() == nil })
 	if got := len(ask[*kmsg.MetadataResponse](t, face, metadataRequest()).Topics); got != 1 {
 		t.Errorf("%d topics after the restart, want 1", got)
 	}
@@ -174,9 +175,9 @@ func TestACutLineEndsWhatIsOnItsWay(t *testing.T) {
 		_, err := face.Request(t.Context(), longPoll())
 		polled <- err
 	}()
-	eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
+	testenv.Eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
 	wire.pull()
-	eventually(t, "the face knows", func() bool {
+	testenv.Eventually(t, "the face knows", func() bool {
 		face.remote.LookAgain()
 		return face.Available() != nil
 	})
@@ -187,7 +188,7 @@ func TestACutLineEndsWhatIsOnItsWay(t *testing.T) {
 		t.Errorf("a request over a cut line = %v, want ErrUnavailable", err)
 	}
 	wire.heal()
-	eventually(t, "the face is back", func() bool { return face.Available() == nil })
+	testenv.Eventually(t, "the face is back", func() bool { return face.Available() == nil })
 	ask[*kmsg.MetadataResponse](t, face, metadataRequest())
 }
 
@@ -203,12 +204,12 @@ func TestAVanishedClientEndsItsPollAtTheEngine(t *testing.T) {
 	}()
 	plane := h.engine.plane.(*kfakePlane)
 	busy := func() int { return plane.count() - h.engine.hosted[1].idleLinks() }
-	eventually(t, "the engine has the poll", func() bool { return face.remote.PendingBytes() > 0 && busy() > 0 })
+	testenv.Eventually(t, "the engine has the poll", func() bool { return face.remote.PendingBytes() > 0 && busy() > 0 })
 	cancel()
 	if err := <-polled; !errors.Is(err, context.Canceled) {
 		t.Errorf("the poll = %v, want it cancelled", err)
 	}
-	eventually(t, "the engine waits no more", func() bool { return busy() == 0 })
+	testenv.Eventually(t, "the engine waits no more", func() bool { return busy() == 0 })
 }
 
 func TestALongPollHoldsUpNobodyElse(t *testing.T) {
@@ -220,7 +221,7 @@ func TestALongPollHoldsUpNobodyElse(t *testing.T) {
 	for range 20 {
 		go func() { _, _ = face.Request(ctx, longPoll()) }()
 	}
-	eventually(t, "the polls are on their way", func() bool { return face.remote.PendingBytes() >= 20*60 })
+	testenv.Eventually(t, "the polls are on their way", func() bool { return face.remote.PendingBytes() >= 20*60 })
 	for range 100 {
 		ask[*kmsg.MetadataResponse](t, face, metadataRequest())
 	}
@@ -243,7 +244,7 @@ func TestTheMemoryOfRequestsThatWaitIsBounded(t *testing.T) {
 	for range fit {
 		go func() { _, _ = face.Request(ctx, req) }()
 	}
-	eventually(t, "three are on their way", func() bool { return face.remote.PendingBytes() > fit*int64(len(records)) })
+	testenv.Eventually(t, "three are on their way", func() bool { return face.remote.PendingBytes() > fit*int64(len(records)) })
 	for range 10 {
 		_, err := face.Request(ctx, req)
 		if !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) || !strings.Contains(fmt.Sprint(err), "256 MB of requests wait") {
@@ -254,9 +255,9 @@ func TestTheMemoryOfRequestsThatWaitIsBounded(t *testing.T) {
 		t.Errorf("%d bytes wait, want at most %d", got, upstream.MaxPendingBytes)
 	}
 	cancel()
-	eventually(t, "they wait no more", func() bool { return face.remote.PendingBytes() == 0 })
+	testenv.Eventually(t, "they wait no more", func() bool { return face.remote.PendingBytes() == 0 })
 	wire.heal()
-	eventually(t, "requests pass again", func() bool {
+	testenv.Eventually(t, "requests pass again", func() bool {
 		_, err := face.Request(timeout(t), metadataRequest())
 		return err == nil
 	})
@@ -481,7 +482,7 @@ func TestSessionsAreRenewedBeforeTheyEnd(t *testing.T) {
 	client := face.Client(link.Lessee{}.Addr, "c")
 	defer client.Close()
 	face.leases.linger = time.Hour // one connection all the time
-	eventually(t, "the session was renewed twice", func() bool {
+	testenv.Eventually(t, "the session was renewed twice", func() bool {
 		got := make(chan error, 1)
 		client.Do(metadataRequest(), func(_ kmsg.Response, failed error) { got <- failed })
 		if failed := <-got; failed != nil {
@@ -518,7 +519,7 @@ func TestVersionsFollowTheEngine(t *testing.T) {
 		t.Errorf("Versions() before Kafka 3.0 = %v, want no ConsumerGroupHeartbeat, and Fetch up to 12", before)
 	}
 	old.Close()
-	eventually(t, "the face knows that it is gone", func() bool { return face.Available() != nil })
+	testenv.Eventually(t, "the face knows that it is gone", func() bool { return face.Available() != nil })
 	_, port, _ := net.SplitHostPort(addr)
 	n, _ := net.LookupPort("tcp", port)
 	fresh := start(n, kversion.Stable())
@@ -558,12 +559,12 @@ func TestANodeThatOthersStillNameIsGoneAllTheSame(t *testing.T) {
 		_ = c.Close()
 	}
 	mu.Unlock()
-	eventually(t, "the face knows", func() bool {
+	testenv.Eventually(t, "the face knows", func() bool {
 		err := face.Available()
 		return err != nil && strings.Contains(err.Error(), "connection refused")
 	})
 	dead.Store(false)
-	eventually(t, "the face is back", func() bool { return face.Available() == nil })
+	testenv.Eventually(t, "the face is back", func() bool { return face.Available() == nil })
 	ask[*kmsg.MetadataResponse](t, face, metadataRequest())
 }
 
@@ -591,6 +592,6 @@ func TestALinkWhoseClientIsThrottledIsForNobodyElse(t *testing.T) {
 		if dials := dialled.Load() - before; resp.ThrottleMillis != c.wait || dials != c.dials {
 			t.Errorf("request %d was told to wait for %d ms over %d new connections, want %d over %d", i, resp.ThrottleMillis, dials, c.wait, c.dials)
 		}
-		eventually(t, "its link is free or closed", func() bool { return face.remote.OpenLinks() == face.leases.idleLinks() })
+		testenv.Eventually(t, "its link is free or closed", func() bool { return face.remote.OpenLinks() == face.leases.idleLinks() })
 	}
 }

@@ -213,7 +213,7 @@ func (r *retention) read(ctx context.Context, at *datadir.Start, limit, leader i
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.Offset, limit
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxBytes = fetchByID, -1, limit
+	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, -1, limit
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	node := cmp.Or(r.e.hosted[leader], &r.e.leases)
 	resp, err := askOver(ctx, func() (link.Link, error) { return node.open(false) }, req)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func (l *testLog) check(r *retention, at time.Time) {
@@ -79,8 +80,8 @@ func TestRetentionRunsByItselfAndKfakesCleanerNever(t *testing.T) {
 	}
 	fresh := stamped(time.Now().UnixMilli())
 	l.append(0, stamped(1), fresh, fresh, stamped(1), fresh)
-	eventually(t, "the first batch has expired", func() bool { return l.info().LogStartOffset > 0 })
-	eventually(t, "the topic is logged", func() bool { return logged.have("does not compact") })
+	testenv.Eventually(t, "the first batch has expired", func() bool { return l.info().LogStartOffset > 0 })
+	testenv.Eventually(t, "the topic is logged", func() bool { return logged.have("does not compact") })
 	if i := l.info(); i.LogStartOffset != 1 || i.NumBytes != int64(4*len(fresh)) {
 		t.Errorf("the log starts at %d and has %d bytes, want 1 and four batches of one key", i.LogStartOffset, i.NumBytes)
 	}

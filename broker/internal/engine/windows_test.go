@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 const testPID = 77
@@ -160,7 +161,7 @@ func TestAWrittenBatchIsKnownThoughItsClientWentAway(t *testing.T) {
 	if got := sendRecords(t, e, "t", 0, batchtest.Make(1, -1, -1, -1)); got != (answered{0, n}) {
 		t.Errorf("the next batch = %+v, want it at %d", got, n)
 	}
-	eventually(t, "the links of who went away are closed", func() bool {
+	testenv.Eventually(t, "the links of who went away are closed", func() bool {
 		return e.plane.(*kfakePlane).count() == e.leases.idleLinks()
 	})
 }

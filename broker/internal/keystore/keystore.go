@@ -37,9 +37,6 @@ type Store struct {
 	Certificates string
 }
 
-// Specified tells whether there is anything to load.
-func (s Store) Specified() bool { return s.Location != "" || s.Key != "" || s.Certificates != "" }
-
 // Error is a problem with a store, or with another ssl.* property.
 type Error struct {
 	Property string // such as ssl.keystore.location

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // millionRules fills a log with a million rules, 10,000 in an entry.
@@ -81,7 +82,7 @@ func BenchmarkJoin(b *testing.B) {
 			first := open(b, o)
 			millionRules(b, first)
 			join(b, first, calm)
-			eventually(b, "snapshots are done", func() bool { return !first.snapshotting.Load() })
+			testenv.Eventually(b, "snapshots are done", func() bool { return !first.snapshotting.Load() })
 			want := fmt.Sprintf("%d %x", first.ACLs().Len(), first.Image().rules)
 			var opened, joined, used, memory float64
 			for b.Loop() {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // shared is a Kafka of n nodes on loopback that holds a log for several stores.
@@ -46,16 +48,6 @@ var (
 // patience bounds every wait of a test.
 const patience = 60 * time.Second
 
-// eventually waits until ok says so; what is what for.
-func eventually(tb testing.TB, what string, ok func() bool) {
-	tb.Helper()
-	for end := time.Now().Add(patience); !ok(); pause(tb.Context(), 5*time.Millisecond) {
-		if time.Now().After(end) {
-			tb.Fatalf("waited %v in vain until %s", patience, what)
-		}
-	}
-}
-
 // within is a context for what has to be done in a test.
 func within(tb testing.TB) context.Context {
 	tb.Helper()
@@ -81,7 +73,7 @@ func same(tb testing.TB, stores ...*Store) {
 		furthest = max(furthest, s.Image().Offset())
 	}
 	for _, s := range stores {
-		eventually(tb, fmt.Sprintf("broker %d has applied %d entries", s.node, furthest), func() bool { return s.Image().Offset() >= furthest })
+		testenv.Eventually(tb, fmt.Sprintf("broker %d has applied %d entries", s.node, furthest), func() bool { return s.Image().Offset() >= furthest })
 	}
 	for _, s := range stores[1:] {
 		if a, b := stores[0].Image(), s.Image(); a.Offset() == b.Offset() && a.Hash() != b.Hash() {
@@ -102,7 +94,7 @@ func TestChangeAtOneBrokerHoldsAtAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range stores {
-		eventually(t, "alice is known everywhere", func() bool {
+		testenv.Eventually(t, "alice is known everywhere", func() bool {
 			_, ok := s.Image().Scram("alice", ScramSHA256)
 			return ok && s.ACLs().Has(rule)
 		})
@@ -127,7 +119,7 @@ func TestBrokerJoinsAndLeaves(t *testing.T) {
 	if a.Fenced() || b.Fenced() {
 		t.Error("a broker that has joined is fenced")
 	}
-	eventually(t, "broker 1 knows both", func() bool { return len(a.Image().Brokers()) == 2 })
+	testenv.Eventually(t, "broker 1 knows both", func() bool { return len(a.Image().Brokers()) == 2 })
 	got, _ := b.Image().Broker(1)
 	if got.Incarnation != me.Incarnation || got.Fenced || len(got.Listeners) != 1 || got.Listeners[0] != me.Listeners[0] {
 		t.Errorf("registration = %+v, want %+v", got, me)
@@ -145,7 +137,7 @@ func TestBrokerJoinsAndLeaves(t *testing.T) {
 	if !a.Fenced() {
 		t.Error("a broker that has left is not fenced")
 	}
-	eventually(t, "broker 2 sees that broker 1 has left", func() bool { got, ok := b.Image().Broker(1); return ok && got.Fenced })
+	testenv.Eventually(t, "broker 2 sees that broker 1 has left", func() bool { got, ok := b.Image().Broker(1); return ok && got.Fenced })
 	if b.Fenced() {
 		t.Error("broker 2 is fenced, too")
 	}
@@ -161,12 +153,12 @@ func TestLiveBrokerThatIsFencedOrForgottenRegistersAgain(t *testing.T) {
 		"fenced":    func(b Broker) Record { return FenceBroker{ID: b.ID, Epoch: b.Epoch} },
 		"forgotten": func(b Broker) Record { return UnregisterBroker{ID: b.ID} },
 	} {
-		eventually(t, "broker 2 knows broker 1", func() bool { got, ok := b.Image().Broker(1); return ok && !got.Fenced })
+		testenv.Eventually(t, "broker 2 knows broker 1", func() bool { got, ok := b.Image().Broker(1); return ok && !got.Fenced })
 		before, _ := b.Image().Broker(1)
 		if err := b.Append(within(t), record(before)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "broker 1 is back after it was "+name, func() bool {
+		testenv.Eventually(t, "broker 1 is back after it was "+name, func() bool {
 			got, ok := b.Image().Broker(1)
 			return ok && !got.Fenced && got.Epoch > before.Epoch && got.Incarnation == before.Incarnation
 		})
@@ -199,14 +191,14 @@ func TestBrokerThatDiesIsFencedAndItsNextIncarnationJoins(t *testing.T) {
 	again := open(t, at(c, 2))
 	second := join(t, again, brisk)
 	got, ok := a.Image().Broker(2)
-	eventually(t, "broker 1 knows the new incarnation", func() bool {
+	testenv.Eventually(t, "broker 1 knows the new incarnation", func() bool {
 		got, ok = a.Image().Broker(2)
 		return ok && got.Incarnation == second.Incarnation
 	})
 	if first.Incarnation == second.Incarnation || got.Fenced {
 		t.Errorf("broker 2 is %+v", got)
 	}
-	eventually(t, "broker 1 lives on", func() bool { return !a.Fenced() })
+	testenv.Eventually(t, "broker 1 lives on", func() bool { return !a.Fenced() })
 }
 
 func TestLevelThatALiveBrokerLacksIsRefused(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // lines is a log that a test reads.
@@ -123,8 +125,8 @@ func TestLogThatIsElsewhereIsOutOfReach(t *testing.T) {
 			before := contents(t, log)
 			waits := make(chan error, 1)
 			go func() { waits <- s.Append(within(t), AddACL{Binding: rangeRule("10.0.0.0/8")}) }() // until the log is back
-			eventually(t, "the broker is fenced", s.Fenced)
-			eventually(t, "the store says why", func() bool {
+			testenv.Eventually(t, "the broker is fenced", s.Fenced)
+			testenv.Eventually(t, "the store says why", func() bool {
 				status := s.Status()
 				return !status.Connected && strings.Contains(status.Why.Error(), c.told)
 			})
@@ -142,7 +144,7 @@ func TestLogThatIsElsewhereIsOutOfReach(t *testing.T) {
 			log.Close()
 
 			kafkaAt(t, own, port, "own")
-			eventually(t, "the broker is let in again", func() bool { return !s.Fenced() })
+			testenv.Eventually(t, "the broker is let in again", func() bool { return !s.Fenced() })
 			if err := <-waits; err != nil {
 				t.Errorf("Append() while the log was elsewhere = %v", err)
 			}
@@ -168,14 +170,14 @@ func TestSignsOfLifeAloneDoNotDo(t *testing.T) {
 	join(t, b, brisk)
 
 	reads.cut(true)
-	eventually(t, "broker 2 fences itself, though its signs of life arrive", b.Fenced)
-	eventually(t, "broker 1 fences broker 2, which gives no more", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
+	testenv.Eventually(t, "broker 2 fences itself, though its signs of life arrive", b.Fenced)
+	testenv.Eventually(t, "broker 1 fences broker 2, which gives no more", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
 	reads.heal()
-	eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
+	testenv.Eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
 
 	signs.cut(true)
 	reads.cut(true)
-	eventually(t, "broker 2 is fenced", b.Fenced)
+	testenv.Eventually(t, "broker 2 is fenced", b.Fenced)
 	signs.heal()
 	// Nothing comes after: broker 1 has not written meanwhile, so that there is no entry that broker 2 lacks.
 	for end := time.Now().Add(2 * brisk.Session); time.Now().Before(end); pause(t.Context(), 10*time.Millisecond) {
@@ -185,7 +187,7 @@ func TestSignsOfLifeAloneDoNotDo(t *testing.T) {
 	}
 	before := said.count(`reached again" to=read`)
 	reads.heal()
-	eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
+	testenv.Eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
 	if said.count(`reached again" to=read`) == before {
 		t.Error("broker 2 is back, and does not say that it reads the log")
 	}
@@ -210,7 +212,7 @@ func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	join(t, s, brisk)
 	fill(t, s, 0, 3)
 	c.Close()
-	eventually(t, "the broker is fenced", s.Fenced)
+	testenv.Eventually(t, "the broker is fenced", s.Fenced)
 	kafkaAt(t, copied, port, "own")
 	select {
 	case <-s.Failed():

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestBrokersThatBeginALogAtOnceAreOneCluster(t *testing.T) {
@@ -69,9 +70,9 @@ func TestBrokerCutOffGoesOnIsFencedAndComesBack(t *testing.T) {
 			if err := a.Append(within(t), alice()); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "broker 2 fences itself", b.Fenced)
-			eventually(t, "broker 1 fences broker 2", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
-			eventually(t, "broker 2 says that it is cut off", func() bool { return !b.Status().Connected })
+			testenv.Eventually(t, "broker 2 fences itself", b.Fenced)
+			testenv.Eventually(t, "broker 1 fences broker 2", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
+			testenv.Eventually(t, "broker 2 says that it is cut off", func() bool { return !b.Status().Connected })
 			status := b.Status()
 			if status.Why == nil || !status.Fenced || status.Since.IsZero() {
 				t.Errorf("status of a broker that is cut off = %+v", status)
@@ -85,15 +86,15 @@ func TestBrokerCutOffGoesOnIsFencedAndComesBack(t *testing.T) {
 				t.Errorf("Append() at a broker that is cut off = %v, want %v", err, context.DeadlineExceeded)
 			}
 			way.heal()
-			eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
+			testenv.Eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
 			if _, ok := b.Image().Scram("alice", ScramSHA256); !ok {
 				t.Error("broker 2 is back before it has caught up")
 			}
 			if after, _ := b.Image().Broker(2); after.Epoch <= before.Epoch || after.Incarnation != before.Incarnation {
 				t.Errorf("registration after = %+v, before %+v", after, before)
 			}
-			eventually(t, "broker 2 says that all is well", func() bool { return b.Status().Connected })
-			eventually(t, "broker 1 lives on", func() bool { return !a.Fenced() })
+			testenv.Eventually(t, "broker 2 says that all is well", func() bool { return b.Status().Connected })
+			testenv.Eventually(t, "broker 1 lives on", func() bool { return !a.Fenced() })
 			same(t, a, b)
 		})
 	}
@@ -113,7 +114,7 @@ func TestListenersThatChangeWhileCutOffAreKnownLater(t *testing.T) {
 		t.Errorf("Reregister() at a broker that is cut off = %v, want %v", err, context.DeadlineExceeded)
 	}
 	way.heal()
-	eventually(t, "broker 1 knows the new listener", func() bool { got, _ := a.Image().Broker(2); return got.says(me) })
+	testenv.Eventually(t, "broker 1 knows the new listener", func() bool { got, _ := a.Image().Broker(2); return got.says(me) })
 }
 
 // lasting is a Kafka that can be stopped and started again at the same address.
@@ -138,9 +139,9 @@ func TestLogThatIsGoneForAWhileFencesAllAndThenNobody(t *testing.T) {
 	a, b := open(t, at(c, 1)), open(t, at(c, 2))
 	join(t, a, brisk)
 	join(t, b, brisk)
-	eventually(t, "broker 1 knows both", func() bool { return len(a.Image().Brokers()) == 2 })
+	testenv.Eventually(t, "broker 1 knows both", func() bool { return len(a.Image().Brokers()) == 2 })
 	c.Close()
-	eventually(t, "both fence themselves", func() bool { return a.Fenced() && b.Fenced() })
+	testenv.Eventually(t, "both fence themselves", func() bool { return a.Fenced() && b.Fenced() })
 	if len(a.Image().Brokers()) != 2 {
 		t.Errorf("broker 1 knows %d brokers, want 2", len(a.Image().Brokers()))
 	}
@@ -148,7 +149,7 @@ func TestLogThatIsGoneForAWhileFencesAllAndThenNobody(t *testing.T) {
 	go func() { waits <- a.Append(within(t), alice()) }() // until there is a log again
 	c = lasting(t, dir, number)
 	t.Cleanup(c.Close)
-	eventually(t, "both are back", func() bool { return !a.Fenced() && !b.Fenced() })
+	testenv.Eventually(t, "both are back", func() bool { return !a.Fenced() && !b.Fenced() })
 	if err := <-waits; err != nil {
 		t.Errorf("Append() while the log is gone = %v", err)
 	}
@@ -173,7 +174,7 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, a, 0, 60)
-	eventually(t, "the log was shortened", func() bool { return logStart(t, a) > b.Image().Offset() })
+	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, a) > b.Image().Offset() })
 	way.heal()
 	if err := <-waits; err != nil {
 		t.Errorf("Append() at a broker that had fallen behind = %v", err)
@@ -360,7 +361,7 @@ func TestLogThatWasMadeAnewStopsTheStore(t *testing.T) {
 	if _, err := req.RequestWith(within(t), admin); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the store misses its log", func() bool { return !s.Status().Connected })
+	testenv.Eventually(t, "the store misses its log", func() bool { return !s.Status().Connected })
 	other := open(t, at(c, 2))
 	select {
 	case <-s.Failed():

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // fill appends n entries, each with a rule, a config, and a user whose name comes back now and then.
@@ -57,8 +58,8 @@ func TestSnapshotBoundsTheReplay(t *testing.T) {
 	if err := s.Append(within(t), RemoveACL{Binding: filling(3)[0].(AddACL).Binding}, SetFeature{Name: "group.version", Level: 1}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the log was shortened", func() bool { return logStart(t, s) >= 19 })
-	eventually(t, "the log knows", func() bool { return s.Image().snapshot.offset > 0 && !s.snapshotting.Load() })
+	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, s) >= 19 })
+	testenv.Eventually(t, "the log knows", func() bool { return s.Image().snapshot.offset > 0 && !s.snapshotting.Load() })
 	want := s.Image()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -173,7 +174,7 @@ func TestKillInTheMiddleOfASnapshotLosesNothing(t *testing.T) {
 			s := open(t, Options{Dir: dir, NodeID: 1, every: snapshotEvery{entries: 1, bytes: 1 << 30}})
 			before := s.Image().Offset()
 			fill(t, s, 0, 2)
-			eventually(t, "the log is shortened", func() bool { return logStart(t, s) >= before-1 })
+			testenv.Eventually(t, "the log is shortened", func() bool { return logStart(t, s) >= before-1 })
 		})
 	}
 }
@@ -214,7 +215,7 @@ func TestSnapshotsOfSeveralBrokersDoNotHurtEachOther(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > each })
+	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > each })
 	fresh := open(t, at(c, 10))
 	same(t, append(stores, fresh)...)
 	if n := fresh.ACLs().Len(); n != len(stores)*each {
@@ -259,7 +260,7 @@ func TestSnapshotThatABrokerBeganIsTakenByAnother(t *testing.T) {
 				t.Fatal(err)
 			}
 			fill(t, second, 20, 60)
-			eventually(t, "broker 2 has shortened the log", func() bool { return logStart(t, second) >= 30 })
+			testenv.Eventually(t, "broker 2 has shortened the log", func() bool { return logStart(t, second) >= 30 })
 			fresh := open(t, at(c, 3))
 			same(t, second, fresh)
 			if n := fresh.ACLs().Len(); n != 80 {

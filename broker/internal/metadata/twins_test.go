@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // A process that was started by mistake with the node id of a broker that lives is not let in, and does nothing in its name: the
@@ -49,7 +51,7 @@ func TestHeartbeatsGoOnWhenTheirTopicIsDeleted(t *testing.T) {
 		t.Fatalf("DeleteTopics = %+v, %v", resp, err)
 	}
 	deleted := time.Now()
-	eventually(t, "both live on, in a topic that is there", func() bool {
+	testenv.Eventually(t, "both live on, in a topic that is there", func() bool {
 		_, err := a.log.kafka.describe(within(t), sharedTopic+"_heartbeats")
 		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			t.Fatal(err)

@@ -1,10 +1,12 @@
 package network
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestTheAcceptQueueIsWhoTheAcceptorHasNotTakenYet(t *testing.T) {
@@ -23,15 +25,15 @@ func TestTheAcceptQueueIsWhoTheAcceptorHasNotTakenYet(t *testing.T) {
 		s.dial(t)
 	}
 	want := AcceptQueue{3, 7} // one of the four is in the acceptor's hand
-	eventually(t, func() bool {
+	testenv.Eventually(t, fmt.Sprintf("the kernel to have %+v", want), func() bool {
 		got, err := s.AcceptQueue("PLAINTEXT")
 		return err == nil && got == want
-	}, "the kernel to have %+v", want)
+	})
 	_ = first.Close()
-	eventually(t, func() bool {
+	testenv.Eventually(t, "the next one to be taken", func() bool {
 		got, err := s.AcceptQueue("PLAINTEXT")
 		return err == nil && got.Length == 2
-	}, "the next one to be taken")
+	})
 }
 
 // Who waits in the kernel's queue is not accepted yet, so that only the kernel knows since when.
@@ -42,12 +44,12 @@ func TestATimelineBeginsWhereTheKernelSaysNotWhereTheBrokerLooked(t *testing.T) 
 	first := s.dial(t)
 	roundTrip(t, first, []byte("in"))
 	held := s.dial(t)
-	eventually(t, func() bool { return s.counts().Held == 1 }, "the acceptor to hold one")
+	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 	before := time.Now()
 	queued := s.dial(t)
 	after := time.Now()
 	const long = 700 * time.Millisecond
-	eventually(t, func() bool { return time.Since(after) > long }, "some time to pass")
+	testenv.Eventually(t, "some time to pass", func() bool { return time.Since(after) > long })
 	_ = first.Close()
 	roundTrip(t, held, []byte("second"))
 	_ = held.Close()
@@ -55,7 +57,7 @@ func TestATimelineBeginsWhereTheKernelSaysNotWhereTheBrokerLooked(t *testing.T) 
 	remembered := func(n int) func() bool {
 		return func() bool { all, _, _ := s.ClosedConnections(0); return len(all) == n }
 	}
-	eventually(t, remembered(2), "the others to be gone")
+	testenv.Eventually(t, "the others to be gone", remembered(2))
 	line := s.only().Timeline()
 	const tick = 50 * time.Millisecond // the kernel's, and what a busy machine adds
 	if line.Established.Before(before.Add(-tick)) || line.Established.After(after.Add(tick)) {
@@ -65,7 +67,7 @@ func TestATimelineBeginsWhereTheKernelSaysNotWhereTheBrokerLooked(t *testing.T) 
 		t.Errorf("accepted %v after that, want %v or more", waited, long)
 	}
 	_ = queued.Close()
-	eventually(t, remembered(3), "all to be remembered")
+	testenv.Eventually(t, "all to be remembered", remembered(3))
 	all, _, _ := s.ClosedConnections(0)
 	if got := all[2].Timeline(); !got.Established.Equal(line.Established) {
 		t.Errorf("remembered as established at %v, want %v", got.Established, line.Established)

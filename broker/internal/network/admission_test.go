@@ -2,12 +2,14 @@ package network
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // busyLoop serves with one loop that is stuck in a handler until free is called, its queue being full
@@ -22,11 +24,11 @@ func busyLoop(t *testing.T) (s *serving, free func()) {
 	free = sync.OnceFunc(func() { close(stuck) })
 	t.Cleanup(free) // before the server's shutdown
 	send(t, s.dial(t), framed([]byte("holds the loop")))
-	eventually(t, func() bool { return s.counts().BytesIn > 0 }, "the loop to be busy")
+	testenv.Eventually(t, "the loop to be busy", func() bool { return s.counts().BytesIn > 0 })
 	for range newConnections + 1 {
 		s.dial(t)
 	}
-	eventually(t, func() bool { n := s.counts(); return n.Held == 1 && n.Queued == newConnections+1 }, "the queue to be full")
+	testenv.Eventually(t, "the queue to be full", func() bool { n := s.counts(); return n.Held == 1 && n.Queued == newConnections+1 })
 	return s, free
 }
 
@@ -40,7 +42,7 @@ func TestTheTimeInWhichAllQueuesAreFullIsBlockedTime(t *testing.T) {
 	}
 	free()
 	s.wantEstablished(t, newConnections+2)
-	eventually(t, func() bool { return s.blocked() > 0 }, "the wait to be counted")
+	testenv.Eventually(t, "the wait to be counted", func() bool { return s.blocked() > 0 })
 }
 
 // Rule 26.
@@ -52,7 +54,7 @@ func TestAnAcceptorThatIsBlockedByAFullQueueStops(t *testing.T) {
 		defer cancel()
 		shut <- s.Shutdown(ctx)
 	}()
-	eventually(t, func() bool { return s.counts().Closed[ReasonShutdown] > 0 }, "the acceptor to give up its socket while the loop is stuck")
+	testenv.Eventually(t, "the acceptor to give up its socket while the loop is stuck", func() bool { return s.counts().Closed[ReasonShutdown] > 0 })
 	free()
 	if err := <-shut; err != nil {
 		t.Errorf("Shutdown() = %v", err)
@@ -129,7 +131,7 @@ func TestAListenerMayGoWhileItIsFullAndComeBackWithAnotherProtocol(t *testing.T)
 			slots++
 		}
 		held, queued := x.dial(t), x.dial(t)
-		eventually(t, func() bool { return s.Counts()[1].Held == 1 }, "the acceptor to hold one in round %d", round)
+		testenv.Eventually(t, fmt.Sprintf("the acceptor to hold one in round %d", round), func() bool { return s.Counts()[1].Held == 1 })
 		s.wantSlots(t, slots, ssl) // those of earlier rounds live on
 		finish, err := s.Remove("X")
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // more serves another listener of the same server.
@@ -130,7 +131,7 @@ func TestAnEvictedClientReadsTheEndOfTheStream(t *testing.T) {
 	s := serve(t, &echo{onFrame: func(*Conn, []byte) {}}, Listener{Threads: 1}, limited(quota.Default()))
 	conn := s.dial(t)
 	send(t, conn, framed([]byte("never answered")))
-	eventually(t, func() bool { return s.counts().BytesIn > 0 }, "the frame to arrive")
+	testenv.Eventually(t, "the frame to arrive", func() bool { return s.counts().BytesIn > 0 })
 	send(t, conn, framed([]byte("never read")))
 	c := quota.Default()
 	c.MaxConnections = 0
@@ -155,7 +156,7 @@ func TestAConnectionThatEndsAnywayGoesFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.wantEstablished(t, 2)
-	eventually(t, func() bool { return s.counts().BytesIn == 8+9 }, "the frame to arrive")
+	testenv.Eventually(t, "the frame to arrive", func() bool { return s.counts().BytesIn == 8+9 })
 	c := quota.Default()
 	c.MaxConnections = 1
 	s.limits.Configure(c)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestAFencedServerTakesNobodyNewAndGoesOnWithWhoIsThere(t *testing.T) {
@@ -23,7 +25,7 @@ func TestAFencedServerTakesNobodyNewAndGoesOnWithWhoIsThere(t *testing.T) {
 	if all, _, _ := s.ClosedConnections(0); len(all) != 1 || all[0].Reason != ReasonFenced || !all[0].Refused {
 		t.Errorf("remembered = %+v, want the refused socket", all)
 	}
-	eventually(t, func() bool { return strings.Contains(s.log.String(), "reason=fenced") }, "the log to say why")
+	testenv.Eventually(t, "the log to say why", func() bool { return strings.Contains(s.log.String(), "reason=fenced") })
 	fenced.Store(false)
 	roundTrip(t, s.dial(t), []byte("after"))
 }

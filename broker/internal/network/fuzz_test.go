@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // FuzzConnection sends a stream in two pieces to a plaintext and to a TLS
@@ -78,7 +80,7 @@ func FuzzConnection(f *testing.F) {
 			t.Errorf("%d frames were not handed over", len(want))
 		}
 		say(secured.String())
-		eventually(t, func() bool { return s.Counts()[1].Established == 0 }, "the TLS connection to end")
+		testenv.Eventually(t, "the TLS connection to end", func() bool { return s.Counts()[1].Established == 0 })
 	})
 }
 

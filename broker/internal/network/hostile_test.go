@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestRefusesFramesByTheirSizeAtOnceAndWithoutAByte(t *testing.T) {
@@ -38,10 +40,10 @@ func TestRefusesFramesByTheirSizeAtOnceAndWithoutAByte(t *testing.T) {
 			send(t, conn, tc.first)
 			wantEnd(t, conn, "")
 			s.wantClosed(t, tc.reason, 1)
-			eventually(t, func() bool {
+			testenv.Eventually(t, "a log line with the reason", func() bool {
 				return strings.Contains(s.log.String(), "level=INFO msg=\"connection closed\"") &&
 					strings.Contains(s.log.String(), "reason="+tc.reason.String())
-			}, "a log line with the reason")
+			})
 		})
 	}
 }
@@ -97,13 +99,13 @@ func TestHalfAFrameCostsNoMoreThanItsBytes(t *testing.T) {
 		send(t, s.dial(t), append(claim, "abc"...))
 	}
 	s.wantEstablished(t, 200)
-	eventually(t, func() bool {
+	testenv.Eventually(t, "all bytes to arrive", func() bool {
 		n := s.counts()
 		return n.BytesIn == 200*7
-	}, "all bytes to arrive")
+	})
 	for c := range s.Connections() {
 		// The loop is done with it once it is idle again.
-		eventually(t, func() bool { return c.run.Load() == runIdle }, "the connection to be idle")
+		testenv.Eventually(t, "the connection to be idle", func() bool { return c.run.Load() == runIdle })
 		c.mu.Lock()
 		if c.in == nil || cap(c.in.b) > 256 {
 			t.Errorf("a frame of which 7 bytes arrived holds %+v", c.in)
@@ -152,7 +154,7 @@ func TestPlaintextOnATLSPortGetsJavasAlertAtItsFifthByte(t *testing.T) {
 
 	conn := s.dial(t)
 	send(t, conn, request[:4])
-	eventually(t, func() bool { return s.counts().BytesIn == 4 }, "four bytes to be read")
+	testenv.Eventually(t, "four bytes to be read", func() bool { return s.counts().BytesIn == 4 })
 	s.wantEstablished(t, 1)
 	send(t, conn, request[4:5])
 	wantEnd(t, conn, alert)
@@ -210,7 +212,7 @@ func TestThousandsOfHalfHandshakesDelayNobody(t *testing.T) {
 	}
 	wg.Wait()
 	s.wantEstablished(t, silent)
-	eventually(t, func() bool { return s.counts().BytesIn == uint64(silent*(len(hello)/2)) }, "all halves to arrive")
+	testenv.Eventually(t, "all halves to arrive", func() bool { return s.counts().BytesIn == uint64(silent*(len(hello)/2)) })
 	if got := s.counts().Handshaking; got != silent {
 		t.Errorf("handshaking = %d, want %d", got, silent)
 	}
@@ -231,7 +233,7 @@ func TestWholeHellosThatFallSilentHoldNoToken(t *testing.T) {
 	for range 200 {
 		send(t, s.dial(t), hello)
 	}
-	eventually(t, func() bool { return s.counts().BytesIn == uint64(200*len(hello)) }, "all hellos to arrive")
+	testenv.Eventually(t, "all hellos to arrive", func() bool { return s.counts().BytesIn == uint64(200*len(hello)) })
 	roundTrip(t, s.dialTLS(t, keys.clientConfig()), []byte("served"))
 }
 
@@ -374,13 +376,13 @@ func TestConnectAndResetLeavesNothing(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, func() bool {
+	testenv.Eventually(t, fmt.Sprintf("every accepted connection to end, counts %+v", s.counts()), func() bool {
 		n := s.counts()
 		// Linux may drop what was reset before it was accepted.
 		ended := n.Closed[ReasonClientClosed] + n.Closed[ReasonClientReset]
 		return n.Established == 0 && n.Handshaking == 0 && n.Accepted == ended
-	}, "every accepted connection to end, counts %+v", s.counts())
-	eventually(t, func() bool { return openFiles(t) <= before }, "descriptors to return to %d", before)
+	})
+	testenv.Eventually(t, fmt.Sprintf("descriptors to return to %d", before), func() bool { return openFiles(t) <= before })
 	roundTrip(t, s.dialTLS(t, keys.clientConfig()), []byte("served"))
 }
 
@@ -404,14 +406,14 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 				send(t, conn, framed([]byte("more")))
 			}
 			var c *Conn
-			eventually(t, func() bool {
+			testenv.Eventually(t, "the response to be stuck", func() bool {
 				if c = s.only(); c == nil {
 					return false
 				}
 				c.mu.Lock()
 				defer c.mu.Unlock()
 				return c.out != nil
-			}, "the response to be stuck")
+			})
 			c.mu.Lock()
 			held := 0
 			if c.out != nil && c.out.cipher != nil {
@@ -528,7 +530,7 @@ func TestHowAClientLeavesIsTold(t *testing.T) {
 		s := serve(t, &echo{onFrame: func(*Conn, []byte) {}}, Listener{Protocol: Plaintext})
 		conn := s.dial(t)
 		send(t, conn, framed([]byte("long poll")))
-		eventually(t, func() bool { return s.counts().BytesIn > 0 }, "the request to arrive")
+		testenv.Eventually(t, "the request to arrive", func() bool { return s.counts().BytesIn > 0 })
 		_ = conn.SetLinger(0)
 		_ = conn.Close()
 		s.wantClosed(t, ReasonClientReset, 1)
@@ -577,7 +579,7 @@ func TestDescriptorsRunningOutPauseTheAcceptorAndAreLoggedOnce(t *testing.T) {
 	for range 40 {
 		conns = append(conns, s.dial(t))
 	}
-	eventually(t, func() bool { return s.counts().FilePauses > 0 }, "accepting to pause")
+	testenv.Eventually(t, "accepting to pause", func() bool { return s.counts().FilePauses > 0 })
 	paused := s.counts().Accepted
 	if paused >= 40 {
 		t.Errorf("accepted %d of 40 below a limit of %d descriptors", paused, limit)
@@ -585,7 +587,7 @@ func TestDescriptorsRunningOutPauseTheAcceptorAndAreLoggedOnce(t *testing.T) {
 	for _, conn := range conns {
 		_ = conn.Close()
 	}
-	eventually(t, func() bool { return s.counts().Accepted == 40 }, "accepting to go on")
+	testenv.Eventually(t, "accepting to go on", func() bool { return s.counts().Accepted == 40 })
 	if n := strings.Count(s.log.String(), "accepting pauses"); n != 1 {
 		t.Errorf("%d log lines of the pause, want 1", n)
 	}
@@ -637,7 +639,7 @@ func TestAcceptErrorsForWantOfDescriptorsPauseTheAcceptor(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, func() bool { return s.counts().FilePauses > 0 }, "accepting to pause")
+	testenv.Eventually(t, "accepting to pause", func() bool { return s.counts().FilePauses > 0 })
 	paused := s.counts().FilePauses
 	if paused > 3 {
 		t.Errorf("accepting paused %d times at once: it spins", paused)

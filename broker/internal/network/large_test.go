@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // bothWays runs a test over plaintext and over TLS.
@@ -55,7 +57,7 @@ func TestTheFrameAfterALargeOneIsReadBeforeItsAnswerAndHandedOverAfterIt(t *test
 			}
 		}()
 		one := <-arrived
-		eventually(t, func() bool { return s.counts().BytesIn >= 2*size }, "both to be read")
+		testenv.Eventually(t, "both to be read", func() bool { return s.counts().BytesIn >= 2*size })
 		if len(arrived) != 0 {
 			t.Error("the second was handed over before the first had its answer")
 		}
@@ -151,16 +153,16 @@ func TestCreditForLargeFramesIsBoundedAndGivenBack(t *testing.T) {
 		send(t, conn, claim)
 		conns = append(conns, conn)
 	}
-	eventually(t, func() bool { return s.counts().BytesIn == uint64(len(conns)*len(claim)) }, "all to be read")
+	testenv.Eventually(t, "all to be read", func() bool { return s.counts().BytesIn == uint64(len(conns)*len(claim)) })
 	for _, conn := range conns {
 		send(t, conn, []byte("more"))
 	}
-	eventually(t, func() bool { return s.credit.Load() == creditMost }, "all credit to be given")
+	testenv.Eventually(t, "all credit to be given", func() bool { return s.credit.Load() == creditMost })
 	roundTrip(t, s.dial(t), noise(2<<20)) // without
 	for _, conn := range conns {
 		_ = conn.Close()
 	}
-	eventually(t, func() bool { return s.credit.Load() == 0 }, "all credit to come back")
+	testenv.Eventually(t, "all credit to come back", func() bool { return s.credit.Load() == 0 })
 }
 
 func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
@@ -204,6 +206,6 @@ func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
 		for _, body := range bodies {
 			wantFrame(t, conn, body)
 		}
-		eventually(t, func() bool { return s.credit.Load() == 0 }, "all credit to come back")
+		testenv.Eventually(t, "all credit to come back", func() bool { return s.credit.Load() == 0 })
 	})
 }

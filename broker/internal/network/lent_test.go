@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // Lent memory is overwritten as soon as it is back: an answer that is whole shows that it did not come too early.
@@ -32,7 +34,7 @@ func TestLentMemoryComesBackOnceItHasLeft(t *testing.T) {
 					send(t, conn, framed([]byte("more")))
 					wantFrame(t, conn, want)
 				}
-				eventually(t, func() bool { return back.Load() == 3 }, "all memory is back")
+				testenv.Eventually(t, "all memory is back", func() bool { return back.Load() == 3 })
 			})
 		}
 	}

@@ -2,6 +2,7 @@ package network
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestASlotIsTakenBeforeAByteAndGivenBackAfterTheClose(t *testing.T) {
@@ -23,7 +25,7 @@ func TestASlotIsTakenBeforeAByteAndGivenBackAfterTheClose(t *testing.T) {
 	}
 	waiting := s.dial(t)
 	send(t, waiting, framed([]byte("early")))
-	eventually(t, func() bool { return s.counts().Held == 1 }, "the acceptor to hold one")
+	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 	if got := s.counts(); got.Established != 3 || got.BytesIn != 3*6 {
 		t.Errorf("counts = %+v, want 3 established and nothing read of the fourth", got)
 	}
@@ -31,7 +33,7 @@ func TestASlotIsTakenBeforeAByteAndGivenBackAfterTheClose(t *testing.T) {
 	wantFrame(t, waiting, []byte("early"))
 	s.wantSlots(t, 3, 0)
 	s.dial(t) // held by the acceptor at shutdown
-	eventually(t, func() bool { return s.counts().Held == 1 }, "the acceptor to hold one")
+	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 }
 
 // Rules 37 and 38 of Kafka's own tests.
@@ -50,7 +52,7 @@ func TestAnAddressWithItsMaximumReadsTheEndOfTheStreamUntilOneCloses(t *testing.
 	s.wantClosed(t, ReasonPerIPLimit, 1)
 	s.wantSlots(t, 5, 0)
 	const rejected = "Rejected connection from /127.0.0.1, address already has the configured maximum of 5 connections."
-	eventually(t, func() bool { return strings.Contains(s.log.String(), rejected) }, "the log to say %q", rejected)
+	testenv.Eventually(t, fmt.Sprintf("the log to say %q", rejected), func() bool { return strings.Contains(s.log.String(), rejected) })
 	if all, _, _ := s.ClosedConnections(0); len(all) != 1 || !all[0].Refused || all[0].ID() != "" || all[0].Remote.Port() == 0 {
 		t.Errorf("remembered = %+v, want the refused socket", all)
 	}
@@ -82,7 +84,7 @@ func TestATimelineTellsWhatAConnectionWaitedForAndWhenItCameThroughEachStage(t *
 	first := s.dialTLS(t, keys.clientConfig())
 	s.wantSlots(t, 1, 1)
 	second := tls.Client(s.dial(t), keys.clientConfig())
-	eventually(t, func() bool { return s.counts().Held == 1 }, "the acceptor to hold one")
+	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 	_ = first.Close()
 	roundTrip(t, second, []byte("authenticates"))
 

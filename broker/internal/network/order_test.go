@@ -3,6 +3,7 @@ package network
 import (
 	"crypto/tls"
 	"encoding/hex"
+	"fmt"
 	"net"
 	"os"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // lockOf is the lock that a slot is taken and given back under.
@@ -61,10 +63,10 @@ func TestASlotComesBackAfterTheKernelHasClosedTheSocket(t *testing.T) {
 				roundTrip(t, conn, []byte("served"))
 				lock.Lock()
 				way.end(conn)
-				eventually(t, func() bool {
+				testenv.Eventually(t, fmt.Sprintf("the kernel to close the socket after %s, its slot being taken", way.name), func() bool {
 					open, err := establishedOn(s.addr.Port())
 					return err == nil && len(open) == 0
-				}, "the kernel to close the socket after %s, its slot being taken", way.name)
+				})
 				lock.Unlock()
 				s.wantSlots(t, 0, 0)
 				_ = conn.Close()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // filledPipe is a pipe with b in it.
@@ -77,7 +79,7 @@ func TestAResponseInPartsArrivesWholeAndBeforeTheNext(t *testing.T) {
 			}
 			wantFrame(t, conn, answer(question))
 		}
-		eventually(t, func() bool { return s.Unsent() == 0 }, "nothing is unsent")
+		testenv.Eventually(t, "nothing is unsent", func() bool { return s.Unsent() == 0 })
 	})
 }
 
@@ -148,14 +150,14 @@ func TestAPipeIsGivenUpWhenItsClientIsGone(t *testing.T) {
 			conn := s.dial(t)
 			send(t, conn, framed([]byte("more")))
 			c := <-full
-			eventually(t, func() bool { return c.BytesOut() > 0 }, "some of the answer has left")
+			testenv.Eventually(t, "some of the answer has left", func() bool { return c.BytesOut() > 0 })
 			leave(c, conn)
 			select {
 			case <-done:
 			case <-time.After(patience / 2):
 				t.Fatal("the pipe still waits for its client")
 			}
-			eventually(t, func() bool { return s.Unsent() == 0 }, "nothing is unsent")
+			testenv.Eventually(t, "nothing is unsent", func() bool { return s.Unsent() == 0 })
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestConnectionsOfLoopsThatGoAreClosedAndTheOthersAreNot(t *testing.T) {
@@ -28,7 +29,7 @@ func TestConnectionsOfLoopsThatGoAreClosedAndTheOthersAreNot(t *testing.T) {
 	finish()
 	s.wantClosed(t, ReasonListenerChanged, 6)
 	s.wantEstablished(t, 2)
-	eventually(t, func() bool { return s.counts().BytesIn >= 2*bytesIn-8 }, "bytes of loops that are gone to stay counted")
+	testenv.Eventually(t, "bytes of loops that are gone to stay counted", func() bool { return s.counts().BytesIn >= 2*bytesIn-8 })
 	roundTrip(t, s.dial(t), []byte("after"))
 	if n := s.counts().Threads; n != 1 {
 		t.Errorf("Threads = %d, want 1", n)
@@ -107,7 +108,7 @@ func TestARemovedListenerGoesAtOnceAndItsConnectionsWhenToldSo(t *testing.T) {
 	roundTrip(t, conn, []byte("until"))
 	finish()
 	wantEnd(t, conn, "")
-	eventually(t, func() bool { return s.handler.closed.Load() == 1 }, "the handler to be told")
+	testenv.Eventually(t, "the handler to be told", func() bool { return s.handler.closed.Load() == 1 })
 	if _, err := s.Remove("ADDED"); !errors.Is(err, errNoListener) {
 		t.Errorf("Remove again = %v, want %v", err, errNoListener)
 	}

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestAConnectionKnowsWhereItComesFrom(t *testing.T) {
@@ -39,7 +41,7 @@ func TestAConnectionKnowsWhereItComesFrom(t *testing.T) {
 			t.Errorf("LastActive() = %v, want between Since() and now", last)
 		}
 		// The client may have its answer before the loop has counted it.
-		eventually(t, func() bool { return c.BytesIn() == 9 && c.BytesOut() == 9 }, "9 bytes each way")
+		testenv.Eventually(t, "9 bytes each way", func() bool { return c.BytesIn() == 9 && c.BytesOut() == 9 })
 		if c.Identity() == nil || c.TLS() != nil || c.Listener().Name != "PLAINTEXT" {
 			t.Errorf("identity %v, TLS %v, listener %v", c.Identity(), c.TLS(), c.Listener())
 		}
@@ -322,7 +324,7 @@ func TestShutdownEndsConnectionsInEveryState(t *testing.T) {
 	send(t, s.dialTLS(t, keys.clientConfig()), framed([]byte("unanswered"))) // with a request in flight
 	s.dialTLS(t, keys.clientConfig())                                        // idle
 	s.wantEstablished(t, 5)
-	eventually(t, func() bool { return s.counts().Handshakes == 2 }, "two handshakes")
+	testenv.Eventually(t, "two handshakes", func() bool { return s.counts().Handshakes == 2 })
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +392,7 @@ func TestAnIdleConnectionHoldsNoBufferAndNoGoroutine(t *testing.T) {
 				t.Errorf("20 idle connections hold %d goroutines", after-before)
 			}
 			for c := range s.Connections() {
-				eventually(t, func() bool { return c.run.Load() == runIdle }, "the connection to be idle")
+				testenv.Eventually(t, "the connection to be idle", func() bool { return c.run.Load() == runIdle })
 				c.mu.Lock()
 				fields := &s.fields
 				raw := field[struct{ buf []byte }](c.session.tls, fields.rawInput)

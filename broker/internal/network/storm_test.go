@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // connect dials from an address of this machine; nil when it does not succeed, which in a storm is no
@@ -72,10 +73,10 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 		t.Errorf("the address has %d slots, want 1", n)
 	}
 	roundTrip(t, stays, []byte("still in"))
-	eventually(t, func() bool {
+	testenv.Eventually(t, "the kernel to have one connection", func() bool {
 		open, err := establishedOn(s.addr.Port())
 		return err == nil && len(open) == 1
-	}, "the kernel to have one connection")
+	})
 }
 
 // Case P3 of the field reports, KAFKA-13457.
@@ -154,7 +155,7 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 			s.more(t, []Listener{plain, secure}[round/4%2])
 			finish()
 		}
-		eventually(t, func() bool { return rand.IntN(10) == 0 }, "some time to pass")
+		testenv.Eventually(t, "some time to pass", func() bool { return rand.IntN(10) == 0 })
 	}
 	end()
 	s.limits.Configure(quota.Default()) // lets in who waits

@@ -11,6 +11,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/big"
@@ -25,6 +26,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // patience is how long a test waits for what must happen.
@@ -160,7 +162,7 @@ func serve(t *testing.T, handler *echo, l Listener, change ...func(*Options)) *s
 			t.Errorf("after shutdown the table holds %v", c.ID())
 		}
 		goleak.VerifyNone(t, ignore)
-		eventually(t, func() bool { return openFiles(t) <= before }, "open files to return to %d", before)
+		testenv.Eventually(t, fmt.Sprintf("open files to return to %d", before), func() bool { return openFiles(t) <= before })
 	})
 	return &serving{Server: s, handler: handler, addr: addr, log: log, limits: options.Limits}
 }
@@ -174,10 +176,10 @@ func limited(c quota.Config) func(*Options) {
 // wantSlots waits until this many slots are taken, of them by TLS.
 func (s *serving) wantSlots(t *testing.T, all, ssl int) {
 	t.Helper()
-	eventually(t, func() bool {
+	testenv.Eventually(t, fmt.Sprintf("%d slots to be taken, %d of them by TLS; there are %+v", all, ssl, s.limits.State()), func() bool {
 		n := s.limits.State()
 		return n.Connections == all && n.SSL == ssl
-	}, "%d slots to be taken, %d of them by TLS; there are %+v", all, ssl, s.limits.State())
+	})
 }
 
 func (s *serving) counts() ListenerCounts { return s.Counts()[0] }
@@ -193,7 +195,7 @@ func (s *serving) only() *Conn {
 // wantClosed waits until n connections have ended for reason.
 func (s *serving) wantClosed(t *testing.T, reason Reason, n uint64) {
 	t.Helper()
-	eventually(t, func() bool { return s.counts().Closed[reason] >= n }, "%d connections closed for %v", n, reason)
+	testenv.Eventually(t, fmt.Sprintf("%d connections closed for %v", n, reason), func() bool { return s.counts().Closed[reason] >= n })
 	if got := s.counts().Closed[reason]; got != n {
 		t.Errorf("closed for %v = %d, want %d", reason, got, n)
 	}
@@ -202,21 +204,7 @@ func (s *serving) wantClosed(t *testing.T, reason Reason, n uint64) {
 // wantEstablished waits until n connections are registered.
 func (s *serving) wantEstablished(t *testing.T, n int64) {
 	t.Helper()
-	eventually(t, func() bool { return s.counts().Established == n }, "%d connections established", n)
-}
-
-func eventually(t *testing.T, condition func() bool, what string, args ...any) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(patience)
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited %v for "+what, append([]any{patience}, args...)...)
-		}
-	}
+	testenv.Eventually(t, fmt.Sprintf("%d connections established", n), func() bool { return s.counts().Established == n })
 }
 
 func openFiles(t *testing.T) int {

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"fmt"
 	"math"
 	"net"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // ratesOf gives a server rates of addresses, measured over two windows of this size.
@@ -23,7 +25,7 @@ func ratesOf(window time.Duration, byDefault int, overrides map[netip.Addr]int) 
 
 func (s *serving) wantThrottled(t *testing.T, n int64) {
 	t.Helper()
-	eventually(t, func() bool { return s.counts().Throttled == n }, "%d sockets to be held", n)
+	testenv.Eventually(t, fmt.Sprintf("%d sockets to be held", n), func() bool { return s.counts().Throttled == n })
 }
 
 // dialFrom connects from an address of this machine.
@@ -47,7 +49,7 @@ func TestAnAddressThatConnectsTooFastIsHeldThenClosed(t *testing.T) {
 	for s.counts().Refused == 0 {
 		served = append(served, s.dial(t))
 		n := uint64(len(served))
-		eventually(t, func() bool { c := s.counts(); return c.Admitted+c.Refused == n }, "%d connections to be decided on", n)
+		testenv.Eventually(t, fmt.Sprintf("%d connections to be decided on", n), func() bool { c := s.counts(); return c.Admitted+c.Refused == n })
 	}
 	held := served[len(served)-1]
 	served = served[:len(served)-1]
@@ -65,14 +67,14 @@ func TestAnAddressThatConnectsTooFastIsHeldThenClosed(t *testing.T) {
 	if line := all[0].Timeline(); !all[0].Refused || all[0].Remote.Port() != portOf(held) || line.Closed.Sub(line.Accepted) <= 0 || !line.Admitted.IsZero() {
 		t.Errorf("remembered = %+v, want the held socket", all[0])
 	}
-	eventually(t, func() bool {
+	testenv.Eventually(t, "a connection to be served again", func() bool {
 		conn := s.dial(t)
 		_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 		send(t, conn, framed([]byte("later")))
 		_, err := conn.Read(make([]byte, 1))
 		_ = conn.Close()
 		return err == nil
-	}, "a connection to be served again")
+	})
 }
 
 // Rule 42: though their time is not up.
@@ -80,7 +82,7 @@ func TestHeldSocketsGoAtOnceWithTheirListenerAndWithTheServer(t *testing.T) {
 	s := serve(t, &echo{}, Listener{}, ratesOf(time.Hour, 0, nil))
 	other := s.more(t, Listener{Name: "OTHER"})
 	here, there := s.dial(t), other.dial(t)
-	eventually(t, func() bool { n := s.Counts(); return n[0].Throttled+n[1].Throttled == 2 }, "two sockets to be held")
+	testenv.Eventually(t, "two sockets to be held", func() bool { n := s.Counts(); return n[0].Throttled+n[1].Throttled == 2 })
 	s.wantSlots(t, 0, 0)
 	finish, err := s.Remove("OTHER")
 	if err != nil {
@@ -131,7 +133,7 @@ func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
 	s.wantThrottled(t, 1)
 	roundTrip(t, s.dial(t), []byte("takes the slot"))
 	s.dial(t) // for which the acceptor waits
-	eventually(t, func() bool { return s.counts().Held == 1 }, "the acceptor to hold one")
+	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 	wantEnd(t, held, "")
 	if n := s.counts(); n.Held != 1 {
 		t.Errorf("counts = %+v, want the acceptor to wait still", n)
@@ -147,7 +149,7 @@ func TestHeldSocketsNearTheLimitOfDescriptorsPauseTheAcceptor(t *testing.T) {
 	for range clients {
 		conns = append(conns, s.dial(t))
 	}
-	eventually(t, func() bool { return s.counts().FilePauses > 0 }, "accepting to pause")
+	testenv.Eventually(t, "accepting to pause", func() bool { return s.counts().FilePauses > 0 })
 	if n := s.counts(); n.Accepted == clients {
 		t.Errorf("accepted all %d below a limit of %d descriptors", n.Accepted, limit)
 	}

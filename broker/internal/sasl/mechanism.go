@@ -17,11 +17,8 @@ const (
 	ScramSHA512 = "SCRAM-SHA-512"
 )
 
-// Bounds of a SCRAM credential's iterations.
-const (
-	MinIterations = 4096
-	MaxIterations = 16384
-)
+// MinIterations is the fewest iterations that a SCRAM credential may have.
+const MinIterations = 4096
 
 // Supported lists the mechanisms that are served.
 func Supported() []string { return []string{Plain, ScramSHA256, ScramSHA512} }

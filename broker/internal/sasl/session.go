@@ -208,9 +208,6 @@ func (x *Session) Raw() bool { return x.raw && x.state == stateAuthenticate }
 // re-authentication.
 func (x *Session) Authenticated() bool { return x.state == stateComplete }
 
-// Expires is when the session's lifetime ends; the zero time is never.
-func (x *Session) Expires() time.Time { return x.expires }
-
 func (x *Session) reauthenticating() bool { return x.user != "" && x.state != stateComplete }
 
 // Admit says what to do with a request before it is decoded. served tells

@@ -416,8 +416,8 @@ func TestVersion0OfTheHandshakeIsFollowedByRawTokens(t *testing.T) {
 	if r.Principal == nil || len(r.Token) != 0 || r.Token == nil || r.Close || x.Raw() {
 		t.Errorf("Token = %+v, want success by an empty frame", r)
 	}
-	if !x.Expires().Equal(start().Add(time.Hour)) {
-		t.Errorf("Expires = %v: clients that are not told the lifetime expire too", x.Expires())
+	if end := start().Add(time.Hour); !x.Valid(end) || x.Valid(end.Add(1)) {
+		t.Errorf("the session does not end at %v: clients that are not told the lifetime expire too", end)
 	}
 	r = raw(sasl.Plain).Token(-1, plain("alice", "wrong"), start())
 	if !r.NoAnswer || !r.Close || !r.Delay || r.Reason != sasl.AuthenticationFailed {
@@ -463,8 +463,8 @@ func TestAnExchangeEndsAsItBegan(t *testing.T) {
 	}
 	s.Update(nil, nil, nil)
 	r := x.Token(2, plain("alice", "alice-secret"), start())
-	if want := start().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !x.Expires().Equal(want) {
-		t.Errorf("Token = %+v, expires %v, want a session until %v", r, x.Expires(), want)
+	if want := start().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !x.Valid(want) || x.Valid(want.Add(1)) {
+		t.Errorf("Token = %+v, want a session until %v", r, want)
 	}
 	if h := s.Session(listener).Handshake(1, sasl.Plain, start()); h.Code == 0 {
 		t.Error("a mechanism that was taken away is begun")

@@ -40,5 +40,4 @@ func All(records []byte) iter.Seq[[]byte] {
 }
 
 // ProducerID returns the producer ID of a batch, or -1.
-// ProducerID returns the producer ID of a batch, or -1.
 func ProducerID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[PIDAt:])) }

@@ -58,3 +58,6 @@ const SizePrefix = 4
 
 // FirstProduceByID is the version of Produce that names topics by id.
 const FirstProduceByID = 13
+
+// FirstFetchByID is the version of Fetch that names topics by id.
+const FirstFetchByID = 13

@@ -28,7 +28,6 @@ const (
 	fetchStart    = 5
 	fetchSessions = 7
 	fetchReplica  = 11
-	fetchByID     = 13
 )
 
 var errRelayed = errors.New("the answer to a Fetch is malformed")
@@ -111,7 +110,7 @@ func (r *relaying) topic() kmsg.FetchResponseTopic {
 	const id = 16
 	topic := kmsg.NewFetchResponseTopic()
 	switch {
-	case r.version >= fetchByID:
+	case r.version >= link.FirstFetchByID:
 		r.take(id)
 	case r.flexible:
 		r.take(r.length())

@@ -235,7 +235,7 @@ func tcpPair(t *testing.T) (near, far *net.TCPConn) {
 // However an answer arrives, and whether its client takes it out of pipes, for a while, or not at all: it gets the same bytes, but for
 // what it must not see, and as many of them.
 func TestARelayedAnswerIsTheEnginesButForWhatClientsMustNotSee(t *testing.T) {
-	for _, version := range []int16{fetchAborted, fetchStart, fetchSessions, fetchReplica, 12, fetchByID, 16, 18} {
+	for _, version := range []int16{fetchAborted, fetchStart, fetchSessions, fetchReplica, 12, link.FirstFetchByID, 16, 18} {
 		for name, to := range map[string]taker{
 			"copied":                {},
 			"spliced":               {splices: true, takes: 1 << 30},
