@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -113,85 +111,5 @@ func (v *CloseConnectionsResponseConnection) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*CloseConnectionsRequest)(nil)
-	_ kmsg.ThrottleResponse = (*CloseConnectionsResponse)(nil)
-)
-
 // NewPtrCloseConnectionsRequest returns a request that closes nothing before it has a filter, ids or All, under the standard key.
 func NewPtrCloseConnectionsRequest() *CloseConnectionsRequest { return new(CloseConnectionsRequest) }
-
-// NewPtrCloseConnectionsResponse returns an empty response.
-func NewPtrCloseConnectionsResponse() *CloseConnectionsResponse { return new(CloseConnectionsResponse) }
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *CloseConnectionsRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10005 unless [CloseConnectionsRequest.SetKey] moved it.
-func (v *CloseConnectionsRequest) Key() int16 { return keyOr(v.key, DefaultCloseConnectionsKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*CloseConnectionsRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *CloseConnectionsRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *CloseConnectionsRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*CloseConnectionsRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*CloseConnectionsRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *CloseConnectionsRequest) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *CloseConnectionsRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *CloseConnectionsRequest) ResponseKind() kmsg.Response {
-	return &CloseConnectionsResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *CloseConnectionsRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*CloseConnectionsResponse, error) {
-	return requestWith[*CloseConnectionsResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *CloseConnectionsResponse) Key() int16 { return keyOr(v.key, DefaultCloseConnectionsKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*CloseConnectionsResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *CloseConnectionsResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *CloseConnectionsResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*CloseConnectionsResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*CloseConnectionsResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *CloseConnectionsResponse) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the response's body.
-func (v *CloseConnectionsResponse) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *CloseConnectionsResponse) RequestKind() kmsg.Request {
-	return &CloseConnectionsRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *CloseConnectionsResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *CloseConnectionsResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -154,99 +152,7 @@ func (v *DescribeClientConfigsResponseEntry) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeClientConfigsRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeClientConfigsResponse)(nil)
-)
-
 // NewPtrDescribeClientConfigsRequest returns a request without filters, for the first page of all clients, under the standard key.
 func NewPtrDescribeClientConfigsRequest() *DescribeClientConfigsRequest {
 	return new(DescribeClientConfigsRequest)
 }
-
-// NewPtrDescribeClientConfigsResponse returns an empty response.
-func NewPtrDescribeClientConfigsResponse() *DescribeClientConfigsResponse {
-	return new(DescribeClientConfigsResponse)
-}
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeClientConfigsRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10007 unless [DescribeClientConfigsRequest.SetKey] moved it.
-func (v *DescribeClientConfigsRequest) Key() int16 {
-	return keyOr(v.key, DefaultDescribeClientConfigsKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeClientConfigsRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeClientConfigsRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeClientConfigsRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeClientConfigsRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeClientConfigsRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeClientConfigsRequest) AppendTo(dst []byte) []byte {
-	return appendTo(dst, v.fields)
-}
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeClientConfigsRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeClientConfigsRequest) ResponseKind() kmsg.Response {
-	return &DescribeClientConfigsResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeClientConfigsRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeClientConfigsResponse, error) {
-	return requestWith[*DescribeClientConfigsResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeClientConfigsResponse) Key() int16 {
-	return keyOr(v.key, DefaultDescribeClientConfigsKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeClientConfigsResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeClientConfigsResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeClientConfigsResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeClientConfigsResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeClientConfigsResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeClientConfigsResponse) AppendTo(dst []byte) []byte {
-	return appendTo(dst, v.fields)
-}
-
-// ReadFrom reads the response's body.
-func (v *DescribeClientConfigsResponse) ReadFrom(src []byte) error {
-	return readFrom(src, v.fields)
-}
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeClientConfigsResponse) RequestKind() kmsg.Request {
-	return &DescribeClientConfigsRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeClientConfigsResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeClientConfigsResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

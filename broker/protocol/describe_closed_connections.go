@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -118,97 +116,7 @@ func (v *DescribeClosedConnectionsResponseConnection) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeClosedConnectionsRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeClosedConnectionsResponse)(nil)
-)
-
 // NewPtrDescribeClosedConnectionsRequest returns a request without filters, for all that is remembered, under the standard key.
 func NewPtrDescribeClosedConnectionsRequest() *DescribeClosedConnectionsRequest {
 	return new(DescribeClosedConnectionsRequest)
 }
-
-// NewPtrDescribeClosedConnectionsResponse returns an empty response.
-func NewPtrDescribeClosedConnectionsResponse() *DescribeClosedConnectionsResponse {
-	return new(DescribeClosedConnectionsResponse)
-}
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeClosedConnectionsRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10003 unless [DescribeClosedConnectionsRequest.SetKey] moved it.
-func (v *DescribeClosedConnectionsRequest) Key() int16 { return keyOr(v.key, DefaultDescribeClosedKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeClosedConnectionsRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeClosedConnectionsRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeClosedConnectionsRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeClosedConnectionsRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeClosedConnectionsRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeClosedConnectionsRequest) AppendTo(dst []byte) []byte {
-	return appendTo(dst, v.fields)
-}
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeClosedConnectionsRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeClosedConnectionsRequest) ResponseKind() kmsg.Response {
-	return &DescribeClosedConnectionsResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeClosedConnectionsRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeClosedConnectionsResponse, error) {
-	return requestWith[*DescribeClosedConnectionsResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeClosedConnectionsResponse) Key() int16 {
-	return keyOr(v.key, DefaultDescribeClosedKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeClosedConnectionsResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeClosedConnectionsResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeClosedConnectionsResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeClosedConnectionsResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeClosedConnectionsResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeClosedConnectionsResponse) AppendTo(dst []byte) []byte {
-	return appendTo(dst, v.fields)
-}
-
-// ReadFrom reads the response's body.
-func (v *DescribeClosedConnectionsResponse) ReadFrom(src []byte) error {
-	return readFrom(src, v.fields)
-}
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeClosedConnectionsResponse) RequestKind() kmsg.Request {
-	return &DescribeClosedConnectionsRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeClosedConnectionsResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeClosedConnectionsResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -161,101 +159,7 @@ func (v *DescribeConnectionTimelineResponseEvent) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeConnectionTimelineRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeConnectionTimelineResponse)(nil)
-)
-
 // NewPtrDescribeConnectionTimelineRequest returns a request without filters, for the latest connections, under the standard key.
 func NewPtrDescribeConnectionTimelineRequest() *DescribeConnectionTimelineRequest {
 	return new(DescribeConnectionTimelineRequest)
 }
-
-// NewPtrDescribeConnectionTimelineResponse returns an empty response.
-func NewPtrDescribeConnectionTimelineResponse() *DescribeConnectionTimelineResponse {
-	return new(DescribeConnectionTimelineResponse)
-}
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeConnectionTimelineRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10006 unless [DescribeConnectionTimelineRequest.SetKey] moved it.
-func (v *DescribeConnectionTimelineRequest) Key() int16 {
-	return keyOr(v.key, DefaultDescribeTimelineKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeConnectionTimelineRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeConnectionTimelineRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeConnectionTimelineRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeConnectionTimelineRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeConnectionTimelineRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeConnectionTimelineRequest) AppendTo(dst []byte) []byte {
-	return appendTo(dst, v.fields)
-}
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeConnectionTimelineRequest) ReadFrom(src []byte) error {
-	return readFrom(src, v.fields)
-}
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeConnectionTimelineRequest) ResponseKind() kmsg.Response {
-	return &DescribeConnectionTimelineResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeConnectionTimelineRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeConnectionTimelineResponse, error) {
-	return requestWith[*DescribeConnectionTimelineResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeConnectionTimelineResponse) Key() int16 {
-	return keyOr(v.key, DefaultDescribeTimelineKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeConnectionTimelineResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeConnectionTimelineResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeConnectionTimelineResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeConnectionTimelineResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeConnectionTimelineResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeConnectionTimelineResponse) AppendTo(dst []byte) []byte {
-	return appendTo(dst, v.fields)
-}
-
-// ReadFrom reads the response's body.
-func (v *DescribeConnectionTimelineResponse) ReadFrom(src []byte) error {
-	return readFrom(src, v.fields)
-}
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeConnectionTimelineResponse) RequestKind() kmsg.Request {
-	return &DescribeConnectionTimelineRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeConnectionTimelineResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeConnectionTimelineResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -197,89 +195,7 @@ func (v *DescribeConnectionsResponseKernel) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeConnectionsRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeConnectionsResponse)(nil)
-)
-
 // NewPtrDescribeConnectionsRequest returns a request without filters, for the first page, under the standard key.
 func NewPtrDescribeConnectionsRequest() *DescribeConnectionsRequest {
 	return new(DescribeConnectionsRequest)
 }
-
-// NewPtrDescribeConnectionsResponse returns an empty response.
-func NewPtrDescribeConnectionsResponse() *DescribeConnectionsResponse {
-	return new(DescribeConnectionsResponse)
-}
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeConnectionsRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10001 unless [DescribeConnectionsRequest.SetKey] moved it.
-func (v *DescribeConnectionsRequest) Key() int16 { return keyOr(v.key, DefaultDescribeConnectionsKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeConnectionsRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeConnectionsRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeConnectionsRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeConnectionsRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeConnectionsRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeConnectionsRequest) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeConnectionsRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeConnectionsRequest) ResponseKind() kmsg.Response {
-	return &DescribeConnectionsResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeConnectionsRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeConnectionsResponse, error) {
-	return requestWith[*DescribeConnectionsResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeConnectionsResponse) Key() int16 { return keyOr(v.key, DefaultDescribeConnectionsKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeConnectionsResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeConnectionsResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeConnectionsResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeConnectionsResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeConnectionsResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeConnectionsResponse) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the response's body.
-func (v *DescribeConnectionsResponse) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeConnectionsResponse) RequestKind() kmsg.Request {
-	return &DescribeConnectionsRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeConnectionsResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeConnectionsResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -191,85 +189,5 @@ func (v *DescribeKernelResponseBroker) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeKernelRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeKernelResponse)(nil)
-)
-
 // NewPtrDescribeKernelRequest returns a request for all listeners, under the standard key.
 func NewPtrDescribeKernelRequest() *DescribeKernelRequest { return new(DescribeKernelRequest) }
-
-// NewPtrDescribeKernelResponse returns an empty response.
-func NewPtrDescribeKernelResponse() *DescribeKernelResponse { return new(DescribeKernelResponse) }
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeKernelRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10002 unless [DescribeKernelRequest.SetKey] moved it.
-func (v *DescribeKernelRequest) Key() int16 { return keyOr(v.key, DefaultDescribeKernelKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeKernelRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeKernelRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeKernelRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeKernelRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeKernelRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeKernelRequest) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeKernelRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeKernelRequest) ResponseKind() kmsg.Response {
-	return &DescribeKernelResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeKernelRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeKernelResponse, error) {
-	return requestWith[*DescribeKernelResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeKernelResponse) Key() int16 { return keyOr(v.key, DefaultDescribeKernelKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeKernelResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeKernelResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeKernelResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeKernelResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeKernelResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeKernelResponse) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the response's body.
-func (v *DescribeKernelResponse) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeKernelResponse) RequestKind() kmsg.Request {
-	return &DescribeKernelRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeKernelResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeKernelResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -271,85 +269,5 @@ func (v *DescribeLimitsResponseAddress) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeLimitsRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeLimitsResponse)(nil)
-)
-
 // NewPtrDescribeLimitsRequest returns a request for all limits and the busiest addresses, under the standard key.
 func NewPtrDescribeLimitsRequest() *DescribeLimitsRequest { return new(DescribeLimitsRequest) }
-
-// NewPtrDescribeLimitsResponse returns an empty response.
-func NewPtrDescribeLimitsResponse() *DescribeLimitsResponse { return new(DescribeLimitsResponse) }
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeLimitsRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10004 unless [DescribeLimitsRequest.SetKey] moved it.
-func (v *DescribeLimitsRequest) Key() int16 { return keyOr(v.key, DefaultDescribeLimitsKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeLimitsRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeLimitsRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeLimitsRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeLimitsRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeLimitsRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeLimitsRequest) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeLimitsRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeLimitsRequest) ResponseKind() kmsg.Response {
-	return &DescribeLimitsResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeLimitsRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeLimitsResponse, error) {
-	return requestWith[*DescribeLimitsResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeLimitsResponse) Key() int16 { return keyOr(v.key, DefaultDescribeLimitsKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeLimitsResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeLimitsResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeLimitsResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeLimitsResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeLimitsResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeLimitsResponse) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the response's body.
-func (v *DescribeLimitsResponse) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeLimitsResponse) RequestKind() kmsg.Request {
-	return &DescribeLimitsRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeLimitsResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeLimitsResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -116,87 +114,5 @@ func (v *DescribeMetadataResponseListener) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*DescribeMetadataRequest)(nil)
-	_ kmsg.ThrottleResponse = (*DescribeMetadataResponse)(nil)
-)
-
 // NewPtrDescribeMetadataRequest returns a request without the hash, under the standard key.
 func NewPtrDescribeMetadataRequest() *DescribeMetadataRequest { return new(DescribeMetadataRequest) }
-
-// NewPtrDescribeMetadataResponse returns an empty response.
-func NewPtrDescribeMetadataResponse() *DescribeMetadataResponse {
-	return new(DescribeMetadataResponse)
-}
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *DescribeMetadataRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 10008 unless [DescribeMetadataRequest.SetKey] moved it.
-func (v *DescribeMetadataRequest) Key() int16 { return keyOr(v.key, DefaultDescribeMetadataKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeMetadataRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *DescribeMetadataRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeMetadataRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeMetadataRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeMetadataRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *DescribeMetadataRequest) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *DescribeMetadataRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *DescribeMetadataRequest) ResponseKind() kmsg.Response {
-	return &DescribeMetadataResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *DescribeMetadataRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*DescribeMetadataResponse, error) {
-	return requestWith[*DescribeMetadataResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *DescribeMetadataResponse) Key() int16 { return keyOr(v.key, DefaultDescribeMetadataKey) }
-
-// MaxVersion is the newest version that this package can write and read.
-func (*DescribeMetadataResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *DescribeMetadataResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *DescribeMetadataResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*DescribeMetadataResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*DescribeMetadataResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *DescribeMetadataResponse) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the response's body.
-func (v *DescribeMetadataResponse) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *DescribeMetadataResponse) RequestKind() kmsg.Request {
-	return &DescribeMetadataRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *DescribeMetadataResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *DescribeMetadataResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }

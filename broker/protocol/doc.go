@@ -10,6 +10,8 @@
 // Nothing here judges or collects; package broker/internal/api fills the messages and broker/admin asks for them.
 package protocol
 
+//go:generate go run ./internal/methodgen
+
 // Keys are the API keys the messages travel under.
 type Keys struct {
 	ListClientConnections int16

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"context"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -80,93 +78,7 @@ func (v *ListClientConnectionsResponseConnection) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-var (
-	_ kmsg.Request          = (*ListClientConnectionsRequest)(nil)
-	_ kmsg.ThrottleResponse = (*ListClientConnectionsResponse)(nil)
-)
-
 // NewPtrListClientConnectionsRequest returns a request without filters, under the standard key.
 func NewPtrListClientConnectionsRequest() *ListClientConnectionsRequest {
 	return new(ListClientConnectionsRequest)
 }
-
-// NewPtrListClientConnectionsResponse returns an empty response.
-func NewPtrListClientConnectionsResponse() *ListClientConnectionsResponse {
-	return new(ListClientConnectionsResponse)
-}
-
-// SetKey moves the request, and the response it expects, to another API key.
-func (v *ListClientConnectionsRequest) SetKey(key int16) { v.key = key }
-
-// Key is the API key: 93 unless [ListClientConnectionsRequest.SetKey] moved it.
-func (v *ListClientConnectionsRequest) Key() int16 {
-	return keyOr(v.key, DefaultListClientConnectionsKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*ListClientConnectionsRequest) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version of the request and of the response it expects.
-func (v *ListClientConnectionsRequest) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *ListClientConnectionsRequest) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*ListClientConnectionsRequest) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*ListClientConnectionsRequest) Default() {}
-
-// AppendTo appends the request's body to dst.
-func (v *ListClientConnectionsRequest) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the request's body; bytes after it are ignored, as Kafka does.
-func (v *ListClientConnectionsRequest) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// ResponseKind returns an empty response of the request's key and version.
-func (v *ListClientConnectionsRequest) ResponseKind() kmsg.Response {
-	return &ListClientConnectionsResponse{Version: v.Version, key: v.key}
-}
-
-// RequestWith sends the request with r and returns the response in its own type.
-func (v *ListClientConnectionsRequest) RequestWith(ctx context.Context, r kmsg.Requestor) (*ListClientConnectionsResponse, error) {
-	return requestWith[*ListClientConnectionsResponse](ctx, r, v)
-}
-
-// Key is the API key of the request this answers.
-func (v *ListClientConnectionsResponse) Key() int16 {
-	return keyOr(v.key, DefaultListClientConnectionsKey)
-}
-
-// MaxVersion is the newest version that this package can write and read.
-func (*ListClientConnectionsResponse) MaxVersion() int16 { return 0 }
-
-// SetVersion sets the version.
-func (v *ListClientConnectionsResponse) SetVersion(version int16) { v.Version = version }
-
-// GetVersion returns the version.
-func (v *ListClientConnectionsResponse) GetVersion() int16 { return v.Version }
-
-// IsFlexible is true: version 0 is flexible.
-func (*ListClientConnectionsResponse) IsFlexible() bool { return true }
-
-// Default sets what an absent field stands for.
-func (*ListClientConnectionsResponse) Default() {}
-
-// AppendTo appends the response's body to dst.
-func (v *ListClientConnectionsResponse) AppendTo(dst []byte) []byte { return appendTo(dst, v.fields) }
-
-// ReadFrom reads the response's body.
-func (v *ListClientConnectionsResponse) ReadFrom(src []byte) error { return readFrom(src, v.fields) }
-
-// RequestKind returns an empty request of the response's key and version.
-func (v *ListClientConnectionsResponse) RequestKind() kmsg.Request {
-	return &ListClientConnectionsRequest{Version: v.Version, key: v.key}
-}
-
-// Throttle returns how long the broker throttles the client, and that a client throttles itself after the response.
-func (v *ListClientConnectionsResponse) Throttle() (int32, bool) { return v.ThrottleMillis, true }
-
-// SetThrottle sets how long the broker throttles the client.
-func (v *ListClientConnectionsResponse) SetThrottle(millis int32) { v.ThrottleMillis = millis }
