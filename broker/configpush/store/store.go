@@ -185,7 +185,7 @@ func pragmas(file bool) string {
 // schemaVersion is kept in the database: a newer one is not touched.
 const schemaVersion = 1
 
-// schema makes the tables, and for people a view with a line for each configuration. Times are milliseconds since 1970.
+// schema creates the tables and the view. Times are milliseconds since 1970.
 const schema = `
 CREATE TABLE client (
 	id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -208,11 +208,15 @@ CREATE TABLE configuration (
 	entries TEXT NOT NULL,
 	UNIQUE (client, digest)
 );
-CREATE VIEW pushed AS
+` + view
+
+// view has a row for each pushed key. It avoids the operator ->>: SQLite before 3.38 cannot open a database that uses it.
+const view = `CREATE VIEW pushed AS
 	SELECT c.principal, c.client_id, c.address, c.listener, c.protocol, c.software, c.software_version,
 		datetime(f.last / 1000, 'unixepoch') AS pushed_at,
 		(SELECT count(*) FROM configuration o WHERE o.client = c.id) > 1 AS ambiguous,
-		e.value ->> 0 AS key, e.value ->> 1 AS value, e.value ->> 2 AS type, e.value ->> 3 AS is_default, e.value ->> 4 AS redacted
+		json_extract(e.value, '$[0]') AS key, json_extract(e.value, '$[1]') AS value, json_extract(e.value, '$[2]') AS type,
+		json_extract(e.value, '$[3]') AS is_default, json_extract(e.value, '$[4]') AS redacted
 	FROM client c JOIN configuration f ON f.client = c.id JOIN json_each(f.entries) e;
 `
 
@@ -240,6 +244,9 @@ func (p *Policy) prepare() error {
 		if err := p.check(ctx); err != nil {
 			return fail(err)
 		}
+		if err := p.migrateView(ctx); err != nil {
+			return fail(fmt.Errorf("replace the view pushed: %w", err))
+		}
 	}
 	if err := p.write.QueryRowContext(ctx, "SELECT count(*), coalesce(max(last), 0) FROM client").Scan(&p.clients, &p.tick); err != nil {
 		return fail(err)
@@ -248,6 +255,20 @@ func (p *Policy) prepare() error {
 		return fail(err)
 	}
 	return nil
+}
+
+// migrateView replaces a view that uses ->>. The tables do not change, so the schema version stays and earlier releases
+// still open the database.
+func (p *Policy) migrateView(ctx context.Context) error {
+	var outdated bool
+	const query = "SELECT count(*) FROM sqlite_schema WHERE type = 'view' AND name = 'pushed' AND instr(sql, '->>')"
+	if err := p.write.QueryRowContext(ctx, query).Scan(&outdated); err != nil || !outdated {
+		return err
+	}
+	return p.within(ctx, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, "DROP VIEW pushed;"+view)
+		return err
+	})
 }
 
 // patience bounds the look at the pages of a database when the broker starts. A store of 10,000 clients takes a tenth of it.
