@@ -137,7 +137,7 @@ func ours() map[string]string {
 		"sasl.jaas.config of a listener's mechanism that cannot be read": "JAAS",
 		"connections.max.reauth.ms of a listener, negative":              "must not be negative",
 		"listeners with a port too large":                                "70000",
-		"a TLS listener without a key store":                             "a key store is needed",
+		"a TLS listener without a key store":                             "a key store is required",
 		"a listener added on a port that is taken":                       "address already in use",
 	}
 }

@@ -148,9 +148,9 @@ func (b *Broker) openDir(known string) (cluster string, err error) {
 	if len(b.cfg.LogDirs) == 0 {
 		switch {
 		case b.cfg.Engine == nil:
-			b.log.Info("no log.dirs: topics, records and metadata are gone when the broker stops")
+			b.log.Info("log.dirs is not set: topics, records and metadata are lost when the broker stops")
 		case b.cfg.Metadata == nil:
-			b.log.Info("no log.dirs and no metadata log by address: ACLs, users, configs and quotas are gone when the broker stops")
+			b.log.Info("no log.dirs and no remote metadata log: ACLs, users, configs and quotas are lost when the broker stops")
 		}
 		return cmp.Or(known, randomUUID()), nil
 	}
@@ -301,12 +301,12 @@ func (b *Broker) authorizer() *acl.Authorizer {
 		}
 		slashes++
 		if slashes <= most {
-			b.log.Warn("the host of an ACL from before metadata.version 4.4-IV1 has a slash: it matched nobody then, and is a range now",
+			b.log.Warn("an ACL from before metadata.version 4.4-IV1 has a slash in its host: it matched no client then, and is a CIDR range now",
 				slog.String("acl", rule.String()), slog.String("metadata_version", feature.Name(level)))
 		}
 	}
 	if slashes > most {
-		b.log.Warn("more such ACLs", slog.Int("acls", slashes-most))
+		b.log.Warn("more ACLs have a slash in their host", slog.Int("acls", slashes-most))
 	}
 	return a
 }
@@ -353,7 +353,7 @@ func (b *Broker) hostName(ctx context.Context) string {
 			return name
 		}
 	}
-	b.log.Warn("the machine's name does not resolve: advertising localhost; set advertised.listeners", slog.String("host", name), slog.Any("error", err))
+	b.log.Warn("cannot resolve the machine's host name: advertising localhost; set advertised.listeners", slog.String("host", name), slog.Any("error", err))
 	return "localhost"
 }
 
@@ -422,7 +422,7 @@ func (b *Broker) Serve(ctx context.Context) error {
 		b.log.InfoContext(ctx, "shutting down")
 	case <-b.meta.Failed():
 		failed = fmt.Errorf("metadata: %w", b.meta.Err())
-		b.log.ErrorContext(ctx, "shutting down: the metadata log cannot be followed", slog.Any("error", failed))
+		b.log.ErrorContext(ctx, "shutting down: cannot follow the metadata log", slog.Any("error", failed))
 	}
 	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownPatience)
 	defer cancel()

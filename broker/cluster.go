@@ -55,8 +55,8 @@ func (b *Broker) reachEngine(ctx context.Context) (cluster string, err error) {
 		return "", fmt.Errorf("cluster.id is %s, but the cluster at %s=%v is %s", id, engineServers, b.cfg.Engine.Servers, cluster)
 	}
 	if session := cmp.Or(b.cfg.Session, defaultSession); b.engine.Kafka() && b.cfg.Metadata == b.cfg.Engine && session <= defaultSession {
-		b.log.WarnContext(ctx, "the session is no longer than Apache Kafka may take to elect another leader for the metadata log: "+
-			"when one of its brokers dies, this one may be fenced for a moment; 30000 is enough",
+		b.log.WarnContext(ctx, "broker.session.timeout.ms is too short for a leader election of the metadata topic: this broker may be fenced "+
+			"briefly when a Kafka broker fails; use 30000",
 			slog.Int64(sessionKey, session.Milliseconds()))
 	}
 	return cluster, nil
@@ -66,7 +66,7 @@ func (b *Broker) reachEngine(ctx context.Context) (cluster string, err error) {
 func (b *Broker) engineChanged() {
 	if s := b.handler.handler.Load(); s != nil {
 		s.Renew()
-		b.log.Info("the engine offers other versions of requests than before: so does this broker")
+		b.log.Info("the engine's API versions changed: advertising the new versions")
 	}
 }
 
@@ -134,7 +134,7 @@ func (b *Broker) reregister() {
 	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(b.cfg.Session, defaultSession))
 	defer cancel()
 	if err := b.meta.Reregister(ctx, r); err != nil {
-		b.log.Error("the cluster does not know of this broker's listeners yet", slog.Any("error", err))
+		b.log.Error("cannot register the changed listeners with the cluster yet", slog.Any("error", err))
 	}
 }
 
@@ -146,7 +146,7 @@ func (b *Broker) leave(ctx context.Context) {
 	waiting, cancel := context.WithTimeout(ctx, leavePatience)
 	defer cancel()
 	if err := b.meta.Leave(waiting); err != nil {
-		b.log.Warn("the cluster does not know yet that this broker stops", slog.Any("error", err))
+		b.log.Warn("cannot notify the cluster that this broker is stopping", slog.Any("error", err))
 	}
 }
 
@@ -166,8 +166,8 @@ func (b *Broker) clusterMetrics(out chan<- prometheus.Metric) {
 	if s.Connected {
 		connected = 1
 	}
-	gauge(out, "brokerlab_fenced", "1 while the broker is fenced from its cluster, and takes no new clients.", fenced)
-	gauge(out, "brokerlab_metadata_log_connected", "1 while the metadata log answers.", connected)
-	gauge(out, "brokerlab_metadata_log_offset", "The next entry of the metadata log that the broker is to apply.", float64(s.Offset))
-	gauge(out, "brokerlab_metadata_log_lag", "Entries that the metadata log was seen to have and that are not applied.", float64(max(s.End-s.Offset, 0)))
+	gauge(out, "brokerlab_fenced", "1 while the broker is fenced and refuses new clients.", fenced)
+	gauge(out, "brokerlab_metadata_log_connected", "1 while the metadata log is reachable.", connected)
+	gauge(out, "brokerlab_metadata_log_offset", "Offset of the next metadata log entry to apply.", float64(s.Offset))
+	gauge(out, "brokerlab_metadata_log_lag", "Metadata log entries seen but not yet applied.", float64(max(s.End-s.Offset, 0)))
 }

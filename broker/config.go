@@ -191,7 +191,7 @@ func (c *Config) apply(l *loading, p properties) {
 	}
 	c.ClusterID, c.Rack = p.ClusterID, p.Rack
 	if strings.ContainsFunc(c.ClusterID, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		l.problem("cluster.id", "%q has characters that are not visible ASCII", c.ClusterID)
+		l.problem("cluster.id", "%q must contain only visible ASCII characters", c.ClusterID)
 	}
 	if c.LogDirs = p.LogDirs; len(c.LogDirs) == 0 {
 		c.LogDirs = p.LogDir
@@ -207,7 +207,7 @@ func (c *Config) apply(l *loading, p properties) {
 	c.AutoCreateTopics, c.NumPartitions = p.AutoCreateTopics, p.NumPartitions
 	c.DefaultReplicationFactor = 1
 	if p.DefaultReplicationFactor != 1 && len(p.EngineServers) == 0 {
-		l.warn("default.replication.factor", "%d is not possible with one broker; topics get 1 replica", p.DefaultReplicationFactor)
+		l.warn("default.replication.factor", "replication factor %d is not possible with one broker; topics get 1 replica", p.DefaultReplicationFactor)
 	}
 	c.SyncWrites = p.FlushInterval == 1
 	c.MetricsListener, c.KernelAccounting = p.MetricsListener, p.KernelAccounting
@@ -218,7 +218,7 @@ func (c *Config) apply(l *loading, p properties) {
 	}
 	c.APIsEnabled = p.APIsEnabled
 	if c.StoreWatch = time.Duration(p.StoreWatch) * time.Millisecond; p.StoreWatch < 0 {
-		l.problem("brokerlab.ssl.store.watch.ms", "%d must not be negative; 0 is never", p.StoreWatch)
+		l.problem("brokerlab.ssl.store.watch.ms", "%d must not be negative; 0 disables it", p.StoreWatch)
 	}
 	c.ListClientConnectionsKey = l.apiKey("list.client.connections.api.key", p.ListClientConnectionsKey)
 	c.PushConfigKey = l.apiKey("push.config.api.key", p.PushConfigKey)
@@ -262,7 +262,7 @@ func (l *loading) warn(key, format string, args ...any) {
 // apiKey is a key that a proposal's API is moved to.
 func (l *loading) apiKey(name string, key int32) int16 {
 	if key < 1 || key > 1<<15-1 {
-		l.problem(name, "%d is no API key (allowed: 1 to 32767)", key)
+		l.problem(name, "invalid API key %d (allowed: 1 to 32767)", key)
 	}
 	return int16(key)
 }
@@ -288,7 +288,7 @@ func (l *loading) milliseconds(key string, n int64) time.Duration {
 	const most = int64(1<<63-1) / int64(time.Millisecond)
 	switch {
 	case n == 0:
-		l.problem(key, "0 would close every connection at once; use -1 for never")
+		l.problem(key, "0 would close every connection immediately; use -1 for no timeout")
 	case n < 0:
 		return 0
 	}

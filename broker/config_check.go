@@ -36,11 +36,11 @@ func CheckKafkaProperties(properties map[string]string, listeners []string, wher
 		_, read := kafkaconfig.Resolve(key)
 		switch {
 		case prefixed && listener != strings.ToLower(listener):
-			l.warn(key, "has no effect: the listener's name must be in lower case here")
+			l.warn(key, "has no effect: the listener name must be in lower case")
 		case prefixed && !slices.Contains(listeners, strings.ToUpper(listener)):
 			l.warn(key, "has no effect: there is no listener %s", strings.ToUpper(listener))
 		case prefixed && known && !read:
-			l.warn(key, "has no effect: %s cannot be set for one listener", name)
+			l.warn(key, "has no effect: %s cannot be set per listener", name)
 		case known:
 			if invalid := l.invalidInKafka(key); invalid != nil {
 				l.problem(key, "%w", invalid)

@@ -40,7 +40,7 @@ func (c *Config) cluster(l *loading, p properties) {
 	case !said:
 		c.Metadata = c.Engine // nil: in this process
 	case len(p.MetadataServers) > 0 && len(p.EngineServers) == 0:
-		l.problem(metadataServers, "brokers that share their metadata share their data: set %s too, or leave this empty", engineServers)
+		l.problem(metadataServers, "a shared metadata log needs a shared engine: set %s too, or leave this empty", engineServers)
 	default:
 		c.Metadata = l.remote("metadata.", metadataServers, p.MetadataServers)
 	}
@@ -96,11 +96,11 @@ func checkMetadataTopic(name string) string {
 	}
 	switch {
 	case name == "" || name == "." || name == ".." || len(name) > longest:
-		return "is no name for a topic (allowed: 1 to " + strconv.Itoa(longest) + " characters)"
+		return "is not a valid topic name (allowed: 1 to " + strconv.Itoa(longest) + " characters)"
 	case strings.ContainsFunc(name, func(r rune) bool { return !ok(r) }):
-		return "has characters that no topic has (allowed: letters, digits, dot, underscore, dash)"
+		return "is not a valid topic name (allowed: letters, digits, dot, underscore, dash)"
 	case name == "__cluster_metadata":
-		return "is Kafka's own log"
+		return "is reserved for Kafka's metadata log"
 	}
 	return ""
 }
@@ -147,7 +147,7 @@ func (l *loading) checkServer(key, server string) {
 	host, port, err := net.SplitHostPort(server)
 	n, portErr := strconv.ParseUint(port, 10, 16)
 	if err != nil || host == "" || portErr != nil || n == 0 {
-		l.problem(key, "%q is no host:port (an IPv6 address stands in brackets)", server)
+		l.problem(key, "invalid address %q (expected host:port, with an IPv6 address in brackets)", server)
 	}
 }
 

@@ -63,11 +63,11 @@ broker.session.timeout.ms=9000
 supported.metadata.version.max=5.0
 `), nil, false)
 	for _, w := range []string{
-		`server.properties:2: engine.bootstrap.servers: "nowhere" is no host:port`,
-		`server.properties:2: engine.bootstrap.servers: "b:0" is no host:port`,
+		`server.properties:2: engine.bootstrap.servers: invalid address "nowhere"`,
+		`server.properties:2: engine.bootstrap.servers: invalid address "b:0"`,
 		`server.properties:5: engine.sasl.jaas.config: `,
 		`server.properties:6: engine.ssl.truststore.location: /missing.p12: `,
-		`server.properties:9: metadata.topic: "a topic" has characters that no topic has`,
+		`server.properties:9: metadata.topic: "a topic" is not a valid topic name`,
 		`server.properties:10: broker.heartbeat.interval.ms: 9000 must be less than broker.session.timeout.ms, which is 9000`,
 		`server.properties:12: supported.metadata.version.max: Unknown metadata.version '5.0'`,
 	} {
@@ -79,7 +79,7 @@ supported.metadata.version.max=5.0
 		t.Errorf("error tells a password: %v", err)
 	}
 	for text, want := range map[string]string{
-		"metadata.bootstrap.servers=a:1":                               "metadata.bootstrap.servers: brokers that share their metadata share their data: set engine.bootstrap.servers too",
+		"metadata.bootstrap.servers=a:1":                               "metadata.bootstrap.servers: a shared metadata log needs a shared engine: set engine.bootstrap.servers too",
 		"metadata.version=4.4-IV2\nsupported.metadata.version.max=4.3": "metadata.version: 4.4-IV2 is above supported.metadata.version.max, which is 4.3-IV0",
 	} {
 		if _, err := broker.LoadConfig(write(t, text), nil, false); err == nil || !strings.Contains(err.Error(), want) {

@@ -33,7 +33,7 @@ func (l *loading) classify(c *Config, controllers []string, strict bool) {
 	for _, key := range keys {
 		value := l.settings[key].value
 		if strings.Contains(value, "${") && l.settings["config.providers"].value != "" {
-			l.problem(key, "refers to a configuration provider, and those are not supported")
+			l.problem(key, "refers to a config provider, which is not supported")
 		}
 		listener, rest, prefixed := kafkaconfig.SplitListener(key)
 		if reason := refusal(rest, value); reason != "" {
@@ -57,7 +57,7 @@ func (l *loading) unknown(key string, strict bool) {
 	s := l.settings[key]
 	e := &PropertyError{Where: s.where, Key: key, Err: errors.New(unknownText(key))}
 	if s.line < afterAllLines && !javaprops.Printable(key) {
-		e.Key, e.Err = "syntax", errors.New("not a key=value line; is a backslash missing at the end of the line before it?")
+		e.Key, e.Err = "syntax", errors.New("not a key=value line; is a backslash missing at the end of the previous line?")
 	}
 	if strict {
 		l.problems = append(l.problems, e)
@@ -82,7 +82,7 @@ func useOf(key, value, rest, listener string, prefixed bool, listeners, controll
 	if !prefixed {
 		switch {
 		case name == "sasl.jaas.config" && mechanism == "":
-			return used, "has no effect: the mechanism must stand before it, as in plain.sasl.jaas.config"
+			return used, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
 		case ours, slices.Contains(engine.Obeys(), key), ofClient(key):
 			return used, ""
 		}
@@ -99,11 +99,11 @@ func useOf(key, value, rest, listener string, prefixed bool, listeners, controll
 	case !slices.Contains(listeners, upper):
 		return used, "has no effect: there is no listener " + upper
 	case listener != strings.ToLower(listener):
-		return used, "has no effect: the listener's name must be in lower case here"
+		return used, "has no effect: the listener name must be in lower case"
 	case !kafkaKnows:
-		return used, fmt.Sprintf("has no effect: %s cannot be set for one listener", name)
+		return used, fmt.Sprintf("has no effect: %s cannot be set per listener", name)
 	case name == "sasl.jaas.config" && mechanism == "":
-		return used, "has no effect: the mechanism must stand before it, as in listener.name." + listener + ".plain.sasl.jaas.config"
+		return used, "has no effect without a mechanism prefix, as in listener.name." + listener + ".plain.sasl.jaas.config"
 	case ours && perListener:
 		return used, ""
 	}
@@ -120,7 +120,7 @@ func unenforced(name, value string) string {
 		}
 	case "create.topic.policy.class.name", "alter.config.policy.class.name":
 		if value != "" {
-			return "has no effect: Java classes cannot be loaded, and nothing is refused by policy"
+			return "has no effect: Java classes cannot be loaded, so the policy is not enforced"
 		}
 	}
 	return ""
@@ -163,7 +163,7 @@ func refusal(name, value string) string {
 	switch name {
 	case "principal.builder.class":
 		if value != serverconfig.DefaultPrincipalBuilder {
-			return "a principal builder of one's own is not supported (allowed: " + serverconfig.DefaultPrincipalBuilder + ")"
+			return "custom principal builders are not supported (allowed: " + serverconfig.DefaultPrincipalBuilder + ")"
 		}
 	case "delegation.token.secret.key", "delegation.token.master.key":
 		if value != "" {
@@ -171,7 +171,7 @@ func refusal(name, value string) string {
 		}
 	case "sasl.server.callback.handler.class", "ssl.engine.factory.class", "security.providers":
 		if value != "" {
-			return "Java classes cannot be loaded, and without this one others would get in"
+			return "Java classes cannot be loaded, and ignoring this one would change who can connect"
 		}
 	case "ssl.trustmanager.algorithm":
 		if !slices.Contains([]string{"PKIX", "SunX509"}, value) {

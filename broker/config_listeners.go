@@ -31,7 +31,7 @@ func (l *loading) endpoints(key string, texts []string) []endpoint {
 // controllers lists the listeners (upper case) that are none of ours.
 func (l *loading) controllers(p properties) []string {
 	if !slices.Contains(p.ProcessRoles, "broker") {
-		l.problem("process.roles", "this is a controller's configuration, and there are only brokers here (allowed: broker; broker,controller)")
+		l.problem("process.roles", "controller-only nodes are not supported (allowed: broker; broker,controller)")
 	}
 	var names []string
 	for _, n := range p.ControllerListeners {
@@ -59,7 +59,7 @@ func (l *loading) listeners(p properties, controllers []string) []ListenerConfig
 	var served []endpoint
 	for _, e := range all {
 		if slices.Contains(controllers, e.Name) {
-			l.warn("listeners", "%s is a controller's (controller.listener.names) and is left out", e.Name)
+			l.warn("listeners", "%s is a controller listener (controller.listener.names) and is ignored", e.Name)
 			continue
 		}
 		served = append(served, e)
@@ -78,7 +78,7 @@ func (l *loading) listeners(p properties, controllers []string) []ListenerConfig
 		configs = append(configs, c)
 	}
 	if len(all) > 0 && len(served) == 0 {
-		l.problem("listeners", "no listener for clients: all of them are in controller.listener.names")
+		l.problem("listeners", "no client listener: every listener is in controller.listener.names")
 	}
 	l.checkPorts(served)
 	return configs
@@ -172,7 +172,7 @@ func (l *loading) interBroker(p properties, listeners []ListenerConfig) string {
 		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(advertised, n) })
 	}
 	if !slices.Contains(names, name) {
-		l.problem(key, "%s is none of the advertised listeners (allowed: %s)", name, strings.Join(names, ", "))
+		l.problem(key, "%s is not an advertised listener (allowed: %s)", name, strings.Join(names, ", "))
 	}
 	return name
 }
@@ -203,7 +203,7 @@ func (l *loading) tls(listener string, protocol Protocol) *tls.Config {
 	l.decode(&p, s)
 	if serverconfig.ClientAuthKey(l.values(), listener, string(protocol)) == "" {
 		if p.ClientAuth != principal.ClientAuthNone {
-			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; there only %sssl.client.auth counts", listener, serverconfig.Prefix(listener))
+			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; set %sssl.client.auth instead", listener, serverconfig.Prefix(listener))
 		}
 		p.ClientAuth = principal.ClientAuthNone
 	}
@@ -266,7 +266,7 @@ func (l *loading) sasl(c *ListenerConfig, p listenerProperties) {
 		case slices.Contains(sasl.Supported(), m):
 			l.mechanism(c, m)
 		case !given:
-			l.problem(key, "the %s listener %s would offer %s, the default, which is not supported: say which (allowed: %s)", c.Protocol, c.Name, m, supported)
+			l.problem(key, "the %s listener %s defaults to %s, which is not supported: set a mechanism (allowed: %s)", c.Protocol, c.Name, m, supported)
 		default:
 			l.problem(key, "%s is not supported (allowed: %s)", m, supported)
 		}
@@ -280,7 +280,7 @@ func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
 	reauth, _, _ := l.lookup("connections.max.reauth.ms", s)
 	l.decode(&p, s)
 	if p.MaxReauth < 0 {
-		l.problem(reauth, "%d must not be negative; 0 is never", p.MaxReauth)
+		l.problem(reauth, "%d must not be negative; 0 disables it", p.MaxReauth)
 	}
 	if p.MaxReauth > 0 {
 		c.MaxReauth[mechanism] = l.milliseconds(reauth, p.MaxReauth)
@@ -290,7 +290,7 @@ func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
 	key, given, ok := l.lookup(lower+".sasl.jaas.config", scope{listener: c.Name})
 	if !ok {
 		if mechanism == sasl.Plain {
-			l.problem("listener.name."+strings.ToLower(c.Name)+".plain.sasl.jaas.config", "PLAIN on listener %s has no users: give them by this property", c.Name)
+			l.problem("listener.name."+strings.ToLower(c.Name)+".plain.sasl.jaas.config", "PLAIN on listener %s has no users: define them in this property", c.Name)
 		}
 		return
 	}
@@ -321,6 +321,6 @@ func (l *loading) checkAddress(key, value string) {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil {
-		l.problem(key, "%q is no host:port", value)
+		l.problem(key, "invalid address %q (expected host:port)", value)
 	}
 }

@@ -14,208 +14,205 @@ import (
 // comes of them. Each field's comment is the property's manual, printed by
 // [ConfigReference]. Defaults are Kafka 4.4's unless a tag gives another.
 type properties struct {
-	// NodeID is the broker's id in the cluster. It is kept in log.dirs, and a directory of
-	// another id is refused.
+	// NodeID is the broker's ID in the cluster. It is stored in log.dirs, and a directory with a different ID is refused.
 	NodeID int32 `property:"node.id" default:"1"`
-	// BrokerID is the old name of node.id.
+	// BrokerID is the deprecated name of node.id.
 	BrokerID int32 `property:"broker.id"`
-	// ClusterID is the cluster's id as clients see it. Without it the broker makes one up, and
-	// keeps it in log.dirs.
+	// ClusterID is the cluster ID that clients see. If unset, the broker generates one and stores it in log.dirs.
 	ClusterID string `property:"cluster.id" default:""`
 	// Rack is the broker's rack, shown in Metadata.
 	Rack string `property:"broker.rack"`
-	// ProcessRoles must contain broker; a controller beside it is left out.
+	// ProcessRoles must contain broker. The controller role is ignored.
 	ProcessRoles []string `property:"process.roles" default:"broker"`
-	// ControllerListeners names listeners that are left out, as there is no controller; so a
-	// server.properties of Kafka in combined mode can be used as it is.
+	// ControllerListeners names listeners to ignore. brokerlab has no controller, so this lets it use the server.properties of
+	// a combined-mode Kafka node unchanged.
 	ControllerListeners []string `property:"controller.listener.names" default:""`
 
-	// Listeners are the addresses to listen at, NAME://host:port between commas. An empty host is
-	// all addresses of IPv4 and IPv6; IPv6 addresses stand in brackets. Port 0 is chosen by the
-	// kernel. Two listeners may have the same port if one has an IPv4 and the other an IPv6 address.
+	// Listeners are the addresses to listen on, as a comma-separated list of NAME://host:port. An empty host means all IPv4
+	// and IPv6 addresses. Put IPv6 addresses in brackets. With port 0 the kernel chooses a port. Two listeners may share a
+	// port if one is IPv4 and the other IPv6.
 	Listeners []string `property:"listeners"`
-	// AdvertisedListeners are the addresses that clients are told, by listener name. A listener
-	// that is not named is advertised by its own host and port.
+	// AdvertisedListeners are the addresses given to clients, by listener name. A listener that is not listed advertises its
+	// own host and port.
 	AdvertisedListeners []string `property:"advertised.listeners" default:""`
-	// ProtocolMap gives each listener name its security protocol: PLAINTEXT, SSL,
-	// SASL_PLAINTEXT or SASL_SSL. The protocols' own names need no entry unless the property is set.
+	// ProtocolMap maps each listener name to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. If unset, each of these names maps to
+	// itself.
 	ProtocolMap string `property:"listener.security.protocol.map"`
-	// InterBrokerListener is the listener that limits of the broker spare while there are others, and the one that a fenced
-	// broker still takes connections on. It must be advertised when it is given; brokers do not talk to each other.
+	// InterBrokerListener is the listener that is exempt from broker-wide connection limits when there are other listeners. A
+	// fenced broker still accepts connections on it. If set, it must be advertised. brokerlab brokers do not connect to each
+	// other.
 	InterBrokerListener string `property:"inter.broker.listener.name"`
-	// InterBrokerProtocol may be given instead of inter.broker.listener.name.
+	// InterBrokerProtocol is an alternative to inter.broker.listener.name.
 	InterBrokerProtocol string `property:"security.inter.broker.protocol"`
 
-	// LogDirs is where topics and metadata are kept. Without it nothing is kept over a restart, but for what is elsewhere:
-	// with engine.bootstrap.servers no log.dirs is needed.
+	// LogDirs is the directory for topics and metadata. If unset, they are kept in memory and lost on restart. It is not
+	// needed with engine.bootstrap.servers.
 	LogDirs []string `property:"log.dirs" default:""`
-	// LogDir is used when log.dirs is absent.
+	// LogDir is used if log.dirs is not set.
 	LogDir []string `property:"log.dir" default:""`
-	// FlushInterval makes every batch durable before it is acknowledged when it is 1, at two
-	// fsyncs each; any other value leaves that to the kernel, as Kafka does.
+	// FlushInterval controls when records reach the disk. With 1, every batch is synced before it is acknowledged, at the cost
+	// of two fsyncs. Any other value leaves flushing to the kernel.
 	FlushInterval int64 `property:"log.flush.interval.messages"`
 
-	// NumIOThreads bounds the requests that are worked at the same time. One that waits, such as
-	// a long poll, does not count.
+	// NumIOThreads limits how many requests are processed at once. A waiting request, such as a long poll, does not count.
 	NumIOThreads int `property:"num.io.threads"`
-	// QueuedRequests bounds the requests that wait to be worked. When there are so many, no more are read until there are fewer.
+	// QueuedRequests limits how many requests wait for an I/O thread. At the limit, the broker stops reading requests.
 	QueuedRequests int `property:"queued.max.requests"`
-	// Backlog is the length of each listener's accept queue. The kernel bounds it by
-	// net.core.somaxconn.
+	// Backlog is the length of each listener's accept queue. The kernel caps it at net.core.somaxconn.
 	Backlog int `property:"socket.listen.backlog.size"`
-	// MaxRequestBytes is the largest request; a larger one closes the connection.
+	// MaxRequestBytes is the maximum request size. A larger request closes the connection.
 	MaxRequestBytes int `property:"socket.request.max.bytes"`
-	// IdleTimeout closes connections on which nothing has happened for so many milliseconds.
-	// Negative is never. There is no listener override, as in Kafka.
+	// IdleTimeout closes connections that have been idle for this many milliseconds. A negative value disables it. As in
+	// Kafka, it cannot be set per listener.
 	IdleTimeout int64 `property:"connections.max.idle.ms"`
-	// FailedAuthDelay is how many milliseconds the answer to a failed authentication, and the
-	// close after it, are held back.
+	// FailedAuthDelay is the delay in milliseconds before the broker responds to a failed authentication and closes the
+	// connection.
 	FailedAuthDelay int32 `property:"connection.failed.authentication.delay.ms"`
 
-	// MaxConnectionsPerIP is how many connections one address may have on all listeners together. One more is accepted and
-	// closed at once. 0 lets in only the addresses of max.connections.per.ip.overrides, which must be given then.
+	// MaxConnectionsPerIP limits the connections from one IP address, across all listeners. A connection over the limit is
+	// accepted and closed immediately. 0 admits only the addresses in max.connections.per.ip.overrides, which must then be
+	// set.
 	MaxConnectionsPerIP int `property:"max.connections.per.ip"`
-	// PerIPOverrides gives addresses another maximum than max.connections.per.ip: host:count between commas. A host is an
-	// address, IPv6 without brackets, or a name, of which the first IPv4 address counts. Of an address that is there twice
-	// the last entry holds.
+	// PerIPOverrides overrides max.connections.per.ip for some addresses, as a comma-separated list of host:count. A host is
+	// an IP address (IPv6 without brackets) or a name, which stands for its first IPv4 address. If an address is repeated, the
+	// last entry wins.
 	PerIPOverrides string `property:"max.connections.per.ip.overrides"`
-	// MaxSSLConnections is how many connections the listeners that speak TLS (SSL and SASL_SSL) may have together
-	// (KIP-1015). One more waits until another ends, and those of other listeners do not wait for it. The inter-broker
-	// listener is exempt while there are others, but counts.
+	// MaxSSLConnections limits the total connections on SSL and SASL_SSL listeners (KIP-1015). A connection over the limit
+	// waits until another closes. Other listeners are not blocked. If there are several listeners, connections on the
+	// inter-broker listener count but never wait.
 	MaxSSLConnections int `property:"max.ssl.connections"`
-	// QuotaWindowNum is how many samples rates of connections are measured over.
+	// QuotaWindowNum is the number of samples over which connection rates are measured.
 	QuotaWindowNum int `property:"quota.window.num"`
-	// QuotaWindowSize is the length of a sample in seconds, and the longest that a connection is held for a rate.
+	// QuotaWindowSize is the length of a sample in seconds. It is also the longest time that a rate limit delays a connection.
 	QuotaWindowSize int `property:"quota.window.size.seconds"`
 
-	// Authorizer decides who may do what: org.apache.kafka.metadata.authorizer.StandardAuthorizer, or brokerlab, which
-	// is the same. Empty is none: everybody may do everything, and there are no ACLs.
+	// Authorizer enables ACLs. Use org.apache.kafka.metadata.authorizer.StandardAuthorizer or its alias, brokerlab. If empty,
+	// every request is allowed and ACLs cannot be created.
 	Authorizer string `property:"authorizer.class.name"`
-	// SuperUsers are principals, Type:name between semicolons, that ACLs do not bind.
+	// SuperUsers are principals that bypass ACLs, as a semicolon-separated list of Type:name.
 	SuperUsers string `property:"super.users" default:""`
-	// AllowEveryone allows what no ACL is about, whoever it is for.
+	// AllowEveryone allows all access to a resource that has no ACL for any principal.
 	AllowEveryone bool `property:"allow.everyone.if.no.acl.found" default:"false"`
-	// AutoCreateTopics makes a topic that a client asks for.
+	// AutoCreateTopics creates a missing topic when a client requests it.
 	AutoCreateTopics bool `property:"auto.create.topics.enable"`
-	// NumPartitions is how many partitions a topic has that is created without a number.
+	// NumPartitions is the default number of partitions of a new topic.
 	NumPartitions int32 `property:"num.partitions"`
 	// DefaultReplicationFactor is the replication factor of a topic that is created without one in brokerlab engine, or auto-created
 	// in Apache Kafka (where Kafka's own default applies if this is not set). A standalone broker warns if it is not 1, and uses 1.
 	DefaultReplicationFactor int32 `property:"default.replication.factor"`
 
-	// EngineServers are host:port of a cluster that speaks Kafka's protocol, which is then the data plane: brokerlab engine, or
-	// Apache Kafka. This broker is the face of its broker of the same node.id, and clients never learn any other address than
-	// those of brokers like this one. Empty: topics and records are in this process. How to authenticate and encrypt is said
-	// as to Kafka's clients, behind the prefix: engine.security.protocol, engine.ssl.*, engine.sasl.*.
+	// EngineServers are the host:port addresses of a remote engine: brokerlab engine or Apache Kafka. This broker proxies the
+	// remote broker that has the same node.id, and clients see only the addresses of brokerlab brokers. If empty, the engine
+	// runs in this process. Configure TLS and SASL with Kafka's client properties and a prefix: engine.security.protocol,
+	// engine.ssl.*, engine.sasl.*.
 	EngineServers []string `property:"engine.bootstrap.servers" default:""`
-	// MetadataServers are host:port of the cluster that holds the log of ACLs, users, configs, quotas, features and brokers,
-	// with metadata.security.protocol, metadata.ssl.* and metadata.sasl.*. Absent: the engine's cluster, as the engine is
-	// reached. Without an engine by address, or when it is given and empty, the log is this broker's own, in log.dirs.
+	// MetadataServers are the host:port addresses of the cluster that stores the metadata log: ACLs, users, configs, quotas,
+	// features and broker registrations. Configure TLS and SASL with metadata.security.protocol, metadata.ssl.* and
+	// metadata.sasl.*. If unset, the broker uses the remote engine and its connection settings. If set to empty, or if there
+	// is no remote engine, the log is private to this broker and stored in log.dirs.
 	MetadataServers []string `property:"metadata.bootstrap.servers" default:""`
-	// MetadataTopic is the topic of a log that brokers share. Two more begin with its name: _heartbeats and _snapshots. No
-	// client sees any of them.
+	// MetadataTopic is the topic of a shared metadata log. Two more topics have its name with the suffixes _heartbeats and
+	// _snapshots. All three are hidden from clients.
 	MetadataTopic string `property:"metadata.topic" default:"__brokerlab_metadata"`
-	// Heartbeat is after how many milliseconds a broker that shares its metadata says again that it lives.
+	// Heartbeat is the interval in milliseconds between heartbeats of a broker with a shared metadata log.
 	Heartbeat int32 `property:"broker.heartbeat.interval.ms"`
-	// Session is after how many milliseconds without one it is fenced: clients are not led to it any more, and it takes no
-	// new ones, until it has caught up. Where the metadata log is in Apache Kafka, 30000 is better: Kafka takes some nine seconds to
-	// elect another leader for it.
+	// Session is the time in milliseconds without a heartbeat after which a broker is fenced. A fenced broker is not
+	// advertised, and refuses new clients until it has caught up. Use 30000 if the metadata log is in Apache Kafka, which
+	// takes about nine seconds to elect a new leader.
 	Session int32 `property:"broker.session.timeout.ms"`
-	// StartTimeout is how many milliseconds a broker waits at its start for an engine and a metadata log by address, and then to
-	// be let into the cluster.
+	// StartTimeout is how many milliseconds a starting broker waits for a remote engine and metadata log, and then for its
+	// registration.
 	StartTimeout int32 `property:"initial.broker.registration.timeout.ms"`
-	// SupportedLevel is the highest metadata.version that this broker works with, by Kafka's name; empty is all that it knows.
-	// A cluster that has a higher one refuses it, and while it is in a cluster the cluster cannot be upgraded beyond it: so a
-	// broker stands for an older one.
+	// SupportedLevel is the highest metadata.version that this broker supports, as Kafka names it. Empty means the latest. Use
+	// it to simulate an older broker: a cluster at a higher level rejects it, and a cluster that it has joined cannot be
+	// upgraded past this level.
 	SupportedLevel string `property:"supported.metadata.version.max" default:""`
-	// MetadataVersion is the level of a new cluster, by Kafka's name; an existing one keeps its own.
+	// MetadataVersion is the metadata.version of a new cluster, as Kafka names it. An existing cluster keeps its own.
 	MetadataVersion string `property:"metadata.version" default:"4.4-IV2"`
-	// MetricsListener is the host:port where metrics for Prometheus and /healthz are served; empty
-	// is nowhere.
+	// MetricsListener is the host:port that serves Prometheus metrics and /healthz. Empty disables it.
 	MetricsListener string `property:"metrics.listener" default:""`
-	// KernelAccounting is who counts connections in the kernel: auto (BPF, else sock_diag), require (BPF, or
-	// the start fails), off, or lab:<socket> (the owner of the lab, asked over its Unix socket).
+	// KernelAccounting selects how connections are counted in the kernel: auto (eBPF, falling back to sock_diag), require
+	// (eBPF, or fail to start), off, or lab:<socket> (query the lab's owner process on that Unix socket).
 	KernelAccounting string `property:"kernel.accounting" default:"auto"`
-	// StoreWatch is how many milliseconds lie between two looks at the files of key and trust stores; one that has changed
-	// is loaded as an alteration would load it, and a broken one is logged and left. 0 is never: stores are loaded anew
-	// only when they are altered, as in Kafka.
+	// StoreWatch is the interval in milliseconds at which key and trust store files are checked for changes. A changed file is
+	// loaded as if its config had been altered. An invalid file is logged and ignored. With 0, stores are reloaded only when
+	// their config is altered, as in Kafka.
 	StoreWatch int64 `property:"brokerlab.ssl.store.watch.ms" default:"0"`
-	// APIsEnabled serves brokerlab's own requests (keys from 10001 on) beside Kafka's.
+	// APIsEnabled enables brokerlab's own APIs, which have keys from 10001.
 	APIsEnabled bool `property:"brokerlab.apis.enable" default:"true"`
-	// ConfigPolicy is what is done with the configurations that clients push (KIP-1324): log writes each to the broker's
-	// log, store keeps the latest of each client, fault fails on purpose, to test clients with, and a program with a broker
-	// of its own may have others. Without it, or with null, the request is not there.
+	// ConfigPolicy selects what happens to configurations that clients push (KIP-1324): log writes them to the broker's log,
+	// store keeps the latest of each client, and fault injects failures for testing clients. A program that embeds the broker
+	// can register more policies. If unset or null, PushConfig is not offered.
 	ConfigPolicy string `property:"client.config.policy.class.name"`
-	// ConfigMaxBytes is how many bytes of keys and values a client may push; a larger push is refused before the policy
-	// sees it.
+	// ConfigMaxBytes limits the bytes of keys and values in one push. A larger push is refused before the policy sees it.
 	ConfigMaxBytes int `property:"client.config.max.bytes"`
-	// ConfigPolicyTimeout is how many milliseconds a client that has pushed waits for the policy, then it is answered that
-	// the push failed. Four pushes are processed at a time; others wait in a queue, and this time includes that.
+	// ConfigPolicyTimeout is how many milliseconds a push waits for the policy before it fails. Four pushes are processed at a
+	// time, and time in the queue counts.
 	ConfigPolicyTimeout int32 `property:"client.config.policy.timeout.ms" default:"5000"`
-	// ConfigStoreMax is how many clients the policy store keeps; one more takes the place of the one that has not pushed
-	// for longest.
+	// ConfigStoreMax is how many clients the store policy keeps. At the limit, the client with the oldest push is evicted.
 	ConfigStoreMax int32 `property:"client.config.store.max.instances" default:"10000"`
-	// ConfigFaultPanic names the pushes at which the policy fault panics: a list of KEY, of KEY=VALUE, or * for all. A client
-	// is answered UNKNOWN_SERVER_ERROR then.
+	// ConfigFaultPanic selects the pushes on which the fault policy panics: a list of KEY or KEY=VALUE, or * for all. The
+	// client gets UNKNOWN_SERVER_ERROR.
 	ConfigFaultPanic string `property:"client.config.fault.panic" default:""`
-	// ConfigFaultFail names those that the policy fault fails, in the same way and with the same answer.
+	// ConfigFaultFail selects the pushes for which the fault policy returns an error, in the format of
+	// client.config.fault.panic. The client gets UNKNOWN_SERVER_ERROR.
 	ConfigFaultFail string `property:"client.config.fault.fail" default:""`
-	// ConfigFaultSleep names those that the policy fault sleeps on before anything else, in the same way. It sleeps though
-	// client.config.policy.timeout.ms is over, when the client has been answered.
+	// ConfigFaultSleep selects the pushes on which the fault policy first sleeps, in the format of client.config.fault.panic.
+	// It keeps sleeping after client.config.policy.timeout.ms, when the client has had its response.
 	ConfigFaultSleep string `property:"client.config.fault.sleep" default:""`
-	// ConfigFaultSleepMillis is how many milliseconds it sleeps, at most 3600000.
+	// ConfigFaultSleepMillis is how many milliseconds the fault policy sleeps, at most 3600000.
 	ConfigFaultSleepMillis int32 `property:"client.config.fault.sleep.ms" default:"10000"`
-	// PushConfigKey is the API key of KIP-1324's PushConfig, to which Kafka has given no number yet.
+	// PushConfigKey is the API key of PushConfig. KIP-1324 does not assign one yet.
 	PushConfigKey int32 `property:"push.config.api.key" default:"95"`
-	// ListClientConnectionsKey is the API key of KIP-1329's ListClientConnections. Kafka has
-	// since given 93 to another request.
+	// ListClientConnectionsKey is the API key of ListClientConnections. KIP-1329 proposes 93, which Kafka has since assigned
+	// to another API.
 	ListClientConnectionsKey int32 `property:"list.client.connections.api.key" default:"93"`
 }
 
 // listenerProperties can be given for all listeners, or for one with the prefix
 // listener.name.<name in lower case>.
 type listenerProperties struct {
-	// Threads is how many loops serve the listener's connections.
+	// Threads is the number of network threads per listener.
 	Threads int `property:"num.network.threads"`
-	// MaxConnections is how many connections there may be: on all listeners together as it stands, on one with its
-	// prefix. One more waits until another ends. Given without a prefix it is also the limit of each listener that has
-	// none of its own. The inter-broker listener is exempt from that of all while there are others, not from its own.
+	// MaxConnections limits the connections of the whole broker or, with a listener prefix, of one listener. A connection over
+	// the limit waits until another closes. The broker-wide value is also the limit of each listener that has none. If there
+	// are several listeners, the inter-broker listener is exempt from the broker-wide limit but not from its own.
 	MaxConnections int `property:"max.connections"`
-	// ConnectionRate is how many connections a second may come, on all listeners together or on one, as for
-	// max.connections. The next waits, at most quota.window.size.seconds. As it is an average over all of quota.window.num
-	// samples, a burst of about ten seconds' worth passes first.
+	// ConnectionRate limits new connections per second, for the whole broker or one listener, like max.connections. A
+	// connection over the rate waits for at most quota.window.size.seconds. The rate is averaged over quota.window.num
+	// samples, so by default a burst of about ten seconds' worth is admitted first.
 	ConnectionRate int `property:"max.connection.creation.rate"`
-	// MaxAuthFrame is the largest request before authentication is complete, on SASL listeners.
+	// MaxAuthFrame is the maximum request size on a SASL listener before authentication completes.
 	MaxAuthFrame int `property:"sasl.server.max.receive.size"`
-	// Mechanisms are the SASL mechanisms on offer: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512. The default
-	// is GSSAPI, as in Kafka, which is not supported: a SASL listener must say what it offers.
+	// Mechanisms are the enabled SASL mechanisms: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512. Kafka's default, GSSAPI, is not
+	// supported, so every SASL listener needs this property.
 	Mechanisms []string `property:"sasl.enabled.mechanisms"`
-	// JAAS holds the users of PLAIN, in Kafka's form: org.apache.kafka.common.security.plain.PlainLoginModule
-	// required user_alice="secret"; The mechanism stands before it: listener.name.<name>.plain.sasl.jaas.config, or
-	// plain.sasl.jaas.config for all listeners. SCRAM users are made at run time (kafka-configs --alter).
+	// JAAS defines the PLAIN users, in Kafka's format: org.apache.kafka.common.security.plain.PlainLoginModule required
+	// user_alice="secret"; Prefix it with the mechanism: listener.name.<name>.plain.sasl.jaas.config, or
+	// plain.sasl.jaas.config for all listeners. Create SCRAM users at run time, with brokerlab configs --alter.
 	JAAS string `property:"sasl.jaas.config" mechanism:"true"`
-	// MaxReauth is how many milliseconds after which clients must authenticate again; 0 is never.
-	// It can be given for one mechanism: listener.name.<name>.scram-sha-256.connections.max.reauth.ms.
+	// MaxReauth is the time in milliseconds after which a client must re-authenticate. 0 disables this. It can be set per
+	// mechanism: listener.name.<name>.scram-sha-256.connections.max.reauth.ms.
 	MaxReauth int64 `property:"connections.max.reauth.ms" mechanism:"true"`
 
-	// ClientAuth is whether clients present a certificate: none, requested, required. On a
-	// SASL_SSL listener only the value with the listener's prefix counts.
+	// ClientAuth is whether clients must present a certificate: none, requested or required. A SASL_SSL listener uses only the
+	// value with its listener prefix.
 	ClientAuth string `property:"ssl.client.auth"`
-	// MappingRules turn the subject of a client's certificate into a principal name. Look-around,
-	// back-references, possessive quantifiers and nested character classes in patterns are refused.
+	// MappingRules are the rules that map a client certificate's subject to a principal name. Patterns with look-around,
+	// back-references, possessive quantifiers or nested character classes are refused.
 	MappingRules string `property:"ssl.principal.mapping.rules"`
-	// EnabledProtocols are TLSv1.2 and TLSv1.3; older ones are not offered.
+	// EnabledProtocols are the enabled TLS versions. Only TLSv1.2 and TLSv1.3 are supported.
 	EnabledProtocols []string `property:"ssl.enabled.protocols"`
-	// CipherSuites are the suites on offer by Java's names; empty is Go's choice. Those of TLS 1.3
-	// cannot be chosen one by one.
+	// CipherSuites are the enabled cipher suites, by their Java names. Empty means Go's defaults. TLS 1.3 suites cannot be
+	// selected individually.
 	CipherSuites []string `property:"ssl.cipher.suites"`
-	// KeystoreType is JKS, PKCS12 or PEM. A JKS or PKCS12 file may be of the other kind, as in Java.
+	// KeystoreType is JKS, PKCS12 or PEM. As in Java, JKS and PKCS12 each accept a file of the other format.
 	KeystoreType string `property:"ssl.keystore.type"`
 	// KeystoreLocation is the file with the private key and its certificate chain.
 	KeystoreLocation string `property:"ssl.keystore.location"`
-	// KeystorePassword opens a JKS or PKCS12 key store; PEM has none.
+	// KeystorePassword is the password of a JKS or PKCS12 key store. PEM has none.
 	KeystorePassword string `property:"ssl.keystore.password"`
-	// KeyPassword opens the private key, if its password is not the store's.
+	// KeyPassword is the password of the private key, if it differs from the store's.
 	KeyPassword string `property:"ssl.key.password"`
 	// Key is the private key as PEM text, PKCS#8.
 	Key string `property:"ssl.keystore.key"`
@@ -223,14 +220,14 @@ type listenerProperties struct {
 	Chain string `property:"ssl.keystore.certificate.chain"`
 	// TruststoreType is JKS, PKCS12 or PEM.
 	TruststoreType string `property:"ssl.truststore.type"`
-	// TruststoreLocation is the file with the certificates that clients' certificates must lead to.
-	// Without one the system's are trusted.
+	// TruststoreLocation is the file with the CA certificates that verify client certificates. If unset, the system's CAs are
+	// trusted.
 	TruststoreLocation string `property:"ssl.truststore.location"`
-	// TruststorePassword opens the trust store; PEM has none.
+	// TruststorePassword is the password of the trust store. PEM has none.
 	TruststorePassword string `property:"ssl.truststore.password"`
-	// AllowDNChanges lets a certificate that is altered at run time have another subject.
+	// AllowDNChanges allows a certificate that is replaced at run time to have a different subject.
 	AllowDNChanges bool `property:"ssl.allow.dn.changes"`
-	// AllowSANChanges lets a certificate that is altered at run time lack alternative names of the old one.
+	// AllowSANChanges allows a certificate that is replaced at run time to drop subject alternative names.
 	AllowSANChanges bool `property:"ssl.allow.san.changes"`
 	// TruststoreCertificates are trusted certificates as PEM text.
 	TruststoreCertificates string `property:"ssl.truststore.certificates"`
@@ -332,7 +329,7 @@ func set(field reflect.Value, value string) error {
 	case reflect.Int, reflect.Int32, reflect.Int64:
 		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, field.Type().Bits())
 		if err != nil {
-			return errors.New(value + ": not a whole number in range")
+			return errors.New(value + ": not an integer, or out of range")
 		}
 		field.SetInt(n)
 	default:

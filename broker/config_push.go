@@ -37,7 +37,7 @@ func (c *Config) configPush(l *loading, p properties) {
 		c.ConfigPolicy = ""
 	}
 	if c.ConfigPolicy != "" && !slices.Contains(configpush.Names(), c.ConfigPolicy) {
-		l.problem(configPolicy, "%q is no policy here (allowed: empty, %s)", c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
+		l.problem(configPolicy, "unknown policy %q (allowed: empty, %s)", c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
 	}
 	if p.ConfigPolicyTimeout < 1 {
 		l.problem("client.config.policy.timeout.ms", "%d must be at least 1", p.ConfigPolicyTimeout)
@@ -54,7 +54,7 @@ func (c *Config) configPush(l *loading, p properties) {
 		}
 	}
 	if ms := p.ConfigFaultSleepMillis; ms < 0 || ms > fault.MaxSleepMillis {
-		l.problem(fault.SleepMillis, "%d is not from 0 to %d", ms, fault.MaxSleepMillis)
+		l.problem(fault.SleepMillis, "%d is out of range (allowed: 0 to %d)", ms, fault.MaxSleepMillis)
 	}
 }
 
@@ -74,13 +74,13 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 	default:
 		var ok bool
 		if anew, ok = configpush.Lookup(name); !ok {
-			return nil, fmt.Errorf("%s: %q is no policy here (allowed: %s)", configPolicy, name, strings.Join(configpush.Names(), ", "))
+			return nil, fmt.Errorf("%s: unknown policy %q (allowed: %s)", configPolicy, name, strings.Join(configpush.Names(), ", "))
 		}
 	}
 	var policy configpush.Policy
 	err := api.Guarded(func() error {
 		if policy = anew(); policy == nil {
-			return errors.New("there is none")
+			return errors.New("the policy's constructor returned nil")
 		}
 		return policy.Configure(b.policyProperties(b.cfg.Properties))
 	})
@@ -109,7 +109,7 @@ func (b *Broker) policyProperties(values map[string]string) map[string]string {
 func (b *Broker) observe() {
 	if o, ok := b.policy.(configpush.Observer); ok {
 		if err := api.Guarded(func() error { o.Observe(b.api.OpenFor); return nil }); err != nil {
-			b.log.Error("the policy for client configurations cannot see connections", slog.Any("error", err))
+			b.log.Error("the client config policy cannot observe connections", slog.Any("error", err))
 		}
 	}
 }
@@ -127,11 +127,11 @@ func (b *Broker) closePolicy(ctx context.Context) error {
 	}
 	if b.api != nil {
 		if err := b.api.WaitForPolicy(ctx); err != nil {
-			return fmt.Errorf("the policy for client configurations is not closed because it is still processing a push: %w", err)
+			return fmt.Errorf("the client config policy was not closed because it is still processing a push: %w", err)
 		}
 	}
 	if err := api.Guarded(b.policy.Close); err != nil {
-		return fmt.Errorf("close the policy for client configurations: %w", err)
+		return fmt.Errorf("close the client config policy: %w", err)
 	}
 	return nil
 }

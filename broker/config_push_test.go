@@ -598,7 +598,7 @@ func TestAConnectionThatPushesAgainAndAgainIsToldToRest(t *testing.T) {
 	for range 300 {
 		if resp := ask[*protocol.PushConfigResponse](r, pushing("acks", "all")); resp.ErrorCode == 0 {
 			passed++
-		} else if resp.ErrorCode != -1 || !strings.Contains(*resp.ErrorMessage, "again and again") {
+		} else if resp.ErrorCode != -1 || !strings.Contains(*resp.ErrorMessage, "too often") {
 			t.Fatalf("PushConfig = %+v, want -1", resp)
 		}
 	}
@@ -647,7 +647,7 @@ func TestAPolicyThatFailsForEveryClientDoesNotFillTheLog(t *testing.T) {
 		}
 	}
 	seconds := int(time.Since(begun)/time.Second) + 2
-	n := strings.Count(text.String(), "the policy for client configurations failed")
+	n := strings.Count(text.String(), "the client config policy failed")
 	if n < aSecond || n > seconds*aSecond {
 		t.Errorf("the log has %d lines about %d pushes that failed within %d seconds, want at most %d a second", n, pushes, seconds, aSecond)
 	}
@@ -656,16 +656,16 @@ func TestAPolicyThatFailsForEveryClientDoesNotFillTheLog(t *testing.T) {
 func TestThePropertiesOfPushesAreChecked(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"client.config.policy.class.name=org.example.Mine": `client.config.policy.class.name: "org.example.Mine" is no policy here (allowed: empty, fault, log, `,
+		"client.config.policy.class.name=org.example.Mine": `client.config.policy.class.name: unknown policy "org.example.Mine" (allowed: empty, fault, log, `,
 		"client.config.policy.class.name=Store":            "store",
 		"client.config.max.bytes=0":                        "client.config.max.bytes: 0: Value must be at least 1",
 		"client.config.max.bytes=10KB":                     "Not a number of type INT",
 		"client.config.policy.timeout.ms=0":                "client.config.policy.timeout.ms: 0 must be at least 1",
 		"client.config.store.max.instances=0":              "client.config.store.max.instances: 0 must be at least 1",
-		"client.config.fault.panic=acks, =1":               `client.config.fault.panic: "=1" names no configuration (allowed: KEY, KEY=VALUE or *)`,
-		"client.config.fault.sleep.ms=3600001":             "client.config.fault.sleep.ms: 3600001 is not from 0 to 3600000",
-		"push.config.api.key=0":                            "push.config.api.key: 0 is no API key",
-		"push.config.api.key=40000":                        "push.config.api.key: 40000 is no API key",
+		"client.config.fault.panic=acks, =1":               `client.config.fault.panic: invalid pattern "=1" (allowed: KEY, KEY=VALUE or *)`,
+		"client.config.fault.sleep.ms=3600001":             "client.config.fault.sleep.ms: 3600001 is out of range (allowed: 0 to 3600000)",
+		"push.config.api.key=0":                            "push.config.api.key: invalid API key 0",
+		"push.config.api.key=40000":                        "push.config.api.key: invalid API key 40000",
 	} {
 		_, err := broker.LoadConfig(write(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+text+"\n"), nil, true)
 		if err == nil || !strings.Contains(err.Error(), want) {

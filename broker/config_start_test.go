@@ -107,7 +107,7 @@ func TestAnAPIKeyOfAnotherCannotBeTaken(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.ListClientConnectionsKey = 3
-	if b, err := broker.New(cfg); err == nil || !strings.Contains(err.Error(), "API key 3 is that of Metadata") {
+	if b, err := broker.New(cfg); err == nil || !strings.Contains(err.Error(), "API key 3 is already used by Metadata") {
 		t.Errorf("New = %v, %v, want an error that names Metadata", b, err)
 	}
 }

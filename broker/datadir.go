@@ -35,7 +35,7 @@ func openDataDir(path, cluster string, node int32) (*dataDir, error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, 0o750); err != nil {
-		return nil, fmt.Errorf("make log directory: %w", err)
+		return nil, fmt.Errorf("create log directory: %w", err)
 	}
 	if err := onlyOurs(path); err != nil {
 		return nil, err
@@ -91,7 +91,8 @@ func onlyOurs(path string) error {
 			if target, ok := datadir.Leftover(e.Name()); ok && target == metaFile {
 				continue
 			}
-			return fmt.Errorf("log directory %s holds %s, which is not brokerlab's (is it a Kafka's?): give log.dirs a directory of its own",
+			return fmt.Errorf("log directory %s contains %s, which brokerlab did not create (is this a Kafka directory?): set log.dirs to a "+
+				"directory of its own",
 				path, strconv.Quote(e.Name()))
 		}
 	}

@@ -116,7 +116,7 @@ func flushed(properties map[string]string) (rest map[string]string, durable bool
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 1 {
-		return nil, false, fmt.Errorf("%s=%s: want 1, or a higher number", name, text)
+		return nil, false, fmt.Errorf("%s=%s: must be an integer of at least 1", name, text)
 	}
 	rest = maps.Clone(properties)
 	delete(rest, name)

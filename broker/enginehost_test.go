@@ -14,8 +14,8 @@ func TestAnEngineMakesEachBatchDurableWhereItIsAskedTo(t *testing.T) {
 	}{
 		{"1", true, ""},
 		{"1000", false, ""},
-		{"0", false, "log.flush.interval.messages=0: want 1, or a higher number"},
-		{"often", false, "log.flush.interval.messages=often: want 1"},
+		{"0", false, "log.flush.interval.messages=0: must be an integer of at least 1"},
+		{"often", false, "log.flush.interval.messages=often: must be an integer"},
 	} {
 		given := map[string]string{"log.flush.interval.messages": test.value, "num.partitions": "3"}
 		rest, durable, err := flushed(given)

@@ -35,8 +35,8 @@ type KernelListenerSource interface {
 }
 
 // errNoKernelSource is why a broker with kernel.accounting=require does not start by itself.
-var errNoKernelSource = errors.New("kernel.accounting=require, but nothing counts for this broker: " +
-	"pass kernelcount.Option (github.com/brokerlab/brokerlab/kernelcount) to broker.New")
+var errNoKernelSource = errors.New("kernel.accounting=require, but the broker has no kernel source: pass kernelcount.Option " +
+	"(github.com/brokerlab/brokerlab/kernelcount) to broker.New")
 
 // watch has the kernel count a listener before anyone can connect to it.
 func (b *Broker) watch(bound netip.AddrPort) error {

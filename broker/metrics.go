@@ -92,7 +92,7 @@ func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 	}
 	select {
 	case <-b.meta.Failed():
-		http.Error(w, "the metadata log cannot be followed", http.StatusServiceUnavailable)
+		http.Error(w, "cannot follow the metadata log", http.StatusServiceUnavailable)
 	case <-b.stop:
 		http.Error(w, "shutting down", http.StatusServiceUnavailable)
 	default:
@@ -125,13 +125,13 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	softwareMetrics(out, b.network)
 	b.clusterMetrics(out)
 	waiting, busy, workers := b.api.Load()
-	gauge(out, "kafka_network_requestchannel_requestqueuesize_value", "Requests that wait for a worker.", float64(waiting))
-	gauge(out, "brokerlab_io_threads_busy", "Workers that have a request; requests that wait for the data plane hold none.", float64(busy))
+	gauge(out, "kafka_network_requestchannel_requestqueuesize_value", "Requests waiting for an I/O thread.", float64(waiting))
+	gauge(out, "brokerlab_io_threads_busy", "I/O threads handling a request; a request that waits for the engine holds none.", float64(busy))
 	gauge(out, "brokerlab_io_threads", "num.io.threads.", float64(workers))
-	gauge(out, "brokerlab_start_time_seconds", "When the broker was made, in seconds since 1970.", float64(b.created.UnixMilli())/1000)
+	gauge(out, "brokerlab_start_time_seconds", "Broker start time, in Unix seconds.", float64(b.created.UnixMilli())/1000)
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
-		gauge(out, "brokerlab_file_descriptors_limit", "How many files and sockets this process may have open.", float64(limit.Cur))
+		gauge(out, "brokerlab_file_descriptors_limit", "File descriptor limit of the process.", float64(limit.Cur))
 	}
 	if b.kernel != nil {
 		b.kernelMetrics(out)
@@ -162,21 +162,21 @@ func send(out chan<- prometheus.Metric, kind prometheus.ValueType, name, help st
 func listenerMetrics(out chan<- prometheus.Metric, n *network.ListenerCounts) {
 	l := []string{"listener", n.Listener.Name}
 	for _, reason := range network.Reasons() {
-		counter(out, "brokerlab_connections_closed_total", "Connections that ended, by reason.", float64(n.Closed[reason]), append(l, "reason", reason.String())...)
+		counter(out, "brokerlab_connections_closed_total", "Closed connections, by reason.", float64(n.Closed[reason]), append(l, "reason", reason.String())...)
 	}
-	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Connections that are open.", float64(n.Established), l...)
-	counter(out, "kafka_server_socket_server_metrics_connection_creation_total", "Connections that were admitted.", float64(n.Admitted), l...)
-	counter(out, "kafka_server_socket_server_metrics_connection_close_total", "Connections that were admitted, and ended.", float64(n.Ended), l...)
+	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(n.Established), l...)
+	counter(out, "kafka_server_socket_server_metrics_connection_creation_total", "Admitted connections.", float64(n.Admitted), l...)
+	counter(out, "kafka_server_socket_server_metrics_connection_close_total", "Admitted connections that have closed.", float64(n.Ended), l...)
 	counter(out, "kafka_server_socket_server_metrics_incoming_byte_total", "Bytes read from clients, ciphertext over TLS.", float64(n.BytesIn), l...)
 	counter(out, "kafka_server_socket_server_metrics_outgoing_byte_total", "Bytes written to clients, ciphertext over TLS.", float64(n.BytesOut), l...)
 	counter(out, "kafka_network_socketserver_expiredconnectionskilledcount_value", "Connections closed because their SASL session had expired.", float64(n.Closed[network.ReasonSessionExpired]), l...)
-	gauge(out, "brokerlab_connections_handshaking", "Connections that are not through their TLS handshake.", float64(n.Handshaking), l...)
+	gauge(out, "brokerlab_connections_handshaking", "Connections in a TLS handshake.", float64(n.Handshaking), l...)
 	gauge(out, "brokerlab_connections_queued", "Accepted sockets that no network thread has registered yet.", float64(n.Queued), l...)
-	gauge(out, "brokerlab_connections_held", "Sockets in the acceptor's hand.", float64(n.Held), l...)
-	counter(out, "brokerlab_connections_refused_total", "Accepted sockets that a limit did not admit.", float64(n.Refused), l...)
-	counter(out, "brokerlab_accept_pauses_total", "Times that accepting paused for want of file descriptors.", float64(n.FilePauses), l...)
-	counter(out, "brokerlab_tls_handshakes_total", "TLS handshakes that ended.", float64(n.Handshakes), append(l, "result", "success")...)
-	counter(out, "brokerlab_tls_handshakes_total", "TLS handshakes that ended.", float64(n.HandshakeFailures), append(l, "result", "failure")...)
+	gauge(out, "brokerlab_connections_held", "Accepted sockets that the acceptor holds.", float64(n.Held), l...)
+	counter(out, "brokerlab_connections_refused_total", "Accepted sockets refused by a limit.", float64(n.Refused), l...)
+	counter(out, "brokerlab_accept_pauses_total", "Pauses in accepting because file descriptors ran out.", float64(n.FilePauses), l...)
+	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(n.Handshakes), append(l, "result", "success")...)
+	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(n.HandshakeFailures), append(l, "result", "failure")...)
 }
 
 // authenticationMetrics count as Kafka does: over TLS alone the handshake is the authentication, and with SASL a handshake that
@@ -187,10 +187,10 @@ func authenticationMetrics(out chan<- prometheus.Metric, n *network.ListenerCoun
 		succeeded = n.Handshakes
 	}
 	l := []string{"listener", n.Listener.Name}
-	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total", "Authentications that succeeded: SASL, or the handshake where TLS is all there is.", float64(succeeded), l...)
-	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "SASL re-authentications that succeeded.", float64(sasl.Again), l...)
-	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total", "SASL authentications and TLS handshakes that failed.", float64(failed), l...)
-	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "SASL re-authentications that failed.", float64(sasl.FailedAgain), l...)
+	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total", "Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), l...)
+	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "Successful SASL re-authentications.", float64(sasl.Again), l...)
+	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total", "Failed SASL authentications and TLS handshakes.", float64(failed), l...)
+	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "Failed SASL re-authentications.", float64(sasl.FailedAgain), l...)
 }
 
 // idleMetrics say how much time the network threads have to spare.
@@ -198,13 +198,13 @@ func idleMetrics(out chan<- prometheus.Metric, counts []network.ListenerCounts) 
 	threads, sum := 0, 0.0
 	for i := range counts {
 		for _, l := range counts[i].Loops {
-			gauge(out, "kafka_network_processor_idlepercent_value", "Share of the last minute that a network thread was idle for, 0 to 1.", l.Idle, "networkprocessor", strconv.Itoa(int(l.Processor)))
+			gauge(out, "kafka_network_processor_idlepercent_value", "Fraction of the last 30 to 60 seconds that a network thread was idle, 0 to 1.", l.Idle, "networkprocessor", strconv.Itoa(int(l.Processor)))
 			sum += l.Idle
 			threads++
 		}
 	}
 	if threads > 0 {
-		gauge(out, "kafka_network_socketserver_networkprocessoravgidlepercent_value", "The same on average over all network threads.", sum/float64(threads))
+		gauge(out, "kafka_network_socketserver_networkprocessoravgidlepercent_value", "Average idle fraction of all network threads, 0 to 1.", sum/float64(threads))
 	}
 }
 
@@ -217,7 +217,7 @@ func (b *Broker) kernelMetrics(out chan<- prometheus.Metric) {
 	if err != nil {
 		r = KernelReport{Mode: KernelModeOff, Exactness: KernelUnavailable, Why: err.Error()}
 	}
-	gauge(out, "brokerlab_kernel_info", "How the kernel counts; always 1.", 1, "mode", r.Mode, "exactness", r.Exactness, "why", r.Why)
+	gauge(out, "brokerlab_kernel_info", "Source and exactness of the kernel counts; always 1.", 1, "mode", r.Mode, "exactness", r.Exactness, "why", r.Why)
 	for i := range r.Ports {
 		kernelPortMetrics(out, &r.Ports[i])
 		if r.Mode == KernelModeFull {
@@ -225,13 +225,13 @@ func (b *Broker) kernelMetrics(out chan<- prometheus.Metric) {
 		}
 	}
 	if r.Mode == KernelModeFull {
-		gauge(out, "brokerlab_kernel_group_served", "Sockets of all listeners that were sent payload and are not closing.", float64(r.Group.Served))
-		gauge(out, "brokerlab_kernel_group_served_max", "The most there ever were of them at one instant.", float64(r.Group.ServedMax))
-		gauge(out, "brokerlab_kernel_group_served_tls", "Those of them that speak TLS.", float64(r.Group.ServedTLS))
-		gauge(out, "brokerlab_kernel_group_served_tls_max", "The most there ever were of those at one instant.", float64(r.Group.ServedTLSMax))
+		gauge(out, "brokerlab_kernel_group_served", "Served connections on all listeners: the broker has sent data and has not closed them.", float64(r.Group.Served))
+		gauge(out, "brokerlab_kernel_group_served_max", "High-water mark of served connections.", float64(r.Group.ServedMax))
+		gauge(out, "brokerlab_kernel_group_served_tls", "Served connections that use TLS.", float64(r.Group.ServedTLS))
+		gauge(out, "brokerlab_kernel_group_served_tls_max", "High-water mark of served TLS connections.", float64(r.Group.ServedTLSMax))
 	}
 	for cause, n := range r.Lost {
-		counter(out, "brokerlab_kernel_lost_total", "Events that the kernel's counting missed, by cause.", float64(n), "cause", cause)
+		counter(out, "brokerlab_kernel_lost_total", "Events that kernel accounting missed, by cause.", float64(n), "cause", cause)
 	}
 }
 
@@ -241,26 +241,26 @@ func kernelPortMetrics(out chan<- prometheus.Metric, p *KernelPort) {
 		name string
 		n    int64
 	}{{"tls", p.TLS}, {"plaintext", p.Plaintext}, {"undecided", p.Undecided}, {"unknown", p.Unknown}} {
-		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by their first bytes.", float64(k.n), append(l, "protocol", k.name)...)
+		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by the protocol of their first bytes.", float64(k.n), append(l, "protocol", k.name)...)
 	}
 	gauge(out, "brokerlab_kernel_established", "Established server sockets.", float64(p.Established), l...)
-	counter(out, "brokerlab_kernel_opened_total", "Connections that were established since counting began.", float64(p.Opened), l...)
-	counter(out, "brokerlab_kernel_closed_total", "Connections that ended since counting began.", float64(p.Closed), l...)
-	gauge(out, "brokerlab_kernel_seeded", "Connections that were there when counting began.", float64(p.Seeded), l...)
+	counter(out, "brokerlab_kernel_opened_total", "Connections established since counting began.", float64(p.Opened), l...)
+	counter(out, "brokerlab_kernel_closed_total", "Connections closed since counting began.", float64(p.Closed), l...)
+	gauge(out, "brokerlab_kernel_seeded", "Connections that existed when counting began.", float64(p.Seeded), l...)
 	counter(out, "brokerlab_kernel_received_bytes_total", "Bytes from clients, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesIn), l...)
 	counter(out, "brokerlab_kernel_sent_bytes_total", "Bytes that clients acknowledged, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesOut), l...)
-	gauge(out, "brokerlab_kernel_accept_queue", "Established connections that wait to be accepted.", float64(p.AcceptQueue), l...)
-	gauge(out, "brokerlab_kernel_closing", "Established connections that the broker has closed and TCP has not ended yet.", float64(p.Closing), l...)
-	gauge(out, "brokerlab_kernel_accept_backlog", "The limit of the accept queue.", float64(p.Backlog), l...)
+	gauge(out, "brokerlab_kernel_accept_queue", "Established connections in the accept queue.", float64(p.AcceptQueue), l...)
+	gauge(out, "brokerlab_kernel_closing", "Connections that the broker has closed but TCP has not yet ended.", float64(p.Closing), l...)
+	gauge(out, "brokerlab_kernel_accept_backlog", "Capacity of the accept queue.", float64(p.Backlog), l...)
 	counter(out, "brokerlab_kernel_accept_overflows_total", "Connections dropped because the accept queue was full.", float64(p.Overflows), l...)
 }
 
 // kernelServedMetrics are what only BPF programs see.
 func kernelServedMetrics(out chan<- prometheus.Metric, p *KernelPort) {
 	l := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
-	gauge(out, "brokerlab_kernel_served", "Sockets that were sent payload and are not closing.", float64(p.Served), l...)
-	gauge(out, "brokerlab_kernel_served_max", "The most there ever were of them at one instant.", float64(p.ServedMax), l...)
-	gauge(out, "brokerlab_kernel_served_tls", "Those of them that speak TLS.", float64(p.ServedTLS), l...)
-	gauge(out, "brokerlab_kernel_served_tls_max", "The most there ever were of those at one instant.", float64(p.ServedTLSMax), l...)
-	counter(out, "brokerlab_kernel_served_total", "Sockets that were ever sent payload.", float64(p.ServedTotal), l...)
+	gauge(out, "brokerlab_kernel_served", "Served connections: the broker has sent data and has not closed them.", float64(p.Served), l...)
+	gauge(out, "brokerlab_kernel_served_max", "High-water mark of served connections.", float64(p.ServedMax), l...)
+	gauge(out, "brokerlab_kernel_served_tls", "Served connections that use TLS.", float64(p.ServedTLS), l...)
+	gauge(out, "brokerlab_kernel_served_tls_max", "High-water mark of served TLS connections.", float64(p.ServedTLSMax), l...)
+	counter(out, "brokerlab_kernel_served_total", "Connections on which the broker has ever sent data.", float64(p.ServedTotal), l...)
 }

@@ -92,7 +92,7 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 			stop()
 
 			_, _, stop = engineAt(t, cfg) // with no directory
-			const said = "another cluster is at its address"
+			const said = "its address now serves cluster"
 			for i, b := range all {
 				testenv.Eventually(t, "the broker to refuse new clients", func() bool { return !letsIn(t, b, "PLAINTEXT") })
 				if !letsIn(t, b, "INTERNAL") {
@@ -112,7 +112,7 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 
 			engineAt(t, right)
 			for i, b := range all {
-				const let = "this broker is not fenced any more"
+				const let = "this broker is no longer fenced"
 				testenv.Eventually(t, "the broker to be let in again", func() bool { return letsIn(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), let) })
 				lines := slices.Collect(strings.Lines(logs[i].String()))
 				last := func(text string) int {
@@ -124,7 +124,7 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 					}
 					return at
 				}
-				read, in := last(`msg="metadata log is reached again" to=read`), last(let)
+				read, in := last(`msg="metadata log is reachable again" to=read`), last(let)
 				if read < 0 || in < read {
 					t.Errorf("broker %d is let in by line %d of its log and reads the metadata by line %d, want it to read first:\n%s", i+1, in, read, strings.Join(lines, ""))
 				}

@@ -295,7 +295,7 @@ func (r *reconfiguration) commit() (finish func()) {
 	for _, l := range r.removed {
 		end, err := b.network.Remove(l.Name)
 		if err != nil {
-			b.log.Error("a listener cannot be removed", slog.String("listener", l.Name), slog.Any("error", err))
+			b.log.Error("cannot remove a listener", slog.String("listener", l.Name), slog.Any("error", err))
 			continue
 		}
 		ends = append(ends, end)
@@ -315,18 +315,18 @@ func (r *reconfiguration) commit() (finish func()) {
 	for _, name := range slices.Sorted(maps.Keys(r.resized)) {
 		end, err := b.network.Resize(name, r.resized[name])
 		if err != nil {
-			b.log.Error("num.network.threads stays as it was", slog.String("listener", name), slog.Any("error", err))
+			b.log.Error("num.network.threads is unchanged", slog.String("listener", name), slog.Any("error", err))
 		}
 		ends = append(ends, end)
 	}
 	for _, socket := range r.added {
 		if err := socket.Serve(); err != nil {
-			b.log.Error("a listener is not served", slog.Any("error", err))
+			b.log.Error("cannot start a listener", slog.Any("error", err))
 		}
 	}
 	b.reregister()
 	for _, name := range r.changed {
-		b.log.Info("reloaded what a listener obeys", slog.String("listener", name))
+		b.log.Info("reloaded listener configuration", slog.String("listener", name))
 	}
 	return func() {
 		for _, end := range ends {

@@ -32,7 +32,7 @@ func (s *saying) has(part string) bool {
 }
 
 func TestASessionThatKafkaMayOutlastIsSaidAtTheStart(t *testing.T) {
-	const warning = "the session is no longer than Apache Kafka may take"
+	const warning = "is too short for a leader election"
 	for session, warned := range map[string]bool{"9000": true, "30000": false} {
 		t.Run(session, func(t *testing.T) {
 			kafka, err := kfake.NewCluster(kfake.NumBrokers(1)) // does not say that it is an engine of ours
@@ -56,7 +56,7 @@ func TestASessionThatKafkaMayOutlastIsSaidAtTheStart(t *testing.T) {
 			served := make(chan error, 1)
 			go func() { served <- b.Serve(ctx) }()
 			testenv.Eventually(t, "the engine is reached and the metadata is asked for", func() bool {
-				return log.has("reached the engine") && (log.has(warning) || log.has("metadata"))
+				return log.has("connected to the engine") && (log.has(warning) || log.has("metadata"))
 			})
 			if got := log.has(warning); got != warned {
 				t.Errorf("warned = %t with a session of %s, want %t", got, session, warned)

@@ -54,7 +54,7 @@ func (b *Broker) lookAtStores(l *boundListener, seen map[string]map[string]store
 		return
 	}
 	if err := b.api.ReloadStores(l.Name); err != nil {
-		b.log.Error("a changed store cannot be used; the one before is", slog.String("listener", l.Name), slog.String("path", changed), slog.Any("error", err))
+		b.log.Error("cannot load a changed key or trust store; keeping the previous one", slog.String("listener", l.Name), slog.String("path", changed), slog.Any("error", err))
 	}
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A client that pushes its configuration (KIP-1324) and stays connected until its input ends.
 
-usage: push_config.py HOST:PORT CLIENT-ID KEY=VALUE …   (KEY*=VALUE: the user has not set it, it is the default)
+usage: push_config.py HOST:PORT CLIENT-ID KEY=VALUE …   (KEY*=VALUE marks a default value)
 """
 import socket
 import struct
@@ -11,7 +11,7 @@ PUSH_CONFIG, STRING = 95, 2
 
 
 def compact(text):
-    """A compact string: its length plus one as a varint, and its bytes."""
+    """Encode a compact string: its length plus one as a varint, then its bytes."""
     data, size, out = text.encode(), len(text.encode()) + 1, b""
     while size > 127:
         out, size = out + bytes([size & 127 | 128]), size >> 7
@@ -28,14 +28,15 @@ def main(address, client_id, *configs):
     frame = header + body + b"\0"
     with socket.create_connection((host.strip("[]"), int(port))) as conn:
         conn.sendall(struct.pack(">i", len(frame)) + frame)
-        answer = b""
-        while len(answer) < 15:
+        response = b""
+        while len(response) < 15:
             more = conn.recv(4096)
             if not more:
-                sys.exit(f"{client_id}: the broker closed the connection: it does not know PushConfig")
-            answer += more
-        code = struct.unpack(">h", answer[13:15])[0]  # after size, correlation id, tags and throttle time
-        print(f"{client_id}: the broker answered {code}", flush=True)
+                sys.exit(f"{client_id}: the broker closed the connection: it does not support PushConfig")
+            response += more
+        code = struct.unpack(">h", response[13:15])[0]  # after size, correlation id, tags and throttle time
+        result = f"PushConfig failed with error code {code}" if code else "configuration accepted"
+        print(f"{client_id}: {result}", flush=True)
         sys.stdin.read()
         return 0 if code == 0 else 1
 

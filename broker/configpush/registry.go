@@ -32,7 +32,7 @@ func Register(name string, policy func() Policy) {
 	registered.Lock()
 	defer registered.Unlock()
 	if _, taken := registered.byName[name]; taken || name == "" || slices.Contains(Own(), name) || policy == nil {
-		panic(fmt.Sprintf("configpush: Register of %q: the name is taken, or it or the function is missing", name))
+		panic(fmt.Sprintf("configpush: Register(%q): the name is empty or taken, or the function is nil", name))
 	}
 	registered.byName[name] = policy
 }

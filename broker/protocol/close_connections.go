@@ -4,63 +4,63 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CloseConnectionsRequest has one broker close connections: those that pass every filter that is set and, where there are ids,
-// have one of them. The connection that asks is spared unless it is named by its id.
+// CloseConnectionsRequest asks one broker to close the connections that match every filter and, if IDs are given, one of
+// the IDs. The caller's connection is closed only if its ID is given.
 //
-// Without any filter or id it closes nothing, and is an error, unless All says that this is meant.
+// A request with no filter and no ID is an error unless All is set.
 type CloseConnectionsRequest struct {
 	Version int16 // 0 only
 
-	PrincipalFilter *string // Type:name, compared exactly
-	AddressFilter   *string // an IP address or a CIDR prefix
-	ListenerFilter  *string // in any case
-	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, in any case
-	SoftwareFilter  *string // software name, compared exactly
+	PrincipalFilter *string // Type:name, exact match
+	AddressFilter   *string // an IP address or a CIDR range
+	ListenerFilter  *string // listener name, case-insensitive
+	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, case-insensitive
+	SoftwareFilter  *string // software name, exact match
 
-	ConnectionIDs []string // as listings show them; none: connections of any id
-	All           bool     // every connection is meant where no filter and no id is set
-	Most          int32    // close so many at most, those that were least recently active; 0: all that match
-	ValidateOnly  bool     // close nothing, only tell what would be closed
+	ConnectionIDs []string // IDs from a connection listing; empty matches any ID
+	All           bool     // confirms that a request without filters or IDs closes every connection
+	Most          int32    // maximum number to close, least recently active first; 0: no limit
+	ValidateOnly  bool     // only report what would be closed
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// CloseConnectionsResponse tells which connections were closed. When it is sent their slots are free, but for those of Pending.
+// CloseConnectionsResponse lists the closed connections. Their slots are already free, except those counted in Pending.
 type CloseConnectionsResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	Time           int64   // of the answer, by the broker's clock: milliseconds since 1970
-	Matched        int64   // connections that matched, whatever Most says; the one that asks is not among them unless named
-	Spared         bool    // the connection that asks matched a filter and was left
-	Pending        int64   // of Connections: told to close, and not closed yet when the answer was made
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	Matched        int64   // matching connections, regardless of Most; includes the caller's only if its ID was given
+	Spared         bool    // the caller's connection matched a filter and was left open
+	Pending        int64   // how many of Connections were still closing when the response was built
 	Connections    []CloseConnectionsResponseConnection
-	NotFound       []string // ids that no open connection has, or that a filter kept out
+	NotFound       []string // IDs that match no open connection or were excluded by a filter
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// CloseConnectionsResponseConnection is one connection that was closed, or would be, as it was.
+// CloseConnectionsResponseConnection is a connection that was or would be closed, in its last state.
 type CloseConnectionsResponseConnection struct {
-	ConnectionID     string  // unique for this broker's life
-	Principal        string  // type and name, as in User:alice; "" while nobody is known
-	PrincipalType    string  // the part of Principal before its colon; "" while nobody is known
-	ClientAddress    string  // as Java prints addresses
-	ClientPort       int32   // the client's
-	ListenerName     string  // in upper case
-	SecurityProtocol string  // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener is configured
-	SoftwareName     string  // "" until the client has named itself
-	SoftwareVersion  string  // "" until the client has named itself
-	ClientID         *string // of the latest request; nil before the first
-	ConnectedSince   int64   // milliseconds since 1970 by the broker's clock
-	IdleMillis       int64   // since bytes came or went last
+	ConnectionID     string  // unique until the broker restarts
+	Principal        string  // Type:name, such as User:alice; "" before authentication
+	PrincipalType    string  // the part of Principal before the colon; "" before authentication
+	ClientAddress    string  // IP address in Java's notation
+	ClientPort       int32   // client port
+	ListenerName     string  // listener name in upper case
+	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	SoftwareName     string  // "" until the client sends it in ApiVersions
+	SoftwareVersion  string  // "" until the client sends it in ApiVersions
+	ClientID         *string // client ID of the latest request; nil before the first
+	ConnectedSince   int64   // Unix milliseconds on the broker's clock
+	IdleMillis       int64   // time since the last byte was sent or received
 
 	UnknownTags kmsg.Tags
 }

@@ -14,7 +14,7 @@ type Cursor struct {
 }
 
 // ErrCursor is returned for bytes that no broker has made into a cursor.
-var ErrCursor = errors.New("not a cursor: expected the NextCursor of an earlier page")
+var ErrCursor = errors.New("invalid cursor: expected the NextCursor of an earlier page")
 
 const cursorSize = 1 + 8 + 8 // a version byte, then both fields
 

@@ -4,37 +4,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeClientConfigsRequest asks one broker which configurations its clients have pushed to it (KIP-1324), page by
-// page. It is answered where client.config.policy.class.name names a policy that keeps them. A nil filter lets every
-// client pass; filters that are set must all match.
+// DescribeClientConfigsRequest asks one broker for a page of pushed client configurations (KIP-1324). It needs a
+// client.config.policy.class.name that stores them. A nil filter matches every client; all other filters must match.
 type DescribeClientConfigsRequest struct {
 	Version int16 // 0 only
 
-	PrincipalFilter *string // Type:name, compared exactly
-	AddressFilter   *string // an IP address or a CIDR prefix
-	ClientIDFilter  *string // compared exactly
-	ListenerFilter  *string // in any case
-	SoftwareFilter  *string // software name, compared exactly
-	AmbiguousOnly   bool    // only clients that cannot be told apart and have pushed different configurations
-	WithEntries     bool    // with what is in the configurations, not only who pushed how much
-	AfterID         int64   // clients after this one: 0 asks for the first page
-	Most            int32   // clients in an answer; 0 is the broker's choice, and it may send fewer
+	PrincipalFilter *string // Type:name, exact match
+	AddressFilter   *string // an IP address or a CIDR range
+	ClientIDFilter  *string // exact match
+	ListenerFilter  *string // listener name, case-insensitive
+	SoftwareFilter  *string // software name, exact match
+	AmbiguousOnly   bool    // only indistinguishable clients that pushed different configurations
+	WithEntries     bool    // include the keys and values
+	AfterID         int64   // return clients after this ID; 0: the first page
+	Most            int32   // maximum clients per response; 0: the broker's default. The broker may return fewer
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// DescribeClientConfigsResponse is one page of what a broker keeps, in the order of ids.
+// DescribeClientConfigsResponse is one page of stored clients, ordered by ID.
 type DescribeClientConfigsResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	NextID         int64   // AfterID of the next page; 0: there is none
-	Time           int64   // of the answer, by the broker's clock: milliseconds since 1970
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	NextID         int64   // AfterID for the next page; 0 after the last page
+	Time           int64   // response time on the broker's clock, in Unix milliseconds
 	Clients        []DescribeClientConfigsResponseClient
 
 	UnknownTags kmsg.Tags
@@ -42,46 +41,46 @@ type DescribeClientConfigsResponse struct {
 	key int16
 }
 
-// DescribeClientConfigsResponseClient is what was pushed by clients that have all of this in common. Texts that clients
-// chose are fit to be shown: control characters and invalid UTF-8 are escaped.
+// DescribeClientConfigsResponseClient is the pushes of all clients with this identity. Control characters and invalid
+// UTF-8 in client-supplied text are escaped.
 type DescribeClientConfigsResponseClient struct {
-	ID               int64  // of this broker's store; never given to another client
-	Principal        string // type and name, as in User:alice
-	ClientAddress    string // as Java prints addresses
-	ClientID         string // "" when it never sent one
-	ListenerName     string // in upper case
+	ID               int64  // ID in this broker's store; never reused
+	Principal        string // Type:name, such as User:alice
+	ClientAddress    string // IP address in Java's notation
+	ClientID         string // "" if the client sent none
+	ListenerName     string // listener name in upper case
 	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	SoftwareName     string // "" when the client has not named itself
-	SoftwareVersion  string // likewise
-	Connections      int32  // that it has open now; -1 where nobody tells
-	More             int32  // configurations beyond those that are kept
-	// Configurations are the latest first. More than one: clients that cannot be told apart have pushed different ones.
+	SoftwareName     string // "" if the client did not send it in ApiVersions
+	SoftwareVersion  string // "" if the client did not send it in ApiVersions
+	Connections      int32  // open connections of this client; -1 if unknown
+	More             int32  // number of further configurations that were not stored
+	// Configurations are ordered newest first. There are several if indistinguishable clients pushed different ones.
 	Configurations []DescribeClientConfigsResponseConfiguration
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeClientConfigsResponseConfiguration is one that was pushed. Times are milliseconds since 1970 by the broker's
+// DescribeClientConfigsResponseConfiguration is one pushed configuration. Times are Unix milliseconds on the broker's
 // clock.
 type DescribeClientConfigsResponseConfiguration struct {
-	Bytes        int32  // UTF-8 bytes of keys and values, as they were pushed
-	FirstPushed  int64  // when it came first
-	LastPushed   int64  // when it came last
-	Pushes       int64  // how often it came
-	ConnectionID string // over which it came last
+	Bytes        int32  // UTF-8 bytes of keys and values, before redaction
+	FirstPushed  int64  // time of the first push
+	LastPushed   int64  // time of the latest push
+	Pushes       int64  // number of pushes
+	ConnectionID string // connection of the latest push
 	Open         bool   // that connection is still open
 	Entries      []DescribeClientConfigsResponseEntry
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeClientConfigsResponseEntry is one key of a configuration, in the order of the push.
+// DescribeClientConfigsResponseEntry is one config. Entries are in the order of the push.
 type DescribeClientConfigsResponseEntry struct {
-	Key      string // its name, as Kafka's clients call it
-	Value    string // a placeholder where it is redacted
-	Type     int8   // as it was pushed: an id of DescribeConfigs
-	Default  bool   // the client's user has not set it
-	Redacted bool   // it looked like a secret
+	Key      string // Kafka client config name
+	Value    string // the value, or a placeholder if redacted
+	Type     int8   // config type as pushed, with the IDs of DescribeConfigs
+	Default  bool   // the user did not set it
+	Redacted bool   // the value looked like a secret and was removed
 
 	UnknownTags kmsg.Tags
 }

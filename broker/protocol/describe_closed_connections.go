@@ -4,20 +4,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeClosedConnectionsRequest asks one broker for the connections that have ended of late, as far as it remembers
-// them. A nil filter lets every connection pass; filters that are set must all match.
+// DescribeClosedConnectionsRequest asks one broker for recently closed connections. A nil filter matches every connection;
+// all other filters must match.
 type DescribeClosedConnectionsRequest struct {
 	Version int16 // 0 only
 
-	PrincipalFilter *string // Type:name, compared exactly
-	AddressFilter   *string // an IP address or a CIDR prefix
-	ListenerFilter  *string // in any case
-	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, in any case
-	SoftwareFilter  *string // software name, compared exactly
-	ReasonFilter    *string // as in the answer, in any case
+	PrincipalFilter *string // Type:name, exact match
+	AddressFilter   *string // an IP address or a CIDR range
+	ListenerFilter  *string // listener name, case-insensitive
+	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, case-insensitive
+	SoftwareFilter  *string // software name, exact match
+	ReasonFilter    *string // close reason, case-insensitive
 
-	// AfterSequence asks for those that ended after the one of this number; 0 asks for all that are remembered. With the
-	// Sequence of the answer before, nothing comes twice.
+	// AfterSequence selects connections closed after this sequence number; 0 selects the whole history. Pass the Sequence of
+	// the previous response to get only new entries.
 	AfterSequence int64
 
 	UnknownTags kmsg.Tags
@@ -25,19 +25,19 @@ type DescribeClosedConnectionsRequest struct {
 	key int16
 }
 
-// DescribeClosedConnectionsResponse is what one broker remembers, the connection that ended last at the end.
+// DescribeClosedConnectionsResponse is one broker's history of closed connections, oldest first.
 type DescribeClosedConnectionsResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	Incarnation    int64   // of the broker: after a restart it counts from 0 again
-	Sequence       int64   // how many have ended since it started, whatever the filters
-	Capacity       int32   // how many of them it remembers at most
-	CompleteSince  int64   // what ended later than this it remembers completely; 0: it has forgotten none
-	Time           int64   // of the answer, by the broker's clock: milliseconds since 1970
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	Incarnation    int64   // changes when the broker restarts, which resets Sequence
+	Sequence       int64   // connections closed since the broker started, regardless of filters
+	Capacity       int32   // maximum size of the history
+	CompleteSince  int64   // the history is complete after this time; 0: nothing was dropped
+	Time           int64   // response time on the broker's clock, in Unix milliseconds
 	Connections    []DescribeClosedConnectionsResponseConnection
 
 	UnknownTags kmsg.Tags
@@ -45,23 +45,23 @@ type DescribeClosedConnectionsResponse struct {
 	key int16
 }
 
-// DescribeClosedConnectionsResponseConnection is one connection that has ended. Times are milliseconds since 1970 by the
-// broker's clock. Texts that clients chose may be cut, and then end in an ellipsis.
+// DescribeClosedConnectionsResponseConnection is one closed connection. Times are Unix milliseconds on the broker's clock.
+// Client-supplied text may be truncated, and then ends in an ellipsis.
 type DescribeClosedConnectionsResponseConnection struct {
-	Sequence         int64   // counts up by one, over all of the broker's listeners
-	ConnectionID     string  // "" where the socket was refused before it became a connection
-	Principal        string  // type and name, as in User:alice; "" when it never became known
-	PrincipalType    string  // the part of Principal before its colon; "" when it never became known
-	ClientAddress    string  // as Java prints addresses
-	ClientPort       int32   // the client's
-	ListenerName     string  // in upper case
-	SecurityProtocol string  // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener is configured
-	SoftwareName     string  // "" when the client has not named itself
-	SoftwareVersion  string  // "" when the client has not named itself
-	ClientID         *string // of the latest request; nil without one
+	Sequence         int64   // increases by one per closed connection, across all listeners
+	ConnectionID     string  // "" if the socket was refused before admission
+	Principal        string  // Type:name, such as User:alice; "" if it never authenticated
+	PrincipalType    string  // the part of Principal before the colon; "" if it never authenticated
+	ClientAddress    string  // IP address in Java's notation
+	ClientPort       int32   // client port
+	ListenerName     string  // listener name in upper case
+	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	SoftwareName     string  // "" if the client did not send it in ApiVersions
+	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
+	ClientID         *string // client ID of the latest request; nil without one
 	ConnectedSince   int64   // when it was accepted
-	ClosedAt         int64   // when it ended
-	Reason           string  // one of a closed list, in snake case
+	ClosedAt         int64   // when it was closed
+	Reason           string  // close reason, from a fixed list in snake case
 	BytesIn          int64   // from the client; ciphertext over TLS
 	BytesOut         int64   // to the client; ciphertext over TLS
 

@@ -4,34 +4,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeConnectionTimelineRequest asks one broker what happened to connections, step by step: open ones, those that ended of
-// late, and sockets that were refused. A nil filter lets every connection pass; filters that are set must all match.
+// DescribeConnectionTimelineRequest asks one broker for the events of open, recently closed and refused connections. A nil
+// filter matches every connection; all other filters must match.
 type DescribeConnectionTimelineRequest struct {
 	Version int16 // 0 only
 
-	ConnectionID   *string // as listings show it
-	AddressFilter  *string // an IP address or a CIDR prefix
-	ClientPort     int32   // the client's; 0: any
-	ListenerFilter *string // in any case
-	Most           int32   // so many at most, those that came last; 0: 10, and never more than 1,000
+	ConnectionID   *string // an ID from a connection listing
+	AddressFilter  *string // an IP address or a CIDR range
+	ClientPort     int32   // client port; 0: any
+	ListenerFilter *string // listener name, case-insensitive
+	Most           int32   // maximum number of connections, keeping the newest; 0 means 10; capped at 1,000
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// DescribeConnectionTimelineResponse is one broker's answer, the connection that came last at the end.
+// DescribeConnectionTimelineResponse lists one broker's connections, oldest first.
 type DescribeConnectionTimelineResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	Time           int64   // of the answer, by the broker's clock: microseconds since 1970
-	CompleteSince  int64   // what ended later than this it remembers completely, milliseconds since 1970; 0: it has forgotten none
-	KernelWhy      string  // why the kernel's part is rounded; "" when it is exact
-	Matched        int64   // connections that passed the filters, whatever Most says
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	Time           int64   // response time on the broker's clock, in Unix microseconds
+	CompleteSince  int64   // the history is complete after this time, in Unix milliseconds; 0: nothing was dropped
+	KernelWhy      string  // why kernel times are rounded; "" if they are exact
+	Matched        int64   // matching connections, regardless of Most
 	Connections    []DescribeConnectionTimelineResponseConnection
 
 	UnknownTags kmsg.Tags
@@ -39,21 +39,21 @@ type DescribeConnectionTimelineResponse struct {
 	key int16
 }
 
-// DescribeConnectionTimelineResponseConnection is one connection and what happened to it.
+// DescribeConnectionTimelineResponseConnection is one connection with its events.
 type DescribeConnectionTimelineResponseConnection struct {
-	ConnectionID     string  // "" where the socket was refused before it became a connection
-	Principal        string  // type and name, as in User:alice; "" while or where nobody is known
-	ClientAddress    string  // as Java prints addresses
-	ClientPort       int32   // the client's
-	ListenerName     string  // in upper case
-	SecurityProtocol string  // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener is configured
-	SoftwareName     string  // "" when the client has not named itself
-	SoftwareVersion  string  // "" when the client has not named itself
-	ClientID         *string // of the latest request; nil without one
-	State            string  // as DescribeConnections has it while open; closed, or refused: it never had a slot
-	Reason           string  // why it ended, one of a closed list in snake case; "" while open
+	ConnectionID     string  // "" if the socket was refused before admission
+	Principal        string  // Type:name, such as User:alice; "" if not authenticated
+	ClientAddress    string  // IP address in Java's notation
+	ClientPort       int32   // client port
+	ListenerName     string  // listener name in upper case
+	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	SoftwareName     string  // "" if the client did not send it in ApiVersions
+	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
+	ClientID         *string // client ID of the latest request; nil without one
+	State            string  // a DescribeConnections state while open; otherwise closed, or refused if it never had a slot
+	Reason           string  // close reason, from a fixed list in snake case; "" while open
 	ClosedBy         string  // client, broker or operator; "" while open
-	ClosedFor        string  // of an operator: the principal who asked and where from; ""
+	ClosedFor        string  // principal and address of the operator who closed it; otherwise ""
 	Events           []DescribeConnectionTimelineResponseEvent
 
 	UnknownTags kmsg.Tags
@@ -72,16 +72,16 @@ const (
 	ClosedByOperator = "operator"
 )
 
-// DescribeConnectionTimelineResponseEvent is one thing that happened to a connection. Events are in order of time.
+// DescribeConnectionTimelineResponseEvent is one event of a connection. Events are ordered by time.
 type DescribeConnectionTimelineResponseEvent struct {
 	Name      string // see the Event constants
-	At        int64  // microseconds since 1970, by the broker's clock
-	Micros    int64  // how long a wait was, or a socket was held, until At; of the last activity how long it has been idle since; else 0
-	Limit     string // the name of the limit that was waited for; ""
-	Scope     string // of that limit: broker, listener or address; ""
+	At        int64  // Unix microseconds on the broker's clock
+	Micros    int64  // duration of a wait or hold that ended at At; for the last activity, the idle time since; otherwise 0
+	Limit     string // name of the limit that caused a wait; otherwise ""
+	Scope     string // scope of that limit: broker, listener or address; otherwise ""
 	CountedBy string // kernel or broker
 	Exactness string // exact, or rounded to a tick of the kernel's clock
-	Detail    string // more of it, in words; ""
+	Detail    string // further detail as text, or ""
 
 	UnknownTags kmsg.Tags
 }

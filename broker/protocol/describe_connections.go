@@ -4,23 +4,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeConnectionsRequest asks one broker for everything it knows of its open connections, page by page. A nil filter
-// lets every connection pass; filters that are set must all match.
+// DescribeConnectionsRequest asks one broker for a page of its open connections, with all details. A nil filter matches
+// every connection; all other filters must match.
 type DescribeConnectionsRequest struct {
 	Version int16 // 0 only
 
-	PrincipalFilter *string // Type:name, compared exactly
-	AddressFilter   *string // an IP address or a CIDR prefix
-	ListenerFilter  *string // in any case
-	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, in any case
-	SoftwareFilter  *string // software name, compared exactly
+	PrincipalFilter *string // Type:name, exact match
+	AddressFilter   *string // an IP address or a CIDR range
+	ListenerFilter  *string // listener name, case-insensitive
+	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, case-insensitive
+	SoftwareFilter  *string // software name, exact match
 
-	// PageSize is how many connections the answer may hold; 0 leaves it to the broker, which may also answer with fewer.
+	// PageSize is the maximum number of connections per response; 0 is the broker's default. The broker may return fewer.
 	PageSize int32
-	// Cursor is NextCursor of the previous page; nil asks for the first. A walk over all pages returns each connection
-	// at most once, and every connection that was open during the whole walk exactly once.
+	// Cursor is NextCursor of the previous page, or nil for the first. Paging returns each connection at most once, and
+	// exactly once if it stays open throughout.
 	Cursor []byte
-	// Kernel asks for what the kernel knows of each socket beside what the broker knows.
+	// Kernel adds the kernel's data on each socket.
 	Kernel bool
 
 	UnknownTags kmsg.Tags
@@ -32,14 +32,14 @@ type DescribeConnectionsRequest struct {
 type DescribeConnectionsResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	Total          int64   // connections that matched when the page was made, on this and on all other pages
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	Total          int64   // matching connections on all pages, when this page was built
 	NextCursor     []byte  // nil after the last page
-	KernelSource   string  // where the kernel's facts are from: full, sock_diag or off
-	KernelWhy      string  // why there are none, or why they are not exact; "" when nothing is missing
+	KernelSource   string  // source of the kernel data: full, sock_diag or off
+	KernelWhy      string  // why kernel data is missing or inexact; otherwise ""
 	Connections    []DescribeConnectionsResponseConnection
 
 	UnknownTags kmsg.Tags
@@ -47,31 +47,31 @@ type DescribeConnectionsResponse struct {
 	key int16
 }
 
-// DescribeConnectionsResponseConnection is one open connection. Times are milliseconds since 1970 by the broker's clock.
+// DescribeConnectionsResponseConnection is one open connection. Times are Unix milliseconds on the broker's clock.
 type DescribeConnectionsResponseConnection struct {
-	ConnectionID     string  // unique for this broker's life
-	Principal        string  // type and name, as in User:alice; "" while nobody is known
-	PrincipalType    string  // the part of Principal before its colon; "" while nobody is known
-	ClientAddress    string  // as Java prints addresses
-	ClientPort       int32   // the client's
-	LocalAddress     string  // where the client has connected to, as Java prints addresses
-	LocalPort        int32   // the broker's
-	ListenerName     string  // in upper case
-	SecurityProtocol string  // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener is configured
-	SoftwareName     string  // "" until the client has named itself
-	SoftwareVersion  string  // "" until the client has named itself
-	ClientID         *string // of the latest request; nil before the first
+	ConnectionID     string  // unique until the broker restarts
+	Principal        string  // Type:name, such as User:alice; "" before authentication
+	PrincipalType    string  // the part of Principal before the colon; "" before authentication
+	ClientAddress    string  // IP address in Java's notation
+	ClientPort       int32   // client port
+	LocalAddress     string  // the broker address that the client connected to, in Java's notation
+	LocalPort        int32   // broker port
+	ListenerName     string  // listener name in upper case
+	SecurityProtocol string  // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	SoftwareName     string  // "" until the client sends it in ApiVersions
+	SoftwareVersion  string  // "" until the client sends it in ApiVersions
+	ClientID         *string // client ID of the latest request; nil before the first
 	State            string  // handshaking, authenticating, open, reauthenticating or closing, see the State constants
 	ConnectedSince   int64   // when it was accepted
-	LastActive       int64   // when bytes came or went last
-	IdleMillis       int64   // since LastActive when the page was made, for readers whose clock differs
+	LastActive       int64   // when the last byte was sent or received
+	IdleMillis       int64   // time since LastActive, independent of the reader's clock
 	BytesIn          int64   // from the client; ciphertext over TLS
 	BytesOut         int64   // to the client; ciphertext over TLS
-	SocketCookie     uint64  // the kernel's name of the socket; 0 when unknown
+	SocketCookie     uint64  // the kernel's socket ID; 0 if unknown
 
-	TLS    *DescribeConnectionsResponseTLS    // nil without TLS and before the handshake has ended
-	SASL   *DescribeConnectionsResponseSASL   // nil without SASL and before authentication has ended
-	Kernel *DescribeConnectionsResponseKernel // nil when not asked for, or when the kernel was not asked
+	TLS    *DescribeConnectionsResponseTLS    // nil without TLS or before the handshake completes
+	SASL   *DescribeConnectionsResponseSASL   // nil without SASL or before authentication completes
+	Kernel *DescribeConnectionsResponseKernel // nil if not requested or not available
 
 	UnknownTags kmsg.Tags
 }
@@ -85,10 +85,10 @@ const (
 	StateClosing          = "closing"          // a last answer is held back or is being sent
 )
 
-// DescribeConnectionsResponseTLS is what a TLS handshake agreed on.
+// DescribeConnectionsResponseTLS is the result of a TLS handshake.
 type DescribeConnectionsResponseTLS struct {
 	ProtocolVersion string // TLSv1.2, TLSv1.3
-	CipherSuite     string // by its IANA name
+	CipherSuite     string // IANA name
 	ServerName      string // SNI; "" when the client sent none
 	PeerSubject     string // RFC 2253; "" without a client certificate
 	PeerSerial      string // hexadecimal
@@ -100,18 +100,18 @@ type DescribeConnectionsResponseTLS struct {
 // DescribeConnectionsResponseSASL is how a connection authenticated.
 type DescribeConnectionsResponseSASL struct {
 	Mechanism          string // PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512
-	AuthenticatedSince int64  // of the current session: re-authentication moves it
+	AuthenticatedSince int64  // start of the current session; re-authentication resets it
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeConnectionsResponseKernel is what the kernel knows of the connection's socket.
+// DescribeConnectionsResponseKernel is the kernel's data on the connection's socket.
 type DescribeConnectionsResponseKernel struct {
 	State     string // as ss(8) prints it: ESTAB, CLOSE-WAIT …
-	Protocol  string // by the first payload bytes: tls, plaintext, undecided or unknown
+	Protocol  string // detected from the first payload bytes: tls, plaintext, undecided or unknown
 	RTTMicros int64  // smoothed round-trip time; 0 when not measured
 	BytesIn   uint64 // from the client, as ss(8) shows them
-	BytesOut  uint64 // that the client acknowledged
+	BytesOut  uint64 // bytes that the client acknowledged
 
 	UnknownTags kmsg.Tags
 }

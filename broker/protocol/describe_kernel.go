@@ -4,33 +4,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeKernelRequest asks one broker what the kernel counted of its connections, and what the broker itself counted
-// at that moment.
+// DescribeKernelRequest asks one broker for the kernel's connection counts and its own counts at the same moment.
 type DescribeKernelRequest struct {
 	Version int16 // 0 only
 
-	ListenerFilter *string // in any case; nil asks for all listeners
-	Sources        bool    // also the count of every client address
+	ListenerFilter *string // listener name, case-insensitive; nil: all listeners
+	Sources        bool    // include a count per client address
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// DescribeKernelResponse is one broker's answer. No number in it stands without Mode and Exactness.
+// DescribeKernelResponse is one broker's counts. Mode and Exactness apply to all kernel counts in it.
 type DescribeKernelResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
 
 	Mode      string // full, sock_diag or off
 	Exactness string // exact, lower bound or unavailable
-	Why       string // what keeps the numbers from being exact; "" when nothing does
+	Why       string // why the counts are not exact; otherwise ""
 	Ports     []DescribeKernelResponsePort
-	Group     DescribeKernelResponseGauge // all ports together, with high-water marks of its own
+	Group     DescribeKernelResponseGauge // all ports together, with their own high-water marks
 	Lost      []DescribeKernelResponseLost
 
 	UnknownTags kmsg.Tags
@@ -38,49 +37,48 @@ type DescribeKernelResponse struct {
 	key int16
 }
 
-// DescribeKernelResponseGauge counts connections by the kernel's sight of them. Counters count from the broker's start.
+// DescribeKernelResponseGauge is the kernel's connection counts. Counters start when the broker starts.
 type DescribeKernelResponseGauge struct {
-	Established int64  // from the end of the TCP handshake, in the accept queue too, until the socket is closed
-	TLS         int64  // by the first payload bytes, whatever the listener claims
-	Plaintext   int64  // likewise
+	Established int64  // TCP handshake complete and socket not closed; includes the accept queue
+	TLS         int64  // detected from the first payload bytes, regardless of the listener's protocol
+	Plaintext   int64  // "" if the client did not send it in ApiVersions
 	Undecided   int64  // no payload yet
-	Unknown     int64  // seeded, or first bytes that were not seen
-	Opened      uint64 // became established since counting began
-	Closed      uint64 // ended since counting began
+	Unknown     int64  // open before counting began, or the first bytes were missed
+	Opened      uint64 // established since counting began
+	Closed      uint64 // closed since counting began
 
-	// Served sockets have sent payload to their client and have not begun to close; the Max fields are the most there
-	// ever were at one instant.
+	// Served counts connections on which the broker has sent data and that it has not begun to close.
 	Served       int64
-	ServedMax    int64  // the most of Served at one instant; a proof if it is above a limit
-	ServedTLS    int64  // of Served: those that speak TLS
-	ServedTLSMax int64  // the most of ServedTLS at one instant
-	ServedTotal  uint64 // were ever sent payload
+	ServedMax    int64  // high-water mark of Served; a value above a limit proves that the limit was exceeded
+	ServedTLS    int64  // served connections that use TLS
+	ServedTLSMax int64  // high-water mark of ServedTLS
+	ServedTotal  uint64 // connections that were ever served
 
 	UnknownTags kmsg.Tags
 }
 
 // DescribeKernelResponsePort is one listener.
 type DescribeKernelResponsePort struct {
-	Port         int32  // that is listened on
+	Port         int32  // listening port
 	ListenerName string // "" for a port of another program
 	Gauge        DescribeKernelResponseGauge
-	Seeded       uint64 // were there before counting began; not part of Opened
+	Seeded       uint64 // connections that existed before counting began; not included in Opened
 	BytesIn      uint64 // from clients, as ss(8) shows them: ciphertext over TLS, the end of a stream counts as one
-	BytesOut     uint64 // that clients acknowledged, counted the same way
+	BytesOut     uint64 // bytes that clients acknowledged, counted like BytesIn
 	AcceptQueue  int64  // established, not yet accepted by the program
-	Closing      int64  // of Established: the program has closed it, and TCP has not ended yet
-	Backlog      int64  // the limit of the accept queue
+	Closing      int64  // established connections that the program has closed but TCP has not yet ended
+	Backlog      int64  // capacity of the accept queue
 	Overflows    int64  // connections dropped because the accept queue was full
 	Sources      []DescribeKernelResponseSource
 	Broker       *DescribeKernelResponseBroker // nil for a port of another program
-	Address      string                        // that the listener is bound to, as Java prints addresses; "" where only the port is known
+	Address      string                        // the listener's bound address in Java's notation; "" if only the port is known
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponseSource is how many established connections one client address holds.
+// DescribeKernelResponseSource is the number of established connections from one client address.
 type DescribeKernelResponseSource struct {
-	Address string // as Java prints addresses
+	Address string // IP address in Java's notation
 	Count   int64  // established connections
 
 	UnknownTags kmsg.Tags
@@ -94,15 +92,15 @@ type DescribeKernelResponseLost struct {
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponseBroker is the broker's own count of a listener, with the classes of sockets that the kernel
-// calls established and a list of connections does not show.
+// DescribeKernelResponseBroker is the broker's own counts for a listener, including established sockets that a connection
+// listing omits.
 type DescribeKernelResponseBroker struct {
 	Listed      int64  // in the connection table, those in a TLS handshake or SASL exchange included
-	Handshaking int64  // of Listed: TLS has not ended
-	Held        int64  // accepted, not yet admitted: in the acceptor's hand or held back by a rate limit
+	Handshaking int64  // listed connections still in the TLS handshake
+	Held        int64  // accepted but not admitted: held by the acceptor or by a rate limit
 	Queued      int64  // admitted, waiting for their network thread
-	Accepted    uint64 // since the broker's start
-	Closed      uint64 // since the broker's start
+	Accepted    uint64 // sockets accepted since the broker started
+	Closed      uint64 // sockets accepted since the broker started
 
 	UnknownTags kmsg.Tags
 }

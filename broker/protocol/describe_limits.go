@@ -4,33 +4,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeLimitsRequest asks one broker for every limit on connections that it has: its value, where it was set, how much of it
-// is in use, who waits for it, and what happens to the next connection.
+// DescribeLimitsRequest asks one broker for each connection limit: its value, source, usage and waiting connections, and
+// what would happen to the next connection.
 type DescribeLimitsRequest struct {
 	Version int16 // 0 only
 
-	ListenerFilter *string // in any case; nil asks for all listeners
-	AddressFilter  *string // an IP address or a CIDR prefix: client addresses in it; nil asks for all
-	AddressLimit   int32   // how many client addresses at most, the busiest first; 0: 10, and never more than 1,000
+	ListenerFilter *string // listener name, case-insensitive; nil: all listeners
+	AddressFilter  *string // an IP address or a CIDR range of clients; nil: all
+	AddressLimit   int32   // maximum number of client addresses, busiest first; 0 means 10; capped at 1,000
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// DescribeLimitsResponse is one broker's answer. No number in it stands without the name of its source.
+// DescribeLimitsResponse is one broker's limits. Every count names its source.
 type DescribeLimitsResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	Time           int64   // of the answer, by the broker's clock: milliseconds since 1970
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	Time           int64   // response time on the broker's clock, in Unix milliseconds
 
 	Limits       []DescribeLimitsResponseLimit
 	Listeners    []DescribeLimitsResponseListener
-	AddressCount int32 // client addresses that have connections or a limit of their own, and pass the filter
+	AddressCount int32 // matching client addresses that have connections or their own limit
 	Addresses    []DescribeLimitsResponseAddress
 
 	UnknownTags kmsg.Tags
@@ -60,19 +60,19 @@ const (
 	ExactnessUnknown = "unavailable"
 )
 
-// DescribeLimitsResponseLimit is one limit of the broker or of one of its listeners. That of addresses is what each address has
-// that none of its own was set for; the addresses' own are in Addresses.
+// DescribeLimitsResponseLimit is one limit of the broker or a listener. A per-address limit here is the default; overrides
+// are in Addresses.
 type DescribeLimitsResponseLimit struct {
 	Name         string  // max.connections, max.ssl.connections, max.connections.per.ip, max.connection.creation.rate or connection_creation_rate
-	ListenerName string  // in upper case; "" for one of the whole broker
+	ListenerName string  // listener name in upper case; "" for a broker-wide limit
 	Unit         string  // connections, or connections/s
-	Scope        string  // broker, listener or address: whose connections are counted together
+	Scope        string  // what the limit applies to: broker, listener or address
 	Value        int64   // 2147483647: no limit
 	Source       string  // dynamic broker, dynamic default, static, default or client quota
-	SetBy        string  // the config that gives the value: the broker's own where a listener has none; "" where nobody has set one
-	InUse        float64 // in the limit's unit; of an address limit that of the busiest address
+	SetBy        string  // the config that sets the value, broker-wide if the listener has none; "" if unset
+	InUse        float64 // usage in the limit's unit; for a per-address limit, that of the busiest address
 	CountedBy    string  // broker
-	Exactness    string  // of InUse: exact, lower bound or unavailable
+	Exactness    string  // exactness of InUse: exact, lower bound or unavailable
 
 	UnknownTags kmsg.Tags
 }
@@ -84,58 +84,59 @@ const (
 	ScopeAddress  = "address"
 )
 
-// DescribeLimitsResponseListener is one listener: what it has admitted, who waits in front of it, in the order in which a client
-// passes them, and what happens to the next one.
+// DescribeLimitsResponseListener is one listener: its admitted connections, its queues in the order a client passes them,
+// and what would happen to the next connection.
 type DescribeLimitsResponseListener struct {
-	ListenerName     string // in upper case
-	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener is configured
-	Port             int32  // that is listened on
+	ListenerName     string // listener name in upper case
+	SecurityProtocol string // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	Port             int32  // listening port
 	TLS              bool   // its connections count towards max.ssl.connections
-	Protected        bool   // the inter-broker listener beside others: the broker's own limits do not hold it
-	Connections      int64  // that have a slot, as the broker counts them; exact
+	Protected        bool   // it is the inter-broker listener and there are others, so broker-wide limits do not block it
+	Connections      int64  // connections that hold a slot; counted by the broker, exact
 
 	AcceptQueue DescribeLimitsResponseQueue
-	Held        *DescribeLimitsResponseHeld // the socket that the acceptor has in its hand; nil: none
-	Throttled   int64                       // sockets that are held for the rate of their address, then closed; broker, exact
-	Queued      int64                       // admitted, waiting for their network thread; broker, exact
+	Held        *DescribeLimitsResponseHeld // the socket that the acceptor holds; nil if none
+	Throttled   int64                       // sockets held for a per-IP rate limit before being closed; counted by the broker, exact
+	Queued      int64                       // admitted, waiting for their network thread; counted by the broker, exact
 
-	// The share of time in which the acceptor was blocked, 0 to 1: over all, and as averages that decay over so many minutes.
+	// Fraction of time that the acceptor was blocked, 0 to 1: since the start, and as moving averages over 1, 5 and 15
+	// minutes.
 	Blocked, BlockedOneMinute, BlockedFiveMinutes, BlockedFifteenMinutes float64
 
-	Next DescribeLimitsResponseNext // for a client whose address has no connection yet
+	Next DescribeLimitsResponseNext // the outcome for a client whose address has no connection yet
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeLimitsResponseQueue is who is connected for the kernel and not yet accepted.
+// DescribeLimitsResponseQueue is the accept queue: connections that are established but not yet accepted.
 type DescribeLimitsResponseQueue struct {
 	Length    int64  // connections
-	Backlog   int64  // how many the kernel keeps; one more fits on Linux
-	Overflows int64  // connections that found it full since counting began; -1: not counted
+	Backlog   int64  // capacity of the queue; Linux admits one more
+	Overflows int64  // connections dropped because it was full, since counting began; -1: not counted
 	CountedBy string // kernel
-	Exactness string // exact, or unavailable: then the numbers are 0
-	Why       string // what keeps them from being exact; "" when nothing does
+	Exactness string // exact, or unavailable, in which case the numbers are 0
+	Why       string // why the numbers are not exact; otherwise ""
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeLimitsResponseHeld is a socket that is accepted and has no slot yet. Nothing is read from it or written to it.
+// DescribeLimitsResponseHeld is an accepted socket that has no slot yet. The broker neither reads nor writes it.
 type DescribeLimitsResponseHeld struct {
-	Address     string // the client's, as Java prints addresses
-	Since       int64  // milliseconds since 1970
-	WaitsFor    string // what the limit is: the name of a limit, see DescribeLimitsResponseLimit; "": it is about to be admitted
-	Scope       string // of that limit
-	DelayMillis int64  // how long a rate holds it from Since on; 0 when only a slot is missing
+	Address     string // client address in Java's notation
+	Since       int64  // Unix milliseconds
+	WaitsFor    string // name of the limit that it waits for; "" if it is about to be admitted
+	Scope       string // scope of that limit
+	DelayMillis int64  // delay from a rate limit, counted from Since; 0 if it only waits for a slot
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeLimitsResponseNext is what happens to a connection that comes now, if nothing changes before.
+// DescribeLimitsResponseNext is what would happen to a connection that arrived now.
 type DescribeLimitsResponseNext struct {
 	Outcome string // see the Next constants
-	Limit   string // the name of the limit that is the cause; "" when admitted
-	Scope   string // of that limit
-	Millis  int64  // for how long, where a rate is the cause; an estimate: it grows with every connection that comes
+	Limit   string // name of the limit that causes the outcome; "" if admitted
+	Scope   string // scope of that limit
+	Millis  int64  // estimated delay from a rate limit; it grows with each new connection
 
 	UnknownTags kmsg.Tags
 }
@@ -149,19 +150,19 @@ const (
 	NextHeldThenShut = "held, then closed"
 )
 
-// DescribeLimitsResponseAddress is one client address. What is counted there is counted over all listeners.
+// DescribeLimitsResponseAddress is one client address, counted across all listeners.
 type DescribeLimitsResponseAddress struct {
-	Address     string  // as Java prints addresses
-	Connections int64   // that have a slot; broker, exact
+	Address     string  // IP address in Java's notation
+	Connections int64   // connections that hold a slot; counted by the broker, exact
 	Max         int64   // connections; 2147483647: no limit
-	MaxSource   string  // as Limit.Source
+	MaxSource   string  // source of Max, with the values of Limits.Source
 	MaxSetBy    string  // max.connections.per.ip, max.connections.per.ip.overrides, or ""
 	Rate        int64   // connections/s; 2147483647: no limit
 	RateSource  string  // client quota or default
-	RateOwn     bool    // the quota is the address's own, not the default of all
-	InUseRate   float64 // connections/s; 0 without a limit: they are not counted then
+	RateOwn     bool    // the address has its own quota instead of the default
+	InUseRate   float64 // connections/s; not measured, and 0, without a limit
 
-	Next DescribeLimitsResponseNext // on a listener that lets it in
+	Next DescribeLimitsResponseNext // the outcome for its next connection, on a listener that has room
 
 	UnknownTags kmsg.Tags
 }

@@ -4,34 +4,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeMetadataRequest asks one broker how it is with the metadata of its cluster, and which brokers it knows.
+// DescribeMetadataRequest asks one broker for its metadata status and the brokers it knows.
 type DescribeMetadataRequest struct {
 	Version int16 // 0 only
 
-	WithHash bool // with the hash of all metadata, which may take the broker a while
+	WithHash bool // include a hash of all metadata, which can be slow to compute
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// DescribeMetadataResponse is what a broker knows at one moment.
+// DescribeMetadataResponse is one broker's metadata status.
 type DescribeMetadataResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
-	NodeID         int32   // of the broker that answers
-	ClusterID      string  // of its cluster
-	Time           int64   // of the answer, by the broker's clock: milliseconds since 1970
-	Shared         bool    // other brokers may follow the same log; else it is this broker's own
-	Offset         int64   // of the next entry of the log that it is to apply
-	End            int64   // after the last entry that it has seen the log have
-	Hash           *string // of all metadata up to Offset, in hexadecimal; nil unless it was asked for
-	Connected      bool    // the log answered last time
-	Since          int64   // when it last answered: milliseconds since 1970
-	Fenced         bool    // the broker takes no new clients: by the log, or because it has not heard of it for a session
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
+	NodeID         int32   // ID of the responding broker
+	ClusterID      string  // cluster ID
+	Time           int64   // response time on the broker's clock, in Unix milliseconds
+	Shared         bool    // the metadata log is shared with other brokers, not private
+	Offset         int64   // offset of the next log entry to apply
+	End            int64   // the last seen end offset of the log
+	Hash           *string // hexadecimal hash of all metadata up to Offset; nil unless requested
+	Connected      bool    // the last request to the log succeeded
+	Since          int64   // time of the log's last response, in Unix milliseconds
+	Fenced         bool    // the broker refuses new clients: the log fences it, or was unreachable for a session timeout
 	Level          int16   // metadata.version of the cluster
 	Brokers        []DescribeMetadataResponseBroker
 
@@ -40,26 +40,26 @@ type DescribeMetadataResponse struct {
 	key int16
 }
 
-// DescribeMetadataResponseBroker is a broker that has registered, or the one that answers where none does.
+// DescribeMetadataResponseBroker is a registered broker or, with a private log, the responding broker.
 type DescribeMetadataResponseBroker struct {
 	NodeID      int32   // node.id
-	Epoch       int64   // offset of its registration; -1 where none registers
-	Incarnation string  // of its start; "" where none registers
+	Epoch       int64   // offset of its registration; -1 with a private log
+	Incarnation string  // identifies its current process; "" with a private log
 	Rack        *string // broker.rack; nil without one
-	MinLevel    int16   // the lowest metadata.version that it works with
-	MaxLevel    int16   // the highest
-	Fenced      bool    // clients are not led to it: it has stopped, or is out of touch with the log
+	MinLevel    int16   // the lowest metadata.version that it supports
+	MaxLevel    int16   // the highest metadata.version that it supports
+	Fenced      bool    // it is not advertised to clients: it has stopped or lost contact with the log
 	Listeners   []DescribeMetadataResponseListener
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeMetadataResponseListener is where clients reach a broker.
+// DescribeMetadataResponseListener is an advertised listener of a broker.
 type DescribeMetadataResponseListener struct {
-	Name             string // in upper case
+	Name             string // listener name in upper case
 	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	Host             string // as clients are told it
-	Port             int32  // likewise
+	Host             string // advertised host
+	Port             int32  // "" if the client did not send it in ApiVersions
 
 	UnknownTags kmsg.Tags
 }

@@ -4,26 +4,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListClientConnectionsRequest asks one broker for the connections it has open (KIP-1329). A nil filter lets every
-// connection pass; filters that are set must all match.
+// ListClientConnectionsRequest asks one broker for its open connections (KIP-1329). A nil filter matches every connection;
+// all other filters must match.
 type ListClientConnectionsRequest struct {
 	Version int16 // 0 only
 
-	PrincipalFilter     *string // Type:name, compared exactly
-	ClientAddressFilter *string // an IP address in any spelling
-	ListenerFilter      *string // in any case
+	PrincipalFilter     *string // Type:name, exact match
+	ClientAddressFilter *string // an IP address in any notation
+	ListenerFilter      *string // listener name, case-insensitive
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// ListClientConnectionsResponse is one broker's answer. The schema has no place for a message beside ErrorCode.
+// ListClientConnectionsResponse lists one broker's connections. The schema has no error message field.
 type ListClientConnectionsResponse struct {
 	Version int16
 
-	ThrottleMillis int32 // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16 // Kafka's error code; 0: none
+	ThrottleMillis int32 // throttle time in milliseconds; always 0
+	ErrorCode      int16 // Kafka error code; 0: no error
 	Connections    []ListClientConnectionsResponseConnection
 
 	UnknownTags kmsg.Tags
@@ -33,16 +33,16 @@ type ListClientConnectionsResponse struct {
 
 // ListClientConnectionsResponseConnection is one open connection.
 type ListClientConnectionsResponseConnection struct {
-	ConnectionID     string // unique for this broker's life
-	Principal        string // type and name, as in User:alice; "" while nobody is known
-	PrincipalType    string // the part of Principal before its colon; "" while nobody is known
-	ClientAddress    string // as Java prints addresses
-	ClientPort       int32  // the client's
-	ListenerName     string // in upper case
-	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, as the listener is configured
-	SoftwareName     string // "" until the client has named itself
-	SoftwareVersion  string // "" until the client has named itself
-	ConnectedSince   int64  // milliseconds since 1970; 0 when the broker does not know
+	ConnectionID     string // unique until the broker restarts
+	Principal        string // Type:name, such as User:alice; "" before authentication
+	PrincipalType    string // the part of Principal before the colon; "" before authentication
+	ClientAddress    string // IP address in Java's notation
+	ClientPort       int32  // client port
+	ListenerName     string // listener name in upper case
+	SecurityProtocol string // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	SoftwareName     string // "" until the client sends it in ApiVersions
+	SoftwareVersion  string // "" until the client sends it in ApiVersions
+	ConnectedSince   int64  // Unix milliseconds; 0 if unknown
 
 	UnknownTags kmsg.Tags
 }

@@ -23,35 +23,35 @@ const (
 	ConfigTypePassword
 )
 
-// PushConfigRequest tells a broker what a client is configured with (KIP-1324): once in the client's life, before its
-// first other request.
+// PushConfigRequest sends a client's configuration to a broker (KIP-1324). A client sends it once, before its first
+// regular request.
 type PushConfigRequest struct {
 	Version int16 // 0 only
 
-	Configs []PushConfigRequestConfig // a client that has none to tell sends no request
+	Configs []PushConfigRequestConfig // a client with no configs to push sends no request
 
 	UnknownTags kmsg.Tags
 
 	key int16
 }
 
-// PushConfigRequestConfig is one configuration of a client.
+// PushConfigRequestConfig is one client config.
 type PushConfigRequestConfig struct {
-	Key       string // its name, as Kafka's clients call it
-	Value     string // as text; a null cannot be pushed
-	Type      int8   // see [ConfigTypeUnknown] and those after it; any byte may come
-	IsDefault bool   // the user has not set it
+	Key       string // Kafka client config name
+	Value     string // the value as text; a null value cannot be pushed
+	Type      int8   // config type, see [ConfigTypeUnknown] and the constants after it; any value is accepted
+	IsDefault bool   // the user did not set it
 
 	UnknownTags kmsg.Tags
 }
 
-// PushConfigResponse says whether the broker took what it was told.
+// PushConfigResponse reports whether the broker accepted the configuration.
 type PushConfigResponse struct {
 	Version int16
 
-	ThrottleMillis int32   // for how long the broker throttles the client, in milliseconds; always 0 today
-	ErrorCode      int16   // Kafka's error code; 0: none
-	ErrorMessage   *string // what is wrong, in words; nil without an error
+	ThrottleMillis int32   // throttle time in milliseconds; always 0
+	ErrorCode      int16   // Kafka error code; 0: no error
+	ErrorMessage   *string // description of the error; nil without one
 
 	UnknownTags kmsg.Tags
 

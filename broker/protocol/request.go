@@ -16,7 +16,7 @@ func requestWith[R kmsg.Response](ctx context.Context, r kmsg.Requestor, req kms
 	}
 	typed, ok := resp.(R)
 	if !ok {
-		return none, fmt.Errorf("request with key %d was answered by a %T", req.Key(), resp)
+		return none, fmt.Errorf("request with API key %d got a response of type %T", req.Key(), resp)
 	}
 	return typed, nil
 }

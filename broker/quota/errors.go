@@ -37,5 +37,5 @@ type ThrottledError struct {
 
 // Error tells the quota and the delay.
 func (e *ThrottledError) Error() string {
-	return fmt.Sprintf("%v connects faster than its quota of %d a second: held for %v", e.Addr, e.Rate, e.Delay)
+	return fmt.Sprintf("%v exceeds its quota of %d connections per second: held for %v", e.Addr, e.Rate, e.Delay)
 }

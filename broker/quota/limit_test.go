@@ -66,7 +66,7 @@ func TestErrorsSayWhatTheLimitIs(t *testing.T) {
 		t.Errorf("Error() = %q, want %q", got, want)
 	}
 	held := &ThrottledError{Addr: addr("192.0.2.1"), Listener: external, Delay: time.Second, Rate: 5}
-	if got, want := held.Error(), "192.0.2.1 connects faster than its quota of 5 a second: held for 1s"; got != want {
+	if got, want := held.Error(), "192.0.2.1 exceeds its quota of 5 connections per second: held for 1s"; got != want {
 		t.Errorf("Error() = %q, want %q", got, want)
 	}
 }

@@ -21,7 +21,7 @@ func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *test
 	}
 	for _, want := range []string{
 		"| 0 | Produce | 3-13 |", "| 18 | ApiVersions |",
-		"| &emsp;`TLS` | struct or absent |", "| &emsp;&emsp;`CipherSuite` | string | by its IANA name |", // nested twice
+		"| &emsp;`TLS` | struct or absent |", "| &emsp;&emsp;`CipherSuite` | string | IANA name |", // nested twice
 		"| `Group` | struct | all ports together", "| &emsp;`ServedMax` | int64 |", // a struct inside
 		"| `Cursor` | bytes or null |", "INVALID_REQUEST for an address filter",
 	} {

@@ -81,23 +81,23 @@ func (c *check) exceeds(key, bound string) bool {
 func (c *check) durability() {
 	switch {
 	case c.is("acks", "0"):
-		c.find("acks", "all", "nobody confirms a record: what a broker refuses or loses, the application never hears of")
+		c.find("acks", "all", "records are not acknowledged: the application never learns that a broker rejected or lost one")
 	case c.is("acks", "1") && c.is("enable.idempotence", "false"):
-		c.find("acks", "all", "with idempotence off: a record that only the leader has is lost with it, and a retry may write one twice")
+		c.find("acks", "all", "without idempotence, a leader failure loses unreplicated records and a retry can duplicate a record")
 	case c.is("acks", "1"):
-		c.find("acks", "all", "a record that only the leader has is lost with it, although it was confirmed; idempotence needs all")
+		c.find("acks", "all", "a leader failure loses acknowledged records that were not yet replicated; idempotence requires acks=all")
 	}
 	if c.is("enable.idempotence", "false") {
-		c.find("enable.idempotence", "true", "a retry after a lost answer writes the record twice")
+		c.find("enable.idempotence", "true", "a retry after a lost response duplicates the record")
 	}
 	if c.is("retries", "0") {
-		c.find("retries", "2147483647", "every change of a leader fails requests that a retry would have saved; bound them by delivery.timeout.ms instead")
+		c.find("retries", "2147483647", "every leader change fails requests that a retry would have saved; limit retries with delivery.timeout.ms instead")
 	}
 	if c.is("check.crcs", "false") {
-		c.find("check.crcs", "true", "records that were damaged on their way or on disk reach the application")
+		c.find("check.crcs", "true", "records corrupted in transit or on disk reach the application")
 	}
 	if n, ok := c.number("transaction.timeout.ms"); ok && n > 900_000 {
-		c.find("transaction.timeout.ms", "60000", "more than the brokers' transaction.max.timeout.ms unless that was raised from 900000: the producer does not start")
+		c.find("transaction.timeout.ms", "60000", "exceeds the brokers' default transaction.max.timeout.ms of 900000: unless that was raised, the producer does not start")
 	}
 }
 
@@ -108,9 +108,9 @@ func (c *check) order() {
 	const most = 5
 	switch {
 	case ok && n > 1 && c.is("enable.idempotence", "false"):
-		c.find(key, "5", "with idempotence off a retry may overtake what was sent after it")
+		c.find(key, "5", "without idempotence, a retry can reorder records")
 	case ok && n > most && !c.is("enable.idempotence", "false"):
-		c.find(key, "5", "idempotence allows no more than 5: Java's producer goes without it, or refuses to start")
+		c.find(key, "5", "idempotence allows at most 5: the Java producer disables it or refuses to start")
 	}
 }
 
@@ -120,16 +120,16 @@ func (c *check) patience() {
 	request, and := c.number("request.timeout.ms")
 	linger, _ := c.number("linger.ms")
 	if ok && and && delivery < request+linger {
-		c.find("delivery.timeout.ms", "120000", "less than linger.ms and request.timeout.ms together (%d): Java's producer refuses to start", request+linger)
+		c.find("delivery.timeout.ms", "120000", "less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start", request+linger)
 	}
 	if wait, has := c.number("fetch.max.wait.ms"); has && and && wait >= request {
-		c.find("fetch.max.wait.ms", "500", "a fetch of a quiet topic waits as long as a request may take (%d ms), and is taken for lost", request)
+		c.find("fetch.max.wait.ms", "500", "a fetch from an idle topic waits as long as the request timeout (%d ms), so it times out", request)
 	}
 	if c.exceeds("retry.backoff.ms", "retry.backoff.max.ms") {
-		c.find("retry.backoff.ms", "100", "more than retry.backoff.max.ms, %s: there is no growing pause between retries", c.values["retry.backoff.max.ms"].Value)
+		c.find("retry.backoff.ms", "100", "exceeds retry.backoff.max.ms (%s): retries have no exponential backoff", c.values["retry.backoff.max.ms"].Value)
 	}
 	if c.exceeds("batch.size", "buffer.memory") {
-		c.find("batch.size", "16384", "a batch does not fit into buffer.memory, %s", c.values["buffer.memory"].Value)
+		c.find("batch.size", "16384", "a batch does not fit into buffer.memory (%s)", c.values["buffer.memory"].Value)
 	}
 }
 
@@ -140,7 +140,7 @@ func (c *check) polling() {
 	session, and := c.number("session.timeout.ms")
 	const beats = 3
 	if ok && and && heartbeat*beats > session {
-		c.find("heartbeat.interval.ms", "3000", "a session of %d ms holds fewer than three heartbeats: one that is late ends it", session)
+		c.find("heartbeat.interval.ms", "3000", "a session of %d ms allows fewer than three heartbeats: one late heartbeat can end it", session)
 	}
 	limit, ok := c.number(interval)
 	records, and := c.number("max.poll.records")
@@ -151,9 +151,9 @@ func (c *check) polling() {
 	const hasty = 20 * time.Millisecond
 	switch {
 	case c.options.Processing > each:
-		c.find(interval, "300000", "%d records of %v each take longer: the consumer is thrown out of its group, and another one gets the same records", records, c.options.Processing)
+		c.find(interval, "300000", "%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", records, c.options.Processing)
 	case c.options.Processing == 0 && each < hasty:
-		c.find(interval, "300000", "leaves %v for each of max.poll.records, %d: a slower application is thrown out of its group", each, records)
+		c.find(interval, "300000", "leaves %v per record (max.poll.records is %d): a slower consumer is removed from its group", each, records)
 	}
 }
 
@@ -161,18 +161,18 @@ func (c *check) polling() {
 func (c *check) connections() {
 	const brokersIdle, oftenMillis = 600_000, 10_000
 	if n, ok := c.number("connections.max.idle.ms"); ok && (n < 0 || n > brokersIdle) {
-		c.find("connections.max.idle.ms", "540000 (300000 of an admin client)", "brokers close an idle connection after 600000 ms unless told otherwise: the client finds it closed when it needs it")
+		c.find("connections.max.idle.ms", "540000 (300000 for an admin client)", "brokers close idle connections after 600000 ms by default, so the broker closes the connection before the client does")
 	}
 	if n, ok := c.number("metadata.max.age.ms"); ok && n < oftenMillis {
-		c.find("metadata.max.age.ms", "300000", "every client asks for all of its metadata every %d ms", n)
+		c.find("metadata.max.age.ms", "300000", "each client refreshes all of its metadata every %d ms", n)
 	}
 	if c.is("reconnect.backoff.ms", "0") {
-		c.find("reconnect.backoff.ms", "50", "a client that is refused, or whose broker is down, connects again without a pause")
+		c.find("reconnect.backoff.ms", "50", "the client reconnects without a pause when it is refused or its broker is down")
 	}
 	if c.exceeds("reconnect.backoff.ms", "reconnect.backoff.max.ms") {
-		c.find("reconnect.backoff.ms", "50", "more than reconnect.backoff.max.ms, %s: there is no growing pause between attempts", c.values["reconnect.backoff.max.ms"].Value)
+		c.find("reconnect.backoff.ms", "50", "exceeds reconnect.backoff.max.ms (%s): reconnects have no exponential backoff", c.values["reconnect.backoff.max.ms"].Value)
 	}
 	if c.is("client.id", "") {
-		c.find("client.id", `""`, "nothing tells this client from another one of the same user and address; quotas and logs have no name for it")
+		c.find("client.id", `""`, "quotas and logs cannot distinguish this client from others with the same user and address")
 	}
 }

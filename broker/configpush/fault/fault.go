@@ -40,7 +40,7 @@ const (
 )
 
 // ErrAsked is what a push fails with that is to fail.
-var ErrAsked = errors.New("the policy fault was asked to fail")
+var ErrAsked = errors.New("failure injected by the fault policy")
 
 // Policy does what its properties say. Its methods are safe for concurrent use.
 type Policy struct {
@@ -88,7 +88,7 @@ func parse(properties map[string]string) (*rules, error) {
 	if text, given := properties[SleepMillis]; given {
 		ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 		if err != nil || ms < 0 || ms > MaxSleepMillis {
-			errs = append(errs, fmt.Errorf("%s: %q is not a number from 0 to %d", SleepMillis, text, MaxSleepMillis))
+			errs = append(errs, fmt.Errorf("%s: invalid value %q (allowed: 0 to %d)", SleepMillis, text, MaxSleepMillis))
 		}
 		r.sleep = time.Duration(ms) * time.Millisecond
 	}
@@ -105,7 +105,7 @@ func parseRules(list string) ([]rule, error) {
 		r := rule{any: text == "*"}
 		r.key, r.value, r.valued = strings.Cut(text, "=")
 		if r.key == "" {
-			return nil, fmt.Errorf("%q names no configuration (allowed: KEY, KEY=VALUE or *)", text)
+			return nil, fmt.Errorf("invalid pattern %q (allowed: KEY, KEY=VALUE or *)", text)
 		}
 		all = append(all, r)
 	}
@@ -135,7 +135,7 @@ func (p *Policy) Configure(properties map[string]string) error {
 		return err
 	}
 	p.rules.Store(r)
-	p.log.Warn("the policy for client configurations is fault: it is there to fail, and keeps nothing")
+	p.log.Warn("the client config policy is fault: it injects failures and stores nothing")
 	return nil
 }
 

@@ -47,7 +47,7 @@ func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 	p.log.LogAttrs(ctx, slog.LevelInfo, "a client pushed its configuration", append(by,
 		slog.Int("configs", len(push.Entries)), slog.Int("not_default", own), slog.Int("redacted", redacted), slog.Int("bytes", push.Bytes))...)
 	if p.log.Enabled(ctx, slog.LevelDebug) {
-		p.log.LogAttrs(ctx, slog.LevelDebug, "the configuration of a client", append(by, slog.Any("configs", lines(push.Entries)))...)
+		p.log.LogAttrs(ctx, slog.LevelDebug, "pushed client configuration", append(by, slog.Any("configs", lines(push.Entries)))...)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func ParseConfig(properties map[string]string) (Config, error) {
 	if text, ok := properties[EnableKey]; ok {
 		enable, err := strconv.ParseBool(strings.ToLower(strings.TrimSpace(text)))
 		if err != nil {
-			return Config{}, fmt.Errorf("%s: %q is neither true nor false", EnableKey, text)
+			return Config{}, fmt.Errorf("%s: invalid value %q (allowed: true, false)", EnableKey, text)
 		}
 		c.Disable = !enable
 	}
@@ -146,7 +146,7 @@ func (h *Hook) OnNewClient(cl *kgo.Client) {
 	}
 	h.mu.Unlock()
 	if again {
-		warn(cl, "a push.Hook serves one client: this one's configuration is not pushed")
+		warn(cl, "a push.Hook serves only one client: this client's configuration is not pushed")
 		return
 	}
 	if h.config.Disable {
@@ -156,7 +156,7 @@ func (h *Hook) OnNewClient(cl *kgo.Client) {
 	entries, withheld := collect(cl, &h.config)
 	r := Result{Entries: entries, Withheld: withheld, Bytes: configpush.Size(entries)}
 	if len(withheld) > 0 {
-		warn(cl, "configurations that may be secrets are not pushed", "keys", withheld)
+		warn(cl, "configs that may be secrets are not pushed", "keys", withheld)
 	}
 	switch {
 	case len(entries) == 0:
@@ -250,7 +250,7 @@ func say(cl *kgo.Client, level kgo.LogLevel, text string, values ...any) {
 // asked on that may wait for ever.
 func bounded(ctx context.Context, conn net.Conn, timeout time.Duration) (undo func(), err error) {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
-		return nil, fmt.Errorf("bound the time that it takes: %w", err)
+		return nil, fmt.Errorf("set the connection deadline: %w", err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
 	return func() {

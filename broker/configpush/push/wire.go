@@ -110,7 +110,7 @@ func (w *wire) takes(cl *kgo.Client, key int16) (bool, error) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = apiVersionsVersion
 	if err := w.roundTrip(req, resp); err != nil {
-		return false, fmt.Errorf("ask for the broker's versions: %w", err)
+		return false, fmt.Errorf("request the broker's API versions: %w", err)
 	}
 	if resp.ErrorCode != 0 {
 		return false, nil
@@ -157,10 +157,10 @@ func (w *wire) read(id int32) ([]byte, error) {
 	}
 	size := binary.BigEndian.Uint32(head[:])
 	if size < 4 || size > maxAnswer {
-		return nil, fmt.Errorf("an answer of %d bytes", size)
+		return nil, fmt.Errorf("invalid response size: %d bytes", size)
 	}
 	if got := int32(binary.BigEndian.Uint32(head[4:])); got != id {
-		return nil, fmt.Errorf("correlation id %d answers %d", got, id)
+		return nil, fmt.Errorf("response has correlation ID %d, expected %d", got, id)
 	}
 	body := make([]byte, size-4)
 	_, err := io.ReadFull(w.conn, body)

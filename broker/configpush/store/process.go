@@ -96,7 +96,7 @@ func (p *Policy) together(ctx context.Context, all []candidate, errs []error) er
 		for _, u := range slices.Backward(undo) {
 			u()
 		}
-		err = fmt.Errorf("keep clients' configurations: %w", p.explain(err))
+		err = fmt.Errorf("store client configurations: %w", p.explain(err))
 		fill(errs, err)
 	}
 	return err

@@ -101,7 +101,7 @@ func (p *Policy) Reconfigure(properties map[string]string) error {
 	if text, given := properties[MaxInstances]; given {
 		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 		if err != nil || n < 1 {
-			return fmt.Errorf("%s: %q is not a number from 1 on", MaxInstances, text)
+			return fmt.Errorf("%s: invalid value %q (allowed: 1 to 2147483647)", MaxInstances, text)
 		}
 		most = n
 	}
@@ -144,7 +144,7 @@ func (p *Policy) openMemory() error {
 
 func (p *Policy) openFile(dir string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("make folder of client configurations: %w", err)
+		return fmt.Errorf("create the client configuration directory: %w", err)
 	}
 	path := filepath.Join(dir, File)
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) // SQLite would let everybody read it
@@ -224,7 +224,7 @@ const view = `CREATE VIEW pushed AS
 func (p *Policy) prepare() error {
 	ctx := context.Background()
 	fail := func(err error) error {
-		return fmt.Errorf("client configurations %s cannot be used (without the file the broker begins a new one): %w", p.where, err)
+		return fmt.Errorf("cannot use the client configuration store %s (move the file away to start with an empty store): %w", p.where, err)
 	}
 	var version int
 	if err := p.write.QueryRowContext(ctx, "PRAGMA user_version").Scan(&version); err != nil {
@@ -232,7 +232,7 @@ func (p *Policy) prepare() error {
 	}
 	switch {
 	case version > schemaVersion:
-		return fail(fmt.Errorf("they are of version %d, made by a newer broker than this, which knows %d", version, schemaVersion))
+		return fail(fmt.Errorf("schema version %d is from a newer release; this release supports version %d", version, schemaVersion))
 	case version == 0:
 		if err := p.within(ctx, func(tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, schema+fmt.Sprintf("PRAGMA user_version = %d;", schemaVersion))
@@ -282,10 +282,10 @@ func (p *Policy) check(ctx context.Context) error {
 	var found string
 	switch err := p.write.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&found); {
 	case ctx.Err() != nil:
-		p.log.Warn("client configurations are too many to be looked at for damage", slog.String("file", p.where), slog.Duration("patience", patience))
+		p.log.Warn("integrity check of the client configuration store timed out; continuing without it", slog.String("file", p.where), slog.Duration("patience", patience))
 		return nil
 	case err != nil:
-		return fmt.Errorf("look for damage: %w", err)
+		return fmt.Errorf("check integrity: %w", err)
 	case found != "ok":
 		return fmt.Errorf("the file is damaged: %s", strings.ReplaceAll(found, "\n", " "))
 	}
@@ -297,7 +297,7 @@ func (p *Policy) explain(err error) error {
 	var e *sqlite.Error
 	const primary = 0xff
 	if errors.As(err, &e) && (e.Code()&primary == codes.SQLITE_CORRUPT || e.Code()&primary == codes.SQLITE_NOTADB) {
-		return fmt.Errorf("%s is damaged, and pushes fail until it is moved away and the broker is started again: %w", p.where, err)
+		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w", p.where, err)
 	}
 	return err
 }

@@ -554,7 +554,7 @@ func TestAStoreThatIsDamagedWhileItIsUsedSaysSo(t *testing.T) {
 	for i := 0; i < clients && err == nil; i++ {
 		err = process(t.Context(), p, who(strconv.Itoa(i)), "n", "another")
 	}
-	if err == nil || !strings.Contains(err.Error(), path+" is damaged") || !strings.Contains(err.Error(), "moved away") {
+	if err == nil || !strings.Contains(err.Error(), path+" is damaged") || !strings.Contains(err.Error(), "move it away") {
 		t.Errorf("Process() = %v, want an error that names %s and what to do", err, path)
 	}
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// produce appends batches of records to partitions.
+// produce appends record batches to partitions.
 //
 // Versions: 3-13.
 // Needs: WRITE on each TOPIC; WRITE on TRANSACTIONAL_ID for transactional batches.
-// Differs from Kafka: batches are checked more strictly, because the data plane believes them.
+// Differs from Kafka: record batches are validated more strictly, because the engine trusts them.
 func produce() through[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 	return through[*kmsg.ProduceRequest, *kmsg.ProduceResponse]{
 		topics: []string{"Topics.Topic", "Topics.TopicID"},

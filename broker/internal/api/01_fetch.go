@@ -23,13 +23,13 @@ const (
 	fetchLeast = 64 << 10
 )
 
-// fetch reads batches of records from partitions; it waits for some up to the client's MaxWaitMillis.
+// fetch reads record batches from partitions, waiting up to the client's MaxWaitMillis.
 //
 // Versions: 4-18.
 // Needs: READ on each TOPIC; CLUSTER_ACTION on CLUSTER for a follower.
-// Differs from Kafka: there are no fetch sessions. An incremental Fetch names no topic, so a change of
-// rights would not act on it; the session id is always 0 and clients send full requests. A Fetch gets
-// 8 MB at most, less while there are many, and one batch while clients leave very much unread.
+// Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL changes.
+// The session ID is always 0, so clients send full requests. A response holds at most 8 MB, less when many are in flight,
+// and one batch while clients leave much data unread.
 func fetch() through[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 	return through[*kmsg.FetchRequest, *kmsg.FetchResponse]{
 		topics: []string{"Topics.Topic", "Topics.TopicID", "ForgottenTopics.Topic", "ForgottenTopics.TopicID"},

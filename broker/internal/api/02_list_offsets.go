@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// listOffsets finds the offsets of partitions by time, or their ends.
+// listOffsets returns partition offsets by timestamp, or the earliest or latest offset.
 //
 // Versions: 1-11.
 // Needs: DESCRIBE on each TOPIC.

@@ -11,14 +11,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 )
 
-// describeMetadata tells where topics, brokers and the controller are. Topics that are missing and
-// may be created are created first.
+// describeMetadata returns the brokers, the controller and the topics. It first creates missing topics if that is allowed.
 //
 // Versions: 0-13.
 // Needs: DESCRIBE on each TOPIC; to create a missing one, CREATE on CLUSTER or TOPIC.
-// Differs from Kafka: a topic that is created by the request is in its answer already; Kafka's first
-// answer is UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only once a client has asked for
-// them, and stay empty.
+// Differs from Kafka: an auto-created topic is already in the first response, where Kafka returns
+// UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only after a client requests them, and stay
+// empty.
 func describeMetadata(q *call, req *kmsg.MetadataRequest) {
 	version := req.Version
 	if err := resolveTopics(req); err != nil {

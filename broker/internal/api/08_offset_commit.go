@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// offsetCommit keeps how far a group has read.
+// offsetCommit commits a group's offsets.
 //
 // Versions: 2-10.
 // Needs: READ on GROUP, then READ on each TOPIC.

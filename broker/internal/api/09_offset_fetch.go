@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// offsetFetch tells how far groups have read.
+// offsetFetch returns the committed offsets of groups.
 //
 // Versions: 1-10.
 // Needs: DESCRIBE on GROUP, then DESCRIBE on each TOPIC.

@@ -19,12 +19,12 @@ const (
 	longestPage = 10_000
 )
 
-// describeConnections tells all that is known of the open connections, page by page.
+// describeConnections returns details of open connections, one page at a time.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is neither address nor prefix, and for a
-// cursor that is none or is of before a restart. ErrorMessage says which.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, or
+// a cursor that is invalid or predates a restart. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeConnections(ctx context.Context, q *call, req *protocol.DescribeConnectionsRequest) (*protocol.DescribeConnectionsResponse, error) {
 	resp := protocol.NewPtrDescribeConnectionsResponse()
@@ -44,7 +44,7 @@ func describeConnections(ctx context.Context, q *call, req *protocol.DescribeCon
 			return refuse(err.Error())
 		}
 		if cursor.Incarnation != q.server.incarnation {
-			return refuse("the broker has restarted since the first page: begin again")
+			return refuse("the broker has restarted since the first page: start again")
 		}
 		from = cursor.Slot
 	}
@@ -86,7 +86,7 @@ func describedFilter(f filter, where, listener, securityProtocol *string) (_ fil
 	if !ok {
 		prefix, err := netip.ParsePrefix(*where)
 		if err != nil {
-			return filter{}, "address filter is neither an IP address nor a CIDR prefix: " + *where
+			return filter{}, "invalid address filter (expected an IP address or a CIDR range): " + *where
 		}
 		only = prefix.Masked()
 	}

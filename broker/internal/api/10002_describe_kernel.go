@@ -25,12 +25,12 @@ type Kernel interface {
 	Source(ctx context.Context) (mode, why string)
 }
 
-// describeKernel tells the kernel's own count of the broker's connections, beside the broker's.
+// describeKernel returns the kernel's connection counts and the broker's own.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; UNKNOWN_SERVER_ERROR when the kernel could not be asked, with the cause in ErrorMessage; the
-// broker's own counts are there all the same.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; UNKNOWN_SERVER_ERROR if the kernel's counts cannot be read. ErrorMessage gives the
+// cause, and the broker's own counts are still returned.
 // Differs from Kafka: Kafka has no such API.
 func describeKernel(ctx context.Context, q *call, req *protocol.DescribeKernelRequest) (*protocol.DescribeKernelResponse, error) {
 	resp := protocol.NewPtrDescribeKernelResponse()

@@ -12,13 +12,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// describeClosedConnections tells of the connections that ended of late, each with its reason. What is remembered is
-// bounded, so that the answer is too, and has no pages.
+// describeClosedConnections returns recently closed connections with their close reasons. The history is bounded, so there
+// is no paging.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is neither address nor prefix, a reason that
-// is none, or a negative sequence. ErrorMessage says which.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, an
+// unknown reason or a negative sequence number. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeClosedConnections(
 	_ context.Context, q *call, req *protocol.DescribeClosedConnectionsRequest,
@@ -30,11 +30,11 @@ func describeClosedConnections(
 	if req.ReasonFilter != nil && why == "" {
 		only = strings.ToLower(*req.ReasonFilter)
 		if !slices.ContainsFunc(network.Reasons(), func(r network.Reason) bool { return r.String() == only }) {
-			why = "reason filter is none of the reasons why connections end: " + *req.ReasonFilter
+			why = "unknown close reason in the filter: " + *req.ReasonFilter
 		}
 	}
 	if req.AfterSequence < 0 {
-		why = "a sequence number is not negative"
+		why = "the sequence number must not be negative"
 	}
 	if why != "" {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why

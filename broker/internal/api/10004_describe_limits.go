@@ -36,20 +36,20 @@ const (
 // Configs of limits, beside those that quota.Limit names.
 const perIPOverrides = "max.connections.per.ip.overrides"
 
-// describeLimits tells every limit on connections: what it is, where it was set, how much of it is used, who waits for it, and
-// what happens to the next connection.
+// describeLimits returns each connection limit with its source, usage and waiting connections, and what would happen to
+// the next connection.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is neither address nor prefix, or a negative
-// number of addresses. ErrorMessage says which.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, or
+// a negative number of addresses. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeLimits(ctx context.Context, q *call, req *protocol.DescribeLimitsRequest) (*protocol.DescribeLimitsResponse, error) {
 	resp := protocol.NewPtrDescribeLimitsResponse()
 	resp.NodeID, resp.Time = q.server.o.NodeID, time.Now().UnixMilli()
 	f, why := describedFilter(filter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AddressLimit < 0 {
-		why = "a number of addresses is not negative"
+		why = "the number of addresses must not be negative"
 	}
 	if why != "" {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why

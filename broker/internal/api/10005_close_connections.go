@@ -18,12 +18,12 @@ import (
 // them has much to do.
 const closingPatience = time.Second
 
-// closeConnections closes connections that pass the filters, so that their slots are free.
+// closeConnections closes the connections that match the filters and frees their slots.
 //
 // Versions: 0.
 // Needs: ALTER on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is neither address nor prefix, a negative number
-// of connections, and for a request that has neither filter nor id and does not say All. ErrorMessage says which.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, a
+// negative number of connections, or a request with no filter, no ID and All unset. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func closeConnections(ctx context.Context, q *call, req *protocol.CloseConnectionsRequest) (*protocol.CloseConnectionsResponse, error) {
 	resp := protocol.NewPtrCloseConnectionsResponse()
@@ -31,9 +31,9 @@ func closeConnections(ctx context.Context, q *call, req *protocol.CloseConnectio
 	f, why := describedFilter(filter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	switch {
 	case req.Most < 0:
-		why = "a number of connections is not negative"
+		why = "the number of connections must not be negative"
 	case f == filter{} && len(req.ConnectionIDs) == 0 && !req.All && why == "":
-		why = "neither a filter nor an id: to close every connection, say so"
+		why = "no filter or connection ID: set All to close every connection"
 	}
 	if why != "" {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why

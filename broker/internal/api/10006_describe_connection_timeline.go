@@ -19,13 +19,13 @@ const (
 	mostTimelines  = 1_000
 )
 
-// describeConnectionTimeline tells what happened to connections, step by step, from the end of TCP's handshake on: open ones, those
-// that ended of late, and sockets that were refused.
+// describeConnectionTimeline returns the events of open, recently closed and refused connections, starting at the end of
+// the TCP handshake.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is neither address nor prefix, a port that is
-// none, or a negative number of connections. ErrorMessage says which.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, an
+// invalid port or a negative number of connections. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeConnectionTimeline(
 	ctx context.Context, q *call, req *protocol.DescribeConnectionTimelineRequest,
@@ -36,9 +36,9 @@ func describeConnectionTimeline(
 	const ports = 1 << 16
 	switch {
 	case req.ClientPort < 0 || req.ClientPort >= ports:
-		why = "a port is between 1 and 65535, and 0 is any"
+		why = "invalid port (allowed: 1 to 65535, or 0 for any)"
 	case req.Most < 0:
-		why = "a number of connections is not negative"
+		why = "the number of connections must not be negative"
 	}
 	if why != "" {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why
@@ -81,7 +81,7 @@ func (s *Server) askKernel(ctx context.Context, lives []life) (why string) {
 	for i := range lives {
 		c := lives[i].open
 		if c == nil {
-			why = "the kernel forgets connections that have ended"
+			why = "the kernel keeps no data on closed connections"
 			continue
 		}
 		port := c.Local().Port()

@@ -20,13 +20,13 @@ const (
 	mostClientConfigsEntries = 500
 )
 
-// describeClientConfigs tells which configurations clients have pushed, as far as the policy keeps them.
+// describeClientConfigs returns the pushed client configurations that the policy has stored.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; UNSUPPORTED_VERSION where no policy keeps pushed configurations; INVALID_REQUEST for
-// an address filter that is neither address nor prefix, or a negative id or number; UNKNOWN_SERVER_ERROR when the policy cannot
-// tell. ErrorMessage says which.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; UNSUPPORTED_VERSION if the policy stores no configurations; INVALID_REQUEST for an
+// address filter that is not an IP address or CIDR range, or a negative ID or count; UNKNOWN_SERVER_ERROR if the policy
+// fails to list them. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeClientConfigs(
 	ctx context.Context, q *call, req *protocol.DescribeClientConfigsRequest,
@@ -39,11 +39,11 @@ func describeClientConfigs(
 	}
 	keeper, ok := q.server.o.ConfigPolicy.(configpush.Lister)
 	if !ok {
-		return fail(kerr.UnsupportedVersion.Code, "this broker keeps no pushed configurations: client.config.policy.class.name=store does")
+		return fail(kerr.UnsupportedVersion.Code, "this broker does not store pushed configurations: set client.config.policy.class.name=store")
 	}
 	where, why := describedFilter(filter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AfterID < 0 || req.Most < 0 {
-		why = "an id and a number of clients are not negative"
+		why = "the client ID to start after and the number of clients must not be negative"
 	}
 	if why != "" {
 		return fail(kerr.InvalidRequest.Code, why)
@@ -64,7 +64,7 @@ func describeClientConfigs(
 	}
 	clients, err := keeper.List(ctx, f)
 	if err != nil {
-		return fail(kerr.UnknownServerError.Code, fmt.Sprintf("the policy cannot tell what it keeps: %v", err))
+		return fail(kerr.UnknownServerError.Code, fmt.Sprintf("the policy cannot list its configurations: %v", err))
 	}
 	if len(clients) == f.Most { // one more than a page: there is another page
 		clients = clients[:len(clients)-1]

@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// describeClusterMetadata tells how this broker is with the metadata of its cluster, and which brokers it knows.
+// describeClusterMetadata returns this broker's metadata status and the brokers it knows.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.

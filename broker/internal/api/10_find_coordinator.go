@@ -14,7 +14,7 @@ const (
 	coordinatorShare       = 2
 )
 
-// findCoordinator tells which broker looks after a group or a transactional id.
+// findCoordinator returns the coordinator of a group or transactional ID.
 //
 // Versions: 0-6.
 // Needs: DESCRIBE on GROUP or TRANSACTIONAL_ID; CLUSTER_ACTION on CLUSTER for a share group's key.

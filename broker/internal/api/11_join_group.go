@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// joinGroup makes its sender a member of a classic group; it waits for the others.
+// joinGroup joins a classic group and waits for the other members.
 //
 // Versions: 0-9.
 // Needs: READ on GROUP.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// leaveGroup takes members out of a classic group.
+// leaveGroup removes members from a classic group.
 //
 // Versions: 0-5.
 // Needs: READ on GROUP.

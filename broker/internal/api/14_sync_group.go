@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// syncGroup hands out a classic group's assignment; it waits for the leader.
+// syncGroup returns a member's assignment in a classic group, waiting for the group leader.
 //
 // Versions: 0-5.
 // Needs: READ on GROUP.

@@ -10,7 +10,7 @@ import (
 //
 // Versions: 0-6.
 // Needs: DESCRIBE on each GROUP.
-// Differs from Kafka: with an engine by address a member's host is "" until it has been heard of since the broker started.
+// Differs from Kafka: with a remote engine, a member's host is empty until this broker has had a request from it.
 func describeGroups() through[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse] {
 	return through[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse]{
 		rights: []right{{acl.Describe, acl.Group, "Groups"}},

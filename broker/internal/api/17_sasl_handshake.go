@@ -10,12 +10,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 )
 
-// saslHandshake chooses the mechanism of an authentication.
+// saslHandshake selects the SASL mechanism.
 //
 // Versions: 0-1.
 // Needs: nothing.
-// Differs from Kafka: nothing known. What arrives here is out of place: a connection that is to
-// authenticate is answered by its session, before the table.
+// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence request
+// reaches this handler.
 func saslHandshake(_ context.Context, _ *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code

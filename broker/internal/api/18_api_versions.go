@@ -11,13 +11,12 @@ import (
 
 const keyAPIVersions = 18
 
-// apiVersions tells what the broker can do, and keeps what the client says it is. It is the one API
-// whose unsupported versions are answered: in the shape of v0, with the single range that is
-// supported.
+// apiVersions returns the supported APIs and records the client's software name and version. An unsupported version gets a
+// v0 response with the supported range.
 //
 // Versions: 0-5.
 // Needs: nothing, not even authentication.
-// Differs from Kafka: it names brokerlab's own APIs too (brokerlab.apis.enable).
+// Differs from Kafka: it also lists brokerlab's own APIs (brokerlab.apis.enable).
 func apiVersions(q *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	switch {

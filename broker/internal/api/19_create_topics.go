@@ -11,12 +11,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 )
 
-// createTopics makes topics.
+// createTopics creates topics.
 //
 // Versions: 2-7.
 // Needs: CREATE on CLUSTER for all, else CREATE on each TOPIC.
-// Differs from Kafka: without an engine by address there is one broker: a replication factor above 1 is refused. Names of
-// brokerlab's own topics are refused as invalid.
+// Differs from Kafka: a standalone broker refuses a replication factor above 1. The names of brokerlab's internal topics
+// are refused as invalid.
 func createTopics() through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse] {
 	return through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse]{
 		topics: []string{"Topics.Topic"},

@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// deleteTopics removes topics and their records.
+// deleteTopics deletes topics and their records.
 //
 // Versions: 1-6.
 // Needs: DELETE on each TOPIC (DESCRIBE reveals the name of one given by id).

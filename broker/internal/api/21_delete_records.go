@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 )
 
-// deleteRecords moves the start of partitions up.
+// deleteRecords advances the log start offset of partitions.
 //
 // Versions: 0-2.
 // Needs: DELETE on each TOPIC.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// offsetForLeaderEpoch tells where a leader epoch ends.
+// offsetForLeaderEpoch returns the end offset of a leader epoch.
 //
 // Versions: 2-4.
 // Needs: CLUSTER_ACTION on CLUSTER for all, else DESCRIBE on each TOPIC.

@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// addPartitionsToTxn enlists partitions in a transaction.
+// addPartitionsToTxn adds partitions to a transaction.
 //
 // Versions: 0-3.
 // Needs: WRITE on TRANSACTIONAL_ID, then WRITE on each TOPIC.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// addOffsetsToTxn enlists a group's offsets in a transaction.
+// addOffsetsToTxn adds a group's offsets to a transaction.
 //
 // Versions: 0-4.
 // Needs: WRITE on TRANSACTIONAL_ID, then READ on GROUP.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// txnOffsetCommit keeps a group's offsets once its transaction commits.
+// txnOffsetCommit commits a group's offsets as part of a transaction.
 //
 // Versions: 0-6.
 // Needs: WRITE on TRANSACTIONAL_ID, READ on GROUP, then READ on each TOPIC.

@@ -54,6 +54,6 @@ var errUnreadable = &unreadableError{}
 
 type unreadableError struct{}
 
-func (*unreadableError) Error() string { return "a code of an ACL is 0 (UNKNOWN)" }
+func (*unreadableError) Error() string { return "an ACL field has the code 0 (UNKNOWN)" }
 
 func hasUnknown(codes ...int8) bool { return slices.Contains(codes, 0) }

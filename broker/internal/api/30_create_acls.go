@@ -23,12 +23,11 @@ const mostACLs = 10_000
 // mostText is how long a text in a message may be: before flexible versions its length has 16 bits.
 const mostText = math.MaxInt16
 
-// createACLs adds ACLs, each by itself: one that is refused keeps none of the others back.
+// createACLs creates ACLs. A refused entry does not affect the others.
 //
 // Versions: 1-3.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: ANY and MATCH are refused entry by entry, where Kafka fails the whole request with
-// UNKNOWN_SERVER_ERROR.
+// Differs from Kafka: ANY and MATCH are refused per entry, where Kafka fails the whole request with UNKNOWN_SERVER_ERROR.
 func createACLs(ctx context.Context, q *call, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
 	if q.server.o.Authorizer == nil {
 		return createResults(req, func(r *kmsg.CreateACLsResponseResult, _ int) {

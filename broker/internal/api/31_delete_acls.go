@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// deleteACLs removes the ACLs that filters select. One that two filters select is told by both.
+// deleteACLs deletes the ACLs that match the filters. An ACL that matches two filters is reported for both.
 //
 // Versions: 1-3.
 // Needs: ALTER on CLUSTER.

@@ -9,11 +9,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// describeConfigs tells configs, where each value comes from and what it hides.
+// describeConfigs returns configs with their sources and synonyms.
 //
 // Versions: 1-4.
 // Needs: DESCRIBE_CONFIGS on CLUSTER (brokers, loggers, client metrics), on each TOPIC, on each GROUP.
-// Differs from Kafka: there are no loggers whose level could be told.
+// Differs from Kafka: there are no broker loggers to describe.
 func describeConfigs(q *call, req *kmsg.DescribeConfigsRequest) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))

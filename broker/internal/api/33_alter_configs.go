@@ -5,12 +5,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// alterConfigs replaces all dynamic configs of each resource by those given.
+// alterConfigs replaces all dynamic configs of each resource.
 //
 // Versions: 0-2.
 // Needs: ALTER_CONFIGS on CLUSTER (brokers), on each TOPIC, on each GROUP.
-// Differs from Kafka: what a listener obeys (mechanisms, users, client certificates, lifetimes) acts at once, where Kafka
-// waits for a restart; so what it could not obey is refused.
+// Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
+// immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused.
 func alterConfigs(q *call, req *kmsg.AlterConfigsRequest) {
 	a := alteration{call: q, validateOnly: req.ValidateOnly, replace: true}
 	for i := range req.Resources {

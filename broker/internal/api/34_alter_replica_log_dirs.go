@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// alterReplicaLogDirs moves partitions between log directories. There is one, where they all are.
+// alterReplicaLogDirs moves partitions between log directories. brokerlab has only one, so nothing moves.
 //
 // Versions: 1-2.
 // Needs: ALTER on CLUSTER.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// describeLogDirs tells the sizes of partitions.
+// describeLogDirs returns partition sizes.
 //
 // Versions: 1-5.
 // Needs: DESCRIBE on CLUSTER.

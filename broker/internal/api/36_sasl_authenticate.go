@@ -14,12 +14,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 )
 
-// saslAuthenticate carries one token of an authentication.
+// saslAuthenticate carries one SASL token.
 //
 // Versions: 0-2.
 // Needs: nothing.
-// Differs from Kafka: nothing known. What arrives here is out of place: a connection that is to
-// authenticate is answered by its session, before the table.
+// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence request
+// reaches this handler.
 func saslAuthenticate(_ context.Context, _ *call, _ *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code

@@ -9,13 +9,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// incrementalAlterConfigs sets and removes single dynamic configs.
+// incrementalAlterConfigs sets or deletes individual dynamic configs.
 //
 // Versions: 0-1.
 // Needs: ALTER_CONFIGS on CLUSTER (brokers, loggers, client metrics), on each TOPIC, on each GROUP.
-// Differs from Kafka: what a listener obeys (mechanisms, users, client certificates, lifetimes) acts at once, where Kafka
-// waits for a restart; so what it could not obey is refused; there are no loggers whose level could be set. Subscriptions to
-// clients' metrics are kept, and no client is asked for metrics.
+// Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
+// immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused. There are no broker
+// loggers to alter. Client metrics subscriptions are stored, but clients are never asked for metrics.
 func incrementalAlterConfigs(q *call, req *kmsg.IncrementalAlterConfigsRequest) {
 	a := alteration{call: q, validateOnly: req.ValidateOnly}
 	for i := range req.Resources {

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// listPartitionReassignments lists partitions that are being moved.
+// listPartitionReassignments lists the reassignments in progress.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.

@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// offsetDelete forgets a group's offsets of topics.
+// offsetDelete deletes a group's committed offsets.
 //
 // Versions: 0.
 // Needs: DELETE on GROUP, then READ on each TOPIC.

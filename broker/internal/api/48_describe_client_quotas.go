@@ -13,11 +13,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// describeClientQuotas lists client quotas by a filter on their entities.
+// describeClientQuotas lists the client quotas that match an entity filter.
 //
 // Versions: 0-1.
 // Needs: DESCRIBE_CONFIGS on CLUSTER.
-// Differs from Kafka: an address is found by each of its spellings, and by a name of it.
+// Differs from Kafka: an IP entity matches any notation of its address, and a host name that resolves to it.
 func describeClientQuotas(ctx context.Context, q *call, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if refused, why := refuseQuotaFilter(req.Components); refused != nil {

@@ -16,13 +16,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// alterClientQuotas sets and removes client quotas: what is right of a request is one change, what is wrong is told for
-// each entity.
+// alterClientQuotas sets or removes client quotas. Valid entries are applied atomically, and errors are reported per
+// entity.
 //
 // Versions: 0-1.
 // Needs: ALTER_CONFIGS on CLUSTER.
-// Differs from Kafka: quotas of users and clients are kept and described, not enforced. An address is kept in one
-// spelling, whichever it is given in, and a host name as the address that it has; so two spellings are one entity.
+// Differs from Kafka: user and client ID quotas are stored and described, but not enforced. IP addresses are normalized
+// and host names are resolved, so two notations of an address are one entity.
 func alterClientQuotas(ctx context.Context, q *call, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
 	const patience = 10 * time.Second
 	a := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
@@ -142,7 +142,7 @@ func (q *call) logQuotas(a *quotaAlteration) {
 		}
 		if _, ofAddress := o.values[metadata.ConnectionCreationRate]; !ofAddress {
 			q.server.quotas.Do(func() {
-				q.server.o.Log.Warn("client quotas are kept and described, but byte and request quotas are not enforced")
+				q.server.o.Log.Warn("client quotas are stored and described, but byte and request quotas are not enforced")
 			})
 		}
 		q.server.o.Log.Info("altered client quota", slog.String("entity", o.entity.String()), slog.String("principal", principal(q.conn.Identity())))

@@ -26,7 +26,7 @@ func scramMechanism(number int8) string {
 	return ""
 }
 
-// describeUserSCRAMCredentials tells which users have SCRAM credentials, never the credentials.
+// describeUserSCRAMCredentials lists the users that have SCRAM credentials, without the secrets.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.

@@ -15,11 +15,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// alterUserSCRAMCredentials makes and removes SCRAM users. Each user's change stands alone.
+// alterUserSCRAMCredentials creates or deletes SCRAM credentials, independently for each user.
 //
 // Versions: 0.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: a salted password that is empty is 93, where Kafka fails with -1.
+// Differs from Kafka: an empty salted password returns UNACCEPTABLE_CREDENTIAL (93), where Kafka returns
+// UNKNOWN_SERVER_ERROR (-1).
 func alterUserSCRAMCredentials(ctx context.Context, q *call, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
 	changes := scramChanges{req: req}
 	if err := q.server.o.Metadata.Update(ctx, changes.admit); err != nil {

@@ -13,13 +13,13 @@ import (
 // metadataTopic is the name Kafka's tools ask for the metadata log by.
 const metadataTopic = "__cluster_metadata"
 
-// describeQuorum tells who follows the metadata log.
+// describeQuorum lists the brokers that follow the metadata log.
 //
 // Versions: 0-2.
 // Needs: DESCRIBE on CLUSTER.
-// Differs from Kafka: the log is not replicated by Raft, and its offsets are those of brokerlab's metadata log. A broker alone
-// is its only voter. Where brokers share one, which another cluster holds, the voter is the live one with the lowest id, and the
-// others are observers; the voter is reported at the offset that the answering broker has read. Other observers' offsets are -1 (unknown).
+// Differs from Kafka: there is no Raft quorum, and offsets are those of brokerlab's metadata log. A broker with a private
+// log is its only voter. With a shared log, the voter is the live broker with the lowest ID, and the others are observers.
+// The voter is reported at the offset that the responding broker has read. Other observers' offsets are -1 (unknown).
 func describeQuorum(_ context.Context, q *call, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	for _, t := range req.Topics {

@@ -22,13 +22,13 @@ const (
 	unsafeDowngrade = 3
 )
 
-// updateFeatures changes finalized levels, all of them or none.
+// updateFeatures changes finalized feature levels atomically.
 //
 // Versions: 0-2.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: only metadata.version means something to brokerlab; the levels of the others
-// are kept and told, and what the data plane does stays the same. Live brokers are asked what they support; Kafka asks those
-// that are fenced too. One that comes back and does not support the level is not let in.
+// Differs from Kafka: only metadata.version has an effect. Other features are stored and reported, but do not change the
+// engine. Only live brokers must support the new level, where Kafka also checks fenced ones. A returning broker that does
+// not support it is rejected.
 func updateFeatures(ctx context.Context, q *call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	admit := func(image *metadata.Image) ([]metadata.Record, error) {

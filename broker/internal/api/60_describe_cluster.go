@@ -14,7 +14,7 @@ const (
 	endpointControllers = 2
 )
 
-// describeCluster tells the brokers and the cluster id.
+// describeCluster returns the brokers and the cluster ID.
 //
 // Versions: 0-2.
 // Needs: nothing; DESCRIBE on CLUSTER for the authorized operations.

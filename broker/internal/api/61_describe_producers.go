@@ -14,7 +14,7 @@ import (
 //
 // Versions: 0.
 // Needs: READ on each TOPIC.
-// Differs from Kafka: only producers with an open transaction are listed, unless the engine is Apache Kafka.
+// Differs from Kafka: only producers with an open transaction are listed, except in proxy mode.
 func describeProducers() through[*kmsg.DescribeProducersRequest, *kmsg.DescribeProducersResponse] {
 	return through[*kmsg.DescribeProducersRequest, *kmsg.DescribeProducersResponse]{
 		topics: []string{"Topics.Topic"},

@@ -12,12 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// unregisterBroker forgets a broker, which is no longer asked what it supports nor listed as fenced.
+// unregisterBroker removes a broker's registration, so it is neither listed as fenced nor checked in feature updates.
 //
 // Versions: 0.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: a broker that lives registers again at once, where Kafka's is out until it is restarted. A broker alone
-// registers nowhere: it knows none, not even itself.
+// Differs from Kafka: a live broker registers again immediately, where a Kafka broker stays out until it restarts. A
+// broker with a private metadata log has no registrations, not even its own.
 func unregisterBroker(ctx context.Context, q *call, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.ErrorMessage = new(string)

@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// describeTransactions tells the state of transactions.
+// describeTransactions returns the state of transactions.
 //
 // Versions: 0.
 // Needs: DESCRIBE on each TRANSACTIONAL_ID; topics without DESCRIBE are left out.

@@ -11,7 +11,7 @@ import (
 // listTransactions lists transactions.
 //
 // Versions: 0-2.
-// Needs: DESCRIBE on each TRANSACTIONAL_ID; the others are left out.
+// Needs: DESCRIBE on each TRANSACTIONAL_ID; those without it are omitted.
 // Differs from Kafka: nothing known.
 func listTransactions() through[*kmsg.ListTransactionsRequest, *kmsg.ListTransactionsResponse] {
 	return through[*kmsg.ListTransactionsRequest, *kmsg.ListTransactionsResponse]{

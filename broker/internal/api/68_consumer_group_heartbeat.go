@@ -6,13 +6,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// consumerGroupHeartbeat is the whole of the consumer group protocol: joining, reconciling, leaving.
+// consumerGroupHeartbeat joins, stays in or leaves a group that uses the consumer group protocol.
 //
 // Versions: 0-1.
-// Needs: READ on GROUP, DESCRIBE on each subscribed TOPIC; of those that its regular expression matches, the others are left out.
-// Differs from Kafka: the topics of a regular expression are found at once, and anew with each heartbeat after topics or rules have
-// changed, by the rights of the member itself; Kafka does so in the background, for all members of the group together. With an engine by
-// address a member that has one joins anew (FENCED_MEMBER_EPOCH) when its broker was restarted or is another than before.
+// Needs: READ on GROUP, DESCRIBE on each subscribed TOPIC; a regular expression skips topics without it.
+// Differs from Kafka: a regular expression is resolved immediately with the member's own permissions, and again on the
+// next heartbeat after topics or ACLs change. Kafka resolves it in the background for the whole group. With a remote
+// engine, such a member must rejoin (FENCED_MEMBER_EPOCH) after its broker restarts or changes.
 func consumerGroupHeartbeat() through[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse] {
 	return through[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse]{
 		rights: []right{{acl.Read, acl.Group, "Group"}}, topics: []string{"SubscribedTopicNames", "Topics.TopicID"},

@@ -13,7 +13,7 @@ import (
 //
 // Versions: 0-1.
 // Needs: DESCRIBE on each GROUP, DESCRIBE on each TOPIC that a member is assigned.
-// Differs from Kafka: with an engine by address a member's host is "" until it has been heard of since the broker started.
+// Differs from Kafka: with a remote engine, a member's host is empty until this broker has had a request from it.
 func consumerGroupDescribe() through[*kmsg.ConsumerGroupDescribeRequest, *kmsg.ConsumerGroupDescribeResponse] {
 	return through[*kmsg.ConsumerGroupDescribeRequest, *kmsg.ConsumerGroupDescribeResponse]{
 		rights: []right{{acl.Describe, acl.Group, "Groups"}},

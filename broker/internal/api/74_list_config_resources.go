@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// listConfigResources names everything that can have configs.
+// listConfigResources lists the resources that can have configs.
 //
 // Versions: 0-1.
 // Needs: DESCRIBE_CONFIGS on CLUSTER.

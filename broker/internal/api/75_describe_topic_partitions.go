@@ -9,10 +9,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// describeTopicPartitions describes topics page by page.
+// describeTopicPartitions describes topics, one page at a time.
 //
 // Versions: 0.
-// Needs: DESCRIBE on each TOPIC; without names the others are left out.
+// Needs: DESCRIBE on each TOPIC; a request for all topics omits those without it.
 // Differs from Kafka: nothing known.
 func describeTopicPartitions() through[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse] {
 	return through[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse]{

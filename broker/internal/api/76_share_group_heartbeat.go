@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// shareGroupHeartbeat is the whole of the share group protocol: joining, reconciling, leaving.
+// shareGroupHeartbeat joins, stays in or leaves a share group.
 //
 // Versions: 1.
 // Needs: READ on GROUP, DESCRIBE on each subscribed TOPIC.

@@ -10,8 +10,8 @@ import (
 //
 // Versions: 1-2.
 // Needs: READ on GROUP, then READ on each TOPIC of the session, each time.
-// Differs from Kafka: its session is tied to the connection, and to no other. Records that a waiting ShareFetch was to get are
-// withheld once their topic is denied.
+// Differs from Kafka: a share session is tied to one connection. A waiting ShareFetch returns no records for a topic that
+// has been denied meanwhile.
 func shareFetch() through[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse] {
 	return through[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse]{
 		rights: []right{{acl.Read, acl.Group, "GroupID"}},

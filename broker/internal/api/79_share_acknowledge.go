@@ -7,11 +7,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// shareAcknowledge says what became of the records that a member of a share group acquired.
+// shareAcknowledge acknowledges records that a member of a share group acquired.
 //
 // Versions: 1-2.
 // Needs: READ on GROUP, then READ on each TOPIC.
-// Differs from Kafka: its session is tied to the connection, and to no other.
+// Differs from Kafka: a share session is tied to one connection.
 func shareAcknowledge() through[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareAcknowledgeResponse] {
 	return through[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareAcknowledgeResponse]{
 		rights: []right{{acl.Read, acl.Group, "GroupID"}},

@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// describeShareGroupOffsets tells where share groups start.
+// describeShareGroupOffsets returns the start offsets of share groups.
 //
 // Versions: 0-1.
 // Needs: DESCRIBE on GROUP, then DESCRIBE on each TOPIC.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// alterShareGroupOffsets moves where a share group starts.
+// alterShareGroupOffsets sets a share group's start offsets.
 //
 // Versions: 0.
 // Needs: READ on GROUP, then READ on each TOPIC.

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// deleteShareGroupOffsets forgets where a share group starts.
+// deleteShareGroupOffsets deletes a share group's start offsets.
 //
 // Versions: 0.
 // Needs: DELETE on GROUP, then READ on each TOPIC.

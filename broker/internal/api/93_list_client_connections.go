@@ -14,15 +14,13 @@ const usualRow = 128
 // manyRows is how long a listing is worth a warning: nothing bounds a response of version 0.
 const manyRows = 50_000
 
-// listClientConnections lists the connections that this broker has open (KIP-1329), the caller's
-// own included.
+// listClientConnections lists this broker's open connections (KIP-1329), including the caller's.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED. An address filter that is none matches nothing.
-// Differs from Kafka: Kafka has no such API. Where the proposal leaves a choice: addresses are
-// compared as addresses and listeners in any case; software is empty until the client has named
-// itself; ConnectedSince is real.
+// Errors: CLUSTER_AUTHORIZATION_FAILED. An invalid address filter matches nothing.
+// Differs from Kafka: Kafka has no such API. Where the KIP is silent: addresses match in any notation, listener names
+// ignore case, the software fields are empty until the client sends them, and ConnectedSince is always set.
 func listClientConnections(_ context.Context, q *call, req *protocol.ListClientConnectionsRequest) (*listing, error) {
 	f := filter{principal: req.PrincipalFilter, listener: upper(req.ListenerFilter)}
 	if req.ClientAddressFilter != nil {

@@ -10,22 +10,22 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// pushConfig hands what a client says it is configured with to the policy (KIP-1324). Only the client that pushes waits
-// for the policy: no worker does.
+// pushConfig passes a client's configuration to the policy (KIP-1324). Only that client waits for the policy; no I/O
+// thread does.
 //
 // Versions: 0.
-// Needs: nothing but authentication.
-// Errors: CONFIG_TOO_LARGE (137) for more bytes of keys and values than client.config.max.bytes, before the policy sees
-// them; INVALID_REQUEST for a key that is empty or comes twice; UNKNOWN_SERVER_ERROR when the policy fails, panics, takes
-// longer than client.config.policy.timeout.ms, or has more to do than it can; UNSUPPORTED_VERSION where there is no policy:
-// the API is not advertised then. ErrorMessage says which.
-// Differs from Kafka: Kafka has no such API yet. Where the proposal leaves a choice: bytes are counted before anything is
-// taken out; types are kept as they come; what looks like a secret is taken out before the policy sees it; a push
-// without entries is one; a connection that pushes over and over is refused for a while.
+// Needs: authentication only.
+// Errors: CONFIG_TOO_LARGE (137) if keys and values exceed client.config.max.bytes, checked before the policy runs;
+// INVALID_REQUEST for an empty or duplicate key; UNKNOWN_SERVER_ERROR if the policy fails, panics, is overloaded or
+// exceeds client.config.policy.timeout.ms; UNSUPPORTED_VERSION if there is no policy, in which case the API is not
+// advertised. ErrorMessage gives the cause.
+// Differs from Kafka: Kafka has no such API yet. Where the KIP is silent: the size is measured before redaction, types are
+// stored as sent, likely secrets are redacted before the policy sees them, an empty push is valid, and a connection that
+// pushes too often is refused for a while.
 func pushConfig(q *call, req *protocol.PushConfigRequest) {
 	p := q.server.pushes
 	if p == nil {
-		q.refuse(req, kerr.UnsupportedVersion, "This broker has no policy for client configurations (client.config.policy.class.name).")
+		q.refuse(req, kerr.UnsupportedVersion, "This broker has no client config policy (client.config.policy.class.name).")
 		return
 	}
 	entries := make([]configpush.Entry, len(req.Configs))
@@ -60,7 +60,7 @@ func strangeKey(entries []configpush.Entry) string {
 			return fmt.Sprintf("The key of configuration %d is empty.", i+1)
 		case seen[key]:
 			const most = 200
-			return "The client configuration has a key twice: " + configpush.Printable(key[:min(len(key), most)])
+			return "The client configuration has a duplicate key: " + configpush.Printable(key[:min(len(key), most)])
 		}
 		seen[key] = true
 	}

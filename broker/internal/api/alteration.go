@@ -247,7 +247,7 @@ func (a *alteration) alterBroker(r *changed) {
 	case errors.As(err, &refused):
 		r.refuse(refused.err, "%s", refused.message)
 	case err != nil:
-		q.server.o.Log.Error("alteration of broker configs failed", slog.Any("error", err))
+		q.server.o.Log.Error("altering broker configs failed", slog.Any("error", err))
 		r.fail(err)
 	case !a.validateOnly:
 		q.logAltered(r)
@@ -265,7 +265,7 @@ func (q *call) logAltered(r *changed) {
 	}
 	q.server.o.Log.Info("altered broker configs", slog.String("broker", r.name), slog.Any("configs", names), slog.String("principal", principal(q.conn.Identity())))
 	if len(idle) > 0 {
-		q.server.o.Log.Warn("configs are kept and described, but have no effect here", slog.Any("configs", idle))
+		q.server.o.Log.Warn("configs are stored and described, but have no effect in brokerlab", slog.Any("configs", idle))
 	}
 }
 

@@ -21,7 +21,7 @@ type authorizerMetrics struct {
 
 func newAuthorizerMetrics(a *acl.Authorizer) *authorizerMetrics {
 	m := &authorizerMetrics{total: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "brokerlab_authorizations_total", Help: "What the authorizer decided, by result: allowed or denied.",
+		Name: "brokerlab_authorizations_total", Help: "Authorization decisions, by result: allowed or denied.",
 	}, []string{"result"})}
 	m.allowed, m.denied = m.total.WithLabelValues("allowed"), m.total.WithLabelValues("denied")
 	gauge := func(name, help string, value func() float64) prometheus.GaugeFunc {
@@ -30,10 +30,10 @@ func newAuthorizerMetrics(a *acl.Authorizer) *authorizerMetrics {
 			ConstLabels: prometheus.Labels{"config": "authorizer.class.name", "class": "StandardAuthorizer", "role": "broker"},
 		}, value)
 	}
-	m.acls = gauge("acls_total_count", "ACLs that there are.", func() float64 { return float64(a.Index.Len()) })
-	m.yes = gauge("authorization_allowed_rate_per_minute", "Decisions of the last minute that allowed.", m.allowedRate.value)
-	m.no = gauge("authorization_denied_rate_per_minute", "Decisions of the last minute that denied.", m.deniedRate.value)
-	m.requests = gauge("authorization_request_rate_per_minute", "Decisions of the last minute.", func() float64 {
+	m.acls = gauge("acls_total_count", "Number of ACLs.", func() float64 { return float64(a.Index.Len()) })
+	m.yes = gauge("authorization_allowed_rate_per_minute", "Authorizations allowed in the last minute.", m.allowedRate.value)
+	m.no = gauge("authorization_denied_rate_per_minute", "Authorizations denied in the last minute.", m.deniedRate.value)
+	m.requests = gauge("authorization_request_rate_per_minute", "Authorization requests in the last minute.", func() float64 {
 		return m.allowedRate.value() + m.deniedRate.value()
 	})
 	return m

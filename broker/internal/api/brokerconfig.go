@@ -190,7 +190,7 @@ func (s *Server) prepare(now, next *brokerConfigs, named map[string]bool) (Prepa
 	}
 	err := engine.CheckBrokerConfigs(engine.Obeyed(change.Next))
 	if err != nil {
-		return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable("the data plane: "+err.Error()))
+		return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable("engine: "+err.Error()))
 	}
 	parts := Prepared{Commit: func() func() { return func() {} }, Discard: func() {}}
 	if s.o.Properties.Prepare != nil {
@@ -238,7 +238,7 @@ func (s *Server) commitDataPlane(b *brokerConfigs) {
 	case s.unsent:
 		time.AfterFunc(time.Second, s.Changed)
 	case err != nil && s.ctx.Err() == nil:
-		s.o.Log.Error("the engine keeps its former configs", slog.Any("error", err))
+		s.o.Log.Error("the engine keeps its previous configs", slog.Any("error", err))
 	}
 }
 
@@ -263,7 +263,7 @@ func (s *Server) applyStored() {
 		}
 		prepared, err := s.o.Properties.Prepare(Alteration{Now: done, Next: next, stored: stored})
 		if err != nil {
-			s.o.Log.Error("dynamic configs cannot be used; what the properties file says holds", slog.Any("configs", group), slog.Any("error", err))
+			s.o.Log.Error("cannot apply dynamic configs; using the properties file", slog.Any("configs", group), slog.Any("error", err))
 			continue
 		}
 		prepared.Commit()()

@@ -112,7 +112,7 @@ func (q *call) serve() {
 }
 
 // errRefusedSilently is why a connection ends whose client wants no answer and has no right to what it asked for.
-var errRefusedSilently = errors.New("a request without acknowledgement was refused")
+var errRefusedSilently = errors.New("a request with acks=0 was refused")
 
 // answer sends what was served, with what parts of the request were refused.
 func (q *call) answer(served kmsg.Response) {
@@ -180,7 +180,7 @@ func (q *call) fail(req kmsg.Request, err error) {
 		q.refuse(req, known, "")
 		return
 	case errors.Is(err, context.DeadlineExceeded):
-		q.server.o.Log.Warn("the metadata log did not answer in time", slog.String("connection", q.conn.ID()), slog.String("api", q.row.name))
+		q.server.o.Log.Warn("timed out waiting for the metadata log", slog.String("connection", q.conn.ID()), slog.String("api", q.row.name))
 		q.refuse(req, kerr.RequestTimedOut, kerr.RequestTimedOut.Description)
 		return
 	}

@@ -55,7 +55,7 @@ func (a *alteration) alterSubscription(r *changed) {
 	case errors.As(err, &refused):
 		r.refuse(refused.err, "%s", refused.message)
 	case err != nil:
-		s.o.Log.Error("alteration of a subscription to client metrics failed", slog.Any("error", err))
+		s.o.Log.Error("altering a client metrics subscription failed", slog.Any("error", err))
 		r.fail(err)
 	case !a.validateOnly:
 		s.o.Log.Info("altered client metrics", slog.String("subscription", r.name), slog.String("principal", principal(a.call.conn.Identity())))

@@ -16,7 +16,7 @@ const longestString = math.MaxInt16
 
 var (
 	errLongString = errors.New("a string has more than 32767 bytes")
-	errNullArray  = errors.New("an array is null that may not be")
+	errNullArray  = errors.New("a non-nullable array is null")
 )
 
 // looksSmall is up to how many bytes a request is held to what Java's messages refuse and kmsg reads as empty.

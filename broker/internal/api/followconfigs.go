@@ -47,9 +47,9 @@ func (s *Server) catchUp() {
 	}
 	prepared, err := s.prepare(now, next, named)
 	if err != nil {
-		s.o.Log.Error("broker configs that another broker altered cannot be used here", slog.Any("error", err))
+		s.o.Log.Error("cannot apply broker configs altered through another broker", slog.Any("error", err))
 		return
 	}
 	prepared.Commit()()
-	s.o.Log.Info("took over broker configs that another broker altered")
+	s.o.Log.Info("applied broker configs altered through another broker")
 }

@@ -45,9 +45,9 @@ func newMetrics() *metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
 	return &metrics{
-		requests: counter("kafka_network_requestmetrics_requestspersec_count", "Requests answered, by API and version.", "request", "version"),
-		errors:   counter("kafka_network_requestmetrics_errorspersec_count", "Error codes in answers, NONE where there is none, by API.", "request", "error"),
-		seconds:  counter("kafka_network_requestmetrics_totaltimems_sum", "Milliseconds from a request's arrival to its answer, summed.", "request"),
+		requests: counter("kafka_network_requestmetrics_requestspersec_count", "Completed requests, by API and version.", "request", "version"),
+		errors:   counter("kafka_network_requestmetrics_errorspersec_count", "Error codes in responses, by API; NONE counts successes.", "request", "error"),
+		seconds:  counter("kafka_network_requestmetrics_totaltimems_sum", "Total milliseconds from request arrival to response.", "request"),
 	}
 }
 

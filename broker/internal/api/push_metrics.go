@@ -42,20 +42,20 @@ func newPushMetrics(waiting func() float64) *pushMetrics {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 	}
 	m.results = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "brokerlab_config_pushes_total", Help: "Client configurations that were pushed, by what became of them.",
+		Name: "brokerlab_config_pushes_total", Help: "Configuration pushes, by result.",
 	}, []string{"result"})
 	for _, r := range []pushResult{pushAccepted, pushTooLarge, pushInvalid, pushTooOften, pushOverload, pushTimeout, pushError, pushPanic} {
 		m.results.WithLabelValues(string(r))
 	}
-	m.bytes = counter("brokerlab_config_push_bytes_total", "Bytes of keys and values that were pushed, those of refused pushes too.")
-	m.calls = counter("brokerlab_config_push_policy_calls_total", "Pushes that the policy has dealt with.")
-	m.millis = counter("brokerlab_config_push_policy_time_ms_sum", "Milliseconds that the policy took, summed; those for pushes that it took together counted once.")
-	m.queue = gauge("brokerlab_config_push_queue", "Pushes that wait for the policy.", waiting)
-	m.average = gauge("brokerlab_config_push_policy_time_ms_avg", "Milliseconds that the policy took for a push in the last minute, on average.", func() float64 {
+	m.bytes = counter("brokerlab_config_push_bytes_total", "Bytes of pushed keys and values, including refused pushes.")
+	m.calls = counter("brokerlab_config_push_policy_calls_total", "Pushes processed by the policy.")
+	m.millis = counter("brokerlab_config_push_policy_time_ms_sum", "Total milliseconds spent in the policy; a batch of pushes counts once.")
+	m.queue = gauge("brokerlab_config_push_queue", "Pushes waiting for the policy.", waiting)
+	m.average = gauge("brokerlab_config_push_policy_time_ms_avg", "Average milliseconds in the policy per push, over the last minute.", func() float64 {
 		average, _ := m.recent.read(time.Now())
 		return average
 	})
-	m.longest = gauge("brokerlab_config_push_policy_time_ms_max", "Milliseconds that the policy took in the last minute, at most.", func() float64 {
+	m.longest = gauge("brokerlab_config_push_policy_time_ms_max", "Longest policy call in the last minute, in milliseconds.", func() float64 {
 		_, longest := m.recent.read(time.Now())
 		return longest
 	})

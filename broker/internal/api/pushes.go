@@ -96,13 +96,13 @@ func (p *pushes) submit(q *call, req *protocol.PushConfigRequest, push *configpu
 		q.refuse(req, kerr.UnknownServerError, message)
 	}
 	if !q.session.mayPush(q.received) {
-		fail(pushTooOften, fmt.Sprintf("This connection pushes its configuration again and again: more than %d times, and once in %v.", pushBurst, pushRest))
+		fail(pushTooOften, fmt.Sprintf("This connection pushes its configuration too often: the limit is %d pushes, then one per %v.", pushBurst, pushRest))
 		return
 	}
 	j := &pushed{call: q, req: req, push: push, memory: int64(push.Bytes + pushOverhead*len(push.Entries))}
 	if waiting := p.queued.Add(j.memory); waiting > pushQueueBytes && waiting != j.memory {
 		p.queued.Add(-j.memory)
-		fail(pushOverload, "The policy for client configurations has too much to do.")
+		fail(pushOverload, "The client config policy is overloaded.")
 		return
 	}
 	push.Deadline = q.received.Add(p.timeout)
@@ -113,7 +113,7 @@ func (p *pushes) submit(q *call, req *protocol.PushConfigRequest, push *configpu
 	default:
 		p.queued.Add(-j.memory)
 		if j.take() {
-			fail(pushOverload, "The policy for client configurations has too much to do.")
+			fail(pushOverload, "The client config policy is overloaded.")
 		}
 	}
 }
@@ -137,8 +137,8 @@ func (p *pushes) expire(j *pushed) {
 		return // the connections are being closed
 	}
 	p.metrics.result(pushTimeout)
-	p.complain(&p.slow, slog.LevelWarn, "the policy for client configurations took too long", slog.String("connection", j.push.ConnectionID), slog.Duration("timeout", p.timeout))
-	j.call.refuse(j.req, kerr.UnknownServerError, fmt.Sprintf("The policy for client configurations took longer than %v.", p.timeout))
+	p.complain(&p.slow, slog.LevelWarn, "the client config policy timed out", slog.String("connection", j.push.ConnectionID), slog.Duration("timeout", p.timeout))
+	j.call.refuse(j.req, kerr.UnknownServerError, fmt.Sprintf("The client config policy took longer than %v.", p.timeout))
 }
 
 func (p *pushes) worker() {
@@ -212,7 +212,7 @@ func (p *pushes) process(batch []*pushed) []error {
 	failed := Guarded(func() error {
 		own := p.batcher.ProcessAll(ctx, all)
 		if len(own) != len(all) {
-			return fmt.Errorf("%d pushes were processed and %d answered", len(all), len(own))
+			return fmt.Errorf("the policy was given %d pushes and returned %d results", len(all), len(own))
 		}
 		errs = own
 		return nil
@@ -242,8 +242,8 @@ func (p *pushes) finish(j *pushed, err error) {
 	default:
 		p.metrics.result(pushError)
 	}
-	p.complain(&p.failed, slog.LevelError, "the policy for client configurations failed", slog.String("connection", j.push.ConnectionID), slog.Any("error", err))
-	j.call.refuse(j.req, kerr.UnknownServerError, "The policy for client configurations failed.")
+	p.complain(&p.failed, slog.LevelError, "the client config policy failed", slog.String("connection", j.push.ConnectionID), slog.Any("error", err))
+	j.call.refuse(j.req, kerr.UnknownServerError, "The client config policy failed.")
 }
 
 // policyPanicError is a panic of a policy's.
@@ -267,7 +267,7 @@ func Guarded(f func() error) (err error) {
 // reconfigure tells the policy what the broker's properties are now.
 func (p *pushes) reconfigure(properties map[string]string) {
 	if err := Guarded(func() error { return p.policy.Reconfigure(properties) }); err != nil {
-		p.log.Error("the policy for client configurations cannot be reconfigured", slog.Any("error", err))
+		p.log.Error("cannot reconfigure the client config policy", slog.Any("error", err))
 	}
 }
 

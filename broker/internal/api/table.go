@@ -109,7 +109,7 @@ func CheckKeys(keys protocol.Keys) error {
 	names := map[int16]string{}
 	for _, r := range table(Options{Keys: keys, OwnAPIs: true}) {
 		if other, taken := names[r.key]; taken {
-			return fmt.Errorf("API key %d is that of %s: list.client.connections.api.key and push.config.api.key must be others", r.key, other)
+			return fmt.Errorf("API key %d is already used by %s: change list.client.connections.api.key or push.config.api.key", r.key, other)
 		}
 		names[r.key] = r.name
 	}

@@ -39,7 +39,7 @@ func (q *call) away(req kmsg.Request, err error) {
 		q.drop(network.ReasonEngineUnavailable, err)
 		return
 	}
-	q.server.o.Log.Debug("the engine is away", slog.String("connection", q.conn.ID()), slog.String("api", q.row.name),
+	q.server.o.Log.Debug("the engine is unavailable", slog.String("connection", q.conn.ID()), slog.String("api", q.row.name),
 		slog.String("answer", code.Message), slog.Any("error", err))
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:

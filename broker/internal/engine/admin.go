@@ -103,7 +103,7 @@ func (e *Engine) newPartitions(t *kmsg.CreateTopicsRequestTopic) int {
 // tooManyPartitions refuses what the process has no files for.
 func (e *Engine) tooManyPartitions() verdict {
 	return verdict{kerr.PolicyViolation, fmt.Sprintf(
-		"This broker keeps at most %d partitions, with two open files for each.", e.maxPartitions)}
+		"This broker supports at most %d partitions, because each needs two file descriptors.", e.maxPartitions)}
 }
 
 func (e *Engine) checkNewTopic(t *kmsg.CreateTopicsRequestTopic) verdict {

@@ -72,7 +72,7 @@ func admitIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsRe
 			c.ErrorMessage = missingTopic(c.ErrorCode, c.ResourceName, c.ErrorMessage)
 		}
 		if err := e.groups.alter(req, r); err != nil {
-			return nil, fmt.Errorf("keep group configs: %w", err)
+			return nil, fmt.Errorf("save group configs: %w", err)
 		}
 		return r, nil
 	}}, nil

@@ -28,7 +28,7 @@ func CheckBrokerConfigs(values map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		rule, ok := rules[name]
 		if !ok {
-			errs = append(errs, fmt.Errorf("the data plane does not know the property %s", name))
+			errs = append(errs, fmt.Errorf("the engine does not support the property %s", name))
 			continue
 		}
 		if why := rule(values[name]); why != "" {

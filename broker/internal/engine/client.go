@@ -110,7 +110,7 @@ func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error
 // been another's; on a full disk that is no matter.
 func (e *Engine) checkKept(req kmsg.Request, before uint64) error {
 	if e.rules[req.Key()].kept && e.plane.Unsaved() != before {
-		return refuse(req, kerr.KafkaStorageError, "the disk did not take it")
+		return refuse(req, kerr.KafkaStorageError, "the write to disk failed")
 	}
 	return nil
 }

@@ -141,10 +141,10 @@ func checkOptions(o *Options) error {
 		errs = append(errs, fmt.Errorf("node id %d is negative", o.NodeID))
 	}
 	if o.MaxPartitions < 0 {
-		errs = append(errs, fmt.Errorf("%d partitions at most are negative", o.MaxPartitions))
+		errs = append(errs, fmt.Errorf("the partition limit %d is negative", o.MaxPartitions))
 	}
 	if o.DefaultPartitions < 0 || o.DefaultPartitions > maxNewPartitions {
-		errs = append(errs, fmt.Errorf("%d default partitions are not between 1 and %d", o.DefaultPartitions, maxNewPartitions))
+		errs = append(errs, fmt.Errorf("invalid default partition count %d (allowed: 1 to %d)", o.DefaultPartitions, maxNewPartitions))
 	}
 	errs = append(errs, CheckBrokerConfigs(Obeyed(o.BrokerConfigs)))
 	return errors.Join(errs...)

@@ -29,7 +29,7 @@ func admitDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (passage,
 		return resourceKey{r.ResourceType, r.ResourceName}
 	})
 	if len(req.Resources) > fewEnough && len(once) < len(req.Resources) {
-		return passage{}, refuse(req, kerr.InvalidRequest, "resources are named twice")
+		return passage{}, refuse(req, kerr.InvalidRequest, "duplicate resources")
 	}
 	out := *req
 	out.Version = max(req.Version, 1) // the first that has sources

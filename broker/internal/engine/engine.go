@@ -170,7 +170,7 @@ func (e *Engine) learn(ctx context.Context) error {
 	offers.SetVersion(0)
 	resp, err := e.ask(ctx, offers)
 	if err != nil {
-		return fmt.Errorf("ask the data plane for its versions: %w", err)
+		return fmt.Errorf("request the engine's API versions: %w", err)
 	}
 	has, _ := resp.(*kmsg.ApiVersionsResponse)
 	e.versions.Store(new(e.offer(has)))
@@ -179,7 +179,7 @@ func (e *Engine) learn(ctx context.Context) error {
 	all.SetVersion(12)
 	resp, err = e.ask(ctx, all)
 	if err != nil {
-		return fmt.Errorf("ask the data plane for its topics: %w", err)
+		return fmt.Errorf("request the engine's topics: %w", err)
 	}
 	metadata, _ := resp.(*kmsg.MetadataResponse)
 	for i := range metadata.Topics {

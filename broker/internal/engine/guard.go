@@ -64,7 +64,7 @@ func on[R kmsg.Request](admit func(*Engine, R) (passage, error)) func(*Engine, k
 	return func(e *Engine, req kmsg.Request) (passage, error) {
 		r, ok := req.(R)
 		if !ok {
-			return passage{}, refuse(req, kerr.InvalidRequest, "not the message that belongs to this key")
+			return passage{}, refuse(req, kerr.InvalidRequest, "the request type does not match its API key")
 		}
 		return admit(e, r)
 	}
@@ -75,7 +75,7 @@ func (e *Engine) admit(req kmsg.Request) (passage, error) {
 	key, version := req.Key(), req.GetVersion()
 	offered, ok := (*e.versions.Load())[key]
 	if !ok || version < offered.Min || version > offered.Max {
-		return passage{}, refuse(req, kerr.UnsupportedVersion, "not served in this version")
+		return passage{}, refuse(req, kerr.UnsupportedVersion, "unsupported version")
 	}
 	r := e.rules[key]
 	if !r.counted && elements(reflect.ValueOf(req)) > maxElements {

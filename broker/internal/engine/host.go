@@ -96,16 +96,16 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 	case err != nil:
 		return fmt.Errorf("address %q: %w", o.Listen, err)
 	case o.Nodes < 1 || o.Nodes > mostNodes || o.Alone && o.Nodes != 1:
-		return fmt.Errorf("%d nodes are not between 1 and %d", o.Nodes, mostNodes)
+		return fmt.Errorf("invalid node count %d (allowed: 1 to %d)", o.Nodes, mostNodes)
 	case port != 0 && int(port)+o.Nodes >= 1<<16:
-		return fmt.Errorf("address %q: there are no %d ports after it", o.Listen, o.Nodes)
+		return fmt.Errorf("address %q: the nodes need the next %d ports, which would exceed 65535", o.Listen, o.Nodes)
 	}
 	advertised := o.Advertised
 	if advertised == "" {
 		advertised = host
 	}
 	if ip, err := netip.ParseAddr(advertised); advertised == "" || err == nil && ip.IsUnspecified() {
-		return fmt.Errorf("address %q: brokers cannot be told to connect to any address: name a host to advertise", o.Listen)
+		return fmt.Errorf("address %q: cannot advertise a wildcard address: set a host to advertise", o.Listen)
 	}
 	count := 1 + o.Nodes
 	if o.Alone {
@@ -290,7 +290,7 @@ func readFrame(read *bufio.Reader) ([]byte, error) {
 	}
 	size := int64(int32(binary.BigEndian.Uint32(prefix[:])))
 	if size < 0 || size > maxRequest {
-		return nil, fmt.Errorf("a request of %d bytes", size)
+		return nil, fmt.Errorf("invalid request size: %d bytes", size)
 	}
 	frame := make([]byte, min(size, upstream.TrustedLength))
 	at := 0

@@ -69,7 +69,7 @@ func startKfake(o Options) (*kfakePlane, error) {
 	opts = append(opts, kfake.BrokerConfigs(kfakeConfigs(o.levels())))
 	cluster, err := kfake.NewCluster(opts...)
 	if err != nil {
-		return nil, fmt.Errorf("start the data plane: %w", err)
+		return nil, fmt.Errorf("start the engine: %w", err)
 	}
 	p.cluster, p.controller = cluster, made[len(made)-1]
 	if o.NodeID != 0 {
@@ -80,7 +80,7 @@ func startKfake(o Options) (*kfakePlane, error) {
 			err = cluster.RemoveNode(0)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("name the data plane's node %d: %w", o.NodeID, err), p.Close())
+			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), p.Close())
 		}
 	}
 	p.data, p.hosted = made[len(made)-1], made[1:]
@@ -166,7 +166,7 @@ func (p *kfakePlane) Close() error {
 	}
 	p.gone.Wait()
 	if failed != nil {
-		return fmt.Errorf("save the data plane's state: %s", *failed)
+		return fmt.Errorf("save the engine's state: %s", *failed)
 	}
 	return nil
 }
@@ -196,6 +196,6 @@ func (s *slogger) Logf(level kfake.LogLevel, format string, args ...any) {
 	}
 	ctx := context.Background()
 	if s.log.Enabled(ctx, to) {
-		s.log.LogAttrs(ctx, to, "data plane", slog.String("text", fmt.Sprintf(format, args...)))
+		s.log.LogAttrs(ctx, to, "engine storage", slog.String("text", fmt.Sprintf(format, args...)))
 	}
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // errLinkLost answers a request whose link was closed by the data plane, which does so with requests it can't handle.
-var errLinkLost = errors.New("the data plane closed the link")
+var errLinkLost = errors.New("the engine closed the connection")
 
 // memLink is a connection inside this process. One side is the [net.Conn] that kfake serves: it reads a whole request
 // that send left for it and writes a whole answer with one call of Write, which decodes it and runs the callback.
@@ -196,7 +196,7 @@ func (l *memLink) WhenIdle(f func()) {
 func readResponse(p []byte, corr int32, resp kmsg.Response) error {
 	const prefix = 4
 	if len(p) < prefix {
-		return fmt.Errorf("answer to key %d is cut off", resp.Key())
+		return fmt.Errorf("response for API key %d is truncated", resp.Key())
 	}
 	return link.DecodeResponse(append([]byte(nil), p[prefix:]...), corr, resp)
 }

@@ -21,7 +21,7 @@ const (
 // openRemote waits until the upstream cluster was reached, or ctx ends.
 func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	if len(o.Remote.Seeds) == 0 {
-		return nil, errors.New("an engine somewhere else needs an address")
+		return nil, errors.New("a remote engine needs an address")
 	}
 	e := &Engine{nodeID: o.NodeID, rules: remoteRules()}
 	e.topics.hidden = o.Remote.Hidden

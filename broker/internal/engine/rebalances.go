@@ -97,7 +97,7 @@ func (r *rebalances) keepAlive(m memberKey, req kmsg.Request, l *memLink, node *
 		switch beat, ok := resp.(*kmsg.HeartbeatResponse); {
 		case !ok || r.waiting[m] != timer:
 		case !first && unknownMember(beat.ErrorCode) == kerr.UnknownMemberID.Code:
-			l.shut(refuse(req, kerr.UnknownMemberID, "it was removed while it waited"))
+			l.shut(refuse(req, kerr.UnknownMemberID, "the member was removed while it waited"))
 		default:
 			first = false
 			timer.Reset(beatEvery)

@@ -167,9 +167,9 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 	t.Cleanup(func() { _ = log.Close() })
 	for want, seed := range map[string]string{
 		"connection refused":                           "127.0.0.1:1",
-		"no node 7 now, only [1 2]: node.id has to be": hostEngine(t, 2).Addr(),
-		"it wants TLS":                                 plain.Addr().String(),
-		"it is for metadata.bootstrap.servers":         log.Addr(),
+		"no node 7, only [1 2]: node.id must match": hostEngine(t, 2).Addr(),
+		"the server expects TLS":                                 plain.Addr().String(),
+		"use it for metadata.bootstrap.servers":         log.Addr(),
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

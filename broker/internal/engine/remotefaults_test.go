@@ -247,7 +247,7 @@ func TestTheMemoryOfRequestsThatWaitIsBounded(t *testing.T) {
 	testenv.Eventually(t, "three are on their way", func() bool { return face.remote.PendingBytes() > fit*int64(len(records)) })
 	for range 10 {
 		_, err := face.Request(ctx, req)
-		if !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) || !strings.Contains(fmt.Sprint(err), "256 MB of requests wait") {
+		if !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) || !strings.Contains(fmt.Sprint(err), "256 MB of requests are waiting") {
 			t.Errorf("a fourth = %v, want that 256 MB wait", err)
 		}
 	}

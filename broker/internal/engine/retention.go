@@ -77,7 +77,7 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 				err = r.check(ctx, now)
 			}
 			if err != nil && ctx.Err() == nil {
-				log.Warn("retention failed and keeps the records until its next check", slog.Any("error", err))
+				log.Warn("retention failed; the records are kept until the next check", slog.Any("error", err))
 			}
 		}
 	})

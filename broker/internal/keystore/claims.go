@@ -13,7 +13,7 @@ import (
 // mostIterations is more than any tool makes (Java's default is 10,000) and takes some seconds.
 const mostIterations = 5_000_000
 
-var errTruncated = errors.New("the file is damaged: an entry is longer than what is left of it")
+var errTruncated = errors.New("the file is damaged: an entry is truncated")
 
 // claimsOfJKS tells of a JKS file whose lengths go beyond its end (sun.security.provider.JavaKeyStore).
 func claimsOfJKS(content []byte) error {
@@ -45,7 +45,7 @@ func claimsOfJKS(content []byte) error {
 		case trusted:
 			certificate()
 		default:
-			return fmt.Errorf("the file is damaged: an entry of type %d", tag)
+			return fmt.Errorf("the file is damaged: unknown entry type %d", tag)
 		}
 	}
 	if r.beyond {
@@ -99,7 +99,7 @@ func claimsOfPKCS12(content []byte) error {
 		return nil //nolint:nilerr // whoever reads it says what is wrong
 	}
 	if n := pfx.MacData.Iterations; n > mostIterations {
-		return fmt.Errorf("its checksum wants %d iterations (allowed: up to %d)", n, mostIterations)
+		return fmt.Errorf("its checksum needs %d iterations (allowed: up to %d)", n, mostIterations)
 	}
 	return nil
 }

@@ -65,23 +65,23 @@ func LoadIdentity(s Store) (tls.Certificate, error) {
 	isPEM := s.Type == "PEM"
 	switch {
 	case s.Key != "" && !isPEM:
-		return tls.Certificate{}, problem("ssl.keystore.key", "a private key can be given only with ssl.keystore.type PEM, which is %s", s.typeName())
+		return tls.Certificate{}, problem("ssl.keystore.key", "an inline private key requires ssl.keystore.type=PEM, not %s", s.typeName())
 	case s.Key != "" && s.Chain == "":
-		return tls.Certificate{}, problem("ssl.keystore.key", "the certificate chain (ssl.keystore.certificate.chain) is not given")
+		return tls.Certificate{}, problem("ssl.keystore.key", "the certificate chain (ssl.keystore.certificate.chain) is not set")
 	case s.Key != "" && s.Location != "":
-		return tls.Certificate{}, problem("ssl.keystore.key", "both ssl.keystore.location and a separate private key are given")
+		return tls.Certificate{}, problem("ssl.keystore.key", "both ssl.keystore.location and an inline private key are set")
 	case s.Key == "" && s.Chain != "":
-		return tls.Certificate{}, problem("ssl.keystore.certificate.chain", "the private key (ssl.keystore.key) is not given")
+		return tls.Certificate{}, problem("ssl.keystore.certificate.chain", "the private key (ssl.keystore.key) is not set")
 	case isPEM && s.Password != "":
 		return tls.Certificate{}, problem("ssl.keystore.password", "PEM has no store password, only a key password (ssl.key.password)")
 	case s.Key != "":
 		return identityFromPEM([]byte(s.Key), []byte(s.Chain), s.KeyPassword, &Error{Property: "ssl.keystore.key"})
 	case s.Location == "" && s.Password != "":
-		return tls.Certificate{}, problem("ssl.keystore.password", "a password is given without a key store (ssl.keystore.location)")
+		return tls.Certificate{}, problem("ssl.keystore.password", "a password is set without a key store (ssl.keystore.location)")
 	case s.Location == "":
-		return tls.Certificate{}, problem("ssl.keystore.location", "a key store is needed")
+		return tls.Certificate{}, problem("ssl.keystore.location", "a key store is required")
 	case !isPEM && s.Password == "":
-		return tls.Certificate{}, problem("ssl.keystore.location", "the key store's password (ssl.keystore.password) is not given")
+		return tls.Certificate{}, problem("ssl.keystore.location", "the key store password (ssl.keystore.password) is not set")
 	}
 	where := &Error{Property: "ssl.keystore.location", Location: s.Location}
 	content, err := s.read("ssl.keystore")
@@ -105,15 +105,15 @@ func LoadTrust(s Store) (*x509.CertPool, error) {
 	isPEM := s.Type == "PEM"
 	switch {
 	case s.Certificates != "" && !isPEM:
-		return nil, problem("ssl.truststore.certificates", "certificates can be given only with ssl.truststore.type PEM, which is %s", s.typeName())
+		return nil, problem("ssl.truststore.certificates", "inline certificates require ssl.truststore.type=PEM, not %s", s.typeName())
 	case s.Certificates != "" && s.Location != "":
-		return nil, problem("ssl.truststore.certificates", "both ssl.truststore.location and separate certificates are given")
+		return nil, problem("ssl.truststore.certificates", "both ssl.truststore.location and inline certificates are set")
 	case isPEM && s.Password != "":
 		return nil, problem("ssl.truststore.password", "PEM has no store password")
 	case s.Certificates != "":
 		return trustFromPEM([]byte(s.Certificates), &Error{Property: "ssl.truststore.certificates"})
 	case s.Location == "" && s.Password != "":
-		return nil, problem("ssl.truststore.password", "a password is given without a trust store (ssl.truststore.location)")
+		return nil, problem("ssl.truststore.password", "a password is set without a trust store (ssl.truststore.location)")
 	case s.Location == "":
 		return nil, nil
 	}
@@ -187,7 +187,7 @@ func (s Store) identityFromJKS(content []byte, where *Error) (tls.Certificate, e
 		}
 		entry, err := store.GetPrivateKeyEntry(alias, []byte(password))
 		if err != nil {
-			return tls.Certificate{}, where.with(fmt.Errorf("key %q: %w; is ssl.key.password right? (%w)", alias, ErrPassword, err))
+			return tls.Certificate{}, where.with(fmt.Errorf("key %q: %w; is ssl.key.password correct? (%w)", alias, ErrPassword, err))
 		}
 		key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 		if err != nil {
@@ -203,7 +203,7 @@ func (s Store) identityFromJKS(content []byte, where *Error) (tls.Certificate, e
 		}
 		return identity(key, chain, where)
 	}
-	return tls.Certificate{}, where.with(errors.New("no private key in it"))
+	return tls.Certificate{}, where.with(errors.New("no private key found"))
 }
 
 func (s Store) trustFromJKS(content []byte, where *Error) (*x509.CertPool, error) {
@@ -248,7 +248,7 @@ func (s Store) trustFromJKS(content []byte, where *Error) (*x509.CertPool, error
 
 func (s Store) identityFromPKCS12(content []byte, where *Error) (tls.Certificate, error) {
 	if s.KeyPassword != "" && s.KeyPassword != s.Password {
-		return tls.Certificate{}, where.with(errors.New("ssl.key.password differs from ssl.keystore.password; in PKCS12 they are the same"))
+		return tls.Certificate{}, where.with(errors.New("ssl.key.password differs from ssl.keystore.password; PKCS12 requires them to be equal"))
 	}
 	if err := claimsOfPKCS12(content); err != nil {
 		return tls.Certificate{}, where.with(err)
@@ -273,17 +273,17 @@ func (s Store) trustFromPKCS12(content []byte, where *Error) (*x509.CertPool, er
 
 func notPKCS12(content []byte, err error) error {
 	if bytes.Contains(content, []byte("-----BEGIN")) {
-		return errors.New("this is PEM: set the store's type to PEM")
+		return errors.New("the file is PEM: set the store type to PEM")
 	}
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) || errors.Is(err, pkcs12.ErrDecryption) {
 		return ErrPassword
 	}
-	return fmt.Errorf("neither JKS nor PKCS12 that can be read: %s", strings.TrimPrefix(err.Error(), "pkcs12: "))
+	return fmt.Errorf("not a readable JKS or PKCS12 file: %s", strings.TrimPrefix(err.Error(), "pkcs12: "))
 }
 
 func pool(certs []*x509.Certificate, where *Error) (*x509.CertPool, error) {
 	if len(certs) == 0 {
-		return nil, where.with(errors.New("no trusted certificate in it"))
+		return nil, where.with(errors.New("no trusted certificate found"))
 	}
 	p := x509.NewCertPool()
 	for _, c := range certs {
@@ -326,13 +326,13 @@ func belongs(key crypto.PrivateKey, cert *x509.Certificate) bool {
 // identity joins a key and its chain, the key's own certificate first.
 func identity(key crypto.PrivateKey, chain []*x509.Certificate, where *Error) (tls.Certificate, error) {
 	if len(chain) == 0 {
-		return tls.Certificate{}, where.with(errors.New("no certificate in it"))
+		return tls.Certificate{}, where.with(errors.New("no certificate found"))
 	}
 	if _, ok := key.(crypto.Signer); !ok {
 		return tls.Certificate{}, where.with(fmt.Errorf("private keys of type %T are not supported: use RSA, EC or Ed25519", key))
 	}
 	if !belongs(key, chain[0]) {
-		return tls.Certificate{}, where.with(fmt.Errorf("the first certificate, of %s, does not belong to the private key", DistinguishedName(chain[0])))
+		return tls.Certificate{}, where.with(fmt.Errorf("the first certificate (%s) does not match the private key", DistinguishedName(chain[0])))
 	}
 	c := tls.Certificate{PrivateKey: key, Leaf: chain[0]}
 	for _, cert := range chain {

@@ -124,7 +124,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		{"a folder", keystore.Store{Location: "testdata", Password: "x"}, []string{"ssl.keystore.location=testdata: is a directory"}},
 		{"unknown type", keystore.Store{Type: "BKS", Location: garbage, Password: "x"}, []string{"ssl.keystore.type: ", "BKS", "JKS, PKCS12 or PEM"}},
 		{"pem in lower case", keystore.Store{Type: "pem", Location: garbage, Password: "x"}, []string{"ssl.keystore.type: "}},
-		{"garbage", keystore.Store{Location: garbage, Password: "x"}, []string{garbage, "neither JKS nor PKCS12"}},
+		{"garbage", keystore.Store{Location: garbage, Password: "x"}, []string{garbage, "not a readable JKS or PKCS12"}},
 		{"garbage as PEM", keystore.Store{Type: "PEM", Location: garbage}, []string{garbage, "no PEM block of type PRIVATE KEY"}},
 		{"PEM as JKS", keystore.Store{Location: file("server.pem"), Password: "x"}, []string{"server.pem", "type to PEM"}},
 		{"wrong JKS password", keystore.Store{Location: file("server.jks"), Password: "x"}, []string{"server.jks", "wrong password"}},
@@ -144,7 +144,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		{"inline chain without key", keystore.Store{Type: "PEM", Chain: text(t, "chain.pem")}, []string{"ssl.keystore.certificate.chain: ", "ssl.keystore.key"}},
 		{"inline and file", keystore.Store{Type: "PEM", Key: "x", Chain: "x", Location: "x"}, []string{"both"}},
 		{"two keys", keystore.Store{Type: "PEM", Key: text(t, "key.pem") + text(t, "key.pem"), Chain: text(t, "chain.pem")}, []string{"ssl.keystore.key: ", "2"}},
-		{"chain of another key", keystore.Store{Type: "PEM", Key: text(t, "key.pem"), Chain: text(t, "ca.pem")}, []string{"ssl.keystore.certificate.chain: ", "CN=Test CA,O=brokerlab", "does not belong"}},
+		{"chain of another key", keystore.Store{Type: "PEM", Key: text(t, "key.pem"), Chain: text(t, "ca.pem")}, []string{"ssl.keystore.certificate.chain: ", "CN=Test CA,O=brokerlab", "does not match"}},
 		{"no certificate", keystore.Store{Type: "PEM", Location: file("key.pem")}, []string{"key.pem", "CERTIFICATE"}},
 	} {
 		_, err := keystore.LoadIdentity(c.store)

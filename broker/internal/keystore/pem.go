@@ -34,7 +34,7 @@ func blocks(text []byte, kind string) ([]block, error) {
 		found = append(found, block{label: strings.Join(strings.Fields(string(m[1])), " "), headers: string(m[2]), der: der})
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("no PEM block of type %s in it", kind)
+		return nil, fmt.Errorf("no PEM block of type %s found", kind)
 	}
 	return found, nil
 }
@@ -86,28 +86,28 @@ func privateKey(text []byte, password string) (crypto.PrivateKey, error) {
 		return nil, err
 	}
 	if len(found) != 1 {
-		return nil, fmt.Errorf("one private key expected, but there are %d", len(found))
+		return nil, fmt.Errorf("expected one private key, found %d", len(found))
 	}
 	b := found[0]
 	switch {
 	case strings.Contains(b.headers, "ENCRYPTED"):
-		return nil, errors.New("the key is encrypted in OpenSSL's old way: convert it to PKCS#8 with 'openssl pkcs8 -topk8 -v2 aes-256-cbc'")
+		return nil, errors.New("the key uses OpenSSL's legacy encryption: convert it to PKCS#8 with 'openssl pkcs8 -topk8 -v2 aes-256-cbc'")
 	case b.label == "ENCRYPTED PRIVATE KEY" && password == "":
-		return nil, errors.New("the key is encrypted: its password (ssl.key.password) is needed")
+		return nil, errors.New("the key is encrypted: set ssl.key.password")
 	case b.label == "ENCRYPTED PRIVATE KEY":
 		encrypted, parseErr := pkcs8.ParsePKCS8PrivateKey(b.der, []byte(password))
 		if parseErr != nil {
-			return nil, fmt.Errorf("%w: is ssl.key.password right? (%w)", ErrPassword, parseErr)
+			return nil, fmt.Errorf("%w: is ssl.key.password correct? (%w)", ErrPassword, parseErr)
 		}
 		return encrypted, nil
 	case password != "":
-		return nil, errors.New("ssl.key.password is given, but the key is not encrypted")
+		return nil, errors.New("ssl.key.password is set, but the key is not encrypted")
 	case b.label == "RSA PRIVATE KEY":
 		return x509.ParsePKCS1PrivateKey(b.der)
 	case b.label == "EC PRIVATE KEY":
 		return x509.ParseECPrivateKey(b.der)
 	case b.label != "PRIVATE KEY":
-		return nil, fmt.Errorf("keys of type %s are not supported: convert it to PKCS#8", b.label)
+		return nil, fmt.Errorf("keys of type %s are not supported: convert the key to PKCS#8", b.label)
 	}
 	key, err := x509.ParsePKCS8PrivateKey(b.der)
 	if err != nil {

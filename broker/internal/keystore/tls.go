@@ -81,7 +81,7 @@ func ClientConfig(o Options) (c *tls.Config, warnings []string, err error) {
 		c.InsecureSkipVerify = true // only the name is not checked
 		c.VerifyConnection = verifyChain(c.RootCAs)
 	case !strings.EqualFold(o.Endpoint, "https"):
-		note(problem("ssl.endpoint.identification.algorithm", "%q is not supported: https, or empty for no check of the server's name", o.Endpoint))
+		note(problem("ssl.endpoint.identification.algorithm", "%q is not supported (allowed: https, or empty to skip host name verification)", o.Endpoint))
 	}
 	warnings, err = o.versionsAndSuites(c)
 	note(err)
@@ -121,7 +121,7 @@ func (o Options) versionsAndSuites(c *tls.Config) (warnings []string, err error)
 		with12 = with12 && len(ids) > 0
 		with13 = with13 && suites13
 		if !with12 && !with13 {
-			return warnings, problem("ssl.cipher.suites", "none of them can be used with the protocols of ssl.enabled.protocols")
+			return warnings, problem("ssl.cipher.suites", "none of the cipher suites can be used with ssl.enabled.protocols")
 		}
 	}
 	c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS13
@@ -147,7 +147,7 @@ func (o Options) versions() (with12, with13 bool, warnings []string, err error) 
 		case "TLSv1.3":
 			with13 = true
 		case "TLSv1.1", "TLSv1", "SSLv3", "SSLv2Hello":
-			warnings = append(warnings, fmt.Sprintf("ssl.enabled.protocols: %s is not offered, as Java does not either", p))
+			warnings = append(warnings, fmt.Sprintf("ssl.enabled.protocols: %s is disabled, as in Java", p))
 		default:
 			return false, false, warnings, problem("ssl.enabled.protocols", "unsupported protocol %q: use TLSv1.2 and TLSv1.3", p)
 		}
@@ -180,14 +180,14 @@ func cipherSuites(names []string) (ids []uint16, with13 bool, warnings []string,
 			count13++
 		case name == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // no suite
 		case form.MatchString(ianaName):
-			warnings = append(warnings, fmt.Sprintf("ssl.cipher.suites: %s is not available here and is left out", name))
+			warnings = append(warnings, fmt.Sprintf("ssl.cipher.suites: %s is not supported and is ignored", name))
 		default:
 			return nil, false, warnings, problem("ssl.cipher.suites", "unsupported cipher suite %q", name)
 		}
 	}
 	const all13 = 3
 	if count13 > 0 && count13 < all13 {
-		warnings = append(warnings, "ssl.cipher.suites: the suites of TLS 1.3 cannot be chosen one by one; all three are offered")
+		warnings = append(warnings, "ssl.cipher.suites: TLS 1.3 suites cannot be selected individually; all three are enabled")
 	}
 	return ids, count13 > 0, warnings, nil
 }

@@ -93,9 +93,9 @@ func TestLogThatIsElsewhereIsOutOfReach(t *testing.T) {
 		holds   int // entries of another log
 		told    string
 	}{
-		"another cluster, empty":           {"other", 0, "another cluster is at its address, other"},
-		"another cluster with its own log": {"other", 40, "another cluster is at its address, other"},
-		"its own cluster, empty":           {"own", 0, "topic __brokerlab_metadata of the metadata log is gone from cluster own"},
+		"another cluster, empty":           {"other", 0, "its address now serves cluster other"},
+		"another cluster with its own log": {"other", 40, "its address now serves cluster other"},
+		"its own cluster, empty":           {"own", 0, "metadata topic __brokerlab_metadata is missing from cluster own"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -219,7 +219,7 @@ func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	case <-within(t).Done():
 		t.Fatal("a store goes on with an older copy of its log")
 	}
-	if err := s.Err(); err == nil || !strings.Contains(err.Error(), "some were lost") || !s.Fenced() {
+	if err := s.Err(); err == nil || !strings.Contains(err.Error(), "entries were lost") || !s.Fenced() {
 		t.Errorf("Err() = %v, fenced %v, want that entries were lost, and fenced", err, s.Fenced())
 	}
 }

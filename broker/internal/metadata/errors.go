@@ -13,7 +13,7 @@ var (
 	ErrInvalid     = errors.New("is not valid")                                  // the record itself is wrong
 	ErrUnsupported = errors.New("is not supported by the current feature level") // metadata.version is too low
 	// ErrDuplicateBroker is Kafka's DUPLICATE_BROKER_REGISTRATION.
-	ErrDuplicateBroker = errors.New("is registered by another incarnation that lives, as when two brokers have one node.id")
+	ErrDuplicateBroker = errors.New("is registered by another live process; do two brokers have the same node.id?")
 )
 
 // Why a store does not work.
@@ -25,7 +25,7 @@ var (
 	ErrLevel = errors.New("unsupported feature level")
 	// ErrVerdictLost is a change that was judged in a part of the log that was gone before this broker read it: whoever made
 	// it must look whether it has come true.
-	ErrVerdictLost = errors.New("the metadata log was shortened before its verdict on the change was read")
+	ErrVerdictLost = errors.New("the metadata log was truncated before the result of the change was read")
 	// ErrSuperseded is a change of a process whose node id has since been another's.
 	ErrSuperseded = errors.New("another process writes the metadata log with this node id")
 )
@@ -39,7 +39,7 @@ type LevelError struct {
 }
 
 func (e *LevelError) Error() string {
-	return fmt.Sprintf("%s %d (%s) is not supported by broker %d, which works with %d (%s) to %d (%s)",
+	return fmt.Sprintf("%s %d (%s) is not supported by broker %d, which supports %d (%s) to %d (%s)",
 		e.Feature, e.Level, feature.Name(e.Level), e.Broker, e.Min, feature.Name(e.Min), e.Max, feature.Name(e.Max))
 }
 

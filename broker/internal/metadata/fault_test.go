@@ -368,7 +368,7 @@ func TestLogThatWasMadeAnewStopsTheStore(t *testing.T) {
 	case <-within(t).Done():
 		t.Fatal("a store goes on with another log")
 	}
-	if err := s.Err(); !strings.Contains(err.Error(), "made anew") {
+	if err := s.Err(); !strings.Contains(err.Error(), "re-created") {
 		t.Errorf("Err() = %v, want that the topic was made anew", err)
 	}
 	if other.Err() != nil {

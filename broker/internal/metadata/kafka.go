@@ -55,7 +55,7 @@ func newKafka(overhead time.Duration, opts ...kgo.Opt) (*kafka, error) {
 		kgo.DisableIdempotentWrite(),       // sequence numbers in the entries make a repeated one harmless
 	)...)...)
 	if err != nil {
-		return nil, fmt.Errorf("make client of metadata log: %w", err)
+		return nil, fmt.Errorf("create metadata log client: %w", err)
 	}
 	return &kafka{client: client, leaders: map[string]leader{}}, nil
 }
@@ -77,10 +77,10 @@ func (k *kafka) leader(ctx context.Context, topic string) (leader, error) {
 		return leader{}, err
 	}
 	if len(t.Partitions) != 1 {
-		return leader{}, final{fmt.Errorf("topic %s has %d partitions, and the metadata needs 1", topic, len(t.Partitions))}
+		return leader{}, final{fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1", topic, len(t.Partitions))}
 	}
 	if ok && known.id != t.TopicID {
-		return leader{}, final{fmt.Errorf("topic %s was deleted and made anew while it was in use", topic)}
+		return leader{}, final{fmt.Errorf("topic %s was deleted and re-created while in use", topic)}
 	}
 	p := t.Partitions[0]
 	if p.ErrorCode != 0 || p.Leader < 0 {
@@ -137,7 +137,7 @@ func (k *kafka) describe(ctx context.Context, topic string) (*kmsg.MetadataRespo
 		return nil, err
 	}
 	if len(resp.Topics) != 1 {
-		return nil, fmt.Errorf("find topic %s: %d topics answered", topic, len(resp.Topics))
+		return nil, fmt.Errorf("find topic %s: the response has %d topics", topic, len(resp.Topics))
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 		return nil, fmt.Errorf("find topic %s: %w", topic, err)
@@ -158,16 +158,16 @@ func (k *kafka) recognize(resp *kmsg.MetadataResponse) error {
 	if *resp.ClusterID == k.cluster {
 		return nil
 	}
-	return &absentError{text: fmt.Sprintf("the metadata log is in cluster %s, and another cluster is at its address, %s: "+
-		"was that started with another data directory, or without one? Put the data back, or start the brokers anew", k.cluster, *resp.ClusterID)}
+	return &absentError{text: fmt.Sprintf("the metadata log is in cluster %s, but its address now serves cluster %s: was it started with a different data"+
+		" directory, or none? Restore the data, or restart the brokers", k.cluster, *resp.ClusterID)}
 }
 
 // gone is the error of a topic that was there and is not any more.
 func (k *kafka) gone(topic string, err error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return &absentError{text: fmt.Sprintf("topic %s of the metadata log is gone from cluster %s: was that started with an empty data directory, "+
-		"or the topic deleted? Put the data back, or start the brokers anew", topic, k.cluster), err: err}
+	return &absentError{text: fmt.Sprintf("metadata topic %s is missing from cluster %s: was it started with an empty data directory, or was the topic "+
+		"deleted? Restore the data, or restart the brokers", topic, k.cluster), err: err}
 }
 
 // absentError is a far end that answers, and does not have the log: it is as good as out of reach.
@@ -208,7 +208,7 @@ func (k *kafka) produce(ctx context.Context, topic string, values [][]byte, time
 	}
 	resp, ok := answer.(*kmsg.ProduceResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, fmt.Errorf("write topic %s: no answer for its partition", topic)
+		return 0, fmt.Errorf("write topic %s: the response lacks its partition", topic)
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
 		k.forget(topic)
@@ -281,7 +281,7 @@ func (k *kafka) fetch(ctx context.Context, topic string, from int64, wait time.D
 		return nil, 0, fmt.Errorf("read topic %s: %w", topic, kerr.ErrorForCode(resp.ErrorCode))
 	}
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, 0, fmt.Errorf("read topic %s: no answer for its partition", topic)
+		return nil, 0, fmt.Errorf("read topic %s: the response lacks its partition", topic)
 	}
 	got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Offset: from},
 		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
@@ -302,7 +302,7 @@ const (
 func (k *kafka) offset(ctx context.Context, topic string, which int64) (int64, error) {
 	to, err := k.leader(ctx, topic)
 	if err != nil {
-		return 0, fmt.Errorf("find the ends of topic %s: %w", topic, err)
+		return 0, fmt.Errorf("list offsets of topic %s: %w", topic, err)
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
@@ -313,15 +313,15 @@ func (k *kafka) offset(ctx context.Context, topic string, which int64) (int64, e
 	req.Topics = append(req.Topics, t)
 	answer, err := k.toLeader(ctx, topic, to, req)
 	if err != nil {
-		return 0, fmt.Errorf("find the ends of topic %s: %w", topic, err)
+		return 0, fmt.Errorf("list offsets of topic %s: %w", topic, err)
 	}
 	resp, ok := answer.(*kmsg.ListOffsetsResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, fmt.Errorf("find the ends of topic %s: no answer for its partition", topic)
+		return 0, fmt.Errorf("list offsets of topic %s: the response lacks its partition", topic)
 	}
 	if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err != nil {
 		k.forget(topic)
-		return 0, fmt.Errorf("find the ends of topic %s: %w", topic, err)
+		return 0, fmt.Errorf("list offsets of topic %s: %w", topic, err)
 	}
 	return resp.Topics[0].Partitions[0].Offset, nil
 }
@@ -330,7 +330,7 @@ func (k *kafka) offset(ctx context.Context, topic string, which int64) (int64, e
 func (k *kafka) deleteBefore(ctx context.Context, topic string, offset int64) error {
 	to, err := k.leader(ctx, topic)
 	if err != nil {
-		return fmt.Errorf("shorten topic %s: %w", topic, err)
+		return fmt.Errorf("truncate topic %s: %w", topic, err)
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = int32(produceTimeout.Milliseconds())
@@ -341,16 +341,16 @@ func (k *kafka) deleteBefore(ctx context.Context, topic string, offset int64) er
 	req.Topics = append(req.Topics, t)
 	answer, err := k.toLeader(ctx, topic, to, req)
 	if err != nil {
-		return fmt.Errorf("shorten topic %s: %w", topic, err)
+		return fmt.Errorf("truncate topic %s: %w", topic, err)
 	}
 	resp, ok := answer.(*kmsg.DeleteRecordsResponse)
 	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fmt.Errorf("shorten topic %s: no answer for its partition", topic)
+		return fmt.Errorf("truncate topic %s: the response lacks its partition", topic)
 	}
 	err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
 		k.forget(topic)
-		return fmt.Errorf("shorten topic %s: %w", topic, err)
+		return fmt.Errorf("truncate topic %s: %w", topic, err)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 // lockDir makes dir and keeps every other process out of it until this one ends, however it ends.
 func (l *topicLog) lockDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil { // the log holds SCRAM keys
-		return fmt.Errorf("make metadata folder: %w", err)
+		return fmt.Errorf("create metadata directory: %w", err)
 	}
 	lock := flock.New(filepath.Join(dir, ".lock"), flock.SetFlag(os.O_CREATE|os.O_RDWR))
 	locked, err := lock.TryLock()
@@ -85,7 +85,7 @@ func (l *topicLog) lockDir(dir string) error {
 		err = ErrInUse
 	}
 	if err != nil {
-		return fmt.Errorf("lock metadata folder %s: %w", dir, err)
+		return fmt.Errorf("lock metadata directory %s: %w", dir, err)
 	}
 	l.lock = lock
 	return nil

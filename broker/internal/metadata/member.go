@@ -70,7 +70,7 @@ func (s *Store) Join(ctx context.Context, b Broker, o JoinOptions) error {
 	case b.ID != s.node:
 		return fmt.Errorf("join cluster: broker %d with the store of broker %d", b.ID, s.node)
 	case o.Heartbeat <= 0 || o.Session <= o.Heartbeat:
-		return fmt.Errorf("join cluster: a session of %v with a heartbeat each %v", o.Session, o.Heartbeat)
+		return fmt.Errorf("join cluster: invalid session timeout %v for heartbeat interval %v", o.Session, o.Heartbeat)
 	}
 	k, err := s.log.remote.connect()
 	if err != nil {
@@ -149,7 +149,7 @@ func (m *member) run() {
 		var rejected *RejectedError
 		switch {
 		case errors.As(err, &rejected), errors.Is(err, ErrDuplicateBroker): // tried again next time
-			m.store.slog.Warn("the cluster does not take this broker", slog.Any("error", err))
+			m.store.slog.Warn("the cluster rejected this broker", slog.Any("error", err))
 		case err != nil:
 			m.store.link.missed(beating, err)
 		default:
@@ -204,7 +204,7 @@ func (m *member) reads(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("no sign of life without the metadata log, which was not read for %v: %w", silence.Round(time.Second), ctx.Err())
+			return fmt.Errorf("heartbeat skipped: the metadata log has not been read for %v: %w", silence.Round(time.Second), ctx.Err())
 		}
 		pause(ctx, 10*time.Millisecond)
 	}
@@ -233,7 +233,7 @@ func (m *member) beat(ctx context.Context, me Broker, registered bool) error {
 	if failed := m.store.log.makeTopic(ctx, m.store.slog, m.topic, heartbeatSettings()); failed != nil {
 		return failed
 	}
-	return fmt.Errorf("topic %s is another one than before", m.topic)
+	return fmt.Errorf("topic %s was re-created", m.topic)
 }
 
 func (m *member) register(ctx context.Context, self Broker) error {
@@ -339,7 +339,7 @@ func (m *member) fence(ctx context.Context, b Broker, silence time.Duration) err
 	case errors.Is(err, ErrNotFound):
 		return nil
 	case err == nil:
-		m.store.slog.Warn("fenced a broker that gave no sign of life", slog.Int("broker", int(b.ID)), slog.Duration("silent", silence))
+		m.store.slog.Warn("fenced broker after missed heartbeats", slog.Int("broker", int(b.ID)), slog.Duration("silent", silence))
 	}
 	return err
 }
@@ -403,11 +403,11 @@ func (m *member) judge() {
 	}
 	switch {
 	case !fenced:
-		m.store.slog.Info("this broker is not fenced any more")
+		m.store.slog.Info("this broker is no longer fenced")
 	case !registered:
-		m.store.slog.Warn("this broker is fenced: the cluster's metadata says so")
+		m.store.slog.Warn("this broker is fenced in the cluster's metadata")
 	default:
-		m.store.slog.Warn("this broker is fenced: no heartbeat was acknowledged for a session", slog.Duration("session", m.Session))
+		m.store.slog.Warn("this broker is fenced: no heartbeat was acknowledged within the session timeout", slog.Duration("session", m.Session))
 	}
 }
 

@@ -58,7 +58,7 @@ func (l *topicLog) untilReached(ctx context.Context, log *slog.Logger, do func(c
 		why = err
 		if time.Now().After(told) { // a topic that has just been made needs a moment
 			told = told.Add(time.Minute)
-			log.Warn("metadata log cannot be reached yet", slog.String("servers", strings.Join(l.remote.Servers, ",")), slog.Any("error", err))
+			log.Warn("waiting for the metadata log", slog.String("servers", strings.Join(l.remote.Servers, ",")), slog.Any("error", err))
 		}
 		pause(ctx, retryPause)
 	}
@@ -153,20 +153,20 @@ func (l *topicLog) makeTopic(ctx context.Context, log *slog.Logger, name string,
 	req.Topics = append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, l.kafka.client)
 	if err != nil {
-		return fmt.Errorf("make topic %s: %w", name, err)
+		return fmt.Errorf("create topic %s: %w", name, err)
 	}
 	if len(resp.Topics) != 1 {
-		return fmt.Errorf("make topic %s: %d topics answered", name, len(resp.Topics))
+		return fmt.Errorf("create topic %s: the response has %d topics", name, len(resp.Topics))
 	}
 	switch err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); {
 	case err == nil:
-		log.Info("made topic of the metadata log", slog.String("topic", name), slog.Int("replicas", replicas))
+		log.Info("created metadata topic", slog.String("topic", name), slog.Int("replicas", replicas))
 	case errors.Is(err, kerr.TopicAlreadyExists): // another broker was first
 	default:
 		if m := resp.Topics[0].ErrorMessage; m != nil {
-			return fmt.Errorf("make topic %s: %w: %s", name, err, *m)
+			return fmt.Errorf("create topic %s: %w: %s", name, err, *m)
 		}
-		return fmt.Errorf("make topic %s: %w", name, err)
+		return fmt.Errorf("create topic %s: %w", name, err)
 	}
 	return nil
 }
@@ -183,14 +183,14 @@ func (l *topicLog) checkTopic(ctx context.Context, name string, settings map[str
 		return fmt.Errorf("check topic %s: %w", name, err)
 	}
 	if len(resp.Resources) != 1 {
-		return fmt.Errorf("check topic %s: %d topics answered", name, len(resp.Resources))
+		return fmt.Errorf("check topic %s: the response has %d topics", name, len(resp.Resources))
 	}
 	if err := kerr.ErrorForCode(resp.Resources[0].ErrorCode); err != nil {
 		return fmt.Errorf("check topic %s: %w", name, err)
 	}
 	for _, c := range resp.Resources[0].Configs {
 		if want, ok := settings[c.Name]; ok && c.Value != nil && *c.Value != want {
-			return final{fmt.Errorf("topic %s has %s=%s, and the metadata needs %s", name, c.Name, *c.Value, want)}
+			return final{fmt.Errorf("topic %s has %s=%s, but the metadata log needs %s", name, c.Name, *c.Value, want)}
 		}
 	}
 	return nil

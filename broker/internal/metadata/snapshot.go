@@ -59,7 +59,7 @@ func (b *builder) checkSnapshot(r snapshotTaken) *RejectedError {
 	if r.Offset > b.snapshot.offset && r.First >= b.snapshot.first {
 		return nil
 	}
-	return &RejectedError{Record: r, Detail: fmt.Sprintf("there is one of entry %d", b.snapshot.offset), Err: ErrInvalid}
+	return &RejectedError{Record: r, Detail: fmt.Sprintf("a snapshot at entry %d already exists", b.snapshot.offset), Err: ErrInvalid}
 }
 
 func (b *builder) putSnapshot(r snapshotTaken) {
@@ -407,7 +407,7 @@ func (s *Store) reload(ctx context.Context) error {
 		return err
 	}
 	s.replaceRules(wanted)
-	s.slog.Warn("metadata was read anew from a snapshot: the log was shortened meanwhile",
+	s.slog.Warn("reloaded metadata from a snapshot because the log was truncated",
 		slog.Int64("from", from), slog.Int64("to", snapshot.offset))
 	err = s.publish(b.image(), true)
 	s.settleReloaded(b.writers[s.node])
@@ -416,7 +416,7 @@ func (s *Store) reload(ctx context.Context) error {
 
 // errShortened is a log that does not go back far enough. It may be that another broker has just made a snapshot.
 func errShortened(from int64) error {
-	return fmt.Errorf("metadata log has no entry %d any more, and no snapshot is as new", from)
+	return fmt.Errorf("metadata log no longer has entry %d, and no snapshot covers it", from)
 }
 
 // replaceRules changes the index in such an order that whatever is allowed meanwhile was allowed before and will be after.

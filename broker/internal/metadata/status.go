@@ -51,7 +51,7 @@ const (
 )
 
 func (w way) String() string {
-	return [ways]string{"read", "write", "give a sign of life"}[w]
+	return [ways]string{"read", "write", "send heartbeat"}[w]
 }
 
 // link is what a store knows of its ways to the log. Safe for concurrent use.
@@ -78,7 +78,7 @@ func (l *link) heard(w way) {
 	l.absent[w] = ""
 	if l.why[w] != nil {
 		l.why[w] = nil
-		l.log.Info("metadata log is reached again", slog.String("to", w.String()))
+		l.log.Info("metadata log is reachable again", slog.String("to", w.String()))
 	}
 }
 
@@ -96,12 +96,12 @@ func (l *link) missed(w way, why error) {
 	defer l.mu.Unlock()
 	if absent := new(absentError); errors.As(why, &absent) {
 		if !slices.Contains(l.absent[:], absent.text) { // told of another way
-			l.log.Error("metadata log is not where it was: going on with what is known",
+			l.log.Error("metadata log was lost or replaced: continuing with the last known metadata",
 				slog.String("servers", strings.Join(l.servers, ",")), slog.String("error", absent.text))
 		}
 		l.absent[w] = absent.text
 	} else if l.why[w] == nil {
-		l.log.Warn("metadata log cannot be reached: going on with what is known", slog.String("to", w.String()), slog.Any("error", why))
+		l.log.Warn("metadata log is unreachable: continuing with the last known metadata", slog.String("to", w.String()), slog.Any("error", why))
 	}
 	l.why[w] = why
 }

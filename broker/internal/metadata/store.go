@@ -254,7 +254,7 @@ func (s *Store) bootstrap(ctx context.Context, o Options) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("begin metadata log: %w", err)
+		return fmt.Errorf("initialize metadata log: %w", err)
 	}
 	return nil
 }
@@ -293,7 +293,7 @@ func (s *Store) Append(ctx context.Context, records ...Record) error {
 	if len(c.encoded) > maxEntry {
 		return &RejectedError{
 			Record: records[0], Err: ErrInvalid,
-			Detail: fmt.Sprintf("the change is %d bytes long, and one may have %d", len(c.encoded), maxEntry),
+			Detail: fmt.Sprintf("the change has %d bytes, but the limit is %d", len(c.encoded), maxEntry),
 		}
 	}
 	select {
@@ -492,7 +492,7 @@ func (s *Store) lost() error {
 	}
 	switch {
 	case next > end:
-		return fmt.Errorf("metadata log ends at %d, and this broker has applied %d entries: some were lost, or it is another log", end, next)
+		return fmt.Errorf("metadata log ends at %d, but this broker has applied %d entries: entries were lost, or the log was replaced", end, next)
 	case next >= start: // it was not there for a moment
 		pause(s.done, retryPause)
 		return nil
@@ -566,7 +566,7 @@ func (b *builder) step(offset int64, value []byte) (e *entry, repeated bool, rej
 
 // fail ends the store because of err.
 func (s *Store) fail(err error) {
-	s.slog.Error("metadata stops", slog.Any("error", err))
+	s.slog.Error("stopped applying metadata", slog.Any("error", err))
 	s.end(err)
 	close(s.failed)
 }

@@ -54,7 +54,7 @@ func (r SetConfig) validate() error {
 	switch r.Resource.Type {
 	case ResourceBroker, ResourceClientMetrics, ResourceGroup:
 	default:
-		return fmt.Errorf("%v cannot have dynamic configs here", r.Resource)
+		return fmt.Errorf("%v does not support dynamic configs", r.Resource)
 	}
 	if r.Name == "" {
 		return errors.New("config name must not be empty")
@@ -92,7 +92,7 @@ func (r setCluster) validate() error {
 // What a rule must be depends on the image, see checkACL; here is what no level allows.
 func (r AddACL) validate() error {
 	if r.Host == "" || r.Name == "" {
-		return errors.New("a rule needs a host and a resource name")
+		return errors.New("an ACL needs a host and a resource name")
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (r RegisterBroker) validate() error {
 	case r.Incarnation == "":
 		return errors.New("a registration needs an incarnation")
 	case r.MinLevel > r.MaxLevel:
-		return fmt.Errorf("broker %d works with no level: %d is over %d", r.ID, r.MinLevel, r.MaxLevel)
+		return fmt.Errorf("broker %d has an empty metadata.version range: %d is above %d", r.ID, r.MinLevel, r.MaxLevel)
 	}
 	return nil
 }

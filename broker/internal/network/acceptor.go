@@ -168,7 +168,7 @@ func (l *listener) pause(ctx context.Context, cause error) {
 	if cause != nil {
 		attrs = append(attrs, slog.String("error", cause.Error()))
 	}
-	l.server.log.LogAttrs(ctx, slog.LevelWarn, "accepting pauses: too few file descriptors are left", attrs...)
+	l.server.log.LogAttrs(ctx, slog.LevelWarn, "accepting is paused: too few file descriptors are left", attrs...)
 }
 
 func (l *listener) awaitFiles(ctx context.Context) {

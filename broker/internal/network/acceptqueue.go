@@ -29,7 +29,7 @@ func (s *Server) AcceptQueue(name string) (AcceptQueue, error) {
 		err = controlErr
 	}
 	if err != nil {
-		return AcceptQueue{}, fmt.Errorf("ask the kernel for the accept queue of %s: %w", name, err)
+		return AcceptQueue{}, fmt.Errorf("read the accept queue of %s from the kernel: %w", name, err)
 	}
 	return AcceptQueue{Length: int64(info.Unacked), Backlog: int64(info.Sacked)}, nil
 }

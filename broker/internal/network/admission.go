@@ -104,7 +104,7 @@ func (l *listener) refuse(ctx context.Context, a accepted, cause error) {
 	}
 	if tooFast != nil {
 		l.throttled.hold(a, tooFast.Delay)
-		l.server.log.LogAttrs(ctx, slog.LevelDebug, "delaying the closing of a connection", append(attrs, slog.Duration("delay", tooFast.Delay))...)
+		l.server.log.LogAttrs(ctx, slog.LevelDebug, "delaying the close of a throttled connection", append(attrs, slog.Duration("delay", tooFast.Delay))...)
 		return
 	}
 	l.dismiss(&a, reason)

@@ -588,7 +588,7 @@ func TestDescriptorsRunningOutPauseTheAcceptorAndAreLoggedOnce(t *testing.T) {
 		_ = conn.Close()
 	}
 	testenv.Eventually(t, "accepting to go on", func() bool { return s.counts().Accepted == 40 })
-	if n := strings.Count(s.log.String(), "accepting pauses"); n != 1 {
+	if n := strings.Count(s.log.String(), "accepting is paused"); n != 1 {
 		t.Errorf("%d log lines of the pause, want 1", n)
 	}
 }

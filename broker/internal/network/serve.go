@@ -27,7 +27,7 @@ const (
 var (
 	errNegativeSize = errors.New("frame size is not positive")
 	errOversize     = errors.New("frame is over the limit")
-	errNotReading   = errors.New("client does not read what TLS has to send")
+	errNotReading   = errors.New("client is not reading pending TLS data")
 )
 
 // serve reads until a frame is handed over, the connection ends, or the socket

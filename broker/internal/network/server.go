@@ -78,7 +78,7 @@ func New(options Options) *Server {
 		s.fields = tlsFields{}
 	}
 	if err != nil {
-		s.log.Warn("idle TLS connections cost more memory than they need", slog.String("error", err.Error()))
+		s.log.Warn("cannot free TLS handshake state: idle TLS connections use more memory", slog.String("error", err.Error()))
 	}
 	return s
 }

@@ -160,7 +160,7 @@ func TestHeldSocketsNearTheLimitOfDescriptorsPauseTheAcceptor(t *testing.T) {
 	s.wantClosed(t, ReasonPerIPRate, clients)
 	s.limits.SetIPRates(quota.Unlimited, nil)
 	roundTrip(t, s.dial(t), []byte("goes on"))
-	if n := strings.Count(s.log.String(), "accepting pauses"); n != 1 {
+	if n := strings.Count(s.log.String(), "accepting is paused"); n != 1 {
 		t.Errorf("%d log lines of the pause, want 1", n)
 	}
 }

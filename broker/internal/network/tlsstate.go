@@ -16,7 +16,7 @@ import (
 const maxPostHandshake = 64
 
 var (
-	errHalfRead   = errors.New("record is read in part")
+	errHalfRead   = errors.New("TLS record is partly read")
 	errUnfinished = errors.New("unfinished handshake message after the handshake")
 )
 

@@ -109,7 +109,7 @@ func newScram(hash scram.HashGeneratorFcn, mechanism string, lookup func(mechani
 }
 
 var (
-	errUnknownUser = errors.New("no credential of the user")
+	errUnknownUser = errors.New("the user has no credential")
 	errFormat      = errors.New("invalid SCRAM message format")
 	errTokens      = errors.New("delegation tokens are not supported")
 	errFinished    = errors.New("the exchange has ended")

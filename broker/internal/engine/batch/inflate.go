@@ -34,7 +34,7 @@ const (
 )
 
 // errInflated says that a batch becomes larger than it may.
-var errInflated = errors.New("the batch is too large when it is unpacked")
+var errInflated = errors.New("the batch is too large after decompression")
 
 // inflaters unpack record batches to check them, keeping decoders for reuse. The zero value is ready.
 type inflaters struct {
@@ -55,7 +55,7 @@ func (p *inflaters) check(packed []byte, codec uint16, count int32, budget *int6
 	case err == nil:
 		return rejection{}
 	case errors.Is(err, errInflated), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return rejection{kerr.MessageTooLarge, "The record batch is too large when it is unpacked."}
+		return rejection{kerr.MessageTooLarge, "The record batch is too large after decompression."}
 	default:
 		return rejection{kerr.InvalidRecord, "The records do not match the batch that holds them."}
 	}
@@ -240,7 +240,7 @@ func (s *snappyReader) Read(p []byte) (int, error) {
 		}
 		const mostTimes = 32 // snappy's copies make 64 bytes of 3 at best
 		if size > (len(block)+1)*mostTimes {
-			return 0, errors.New("a snappy block can't become as large as it says")
+			return 0, errors.New("a snappy block declares an impossible size")
 		}
 		if s.block, err = snappy.Decode(s.block[:cap(s.block)], block); err != nil {
 			return 0, err

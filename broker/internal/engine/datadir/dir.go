@@ -47,7 +47,7 @@ type Dir struct {
 // cluster. With durable, the journal of transactions survives a power failure.
 func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	lock, err := Lock(filepath.Join(path, lockFile))
 	if err != nil {
@@ -75,7 +75,7 @@ func checkCluster(path, clusterID string) error {
 		return fmt.Errorf("read cluster id: %w", err)
 	}
 	if meta.ClusterID != clusterID {
-		return fmt.Errorf("data directory %s belongs to cluster %q, this broker to %q", path, meta.ClusterID, clusterID)
+		return fmt.Errorf("data directory %s belongs to cluster %q, but this broker belongs to %q", path, meta.ClusterID, clusterID)
 	}
 	return nil
 }

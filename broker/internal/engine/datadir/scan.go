@@ -38,7 +38,7 @@ func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
 		file := p.file(seg, segmentSuffix)
 		whole, err := s.scanSegment(r, seg)
 		if err == nil && whole < seg.Size {
-			log.Warn("cutting a segment at an incomplete or corrupt batch", slog.String("file", file), slog.Int64("bytes_cut", seg.Size-whole))
+			log.Warn("truncating a segment at an incomplete or corrupt batch", slog.String("file", file), slog.Int64("bytes_cut", seg.Size-whole))
 			err = os.Truncate(file, whole)
 		}
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrBusy refuses a second request of a [Client] before the first was answered.
-var ErrBusy = errors.New("a client has one request in flight at a time")
+var ErrBusy = errors.New("a client may have only one request in flight")
 
 // ErrClosed answers requests of a closed [Engine] or [Client].
 var ErrClosed = errors.New("engine is closed")
@@ -16,7 +16,7 @@ var ErrClosed = errors.New("engine is closed")
 var ErrUnavailable = errors.New("the engine cannot be reached")
 
 // ErrUnanswered is an [ErrUnavailable] of a request that was sent: whether it was carried out is not known. Without it nothing was.
-var ErrUnanswered = errors.New("the engine did not answer")
+var ErrUnanswered = errors.New("the engine did not respond")
 
 // Unanswered makes err that of a request which was sent.
 func Unanswered(err error) error {

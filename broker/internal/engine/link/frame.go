@@ -38,17 +38,17 @@ func PutCorrelation(frame []byte, corr int32) {
 func DecodeResponse(p []byte, corr int32, resp kmsg.Response) error {
 	const header = 4
 	if len(p) < header || int32(binary.BigEndian.Uint32(p)) != corr {
-		return fmt.Errorf("answer to key %d does not belong to its request", resp.Key())
+		return fmt.Errorf("response for API key %d does not match its request", resp.Key())
 	}
 	body := p[header:]
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
 		if len(body) == 0 {
-			return fmt.Errorf("answer to key %d is cut off", resp.Key())
+			return fmt.Errorf("response for API key %d is truncated", resp.Key())
 		}
 		body = body[1:]
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		return fmt.Errorf("decode answer to key %d version %d: %w", resp.Key(), resp.GetVersion(), err)
+		return fmt.Errorf("decode response for API key %d version %d: %w", resp.Key(), resp.GetVersion(), err)
 	}
 	return nil
 }

@@ -143,10 +143,10 @@ func (p *Plane) authenticate(ctx context.Context, c *remoteConn) error {
 	hello.Version, hello.Mechanism = 1, mechanism.Name()
 	resp, err := c.ask(hello)
 	if err != nil {
-		return fmt.Errorf("begin SASL: %w", err)
+		return fmt.Errorf("SASL handshake: %w", err)
 	}
 	if r, _ := resp.(*kmsg.SASLHandshakeResponse); r.ErrorCode != 0 {
-		return fmt.Errorf("begin SASL %s: %w, it has %v", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
+		return fmt.Errorf("SASL handshake for %s: %w; the server offers %v", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
 	}
 	host, _, _ := net.SplitHostPort(c.host)
 	session, token, err := mechanism.Authenticate(ctx, host)
@@ -180,7 +180,7 @@ func (p *Plane) authenticate(ctx context.Context, c *remoteConn) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("SASL %s: no end after %d steps", mechanism.Name(), mostSteps)
+	return fmt.Errorf("SASL %s: not complete after %d steps", mechanism.Name(), mostSteps)
 }
 
 // ask makes one of the broker's own requests. Who calls it has set a deadline.
@@ -229,9 +229,9 @@ func (c *remoteConn) next(from *wire.Buffers, asked int) (*arriving, error) {
 	size := int64(int32(binary.BigEndian.Uint32(prefix[:])))
 	if size < 4 || size > maxAnswer {
 		if prefix[0] == tlsAlert && prefix[1] == tlsMajor {
-			return nil, errors.New("it wants TLS: see engine.security.protocol")
+			return nil, errors.New("the server expects TLS: check engine.security.protocol")
 		}
-		return nil, fmt.Errorf("an answer of %d bytes", size)
+		return nil, fmt.Errorf("invalid response size: %d bytes", size)
 	}
 	a := &arriving{conn: c, size: link.SizePrefix + int(size)}
 	first := min(a.size, asked+TrustedLength)

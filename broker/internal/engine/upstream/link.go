@@ -85,7 +85,7 @@ func (l *tcpLink) launch(f *flight, follows bool) (err error) {
 	case !follows && l.last != nil:
 		err = link.ErrBusy
 	case waiting > MaxPendingBytes, follows && waiting > maxFollowing:
-		err = fmt.Errorf("%w: %d MB of requests wait for it", link.ErrUnavailable, MaxPendingBytes>>20)
+		err = fmt.Errorf("%w: %d MB of requests are waiting for it", link.ErrUnavailable, MaxPendingBytes>>20)
 	}
 	if err != nil {
 		p.waiting.Add(-int64(f.out.size))

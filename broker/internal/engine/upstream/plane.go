@@ -207,7 +207,7 @@ func (p *Plane) because() string {
 	if why := p.why.Load(); why != nil {
 		return *why
 	}
-	return "no answer yet"
+	return "no response yet"
 }
 
 // Open makes a link to our node: Kafka's nodes, and ours, pass on themselves what the controller is to do.
@@ -360,7 +360,7 @@ func (p *Plane) findAt(address string) (_ *remoteConn, err error) {
 		return nil, err
 	}
 	if signed(offers, LogSign) {
-		return nil, errors.New("it holds a metadata log and no topics: it is for metadata.bootstrap.servers")
+		return nil, errors.New("this address serves only the metadata log: use it for metadata.bootstrap.servers")
 	}
 	metadata, err := p.metadata(c)
 	if err != nil {
@@ -371,12 +371,12 @@ func (p *Plane) findAt(address string) (_ *remoteConn, err error) {
 	last := p.last.Load()
 	if last != nil {
 		if last.cluster != found.cluster {
-			return nil, fmt.Errorf("the cluster is %s, but was %s", found.cluster, last.cluster)
+			return nil, fmt.Errorf("the cluster ID is %s, but was %s", found.cluster, last.cluster)
 		}
 		p.hear(metadata) // who leads now is told, though our own node may be away
 	}
 	if found.address == "" {
-		return nil, fmt.Errorf("the cluster has no node %d now, only %d: node.id has to be that of one of its nodes", p.nodeID, found.nodes)
+		return nil, fmt.Errorf("the cluster has no node %d, only %d: node.id must match one of its nodes", p.nodeID, found.nodes)
 	}
 	if found.address != address {
 		_ = c.conn.Close()
@@ -412,7 +412,7 @@ func (p *Plane) reached(found *reach, offers *kmsg.ApiVersionsResponse, metadata
 		close(p.first)
 		fallthrough
 	case before == nil:
-		p.log.Info("reached the engine", slog.Int("node", int(p.nodeID)), slog.String("address", found.address),
+		p.log.Info("connected to the engine", slog.Int("node", int(p.nodeID)), slog.String("address", found.address),
 			slog.String("cluster_id", found.cluster), slog.Bool("kafka", found.kafka))
 	case before.address != found.address:
 		p.log.Info("the engine's node has moved", slog.Int("node", int(p.nodeID)), slog.String("address", found.address))
@@ -480,11 +480,11 @@ func (p *Plane) pause(c *remoteConn, d time.Duration) error {
 	case p.ctx.Err() != nil:
 		return p.ctx.Err()
 	case err == nil:
-		return errors.New("it answered what it was not asked")
+		return errors.New("the engine sent an unexpected response")
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return nil
 	}
-	return fmt.Errorf("the engine hung up: %w", err)
+	return fmt.Errorf("the engine closed the connection: %w", err)
 }
 
 func (p *Plane) metadata(c *remoteConn) (*kmsg.MetadataResponse, error) {
@@ -492,7 +492,7 @@ func (p *Plane) metadata(c *remoteConn) (*kmsg.MetadataResponse, error) {
 	req.Version, req.AllowAutoTopicCreation = c.metadata, false
 	resp, err := p.askConn(c, req)
 	if err != nil {
-		return nil, fmt.Errorf("ask for its topics: %w", err)
+		return nil, fmt.Errorf("request topics: %w", err)
 	}
 	metadata, _ := resp.(*kmsg.MetadataResponse)
 	return metadata, nil
@@ -511,7 +511,7 @@ func (p *Plane) offers(c *remoteConn) (*kmsg.ApiVersionsResponse, error) {
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "brokerlab", "1"
 		resp, err := p.askConn(c, req)
 		if err != nil {
-			return nil, fmt.Errorf("ask for its versions: %w", err)
+			return nil, fmt.Errorf("request API versions: %w", err)
 		}
 		offers, _ := resp.(*kmsg.ApiVersionsResponse)
 		switch offers.ErrorCode {
@@ -522,15 +522,15 @@ func (p *Plane) offers(c *remoteConn) (*kmsg.ApiVersionsResponse, error) {
 				}
 			}
 			if c.metadata < metadataIDs {
-				return nil, errors.New("it is older than Kafka 2.8: it has no topic ids")
+				return nil, errors.New("the cluster has no topic IDs: Kafka 2.8 or later is required")
 			}
 			return offers, nil
 		case kerr.UnsupportedVersion.Code:
 		default:
-			return nil, fmt.Errorf("ask for its versions: %w", kerr.ErrorForCode(offers.ErrorCode))
+			return nil, fmt.Errorf("request API versions: %w", kerr.ErrorForCode(offers.ErrorCode))
 		}
 	}
-	return nil, errors.New("ask for its versions: it knows none of ours")
+	return nil, errors.New("request API versions: no common version")
 }
 
 // askConn makes one request over the watcher's connection.

@@ -30,7 +30,7 @@ const (
 	fetchReplica  = 11
 )
 
-var errRelayed = errors.New("the answer to a Fetch is malformed")
+var errRelayed = errors.New("malformed Fetch response")
 
 // relaying reads the answer to a Fetch while it arrives: all of it but the records, which pass by. What clients must not see is changed
 // in place: the answer keeps its length, which they are told before anybody knows the rest. So the hint that another node leads becomes

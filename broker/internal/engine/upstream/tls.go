@@ -79,10 +79,10 @@ func (c *remoteConn) encrypt(ctx context.Context, config *tls.Config, pool *wire
 	c.read.Reset(conn)
 	err := conn.HandshakeContext(ctx)
 	if _, foreign := errors.AsType[x509.UnknownAuthorityError](err); foreign {
-		return fmt.Errorf("%w: engine.ssl.truststore.location has to hold its CA", err)
+		return fmt.Errorf("%w: add its CA to engine.ssl.truststore.location", err)
 	}
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		return fmt.Errorf("TLS handshake: %w (does it speak TLS there? engine.security.protocol says so)", err)
+		return fmt.Errorf("TLS handshake: %w (engine.security.protocol requires TLS; does that listener use it?)", err)
 	}
 	return err
 }

@@ -41,8 +41,8 @@ func TestAnEngineThatSpeaksNoTLSOrIsSignedByAnotherIsToldApart(t *testing.T) {
 	other := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(other.Close)
 	for want, address := range map[string]string{
-		"does it speak TLS there?":                          plain.Addr().String(),
-		"engine.ssl.truststore.location has to hold its CA": other.Listener.Addr().String(),
+		"does that listener use it?":                          plain.Addr().String(),
+		"add its CA to engine.ssl.truststore.location": other.Listener.Addr().String(),
 	} {
 		_, err := connectTLS(t, &tls.Config{ServerName: "example.com"}, address)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -31,24 +31,25 @@ func NewBroker(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "broker [--config server.properties] [-o key=value …]",
 		Short: "Run a Kafka broker",
-		Long: `Run a Kafka broker until it gets SIGINT or SIGTERM.
+		Long: `Run a Kafka broker until it receives SIGINT or SIGTERM.
 
-The configuration is Kafka's server.properties, by Kafka's names. Every problem of it is printed at once, with its
-place, and nothing is started then. A file that is not a broker configuration, such as an environment file, a client's
-properties or an empty file without -o, is refused too. The log goes to standard error.
+The configuration is a Kafka server.properties. If it is invalid, the broker prints every problem
+with its file and line, and does not start. It also refuses a file that is not a broker
+configuration, such as an environment file, client properties or an empty file without -o. The log
+goes to standard error.
 
-Exit status: 0 after a clean stop, 1 when the broker failed, 2 when it could not start.`,
+Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not start.`,
 		Example: `  brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092
   brokerlab broker --config server.properties -o log.dirs=/var/lib/brokerlab`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBroker(c.Context(), env, o) },
 	}
 	f := c.Flags()
-	f.StringVarP(&o.config, "config", "c", "", "a server.properties `file`")
-	f.StringArrayVarP(&o.overrides, "override", "o", nil, "a `key=value` that overrides the file; may be repeated")
-	f.BoolVar(&o.strict, "strict", false, "refuse unknown properties instead of warning")
-	f.TextVar(&o.level, "log-level", slog.LevelInfo, "the least `level` that is logged: DEBUG, INFO, WARN or ERROR")
-	f.BoolVar(&o.json, "log-json", false, "log one JSON object a line")
+	f.StringVarP(&o.config, "config", "c", "", "read the configuration from this server.properties `file`")
+	f.StringArrayVarP(&o.overrides, "override", "o", nil, "override a property with `key=value`; may be repeated")
+	f.BoolVar(&o.strict, "strict", false, "treat unknown properties as errors instead of warnings")
+	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
+	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
 	return c
 }
 
@@ -58,7 +59,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --config if you want the defaults", o.config)
 	}
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: listed("configuration cannot be used", err)}
+		return &cli.ExitError{Code: 2, Err: listed("invalid configuration", err)}
 	}
 	log := processLog(env, o.level, o.json)
 	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // Shutdown ends it, not a context

@@ -27,28 +27,28 @@ func NewEngine(env cli.Env) *cobra.Command {
 	var o engineOptions
 	c := &cobra.Command{
 		Use:   "engine [--nodes N] [--data DIR]",
-		Short: "Serve topics and metadata for several brokers",
-		Long: `Serve the topics, and the metadata log, of several brokers until it gets SIGINT or SIGTERM.
+		Short: "Serve topics and metadata to several brokers",
+		Long: `Serve topics and the metadata log to several brokers, until SIGINT or SIGTERM.
 
-The brokers with node.id 1, 2 … N are the faces of its nodes: clients connect to them, and never to the
-engine. Once brokers are served, the two lines that their configurations need are printed on standard
-output. The log goes to standard error.
+Each broker with node.id 1 to N proxies the engine node with that ID. Clients connect to the
+brokers, never to the engine. When it is ready, the engine prints the two properties that the
+brokers need on standard output. The log goes to standard error.
 
 The engine keeps one copy of each partition. Replica lists and the ISR are nominal: nothing is
 replicated, and no other broker takes over a partition whose broker is down. To test replication or
 failover, use Apache Kafka (kind: kafka nodes in a lab file).
 
-Topics inherit their defaults from -o and from the brokers' dynamic cluster-wide configs, not from the
-brokers' properties files.
+Topics inherit their defaults from -o and from the brokers' dynamic cluster-wide configs, not from
+the brokers' properties files.
 
-The engine knows no users: whoever reaches its ports may do anything. Keep them on an address that only
-brokers reach.
+The engine has no authentication: anyone who reaches its ports has full access. Listen on an address
+that only the brokers can reach.
 
-What the engine itself stores is as safe as in a broker of its own: an acknowledged record survives the
-end of the process, and with -o log.flush.interval.messages=1 that of the machine; an acknowledged change
-of metadata always does.
+With --data, storage is as durable as in a standalone broker. Acknowledged records survive a process
+crash and, with -o log.flush.interval.messages=1, a power failure. Acknowledged metadata changes
+survive both, unless --metadata is empty.
 
-Exit status: 0 after a clean stop, 1 when the engine failed, 2 when the command line cannot be meant.`,
+Exit status: 0 after a clean stop, 1 if the engine failed, 2 if the command line is invalid.`,
 		Example: `  brokerlab engine --nodes 3 --data /var/lib/brokerlab-engine
   brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092 \
     -o engine.bootstrap.servers=127.0.0.1:9192 -o metadata.bootstrap.servers=127.0.0.1:9191`,
@@ -56,15 +56,15 @@ Exit status: 0 after a clean stop, 1 when the engine failed, 2 when the command 
 		RunE: func(c *cobra.Command, _ []string) error { return runEngine(c.Context(), env, o) },
 	}
 	f := c.Flags()
-	f.IntVar(&o.cfg.Nodes, "nodes", 3, "for how many brokers, with node.id 1, 2 …")
-	f.StringVar(&o.cfg.Listen, "listen", "127.0.0.1:9192", "`host:port` for engine.bootstrap.servers; nodes have the ports after it")
-	f.StringVar(&o.cfg.Metadata, "metadata", "127.0.0.1:9191", "`host:port` for metadata.bootstrap.servers; \"\": the nodes have it, too")
-	f.StringVar(&o.cfg.Advertised, "advertised", "", "the `host` that brokers are told, where it is not that of --listen")
-	f.StringVar(&o.cfg.Dir, "data", "", "the `directory` that keeps everything; without one it is gone at the end")
-	f.StringVar(&o.cfg.ClusterID, "cluster-id", "", "the `id` of a new cluster; without one it is made up")
-	f.StringArrayVarP(&o.overrides, "override", "o", nil, "a `key=value` of those broker properties that topics obey; may be repeated")
-	f.TextVar(&o.level, "log-level", slog.LevelInfo, "the least `level` that is logged: DEBUG, INFO, WARN or ERROR")
-	f.BoolVar(&o.json, "log-json", false, "log one JSON object a line")
+	f.IntVar(&o.cfg.Nodes, "nodes", 3, "number of brokers to serve, with node.id 1 to N")
+	f.StringVar(&o.cfg.Listen, "listen", "127.0.0.1:9192", "`host:port` for engine.bootstrap.servers; the nodes use the following ports")
+	f.StringVar(&o.cfg.Metadata, "metadata", "127.0.0.1:9191", "`host:port` for metadata.bootstrap.servers; if empty, the nodes also hold the metadata log")
+	f.StringVar(&o.cfg.Advertised, "advertised", "", "`host` to advertise to brokers, if it differs from that of --listen")
+	f.StringVar(&o.cfg.Dir, "data", "", "data `directory`; without it, data is kept in memory and lost on exit")
+	f.StringVar(&o.cfg.ClusterID, "cluster-id", "", "`id` of a new cluster; random by default")
+	f.StringArrayVarP(&o.overrides, "override", "o", nil, "set a broker property for topics and groups, as `key=value`; may be repeated")
+	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
+	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
 	return c
 }
 
@@ -73,7 +73,7 @@ func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 	for _, pair := range o.overrides {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return cli.Usage(fmt.Sprintf("--override %q is not key=value", pair))
+			return cli.Usage(fmt.Sprintf("invalid --override %q (expected key=value)", pair))
 		}
 		o.cfg.Properties[key] = value
 	}
