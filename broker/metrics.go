@@ -43,7 +43,7 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 		}
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}))
+	mux.Handle("GET /metrics", promhttp.HandlerFor(withAliases(registry), promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}))
 	mux.HandleFunc("GET /healthz", b.healthz)
 	m := &metricsServer{socket: socket, log: b.log}
 	if a, ok := socket.Addr().(*net.TCPAddr); ok {
@@ -104,8 +104,7 @@ func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// collector reads the broker's own counters when it is scraped. Metrics that Kafka has too bear the
-// names that jmx_exporter gives Kafka's.
+// collector reads the broker's own counters when it is scraped.
 type collector struct{ broker *Broker }
 
 // Describe sends nothing: what there is depends on the listeners.

@@ -27,9 +27,12 @@ func TestEachSeriesOfALiveBrokerIsOnThePageOfMetrics(t *testing.T) {
 		mustRun(t, "one\n", "kcat", b.kcat(protocol, "-P", "-t", "counted")...)
 	}
 	mustRun(t, "", "../examples/push_config.py", b.address("PLAINTEXT"), "pusher", "acks=all")
-	page := documented(t)
+	page, text := documented(t), read(t, "../docs/metrics.md")
 	live := scrape(t, "http://127.0.0.1:"+port+"/metrics")
 	for name, got := range live {
+		if strings.Contains(text, "| `"+strings.TrimPrefix(name, "kafka_network_")+"` | `") {
+			continue // an alias, which package broker compares with its series
+		}
 		want, ok := page[name]
 		if !ok {
 			t.Errorf("%s is not on the page", name)

@@ -14,12 +14,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// metrics counts requests and what they were answered, under the names that jmx_exporter gives
-// Kafka's. Safe for concurrent use.
+// metrics counts requests and what they were answered. Safe for concurrent use.
 type metrics struct {
 	requests *prometheus.CounterVec
 	errors   *prometheus.CounterVec
 	seconds  *prometheus.CounterVec
+	timed    *prometheus.CounterVec
 	codes    sync.Map // reflect.Type → codeFields
 	sasl     sync.Map // a listener's name → *authentications
 }
@@ -48,13 +48,14 @@ func newMetrics() *metrics {
 		requests: counter("kafka_network_requestmetrics_requestspersec_count", "Completed requests, by API and version.", "request", "version"),
 		errors:   counter("kafka_network_requestmetrics_errorspersec_count", "Error codes in responses, by API; NONE counts successes.", "request", "error"),
 		seconds:  counter("kafka_network_requestmetrics_totaltimems_sum", "Total milliseconds from request arrival to response.", "request"),
+		timed:    counter("kafka_network_requestmetrics_totaltimems_count", "Completed requests, by API.", "request"),
 	}
 }
 
 // Collectors are the request metrics, for a registry.
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
-	all := []prometheus.Collector{m.requests, m.errors, m.seconds}
+	all := []prometheus.Collector{m.requests, m.errors, m.seconds, m.timed}
 	if s.authorizations != nil {
 		all = append(all, s.authorizations.collectors()...)
 	}
@@ -91,6 +92,7 @@ func (m *metrics) saslOf(listener string) *authentications {
 func (m *metrics) answered(r *row, version int16, resp kmsg.Response, took time.Duration) {
 	m.requests.WithLabelValues(r.name, strconv.Itoa(int(version))).Inc()
 	m.seconds.WithLabelValues(r.name).Add(float64(took) / float64(time.Millisecond))
+	m.timed.WithLabelValues(r.name).Inc()
 	v := reflect.ValueOf(resp).Elem()
 	fields := m.fields(v.Type())
 	if fields == nil {

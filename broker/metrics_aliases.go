@@ -1,0 +1,72 @@
+package broker
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+)
+
+// alias is a second name of a kafka_network_* series.
+type alias struct {
+	name  string
+	mbean string // the value of the label "name", which jmx_exporter adds where no rule matches
+}
+
+// aliases gives the names that jmx_exporter gives Kafka's MBeans, by the name under which the broker collects them. They
+// follow its example rules for Kafka and Strimzi's, which differ only in spelling "_percent". Neither exports the
+// acceptor's rates, so those have the name that jmx_exporter uses without rules.
+func aliases() map[string][]alias {
+	const blocked = "AcceptorBlockedPercent"
+	return map[string][]alias{
+		"kafka_network_requestmetrics_requestspersec_count":               {{name: "kafka_network_requestmetrics_requests_total"}},
+		"kafka_network_requestmetrics_errorspersec_count":                 {{name: "kafka_network_requestmetrics_errors_total"}},
+		"kafka_network_requestchannel_requestqueuesize_value":             {{name: "kafka_network_requestchannel_requestqueuesize"}},
+		"kafka_network_connectionquotas_connectionscount_value":           {{name: "kafka_network_connectionquotas_connectionscount"}},
+		"kafka_network_connectionquotas_sslconnectionscount_value":        {{name: "kafka_network_connectionquotas_sslconnectionscount"}},
+		"kafka_network_socketserver_expiredconnectionskilledcount_value":  {{name: "kafka_network_socketserver_expiredconnectionskilledcount"}},
+		"kafka_network_acceptor_acceptorblockedpercent_meanrate":          {{"kafka_network_acceptor_meanrate", blocked}},
+		"kafka_network_acceptor_acceptorblockedpercent_oneminuterate":     {{"kafka_network_acceptor_oneminuterate", blocked}},
+		"kafka_network_acceptor_acceptorblockedpercent_fiveminuterate":    {{"kafka_network_acceptor_fiveminuterate", blocked}},
+		"kafka_network_acceptor_acceptorblockedpercent_fifteenminuterate": {{"kafka_network_acceptor_fifteenminuterate", blocked}},
+		"kafka_network_processor_idlepercent_value": {
+			{name: "kafka_network_processor_idlepercent"}, {name: "kafka_network_processor_idle_percent"},
+		},
+		"kafka_network_socketserver_networkprocessoravgidlepercent_value": {
+			{name: "kafka_network_socketserver_networkprocessoravgidlepercent"},
+			{name: "kafka_network_socketserver_networkprocessoravgidle_percent"},
+		},
+	}
+}
+
+// withAliases serves each series under its aliases too, with the values of the same scrape.
+func withAliases(g prometheus.Gatherer) prometheus.Gatherer {
+	table := aliases()
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := g.Gather()
+		var added []*dto.MetricFamily
+		for _, f := range families {
+			for _, a := range table[f.GetName()] {
+				added = append(added, a.of(f))
+			}
+		}
+		return append(families, added...), err
+	})
+}
+
+// of returns a counter or gauge family under the alias.
+func (a alias) of(f *dto.MetricFamily) *dto.MetricFamily {
+	out := &dto.MetricFamily{Name: &a.name, Help: f.Help, Type: f.Type}
+	for _, m := range f.GetMetric() {
+		var labels []*dto.LabelPair
+		for _, l := range m.GetLabel() {
+			if l.GetName() == "networkprocessor" { // the rules keep the case of labels
+				l = &dto.LabelPair{Name: new("networkProcessor"), Value: l.Value}
+			}
+			labels = append(labels, l)
+		}
+		if a.mbean != "" {
+			labels = append(labels, &dto.LabelPair{Name: new("name"), Value: &a.mbean})
+		}
+		out.Metric = append(out.Metric, &dto.Metric{Label: labels, Counter: m.GetCounter(), Gauge: m.GetGauge()})
+	}
+	return out
+}
