@@ -1,26 +1,28 @@
-// Command reference prints docs/requests.md from the code: which APIs are served and what each needs, from the contracts that
-// open the handlers' files, and the schemas of the messages that no Kafka has, from the structs and the lists of fields that
-// write and read them. Nothing is written twice, so that nothing can drift; what the code does not say is an error.
+// Command reference prints docs/requests.md. It reads the APIs and their permissions from the contracts in the handlers'
+// files, and the schemas of brokerlab's own messages from package protocol. It starts brokers on the loopback interface to
+// learn the versions of each mode. A missing contract or field comment is an error.
 //
-// It reads sources and is run in the root of the tree (scripts/docs.sh).
+// scripts/docs.sh runs it in the repository root.
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
 )
 
 func main() {
-	if err := write(os.Stdout, "."); err != nil {
+	if err := write(context.Background(), os.Stdout, "."); err != nil {
 		_, _ = os.Stderr.WriteString("reference: " + err.Error() + "\n")
 		os.Exit(1) //nolint:forbidigo // this is main
 	}
 }
 
 // write prints the reference of the tree at root.
-func write(w io.Writer, root string) error {
+func write(ctx context.Context, w io.Writer, root string) error {
 	apis, err := readContracts(root)
 	if err != nil {
 		return err
@@ -29,8 +31,16 @@ func write(w io.Writer, root string) error {
 	if err != nil {
 		return err
 	}
+	standalone, err := askBroker(ctx)
+	if err != nil {
+		return fmt.Errorf("standalone broker: %w", err)
+	}
+	shared, err := askSharedEngine(ctx)
+	if err != nil {
+		return fmt.Errorf("shared engine: %w", err)
+	}
 	page := &strings.Builder{}
-	writeTables(page, apis)
+	writeTables(page, apis, standalone, shared)
 	for i := range apis {
 		if apis[i].ours() {
 			err = errors.Join(err, messages.describe(page, &apis[i]))

@@ -11,7 +11,7 @@ import (
 func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *testing.T) {
 	t.Parallel()
 	var page strings.Builder
-	if err := write(&page, "../.."); err != nil {
+	if err := write(t.Context(), &page, "../.."); err != nil {
 		t.Fatal(err)
 	}
 	for key, name := range protocol.DefaultKeys().Names() {
@@ -20,7 +20,7 @@ func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *test
 		}
 	}
 	for _, want := range []string{
-		"| 0 | Produce | 3-13 |", "| 18 | ApiVersions |",
+		"| 0 | Produce | 3-13 | 3-13 | 3-13 |", "| 2 | ListOffsets | 1-10 | 1-10 | 1-11 |", "| 18 | ApiVersions |",
 		"| &emsp;`TLS` | struct or absent |", "| &emsp;&emsp;`CipherSuite` | string | IANA name |", // nested twice
 		"| `Group` | struct | all ports together", "| &emsp;`ServedMax` | int64 |", // a struct inside
 		"| `Cursor` | bytes or null |", "INVALID_REQUEST for an address filter",

@@ -92,7 +92,7 @@ func (m *messages) describe(b *strings.Builder, a *api) error {
 		if m.docs[name] == "" {
 			return fmt.Errorf("package protocol has no documented struct %s", name)
 		}
-		fmt.Fprintf(b, "\n**%s.** %s\n\n| field | type | what |\n|---|---|---|\n", of, upperFirst(strings.TrimPrefix(strings.TrimPrefix(m.docs[name], name+" "), "is ")))
+		fmt.Fprintf(b, "\n**%s.** %s\n\n| field | type | description |\n|---|---|---|\n", of, upperFirst(m.about(name))+".")
 		if err := m.rows(b, name, 0); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -104,7 +104,7 @@ func (m *messages) describe(b *strings.Builder, a *api) error {
 func (m *messages) rows(b *strings.Builder, name string, depth int) error {
 	method := m.methods[name]
 	if method == nil {
-		return errors.New("it has no method fields")
+		return errors.New("the struct has no fields method")
 	}
 	for _, statement := range method.Body.List {
 		field, wire, inner := step(statement)
@@ -119,7 +119,7 @@ func (m *messages) rows(b *strings.Builder, name string, depth int) error {
 			note = m.about(inner)
 		}
 		if field == "" || wire == "" || note == "" {
-			return fmt.Errorf("of field %q (%s) of %s it is not known what travels or what it means", field, wire, name)
+			return fmt.Errorf("field %q (%s) of %s has no known wire type or no comment", field, wire, name)
 		}
 		fmt.Fprintf(b, "| %s`%s` | %s | %s |\n", strings.Repeat("&emsp;", depth), field, wire, cell(note))
 		if inner == "" {
