@@ -54,11 +54,16 @@ func TestAConnectionKnowsWhereItComesFrom(t *testing.T) {
 }
 
 func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
+	probe, noIPv6 := net.Listen("tcp6", "[::1]:0")
+	if noIPv6 != nil {
+		t.Skipf("this machine has no IPv6 loopback: %v", noIPv6)
+	}
+	_ = probe.Close()
 	s := serve(t, &echo{}, Listener{Protocol: Plaintext, Host: "*"})
 	for network, host := range map[string]string{"tcp4": "127.0.0.1", "tcp6": "::1"} {
 		conn, err := net.Dial(network, net.JoinHostPort(host, strconv.Itoa(int(s.addr.Port()))))
 		if err != nil {
-			t.Skipf("dial %s: %v", host, err)
+			t.Fatalf("dial %s: %v", host, err)
 		}
 		roundTrip(t, conn, []byte("x"))
 		want := conn.LocalAddr().(*net.TCPAddr).AddrPort()
