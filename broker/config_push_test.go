@@ -288,7 +288,7 @@ func TestAPushOfAsManyBytesAsAllowedPassesAndNotOneMore(t *testing.T) {
 	answered(r, pushing("é", wide, "k", "v"), 137, "10243")
 	// A key that comes twice counts twice, and is refused only when it is not too large.
 	answered(r, pushing("k", value[:5120], "k", value[:5120]), 137, "10242")
-	answered(r, pushing("k", "v", "k", "v"), 42, "twice")
+	answered(r, pushing("k", "v", "k", "v"), 42, "duplicate key")
 	if n := rec.calls(); n != 2 {
 		t.Errorf("the policy was called %d times, want 2", n)
 	}

@@ -176,7 +176,7 @@ func (c *Client) noteShares(req kmsg.Request, resp kmsg.Response) {
 	const finalEpoch = -1
 	key := *group + "\x00" + *member
 	switch {
-	case code == 0 && epoch == finalEpoch, code == codeShareSessionNotFound:
+	case code == 0 && epoch == finalEpoch, code == kerr.ShareSessionNotFound.Code:
 		delete(c.shares, key)
 	case code == 0:
 		if c.shares == nil {

@@ -340,7 +340,7 @@ func TestADataDirectoryServesOneBrokerOfItsCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(t.Context(), o); err == nil || !strings.Contains(err.Error(), "another broker") {
+	if _, err := Open(t.Context(), o); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Errorf("Open(a directory in use) = %v, want an error that says so", err)
 	}
 	if err := e.Close(); err != nil {

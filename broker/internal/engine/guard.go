@@ -16,11 +16,6 @@ const (
 	maxElements = 100_000
 )
 
-// Error codes that the guard answers or looks for.
-const (
-	codeShareSessionNotFound = 122
-)
-
 // verdict is why an element of a request is refused, in Kafka's words. The zero value means that it is valid.
 type verdict struct {
 	err *kerr.Error

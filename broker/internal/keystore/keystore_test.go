@@ -117,7 +117,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		store keystore.Store
 		want  []string
 	}{
-		{"nothing", keystore.Store{}, []string{"ssl.keystore.location: ", "needed"}},
+		{"nothing", keystore.Store{}, []string{"ssl.keystore.location: ", "required"}},
 		{"no password", keystore.Store{Location: file("server.jks")}, []string{"ssl.keystore.location: ", "ssl.keystore.password"}},
 		{"password only", keystore.Store{Password: "x"}, []string{"ssl.keystore.password: "}},
 		{"no such file", keystore.Store{Location: "/nowhere/x.jks", Password: "x"}, []string{"ssl.keystore.location=/nowhere/x.jks: no such file"}},

@@ -185,10 +185,10 @@ func TestSignsOfLifeAloneDoNotDo(t *testing.T) {
 			t.Fatal("broker 2 is let in before it has read the log")
 		}
 	}
-	before := said.count(`reached again" to=read`)
+	before := said.count(`reachable again" to=read`)
 	reads.heal()
 	testenv.Eventually(t, "broker 2 is back", func() bool { return !b.Fenced() })
-	if said.count(`reached again" to=read`) == before {
+	if said.count(`reachable again" to=read`) == before {
 		t.Error("broker 2 is back, and does not say that it reads the log")
 	}
 }
