@@ -31,7 +31,7 @@ func parts() map[string][]string {
 		"internal/aclexplain":   {"broker", "internal/aclsource", "internal/serverconfig", "internal/principal"},
 		"internal/acllint":      {"broker", "internal/aclsource", "internal/aclexplain", "internal/kafkaversion", "internal/serverconfig"},
 		"internal/testenv":      {},
-		"internal/reference":    {"broker/protocol"},
+		"internal/reference":    {"broker"},
 		"internal/javaprops":    {},
 		"internal/kafkaconfig":  {"internal/javafmt"},
 		"internal/principal":    {},

@@ -29,9 +29,9 @@ func TestAPropertyWithoutEffectIsOneWarningWithItsLine(t *testing.T) {
 	for key, want := range map[string]string{
 		"max.conections":                            "unknown property; did you mean max.connections?",
 		"listener.name.ssl.max.conections":          "unknown property; did you mean listener.name.ssl.max.connections?",
-		"listener.name.SSL.max.connections":         "has no effect: the listener's name must be in lower case here",
+		"listener.name.SSL.max.connections":         "has no effect: the listener name must be in lower case",
 		"listener.name.tls.max.connections":         "has no effect: there is no listener TLS",
-		"listener.name.ssl.connections.max.idle.ms": "has no effect: connections.max.idle.ms cannot be set for one listener",
+		"listener.name.ssl.connections.max.idle.ms": "has no effect: connections.max.idle.ms cannot be set per listener",
 	} {
 		for _, kind := range []string{"broker", "kafka"} {
 			warnings, err := check(t, kind, key+": 50")

@@ -42,7 +42,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
 				Expect(f.Records()[i].Push).To(Equal(want))
 			}
-			Expect(textOf(repush(ctx, f, fated("panic")).ErrorMessage)).To(Equal("The policy for client configurations failed."))
+			Expect(textOf(repush(ctx, f, fated("panic")).ErrorMessage)).To(Equal("The client config policy failed."))
 			Expect(repush(ctx, f, fated("none")).ErrorCode).To(BeZero(), "the connection stays open")
 			stage.AllUp(f)
 		}
@@ -51,7 +51,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(counted(ctx, s, "policy_error")).To(Equal(n))
 		Expect(counted(ctx, s, "accepted")).To(Equal(2 * n))
 		Expect(s.Metrics(ctx)["process_start_time_seconds"]).To(Equal(begun), "it is the same process")
-		Expect(s.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("asked to fail")))
+		Expect(s.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")))
 		stage.AllUp(others)
 		Expect(failures()).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
@@ -63,7 +63,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			By(p.listener)
 			f := in(ctx, s, one(s, p.listener, p.user, fated("sleep")))
 			Expect(f.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
-			Expect(textOf(repush(ctx, f, fated("sleep")).ErrorMessage)).To(Equal("The policy for client configurations took longer than 400ms."))
+			Expect(textOf(repush(ctx, f, fated("sleep")).ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
 			Eventually(func() int16 { return repush(ctx, f, fated("none")).ErrorCode }).WithContext(ctx).WithTimeout(patience).Should(BeZero())
 		}
 		Expect(counted(ctx, s, "timeout")).To(BeNumerically(">=", 2*len(protocols())))
@@ -155,7 +155,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			f := in(ctx, s, s.Group(clientNet, p.listener, p.user, 1))
 			answer := repush(ctx, f, big...)
 			Expect(answer.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
-			Expect(textOf(answer.ErrorMessage)).To(Equal("The policy for client configurations has too much to do."))
+			Expect(textOf(answer.ErrorMessage)).To(Equal("The client config policy is overloaded."))
 			Expect(lists(ctx, f)).To(BeTrue(), "the connection stays open")
 		}
 		Expect(counted(ctx, s, "overload")).To(Equal(len(protocols())))
