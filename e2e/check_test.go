@@ -121,7 +121,7 @@ func TestCheckAndInitRefuseWrongInputAndSayAllThatIsWrong(t *testing.T) {
 	}
 	file := reproduced(t, "there")
 	r = brokerlab(t, "lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", "../examples/acls/server.properties", "-o", file)
-	if r.code != 2 || !strings.Contains(r.stderr, "is there already: --force replaces it") {
+	if r.code != 2 || !strings.Contains(r.stderr, "already exists: use --force to replace it") {
 		t.Errorf("lab init over a file = %d, %s, want 2", r.code, r.stderr)
 	}
 	if r = brokerlab(t, "lab", "validate", file); r.code != 0 {

@@ -81,18 +81,29 @@ func Plan(source Source) (*Setup, error) {
 	if err != nil {
 		return nil, err
 	}
-	return PlanFor(source, version, nil)
+	config, err := serverconfig.FromMap(source.Properties)
+	if err != nil {
+		return nil, withSourceProblems(source, err)
+	}
+	return PlanFor(source, config, version, nil)
 }
 
-// PlanFor is [Plan] for a Kafka version that was determined elsewhere, such as by a live cluster. The warnings of reading the
-// source become notes.
-func PlanFor(source Source, version kafkaversion.Version, warnings []string) (*Setup, error) {
-	config, err := serverconfig.FromMap(source.Properties)
-	if err = errors.Join(checkACLs(source.Rules), err); err != nil {
-		_, errSuper := acl.ParseSuperUsers(source.Properties["super.users"])
-		if errSuper != nil {
-			err = errors.Join(err, fmt.Errorf("super.users: %w", errSuper))
-		}
+// withSourceProblems adds what is wrong with the source's ACLs and super users to err, which may be nil.
+func withSourceProblems(source Source, err error) error {
+	if err = errors.Join(checkACLs(source.Rules), err); err == nil {
+		return nil
+	}
+	if _, errSuper := acl.ParseSuperUsers(source.Properties["super.users"]); errSuper != nil {
+		err = errors.Join(err, fmt.Errorf("super.users: %w", errSuper))
+	}
+	return err
+}
+
+// PlanFor is [Plan] for properties that are already resolved, and a Kafka version that was determined elsewhere, such as by a live
+// cluster. It changes config. The warnings of reading the source become notes.
+func PlanFor(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string) (*Setup, error) {
+	err := withSourceProblems(source, nil)
+	if err != nil {
 		return nil, err
 	}
 	s := &Setup{Name: source.Name, Notes: slices.Clone(warnings)}

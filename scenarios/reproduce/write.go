@@ -22,7 +22,7 @@ type printer func(format string, args ...any)
 func (s *Setup) yaml(side map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line("# yaml-language-server: $schema=https://github.com/brokerlab/brokerlab/docs/lab.schema.json")
+	line("# yaml-language-server: $schema=https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json")
 	line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.")
 	line("#")
 	line("#   brokerlab check FILE      checks every expected decision over real connections")

@@ -169,7 +169,7 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 	}
 	p.Set(fmt.Sprintf("planning requests for %d ACLs", len(loaded.ACLs)))
 	source := reproduce.Source{Name: cmp.Or(o.name, nameFromFile(o.output)), Rules: loaded.ACLs, Properties: loaded.Config.Properties}
-	setup, err := reproduce.PlanFor(source, loaded.Version, loaded.Warnings)
+	setup, err := reproduce.PlanFor(source, loaded.Config, loaded.Version, loaded.Warnings)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s, %s:\n%w", loaded.From, o.source.Properties, err)
 	}
@@ -239,7 +239,7 @@ func (o *labInitOptions) mayWrite(path string) error {
 		}
 	}
 	if !o.force {
-		return fmt.Errorf("%s is there already: --force replaces it", path)
+		return fmt.Errorf("%s already exists: use --force to replace it", path)
 	}
 	return cli.CheckOutputPath("--output", path)
 }
