@@ -15,7 +15,8 @@ func TestTablesAlignByDisplayWidth(t *testing.T) {
 		AlignRight: "    NAME   N\n  注文係   1\n       e\u0301  22\n",
 	} {
 		var got strings.Builder
-		if Columns(&got, rows, flags); got.String() != want {
+		Columns(&got, rows, flags)
+		if got.String() != want {
 			t.Errorf("Columns(%d) =\n%swant\n%s", flags, &got, want)
 		}
 	}
