@@ -16,14 +16,14 @@ func systemCommands() []func(cli.Env) *cobra.Command {
 	var all []func(cli.Env) *cobra.Command
 	for _, c := range [][2]string{
 		{"broker", "Run a Kafka broker"},
-		{"engine", "Run the engine that the brokers of a cluster share"},
-		{"bench", "Benchmark a broker's connection limits"},
-		{"lab", "Build network labs: brokers, and client subnets in IPv4 and IPv6"},
-		{"check", "Check a lab's or a cluster's access decisions against a lab file"},
-		{"run", "Run scenario suites against a broker in a lab"},
-		{"fleet", "Drive thousands of clients from several machines"},
+		{"engine", "Serve topics and metadata for several brokers"},
+		{"bench", "Benchmark a Kafka broker"},
+		{"lab", "Build and operate network labs with brokers and client subnets"},
+		{"check", "Check a lab file's expected ACL decisions in a lab or on a cluster"},
+		{"run", "Run scenario suites or scenario files against a broker in a lab"},
+		{"fleet", "Run thousands of clients from several machines"},
 		{"kernel", "Count connections in the kernel"},
-		{"doctor", "Check which kernel features and privileges are available"},
+		{"doctor", "Check which kernel features are available"},
 	} {
 		all = append(all, func(cli.Env) *cobra.Command { return needsLinux(c[0], c[1]) })
 	}
