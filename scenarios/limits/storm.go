@@ -81,9 +81,12 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: round(took.Seconds()), Unit: "s"})
 		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
 		Expect(w.mark(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
-		waited := storm.Outcomes[fleet.TimedOut]
-		if step > 10*time.Second {
-			waited += storm.Outcomes[fleet.Reset] // by the kernel, which gives up after a while those that an accept queue has no room for
+		// The kernel may reset clients that the accept queue has no room for. The close reasons show that the broker did not.
+		waited := storm.Outcomes[fleet.TimedOut] + storm.Outcomes[fleet.Reset]
+		if canCheck("close reasons") {
+			for reason, n := range g.Closed(ctx) {
+				Expect(reason).To(BeElementOf("client_closed", "client_reset", "tls_failed"), "the broker closed %d connections in the storm", n)
+			}
 		}
 		Expect(waited).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v", storm.Outcomes)
 
