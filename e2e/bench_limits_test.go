@@ -20,15 +20,20 @@ type benchLab struct{ name string }
 // resumes a TLS session only on the thread that created it.
 func upBenchLab(t *testing.T, kind, more string) benchLab {
 	t.Helper()
+	return upBenchLabOf(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
+subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
+%s`, kind, more))
+}
+
+// upBenchLabOf brings up a lab with a node "broker" of kind, and the subnets "clients" and "office".
+func upBenchLabOf(t *testing.T, kind, dir, text string) benchLab {
+	t.Helper()
 	needRoot(t)
 	if kind == "kafka" {
 		needKafka(t, "4.4.0")
 	}
 	l := benchLab{fmt.Sprintf("verdict-%d-%d", os.Getpid(), kit.FreePort())}
-	file := writeFile(t, t.TempDir(), "lab.yaml", fmt.Sprintf(`name: %s
-nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
-subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
-%s`, l.name, kind, more))
+	file := writeFile(t, dir, "lab.yaml", "name: "+l.name+"\n"+text)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", l.name) })
 	if p := finish(t, "lab", "up", file); p.cmd.ProcessState.ExitCode() != 0 {
 		t.Fatalf("lab up:\n%s", p.said())

@@ -15,8 +15,19 @@ import (
 
 // benched is what these tests read of a saved run.
 type benched struct {
-	Target  struct{ Product string }
-	Steps   []struct{ Connections int }
+	Target struct {
+		Product                      string
+		Servers, Listeners, Programs []string
+		Proxies                      []struct{ Name, Address, Broker string }
+	}
+	Steps []struct {
+		Connections int
+		Overflows   *int
+		Storm       struct {
+			ResidentBytes int
+			Kernel        any
+		}
+	}
 	Verdict struct {
 		Kind, Text  string
 		Connections int

@@ -165,17 +165,21 @@ func rate(r *connbench.Result) condition.Observation {
 }
 
 func resident(r *connbench.Result) condition.Observation {
+	source := r.Target.Processes()
 	switch last := &r.Steps[len(r.Steps)-1]; {
 	case last.Settled != nil:
-		return condition.Exactly(float64(last.Settled.Resident), "the broker's process, idle after the last step")
+		return condition.Exactly(float64(last.Settled.Resident), source+", idle after the last step")
 	case last.Storm != nil:
-		return condition.Exactly(float64(last.Storm.Resident), "the broker's process at the end of the last step")
+		return condition.Exactly(float64(last.Storm.Resident), source+" at the end of the last step")
 	}
 	return condition.Unavailable("the target's process is not known: use --pid, --lab or --target")
 }
 
 // overflows come from a counter of the first process's network namespace, which other listeners in it raise too.
 func overflows(r *connbench.Result) condition.Observation {
+	if len(r.Target.Proxies) > 0 {
+		return condition.Unavailable("the clients connected to a proxy, whose accept queue is not read")
+	}
 	if len(r.Target.PIDs) > 1 {
 		return condition.Unavailable("overflows are read for the first of the target's processes only")
 	}

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,6 +124,7 @@ type Cluster struct {
 	Timeout time.Duration
 
 	borrowed kmsg.Requestor            // a measured connection; nil while Client is open
+	listener string                    // its name; "": not known
 	offered  *kmsg.ApiVersionsResponse // nil: not read yet
 }
 
@@ -196,8 +198,8 @@ func (c *Cluster) described(ctx context.Context) *protocol.DescribeLimitsRespons
 		return nil
 	}
 	for i := range resp.Listeners {
-		if uint16(resp.Listeners[i].Port) == c.Addr.Port() {
-			return &resp.Listeners[i]
+		if l := &resp.Listeners[i]; strings.EqualFold(l.ListenerName, c.listener) || c.listener == "" && uint16(l.Port) == c.Addr.Port() {
+			return l
 		}
 	}
 	return nil
@@ -262,10 +264,12 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 		return nil, err
 	}
 	listener, beside := configs.listenerOf(c.Addr.Port())
-	if described := c.described(ctx); listener == "" && described != nil { // bound to a port of the kernel's choice
-		listener = described.ListenerName
+	// A proxy's port says nothing about the listener behind it, so the advertised address comes first.
+	c.listener = cmp.Or(configs.advertisedAs(c.Name, c.Addr.String()), listener)
+	if described := c.described(ctx); c.listener == "" && described != nil { // bound to a port of the kernel's choice
+		c.listener = described.ListenerName
 	}
-	l := configs.limits(listener, beside, c.TLS)
+	l := configs.limits(c.listener, beside, c.TLS)
 	quotas, err := c.ipRates(ctx)
 	if err != nil {
 		return l, err
@@ -338,6 +342,16 @@ func (b brokerConfigs) limits(listener string, beside, tls bool) *Limits {
 	add(MaxPerIP, MaxPerIP, "")
 	l.Apply = append(l.Apply, b.overrides()...)
 	return l
+}
+
+// advertisedAs is the name of the listener that is advertised at one of addresses; "": none.
+func (b brokerConfigs) advertisedAs(addresses ...string) string {
+	for entry := range strings.SplitSeq(b.text("advertised.listeners"), ",") {
+		if name, at, _ := strings.Cut(strings.TrimSpace(entry), "://"); at != "" && slices.Contains(addresses, at) {
+			return name
+		}
+	}
+	return ""
 }
 
 // listenerOf is the name of the listener at port, "" where there is none, and whether there are others beside it. Those of

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -55,13 +56,30 @@ type evidence struct {
 
 	records []fleet.Record // of all of the run's clients of this target
 	control int            // connections that the control has open
+	proxy   *Proxy         // nil: none is known
 	// heldBy and heldListener are the limit that the target says the next connection waits for, see [Control.Holds].
 	heldBy, heldListener string
 }
 
 func (r *run) evidence(t *Target, records []fleet.Record) *evidence {
 	others := func(rec fleet.Record) bool { return rec.Group != t.Name }
-	return &evidence{known: r.known[t.Name], records: slices.DeleteFunc(slices.Clone(records), others)}
+	return &evidence{known: r.known[t.Name], records: slices.DeleteFunc(slices.Clone(records), others), proxy: t.Proxy}
+}
+
+// ask adds what the control knows now. c may be nil.
+func (e *evidence) ask(ctx context.Context, c Control) {
+	if c != nil {
+		e.heldBy, e.heldListener = c.Holds(ctx)
+		e.control = c.Connections()
+	}
+}
+
+// source is the address at which the broker sees a client, unless there is a proxy or NAT that the run does not know of.
+func (e *evidence) source(rec *fleet.Record) netip.Addr {
+	if e.proxy != nil {
+		return e.proxy.Addr
+	}
+	return rec.Local.Addr()
 }
 
 func (e *evidence) count(match func(*fleet.Record) bool) int {
@@ -104,19 +122,15 @@ func (c *causes) unread(names ...string) {
 // closed finds the causes of a connection that the target closed without a response. Only per-address limits do that.
 func (e *evidence) closed(first *fleet.Record) causes {
 	var c causes
-	addr := first.Local.Addr()
-	earlier := func(rec *fleet.Record) bool { return rec.Local.Addr() == addr && rec.Started.Before(first.Ended) }
+	addr := e.source(first)
+	earlier := func(rec *fleet.Record) bool { return e.source(rec) == addr && rec.Started.Before(first.Ended) }
 	open := e.count(func(rec *fleet.Record) bool { return earlier(rec) && rec.Outcome == fleet.Up })
 	if l := e.ofAddress(MaxPerIP, addr); l != nil && float64(open) == l.Value {
 		return causes{reached: []Candidate{candidate(l, "this run holds all slots of that address")}}
 	} else if l != nil {
-		c.possible = append(c.possible, candidate(l, "this run has %s connections from that address; other clients or NAT may add to them", number(open)))
+		c.possible = append(c.possible, candidate(l, "this run has %s connections from that address; other clients, NAT or a proxy may add to them", number(open)))
 	}
-	for _, l := range e.set(MaxPerIP, IPCreationRate) {
-		if l.owner() != "" && !l.ownerAddr().IsValid() {
-			c.possible = append(c.possible, candidate(l, "the broker may resolve that name to the client's address"))
-		}
-	}
+	c.possible = append(c.possible, e.overrides(addr)...)
 	if l := e.ofAddress(IPCreationRate, addr); l != nil {
 		w := e.limits.Windows
 		since := first.Started.Add(-time.Duration(w.Samples+1) * w.Size)
@@ -135,6 +149,22 @@ func (e *evidence) closed(first *fleet.Record) causes {
 		c.unread(IPCreationRate)
 	}
 	return c
+}
+
+// overrides are the limits that are set for something other than addr, and may still apply to its clients.
+func (e *evidence) overrides(addr netip.Addr) []Candidate {
+	var all []Candidate
+	open := e.count(func(rec *fleet.Record) bool { return rec.Outcome == fleet.Up })
+	for _, l := range e.set(MaxPerIP, IPCreationRate) {
+		switch owner := l.ownerAddr(); {
+		case l.owner() == "" || owner == addr:
+		case !owner.IsValid():
+			all = append(all, candidate(l, "the broker may resolve that name to the client's address"))
+		case l.Name == MaxPerIP && l.Value == float64(open):
+			all = append(all, candidate(l, "the run holds exactly that many connections, so NAT or a proxy may give them that address"))
+		}
+	}
+	return all
 }
 
 // waited finds the causes of a connection that got no response in time.

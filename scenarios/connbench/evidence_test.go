@@ -100,6 +100,28 @@ func TestAClosedConnectionIsJudgedByTheCountsOfItsAddress(t *testing.T) {
 	}
 }
 
+func TestAClosedConnectionIsJudgedByTheAddressThatTheBrokerSees(t *testing.T) {
+	const override = perIPOverrides + " 10.9.9.9"
+	for _, c := range []struct{ limits, knownProxy, unknownProxy string }{
+		{"max.connections.per.ip=20", MaxPerIP, "? " + MaxPerIP},
+		{override + "=20", override, "? " + override},
+		{"max.connections.per.ip=5," + override + "=20", override, "? " + MaxPerIP + " " + override},
+		{override + "=30", "? " + override, "none"},
+	} {
+		e, first := seen(c.limits, evenly(20, 100), false), client(fleet.ClosedByBroker, time.Second, 2*time.Second)
+		for i := range e.records {
+			e.records[i].Local = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(1 + i)}), 4000)
+		}
+		if got := judged(e.closed(first)); got != c.unknownProxy {
+			t.Errorf("20 up through an unknown proxy with %q = %s, want %s", c.limits, got, c.unknownProxy)
+		}
+		e.proxy = &Proxy{Addr: netip.MustParseAddr("10.9.9.9")}
+		if got := judged(e.closed(first)); got != c.knownProxy {
+			t.Errorf("20 up through a known proxy with %q = %s, want %s", c.limits, got, c.knownProxy)
+		}
+	}
+}
+
 func TestAWaitingConnectionIsJudgedByTheCountsOfTheRun(t *testing.T) {
 	const listener = "listener.name.ssl.max.connections"
 	for _, c := range []struct{ limits, heldBy, want string }{

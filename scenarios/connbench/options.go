@@ -24,6 +24,15 @@ type Target struct {
 	Pin string
 	// Control answers questions about the target; nil: nothing is asked.
 	Control Control
+	// Proxy is set if Addr belongs to a TCP proxy or load balancer. PID and Control are then those of the broker behind it.
+	Proxy *Proxy
+}
+
+// Proxy is a TCP proxy or load balancer between the clients and one broker.
+type Proxy struct {
+	Name   string     `json:"name"`
+	Addr   netip.Addr `json:"address"` // the source address of all connections, as the broker sees them
+	Broker string     `json:"broker"`  // the name of the broker behind it
 }
 
 // Options says what to ramp, and against what.

@@ -22,6 +22,9 @@ import (
 // ErrInterrupted is the error of a run whose context ended before it began to measure.
 var ErrInterrupted = errors.New("interrupted")
 
+// ErrWrongProcess is wrapped by the error of a run whose [Target.PID] is not the process that serves the target.
+var ErrWrongProcess = errors.New("wrong process")
+
 // begin tries one connection to each target, reads its limits and starts the client processes.
 func (r *run) begin(ctx context.Context) error {
 	r.doing("connecting", 0)
@@ -86,7 +89,11 @@ func retryClosed(ctx context.Context, try func() error) error {
 func (r *run) probe(ctx context.Context, t *Target) error {
 	// A SASL listener responds to ApiVersions before authentication, so only another request shows that a client is admitted.
 	var unserved error
-	err := r.once(ctx, t, func(f *fleet.Fleet) { _, unserved = f.Call(ctx, 0, brokersRequest()) })
+	accepted, served := process(t.PID).watchSockets(), true
+	err := r.once(ctx, t, func(f *fleet.Fleet) {
+		served = accepted()
+		_, unserved = f.Call(ctx, 0, brokersRequest())
+	})
 	client, _ := errors.AsType[*fleet.ClientError](err)
 	switch {
 	case client != nil && client.Detail == fleet.SpeaksTLSText:
@@ -95,6 +102,9 @@ func (r *run) probe(ctx context.Context, t *Target) error {
 		return fmt.Errorf("no TLS handshake with %s: does it support the key exchange %s? %w", t.Name, tlsparams.KeyExchangeOf(r.o.TLS.KeyExchange), err)
 	case err != nil:
 		return fmt.Errorf("the first connection to %s failed: %w", t.Name, err)
+	case !served:
+		return fmt.Errorf("%w: %d (%s) does not serve %s: it opened no socket for a test connection",
+			ErrWrongProcess, t.PID, process(t.PID).program(), t.Name)
 	case unserved == nil:
 		return nil
 	}
@@ -185,7 +195,12 @@ func (r *run) askLimits(ctx context.Context, t *Target) {
 
 // warmUp lets connections come and go, so that what a first one allocates for all is not counted as theirs.
 func (r *run) warmUp(ctx context.Context) error {
-	n := int(min(float64(r.o.WarmUp), warmUpRoom(r.result.Limits, r.windows, r.o.Sources)))
+	sources := r.o.Sources
+	if r.proxied() {
+		addr := r.result.Target.Proxies[0].Addr
+		sources = []fleet.SourceSpec{{Prefix: netip.PrefixFrom(addr, addr.BitLen())}}
+	}
+	n := int(min(float64(r.o.WarmUp), warmUpRoom(r.result.Limits, r.windows, sources)))
 	if r.result.Load.WarmUp = n; n < r.o.WarmUp {
 		r.unknown(fmt.Sprintf("figures of a warm target: the warm-up was cut from %s to %s connections to stay clear of the limits", number(r.o.WarmUp), number(n)))
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,6 +82,39 @@ func (p process) overflows() (int64, error) {
 		return 0, errors.New("the kernel has no ListenOverflows counter")
 	}
 	return int64(*stat.ListenOverflows), nil
+}
+
+// sockets are the sockets that the process has open; nil if they cannot be read.
+func (p process) sockets() map[string]bool {
+	targets, err := readProc(p, "file descriptors", procfs.Proc.FileDescriptorTargets)
+	if err != nil || !slices.ContainsFunc(targets, func(t string) bool { return t != "" }) { // an unreadable link is ""
+		return nil
+	}
+	all := map[string]bool{}
+	for _, t := range targets {
+		if strings.HasPrefix(t, "socket:") {
+			all[t] = true
+		}
+	}
+	return all
+}
+
+// watchSockets returns a function that reports whether the process may have opened a socket since. It is false only if the process
+// certainly has no new one. Unlike a comparison of ports, this holds across proxies and network namespaces.
+func (p process) watchSockets() func() bool {
+	before := p.sockets()
+	return func() bool {
+		if before == nil {
+			return true
+		}
+		now := p.sockets()
+		for socket := range now {
+			if !before[socket] {
+				return true
+			}
+		}
+		return now == nil
+	}
 }
 
 // network identifies the process's network namespace.

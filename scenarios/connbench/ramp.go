@@ -34,18 +34,19 @@ const (
 
 // run is a ramp under way. Its methods are called by one goroutine, but for those that say otherwise.
 type run struct {
-	o        *Options
-	result   *Result
-	workers  *fleet.Workers
-	started  time.Time
-	known    map[string]*known // by the name of a target
-	windows  Windows
-	turn     int           // clients spread so far
-	used     map[route]int // addresses taken so far
-	lastCall time.Duration // how long the last control request over a measured connection took
-	short    string        // why the clients' side cannot hold the next step
-	inside   *inside
-	batches  []batch
+	o         *Options
+	result    *Result
+	workers   *fleet.Workers
+	started   time.Time
+	known     map[string]*known // by the name of a target
+	windows   Windows
+	turn      int           // clients spread so far
+	used      map[route]int // addresses taken so far
+	lastCall  time.Duration // how long the last control request over a measured connection took
+	short     string        // why the clients' side cannot hold the next step
+	inside    *inside
+	batches   []batch
+	roundTrip time.Duration // the fastest TCP connect of the last step
 
 	mu   sync.Mutex // guards the rest, and what the sampler adds to the result
 	live Live
@@ -94,6 +95,9 @@ func newRun(o *Options) *run {
 	for i := range o.Targets {
 		t := &o.Targets[i]
 		info.Servers = append(info.Servers, t.Name)
+		if t.Proxy != nil {
+			info.Proxies = append(info.Proxies, *t.Proxy)
+		}
 		if t.PID != 0 && !slices.Contains(info.PIDs, t.PID) {
 			info.PIDs = append(info.PIDs, t.PID)
 			info.Programs = append(info.Programs, process(t.PID).program())
@@ -102,8 +106,13 @@ func newRun(o *Options) *run {
 	if len(info.PIDs) == 0 {
 		r.unknown("memory and CPU time of the target: its process is not known (use --pid or --lab)")
 	}
+	if r.proxied() {
+		r.unknown("accept queue overflows and kernel memory: the proxy has its own accept queue and sockets")
+	}
 	return r
 }
+
+func (r *run) proxied() bool { return len(r.result.Target.Proxies) > 0 }
 
 func (r *run) unknown(text string) {
 	if !slices.Contains(r.result.Unknown, text) {
@@ -276,6 +285,9 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	s.latencies(latencies)
+	if h := latencies[fleet.ConnectLatency]; h != nil {
+		r.roundTrip = time.Duration(h.Min()) * time.Microsecond
+	}
 	if err := r.countHandshakes(&s); err != nil {
 		return false, err
 	}
@@ -407,6 +419,9 @@ func (r *run) bottleneck(s *Step) string {
 	if r.o.Rate > 0 && s.PerSecond > 0.9*r.o.Rate {
 		return "the requested --rate"
 	}
+	if least, text := r.network(); least > 0 && 2*least.Microseconds() >= s.First.P50 {
+		return fmt.Sprintf("network latency (%s) at --parallel %d", text, r.o.Parallel)
+	}
 	of := func(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }
 	if c.BusyCores < busyShare*float64(c.Processors) {
 		if r.result.Target.PIDs == nil && !r.local() {
@@ -424,6 +439,20 @@ func (r *run) bottleneck(s *Step) string {
 		text += ", other programs " + of(rest)
 	}
 	return text
+}
+
+// network is the least time that round trips add to a first response, and that in words. It is 0 on a local network, where a TCP
+// connect measures scheduling.
+func (r *run) network() (least time.Duration, text string) {
+	const local = 5 * time.Millisecond
+	if r.roundTrip < local {
+		return 0, ""
+	}
+	trips := 2 // TCP, and the request
+	if r.o.Protocol.TLS() {
+		trips++
+	}
+	return time.Duration(trips) * r.roundTrip, fmt.Sprintf("%d round trips of %s", trips, report.Micros(r.roundTrip.Microseconds()))
 }
 
 // sideOf is which side the processors were busy for.
@@ -474,6 +503,9 @@ func (r *run) memory(ctx context.Context, collect bool) *Memory {
 	if known {
 		m.Heap = &heap
 	}
+	if r.proxied() {
+		return m
+	}
 	kernel, err := readKernelMemory()
 	if err != nil {
 		r.unknown("kernel memory: " + err.Error())
@@ -518,7 +550,7 @@ func (r *run) settled(ctx context.Context, doing string) *Memory {
 
 // overflows adds up what the targets' namespaces count; -1: unknown.
 func (r *run) overflows() int64 {
-	if len(r.result.Target.PIDs) == 0 {
+	if len(r.result.Target.PIDs) == 0 || r.proxied() {
 		return -1
 	}
 	n, err := process(r.result.Target.PIDs[0]).overflows()

@@ -42,6 +42,7 @@ type TargetInfo struct {
 	Mechanism string   `json:"mechanism,omitempty"`
 	PIDs      []int    `json:"pids,omitempty"`
 	Programs  []string `json:"programs,omitempty"`
+	Proxies   []Proxy  `json:"proxies,omitempty"` // if set, Servers are their addresses, and PIDs are the brokers behind them
 }
 
 // Load says how it was loaded.

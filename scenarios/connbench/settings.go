@@ -31,6 +31,12 @@ func settings() []setting {
 	return []setting{
 		{"product", func(r *Result) string { return r.Target.Product }},
 		{"servers", func(r *Result) string { return strconv.Itoa(len(r.Target.Servers)) }},
+		{"proxy", func(r *Result) string {
+			if len(r.Target.Proxies) == 0 {
+				return "none"
+			}
+			return r.Target.Proxies[0].Name
+		}},
 		{"protocol", (*Result).protocolSetting},
 		{"tls", (*Result).tlsSetting},
 		{"limits", (*Result).limitsSetting},

@@ -149,6 +149,15 @@ func FormatSize(bytes float64) string {
 	return strconv.FormatFloat(bytes, 'f', 0, 64) + " B"
 }
 
+// Processes names the processes whose memory and CPU time were measured.
+func (t *TargetInfo) Processes() string {
+	all := make([]string, len(t.PIDs))
+	for i, pid := range t.PIDs {
+		all[i] = fmt.Sprintf("process %d (%s)", pid, t.Programs[i])
+	}
+	return strings.Join(all, "; ")
+}
+
 // Describe says in lines what was measured and with which load.
 func (r *Result) Describe() []string {
 	t, l := &r.Target, &r.Load
@@ -165,11 +174,9 @@ func (r *Result) Describe() []string {
 	if len(t.Listeners) > 0 {
 		what += ", listener " + strings.Join(t.Listeners, ", ")
 	}
-	processes := make([]string, len(t.PIDs))
-	for i, pid := range t.PIDs {
-		processes[i] = fmt.Sprintf("; process %d (%s)", pid, t.Programs[i])
+	if len(t.PIDs) > 0 {
+		what += "; " + t.Processes()
 	}
-	what += strings.Join(processes, "")
 	pace := "as fast as possible"
 	if l.Rate > 0 {
 		pace = strconv.FormatFloat(l.Rate, 'f', -1, 64) + " per second"
@@ -178,6 +185,10 @@ func (r *Result) Describe() []string {
 		"target: " + what,
 		fmt.Sprintf("load: %s, at most %d connecting at a time, %g s timeout, %s",
 			pace, l.Parallel, l.TimeoutSecs, english.Plural(l.Processes, "client process", "")),
+	}
+	for _, p := range t.Proxies {
+		lines = append(lines, fmt.Sprintf("proxy: %s (%s) takes the TCP connects; limits, memory and CPU time are those of %s",
+			p.Name, p.Addr, p.Broker))
 	}
 	if text := r.TLSText(); text != "" {
 		lines = append(lines, "tls: "+text)

@@ -44,7 +44,7 @@ type Verdict struct {
 
 // Candidate is a possible cause of the end of a run.
 type Candidate struct {
-	Name  string      `json:"name"`            // of a limit, such as [MaxConnections], or of a [Kind], such as [EndSlow]
+	Name  string      `json:"name"`            // of a limit, such as [MaxConnections], or of a [Kind], such as [EndSlow]; or "proxy"
 	Limit *LimitValue `json:"limit,omitempty"` // absent where the value could not be read, and for a cause that is not a limit
 	Why   string      `json:"why"`             // what speaks for it, or what is not known
 }
@@ -100,14 +100,7 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	case s.Failed > 0 || s.Connections < s.Want:
 		*v = r.ended(ctx, records, r.batches[0].begin)
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
-		*v = Verdict{
-			Kind: EndLatency, Connections: up, Side: sideOf(s), Certain: true,
-			Text: fmt.Sprintf("latency bound reached at %s connections: the p99 of first responses is %s, the bound is %v. Bottleneck: %s",
-				number(up), report.Micros(s.First.P99), r.o.MaxLatency, s.Bottleneck),
-		}
-		if len(rates.reached) > 0 {
-			v.Side = "target"
-		}
+		*v = r.tooSlow(up, s, rates)
 	case len(rates.reached)+len(rates.possible) > 0:
 		*v = Verdict{Connections: up, Side: "target"}
 		rates.possible = append(rates.possible, Candidate{Name: string(EndSlow), Why: s.Bottleneck})
@@ -115,6 +108,20 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	default:
 		*v = r.allUp(up, s)
 	}
+}
+
+// tooSlow is the verdict of a run that exceeded its latency bound.
+func (r *run) tooSlow(up int, last *Step, rates causes) Verdict {
+	v := Verdict{Kind: EndLatency, Connections: up, Side: sideOf(last), Certain: true}
+	cause := "Bottleneck: " + last.Bottleneck
+	if least, text := r.network(); least > r.o.MaxLatency {
+		v.Side, cause = "none", "The network alone exceeds it: "+text
+	} else if len(rates.reached) > 0 {
+		v.Side = "target"
+	}
+	v.Text = fmt.Sprintf("latency bound reached at %s connections: the p99 of first responses is %s, the bound is %v. %s",
+		number(up), report.Micros(last.First.P99), r.o.MaxLatency, cause)
+	return v
 }
 
 // allUp is the verdict of a run in which no client failed and no rate was seen to hold any.
@@ -164,10 +171,7 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 	case first.Outcome == fleet.TimedOut:
 		r.waiting(ctx, &v, t, r.evidence(t, records), first)
 	case closed && admittedAt(first).IsZero():
-		seen := fmt.Sprintf("A client from %s was closed without a response", first.Local.Addr())
-		if !v.attribute(r.evidence(t, records).closed(first), seen) {
-			v.Text = fmt.Sprintf("clients failed at %s connections. %s, and the target has no limit for that address", number(v.Connections), seen)
-		}
+		r.rejected(ctx, &v, t, r.evidence(t, records), first)
 	default:
 		v.Text = fmt.Sprintf("clients failed at %s connections, in phase %q: %s", number(v.Connections), first.Phase, first.Error)
 	}
@@ -249,16 +253,39 @@ func (r *run) gone(v *Verdict, first *Failure) bool {
 	return false
 }
 
+// rejected explains a client that was closed without a response.
+func (r *run) rejected(ctx context.Context, v *Verdict, t *Target, e *evidence, first *fleet.Record) {
+	seen := fmt.Sprintf("A client from %s was closed without a response", first.Local.Addr())
+	c := e.closed(first)
+	if p := t.Proxy; p != nil {
+		seen = fmt.Sprintf("A client was closed without a response, and the broker sees all clients at %s, the address of %s", p.Addr, p.Name)
+		if len(c.reached) == 0 { // a proxy also closes a client whose connection to the broker waited too long
+			e.ask(ctx, t.Control)
+			waited := e.waited(first)
+			c.reached, c.possible = waited.reached, append(c.possible, waited.possible...)
+		}
+		c.possible = append(c.possible, p.candidate())
+	}
+	if !v.attribute(c, seen) {
+		v.Text = fmt.Sprintf("clients failed at %s connections. %s, and the target has no limit for that address: is a proxy or NAT in between?",
+			number(v.Connections), seen)
+	}
+}
+
+func (p *Proxy) candidate() Candidate {
+	return Candidate{Name: "proxy", Why: "the limits and timeouts of " + p.Name + " cannot be read"}
+}
+
 // waiting explains a client that got no response in time.
 func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, first *fleet.Record) {
 	var c causes
 	seen := fmt.Sprintf("A client got no response within %v", r.o.Timeout)
 	if admittedAt(first).IsZero() { // no limit holds a client that has had a response
-		if t.Control != nil {
-			e.heldBy, e.heldListener = t.Control.Holds(ctx)
-			e.control = t.Control.Connections()
-		}
+		e.ask(ctx, t.Control)
 		c = e.waited(first)
+	}
+	if t.Proxy != nil {
+		c.possible = append(c.possible, t.Proxy.candidate())
 	}
 	if text := r.outOfFiles(); text != "" && len(c.reached) == 0 {
 		v.Kind, v.Certain, v.Text = EndFiles, true, fmt.Sprintf("%s at %s connections: the next one waits", text, number(v.Connections))

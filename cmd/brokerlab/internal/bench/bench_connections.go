@@ -53,7 +53,8 @@ Choose one target:
 - --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
 --command-config sets TLS and SASL. --pid names the broker's process, for CPU time and memory. A target that is not on
 loopback needs --yes or a confirmation.
-- --lab: a broker of a running lab.
+- --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
+time and limits are then those of the brokers behind it.
 - --target: brokerlab or Apache Kafka (see "brokerlab kafka fetch") in a temporary lab. Several targets are measured one after
 another and compared; --save run.json then writes a file for each, such as run-kafka-4.4.0.json. Kafka gets a 1 GB heap unless
 KAFKA_HEAP_OPTS is set.
@@ -198,7 +199,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	result, err := connbench.Run(ctx, options)
 	p.Stop()
 	if result == nil {
-		return err
+		return o.wrongPID(err)
 	}
 	if err == nil && result.Verdict.Kind == connbench.EndInterrupted {
 		err = &cli.ExitError{Code: 1}

@@ -22,7 +22,6 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -50,7 +49,7 @@ func (o *benchTarget) flags(c *cobra.Command) {
 	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default 127.1.0.0/24 for a target on IPv4 loopback)")
 	f.Lookup("source").DefValue = ""
 	f.StringVar(&o.lab, "lab", "", "connect to a node of this running `lab` (name or file) instead of --bootstrap-server")
-	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to; optional if the lab has one broker")
+	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to: a broker, or an exec node that is a load balancer (default: the only broker)")
 	f.StringVar(&o.listener, "listener", "", "`name` of the listener to connect to (default: the first)")
 	f.StringVar(&o.user, "user", "", "the lab's `user` to connect as (default: the first)")
 	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from (default: all)")
@@ -86,6 +85,14 @@ func (o *benchTarget) open(ctx context.Context, env cli.Env, most int, yes bool)
 func interrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return connbench.ErrInterrupted
+	}
+	return err
+}
+
+// wrongPID makes a usage error of err if it says that --pid is not the target's process.
+func (o *benchTarget) wrongPID(err error) error {
+	if len(o.pids) > 0 && errors.Is(err, connbench.ErrWrongProcess) {
+		return cli.Usage("--pid: " + err.Error())
 	}
 	return err
 }
@@ -148,7 +155,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *target, m
 				return cli.Usage(fmt.Sprintf("--pid %d: that process listens on no TCP port; name the broker itself, not its start script or wrapper", pid))
 			}
 		}
-		if err := t.add(ctx, config, connbench.Target{Name: name, Addr: addr, PID: pid}); err != nil {
+		if err := t.add(ctx, config, connbench.Target{Name: name, Addr: addr, PID: pid}, name); err != nil {
 			return err
 		}
 	}
@@ -209,8 +216,8 @@ func (o *benchTarget) from(t *target) error {
 	return nil
 }
 
-// add takes one server in: its certificate is verified, and a client asks it about its limits.
-func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbench.Target) error {
+// add takes one server in: its certificate is verified, and a client asks it about its limits. advertised is its address in Metadata.
+func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbench.Target, advertised string) error {
 	s := config.Security
 	o := t.options
 	o.Protocol = fleet.Protocol(s.Protocol)
@@ -245,109 +252,9 @@ func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbe
 	}
 	t.clients = append(t.clients, cl)
 	control := &connbench.Cluster{
-		Client: cl, CloseClient: true, Name: one.Name, Addr: one.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
+		Client: cl, CloseClient: true, Name: advertised, Addr: one.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
 	}
 	one.Control = control
 	o.Targets = append(o.Targets, one)
-	return nil
-}
-
-// openLab loads a broker of a lab from the lab's subnets.
-func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *target) error {
-	if len(o.pids) > 0 || len(o.sources) > 0 || o.Config != "" {
-		return cli.Usage("--pid, --source and --command-config need --bootstrap-server: with --lab they come from the lab")
-	}
-	if err := netlab.Privileges(); err != nil {
-		return err
-	}
-	opened, err := lab.OpenLab(o.lab)
-	if err != nil {
-		return err
-	}
-	t.lab = opened
-	status, err := lab.Inspect(ctx, opened)
-	if err != nil {
-		return err
-	}
-	node, listener, err := o.choose(status)
-	if err != nil {
-		return err
-	}
-	_, config, err := cli.LoadClient(env, listener.Advertised, opened.Properties(listener.Name, o.userOf(opened)))
-	if err != nil {
-		return err
-	}
-	t.options.Resolve = t.places.resolve
-	addr := netip.AddrPortFrom(node.Addresses[0], listener.Port)
-	if err := o.fromLab(t, opened, status, addr.Addr().Is6()); err != nil {
-		return err
-	}
-	return t.add(ctx, config, connbench.Target{Name: listener.Advertised, Addr: addr, PID: node.PID})
-}
-
-// userOf is who connects: the first user of the lab unless there is a word.
-func (o *benchTarget) userOf(opened *netlab.Lab) string {
-	if users := opened.Topology().Users; o.user == "" && len(users) > 0 {
-		return users[0].Name
-	}
-	return o.user
-}
-
-// choose finds node and listener by the flags.
-func (o *benchTarget) choose(status *netlab.Status) (*netlab.NodeStatus, *netlab.ListenerStatus, error) {
-	var brokers []string
-	var node *netlab.NodeStatus
-	for i := range status.Nodes {
-		if n := &status.Nodes[i]; n.Kind == topology.Broker || n.Kind == topology.Kafka {
-			brokers = append(brokers, n.Name)
-			if n.Name == o.node || o.node == "" && node == nil {
-				node = n
-			}
-		}
-	}
-	if node == nil || o.node == "" && len(brokers) > 1 {
-		return nil, nil, cli.Usage(fmt.Sprintf("--node: choose a broker of lab %s: %s", status.Name, strings.Join(brokers, ", ")))
-	}
-	if node.PID == 0 {
-		return nil, nil, fmt.Errorf("node %s of lab %s is not running (%s)", node.Name, status.Name, node.State)
-	}
-	var names []string
-	for i := range node.Listeners {
-		l := &node.Listeners[i]
-		if o.listener == "" || strings.EqualFold(o.listener, l.Name) {
-			return node, l, nil
-		}
-		names = append(names, l.Name)
-	}
-	return nil, nil, cli.Usage(fmt.Sprintf("invalid --listener %q: node %s has %s", o.listener, node.Name, strings.Join(names, ", ")))
-}
-
-// fromLab lets connections come from the lab's subnets.
-func (o *benchTarget) fromLab(t *target, opened *netlab.Lab, status *netlab.Status, v6 bool) error {
-	var names []string
-	for i := range status.Subnets {
-		s := &status.Subnets[i]
-		names = append(names, s.Name)
-		if len(o.subnets) > 0 && !slices.Contains(o.subnets, s.Name) {
-			continue
-		}
-		for _, p := range s.Prefixes {
-			if p.Addr().Is6() != v6 {
-				continue
-			}
-			t.options.Sources = append(t.options.Sources, fleet.SourceSpec{Namespace: s.Netns, Prefix: p})
-			if t.dial != nil {
-				continue
-			}
-			subnet, err := opened.Subnet(s.Name)
-			if err != nil {
-				return err
-			}
-			t.dial = connbench.Dial(subnet.Dialer(subnet.In(v6).Addr(1)))
-		}
-	}
-	if t.dial == nil {
-		return cli.Usage(fmt.Sprintf("--subnet: choose a subnet of lab %s (%s) with the node's address family", status.Name, strings.Join(names, ", ")))
-	}
 	return nil
 }

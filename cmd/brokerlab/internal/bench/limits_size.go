@@ -87,6 +87,9 @@ func runLimitsSize(ctx context.Context, env cli.Env, o *limitsSizeOptions) error
 		return err
 	}
 	defer release()
+	if len(options.Targets) > 1 {
+		return cli.Usage(fmt.Sprintf("the target has %d brokers: choose one with --node or --bootstrap-server", len(options.Targets)))
+	}
 	const atATime, warm, timeout = 48, 500, 20 * time.Second
 	options.Parallel, options.WarmUp, options.Timeout = atATime, min(warm, o.connections), timeout
 	options.Settle, options.Collect = o.settle, o.collect
@@ -97,7 +100,7 @@ func runLimitsSize(ctx context.Context, env cli.Env, o *limitsSizeOptions) error
 	})
 	p.Stop()
 	if err != nil {
-		return err
+		return o.wrongPID(err)
 	}
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, z)
@@ -107,6 +110,7 @@ func runLimitsSize(ctx context.Context, env cli.Env, o *limitsSizeOptions) error
 
 func printSize(env cli.Env, z *connbench.Size) error {
 	var text strings.Builder
+	text.WriteString("target: " + strings.Join(z.Target.Servers, ", ") + "; " + z.Target.Processes() + "\n\n")
 	rows := [][]string{{"CONNECTION", "BYTES", "LIVE HEAP"}}
 	for _, k := range z.Kinds {
 		heap := cli.Unknown
