@@ -109,7 +109,6 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			name = "results-kafka.json"
 		}
 		run.write(t, filepath.Join(w.kept, name))
-		run.tell(t, filepath.Join(w.kept, "skipped.txt"))
 		switch {
 		case *update && *kafka:
 			run.updateKafka(t)
@@ -129,7 +128,6 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 			}
 			command, err := w.command(c)
 			if why, missing := unavailable(err); missing {
-				run.skip(c.name, why)
 				t.Skipf("missing dependency: %s: %s", c.name, why)
 			}
 			if err != nil {

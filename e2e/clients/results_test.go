@@ -18,7 +18,6 @@ import (
 type results struct {
 	mu      sync.Mutex
 	Clients []*result `json:"clients"`
-	skipped []string  // who could not be had, and why
 	kafka   cellsOfKafka
 }
 
@@ -95,13 +94,6 @@ func (r *results) client(c client, said *line) *result {
 	r.Clients = append(r.Clients, made)
 	r.sort()
 	return made
-}
-
-// skip notes a client that could not be had.
-func (r *results) skip(name, why string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.skipped = append(r.skipped, name+": "+why)
 }
 
 // sort puts clients into the order of the list.
@@ -269,21 +261,6 @@ func (r *results) write(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path, append(b, '\n'), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// tell writes who was skipped, for scripts/skipped.sh.
-func (r *results) tell(t *testing.T, path string) {
-	t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	slices.Sort(r.skipped)
-	var text strings.Builder
-	for _, s := range r.skipped {
-		text.WriteString(s + "\n")
-	}
-	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
