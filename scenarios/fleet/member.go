@@ -120,7 +120,7 @@ func (m *member) live(ctx context.Context, c *client) (leader *Target, wasConnec
 		c.fleet.agenda.add(renew, func() { c.fleet.reauthenticate(c) })
 	}
 	b, r := c.group.behaviour(), c.record()
-	m.update(func(t *Tally) { m.sample(t, &r) })
+	m.update(func(t *Tally) { m.opened(t, &r) })
 	if b.followsLeader() {
 		leader, _, up = m.request(ctx, c)
 	}

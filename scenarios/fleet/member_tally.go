@@ -20,6 +20,16 @@ func (m *member) sample(t *Tally, r *Record) {
 	}
 }
 
+// opened counts a connection whose setup is complete, and a refusal of its pushed configs.
+func (m *member) opened(t *Tally, r *Record) {
+	m.sample(t, r)
+	if r.Push != 0 {
+		t.Counts[CountResponses]++
+		t.Counts[CountErrors]++
+		t.LastError = fmt.Sprintf("PushConfig returned error code %d", r.Push)
+	}
+}
+
 // addUnfinished adds the time so far of the connect, handshake or request that is under way.
 func (m *member) addUnfinished(to map[Latency][]time.Duration, r *Record, now time.Time) {
 	switch {

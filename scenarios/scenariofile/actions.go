@@ -80,8 +80,8 @@ func (r *run) operate(ctx context.Context, action topology.Action, name string) 
 		return err
 	}
 	_, err = poll(ctx, settleTime, func() (bool, error) { // until the clients have noticed
-		later, failed := r.take()
-		return later.sum("").Doubted == 0, failed
+		failed := r.take()
+		return r.tallies.sum("").Doubted == 0, failed
 	})
 	return err
 }

@@ -48,6 +48,11 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 		ClientID: c.ClientID, Software: c.Software, SoftwareVersion: c.SoftwareVersion,
 		Behaviour: fleet.Behaviour(c.Behaviour), Every: c.Every, Topic: c.Topic, RecordSize: c.RecordSize,
 	}}
+	for i := range r.lab.Scenario.Clients { // groups share addresses only where there are too few
+		if other := &r.lab.Scenario.Clients[i]; other.From == c.From && other.Name < c.Name {
+			cohort.FirstAddress += other.Count
+		}
+	}
 	for _, key := range slices.Sorted(maps.Keys(c.Push)) {
 		cohort.Push = append(cohort.Push, fleet.Config{Key: key, Value: c.Push[key]})
 	}

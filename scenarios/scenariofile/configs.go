@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -46,15 +48,31 @@ func (s *Scenario) staticProblems(n *topology.Node, key string) []string {
 	if err := missingInKafka(n, key); err != nil {
 		return []string{where + ": " + err.Error()}
 	}
-	if _, known := kafkaconfig.Resolve(key); known || !strings.HasPrefix(where, s.Result.File+":") {
+	if !strings.HasPrefix(where, s.Result.File+":") { // a production server.properties has many keys that do not matter here
 		return nil
 	}
-	return about(s.Warnings, where, key)
+	if err := ignored(s.lab, n, key); err != nil {
+		if w := where + ": " + err.Error(); !slices.Contains(s.Warnings, w) {
+			s.Warnings = append(s.Warnings, w)
+		}
+	}
+	return withoutEffect(s.Warnings, where, key)
 }
 
-// about returns the warnings about a key that was set at a place.
-func about(warnings []string, where, key string) []string {
-	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool { return !strings.HasPrefix(w, where+":") || !strings.Contains(w, key) })
+// withoutEffect returns the warnings that say that a key, set at a place, is unknown or has no effect at all.
+func withoutEffect(warnings []string, where, key string) []string {
+	_, known := kafkaconfig.Resolve(key)
+	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool {
+		text, about := strings.CutPrefix(w, where+": "+key+": ")
+		return !about || known && (!strings.HasPrefix(text, "has no effect") || strings.HasPrefix(text, "has no effect on"))
+	})
+}
+
+func ignored(lab *topology.Lab, n *topology.Node, key string) error {
+	if n.Kind == topology.Broker && slices.Contains(broker.IgnoredProperties(netlab.BrokerProperties(lab, n)), key) {
+		return fmt.Errorf("%s: has no effect on a brokerlab broker; Apache Kafka uses it (--target kafka)", key)
+	}
+	return nil
 }
 
 func missingInKafka(n *topology.Node, key string) error {
@@ -90,10 +108,12 @@ func setConfig(lab *topology.Lab, n *topology.Node, where, key, value string) er
 	*n = changed
 	warnings, err := labconfig.Check(lab)
 	_, known := kafkaconfig.Resolve(key)
-	switch ignored := about(warnings, where, key); {
+	switch idle, unused := withoutEffect(warnings, where, key), ignored(lab, n, key); {
 	case err != nil:
-	case len(ignored) > 0:
-		err = errors.New(ignored[0])
+	case len(idle) > 0:
+		err = errors.New(idle[0])
+	case unused != nil:
+		err = fmt.Errorf("%s: %w", where, unused)
 	case !known && (n.Kind == topology.Kafka || value == ""):
 		err = fmt.Errorf("%s: unknown broker config %s", where, key)
 	}

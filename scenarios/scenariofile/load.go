@@ -41,7 +41,7 @@ func Load(path string, o Options) (*Scenario, error) {
 		return nil, fmt.Errorf("%s:1:1: the file has no steps: add some, or build the lab with brokerlab lab up", path)
 	}
 	if o.Target != nil {
-		if lab, err = reproduce.Retarget(lab, *o.Target); err != nil {
+		if lab, err = retarget(lab, *o.Target); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
@@ -63,6 +63,19 @@ func Load(path string, o Options) (*Scenario, error) {
 	}
 	s.own, err = addAccess(lab)
 	return s, err
+}
+
+// retarget replaces the lab's brokers. Brokers that share an engine become a Kafka cluster, which needs none.
+func retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
+	if product.IsKafka() {
+		for i := range lab.Nodes {
+			if n := &lab.Nodes[i]; n.Kind == topology.Broker && len(lab.With(n, topology.Engine)) > 0 {
+				n.Kind = topology.Kafka
+			}
+		}
+		lab.Nodes = slices.DeleteFunc(lab.Nodes, func(n topology.Node) bool { return n.Kind == topology.Engine })
+	}
+	return reproduce.Retarget(lab, product)
 }
 
 // title names the products of the lab's brokers.

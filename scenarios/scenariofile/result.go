@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // Outcome is how a scenario, a step or a condition ended.
@@ -35,6 +35,8 @@ type Result struct {
 	Message string       `json:"message,omitempty"` // why it did not pass
 	Seconds float64      `json:"seconds"`
 	Steps   []StepResult `json:"steps"` // those that ran
+	// Links has the packets that each link delivered, lost as configured, and dropped for lack of CPU time.
+	Links []netlab.LinkStatus `json:"links,omitempty"`
 	// StepsInFile is more than len(Steps) if a step ended the scenario.
 	StepsInFile int    `json:"stepsInFile"`
 	Evidence    string `json:"evidence,omitempty"` // the directory with logs and client records
@@ -125,22 +127,4 @@ func worstOf(checks []CheckResult) Outcome {
 		worst = Worst(worst, checks[i].Outcome)
 	}
 	return worst
-}
-
-// table is the step as a report entry.
-func (s *StepResult) table() report.Table {
-	t := report.Table{
-		Name:    fmt.Sprintf("Step %d: %s (%s, %.1f s)", s.Number, s.Name, s.Outcome, s.Seconds),
-		Columns: []string{"line", "condition", "expected", "observed", "result", "source"},
-		Rows:    [][]string{},
-	}
-	for i := range s.Checks {
-		c, state := &s.Checks[i], report.Failed
-		if c.Outcome == Passed {
-			state = report.Passed
-		}
-		t.Rows = append(t.Rows, []string{fmt.Sprint(c.Line), c.Kind + " " + c.Metric, c.Expected, c.Observed, string(c.Outcome), c.Note})
-		t.States = append(t.States, state)
-	}
-	return t
 }

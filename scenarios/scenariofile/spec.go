@@ -36,7 +36,7 @@ func Register(scenarios []*Scenario, w Watcher) {
 			s.Result.StepsInFile = len(s.lab.Scenario.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
 			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
-				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, carried: tallies{}, began: time.Now()}
+				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, began: time.Now()}
 				s.Result.Outcome, s.Result.Steps = Inconclusive, []StepResult{}
 				w.Began(&s.Result)
 				s.Result.Outcome, s.Result.Message = r.all(ctx)
@@ -64,7 +64,6 @@ type run struct {
 
 	step               *StepResult
 	tallies            tallies // of the step
-	carried            tallies // events after the step's end, which belong to the next
 	inspected          time.Time
 	connected, waiting report.Series
 }
@@ -75,6 +74,7 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 		return Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
 	}
 	defer r.attachTimeline()
+	defer r.attachLinks()
 	for i := range r.lab.Scenario.Steps {
 		result := r.runStep(ctx, i)
 		r.Result.Steps = append(r.Result.Steps, *result)
@@ -106,39 +106,4 @@ func (r *run) setUp(ctx context.Context) error {
 	err = errors.Join(r.live.SeedLinks(ctx, seed), r.connectAdmins(ctx), r.countInKernel(ctx))
 	r.population = fleet.NewPopulation(s.NewFleet(), seed)
 	return err
-}
-
-// attachStep adds a step's conditions and latencies to the report.
-func (r *run) attachStep(s *StepResult) {
-	report.Attach(s.table())
-	for i := range r.lab.Scenario.Clients {
-		group := r.lab.Scenario.Clients[i].Name
-		for _, name := range []string{"admission", "request"} {
-			h := fleet.NewHistogram()
-			for _, d := range r.tallies.sum(group).Finished[latencies()[name]] {
-				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // it is in range
-			}
-			if h.TotalCount() > 0 {
-				report.Attach(report.NewLatency(fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name), h))
-			}
-		}
-	}
-}
-
-// sample adds the clients' gauges to the report's timeline.
-func (r *run) sample(t *fleet.Tally) {
-	const every = 200 * time.Millisecond
-	at := time.Since(r.began)
-	if n := len(r.connected.Points); n > 0 && at-r.connected.Points[n-1].At < every {
-		return
-	}
-	r.connected.Points = append(r.connected.Points, report.Point{At: at, Value: float64(t.Connected)})
-	r.waiting.Points = append(r.waiting.Points, report.Point{At: at, Value: float64(t.Waiting)})
-}
-
-func (r *run) attachTimeline() {
-	if len(r.connected.Points) > 1 && len(r.lab.Scenario.Clients) > 0 {
-		r.connected.Name, r.connected.Source, r.waiting.Name, r.waiting.Source = "connected", "clients", "waiting", "clients"
-		report.Attach(report.Timeline{Name: "Clients over time", Series: []report.Series{r.connected, r.waiting}})
-	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -26,7 +25,7 @@ type failedError struct{ error }
 func (r *run) runStep(ctx context.Context, i int) *StepResult {
 	s, began := &r.lab.Scenario.Steps[i], time.Now()
 	r.step = &StepResult{Number: i + 1, Name: s.Name, Line: s.At.Line, Checks: []CheckResult{}}
-	r.tallies, r.carried = r.carried, tallies{}
+	r.tallies = tallies{}
 	r.progress(s.Name)
 	err := r.perform(ctx, s)
 	r.step.Seconds, r.step.Groups, r.step.Outcome = time.Since(began).Seconds(), r.tallies.figures(), worstOf(r.step.Checks)
@@ -113,11 +112,9 @@ func (r *run) assert(ctx context.Context, conditions []topology.Check) ([]CheckR
 			if !undecided(&checks[i]) {
 				continue
 			}
-			later, err := r.take()
-			if err != nil {
+			if err := r.take(); err != nil {
 				return false, err
 			}
-			r.carried.extend(later)
 			checks[i] = r.evaluate(ctx, "assert", conditions[i:i+1])[0]
 			done = done && !undecided(&checks[i])
 		}
@@ -156,12 +153,12 @@ func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.C
 	return results
 }
 
-// take adds what the clients have seen since the last call to the step, and returns it.
-func (r *run) take() (tallies, error) {
+// take adds what the clients have seen since the last call to the step.
+func (r *run) take() error {
 	later, err := r.population.Take()
 	r.tallies.extend(later)
 	r.sample(tallies(later).sum(""))
-	return later, err
+	return err
 }
 
 // refresh brings the step's tallies up to date, and now and then inspects the lab.
@@ -171,42 +168,8 @@ func (r *run) refresh(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err := r.take()
-	return err
+	return r.take()
 }
-
-// inspect returns an error if a node or a background program has died, or a link has dropped packets that it was not told to.
-func (r *run) inspect(ctx context.Context) error {
-	r.inspected = time.Now()
-	status, err := r.live.Inspect(ctx)
-	if err != nil {
-		return err
-	}
-	if status.State != netlab.LabUp {
-		return fmt.Errorf("the lab is %s %s", status.State, status.Error)
-	}
-	links, err := r.live.Links(ctx)
-	if err != nil {
-		return err
-	}
-	for i := range links {
-		if n := links[i].Overloaded(); n > 0 {
-			return fmt.Errorf("not measured: the link of %s dropped %d packets for lack of CPU time or queue space: use fewer clients, "+
-				"a rate, or a faster machine", links[i].Subnet, n)
-		}
-	}
-	for i := range status.Nodes {
-		n := &status.Nodes[i]
-		finished := n.Kind == topology.Exec && len(n.Ports) == 0 && n.Reason == cleanExit
-		if n.PID == 0 && !r.stopped[n.Name] && !finished {
-			return failedError{fmt.Errorf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, tail(n.Log))}
-		}
-	}
-	return r.checkPrograms()
-}
-
-// cleanExit is how a lab describes a node whose program has exited with status 0.
-const cleanExit = "exit status 0"
 
 func (r *run) progress(text string) {
 	r.watcher.Progress(fmt.Sprintf("step %d of %d: %s", r.step.Number, r.Result.StepsInFile, text))

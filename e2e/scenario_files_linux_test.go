@@ -1,0 +1,136 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// scenarioHead is a lab whose steps begin in line 9.
+const scenarioHead = `name: test
+nodes: {broker1: {kind: broker, config: {max.connections: 6}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients:
+  apps: {count: 5, listener: SSL, user: alice, reconnect: java}
+  more: {count: 5, listener: SSL, user: alice}
+  pollers: {count: 1, behaviour: metadata, every: 50ms}
+steps:
+`
+
+const connectApps = "  - connect: apps\n    until: {connected: 5}\n"
+
+type scenarioRun struct {
+	Outcome   string
+	Scenarios []struct{ File, Outcome, Message, Lab string }
+}
+
+// runScenarios runs files, and returns the exit status and the JSON result.
+func runScenarios(t *testing.T, args ...string) (int, scenarioRun) {
+	t.Helper()
+	needRoot(t)
+	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
+	got := brokerlab(t, append([]string{"run", "--format", "json"}, args...)...)
+	var r scenarioRun
+	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil {
+		t.Fatalf("run %v = exit %d, no JSON: %v\n%s", args, got.code, err, got.stderr)
+	}
+	return got.code, r
+}
+
+type scenarioCase struct{ name, steps, message string }
+
+// expectScenarios runs each case as a file of its own, and expects the same outcome of all.
+func expectScenarios(t *testing.T, code int, outcome string, cases []scenarioCase) {
+	t.Helper()
+	dir := t.TempDir()
+	args := []string{"--report-dir", dir}
+	for _, c := range cases {
+		args = append(args, writeFile(t, dir, c.name+".yaml", scenarioHead+c.steps))
+	}
+	got, r := runScenarios(t, args...)
+	if got != code || len(r.Scenarios) != len(cases) {
+		t.Fatalf("run = exit %d with %d scenarios, want exit %d with %d: %+v", got, len(r.Scenarios), code, len(cases), r)
+	}
+	for i, c := range cases {
+		if s := r.Scenarios[i]; s.Outcome != outcome || !strings.Contains(s.Message, c.message) {
+			t.Errorf("%s = %s %q, want %s %q", c.name, s.Outcome, s.Message, outcome, c.message)
+		}
+	}
+	junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
+	if n := strings.Count(string(junit), "<failure "); err != nil || n != len(cases) {
+		t.Errorf("junit.xml has %d failures (%v), want %d", n, err, len(cases))
+	}
+}
+
+func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
+	expectScenarios(t, 1, "failed", []scenarioCase{
+		{"gauge", connectApps + "    assert: {apps.connected: 4}\n", "gauge.yaml:11:14: assert apps.connected: expected = 4, observed 5"},
+		{"counter", connectApps + "    assert: {attempts: 0}\n", "attempts: expected = 0, observed 5"},
+		{"latency", connectApps + "    assert: {admission.p50: \"< 1us\"}\n", "admission.p50: expected < 1us, observed "},
+		{"broker", connectApps + "    assert: {broker.connections: 6}\n", "broker.connections: expected = 6, observed 5"},
+		{"kernel", connectApps + "    assert: {kernel.established: 0}\n", "kernel.established: expected = 0, observed 5"},
+		{"until", "  - {connect: [apps, more], until: {connected: 10}, timeout: 500ms}\n  - exec: {in: dc, cmd: 'true'}\n", "until timed out after 500ms"},
+		{"exec", "  - exec: {in: dc, cmd: 'echo sorry; exit 3'}\n", "expected exit status 0, observed exit status 3\n| sorry"},
+	})
+}
+
+func TestAScenarioDoesNotPassOnWhatHasEnded(t *testing.T) {
+	expectScenarios(t, 1, "failed", []scenarioCase{
+		{
+			"old-connections", connectApps + "  - cut: [dc, broker1]\n  - {restart: broker1, until: {connected: 5, kernel.established: 5}, timeout: 200ms}\n",
+			"until connected: expected = 5, observed 0",
+		},
+		{
+			"background", "  - exec: {in: dc, cmd: 'until [ -e die ]; do sleep 0.1; done; exit 7', background: true}\n" +
+				"  - {exec: {in: dc, cmd: touch die}, for: 30s, assert: {broker.connections: 0}}\n",
+			"background program of line 9 to run or to exit with status 0, observed exit status 7",
+		},
+		{"slow-program", "  - {exec: {in: dc, cmd: [sleep, '60']}, timeout: 200ms}\n", "a program that is still running"},
+	})
+}
+
+func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
+	expectScenarios(t, 2, "inconclusive", []scenarioCase{
+		{"no-samples", connectApps + "    assert: {request.p99: \"< 1s\"}\n", "not measured: no samples in this step"},
+		{"still-waiting", "  - {connect: [apps, more], until: {connected: 6}, assert: {admission.max: \"< 1h\"}}\n", "4 of 10 samples did not finish"},
+		{"never-connected", connectApps + "    assert: {more.refused: 0}\n", "no step has connected these clients"},
+		{"stopped", "  - {stop: broker1, assert: {broker.connections: 0}}\n", "the broker is stopped"},
+		{"no-response", "  - {connect: pollers, until: {connected: 1}}\n  - {cut: [dc, broker1], for: 200ms, assert: {denied: 0}}\n", "got no response"},
+		{"no-program", "  - exec: {in: dc, cmd: ./missing}\n", "could not run the program of line 9"},
+	})
+	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
+	expectScenarios(t, 2, "inconclusive", []scenarioCase{
+		{"no-ebpf", connectApps + "    assert: {kernel.served.max: \"<= 6\"}\n", "eBPF does not count here"},
+	})
+}
+
+func TestScenariosMeasureLimitsAndRequestsExactly(t *testing.T) {
+	needEveryFeature(t)
+	if code, r := runScenarios(t, "testdata/scenarios/limits.yaml", "testdata/scenarios/requests.yaml"); code != 0 {
+		t.Errorf("run = exit %d, want 0: %+v", code, r)
+	}
+}
+
+func TestAScenarioRunsOnApacheKafka(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka twice")
+	needRoot(t)
+	needKafka(t, "4.4.0")
+	if p := finish(t, "run", "--target", "kafka", "testdata/scenarios/kafka.yaml"); p.cmd.ProcessState.ExitCode() != 0 {
+		t.Errorf("run --target kafka = exit %d, want 0\n%s", p.cmd.ProcessState.ExitCode(), p.said())
+	}
+}
+
+func TestSetComparesValuesAndKeepsTheLabOfTheOneThatFails(t *testing.T) {
+	file := writeFile(t, t.TempDir(), "set.yaml", scenarioHead+"  - {connect: more, until: {waiting: 0}, assert: {refused: 0}}\n")
+	code, r := runScenarios(t, file, "--keep", "--set", "max.connections.per.ip.overrides=10.1.0.6:0", "--set", "max.connections.per.ip.overrides=10.1.0.6:1")
+	if code != 1 || len(r.Scenarios) != 2 || r.Scenarios[0].Outcome != "failed" || r.Scenarios[1].Outcome != "passed" || r.Scenarios[1].Lab != "" {
+		t.Errorf("run = exit %d %+v, want exit 1, a failure and a pass", code, r)
+	}
+	if got := brokerlab(t, "lab", "down", r.Scenarios[0].Lab); got.code != 0 {
+		t.Errorf("lab down of the kept lab = exit %d %s", got.code, got.stderr)
+	}
+}

@@ -1,0 +1,112 @@
+package fleet_test
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// populate starts a cohort, and returns its population and a function that gives the cohort's tally so far.
+func populate(t *testing.T, c *fleet.Cohort) (*fleet.Population, func() (*fleet.Tally, error)) {
+	t.Helper()
+	g := NewWithT(t)
+	f, err := fleet.New(0)
+	g.Expect(err).NotTo(HaveOccurred())
+	t.Cleanup(func() { g.Expect(f.Close()).To(Succeed()) })
+	c.Name, c.Protocol = "c", fleet.Plaintext
+	p, total := fleet.NewPopulation(f, 1), fleet.NewTally()
+	g.Expect(p.Connect(*c)).To(Succeed())
+	return p, func() (*fleet.Tally, error) {
+		later, err := p.Take()
+		total.Extend(later["c"])
+		return total, err
+	}
+}
+
+func counted(name fleet.Counter, least int) OmegaMatcher {
+	return HaveField("Counts", HaveKeyWithValue(name, BeNumerically(">=", least)))
+}
+
+func TestProducersFollowTheLeaderAndConsumersReadEachRecordOnce(t *testing.T) {
+	g := NewWithT(t)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "t"))
+	g.Expect(err).NotTo(HaveOccurred())
+	t.Cleanup(cluster.Close)
+	g.Expect(cluster.MoveTopicPartition("t", 0, 1)).To(Succeed())
+	c := fleet.Cohort{
+		Group:   fleet.Group{Count: 1, Behaviour: fleet.Produce, Topic: "t", Every: 5 * time.Millisecond, RecordSize: 1000},
+		Targets: []fleet.Target{{Address: netip.MustParseAddrPort(cluster.ListenAddrs()[0])}},
+		Resolve: func(host string, port uint16) (fleet.Target, bool) {
+			return fleet.Target{Address: netip.AddrPortFrom(netip.MustParseAddr(host), port)}, true
+		},
+	}
+	p, produced := populate(t, &c)
+	g.Eventually(produced, time.Minute).Should(counted(fleet.CountRecords, 3))
+	g.Expect(cluster.MoveTopicPartition("t", 0, 0)).To(Succeed())
+	g.Eventually(produced, time.Minute).Should(And(counted(fleet.CountAttempts, 3), HaveField("Connected", 1)))
+	g.Expect(p.Disconnect("c", fleet.FIN)).To(Succeed())
+	g.Expect(produced()).To(HaveField("Counts", And(HaveKeyWithValue(fleet.CountErrors, 1), Not(HaveKey(fleet.CountDropped)))))
+
+	c.Behaviour = fleet.Consume
+	_, consumed := populate(t, &c)
+	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountResponses, 10))
+	g.Expect(consumed()).To(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, int(cluster.PartitionInfo("t", 0).HighWatermark))))
+	g.Expect(cluster.PartitionInfo("t", 0).NumBytes).To(BeNumerically(">", 3000))
+}
+
+func TestAClientTriesTheNextTargetAndItsAdmissionIncludesTheRetry(t *testing.T) {
+	g := NewWithT(t)
+	const backoff = 100 * time.Millisecond
+	_, tally := populate(t, &fleet.Cohort{
+		Group:     fleet.Group{Count: 1},
+		Targets:   []fleet.Target{{Address: accept(t, func(c *net.TCPConn) { _ = c.Close() })}, {Address: kafka(t)}},
+		Reconnect: fleet.Reconnect{Backoff: backoff, Max: backoff},
+	})
+	g.Eventually(tally, time.Minute).Should(HaveField("Connected", 1))
+	g.Expect(tally()).To(And(
+		HaveField("Counts", Equal(map[fleet.Counter]int{fleet.CountAttempts: 2, fleet.CountRefused: 1})),
+		HaveField("Finished", HaveKeyWithValue(fleet.AdmissionLatency, ConsistOf(BeNumerically(">=", backoff)))),
+	))
+}
+
+func TestADoubtedConnectionCountsAgainOnlyAfterAResponse(t *testing.T) {
+	g := NewWithT(t)
+	p, tally := populate(t, &fleet.Cohort{Group: fleet.Group{Count: 2}, Targets: []fleet.Target{{Address: kafka(t)}}})
+	g.Eventually(tally, time.Minute).Should(HaveField("Connected", 2))
+	p.Doubt(func(fleet.Target) bool { return true }, false)
+	g.Expect(tally()).To(And(HaveField("Connected", 0), HaveField("Waiting", 2)))
+	p.Doubt(func(fleet.Target) bool { return true }, true)
+	g.Eventually(tally, time.Minute).Should(And(HaveField("Connected", 2), HaveField("Finished", HaveKeyWithValue(fleet.AdmissionLatency, HaveLen(2)))))
+}
+
+func TestAClientThatTimesOutKeepsItsWait(t *testing.T) {
+	_, tally := populate(t, &fleet.Cohort{
+		Group: fleet.Group{Count: 1}, Targets: []fleet.Target{{Address: deaf(t)}}, Reconnect: fleet.Reconnect{Setup: 50 * time.Millisecond},
+	})
+	NewWithT(t).Eventually(tally, time.Minute).Should(And(
+		counted(fleet.CountTimeouts, 1), counted(fleet.CountRefused, 1), HaveField("GivenUp", HaveKeyWithValue(fleet.AdmissionLatency, HaveLen(1))),
+	))
+}
+
+type exhausted struct{ fleet.Source }
+
+func (exhausted) Socket(int) (int, error) { return -1, unix.EMFILE }
+
+func TestAPopulationWithoutFileDescriptorsReportsAnErrorAndNoRefusal(t *testing.T) {
+	g := NewWithT(t)
+	_, tally := populate(t, &fleet.Cohort{
+		Group: fleet.Group{Count: 1, Source: exhausted{fleet.Loopback(netip.Prefix{})}}, Targets: []fleet.Target{{Address: deaf(t)}},
+	})
+	g.Eventually(func() error {
+		total, err := tally()
+		g.Expect(total.Counts).NotTo(HaveKey(fleet.CountRefused))
+		return err
+	}, time.Minute).Should(MatchError(ContainSubstring("too many open files")))
+}

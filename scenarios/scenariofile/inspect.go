@@ -1,0 +1,47 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// cleanExit is how a lab describes a node whose program has exited with status 0.
+const cleanExit = "exit status 0"
+
+// inspect returns an error if a node or a background program has died, or a link has dropped packets that it was not told to.
+func (r *run) inspect(ctx context.Context) error {
+	r.inspected = time.Now()
+	status, err := r.live.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	if status.State != netlab.LabUp {
+		return fmt.Errorf("the lab is %s %s", status.State, status.Error)
+	}
+	r.Result.Links = status.Links
+	if err := checkLinks(status.Links); err != nil {
+		return err
+	}
+	for i := range status.Nodes {
+		n := &status.Nodes[i]
+		finished := n.Kind == topology.Exec && len(n.Ports) == 0 && n.Reason == cleanExit
+		if n.PID == 0 && !r.stopped[n.Name] && !finished {
+			return failedError{fmt.Errorf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, tail(n.Log))}
+		}
+	}
+	return r.checkPrograms()
+}
+
+func checkLinks(links []netlab.LinkStatus) error {
+	for i := range links {
+		if n := links[i].Overloaded(); n > 0 {
+			return fmt.Errorf("not measured: the link of %s dropped %d packets for lack of CPU time or queue space: use fewer clients, "+
+				"a rate, or a faster machine", links[i].Subnet, n)
+		}
+	}
+	return nil
+}

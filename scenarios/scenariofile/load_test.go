@@ -1,0 +1,46 @@
+package scenariofile
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
+	const check = "{connect: a, until: {connected: 1}}"
+	kafka := Options{Target: &stage.Product{Kafka: "4.4.0"}}
+	for name, c := range map[string]struct {
+		config, clients, steps string
+		options                Options
+		want                   string
+	}{
+		"no steps":          {want: "s.yaml:1:1: the file has no steps"},
+		"no assertion":      {steps: "{connect: a, for: 1s}, {exec: {in: dc, cmd: x, background: true}}", want: "the steps check nothing"},
+		"misspelled config": {config: "max.conections: 5", steps: check, want: "s.yaml:2: max.conections"},
+		"misspelled --set":  {steps: check, options: Options{Set: "max.conections=5"}, want: "--set: max.conections"},
+		"invalid --set":     {steps: check, options: Options{Set: "max.connections=many"}, want: "many"},
+		"ignored --set":     {steps: check, options: Options{Set: "num.replica.fetchers=2"}, want: "--set: num.replica.fetchers"},
+		"misspelled step":   {steps: check + ", {config: {b: {max.conections: 5}}}", want: "s.yaml:5:60: max.conections"},
+		"static config":     {steps: check + ", {config: {b: {quota.window.num: 5}}}", want: "cannot be changed while a broker runs"},
+		"no authorizer":     {steps: check + ", {acls: {add: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]}}", want: "would not enforce ACLs"},
+		"unenforced quota":  {steps: check + ", {quota: {user: alice, producer_byte_rate: 5}}", want: "does not enforce producer_byte_rate"},
+		"too many clients":  {clients: "huge: {count: 1000000}, huger: {count: 1000000}", steps: "{connect: [huge, huger], until: {connected: 1}}", want: "2000000 clients need"},
+		"Kafka's list":      {steps: "{assert: {broker.connections: 0}}", options: kafka, want: "s.yaml:5:19: broker.connections cannot be measured"},
+		"Kafka's TLS limit": {config: "max.ssl.connections: 5", steps: check, options: kafka, want: "which has no max.ssl.connections"},
+		"Kafka's TLS step":  {steps: check + ", {config: {b: {max.ssl.connections: 5}}}", options: kafka, want: "which has no max.ssl.connections"},
+		"Kafka's push":      {clients: "p: {count: 1, push: {acks: 1}}", steps: check, options: kafka, want: "group p has push"},
+	} {
+		path := filepath.Join(t.TempDir(), "s.yaml")
+		text := "name: s\nnodes: {b: {kind: broker, config: {" + c.config + "}}}\nsubnets: {dc: {cidr: 10.1.0.0/16}}\n" +
+			"clients: {a: {count: 1}, " + c.clients + "}\nsteps: [" + c.steps + "]\n"
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(path, c.options); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: Load = %v, want an error with %q", name, err, c.want)
+		}
+	}
+}

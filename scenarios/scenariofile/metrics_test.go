@@ -1,0 +1,85 @@
+package scenariofile
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+func parseCheck(t *testing.T, text string) *topology.Check {
+	t.Helper()
+	c, err := (&condition.Scope{Metrics: condition.ScenarioMetrics()}).Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &topology.Check{Condition: c}
+}
+
+func TestAKernelCountDecidesOnlyWhatItsBoundsAllow(t *testing.T) {
+	report := func(exactness string, p broker.KernelPort) broker.KernelReport {
+		return broker.KernelReport{Mode: broker.KernelModeFull, Exactness: exactness, Ports: []broker.KernelPort{p}, Group: broker.KernelGauge{ServedMax: 10}}
+	}
+	lower := report(broker.KernelLowerBound, broker.KernelPort{Established: 10})
+	closing := report(broker.KernelExact, broker.KernelPort{Established: 10, TLS: 10, Closing: 4})
+	mixed := report(broker.KernelExact, broker.KernelPort{Established: 10, TLS: 5, Closing: 4})
+	drifted := lower
+	drifted.Lost = map[string]uint64{"drift": 1}
+	for _, c := range []struct {
+		counts    broker.KernelReport
+		condition string
+		want      Outcome
+	}{
+		{lower, "kernel.served.max <= 10", Inconclusive},
+		{lower, "kernel.established = 10", Inconclusive},
+		{lower, "kernel.established >= 10", Passed},
+		{lower, "kernel.served.max < 10", Failed},
+		{drifted, "kernel.established >= 10", Inconclusive},
+		{closing, "kernel.established = 6", Passed},
+		{closing, "kernel.tls = 6", Passed},
+		{closing, "kernel.tls = 10", Failed},
+		{mixed, "kernel.tls = 5", Inconclusive},
+	} {
+		check := parseCheck(t, c.condition)
+		if got := judge("assert", check, observeKernel(&c.counts, check.Metric.Name), ""); got.Outcome != c.want {
+			t.Errorf("%s on %+v = %s, want %s", c.condition, c.counts, got.Outcome, c.want)
+		}
+	}
+}
+
+func TestUnfinishedWaitsCountInALatency(t *testing.T) {
+	tally := fleet.NewTally()
+	tally.Started = true
+	for _, name := range latencies() {
+		tally.Finished[name] = []time.Duration{2 * time.Second}
+	}
+	tally.Pending[fleet.AdmissionLatency] = []time.Duration{5 * time.Second}
+	tally.Pending[fleet.RequestLatency] = []time.Duration{time.Millisecond}
+	tally.Pending[fleet.TLSLatency] = []time.Duration{3 * time.Second}
+	tally.GivenUp[fleet.ConnectLatency] = []time.Duration{time.Second}
+	for text, want := range map[string]Outcome{
+		"admission.max > 4s": Passed, "admission.max < 4s": Failed, "admission.max < 10s": Inconclusive, "admission.p50 < 4s": Passed,
+		"request.max < 3s": Passed, "handshake.max < 3s": Failed, "connect.max < 3s": Inconclusive,
+	} {
+		check := parseCheck(t, text)
+		o, doubt := observeClients(tally, &check.Metric, false)
+		if got := judge("assert", check, o, doubt); got.Outcome != want {
+			t.Errorf("%s = %s (%s), want %s", text, got.Outcome, got.Observed, want)
+		}
+	}
+}
+
+func TestOnlyUnconfiguredPacketLossMakesARunInconclusive(t *testing.T) {
+	if err := checkLinks([]netlab.LinkStatus{{Out: netlab.LinkCounters{Lost: 9, Idle: 9}}}); err != nil {
+		t.Errorf("checkLinks(configured loss) = %v, want nil", err)
+	}
+	err := checkLinks([]netlab.LinkStatus{{Subnet: "wan", In: netlab.LinkCounters{NoCPU: 2}}})
+	if err == nil || !strings.Contains(err.Error(), "the link of wan dropped 2 packets") {
+		t.Errorf("checkLinks(overload) = %v, want an error that names the link", err)
+	}
+}
