@@ -96,7 +96,9 @@ func (r *resolver) clientSource(path, from string, c *Clients, lab *Lab) {
 func (r *resolver) clientTargets(path string, f *FileClients, c *Clients, lab *Lab) {
 	brokers := lab.ClientBrokers()
 	if len(brokers) == 0 {
-		r.at(path, "clients need a node of kind broker or kafka")
+		if len(r.problems) == 0 { // a node with a wrong kind has been reported
+			r.at(path, "clients need a node of kind broker or kafka")
+		}
 		return
 	}
 	to := []string(f.To)

@@ -101,7 +101,7 @@ func (r *stepResolver) checks(path string, given map[string]Text) []Check {
 			r.at(at, "%v", err)
 		case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
 			r.at(at, "%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
-		case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0:
+		case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
 			r.at(at, "%s needs a node of kind broker or kafka", metric)
 		default:
 			all = append(all, Check{c, r.position(at)})

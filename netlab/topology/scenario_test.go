@@ -79,7 +79,7 @@ func TestMistakesInStepsAreReportedAtTheirPlace(t *testing.T) {
 		"{exec: {in: dc}}":                            "cmd is missing",
 		"{for: 1s, until: {connected: 1}}":            "until or with for",
 		"{for: 1s, timeout: 1s}":                      "timeout has no effect",
-		"{for: 1s, assert: {conected: 1}}":            `7:24: unknown metric "conected"`,
+		"{for: 1s, assert: {connectd: 1}}":            `7:24: unknown metric "connectd"`,
 		"{for: 1s, assert: {admission.p99: 5}}":       "invalid duration",
 		"{for: 1s, assert: {}}":                       "has no conditions",
 		"{until: {dropped: 0}}":                       "until holds at once",

@@ -70,7 +70,8 @@ func (b *backoff) setup() time.Duration {
 
 // next returns when to try again after the connection of r has ended. connected says whether the client had been connected.
 func (b *backoff) next(r *Record, connected bool) time.Time {
-	if b.timeouts++; connected || r.Outcome != TimedOut {
+	b.timeouts++
+	if connected || r.Outcome != TimedOut {
 		b.timeouts = 0
 	}
 	if connected && !b.FromAttempt {

@@ -7,7 +7,7 @@ import (
 )
 
 func newBackoff(library string) *backoff {
-	return &backoff{Reconnect: new(Preset(library)), random: rand.New(rand.NewPCG(1, 2))} //nolint:gosec // repeatable on purpose
+	return &backoff{Reconnect: new(Preset(library)), random: rand.New(rand.NewPCG(1, 2))}
 }
 
 func TestJavaDoublesItsWaitsAndResetsThemOnceConnected(t *testing.T) {

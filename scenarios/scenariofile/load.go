@@ -3,13 +3,11 @@ package scenariofile
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -47,14 +45,15 @@ func Load(path string, o Options) (*Scenario, error) {
 	}
 	s := &Scenario{lab: lab, Result: Result{File: path, Name: lab.Name, Set: o.Set, Target: title(lab), Outcome: Inconclusive, Steps: []StepResult{}}}
 	if o.Set != "" {
-		if err = s.set(o.Set); err != nil {
+		err = s.set(o.Set)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if s.Warnings, err = labconfig.Check(lab); err != nil {
 		return nil, err
 	}
-	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkClients())
+	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkPush(), s.checkCapacity())
 	if err == nil && reproduce.Wants(lab) {
 		_, err = reproduce.Open(lab)
 	}
@@ -105,88 +104,9 @@ func (s *Scenario) set(property string) error {
 	return nil
 }
 
-// checkClients refuses groups that the brokers or this machine cannot serve.
-func (s *Scenario) checkClients() error {
-	var problems []error
-	running := map[string]int{}
-	for i := range s.lab.Scenario.Steps {
-		step := &s.lab.Scenario.Steps[i]
-		for _, name := range step.Names {
-			if step.Action == topology.ActionDisconnect {
-				delete(running, name)
-			} else if step.Action == topology.ActionConnect {
-				running[name] = s.group(name).Count
-			}
-		}
-		if step.Action != topology.ActionConnect || len(problems) > 0 {
-			continue
-		}
-		total, largest := 0, s.group(step.Names[0])
-		for _, name := range slices.Sorted(maps.Keys(running)) {
-			if total += running[name]; running[name] > largest.Count {
-				largest = s.group(name)
-			}
-		}
-		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckCapacity(total)); ok {
-			problems = append(problems, fmt.Errorf("%s: %d clients need %d %s, and this machine has %d: use fewer clients, or raise the limit",
-				largest.At, total, short.Need, short.What, short.Have))
-		}
-	}
-	for i := range s.lab.Scenario.Clients {
-		if c := &s.lab.Scenario.Clients[i]; len(c.Push) > 0 && s.lab.NodeNamed(c.Broker).Kind == topology.Kafka {
-			problems = append(problems, fmt.Errorf("%s: group %s has push, which Apache Kafka does not support (KIP-1324)", c.At, c.Name))
-		}
-	}
-	return errors.Join(problems...)
-}
-
 func (s *Scenario) group(name string) *topology.Clients {
 	all := s.lab.Scenario.Clients
 	return &all[slices.IndexFunc(all, func(c topology.Clients) bool { return c.Name == name })]
-}
-
-// checkSteps refuses a scenario that checks nothing, and what the brokers cannot enforce or report.
-func (s *Scenario) checkSteps() error {
-	var problems []error
-	steps, checks := s.lab.Scenario.Steps, false
-	for i := range steps {
-		step := &steps[i]
-		checks = checks || len(step.Until)+len(step.Assert) > 0 || step.Action == topology.ActionExec && !step.Program.Background
-		if err := s.checkAction(step); err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", step.At, err))
-		}
-	}
-	for _, c := range checksOf(s.lab) {
-		for _, n := range selected(s.lab, c) {
-			if c.Metric.Name == "broker.connections" && n.Kind == topology.Kafka {
-				problems = append(problems, fmt.Errorf("%s: broker.connections cannot be measured: %s is Apache Kafka, which does not list "+
-					"its connections; use kernel.served", c.At, n.Name))
-				break
-			}
-		}
-	}
-	if !checks {
-		problems = append(problems, fmt.Errorf("%s: the steps check nothing: add until or assert to one of them", steps[0].At))
-	}
-	return errors.Join(problems...)
-}
-
-func (s *Scenario) checkAction(step *topology.Step) error {
-	if administers(step) && len(s.lab.ClientBrokers()) == 0 {
-		return fmt.Errorf("%s needs a node of kind broker or kafka", step.Action)
-	}
-	for _, name := range s.lab.ClientBrokers() {
-		n := s.lab.NodeNamed(name)
-		if step.Action == topology.ActionACLs && n.Config[authorizerKey] == "" {
-			return fmt.Errorf("%s would not enforce ACLs: set %s in its config", name, authorizerKey)
-		}
-		for _, key := range slices.Sorted(maps.Keys(step.Quota.Set)) {
-			if key != "connection_creation_rate" && n.Kind != topology.Kafka {
-				return fmt.Errorf("%s is a brokerlab broker, which does not enforce %s: use --target kafka", name, key)
-			}
-		}
-	}
-	return nil
 }
 
 // checksOf returns all conditions of a scenario.

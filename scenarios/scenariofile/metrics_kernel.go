@@ -27,7 +27,8 @@ func (r *run) countInKernel(ctx context.Context) error {
 	return each(r.lab.ClientBrokers(), func(name string) error {
 		node, errNode := r.live.Node(name)
 		pid, err := r.pid(ctx, name)
-		if err = errors.Join(errNode, err); err != nil {
+		err = errors.Join(errNode, err)
+		if err != nil {
 			return err
 		}
 		target := kernelsource.Target{PID: pid}
@@ -50,7 +51,8 @@ func (r *run) countInKernel(ctx context.Context) error {
 func (r *run) resetKernel(ctx context.Context) error {
 	for _, k := range r.kernels {
 		counts, err := k.observer.Counts(ctx)
-		if err = errors.Join(err, k.resetMarks()); err != nil {
+		err = errors.Join(err, k.resetMarks())
+		if err != nil {
 			return err
 		}
 		k.overflows = -drops(&counts)

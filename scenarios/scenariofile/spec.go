@@ -98,7 +98,8 @@ func (r *run) setUp(ctx context.Context) error {
 	r.live = s.Lab()
 	if reproduce.Wants(r.lab) {
 		r.watcher.Progress("creating topics and ACLs")
-		if err = reproduce.Seed(ctx, r.live, r.lab); err != nil {
+		err = reproduce.Seed(ctx, r.live, r.lab)
+		if err != nil {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 func (s *Stage) takeDown(ctx SpecContext, o netlab.Options) {
 	if CurrentSpecReport().Failed() {
 		s.printLogs()
-		s.evidence() //nolint:contextcheck // it bounds itself
+		s.evidence()
 	}
 	kept := s.keep()
 	if s.folder != "" || kept {

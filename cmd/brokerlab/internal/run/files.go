@@ -42,7 +42,8 @@ func runFiles(ctx context.Context, env cli.Env, files []string, o *runOptions, f
 
 func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) (scenariofile.Outcome, error) {
 	options, err := o.runnerOptions([]string{scenariofile.Suite}, io.Discard)
-	if err = errors.Join(err, o.checkFileFlags(files, flags)); err != nil {
+	err = errors.Join(err, o.checkFileFlags(files, flags))
+	if err != nil {
 		return "", err
 	}
 	options.Timeout = 365 * 24 * time.Hour // each step has its own
@@ -54,11 +55,12 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if flags.Changed("target") {
 		target = &options.Target
 	}
-	scenarios, err := o.load(env, files, target)
+	scenarios, err := o.load(env, files, target) //nolint:contextcheck // the checks do not use the network
 	if err != nil {
 		return "", err
 	}
-	if err = netlab.Privileges(); err != nil {
+	err = netlab.Privileges()
+	if err != nil {
 		return "", err
 	}
 	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stderr, "waiting for another run on this machine to finish") })
@@ -70,7 +72,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if o.format == cli.FormatJSON {
 		p.out = env.Stderr
 	}
-	scenariofile.Register(scenarios, p)
+	scenariofile.Register(scenarios, p) //nolint:contextcheck // a spec has its own
 	r, err := runner.Run(options)
 	p.pause()
 	if err != nil {

@@ -73,7 +73,8 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	}
 	counts := map[scenariofile.Outcome]int{}
 	for i, result := range summary.Scenarios {
-		if counts[result.Outcome]++; result.Outcome == scenariofile.Passed {
+		counts[result.Outcome]++
+		if result.Outcome == scenariofile.Passed {
 			continue
 		}
 		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), cli.Shown(result.Title()))

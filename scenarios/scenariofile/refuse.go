@@ -1,0 +1,89 @@
+package scenariofile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// checkCapacity refuses more clients at one time than this machine can hold.
+func (s *Scenario) checkCapacity() error {
+	total := 0
+	for i := range s.lab.Scenario.Steps {
+		step := &s.lab.Scenario.Steps[i]
+		sign := map[topology.Action]int{topology.ActionConnect: 1, topology.ActionDisconnect: -1}[step.Action]
+		if sign == 0 {
+			continue
+		}
+		largest := s.group(step.Names[0])
+		for _, name := range step.Names {
+			c := s.group(name)
+			total += sign * c.Count
+			if c.Count > largest.Count {
+				largest = c
+			}
+		}
+		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckCapacity(total)); ok {
+			return fmt.Errorf("%s: %d clients need %d %s, and this process can have %d: use fewer clients, or raise the limit",
+				largest.At, total, short.Need, short.What, short.Have)
+		}
+	}
+	return nil
+}
+
+func (s *Scenario) checkPush() error {
+	for i := range s.lab.Scenario.Clients {
+		if c := &s.lab.Scenario.Clients[i]; len(c.Push) > 0 && s.lab.NodeNamed(c.Broker).Kind == topology.Kafka {
+			return fmt.Errorf("%s: group %s has push, which Apache Kafka does not support (KIP-1324)", c.At, c.Name)
+		}
+	}
+	return nil
+}
+
+// checkSteps refuses a scenario that checks nothing, and what the brokers cannot enforce or report.
+func (s *Scenario) checkSteps() error {
+	var problems []error
+	steps, checks := s.lab.Scenario.Steps, false
+	for i := range steps {
+		step := &steps[i]
+		checks = checks || len(step.Until)+len(step.Assert) > 0 || step.Action == topology.ActionExec && !step.Program.Background
+		if err := s.checkAction(step); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", step.At, err))
+		}
+	}
+	for _, c := range checksOf(s.lab) {
+		for _, n := range selected(s.lab, c) {
+			if c.Metric.Name == "broker.connections" && n.Kind == topology.Kafka {
+				problems = append(problems, fmt.Errorf("%s: broker.connections cannot be measured: %s is Apache Kafka, which does not list "+
+					"its connections; use kernel.served", c.At, n.Name))
+				break
+			}
+		}
+	}
+	if !checks {
+		problems = append(problems, fmt.Errorf("%s: the steps check nothing: add until or assert to one of them", steps[0].At))
+	}
+	return errors.Join(problems...)
+}
+
+func (s *Scenario) checkAction(step *topology.Step) error {
+	if administers(step) && len(s.lab.ClientBrokers()) == 0 {
+		return fmt.Errorf("%s needs a node of kind broker or kafka", step.Action)
+	}
+	for _, name := range s.lab.ClientBrokers() {
+		n := s.lab.NodeNamed(name)
+		if step.Action == topology.ActionACLs && n.Config[authorizerKey] == "" {
+			return fmt.Errorf("%s would not enforce ACLs: set %s in its config", name, authorizerKey)
+		}
+		for _, key := range slices.Sorted(maps.Keys(step.Quota.Set)) {
+			if key != "connection_creation_rate" && n.Kind != topology.Kafka {
+				return fmt.Errorf("%s is a brokerlab broker, which does not enforce %s: use --target kafka", name, key)
+			}
+		}
+	}
+	return nil
+}
