@@ -35,11 +35,11 @@ func (o offered) versions(a *api) string {
 // askBroker starts a broker on the loopback interface and sends it ApiVersions.
 func askBroker(ctx context.Context, properties ...string) (_ offered, err error) {
 	properties = append(properties, "node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off", "client.config.policy.class.name=log")
-	cfg, err := broker.LoadConfig("", properties, true)
+	cfg, err := broker.LoadConfig("", properties, true) //nolint:contextcheck // it takes none, and these properties need no lookup
 	if err != nil {
 		return nil, err
 	}
-	b, err := broker.New(cfg, broker.WithStart(ctx), broker.WithLog(slog.New(slog.DiscardHandler)))
+	b, err := broker.New(cfg, broker.WithStart(ctx), broker.WithLog(slog.New(slog.DiscardHandler))) //nolint:contextcheck // WithStart passes it
 	if err != nil {
 		return nil, err
 	}

@@ -166,10 +166,10 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 	go log.Serve() //nolint:errcheck // until it is closed
 	t.Cleanup(func() { _ = log.Close() })
 	for want, seed := range map[string]string{
-		"connection refused":                           "127.0.0.1:1",
+		"connection refused":                        "127.0.0.1:1",
 		"no node 7, only [1 2]: node.id must match": hostEngine(t, 2).Addr(),
-		"the server expects TLS":                                 plain.Addr().String(),
-		"use it for metadata.bootstrap.servers":         log.Addr(),
+		"the server expects TLS":                    plain.Addr().String(),
+		"use it for metadata.bootstrap.servers":     log.Addr(),
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

@@ -41,7 +41,7 @@ func TestAnEngineThatSpeaksNoTLSOrIsSignedByAnotherIsToldApart(t *testing.T) {
 	other := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(other.Close)
 	for want, address := range map[string]string{
-		"does that listener use it?":                          plain.Addr().String(),
+		"does that listener use it?":                   plain.Addr().String(),
 		"add its CA to engine.ssl.truststore.location": other.Listener.Addr().String(),
 	} {
 		_, err := connectTLS(t, &tls.Config{ServerName: "example.com"}, address)
