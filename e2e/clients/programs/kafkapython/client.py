@@ -115,8 +115,6 @@ def consuming(job, **more):
         "enable_auto_commit": False,
         "session_timeout_ms": job.session_ms,
         "heartbeat_interval_ms": 1000,
-        # A member that joins before it knows the topic gets no partitions until its next refresh: five minutes by default.
-        "metadata_max_age_ms": 5000,
         **more,
     }
     if not job.default_isolation:
@@ -126,6 +124,12 @@ def consuming(job, **more):
     return kafka.KafkaConsumer(**settings(job, **conf))
 
 
+def subscribe(consumer, job, **more):
+    """Loads the topic's metadata first: a member that joins without it gets no partitions, and may stay so for minutes."""
+    consumer.partitions_for_topic(job.topic)
+    consumer.subscribe([job.topic], **more)
+
+
 def records(consumer, seconds):
     return [r for batch in consumer.poll(timeout_ms=int(seconds * 1000)).values() for r in batch]
 
@@ -133,7 +137,7 @@ def records(consumer, seconds):
 def consume(job):
     consumer, seen = consuming(job, max_poll_records=min(job.count, 500)), Seen()
     try:
-        consumer.subscribe([job.topic])
+        subscribe(consumer, job)
         while seen.count < job.count and job.left() > 0:
             for record in records(consumer, min(0.2, job.left())):
                 seen.add(record.key, record.value, record.headers)
@@ -153,7 +157,7 @@ def loop(job):
             producer, consumer = producing(job), consuming(job)
         finally:
             job.timeout_ms = left
-        consumer.subscribe([job.topic])
+        subscribe(consumer, job)
         return producer, consumer
 
     def attempt(clients, i):
@@ -181,7 +185,7 @@ class Tell(kafka.ConsumerRebalanceListener):
 
 def member(job):
     consumer = consuming(job)
-    consumer.subscribe([job.topic], listener=Tell())
+    subscribe(consumer, job, listener=Tell())
     while not job.over():
         records(consumer, 0.1)
     consumer.close()
