@@ -158,7 +158,7 @@ func (l *linter) principal(i int) {
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
 	switch {
 	case kind != "User" && strings.EqualFold(kind, "User"):
-		l.add(WhoPattern, i, fmt.Sprintf("the principal type is case-sensitive: User, not %s", kind), "User:"+name)
+		l.add(WhoPattern, i, "the principal type is case-sensitive: User, not "+kind, "User:"+name)
 	case kind != "User":
 		l.add(WhoPattern, i, fmt.Sprintf("Kafka's principals have the type User: the type %s matches only with a custom principal builder", kind), "")
 	case name == "":

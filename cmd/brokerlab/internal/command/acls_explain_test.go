@@ -105,7 +105,7 @@ func TestRulesGoThroughAClusterAndComeBackAsTheyWere(t *testing.T) {
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"})
 	server := b.Addr("PLAINTEXT").String()
 	code, out, errs := runIn(t, "acls", "import", "--bootstrap-server", server, "--acls", examples+"acls.txt")
-	if code != 0 || !strings.Contains(out, "14 to create, 0 are there already") {
+	if code != 0 || !strings.Contains(out, "14 to create, 0 already present") {
 		t.Fatalf("import without --yes = %d, %s%s", code, out, errs)
 	}
 	if _, out, _ = runIn(t, "acls", "export", "--bootstrap-server", server, "--to", "jsonl"); out != "" {
