@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -121,6 +122,6 @@ subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
 func TestABenchRefusesThePIDOfAnotherServer(t *testing.T) {
 	target, other := startBroker(t), startBroker(t)
 	bench := []string{"bench", "connections", "--bootstrap-server", target.address("PLAINTEXT"), "--max", "5", "--settle", "0", "--pid"}
-	brokerlab(t, append(bench, fmt.Sprint(other.cmd.Process.Pid))...).want(t, 2, "--pid", "does not serve "+target.address("PLAINTEXT"))
-	brokerlab(t, append(bench, fmt.Sprint(target.cmd.Process.Pid))...).want(t, 0, "all 5 connections are up")
+	brokerlab(t, append(bench, strconv.Itoa(other.cmd.Process.Pid))...).want(t, 2, "--pid", "does not serve "+target.address("PLAINTEXT"))
+	brokerlab(t, append(bench, strconv.Itoa(target.cmd.Process.Pid))...).want(t, 0, "all 5 connections are up")
 }

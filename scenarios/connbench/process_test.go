@@ -14,8 +14,8 @@ func TestAProcessIsReadUntilItEnds(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer cmd.Wait() //nolint:errcheck // it is killed
-	defer cmd.Process.Kill()
+	defer cmd.Wait()         //nolint:errcheck // it is killed
+	defer cmd.Process.Kill() //nolint:errcheck // it may have ended
 	p := process(cmd.Process.Pid)
 	testenv.Eventually(t, "its open file descriptors and their limit of 77", func() bool {
 		open, limit, err := p.files()

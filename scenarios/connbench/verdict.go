@@ -171,7 +171,7 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 	case first.Outcome == fleet.TimedOut:
 		r.waiting(ctx, &v, t, r.evidence(t, records), first)
 	case closed && admittedAt(first).IsZero():
-		r.rejected(ctx, &v, t, r.evidence(t, records), first)
+		v.rejected(ctx, t, r.evidence(t, records), first)
 	default:
 		v.Text = fmt.Sprintf("clients failed at %s connections, in phase %q: %s", number(v.Connections), first.Phase, first.Error)
 	}
@@ -254,7 +254,7 @@ func (r *run) gone(v *Verdict, first *Failure) bool {
 }
 
 // rejected explains a client that was closed without a response.
-func (r *run) rejected(ctx context.Context, v *Verdict, t *Target, e *evidence, first *fleet.Record) {
+func (v *Verdict) rejected(ctx context.Context, t *Target, e *evidence, first *fleet.Record) {
 	seen := fmt.Sprintf("A client from %s was closed without a response", first.Local.Addr())
 	c := e.closed(first)
 	if p := t.Proxy; p != nil {
