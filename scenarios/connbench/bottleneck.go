@@ -1,0 +1,124 @@
+package connbench
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// clock is how much processor time was spent until a moment; below 0: unknown.
+type clock struct {
+	at                    time.Time
+	target, clients, busy time.Duration
+	processors            int
+}
+
+func (r *run) clock() clock {
+	c := clock{at: time.Now(), target: cpuOf(r.result.Target.PIDs), clients: cpuOf(r.workers.PIDs())}
+	var err error
+	if c.busy, c.processors, err = busy(); err != nil {
+		r.unknown(err.Error())
+		c.busy = -1
+	}
+	return c
+}
+
+// cpuOf adds processes up; -1 where one cannot be read or there is none.
+func cpuOf(pids []int) time.Duration {
+	sum := time.Duration(0)
+	for _, pid := range pids {
+		spent, err := process(pid).cpu()
+		if err != nil {
+			return -1
+		}
+		sum += spent
+	}
+	if len(pids) == 0 {
+		return -1
+	}
+	return sum
+}
+
+// since is what was spent from before to c on n connections.
+func (c clock) since(before clock, n int) *CPU {
+	wall := c.at.Sub(before.at)
+	cores := func(now, then time.Duration) float64 {
+		if now < 0 || then < 0 || wall <= 0 {
+			return 0
+		}
+		return float64(now-then) / float64(wall)
+	}
+	cpu := &CPU{
+		TargetCores: cores(c.target, before.target), ClientCores: cores(c.clients, before.clients), BusyCores: cores(c.busy, before.busy),
+		Processors: c.processors,
+	}
+	if n > 0 {
+		each := float64(wall.Microseconds()) / float64(n)
+		cpu.TargetMicros, cpu.ClientMicros = cpu.TargetCores*each, cpu.ClientCores*each
+	}
+	return cpu
+}
+
+// bottleneck says what kept a step from being faster.
+func (r *run) bottleneck(s *Step) string {
+	c := s.CPU
+	if r.o.Rate > 0 && s.PerSecond > 0.9*r.o.Rate {
+		return "the requested --rate"
+	}
+	if least, text := r.network(); least > 0 && 2*least.Microseconds() >= s.First.P50 {
+		return fmt.Sprintf("network latency (%s) at --parallel %d", text, r.o.Parallel)
+	}
+	of := func(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }
+	if c.BusyCores < busyShare*float64(c.Processors) {
+		if r.result.Target.PIDs == nil && !r.local() {
+			return fmt.Sprintf("the target, the network or --parallel %[3]d; this machine's CPUs were not saturated (%[1]s of %[2]d busy)",
+				of(c.BusyCores), c.Processors, r.o.Parallel)
+		}
+		return fmt.Sprintf("waiting for responses at --parallel %[3]d; the CPUs were not saturated (%[1]s of %[2]d busy)",
+			of(c.BusyCores), c.Processors, r.o.Parallel)
+	}
+	text := fmt.Sprintf("this machine's CPUs, %s of %d busy: clients %s", of(c.BusyCores), c.Processors, of(c.ClientCores))
+	if c.TargetCores > 0 {
+		text += ", target " + of(c.TargetCores)
+	}
+	if rest := c.BusyCores - c.ClientCores - c.TargetCores; c.TargetCores > 0 && rest > 0.2*c.BusyCores {
+		text += ", other programs " + of(rest)
+	}
+	return text
+}
+
+// network is the least time that round trips add to a first response, and that in words. It is 0 on a local network, where a TCP
+// connect measures scheduling.
+func (r *run) network() (least time.Duration, text string) {
+	const local = 5 * time.Millisecond
+	if r.roundTrip < local {
+		return 0, ""
+	}
+	trips := 2 // TCP, and the request
+	if r.o.Protocol.TLS() {
+		trips++
+	}
+	return time.Duration(trips) * r.roundTrip, fmt.Sprintf("%d round trips of %s", trips, report.Micros(r.roundTrip.Microseconds()))
+}
+
+// sideOf is which side the processors were busy for.
+func sideOf(s *Step) string {
+	c := s.CPU
+	switch {
+	case c == nil || c.BusyCores < busyShare*float64(c.Processors):
+		return "target"
+	case c.TargetCores > 2*c.ClientCores:
+		return "target"
+	case c.ClientCores > 2*c.TargetCores:
+		return "client"
+	}
+	return "both"
+}
+
+// local tells whether a target is on this machine, as far as addresses tell.
+func (r *run) local() bool {
+	return slices.ContainsFunc(r.o.Targets, func(t Target) bool { return t.Addr.Addr().IsLoopback() })
+}
