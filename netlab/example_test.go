@@ -26,7 +26,7 @@ subnets: {office: {cidr: 10.1.0.0/24}}
 	if err != nil {
 		panic(err)
 	}
-	defer lab.Down(ctx)
+	defer func() { _ = lab.Down(ctx) }()
 
 	// The dial function also fits kgo.Dialer and http.Transport.
 	dial := lab.Subnets()[0].Dialer(netip.MustParseAddr("10.1.0.77"))

@@ -337,7 +337,8 @@ func roundTrips(c net.Conn) (connect, echoed time.Duration, err error) {
 	var info *unix.TCPInfo
 	var infoErr error
 	err = raw.Control(func(fd uintptr) { info, infoErr = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	if err = errors.Join(err, infoErr); err != nil {
+	err = errors.Join(err, infoErr)
+	if err != nil {
 		return 0, 0, err
 	}
 	if _, err = c.Read(make([]byte, 100)); err != nil { // the greeting

@@ -173,9 +173,7 @@ func (h home) writeClientProperties(lab *topology.Lab) error {
 			if n.Kind != g.first.Kind || n.ClusterName() != g.first.ClusterName() {
 				continue
 			}
-			if server := bootstrap(lab, n, l); !slices.Contains(g.servers, server) {
-				g.servers = append(g.servers, server)
-			}
+			g.servers = slices.Compact(append(g.servers, bootstrap(lab, n, l))) // brokers may share a load balancer
 		}
 	}
 	for name, g := range groups {

@@ -97,15 +97,7 @@ func (p *process) launch(ctx context.Context) error {
 		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, folder), append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, UseCgroupFD: true, CgroupFD: int(group.Fd())}
-		return p.ns.Start(p.view, func() error {
-			if p.restorePriority != nil {
-				cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
-				if err := p.restorePriority(); err != nil {
-					return err
-				}
-			}
-			return cmd.Start()
-		})
+		return p.ns.Start(p.view, func() error { return p.startAtNormalPriority(cmd) })
 	}
 	if p.program.before != nil {
 		err = p.runBefore(ctx, born)
@@ -140,6 +132,17 @@ func (p *process) launch(ctx context.Context) error {
 		close(ended)
 	}()
 	return nil
+}
+
+// startAtNormalPriority starts cmd. The calling thread must end afterwards.
+func (p *process) startAtNormalPriority(cmd *exec.Cmd) error {
+	if p.restorePriority != nil {
+		cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
+		if err := p.restorePriority(); err != nil {
+			return err
+		}
+	}
+	return cmd.Start()
 }
 
 // runBefore runs what has to be done before the program itself. What ctx cuts short is killed. What it prints is told only

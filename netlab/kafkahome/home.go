@@ -80,7 +80,7 @@ func findIn(dir, version string) (Home, error) {
 	folder := filepath.Join(dir, version)
 	h, err := At(folder)
 	_, missing := os.Lstat(folder)
-	again := fmt.Sprintf("remove it and run brokerlab kafka fetch %s", version)
+	again := "remove it and run brokerlab kafka fetch " + version
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && missing == nil:
 		return Home{}, fmt.Errorf("%s has no libs: %s", folder, again) // not ErrNotFetched: nothing can be put there

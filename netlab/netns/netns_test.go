@@ -247,7 +247,7 @@ func TestMountsBelowFindsPathsWithBlanksAndNoNeighbours(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(point, 0o700), unix.Mount("none", point, "tmpfs", 0, "")); err != nil {
 			t.Fatal(err)
 		}
-		defer unix.Unmount(point, unix.MNT_DETACH) //nolint:revive // both stay until the end
+		t.Cleanup(func() { _ = unix.Unmount(point, unix.MNT_DETACH) })
 	}
 	if got, err := MountsBelow(filepath.Join(dir, "lab")); err != nil || len(got) != 1 || got[0] != inner {
 		t.Errorf("MountsBelow = %q, %v, want %q", got, err, inner)

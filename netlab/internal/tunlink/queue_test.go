@@ -45,13 +45,14 @@ func TestJitterKeepsTheOrderAndTheMeanAtAnyPacketRate(t *testing.T) {
 		q := seeded(1)
 		var before, sum time.Duration
 		least, most := time.Hour, time.Duration(0)
-		for i := range time.Duration(packets) {
-			q.push([]byte{0}, i*gap, s)
+		for i := range packets {
+			at := time.Duration(i) * gap
+			q.push([]byte{0}, at, s)
 			due := q.due(s)
 			if due < before {
 				t.Fatalf("every %v: packet %d is due at %v, before the previous one at %v", gap, i, due, before)
 			}
-			delay := due - i*gap
+			delay := due - at
 			before, sum, least, most = due, sum+delay, min(least, delay), max(most, delay)
 			q.pop(due, 0, s)
 		}

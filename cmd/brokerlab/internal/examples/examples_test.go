@@ -67,14 +67,15 @@ func TestEveryEmbeddedFileIsInAnExampleThatWorksElsewhere(t *testing.T) {
 				t.Errorf("%s has two files called %s", e.Name, file)
 			}
 			written[file] = true
-			if err := os.WriteFile(filepath.Join(dir, file), e.Content(i), 0o600); err != nil {
+			err = os.WriteFile(filepath.Join(dir, file), e.Content(i), 0o600)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		if path.Ext(e.Files[0]) != ".yaml" {
 			continue
 		}
-		if _, err := topology.Load(filepath.Join(dir, e.Files[0])); err != nil {
+		if _, err = topology.Load(filepath.Join(dir, e.Files[0])); err != nil {
 			t.Errorf("Load(%s) = %v, want nil", e.Name, err)
 		}
 	}

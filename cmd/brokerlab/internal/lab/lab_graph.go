@@ -134,24 +134,29 @@ func drawingOf(lab *topology.Lab, wide bool) drawing {
 		if !wide {
 			some = countOf(rest)
 		}
-		first, last := &rest[0], &rest[some-1]
-		b := box{first.Name}
-		if some > 1 {
-			b = box{fmt.Sprintf("%s … %s", first.Name, last.Name), fmt.Sprintf("%d subnets", some)}
-		}
-		for k, p := range first.Prefixes {
-			text := p.String()
-			if some > 1 {
-				text += " … " + last.Prefixes[k].String()
-			}
-			b = append(b, text)
-		}
-		if first.Link != nil {
-			b = append(b, first.Link.String())
-		}
-		d.subnets, rest = append(d.subnets, b), rest[some:]
+		d.subnets, rest = append(d.subnets, subnetBox(rest[:some])), rest[some:]
 	}
 	return d
+}
+
+// subnetBox is the label of one subnet, or of all subnets of a count.
+func subnetBox(all []topology.Subnet) box {
+	first, last := &all[0], &all[len(all)-1]
+	b := box{first.Name}
+	if len(all) > 1 {
+		b = box{fmt.Sprintf("%s … %s", first.Name, last.Name), fmt.Sprintf("%d subnets", len(all))}
+	}
+	for k, p := range first.Prefixes {
+		text := p.String()
+		if len(all) > 1 {
+			text += " … " + last.Prefixes[k].String()
+		}
+		b = append(b, text)
+	}
+	if first.Link != nil {
+		b = append(b, first.Link.String())
+	}
+	return b
 }
 
 // frontsOf is what the i-th node of a lab is the face of: its cluster's engine, or the node of Apache Kafka with its id.

@@ -62,7 +62,8 @@ func writeExample(w io.Writer, name string, force bool) error {
 		if bytes.HasPrefix(e.Content(i), []byte("#!")) {
 			mode = 0o755
 		}
-		if err = os.WriteFile(file, e.Content(i), mode); err != nil {
+		err = os.WriteFile(file, e.Content(i), mode)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(&b, "wrote %s\n", file)
