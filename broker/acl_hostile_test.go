@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // A string has 32767 bytes at most in every version: one rule or group with a longer name would spoil the lists of all for clients whose
@@ -49,7 +50,10 @@ func TestNamesThatOldVersionsCouldNotBeToldOfAreRefused(t *testing.T) {
 func TestAnAlterationOfVeryManyConfigsIsAnswered(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
-	const many = 500_000
+	many := 500_000
+	if testenv.Race {
+		many = 150_000 // comparing all pairs would still take minutes
+	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.ValidateOnly = 1, true
 	for i := range many {

@@ -478,7 +478,8 @@ func TestNoAnswerTellsWhereTheEngineIs(t *testing.T) {
 	var all [3]*broker.Broker
 	var stops [3]func()
 	for i := range all {
-		all[i], stops[i] = startStoppable(t, faceOf(t, i+1, bootstrap, metadata))
+		// A fenced broker would refuse the connections whose responses this test reads.
+		all[i], stops[i] = startStoppable(t, faceOf(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=300000"))
 	}
 	var capture wiretap
 	ctx := limit(t)

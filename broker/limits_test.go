@@ -140,7 +140,7 @@ type limitKey struct {
 	dynamic  map[string]*string // the same, altered
 	listener string
 	clients  int    // that are served besides the one that asks, which is on INSIDE and from 127.0.0.1
-	fate     string // of one more: waits, refused, held
+	fate     string // of one more: waits, delayed, refused
 }
 
 // limitKeys are all there are, each so that it alone is in the way. A rate of one a second over two windows of ten seconds
@@ -207,17 +207,17 @@ func limitKeys() []limitKey {
 		{
 			"max.connection.creation.rate", slow + "max.connection.creation.rate=1\nlistener.name.client.max.connection.creation.rate=100\n",
 			map[string]*string{"max.connection.creation.rate": one, "listener.name.client.max.connection.creation.rate": new("100")},
-			"CLIENT", 10, "waits",
+			"CLIENT", 10, "delayed",
 		},
 		{
 			"listener.name.client.max.connection.creation.rate", slow + "listener.name.client.max.connection.creation.rate=1\n",
 			map[string]*string{"listener.name.client.max.connection.creation.rate": one},
-			"CLIENT", 10, "waits",
+			"CLIENT", 10, "delayed",
 		},
 		{
 			"listener.name.inside.max.connection.creation.rate", slow + "listener.name.inside.max.connection.creation.rate=1\n",
 			map[string]*string{"listener.name.inside.max.connection.creation.rate": one},
-			"INSIDE", 9, "waits",
+			"INSIDE", 9, "delayed",
 		},
 	}
 }
@@ -260,7 +260,15 @@ func exhaust(t *testing.T, b *broker.Broker, k *limitKey) {
 		a.served(fmt.Sprintf("client %d of %d", i+1, k.clients))
 		inside = append(inside, a)
 	}
+	begin := time.Now()
 	more := connect(t, "127.0.0.2", at, config)
+	if k.fate == "delayed" { // for about a second, which may be over before a busy machine looks
+		more.served("one more, after its delay")
+		if took := time.Since(begin); took < silence {
+			t.Errorf("one more was served after %v, want it delayed", took)
+		}
+		return
+	}
 	if k.fate == "refused" {
 		more.refused("one more")
 		inside[0].close()
@@ -272,7 +280,7 @@ func exhaust(t *testing.T, b *broker.Broker, k *limitKey) {
 	}
 	more.waits("one more")
 	inside[0].close()
-	more.served("one more, once one has gone") // or, with a rate, after its delay
+	more.served("one more, once one has gone")
 }
 
 func TestARateOfAnAddressHoldsTheNextConnectionAndClosesIt(t *testing.T) {

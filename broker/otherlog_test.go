@@ -95,6 +95,7 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 			const said = "its address now serves cluster"
 			for i, b := range all {
 				testenv.Eventually(t, "the broker to refuse new clients", func() bool { return !letsIn(t, b, "PLAINTEXT") })
+				testenv.Eventually(t, "the broker to log why", func() bool { return strings.Contains(logs[i].String(), said) })
 				if !letsIn(t, b, "INTERNAL") {
 					t.Errorf("broker %d refuses whoever looks after it, too", i+1)
 				}

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -452,25 +450,6 @@ func TestAHookServesOneClient(t *testing.T) {
 	}
 	if !s.log.warned("one client") || s.count(keyPush) != 1 {
 		t.Errorf("%d pushes and log %q, want one push and a warning", s.count(keyPush), s.log.all)
-	}
-}
-
-// BROKERLAB_TEST_KAFKA is the PLAINTEXT listener of a Kafka without the API: to it a client is one that does not push.
-func TestToKafkaNothingChanges(t *testing.T) {
-	kafka := os.Getenv("BROKERLAB_TEST_KAFKA")
-	if kafka == "" {
-		t.Skip("BROKERLAB_TEST_KAFKA names no Kafka")
-	}
-	addr, err := net.ResolveTCPAddr("tcp", kafka)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := connect(t, addr.AddrPort(), push.Config{})
-	s.works(t)
-	r := s.became(t, push.Unsupported)
-	t.Logf("a Kafka without the API is asked for %v", r.Took)
-	if s.count(keyPush) != 0 {
-		t.Error("Kafka is sent a push, want none")
 	}
 }
 

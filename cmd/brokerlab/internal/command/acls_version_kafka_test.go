@@ -28,7 +28,7 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 	old, oldErr := kafkahome.Find("4.3.0")
 	current, currentErr := kafkahome.Find("4.4.0")
 	if err := errors.Join(oldErr, currentErr, kafkahome.CheckJava()); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	server, controller := unusedAddress(t), unusedAddress(t)
 	properties := fileOfLines(t, "server.properties",
