@@ -147,7 +147,11 @@ func (r *report) syntax(err error) {
 	if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
 		p := at.GetToken().Position
 		r.places["syntax"] = place{max(p.Line, 1), max(p.Column, 1)}
-		r.at("syntax", "%s", at.GetMessage())
+		hint := ""
+		if strings.HasPrefix(at.GetMessage(), "invalid header option") { // YAML takes > for the start of a block of text
+			hint = ` (a value that begins with > needs quotes, as in "> 4s")`
+		}
+		r.at("syntax", "%s%s", at.GetMessage(), hint)
 		return
 	}
 	r.at("", "%s", strings.SplitN(err.Error(), "\n", 2)[0])
@@ -198,7 +202,7 @@ func (d *decoder) value(path string, n ast.Node, to reflect.Value, depth int) {
 		d.bad(path, "anchors and aliases are not supported: write the value out")
 		return
 	case *ast.TagNode:
-		d.bad(path, "tags are not supported")
+		d.bad(path, `tags are not supported: a value that begins with ! needs quotes, as in "!= 0"`)
 		return
 	case *ast.NullNode:
 		if to.Kind() != reflect.String && to.Kind() != reflect.Struct {

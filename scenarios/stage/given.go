@@ -57,5 +57,5 @@ func (s *Stage) takeDown(ctx SpecContext, o netlab.Options) {
 		return
 	}
 	Expect(s.lab.Down(ctx)).To(Succeed())
-	Expect(netlab.Leaks(s.lab.Name(), o)).To(BeEmpty(), "the lab left something behind")
+	Expect(netlab.Leaks(s.lab.Name(), o)).To(BeEmpty(), "the lab leaked resources")
 }

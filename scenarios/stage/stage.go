@@ -188,21 +188,7 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	o := netlab.Options{Binary: binary, Progress: func(line string) { GinkgoWriter.Println(line) }}
 	s.lab, err = netlab.Up(ctx, lab, o)
 	Expect(err).NotTo(HaveOccurred(), "bring up the lab")
-	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's own context has ended by then
-		if CurrentSpecReport().Failed() {
-			s.printLogs()
-			s.evidence() // unless it was saved before, with clients still there
-		}
-		kept := s.keep()
-		if s.folder != "" || kept {
-			report.Attach(report.Evidence{Folder: s.folder, Lab: s.keptLab()})
-		}
-		if kept {
-			return
-		}
-		Expect(s.lab.Down(ctx)).To(Succeed())
-		Expect(netlab.Leaks(name, o)).To(BeEmpty(), "the lab leaked resources")
-	}, NodeTimeout(downTime))
+	DeferCleanup(s.takeDown, o, NodeTimeout(downTime))
 	for _, skipped := range s.lab.Skipped() {
 		skip(report.LackKernel, fmt.Sprintf("%s %s: %s", skipped.Name, skipped.What, skipped.Why))
 	}
