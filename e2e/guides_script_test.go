@@ -56,7 +56,7 @@ func missingLines(shown, actual string) []string {
 	for line := range strings.Lines(shown) {
 		var words []string
 		number := false
-		for _, word := range strings.Fields(line) {
+		for word := range strings.FieldsSeq(line) {
 			afterNumber := number
 			number = strings.ContainsAny(word, "0123456789")
 			if number || afterNumber && unit.MatchString(word) {

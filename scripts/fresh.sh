@@ -5,6 +5,8 @@ set -euo pipefail
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
+go mod tidy -diff || { echo "fresh: go.mod or go.sum is stale: run go mod tidy" >&2; exit 1; }
+go -C broker/protocol run ./internal/methodgen -check
 scripts/docs.sh "$tmp/docs"
 for made in "$tmp"/docs/*; do
 	diff -u "docs/$(basename "$made")" "$made" || { echo "fresh: docs/$(basename "$made") is stale: run make docs" >&2; exit 1; }
