@@ -37,7 +37,7 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 		t.Fatalf("guides = %v, %v", guides, err)
 	}
 	guides = append(guides, "../docs/reproduce-acls.md", "../docs/benchmark-limits.md", "../docs/hostile-clients.md", "../docs/distributed.md",
-		"../docs/in-front-of-kafka.md", "../docs/benchmark-ci.md")
+		"../docs/in-front-of-kafka.md", "../docs/benchmark-ci.md", "../README.md")
 	bin := t.TempDir()
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
