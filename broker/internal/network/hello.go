@@ -1,5 +1,10 @@
 package network
 
+import (
+	"bytes"
+	"errors"
+)
+
 // maxHello bounds the bytes collected before a handshake starts. A ClientHello
 // is a few hundred bytes, two kilobytes with post-quantum keys; record headers
 // may multiply that where a client splits it finely.
@@ -34,6 +39,16 @@ func internalError() []byte { return []byte{recordAlert, 3, 3, 0, 2, 2, 80} }
 // Of two bytes it needs to see both.
 func looksLikeTLS(b []byte) bool {
 	return len(b) >= 3 && b[0] == recordHandshake && b[1] == 3 && b[2] <= 4
+}
+
+var errProxyHeader = errors.New("received a PROXY protocol header, which Kafka does not support: turn it off in the load balancer")
+
+// proxyHeaderError returns an error if b starts like a PROXY protocol header of version 1 or 2, and nil otherwise.
+func proxyHeaderError(b []byte) error {
+	if bytes.HasPrefix(b, []byte("PROX")) || bytes.HasPrefix(b, []byte("\r\n\r\n")) {
+		return errProxyHeader
+	}
+	return nil
 }
 
 // readHello looks whether b holds a whole ClientHello, which may be spread over

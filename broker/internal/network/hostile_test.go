@@ -48,6 +48,16 @@ func TestRefusesFramesByTheirSizeAtOnceAndWithoutAByte(t *testing.T) {
 	}
 }
 
+func TestAProxyProtocolHeaderIsNamed(t *testing.T) {
+	for _, listener := range []Listener{{Protocol: Plaintext, MaxFrame: 100 << 20}, newPKI(t).tlsListener()} {
+		for _, header := range []string{"PROXY TCP4 10.1.0.1 10.2.0.1 5000 9092\r\n", "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"} {
+			s := serve(t, &echo{}, listener)
+			send(t, s.dial(t), []byte(header))
+			testenv.Eventually(t, "the log to name the header", func() bool { return strings.Contains(s.log.String(), "PROXY protocol header") })
+		}
+	}
+}
+
 func TestFrameOfExactlyTheLimitIsServed(t *testing.T) {
 	s := serve(t, &echo{}, Listener{Protocol: Plaintext, MaxFrame: 1000})
 	roundTrip(t, s.dial(t), bytes.Repeat([]byte("x"), 1000))

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -78,19 +79,19 @@ func (l *loop) hello(c *Conn) (settled bool) {
 	case helloComplete:
 		l.startHandshake(c)
 	case helloPlaintext:
-		l.refuse(c, ReasonPlaintextOnTLS)
+		l.refuse(c, ReasonPlaintextOnTLS, proxyHeaderError(c.session.heldBytes()))
 	case helloBroken:
-		l.refuse(c, ReasonTLSFailed)
+		l.refuse(c, ReasonTLSFailed, nil)
 	}
 	return true
 }
 
 // refuse sends a fatal alert and closes.
-func (l *loop) refuse(c *Conn, reason Reason) {
+func (l *loop) refuse(c *Conn, reason Reason, cause error) {
 	c.mu.Lock()
 	_, err := c.writeSocket(internalError())
 	c.mu.Unlock()
-	l.close(c, reason, err)
+	l.close(c, reason, cmp.Or(cause, err))
 }
 
 // nextFrame hands over the next frame, when all of it has arrived, and reports
@@ -148,6 +149,8 @@ func (l *loop) refuseFrame(c *Conn, data []byte, size, limit int, unauthenticate
 		reason, err = ReasonMalformedRequest, fmt.Errorf("%w: %d", errNegativeSize, size)
 	case !l.listener.Protocol.TLS() && looksLikeTLS(data):
 		reason = ReasonTLSOnPlaintext
+	case !l.listener.Protocol.TLS():
+		err = cmp.Or(proxyHeaderError(data), err)
 	}
 	if unauthenticated && size != 0 && l.listener.FailureDelay > 0 {
 		time.AfterFunc(l.listener.FailureDelay, func() { c.fail(reason, err) })
