@@ -10,7 +10,7 @@ name: exec
 nodes:
   web:
     kind: exec
-    cmd: exec python3 -m http.server 29180 --directory "$BROKERLAB_NODE_DIR"
+    cmd: [python3, -m, http.server, "29180"]
     expose: [29180]
 
 subnets:

@@ -14,7 +14,7 @@ nodes:
   broker1: {kind: broker}
   web:
     kind: exec
-    cmd: exec python3 -u -m http.server 9092 --directory "$BROKERLAB_NODE_DIR"
+    cmd: [python3, -u, -m, http.server, "9092"]
     ports: [9092]
 
 subnets:

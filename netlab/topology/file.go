@@ -69,7 +69,7 @@ type FileNode struct {
 	Listeners Strings `json:"listeners,omitempty"`
 	// Ports on the host's 127.0.0.1 that are forwarded to the node. For broker and kafka, each gets its own listener.
 	Expose []FileExpose `json:"expose,omitempty"`
-	// For exec: the program and its arguments. A single string is run with sh -c. It starts in the lab file's directory.
+	// For exec: the program and its arguments. A single string is run with sh -c. It starts in the lab file's directory if it names a file there, else in the node's own.
 	Cmd Strings `json:"cmd,omitempty"`
 	// For exec and kafka: additional environment variables. A kafka node reads the same ones as Kafka's scripts, such as KAFKA_HEAP_OPTS: -Xmx1g.
 	Env map[string]Text `json:"env,omitempty"`

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -418,7 +419,7 @@ func (r *resolver) exec(path string, n FileNode, node *Node) {
 	if len(n.Cmd) == 1 {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
 	}
-	if r.folder != "" {
+	if r.folder != "" && namesFileIn(r.folder, node.Cmd) {
 		var err error
 		if node.Dir, err = filepath.Abs(r.folder); err != nil {
 			r.at(path, "find the lab file's directory: %v", err)
@@ -427,6 +428,16 @@ func (r *resolver) exec(path string, n FileNode, node *Node) {
 	for _, p := range n.Ports {
 		node.Ports = append(node.Ports, uint16(p))
 	}
+}
+
+// namesFileIn reports whether a word of cmd is the relative path of a file in dir. Only such a program starts in dir. Any other
+// keeps its node's directory, because it runs as root and may serve or write its working directory.
+func namesFileIn(dir string, cmd []string) bool {
+	words := strings.FieldsFunc(strings.Join(cmd, " "), func(r rune) bool { return strings.ContainsRune(" \t\n\"'=;&|<()", r) })
+	return slices.ContainsFunc(slices.Concat(cmd, words), func(word string) bool {
+		info, err := os.Stat(filepath.Join(dir, word))
+		return err == nil && info.Mode().IsRegular() && !filepath.IsAbs(word)
+	})
 }
 
 // refuse reports keys that a kind of node has no use for.
