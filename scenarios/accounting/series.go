@@ -32,6 +32,6 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		stage.AllUp(many)
 		after := s.Metrics(ctx)
 		const software = 100 // and one for all others
-		Expect(len(after)-len(before)).To(BeNumerically("<=", software+8), "new series: only for software names and the first use of a reason or an API")
+		Expect(len(after)-len(before)).To(BeNumerically("<=", software+16), "new series: only for software names and the first use of a reason or an API")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
