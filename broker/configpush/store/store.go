@@ -282,7 +282,7 @@ func (p *Policy) check(ctx context.Context) error {
 	var found string
 	switch err := p.write.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&found); {
 	case ctx.Err() != nil:
-		p.log.Warn("integrity check of the client configuration store timed out; continuing without it", slog.String("file", p.where), slog.Duration("patience", patience))
+		p.log.Warn("integrity check of the client configuration store timed out; continuing without it", slog.String("file", p.where), slog.Duration("timeout", patience))
 		return nil
 	case err != nil:
 		return fmt.Errorf("check integrity: %w", err)

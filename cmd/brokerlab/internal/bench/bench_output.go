@@ -6,15 +6,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/benchgate"
@@ -76,45 +73,13 @@ func sameFile(a, b string) bool {
 func (o *benchOptions) checkOutputsWritable() error {
 	var errs []error
 	for _, out := range o.outputs() {
-		if err := writable(out.path); err != nil {
-			errs = append(errs, outputError(out.flag, out.path, err))
-		}
+		errs = append(errs, cli.CheckOutputPath(out.flag, out.path))
 	}
 	return errors.Join(errs...)
 }
 
-func writable(path string) error {
-	if info, err := os.Stat(path); err == nil {
-		if info.IsDir() {
-			return unix.EISDIR
-		}
-		return unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS) // opening a pipe would end its reader
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return nil // a link to a file that is not there yet
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Close(), os.Remove(path))
-}
-
 func writeOutput(flag, path string, content []byte) error {
-	if err := os.WriteFile(path, content, 0o666); err != nil { //nolint:gosec // the umask decides who may read a report
-		return outputError(flag, path, err)
-	}
-	return nil
-}
-
-func outputError(flag, path string, err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s %s: the directory %s does not exist", flag, path, filepath.Dir(path))
-	}
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = e.Err
-	}
-	return fmt.Errorf("%s %s: %w", flag, path, err)
+	return cli.OutputError(flag, path, os.WriteFile(path, content, 0o666)) //nolint:gosec // the umask decides who may read a report
 }
 
 // saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
@@ -260,8 +261,5 @@ func shellPath(path string) string {
 	if strings.HasPrefix(path, "-") {
 		path = "./" + path
 	}
-	if regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`).MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return textfmt.ShellQuote(path)
 }
