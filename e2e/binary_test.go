@@ -156,7 +156,7 @@ func writeFile(t *testing.T, dir, name, text string) string {
 func needKcat(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("kcat"); err != nil {
-		t.Skip("kcat is not installed: make deps installs it")
+		t.Skip("missing dependency: kcat is not installed: make deps installs it")
 	}
 }
 

@@ -116,7 +116,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) { //nolint:tparallel // besi
 func needProgram(t *testing.T, name string) {
 	t.Helper()
 	if _, err := exec.LookPath(name); err != nil {
-		t.Skip(name + " is not installed")
+		t.Skip("missing dependency: " + name + " is not installed")
 	}
 }
 
@@ -134,9 +134,9 @@ func kafkaVersions(text string) []string {
 func needKafka(t *testing.T, version string) {
 	t.Helper()
 	if r := brokerlab(t, "kafka", "path", version); r.code != 0 {
-		t.Skip(strings.TrimSpace(r.stderr))
+		t.Skip("missing dependency:", strings.TrimSpace(r.stderr))
 	}
 	if _, err := exec.LookPath("java"); err != nil {
-		t.Skip("java is not installed")
+		t.Skip("missing dependency: java is not installed")
 	}
 }

@@ -115,10 +115,10 @@ func needKafka(t *testing.T) {
 	t.Helper()
 	testenv.NeedRoot(t)
 	if _, err := kafkahome.Find(kafkahome.Default); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	if err := kafkahome.CheckJava(); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 }
 

@@ -211,10 +211,10 @@ func TestAVersionThatDoesNotExistIsToldFromATroubleWithMaven(t *testing.T) {
 func TestFormatIsKafkasOwn(t *testing.T) {
 	h, err := Find(Default)
 	if err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	if err := CheckJava(); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	folder := t.TempDir()
 	properties := filepath.Join(folder, "server.properties")

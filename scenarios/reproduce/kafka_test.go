@@ -53,7 +53,7 @@ func differential(t *testing.T, seed uint64, version string) {
 	t.Helper()
 	home := needKafka(t, version)
 	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	g, properties := generate(seed)
 	defer func() {

@@ -68,7 +68,7 @@ func needKafka(tb testing.TB, version string) kafkahome.Home {
 	tb.Helper()
 	home, err := kafkahome.Find(version)
 	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
-		tb.Skip(err)
+		tb.Skip("missing dependency:", err)
 	}
 	return home
 }

@@ -378,7 +378,7 @@ func TestStoresOfThisMachinesKeytoolLoad(t *testing.T) {
 		t.Skip("starts several JVMs")
 	}
 	if _, err := exec.LookPath("keytool"); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	dir := t.TempDir()
 	for _, kind := range [][]string{{"JKS", "-keyalg", "EC", "-groupname", "secp384r1"}, {"PKCS12", "-keyalg", "RSA", "-keysize", "2048"}, {"PKCS12", "-keyalg", "Ed25519"}} {

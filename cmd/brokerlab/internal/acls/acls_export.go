@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -128,7 +128,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 		_, err = io.Copy(env.Stdout, &text)
 		return err
 	}
-	return writeWhole(o.output, text.Bytes())
+	return cli.OutputError("--output", o.output, renameio.WriteFile(o.output, text.Bytes(), 0o644, renameio.WithTempDir(filepath.Dir(o.output))))
 }
 
 // unique leaves the first of equal rules, in their order.
@@ -139,27 +139,4 @@ func unique(rules []acl.Binding) []acl.Binding {
 		seen[b] = struct{}{}
 		return twice
 	})
-}
-
-// writeWhole replaces a file by a new one at once.
-func writeWhole(path string, text []byte) error {
-	const readable = 0o644
-	file, err := os.CreateTemp(filepath.Dir(path), ".acls-*")
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(text)
-	if err == nil {
-		err = file.Chmod(readable)
-	}
-	if e := file.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(file.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(file.Name()) // it is of no use
-	}
-	return err
 }

@@ -17,7 +17,7 @@ func TestExceptionClassesAreThoseOfKafkasErrors(t *testing.T) {
 	home, err := kafkahome.Find(kafkahome.Default)
 	noCompiler := kafkahome.CheckProgram(kafkahome.Program("javac", os.Getenv)) // running a source file needs a JDK
 	if err = errors.Join(err, kafkahome.CheckJava(), noCompiler); err != nil {
-		t.Skip(err)
+		t.Skip("missing dependency:", err)
 	}
 	line := home.JavaWith([]string{"-XX:TieredStopAtLevel=1"}, filepath.Join("testdata", "PrintErrors.java"))
 	java := exec.CommandContext(t.Context(), line[0], line[1:]...)
