@@ -11,20 +11,24 @@ import (
 )
 
 func main() {
+	os.Exit(run(os.Args[1:])) //nolint:forbidigo // this is a main
+}
+
+func run(files []string) int {
 	all := results{}
-	for _, name := range os.Args[1:] {
-		events, err := os.ReadFile(name)
+	for _, name := range files {
+		events, err := os.ReadFile(name) //nolint:gosec // make test names its own files
 		if err == nil {
 			err = all.add(bytes.NewReader(events))
 		}
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "testsummary: read %s: %v\n", name, err)
-			os.Exit(2)
+			return 2
 		}
 	}
 	text, status := all.summary(os.Getenv("CI") == "true")
 	if _, err := os.Stdout.WriteString(text); err != nil {
-		status = 2
+		return 2
 	}
-	os.Exit(status)
+	return status
 }

@@ -26,11 +26,9 @@ func TestLongAClientWithThePushHookWorksOnKafka(t *testing.T) {
 	properties := fileOfLines(t, "server.properties",
 		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@"+controller, "controller.listener.names=CONTROLLER",
 		"listeners=PLAINTEXT://"+server+",CONTROLLER://"+controller, "log.dirs="+filepath.Join(t.TempDir(), "data"))
-	if err := kafka.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", ""); err != nil {
-		t.Fatal(err)
-	}
-	serveKafka(t, kafka, properties)
 	g := gomega.NewWithT(t)
+	g.Expect(kafka.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", "")).To(gomega.Succeed())
+	serveKafka(t, kafka, properties)
 	g.Eventually(func() (bool, error) { return kafkaAllowsDescribe(t.Context(), server, "orders") }).
 		WithTimeout(2 * time.Minute).WithPolling(200 * time.Millisecond).Should(gomega.BeTrue())
 
