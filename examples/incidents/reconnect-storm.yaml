@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../docs/lab.schema.json
 # A reconnect storm: a broker restarts, and all of its clients come back at once.
 #
-# The trouble: the broker admits 30 connections per second, so most of the 450 clients wait for seconds.
+# The trouble: the broker admits 2 connections per second. That is enough on a normal day, but 450 clients now need minutes.
 # The remedy: a rate that fits the number of clients. It is a dynamic config, and it survives the next restart.
 #
 #   sudo brokerlab run examples/incidents/reconnect-storm.yaml
@@ -31,31 +31,29 @@ clients:
 steps:
   - connect: [orders, tools, branches]
     until: {connected: 450}
-    timeout: 90s
+    timeout: 2m
 
   - name: limit the connection creation rate
-    config: {broker1: {max.connection.creation.rate: 30}}
+    config: {broker1: {max.connection.creation.rate: 2}}
 
-  - name: the limit delays the clients after a restart
+  - name: most clients still wait 15 seconds after a restart
     restart: broker1
-    until: {connected: 450}
-    timeout: 90s
-    assert:
-      dropped: ">= 450"
-      admission.p90: "> 10s" # the limit really acted
-      admission.p99: "< 60s"
-      failed: 0
-      kernel.tls: 450
+    for: 15s # from when the broker listens, so its startup time does not count
+    assert: {dropped: ">= 450", waiting: ">= 350", failed: 0}
 
   - name: raise the limit
     config: {broker1: {max.connection.creation.rate: 2000}}
 
-  - name: the clients return quickly after a restart
+  - name: the waiting clients get in
+    until: {connected: 450}
+    timeout: 2m # at the old rate they would need at least three minutes
+
+  - name: the clients return after the next restart
     restart: broker1
     until: {connected: 450}
-    timeout: 90s
+    timeout: 2m
     assert:
-      admission.p90: "< 10s"
+      admission.p99: "< 110s" # includes the broker's startup, which is slow for Apache Kafka
       failed: 0
       kernel.tls: 450
       kernel.overflows: 0
