@@ -116,7 +116,11 @@ func (m *member) ended(t *Tally, r *Record) {
 	default:
 		t.Counts[CountDropped]++
 	}
-	t.LastError = r.Err().Error()
+	during := map[Phase]string{
+		Connecting: "the TCP handshake", Handshaking: "the TLS handshake", Greeting: "ApiVersions", Authenticating: "SASL",
+		Pushing: "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
+	}
+	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, during[r.Phase], r.Error)
 }
 
 // leave ends the member. If it was still to be admitted, its wait stays in the tally.

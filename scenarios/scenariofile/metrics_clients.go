@@ -51,12 +51,17 @@ func (all tallies) figures() map[string]map[string]int {
 	return groups
 }
 
-// lastErrors describes the groups that met an error, to explain a step that did not pass.
-func (all tallies) lastErrors() []string {
+// lastErrors explains a step that did not pass by the groups that met an error. It says so if a group has recovered since.
+func (r *run) lastErrors() []string {
 	var lines []string
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if t := all[name]; t.LastError != "" {
-			lines = append(lines, fmt.Sprintf("%s: %d connected, %d waiting; last error: %s", name, t.Connected, t.Waiting, report.Clean(t.LastError)))
+	for _, name := range slices.Sorted(maps.Keys(r.tallies)) {
+		t := r.tallies[name]
+		state := fmt.Sprintf("%d connected, %d waiting; last error", t.Connected, t.Waiting)
+		if t.Connected == r.group(name).Count && t.Counts[fleet.CountErrors] == 0 {
+			state = "all connected; recovered from"
+		}
+		if t.LastError != "" {
+			lines = append(lines, fmt.Sprintf("%s: %s: %s", name, state, report.Clean(t.LastError)))
 		}
 	}
 	return lines
