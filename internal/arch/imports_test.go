@@ -24,6 +24,7 @@ func parts() map[string][]string {
 		"internal/kernelsource": {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
 		"internal/labconfig":    {"broker", "netlab"},
 		"internal/benchgate":    {"internal/condition", "scenarios/connbench", "scenarios/fleet", "scenarios/report"},
+		"internal/scenariofile": {"*"},
 		"internal/condition":    {},
 		"internal/reconcile":    {"broker"},
 		"internal/kafkaversion": {"broker"},

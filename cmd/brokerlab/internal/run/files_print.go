@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/scenariofile"
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/scenariofile"
 )
 
 // stepPrinter prints each step of a scenario as it ends, and a status line in between.
