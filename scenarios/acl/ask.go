@@ -2,9 +2,7 @@ package acl
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -63,7 +62,7 @@ func write(topic string) question {
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = topic
 	p := kmsg.NewProduceRequestTopicPartition()
-	p.Records = record("x")
+	p.Records = record.Batch([]byte("x"))
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	return question{req, answerOf(func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })}
@@ -141,22 +140,6 @@ func transactional(id string) question {
 	req := q.request.(*kmsg.InitProducerIDRequest) //nolint:forcetypeassert // just made
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 10_000
 	return q
-}
-
-// record is a batch of one record.
-func record(value string) []byte {
-	r := kmsg.NewRecord()
-	r.Value = []byte(value)
-	r.Length = int32(len(r.AppendTo(nil)) - 1)
-	batch := kmsg.NewRecordBatch()
-	batch.PartitionLeaderEpoch, batch.Magic = -1, 2
-	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1
-	batch.NumRecords, batch.Records = 1, r.AppendTo(nil)
-	raw := batch.AppendTo(nil)
-	const lengthAt, crcAt = 8, 17
-	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
-	return raw
 }
 
 // people are clients of one user that stay connected, one an address.

@@ -1,14 +1,14 @@
 package fleet
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
 // cursor is the partition that a client produces to or consumes from.
@@ -63,7 +63,7 @@ func (c *client) produce() kmsg.Request {
 	if size := c.group.RecordSize; size > 0 {
 		value = append(value, make([]byte, max(size-len(value), 0))...)[:size]
 	}
-	partition := kmsg.ProduceRequestTopicPartition{Partition: c.cursor.partition, Records: oneRecord(time.Now(), value)}
+	partition := kmsg.ProduceRequestTopicPartition{Partition: c.cursor.partition, Records: record.Batch(value)}
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, 1, int32(c.timeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: c.group.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{partition}}}
@@ -141,21 +141,4 @@ func (c *cursor) advance(resp *kmsg.FetchResponse) reply {
 		r.records += int(batch.NumRecords)
 	}
 	return r
-}
-
-// oneRecord is a batch of one uncompressed record.
-func oneRecord(now time.Time, value []byte) []byte {
-	r := kmsg.NewRecord()
-	r.Value = value
-	r.Length = int32(len(r.AppendTo(nil)) - 1) // a zero length takes one byte
-	batch := kmsg.NewRecordBatch()
-	batch.PartitionLeaderEpoch, batch.Magic = -1, 2
-	batch.FirstTimestamp, batch.MaxTimestamp = now.UnixMilli(), now.UnixMilli()
-	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1
-	batch.NumRecords, batch.Records = 1, r.AppendTo(nil)
-	raw := batch.AppendTo(nil)
-	const lengthAt, crcAt = 8, 17
-	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
-	return raw
 }

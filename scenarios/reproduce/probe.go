@@ -1,9 +1,7 @@
 package reproduce
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strconv"
 
@@ -12,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
 // A probe is a request that needs one right and nothing else.
@@ -129,7 +128,7 @@ func topicProbe(name string, op acl.Operation) *probe {
 		req := kmsg.NewPtrProduceRequest()
 		req.Acks, req.TimeoutMillis = 1, 10_000
 		topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-		topic.Topic, partition.Records = name, oneRecord()
+		topic.Topic, partition.Records = name, record.Batch([]byte("brokerlab check"))
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
 		return of("Produce", req, func(r *kmsg.ProduceResponse) int16 {
@@ -349,20 +348,4 @@ func harmless(t acl.ResourceType, op acl.Operation) bool {
 		return op == acl.Describe
 	}
 	return false
-}
-
-// oneRecord is a batch of one small record.
-func oneRecord() []byte {
-	r := kmsg.NewRecord()
-	r.Value = []byte("brokerlab check")
-	r.Length = int32(len(r.AppendTo(nil)) - 1)
-	batch := kmsg.NewRecordBatch()
-	batch.PartitionLeaderEpoch, batch.Magic = -1, 2
-	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1
-	batch.NumRecords, batch.Records = 1, r.AppendTo(nil)
-	raw := batch.AppendTo(nil)
-	const lengthAt, crcAt = 8, 17
-	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
-	return raw
 }
