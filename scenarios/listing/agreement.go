@@ -34,6 +34,7 @@ func mix(ctx context.Context, s *stage.Stage, total int) []fleet.Group {
 		g.Software, g.SoftwareVersion = fmt.Sprintf("suite-%s", g.Protocol[:3]), "1."+strconv.Itoa(len(groups))
 		groups = append(groups, g)
 	}
+	total = max(total, 12*len(subnets())) // at any scale, every protocol from every subnet
 	each := total / len(subnets()) / 12
 	for i, prefix := range subnets() {
 		rest := total/len(subnets()) - 12*each
