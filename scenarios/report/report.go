@@ -141,7 +141,7 @@ func leftOut(s *types.SpecReport) bool {
 func (r *Report) SetScale(factor float64) {
 	r.Scale = factor
 	if r.Scaled() {
-		r.Notes = append(r.Notes, fmt.Sprintf("Scale %g: client counts in spec names are for scale 1. Specs that scale used %[1]g times as many.", factor))
+		r.Notes = append(r.Notes, fmt.Sprintf("Scale %g: spec names give the client counts at scale 1, not those of this run.", factor))
 	}
 }
 

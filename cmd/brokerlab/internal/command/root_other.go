@@ -20,7 +20,7 @@ func systemCommands() []func(cli.Env) *cobra.Command {
 		{"bench", "Benchmark a Kafka broker"},
 		{"lab", "Build and operate network labs with brokers and client subnets"},
 		{"check", "Check a lab file's expected ACL decisions in a lab or on a cluster"},
-		{"run", "Run scenario suites or scenario files against a broker in a lab"},
+		{"run", "Run built-in suites or scenario files against a broker in a lab"},
 		{"fleet", "Run thousands of clients from several machines"},
 		{"kernel", "Count connections in the kernel"},
 		{"doctor", "Check which kernel features are available"},

@@ -54,9 +54,12 @@ func New(env cli.Env) *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{
 		Use:   "run [SUITE … | FILE …]",
-		Short: "Run scenario suites or scenario files against a broker in a lab",
-		Long: `Run scenario suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
+		Short: "Run built-in suites or scenario files against a broker in a lab",
+		Long: `Run the built-in suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
+
+A FILE is a scenario file: a lab file with the keys clients and steps (docs/guide-scenarios.md). Each file runs as one spec, and
+--target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs.
 
 --report-dir writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed), its connections, the kernel's counts and the clients' records. --keep leaves the lab of
@@ -70,19 +73,17 @@ Large fleets are split over local processes. With --workers they are split over 
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
 the run starts. If a worker dies, the spec fails and names it.
 
-Exit status: 0 no spec failed and at least one passed; 1 a spec failed; 2 nothing could run, or the run was interrupted; 3 no
-spec failed, but some were skipped because this kernel lacks a feature.
-
-A FILE is a scenario file: a lab file with the keys clients and steps (docs/guide-scenarios.md). Each file runs as one spec, and
---target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs. Exit
-status for files: 0 all passed; 1 one failed; 2 one is invalid, could not run or could not be measured.`,
+Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 nothing could run, or the run was
+interrupted; 3 no spec failed, but some were skipped because this kernel lacks a feature. For files: 0 all passed; 1 one
+failed; 2 one is invalid, could not run or could not be measured.`,
 		Example: `  sudo brokerlab run --report-dir report
   sudo brokerlab run listing --scale 0.1
   sudo brokerlab run --focus 'max.ssl.connections' --repeat 10 --keep
   sudo brokerlab run --shard 1/4 --report-dir report --pcap
   sudo brokerlab run limits --target kafka --scale 0.5
-  sudo brokerlab run examples/incidents/reconnect-storm.yaml
-  sudo brokerlab run examples/incidents/reconnect-storm.yaml --set num.network.threads=1 --set num.network.threads=4
+  brokerlab lab init --example reconnect-storm
+  sudo brokerlab run reconnect-storm.yaml
+  sudo brokerlab run reconnect-storm.yaml --set num.network.threads=1 --set num.network.threads=4
   brokerlab run --list`,
 		RunE: func(c *cobra.Command, suites []string) error {
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
