@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// incident is a file of examples/incidents.
+type incident struct {
+	name string
+	text string // without comments
+}
+
+func incidents(t *testing.T) []incident {
+	t.Helper()
+	files, err := filepath.Glob("../examples/incidents/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("examples/incidents has no files: %v", err)
+	}
+	comment := regexp.MustCompile(`(?m)(^|\s)#.*$`)
+	var all []incident
+	for _, file := range files {
+		all = append(all, incident{strings.TrimSuffix(filepath.Base(file), ".yaml"), comment.ReplaceAllString(read(t, file), "")})
+	}
+	return all
+}
+
+func (i incident) hasKafkaNodes() bool { return strings.Contains(i.text, "kind: kafka") }
+
+func (i incident) needsBrokerlab() bool { return strings.Contains(i.text, "max.ssl.connections") }
+
+// run writes the incident into an empty directory, as a user without the source tree does, and expects it to pass there.
+func (i incident) run(t *testing.T, flags ...string) {
+	t.Helper()
+	needRoot(t)
+	needEveryFeature(t)
+	if strings.Contains(i.text, "haproxy") {
+		needProgram(t, "haproxy")
+	}
+	t.Chdir(t.TempDir())
+	mustRun(t, "", path(t), "lab", "init", "--example", i.name)
+	p := finish(t, append([]string{"run", i.name + ".yaml"}, flags...)...)
+	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
+		t.Errorf("run %s.yaml %v = exit %d, want 0", i.name, flags, code)
+	}
+}
+
+func TestIncidentsPass(t *testing.T) {
+	all := incidents(t)
+	quick := []string{"cidr-deny", "nat-per-ip-limit"}
+	for _, name := range quick {
+		if !slices.ContainsFunc(all, func(i incident) bool { return i.name == name }) {
+			t.Errorf("examples/incidents/%s.yaml is missing: name another quick incident", name)
+		}
+	}
+	for _, i := range all {
+		t.Run(i.name, func(t *testing.T) {
+			if !slices.Contains(quick, i.name) {
+				kit.Long(t, "only the two quickest incidents run by default")
+			}
+			if i.hasKafkaNodes() {
+				needKafka(t, "4.4.0")
+			}
+			i.run(t)
+		})
+	}
+}
+
+func TestIncidentsPassOnApacheKafka(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka for each incident")
+	needKafka(t, "4.4.0")
+	for _, i := range incidents(t) {
+		if !i.hasKafkaNodes() && !i.needsBrokerlab() {
+			t.Run(i.name, func(t *testing.T) { i.run(t, "--target", "kafka") })
+		}
+	}
+}
+
+func TestIncidentsAreValidAndDocumented(t *testing.T) {
+	page := read(t, "../docs/incidents.md")
+	for _, i := range incidents(t) {
+		mustRun(t, "", path(t), "lab", "validate", "../examples/incidents/"+i.name+".yaml")
+		onKafka := "yes"
+		switch {
+		case i.hasKafkaNodes():
+			onKafka = "always"
+		case i.needsBrokerlab():
+			onKafka = "no"
+		}
+		row := regexp.MustCompile(`(?m)^\| \[` + regexp.QuoteMeta(i.name) + `\].*\| ` + onKafka + `\b[^|]*\|$`)
+		if !row.MatchString(page) {
+			t.Errorf("docs/incidents.md has no row for %s with %q in the column for Kafka", i.name, onKafka)
+		}
+	}
+}
