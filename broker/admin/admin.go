@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -18,6 +19,9 @@ import (
 type Client struct {
 	cl   *kgo.Client
 	keys protocol.Keys
+
+	reuseSeed bool
+	seed      atomic.Pointer[seed]
 }
 
 // Option changes a [Client].

@@ -31,7 +31,7 @@ func fanOut[T any](
 	if end, ok := ctx.Deadline(); ok {
 		half := time.Until(end) / 2
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, half, fmt.Errorf("no response within %v", half.Round(time.Millisecond)))
+		ctx, cancel = context.WithTimeoutCause(ctx, half, timeoutError(half))
 		defer cancel()
 	}
 	rows, errs := make([][]T, len(brokers)), make([]error, len(brokers))
@@ -39,9 +39,12 @@ func fanOut[T any](
 	for i, b := range brokers {
 		wg.Go(func() {
 			var err error
-			rows[i], err = call(ctx, c.cl.Broker(int(b.NodeID)), b.NodeID)
+			rows[i], err = call(ctx, c.broker(b.NodeID), b.NodeID)
 			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 				err = context.Cause(ctx) // whoever set the bound says it better
+			}
+			if err != nil && !errors.Is(err, ErrNotOffered) {
+				c.forgetSeed(b.NodeID)
 			}
 			if err != nil {
 				errs[i] = &BrokerError{NodeID: b.NodeID, Addr: hostPort(b.Host, b.Port), Err: err}
@@ -58,25 +61,27 @@ func fanOut[T any](
 	return slices.Concat(rows...), errors.Join(all...)
 }
 
+// timeoutError is the time for which a broker did not respond. It matches [context.DeadlineExceeded].
+type timeoutError time.Duration
+
+func (e timeoutError) Error() string {
+	return fmt.Sprintf("no response within %v", time.Duration(e).Round(time.Millisecond))
+}
+
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
 // brokers asks the cluster for its brokers and returns those of nodes, sorted by id, and an error for each
 // of nodes that the cluster does not have, and for each that is fenced. No nodes are all.
 func (c *Client) brokers(ctx context.Context, nodes []int32) (brokers []kmsg.MetadataResponseBroker, missing []error, err error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none; null would be all
-	answer := c.cl.RequestSharded(ctx, req)[0] // of one broker: the request is not one that is split
-	if answer.Err != nil {
-		return nil, nil, fmt.Errorf("find the cluster's brokers: %w", answer.Err)
+	brokers, from, err := c.metadata(ctx)
+	if err != nil {
+		return nil, nil, fmt.Errorf("find the cluster's brokers: %w", err)
 	}
-	resp, ok := answer.Resp.(*kmsg.MetadataResponse)
-	if !ok {
-		return nil, nil, fmt.Errorf("find the cluster's brokers: unexpected %T in response to Metadata", answer.Resp)
-	}
-	brokers = resp.Brokers
 	if len(nodes) > 0 {
 		brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(nodes, b.NodeID) })
 	}
 	slices.SortFunc(brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	fenced := c.fenced(ctx, c.cl.Broker(int(answer.Meta.NodeID)))
+	fenced := c.fenced(ctx, from)
 	for _, b := range fenced {
 		if len(nodes) == 0 || slices.Contains(nodes, b.NodeID) {
 			missing = append(missing, &BrokerError{NodeID: b.NodeID, Addr: hostPort(b.Host, b.Port), Err: ErrFenced})
