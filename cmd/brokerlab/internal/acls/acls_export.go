@@ -49,8 +49,8 @@ example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
 Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
 --strimzi-api-version and --strimzi-cluster.
 
-Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL, 2 the ACLs
-cannot be read.`,
+Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL or the
+file cannot be written, 2 the ACLs cannot be read.`,
 		Example: `  brokerlab acls export --acls examples/acls/acls.txt --to jsonl
   brokerlab acls export --acls examples/acls/acls.txt --to ksm-csv --output /tmp/acls.csv
   grep -v -e 'User:\*' -e auditor examples/acls/acls.txt |
@@ -100,6 +100,9 @@ func (o *exportOptions) strimziWarnings() (warnings []string) {
 }
 
 func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
+	if err := cli.CheckOutputPath("--output", o.output); err != nil {
+		return err
+	}
 	to, err := o.format()
 	if err != nil {
 		return err

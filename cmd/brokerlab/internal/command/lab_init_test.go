@@ -21,6 +21,9 @@ func TestLabInitWritesAnExampleAndKeepsEditedFiles(t *testing.T) {
 	want(2, "--example NAME", "init")
 	want(2, "--output", "init", "--example", "nat", "-o", "mine.yaml")
 	want(0, "wrote load-balancer.cfg\n\nTry it, as root:\n  brokerlab lab up load-balancer.yaml\n", "init", "--example", "load-balancer")
+	want(0, "Try it:\n  brokerlab acls lint ", "init", "--example", "acls")
+	want(0, "\n  ./push_config.py ", "init", "--example", "push_config")
+	want(2, "--output .: is a directory", "init", "--from-acls", "none", "--properties", "none", "-o", ".")
 	want(0, "2 nodes", "validate", "load-balancer.yaml")
 	want(0, "wrote nat.yaml\nlab.schema.json is up to date\n", "init", "--example", "nat")
 

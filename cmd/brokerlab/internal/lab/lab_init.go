@@ -229,7 +229,7 @@ func (o *labInitOptions) write(env cli.Env, files []reproduce.File) error {
 func (o *labInitOptions) mayWrite(path string) error {
 	existing, err := os.Stat(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist), err == nil && existing.IsDir():
 		return cli.CheckOutputPath("--output", path)
 	case err != nil:
 		return err

@@ -68,11 +68,31 @@ func writeExample(w io.Writer, name string, force bool) error {
 		}
 		fmt.Fprintf(&b, "wrote %s\n", file)
 	}
-	if commands := e.Commands(); len(commands) > 0 && filepath.Ext(e.Files[0]) == ".yaml" {
-		fmt.Fprintf(&b, "\nTry it, as root:\n  %s\n", strings.Join(commands, "\n  "))
+	if heading, commands := nextSteps(e); len(commands) > 0 {
+		fmt.Fprintf(&b, "\n%s:\n  %s\n", heading, strings.Join(commands, "\n  "))
 	}
 	_, err = io.WriteString(w, b.String())
 	return err
+}
+
+// nextSteps returns the commands to try an example with. A lab file has them in its opening comment.
+func nextSteps(e *examples.Example) (heading string, commands []string) {
+	switch {
+	case filepath.Ext(e.Files[0]) == ".yaml":
+		return "Try it, as root", e.Commands()
+	case e.Name == "acls":
+		return "Try it", []string{
+			"brokerlab acls lint --acls acls.txt --properties server.properties",
+			"brokerlab lab init --from-acls acls.txt --properties server.properties --output lab.yaml",
+		}
+	case e.Name == "push_config":
+		return "Try it, each command in its own terminal", []string{
+			"brokerlab broker -o listeners=PLAINTEXT://127.0.0.1:9092 -o client.config.policy.class.name=store",
+			"./push_config.py 127.0.0.1:9092 orders-1 acks=1 linger.ms=5",
+			"brokerlab clients show --bootstrap-server 127.0.0.1:9092",
+		}
+	}
+	return "", nil
 }
 
 // isCurrent reports whether a file already has this content. If not, it returns an error unless the file may be written.
