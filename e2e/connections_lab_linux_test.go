@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// inspectedLab has a cluster of two brokers with only SASL_SSL and an authorizer, and two standalone brokers: one with only SSL,
-// and one whose super user is not a user of the lab.
+// inspectedLab has a cluster of two brokers with only SASL_SSL and an authorizer, and standalone brokers: one with only SSL,
+// one that allows one connection per address, and one whose super user is not a user of the lab.
 const inspectedLab = `
 brokers: 2
 defaults:
@@ -22,6 +22,7 @@ defaults:
     config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}
 nodes:
   tls: {kind: broker, listeners: ["SSL://:9093"], addresses: 10.9.0.1}
+  single: {kind: broker, config: {max.connections.per.ip: 1}}
   locked: {kind: broker, config: {super.users: "User:nobody"}}
 subnets:
   office: {cidr: 10.1.0.0/24}
@@ -57,9 +58,16 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 
 	check("connections list", 2, "different clusters")
 	check("connections list --node nosuch", 2, `no brokerlab broker "nosuch"`)
+	check("connections list --node tls --listener NOPE", 2, `unknown listener "NOPE": the listeners are SSL`)
+	check("limits watch --node tls --listener NOPE", 2, `unknown listener "NOPE"`)
 	check("limits show --node locked", 1, "CLUSTER_AUTHORIZATION_FAILED")
 	check("limits show --node locked", 1, "listener SASL_SSL as User:admin (--command-config")
 	check("limits show --node tls --command-config /run/brokerlab/"+name+"/properties/ssl/alice.properties", 1, "CLUSTER_AUTHORIZATION_FAILED")
+
+	check("limits show --node single", 0, "max.connections.per.ip")
+	if r := brokerlab(t, "limits", "show", "--lab", name, "--node", "tls,7"); r.code != 1 || strings.Contains(r.stderr, "credentials") {
+		t.Errorf("limits show --node 7 = exit %d %q, want 1 and nothing about credentials", r.code, r.stderr)
+	}
 
 	mustRun(t, "", path(t), "lab", "stop", name, "broker1")
 	check("connections list --node broker2", 0, "User:admin")

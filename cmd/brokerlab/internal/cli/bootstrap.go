@@ -35,6 +35,12 @@ type BootstrapOptions struct {
 
 	// Options returns more client options, which come after those of the client's config; it may be nil.
 	Options func(*admin.ClientConfig) []kgo.Opt
+
+	// ReuseSeed queries the bootstrap broker over the bootstrap connection; see [admin.WithSeedReuse].
+	ReuseSeed bool
+
+	// Check runs after the first call if that succeeded, and its error becomes the call's. It may be nil.
+	Check func(context.Context, *Cluster) error
 }
 
 // AddBootstrap gives c the flags --bootstrap-server, which is required, and --command-config.

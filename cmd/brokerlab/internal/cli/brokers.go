@@ -44,11 +44,11 @@ func BrokerErrors(env Env, err error) error {
 		return err
 	}
 	for _, b := range admin.BrokerErrors(err) {
-		if _, err = fmt.Fprintf(env.Stderr, "brokerlab: %v\n", b); err != nil {
-			return err
+		if _, failed := fmt.Fprintf(env.Stderr, "brokerlab: %v\n", b); failed != nil {
+			return failed
 		}
 	}
-	return &ExitError{Code: 1}
+	return &ExitError{Code: 1, Reported: err}
 }
 
 // JSONError is a broker that did not answer, and why.
@@ -125,10 +125,11 @@ func (w *Watching) bounds(timeout time.Duration) []kgo.Opt {
 func (w *Watching) Run(ctx context.Context, ask func(context.Context) (answered bool, err error), show func(asked error) error) error {
 	err := again(ctx, w.Interval, w.Count, func() error {
 		answered, err := ask(ctx)
+		_, final := errors.AsType[*ExitError](err)
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // interrupted, which is no error
-		case err != nil && !answered:
+		case final, err != nil && !answered:
 			return BrokerErrors(w.Env, err)
 		}
 		if failed := w.note(err); failed != nil {

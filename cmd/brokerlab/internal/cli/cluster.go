@@ -23,6 +23,9 @@ type Cluster struct {
 	Own     *OwnConnections
 
 	Controllers bool // only they are asked, and they know no topics
+
+	check func(context.Context, *Cluster) error
+	first sync.Once
 }
 
 // LoadClient reads the bootstrap servers and, unless file is empty, a client.properties, whose warnings go to stderr.
@@ -63,7 +66,7 @@ func (o *BootstrapOptions) Open(env Env, watch ...*Watching) (*Cluster, error) {
 	if o.ListKey != 0 {
 		keys.ListClientConnections = o.ListKey
 	}
-	own := &OwnConnections{ports: map[int32]bool{}}
+	own := &OwnConnections{ports: map[int32]bool{}, reached: map[int32]bool{}}
 	options := []kgo.Opt{
 		kgo.WithHooks(own),
 		kgo.ClientID(SoftwareName), // unless the file has one
@@ -84,11 +87,28 @@ func (o *BootstrapOptions) Open(env Env, watch ...*Watching) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Cluster{cl, admin.New(cl, admin.WithKeys(keys)), config.CallTimeout, own, o.Servers == "" && o.Controllers != ""}, nil
+	adminOptions := []admin.Option{admin.WithKeys(keys)}
+	if o.ReuseSeed {
+		adminOptions = append(adminOptions, admin.WithSeedReuse())
+	}
+	return &Cluster{
+		Kgo: cl, Admin: admin.New(cl, adminOptions...), timeout: config.CallTimeout, Own: own,
+		Controllers: o.Servers == "" && o.Controllers != "", check: o.Check,
+	}, nil
 }
 
 // Call bounds the time of f.
 func (c *Cluster) Call(ctx context.Context, f func(context.Context) error) error {
+	err := c.bounded(ctx, f)
+	c.first.Do(func() {
+		if err == nil && c.check != nil {
+			err = c.bounded(ctx, func(ctx context.Context) error { return c.check(ctx, c) })
+		}
+	})
+	return err
+}
+
+func (c *Cluster) bounded(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no response within %v", c.timeout))
 	defer cancel()
 	err := f(ctx)
@@ -131,10 +151,11 @@ func Flatten(all []error) (flat []error) {
 	return flat
 }
 
-// OwnConnections notes the ports that a client's connections are from. Safe for concurrent use.
+// OwnConnections notes the ports that a client's connections are from and to. Safe for concurrent use.
 type OwnConnections struct {
-	mu    sync.Mutex // guards ports
-	ports map[int32]bool
+	mu      sync.Mutex // guards ports and reached
+	ports   map[int32]bool
+	reached map[int32]bool
 }
 
 // OnBrokerConnect is called by kgo.
@@ -142,11 +163,21 @@ func (o *OwnConnections) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, 
 	if err != nil {
 		return
 	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	if addr, ok := conn.LocalAddr().(*net.TCPAddr); ok {
-		o.mu.Lock()
-		defer o.mu.Unlock()
 		o.ports[int32(addr.Port)] = true
 	}
+	if addr, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+		o.reached[int32(addr.Port)] = true
+	}
+}
+
+// Reached reports whether the command has connected to this port of a broker.
+func (o *OwnConnections) Reached(port int32) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.reached[port]
 }
 
 // Has reports whether a listed connection is one of this command's own.

@@ -19,6 +19,8 @@ type Env struct {
 type ExitError struct {
 	Code int
 	Err  error
+
+	Reported error // the errors of brokers that were printed already
 }
 
 func (e *ExitError) Error() string {

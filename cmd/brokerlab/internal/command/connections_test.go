@@ -211,7 +211,7 @@ func TestWideNamesTheSourceOfEveryFact(t *testing.T) {
   tls     TLSv1.3  TLS_AES_128_GCM_SHA256  server-name kafka.example
           peer CN=alice  serial 0a  until 2026-09-21T14:13:20Z
   sasl    SCRAM-SHA-256  since 2026-09-21T14:13:20Z
-  kernel  ESTAB  carries tls  rtt 250µs  in 2.1 KiB  out 100 B  (full)
+  kernel  ESTAB  carries tls  rtt 250µs  in 2.1 KiB  out 100 B  (accounting: full)
 node 1    b  -
   broker  handshaking  SSL (SSL)  software -  client-id -
           since -  idle 0s  in 0 B  out 0 B

@@ -98,7 +98,7 @@ INSIDE    waits for a rate, 120ms or more: max.connection.creation.rate of the b
 
 ADDRESS          OPEN  MAX        RATE   MAX RATE   NEXT CONNECTION
 127.0.0.5        2     2 (own)    1.5/s  5/s (own)  closed at once: max.connections.per.ip
-0:0:0:0:0:0:0:1  1     unlimited  -      unlimited  admitted
+0:0:0:0:0:0:0:1  1     unlimited  -      unlimited  depends on the listener
 … 2 of 3 addresses are shown (--addresses)
 `
 	if got.code != 0 || got.out != want {

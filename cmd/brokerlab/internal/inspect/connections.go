@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
@@ -77,8 +78,8 @@ connections, opened, closed and lifetime.
 
 ` + labHelp + `
 
-Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers go to
-standard error, and the results of the others are still printed.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, 1 if not or if a filter is invalid.
+Errors of single brokers go to standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab connections list --bootstrap-server localhost:9092
   brokerlab connections list --bootstrap-server localhost:9092 --principal User:alice
   brokerlab connections list --bootstrap-server localhost:9092 --wide --client-address 127.0.0.0/8
@@ -200,6 +201,9 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 	}
 	if o.reason != "" && !o.closed {
 		problems = append(problems, errors.New("--reason needs --closed"))
+	}
+	if reasons := protocol.CloseReasons(); c.Flags().Changed("reason") && !slices.Contains(reasons, strings.ToLower(o.reason)) {
+		problems = append(problems, fmt.Errorf("--reason: invalid reason %q: use one of %s", o.reason, strings.Join(reasons, ", ")))
 	}
 	if o.wide || o.closed || o.groupBy != "" {
 		return errors.Join(problems...)

@@ -38,8 +38,8 @@ described, which needs DESCRIBE on them, ROLE is "-" and every client gets a con
 
 ` + labHelp + `
 
-Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers go to
-standard error, and the results of the others are still printed.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, 1 if not or if a filter is invalid.
+Errors of single brokers go to standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab connections clients --bootstrap-server localhost:9092
   brokerlab connections clients --bootstrap-server localhost:9092 --principal User:alice --limit 20
   brokerlab connections clients --bootstrap-server localhost:9092 --sort actual:desc --format json`,

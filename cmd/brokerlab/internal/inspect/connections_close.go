@@ -46,7 +46,7 @@ The broker logs who closed which connections. connections list --closed shows th
 ` + labHelp + `
 
 Needs ALTER on the cluster, even without --yes. Exit status: 0 if the connections were shown or closed; 1 if a broker
-did not respond, an --id was not found or a connection is still open; 2 without a filter or --all.`,
+did not respond, a filter is invalid, an --id was not found or a connection is still open; 2 without a filter or --all.`,
 		Example: `  brokerlab connections close --bootstrap-server localhost:9092 --client-address 10.0.0.0/8
   brokerlab connections close --bootstrap-server localhost:9092 --principal User:alice --yes
   brokerlab connections close --bootstrap-server localhost:9092 --listener SSL --limit 10 --yes

@@ -248,11 +248,11 @@ func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
 			rtt = (time.Duration(k.RTTMicros) * time.Microsecond).String()
 		}
 		line("  kernel", cli.Shown(k.State), "carries "+cli.Shown(k.Protocol), "rtt "+rtt, "in "+byteCount(k.BytesIn),
-			"out "+byteCount(k.BytesOut), "("+cli.Shown(r.KernelSource)+")")
+			"out "+byteCount(k.BytesOut), "(accounting: "+cli.Shown(r.KernelSource)+")")
 	case r.KernelWhy != "":
 		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelWhy)+")")
 	default:
-		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelSource)+")")
+		line("  kernel", cli.Unknown, "(accounting: "+cli.Shown(r.KernelSource)+")")
 	}
 }
 

@@ -83,18 +83,18 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 	if err := checkAddress(c, o.address); err != nil {
 		return err
 	}
-	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
+	found := false
+	err := o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 		answers, err := cl.DescribeConnectionTimeline(ctx, f)
-		if failed := cli.Printed(env, err, func() error { return o.printTimelines(env, answers, err) }); failed != nil {
-			return failed
-		}
 		for _, a := range answers {
-			if len(a.Connections) > 0 {
-				return nil
-			}
+			found = found || len(a.Connections) > 0
 		}
-		return &cli.ExitError{Code: 1}
+		return cli.Printed(env, err, func() error { return o.printTimelines(env, answers, err) })
 	})
+	if err == nil && !found {
+		return &cli.ExitError{Code: 1}
+	}
+	return err
 }
 
 // JSONTimelines is the document of connections timeline with --format json.

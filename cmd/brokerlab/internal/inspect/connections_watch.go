@@ -37,7 +37,8 @@ sample by a few seconds.
 
 ` + labHelp + `
 
-Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the last sample, otherwise 0.`,
+Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the last sample or a filter is invalid,
+otherwise 0.`,
 		Example: `  brokerlab connections watch --bootstrap-server localhost:9092 --count 3
   brokerlab connections watch --bootstrap-server localhost:9092 --group-by subnet --count 2
   brokerlab connections watch --bootstrap-server localhost:9092 --format json --count 1`,

@@ -12,10 +12,14 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// labHelp describes --lab in the help of the commands that have it.
+// labHelp describes --lab and the command's own connections, in the help of the commands that have the flag.
 const labHelp = `--lab replaces --bootstrap-server for a lab that is up on this machine, and needs root. The command connects to each
 broker from that broker's own address, as a super user if the lab has an authorizer. --command-config gives other
-credentials. In a lab with several clusters, --node NAME selects one.`
+credentials. In a lab with several clusters, --node NAME selects one.
+
+The command's own connection counts toward each broker's limits. On the inter-broker listener, which --lab prefers, it is
+admitted even at max.connections, and the broker then closes a client's connection, as Kafka does. On a full listener
+the command waits like any client.`
 
 // labOptions is the flag --lab, and what a command learns from the lab.
 type labOptions struct {
@@ -45,11 +49,14 @@ func (f *nodeFlag) Set(list string) error {
 
 // labConnection is an open lab that a command's client connects through.
 type labConnection struct {
-	used  func() string // the listener and credentials; "" if the client never connected
-	close func() error
+	name        string
+	listener    string
+	credentials string // as a phrase, such as "as User:admin"
+	close       func() error
 }
 
-// add gives c the flag --lab as an alternative to --bootstrap-server. c must already have RunE, --bootstrap-server and --node.
+// add gives c the flag --lab as an alternative to --bootstrap-server, and the notes of [brokerCheck] and [explain]. c must
+// already have RunE, --bootstrap-server, --listener and --node.
 func (o *labOptions) add(c *cobra.Command, target *cli.BootstrapOptions) {
 	f := c.Flags()
 	f.StringVar(&o.name, "lab", "", "query the brokers of this `lab` (name or file) instead of --bootstrap-server")
@@ -62,19 +69,16 @@ func (o *labOptions) add(c *cobra.Command, target *cli.BootstrapOptions) {
 		if err := o.validate(c); err != nil {
 			return err
 		}
-		if o.name == "" {
-			return run(c, args)
+		var lab *labConnection
+		if o.name != "" {
+			var err error
+			if lab, err = o.connect(c.Context(), c.ErrOrStderr(), target); err != nil {
+				return err
+			}
+			defer lab.close() //nolint:errcheck // it only entered namespaces
 		}
-		lab, err := o.connect(c.Context(), c.ErrOrStderr(), target)
-		if err != nil {
-			return err
-		}
-		defer lab.close() //nolint:errcheck // it only entered namespaces
-		err = run(c, args)
-		if used := lab.used(); err != nil && used != "" {
-			fmt.Fprintf(c.ErrOrStderr(), "brokerlab: --lab %s used %s\n", o.name, used)
-		}
-		return err
+		target.ReuseSeed, target.Check = true, o.newBrokerCheck(c).run
+		return explain(run(c, args), lab)
 	}
 }
 

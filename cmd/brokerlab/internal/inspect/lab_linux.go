@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -54,21 +53,16 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.
 	if target.Servers, err = runningServers(ctx, opened, access.routes); err != nil {
 		return nil, err
 	}
-	used := fmt.Sprintf("listener %s with %s", access.listener, target.Config)
+	credentials := "with " + target.Config
 	if target.Config == "" {
 		target.Config = opened.Properties(access.listener, access.user)
-		used = fmt.Sprintf("listener %s as %s (--command-config gives other credentials)", access.listener, access.principal)
+		credentials = "as " + access.principal + " (--command-config gives other credentials)"
 	}
 	d := &labDialer{lab: opened, routes: access.routes}
 	target.Options = d.options
 	o.subnets = subnetsOf(plan)
 	o.noteKafka(stderr, plan)
-	return &labConnection{close: opened.Close, used: func() string {
-		if !d.dialed.Load() {
-			return ""
-		}
-		return used
-	}}, nil
+	return &labConnection{name: plan.Name, listener: access.listener, credentials: credentials, close: opened.Close}, nil
 }
 
 // selectCluster returns the brokerlab brokers of the cluster that --node names, or of the only one. It adds the IDs of the named
@@ -141,7 +135,6 @@ func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) 
 type labDialer struct {
 	lab    *netlab.Lab
 	routes []labRoute
-	dialed atomic.Bool
 }
 
 func (d *labDialer) options(config *admin.ClientConfig) []kgo.Opt {
@@ -152,7 +145,6 @@ func (d *labDialer) options(config *admin.ClientConfig) []kgo.Opt {
 }
 
 func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {
-	d.dialed.Store(true)
 	i := slices.IndexFunc(d.routes, func(r labRoute) bool { return strings.EqualFold(r.advertised, address) })
 	if i < 0 {
 		return nil, fmt.Errorf("no broker in the file of lab %s advertises %s", d.lab.Name(), address)

@@ -51,23 +51,24 @@ func newLimitsShow(env cli.Env) *cobra.Command {
 		Long: `Show the connection limits of every broker, in these tables:
 
 - Limits: the value, the usage, what is left, and the source: dynamic broker, dynamic default, static, default or
-  client quota. "(broker's)" marks a listener that inherits the broker's value. So max.connections also caps the
-  inter-broker listener, although that is exempt from the broker-wide limits.
-- Listeners: the open connections, then the waiting ones in the order in which a client passes. ACCEPT QUEUE is the
-  kernel's queue. HELD is the one socket that the acceptor holds until a slot is free or a rate allows it. HELD BY RATE
-  are over the rate of their address and will be closed. QUEUED are admitted and wait for a network thread. BLOCKED is
-  the share of the last minute that the acceptor waited; as in Kafka, a wait counts when it ends.
+  client quota. "(broker's)" marks a listener without a limit of its own, which inherits the broker's value. The
+  inter-broker listener inherits it too: it does not wait for the broker's total, but its own connections are limited.
+- Listeners: the open connections, then the waiting ones. ACCEPT QUEUE is the kernel's queue. HELD is the one socket
+  that the acceptor holds until a slot is free or a rate allows it. HELD BY RATE counts connections that exceeded the
+  connection rate of their address and will be closed. QUEUED counts admitted connections that wait for a network
+  thread. BLOCKED is the share of the last minute that the acceptor waited; as in Kafka, a wait counts when it ends.
 - NEXT CONNECTION: what would happen now to a connection from a new address: admitted, waits for a slot, waits for a
   rate, closed at once, or held, then closed.
-- Addresses: the busiest client addresses, and what would happen to their next connection.
+- Addresses: the busiest client addresses, and what the per-address limits would do to their next connection. If those
+  allow it, the result depends on the listener (in JSON, the outcome is admitted).
 
 Accept queues are read from the kernel. All other numbers are the broker's own exact counts. A value that is not
 available is "-", and the reason goes to standard error.
 
 ` + labHelp + `
 
-Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers go to
-standard error, and the results of the others are still printed.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, 1 if not, 2 for an invalid command line.
+Errors of single brokers go to standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab limits show --bootstrap-server localhost:9092
   brokerlab limits show --bootstrap-server localhost:9092 --listener SSL --addresses 3
   brokerlab limits show --bootstrap-server localhost:9092 --client-address 10.0.0.0/8

@@ -377,8 +377,11 @@ func nextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 	return text
 }
 
-// nextOf is nextPhrase where it is clear that a limit is the address's own.
+// nextOf is nextPhrase for an address. The broker considers only the address's own limits, so it may still have to wait.
 func nextOf(n *protocol.DescribeLimitsResponseNext) string {
+	if n.Outcome == protocol.NextAdmitted {
+		return "depends on the listener"
+	}
 	short := *n
 	short.Scope = ""
 	return nextPhrase(&short)

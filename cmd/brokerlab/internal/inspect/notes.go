@@ -1,0 +1,168 @@
+package inspect
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// brokerCheck looks at the brokers' limits and listeners for what a command's output does not show.
+type brokerCheck struct {
+	stderr   io.Writer
+	started  time.Time
+	nodes    []int32
+	listener *string // of --listener
+	strict   bool    // an unknown listener is an error
+}
+
+func (o *labOptions) newBrokerCheck(c *cobra.Command) *brokerCheck {
+	f := c.Flags()
+	nodes, _ := f.GetInt32Slice("node")
+	listener, _ := f.GetString("listener")
+	closed, _ := f.GetBool("closed")
+	history := closed || c.Name() == "timeline" // closed connections can be of a listener that was removed
+	return &brokerCheck{
+		stderr: c.ErrOrStderr(), started: time.Now(), nodes: nodes, listener: given(c, "listener", listener), strict: o.name != "" && !history,
+	}
+}
+
+// run prints its findings on standard error. It finds nothing on a broker that does not describe its limits.
+func (k *brokerCheck) run(ctx context.Context, cl *cli.Cluster) error {
+	answers, err := cl.Admin.DescribeLimits(ctx, admin.LimitsFilter{Addresses: 1, Nodes: k.nodes})
+	for _, a := range answers {
+		k.noteEvictions(ctx, cl, a)
+	}
+	if err == nil && len(answers) > 0 && k.listener != nil {
+		return k.checkListener(answers)
+	}
+	return nil
+}
+
+func (k *brokerCheck) checkListener(answers []*protocol.DescribeLimitsResponse) error {
+	names := map[string]bool{}
+	for _, a := range answers {
+		for i := range a.Listeners {
+			names[cli.Shown(a.Listeners[i].ListenerName)] = true
+		}
+	}
+	if names[strings.ToUpper(*k.listener)] {
+		return nil
+	}
+	text := fmt.Sprintf("--listener: unknown listener %q: the listeners are %s", *k.listener, strings.Join(slices.Sorted(maps.Keys(names)), ", "))
+	if k.strict {
+		return cli.Usage(text)
+	}
+	_, err := fmt.Fprintf(k.stderr, "brokerlab: %s\n", text)
+	return err
+}
+
+// noteEvictions reports a broker-wide limit that was exceeded while the command was connected to the listener that is exempt from it.
+func (k *brokerCheck) noteEvictions(ctx context.Context, cl *cli.Cluster, a *protocol.DescribeLimitsResponse) {
+	i := slices.IndexFunc(a.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Protected && cl.Own.Reached(l.Port) })
+	if i < 0 {
+		return
+	}
+	note := func(name, reason string) {
+		l := limitOf(a, name, "")
+		if l == nil || l.Value == protocol.NoLimit || l.InUse <= float64(l.Value) && !k.evicted(ctx, cl.Admin, a.NodeID, reason) {
+			return
+		}
+		fmt.Fprintf(k.stderr, "brokerlab: broker %d exceeded %s=%d with this command's connection to the inter-broker listener %s. "+
+			"As in Kafka, it closes a client connection to make room (close reason %s)\n",
+			a.NodeID, name, l.Value, cli.Shown(a.Listeners[i].ListenerName), reason)
+	}
+	note("max.connections", "evicted_max_connections")
+	if a.Listeners[i].TLS {
+		note("max.ssl.connections", "evicted_max_ssl_connections")
+	}
+}
+
+// evicted reports whether a broker has closed a connection for this reason since the command started.
+func (k *brokerCheck) evicted(ctx context.Context, cl *admin.Client, node int32, reason string) bool {
+	answers, err := cl.DescribeClosedConnections(ctx, admin.ClosedFilter{Reason: &reason, Nodes: []int32{node}})
+	if err != nil || len(answers) == 0 {
+		return false
+	}
+	start := answers[0].Time - time.Since(k.started).Milliseconds() - 1 // on the broker's clock, which rounds down
+	return slices.ContainsFunc(answers[0].Connections, func(c protocol.DescribeClosedConnectionsResponseConnection) bool { return c.ClosedAt >= start })
+}
+
+// explain adds the likely cause to the error that a command ends with. lab is nil without --lab.
+func explain(err error, lab *labConnection) error {
+	cause := err
+	exit, ok := errors.AsType[*cli.ExitError](err)
+	if ok {
+		cause = exit.Reported
+	}
+	hint := addressHint(cause)
+	if lab != nil {
+		hint = lab.hint(cause)
+	}
+	switch {
+	case hint == "":
+		return err
+	case ok:
+		return &cli.ExitError{Code: exit.Code, Err: errors.New(hint)}
+	}
+	return fmt.Errorf("%w\nbrokerlab: %s", err, hint)
+}
+
+// addressHint is the hint for a failure with --bootstrap-server, or "".
+func addressHint(err error) string {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return ""
+	}
+	if timedOut(err) {
+		return "a listener that is at a connection limit, such as max.connections, accepts a connection but does not respond. " +
+			"If the broker is running, try its inter-broker listener, or stop a client"
+	}
+	if _, ok := errors.AsType[*kgo.ErrFirstReadEOF](err); ok && !cli.Nobody(err) {
+		return "the bootstrap connection succeeded, so this address may have reached max.connections.per.ip. " +
+			"With the broker's advertised address in --bootstrap-server, the command needs one connection less"
+	}
+	return ""
+}
+
+// hint is the hint for a failure with --lab, or "".
+func (l *labConnection) hint(err error) string {
+	switch {
+	case timedOut(err):
+		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
+			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+
+			"Then stop a client, or raise listener.name.%s.max.connections in the lab file", l.listener, l.name, strings.ToLower(l.listener))
+	case refusedCredentials(err):
+		return fmt.Sprintf("--lab %s used listener %s %s", l.name, l.listener, l.credentials)
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
+		return fmt.Sprintf("listener %s closed the connection: the broker's own address may have reached max.connections.per.ip, "+
+			"or the broker may be fenced (see brokerlab lab logs %s)", l.listener, l.name)
+	}
+	return ""
+}
+
+func timedOut(err error) bool {
+	timeout, ok := errors.AsType[net.Error](err)
+	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)
+}
+
+func refusedCredentials(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && op.Op == "remote error" || untrusted || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
+		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+}
