@@ -128,11 +128,11 @@ func addressHint(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return ""
 	}
-	if timedOut(err) {
+	if timedOut(err) && cli.Nobody(err) {
 		return "a listener that is at a connection limit, such as max.connections, accepts a connection but does not respond. " +
 			"If the broker is running, try its inter-broker listener, or stop a client"
 	}
-	if _, ok := errors.AsType[*kgo.ErrFirstReadEOF](err); ok && !cli.Nobody(err) {
+	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !cli.Nobody(err) {
 		return "the bootstrap connection succeeded, so this address may have reached max.connections.per.ip. " +
 			"With the broker's advertised address in --bootstrap-server, the command needs one connection less"
 	}
