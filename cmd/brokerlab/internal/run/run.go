@@ -89,6 +89,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
+			defer endOnHangup()()
 			if slices.ContainsFunc(suites, isFile) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
