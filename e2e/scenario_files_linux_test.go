@@ -17,7 +17,7 @@ subnets: {dc: {cidr: 10.1.0.0/24}}
 clients:
   apps: {count: 5, listener: SSL, user: alice, reconnect: java}
   more: {count: 5, listener: SSL, user: alice}
-  pollers: {count: 1, behaviour: metadata, every: 50ms}
+  pollers: {count: 1, behaviour: metadata, every: 50ms, request-timeout: 2s}
 steps:
 `
 
@@ -89,6 +89,10 @@ func TestAScenarioDoesNotPassOnWhatHasEnded(t *testing.T) {
 				"  - {exec: {in: dc, cmd: touch die}, for: 30s, assert: {broker.connections: 0}}\n",
 			"background program of line 9 to run or to exit with status 0, observed exit status 7",
 		},
+		{
+			"cut-off", "  - {connect: pollers, until: {connected: 1}}\n  - {cut: [dc, broker1], until: {connected: 1}, timeout: 3s}\n",
+			"until connected: expected = 1, observed 0",
+		},
 		{"slow-program", "  - {exec: {in: dc, cmd: [sleep, '60']}, timeout: 200ms}\n", "a program that is still running"},
 	})
 }
@@ -100,6 +104,7 @@ func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
 		{"never-connected", connectApps + "    assert: {more.refused: 0}\n", "no step has connected these clients"},
 		{"stopped", "  - {stop: broker1, assert: {broker.connections: 0}}\n", "the broker is stopped"},
 		{"no-response", "  - {connect: pollers, until: {connected: 1}}\n  - {cut: [dc, broker1], for: 200ms, assert: {denied: 0}}\n", "got no response"},
+		{"idle", connectApps + "    assert: {denied: 0}\n", "got no response"},
 		{"no-program", "  - exec: {in: dc, cmd: ./missing}\n", "could not run the program of line 9"},
 	})
 	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")

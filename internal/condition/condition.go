@@ -74,6 +74,12 @@ func (c *Condition) HoldsAtZero() bool {
 	return always
 }
 
+// HoldsAlways reports whether c holds for every value that a metric can have.
+func (c *Condition) HoldsAlways() bool {
+	always, _ := c.holds(Between(0, math.Inf(1), ""))
+	return always
+}
+
 // holds reports whether c is true for every value that o allows, and whether it is for none.
 func (c *Condition) holds(o Observation) (always, never bool) {
 	below, above := o.High < c.Value, o.Low > c.Value

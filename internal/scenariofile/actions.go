@@ -37,6 +37,11 @@ func (r *run) act(ctx context.Context, s *topology.Step) error {
 	case topology.ActionQuota:
 		err = r.alterQuota(ctx, &s.Quota)
 	}
+	for i := range r.lab.Scenario.Clients {
+		if c := &r.lab.Scenario.Clients[i]; s.Disturbs(c, r.lab) {
+			r.population.Disturb(c.Name)
+		}
+	}
 	// Requests from before the change say nothing about it.
 	r.population.ForgetResponses()
 	for _, t := range r.tallies {

@@ -91,6 +91,8 @@ func title(lab *topology.Lab) string {
 func (s *Scenario) set(property string) error {
 	key, value, _ := strings.Cut(property, "=")
 	switch {
+	case strings.TrimSpace(value) == "":
+		return fmt.Errorf("--set %s: the value is empty", property)
 	case slices.Contains([]string{"listeners", "listener.security.protocol.map", "node.id", "broker.id"}, key):
 		return fmt.Errorf("--set %s: the lab is built from this config, so change it in the file", key)
 	case len(s.lab.ClientBrokers()) == 0:

@@ -74,26 +74,58 @@ func latencies() map[string]fleet.Latency {
 	}
 }
 
+// absent names the clients that the step's conditions do not cover, although it passed.
+func (r *run) absent() []string {
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(r.tallies)) {
+		t, count := r.tallies[name], r.group(name).Count
+		if t.NotDue > 0 {
+			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have not started yet, because of their rate", name, t.NotDue, count))
+		}
+		if t.GaveUp > 0 && t.LastError != "" {
+			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have given up: %s", name, t.GaveUp, count, report.Clean(t.LastError)))
+		}
+	}
+	return lines
+}
+
 // observeClients reads a client metric. A doubt says why the value cannot make a condition pass.
 func observeClients(t *fleet.Tally, m *condition.Metric, until bool) (o condition.Observation, doubt string) {
-	const source = "clients"
-	if !t.Started {
-		doubt = "no step has connected these clients yet"
-	}
-	switch counter := fleet.Counter(m.Name); {
+	switch {
 	case m.Latency != "":
-		return percentile(t, m), doubt
-	case m.Name == "connected":
-		return condition.Exactly(float64(t.Connected), source), doubt
-	case m.Name == "waiting" && until && t.NotDue > 0: // between two arrivals nobody is waiting
-		return condition.Between(float64(t.Waiting), float64(t.Waiting+t.NotDue), fmt.Sprintf("%d clients are not due yet", t.NotDue)), doubt
-	case m.Name == "waiting":
-		return condition.Exactly(float64(t.Waiting), source), doubt
-	case t.Requests && t.Counts[fleet.CountResponses] == 0 &&
-		slices.Contains([]fleet.Counter{fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled}, counter):
-		doubt = "the clients got no response in this step"
+		o = percentile(t, m)
+	case m.Counter:
+		o = condition.Exactly(float64(t.Counts[fleet.Counter(m.Name)]), "clients")
+	default:
+		o = gauge(t, m.Name, until)
 	}
-	return condition.Exactly(float64(t.Counts[fleet.Counter(m.Name)]), source), doubt
+	ofResponses := slices.Contains([]fleet.Counter{fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled}, fleet.Counter(m.Name))
+	switch {
+	case !t.Started:
+		doubt = "no step has connected these clients yet"
+	case m.Latency != "" && until && t.NotDue > 0:
+		doubt = fmt.Sprintf("%d clients are not due yet", t.NotDue)
+	case ofResponses && t.Counts[fleet.CountResponses] == 0:
+		doubt = "the clients got no response in this step (only metadata, produce and consume clients send requests)"
+	case m.Counter && t.GaveUp > 0 && t.Connected+t.Waiting+t.NotDue == 0 && len(t.Counts) == 0:
+		doubt = "all of these clients gave up in an earlier step, and do not reconnect"
+	}
+	return o, doubt
+}
+
+// gauge reads connected or waiting.
+func gauge(t *fleet.Tally, name string, until bool) condition.Observation {
+	low, high, note := t.Connected-t.Unconfirmed, t.Connected, "clients"
+	if name == "waiting" {
+		low, high = t.Waiting, t.Waiting+t.Unconfirmed
+	}
+	if t.Unconfirmed > 0 {
+		note = fmt.Sprintf("%d clients have had no response since their network path changed", t.Unconfirmed)
+	}
+	if name == "waiting" && until && t.NotDue > 0 { // between two arrivals nobody is waiting
+		high, note = high+t.NotDue, fmt.Sprintf("%d clients are not due yet", t.NotDue)
+	}
+	return condition.Between(float64(low), float64(high), note)
 }
 
 // percentile counts what has not finished with its wait so far, as a lower bound. Some connect, handshake or request is always under

@@ -83,3 +83,27 @@ func TestOnlyUnconfiguredPacketLossMakesARunInconclusive(t *testing.T) {
 		t.Errorf("checkLinks(overload) = %v, want an error that names the link", err)
 	}
 }
+
+func TestClientsThatWereNotHeardFromDoNotPassACondition(t *testing.T) {
+	samples := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Millisecond}}
+	for _, c := range []struct {
+		tally     fleet.Tally
+		condition string
+		want      Outcome
+	}{
+		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected = 5", Inconclusive},
+		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected >= 4", Passed},
+		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "waiting = 0", Inconclusive},
+		{fleet.Tally{Connected: 1, NotDue: 9, Finished: samples}, "admission.max < 2s", Inconclusive},
+		{fleet.Tally{Connected: 1, Finished: samples}, "admission.max < 2s", Passed},
+		{fleet.Tally{GaveUp: 5}, "failed = 0", Inconclusive},
+		{fleet.Tally{GaveUp: 5, Counts: map[fleet.Counter]int{fleet.CountRefused: 5}}, "failed = 0", Passed},
+	} {
+		check := parseCheck(t, c.condition)
+		c.tally.Started = true
+		o, doubt := observeClients(&c.tally, &check.Metric, true)
+		if got := judge("until", check, o, doubt); got.Outcome != c.want {
+			t.Errorf("%s on %+v = %s, want %s", c.condition, c.tally, got.Outcome, c.want)
+		}
+	}
+}

@@ -47,6 +47,8 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 	if len(lines) > 0 {
 		r.step.Notes = append(r.step.Notes, r.lastErrors()...)
 		r.step.Message = strings.Join(append(lines, r.step.Notes...), "\n")
+	} else {
+		r.step.Notes = append(r.step.Notes, r.absent()...)
 	}
 	return r.step
 }

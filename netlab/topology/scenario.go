@@ -147,7 +147,7 @@ func (r *resolver) scenario(clients map[string]FileClients, steps []FileStep, la
 		given := clients[name]
 		s.Clients = append(s.Clients, r.clients(name, &given, lab))
 	}
-	state := newStepResolver(r, lab, natural(clients))
+	state := newStepResolver(r, lab, s.Clients)
 	for i := range steps {
 		s.Steps = append(s.Steps, state.step(fmt.Sprintf("steps[%d]", i), &steps[i]))
 	}

@@ -131,6 +131,8 @@ func (r *stepResolver) quota(path string, f *FileQuota) Quota {
 		r.at(path+".ip", "invalid ip %.100q: want one address, or %s", f.IP, DefaultEntity)
 	case strings.HasPrefix(f.User, "User:"):
 		r.at(path+".user", "write the user %.100q without User:", f.User)
+	case f.User != "":
+		r.quotaUser(path+".user", f.User)
 	}
 	const perIP, most = "connection_creation_rate", 1 << 53
 	values := map[string]Text{
@@ -175,5 +177,16 @@ func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
 		if s.Program.Background, err = strconv.ParseBool(string(f.Background)); err != nil {
 			r.at(path+".background", "invalid background %.100q: want true or false", f.Background)
 		}
+	}
+}
+
+// quotaUser refuses a misspelled user. It accepts other unknown names, because mapping rules can make any principal.
+func (r *stepResolver) quotaUser(path, name string) {
+	var known []string
+	for _, u := range r.lab.Users {
+		known = append(known, u.Name)
+	}
+	if hint := nearest(name, slices.Clone(known)); !slices.Contains(known, name) && strings.Contains(hint, "did you mean") {
+		r.at(path, "unknown user %.100q%s", name, hint)
 	}
 }

@@ -16,8 +16,9 @@ const defaultStepTimeout = 30 * time.Second
 // stepResolver follows the state of the lab from step to step, to refuse actions that would do nothing.
 type stepResolver struct {
 	*resolver
-	lab   *Lab
-	scope condition.Scope
+	lab    *Lab
+	scope  condition.Scope
+	groups []Clients
 
 	connected map[string]bool    // by group
 	stopped   map[string]bool    // by node
@@ -25,9 +26,13 @@ type stepResolver struct {
 	links     map[string]Link    // by subnet, once a step has changed it
 }
 
-func newStepResolver(r *resolver, lab *Lab, groups []string) *stepResolver {
+func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
+	var names []string
+	for i := range groups {
+		names = append(names, groups[i].Name)
+	}
 	return &stepResolver{
-		resolver: r, lab: lab, scope: condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: groups, Nodes: lab.ClientBrokers()},
+		resolver: r, lab: lab, groups: groups, scope: condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers()},
 		connected: map[string]bool{}, stopped: map[string]bool{}, cut: map[[2]string]bool{}, links: map[string]Link{},
 	}
 }
@@ -96,9 +101,11 @@ func (r *stepResolver) checks(path string, given map[string]Text) []Check {
 		c, err := r.scope.ParsePair(metric, string(given[metric]))
 		switch {
 		case err != nil && strings.TrimSpace(string(given[metric])) == "":
-			r.at(at, "%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\"", metric)
+			r.at(at, "%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\", and numbers without commas", metric)
 		case err != nil:
 			r.at(at, "%v", err)
+		case c.HoldsAlways():
+			r.at(at, "%s is always true", c.String())
 		case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
 			r.at(at, "%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
 		case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
@@ -114,6 +121,7 @@ func (r *stepResolver) checks(path string, given map[string]Text) []Check {
 func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
 	program := s.Action == ActionExec && !s.Program.Background
 	waits := len(f.Until) > 0 || s.For > 0
+	silent := func(c Check) bool { return r.countsOnlySilentClients(s, &c) }
 	switch {
 	case len(f.Until) > 0 && s.For > 0:
 		r.at(path+".for", "a step waits with until or with for: use two steps for both")
@@ -124,7 +132,11 @@ func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
 	case s.Action == ActionConnect && !waits && len(f.Assert) > 0:
 		r.at(path+".assert", "assert would be checked before the clients have connected: add until or for")
 	case s.Action == ActionConnect && len(s.Until) > 0 && !slices.ContainsFunc(s.Until, needsClients):
-		r.at(path+".until", "until holds before a client has connected: wait for a condition such as connected or waiting: 0, or use for")
+		r.at(path+".until", "until holds before a client has connected: wait for a condition such as connected, or use for")
+	case s.Action == ActionExec && !program && !waits && len(f.Assert) > 0:
+		r.at(path+".assert", "assert would be checked before the background program has done anything: add until or for")
+	case slices.ContainsFunc(s.Until, silent) && !slices.ContainsFunc(s.Until, func(c Check) bool { return !silent(c) && !holdsAtStart(c) }):
+		r.at(path+".until", "clients that send no requests cannot notice %s: give them a behaviour such as metadata", s.Action)
 	case program || slices.Contains([]Action{ActionStop, ActionKill, ActionRestart}, s.Action):
 		// These actions take time, in which counters count.
 	case len(s.Until) > 0 && !slices.ContainsFunc(s.Until, func(c Check) bool { return !holdsAtStart(c) }):
@@ -134,6 +146,34 @@ func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
 			r.at(path+".assert", "%s holds at once, because counters start at 0 in each step: add until or for", s.Assert[i].String())
 		}
 	}
+}
+
+// Disturbs reports whether the step may break the connections of a group without its clients being told.
+func (s *Step) Disturbs(c *Clients, lab *Lab) bool {
+	if s.Action != ActionCut && s.Action != ActionLink {
+		return false
+	}
+	betweenNodes := !slices.ContainsFunc(lab.Subnets, func(n Subnet) bool { return slices.Contains(s.Names, n.Name) })
+	return betweenNodes || slices.Contains(s.Names, c.Subnet)
+}
+
+// countsOnlySilentClients reports whether c is a client gauge, and none of the disturbed groups in it sends requests.
+func (r *stepResolver) countsOnlySilentClients(s *Step, c *Check) bool {
+	if c.Metric.Name != "connected" && c.Metric.Name != "waiting" {
+		return false
+	}
+	silent := false
+	for i := range r.groups {
+		g := &r.groups[i]
+		if !r.connected[g.Name] || c.Prefix != "" && c.Prefix != g.Name || !s.Disturbs(g, r.lab) {
+			continue
+		}
+		if slices.Contains([]string{"metadata", "produce", "consume"}, g.Behaviour) {
+			return false
+		}
+		silent = true
+	}
+	return silent
 }
 
 func holdsAtStart(c Check) bool { return c.Metric.Counter && c.HoldsAtZero() }

@@ -20,15 +20,16 @@ type member struct {
 	probe      chan struct{}
 
 	// Guarded by the population's lock.
-	state    memberState
-	since    time.Time // from when it is waiting
-	client   *client   // nil between connections
-	target   Target
-	doubted  time.Time // zero: the connection is not in doubt
-	sent     time.Time // of the request that is under way
-	sampled  Phase     // the latest step of the connection whose latency is in the tally
-	counted  bool      // the connection has counted as connected
-	admitted bool      // it has been connected at some time
+	state     memberState
+	since     time.Time // from when it is waiting
+	client    *client   // nil between connections
+	target    Target
+	doubted   time.Time // zero: the connection is not in doubt
+	sent      time.Time // of the request that is under way
+	disturbed time.Time // zero: the connection has worked since its network path last changed
+	sampled   Phase     // the latest step of the connection whose latency is in the tally
+	counted   bool      // the connection has counted as connected
+	admitted  bool      // it has been connected at some time
 }
 
 type memberState int
@@ -102,6 +103,7 @@ func (m *member) newClient(target Target) (*client, error) {
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
 		m.client, m.target, m.doubted, m.sampled, m.counted = c, target, time.Time{}, "", false
+		m.disturbed = time.Time{}
 	})
 	return c, nil
 }

@@ -20,13 +20,18 @@ func (m *member) sample(t *Tally, r *Record) {
 	}
 }
 
-// opened counts a connection whose setup is complete, and a refusal of its pushed configs.
+// opened counts a connection whose setup is complete, and the response to its pushed configs.
 func (m *member) opened(t *Tally, r *Record) {
 	m.sample(t, r)
-	if r.Push != 0 {
+	if r.Pushed > 0 {
 		t.Counts[CountResponses]++
+	}
+	if r.Push != 0 {
 		t.Counts[CountErrors]++
 		t.LastError = fmt.Sprintf("PushConfig returned error code %d", r.Push)
+		if r.Push == kerr.UnsupportedVersion.Code {
+			t.LastError = "PushConfig returned UNSUPPORTED_VERSION: set client.config.policy.class.name on the broker"
+		}
 	}
 }
 
@@ -38,7 +43,7 @@ func (m *member) addUnfinished(to map[Latency][]time.Duration, r *Record, now ti
 	case r.Phase == Handshaking && r.TLS == 0:
 		to[TLSLatency] = append(to[TLSLatency], now.Sub(r.Started)-r.Connect)
 	case !m.sent.IsZero():
-		to[RequestLatency] = append(to[RequestLatency], now.Sub(m.sent))
+		to[RequestLatency] = append(to[RequestLatency], max(min(now.Sub(m.sent), now.Sub(m.population.since)), 0))
 	}
 }
 
@@ -72,6 +77,9 @@ func (m *member) confirm(t *Tally, sent time.Time) {
 func (m *member) responded(t *Tally, r *reply) {
 	sent := m.sent
 	m.sent = time.Time{}
+	if sent.After(m.disturbed) {
+		m.disturbed = time.Time{}
+	}
 	if m.counted {
 		m.confirm(t, sent)
 	}
@@ -135,8 +143,12 @@ func (m *member) leave(t *Tally) {
 func (m *member) addState(t *Tally, now time.Time) {
 	switch {
 	case m.state == gone:
+		t.GaveUp++
 	case m.state == connected:
 		t.Connected++
+		if !m.disturbed.IsZero() {
+			t.Unconfirmed++
+		}
 	case m.since.After(now):
 		t.NotDue++
 	default:

@@ -155,6 +155,19 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 	}
 }
 
+// Disturb records that a group's network path has changed. Its open connections may no longer work, so each counts as unconfirmed
+// until it gets a response to a later request. It has no effect on a group that sends no requests.
+func (p *Population) Disturb(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c := p.cohorts[name]; c != nil && c.behaviour().repeats() {
+		now := time.Now()
+		for _, m := range c.members {
+			m.disturbed = now
+		}
+	}
+}
+
 // ForgetResponses discards the responses since the last [Population.Take], and those to requests that are under way.
 func (p *Population) ForgetResponses() {
 	p.mu.Lock()
@@ -175,7 +188,7 @@ func (p *Population) Take() (map[string]*Tally, error) {
 	for name, c := range p.cohorts {
 		t := c.tally
 		all[name], c.tally = t, NewTally()
-		t.Started, t.Requests = true, c.members != nil && c.behaviour().repeats()
+		t.Started = true
 		for _, m := range c.members {
 			m.addState(t, now)
 		}

@@ -29,11 +29,13 @@ const AdmissionLatency Latency = "admission"
 // Tally is what a group of a [Population] saw in a period, and its state at the end of it. Create one with [NewTally].
 type Tally struct {
 	Started   bool // the group has been connected at some time
-	Requests  bool // it is running, and its behaviour sends requests
 	Connected int  // authenticated, got a response, and still open
 	Waiting   int  // due, and not connected yet or again
 	NotDue    int  // held back by the group's rate
 	Doubted   int  // of Waiting, those with an open connection that [Population.Doubt] has put in doubt
+	GaveUp    int  // lost or never got their connection, and do not reconnect
+	// Unconfirmed is how many of Connected send requests and have had no response to one since [Population.Disturb].
+	Unconfirmed int
 	// Pending are the waits so far of what is under way.
 	Pending map[Latency][]time.Duration
 
@@ -55,14 +57,16 @@ func NewTally() *Tally {
 
 // Extend adds the period that followed t's: events are added, and the state is replaced.
 func (t *Tally) Extend(later *Tally) {
-	t.Started, t.Requests, t.Pending = later.Started, later.Requests, maps.Clone(later.Pending)
+	t.Started, t.GaveUp, t.Unconfirmed, t.Pending = later.Started, later.GaveUp, later.Unconfirmed, maps.Clone(later.Pending)
 	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
 	t.addEvents(later)
 }
 
 // Add adds another group's tally of the same period.
 func (t *Tally) Add(other *Tally) {
-	t.Started, t.Requests = t.Started || other.Started, t.Requests || other.Requests
+	t.Started = t.Started || other.Started
+	t.GaveUp += other.GaveUp
+	t.Unconfirmed += other.Unconfirmed
 	t.Connected += other.Connected
 	t.Waiting += other.Waiting
 	t.NotDue += other.NotDue
