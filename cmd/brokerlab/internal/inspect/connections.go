@@ -205,9 +205,15 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 	if reasons := protocol.CloseReasons(); c.Flags().Changed("reason") && !slices.Contains(reasons, strings.ToLower(o.reason)) {
 		problems = append(problems, fmt.Errorf("--reason: invalid reason %q: use one of %s", o.reason, strings.Join(reasons, ", ")))
 	}
-	if o.wide || o.closed || o.groupBy != "" {
-		return errors.Join(problems...)
+	if !o.wide && !o.closed && o.groupBy == "" {
+		problems = append(problems, o.wideOnlyFilters(c))
 	}
+	return errors.Join(problems...)
+}
+
+// wideOnlyFilters returns an error for each filter that ListClientConnections cannot express.
+func (o *connectionsOptions) wideOnlyFilters(c *cobra.Command) error {
+	var problems []error
 	for _, name := range []string{"protocol", "software"} {
 		if c.Flags().Changed(name) {
 			problems = append(problems, errors.New("--"+name+" needs --wide: ListClientConnections has no such filter"))
