@@ -14,7 +14,7 @@ import (
 )
 
 var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no address outside them", Label(stage.Demo), func(ctx SpecContext) {
+	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no others", Label(stage.Demo), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice READ Topic:orders from fd00:1::700/120")

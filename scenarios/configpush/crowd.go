@@ -33,7 +33,7 @@ func application() []fleet.Config {
 }
 
 var _ = Describe("Thousands of clients that push at once", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
-	It("have their configurations stored, while other clients are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
+	It("have their configs stored, while others are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
 		crowd := stage.Scale(5000)
 		s := newGround(ctx, store, "client.config.policy.timeout.ms=60000") // the report has the slowest, for the usual 5000
 		steady := s.Group(otherNet, "SASL_SSL", "alice", 20)

@@ -46,7 +46,7 @@ func (s *steady) served() {
 }
 
 var _ = Describe("A storm of TLS clients", Label("limits"), func() {
-	It("is held to the TLS connection limit: 1,000 of 10,000 are admitted, and other listeners are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
+	It("is held to max.ssl.connections, while other listeners are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
 		const processes = 4
 		step := 6 * time.Second
 		if stage.Target().IsKafka() {
