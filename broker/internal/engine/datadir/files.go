@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/renameio/v2"
@@ -52,7 +53,9 @@ func WriteFile(path string, data []byte) error {
 func Leftover(name string) (target string, ok bool) {
 	stem := strings.TrimRight(name, "0123456789")
 	target, hidden := strings.CutPrefix(stem, ".")
-	return target, hidden && stem != name && strings.Contains(target, ".")
+	const fewestDigits = 12 // renameio appends a random int64; a user's copy has a counter or a date
+	known := slices.Contains([]string{".json", ".log", ".properties"}, filepath.Ext(target))
+	return target, hidden && known && len(name)-len(stem) >= fewestDigits
 }
 
 // RemoveLeftovers removes the temporary files that kills left in a locked directory. One that stays only takes space.
