@@ -131,6 +131,7 @@ func patient(t *testing.T) context.Context {
 }
 
 func TestApacheKafkaServesALabsUsersAndKeepsItsData(t *testing.T) {
+	testenv.Long(t, "it starts and restarts Apache Kafka")
 	needKafka(t)
 	lab, err := Up(patient(t), resolved(t, `
 nodes:

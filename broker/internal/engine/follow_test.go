@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func produceOfSize(n int) *kmsg.ProduceRequest {
@@ -63,9 +64,7 @@ func (c *deafConn) Read(p []byte) (int, error) {
 
 // Kafka reads nothing of a connection while a Produce waits for a replica, which may take longer than it takes to notice a cut.
 func TestAKafkaThatLeavesAFollowerUnreadIsNotTakenToBeCutOff(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it outwaits a timeout of the kernel")
-	}
+	testenv.Long(t, "it waits for a timeout of the kernel")
 	t.Parallel()
 	over := make(chan struct{})
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, address string) (net.Listener, error) {

@@ -375,6 +375,7 @@ func TestARunWaitsForTheSecondRoundOfARebalance(t *testing.T) {
 }
 
 func TestWaitingForWorkersEndsWithAReason(t *testing.T) {
+	testenv.Long(t, "it waits for a timeout")
 	t.Parallel()
 	at := cluster(t)
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 15*time.Second, errors.New("waited long enough"))
