@@ -26,11 +26,11 @@ while [ $# -gt 0 ] && [ $status = 0 ]; do
 		printf '\nmake test: %s failed:\n' "$part"
 		scripts/failures.sh "$log"
 	fi
-	times+="$part $((SECONDS - begin)) s, "
+	times+="$part $((SECONDS - begin))s, "
 done
 
 echo
-echo "make test: ${times}total $SECONDS s" | fold -s -w 100
+echo "make test: ${times}total ${SECONDS}s" | fold -s -w 100
 [ $# = 0 ] || echo "not run after the failure: $*"
 grep -h '^not run: ' "$TEST_RESULTS"/*.log || true
 echo "not run: cross builds and fuzzing (make test-long runs them)"
