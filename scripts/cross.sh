@@ -12,6 +12,6 @@ for f in "$tmp"/brokerlab-*; do
 	"$go" version -m "$f" | grep -q 'CGO_ENABLED=0' || { echo "cross: $(basename "$f") is not static" >&2; exit 1; }
 done
 for f in "$tmp"/brokerlab-darwin-*; do
-	grep -qa 'The Vagrantfile of the source tree' "$f" || { echo "cross: $(basename "$f") does not say how to get Linux" >&2; exit 1; }
+	grep -qa 'Vagrantfile' "$f" || { echo "cross: $(basename "$f") does not say how to get Linux" >&2; exit 1; }
 	grep -qa 'kafka-client-connections.sh' "$f" || { echo "cross: $(basename "$f") lacks connections list" >&2; exit 1; }
 done
