@@ -178,13 +178,18 @@ func (r *resolver) clientUser(path string, f *FileClients, c *Clients, lab *Lab)
 	}
 }
 
+// sendsRequests reports whether the clients keep sending requests once they are connected.
+func (c *Clients) sendsRequests() bool {
+	return slices.Contains([]string{"metadata", "produce", "consume"}, c.Behaviour)
+}
+
 func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
 	c.Behaviour, c.Topic = cmp.Or(f.Behaviour, "idle"), f.Topic
 	if !r.among(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
 		return
 	}
 	records := c.Behaviour == "produce" || c.Behaviour == "consume"
-	requests := records || c.Behaviour == "metadata"
+	requests := c.sendsRequests()
 	for key, unused := range map[string]bool{
 		"every": f.Every != "" && !requests, "topic": f.Topic != "" && !requests,
 		"record-size": f.RecordSize != "" && c.Behaviour != "produce", "push": len(f.Push) > 0 && !requests && c.Behaviour != "idle",

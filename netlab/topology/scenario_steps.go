@@ -168,7 +168,7 @@ func (r *stepResolver) countsOnlySilentClients(s *Step, c *Check) bool {
 		if !r.connected[g.Name] || c.Prefix != "" && c.Prefix != g.Name || !s.Disturbs(g, r.lab) {
 			continue
 		}
-		if slices.Contains([]string{"metadata", "produce", "consume"}, g.Behaviour) {
+		if g.sendsRequests() {
 			return false
 		}
 		silent = true
