@@ -39,27 +39,6 @@ func KafkaListenerNames(n *topology.Node) []string {
 	return names
 }
 
-// kafkaServes is what Kafka logs once it serves. Its ports are open before: until then the cluster has no broker that a
-// topic could be put on.
-const kafkaServes = "Kafka Server started"
-
-// kafkaLogging is what Kafka logs: as in a release, but to the node's log, and without the list of all configs.
-const kafkaLogging = `# Made by lab up.
-status = error
-appender.stdout.type = Console
-appender.stdout.name = stdout
-appender.stdout.layout.type = PatternLayout
-appender.stdout.layout.pattern = [%d] %p %m (%c)%n
-rootLogger.level = info
-rootLogger.appenderRef.stdout.ref = stdout
-logger.config.name = org.apache.kafka.common.config.AbstractConfig
-logger.config.level = warn
-logger.channel.name = kafka.network.RequestChannel$
-logger.channel.level = warn
-logger.authorizer.name = kafka.authorizer.logger
-logger.authorizer.level = info
-`
-
 // kafkaKind runs Apache Kafka in KRaft's combined mode: each node is a broker and a controller.
 type kafkaKind struct{}
 
@@ -74,7 +53,7 @@ func (kafkaKind) prepare(h home, s *state, n *topology.Node, _ string) error {
 	}
 	complete(config, n, all)
 	lab.complete(config, n)
-	if err := writeSecret(h.path("nodes", n.Name, "log4j2.properties"), []byte(kafkaLogging)); err != nil {
+	if err := h.writeKafkaLogging(n); err != nil {
 		return err
 	}
 	return h.writeServerProperties(s.Lab, n, config)
@@ -88,7 +67,7 @@ func (kafkaKind) command(h home, s *state, n *topology.Node) (program, error) {
 	getenv := kafkaEnv(n)
 	options, says := kafkahome.Options(getenv), ""
 	if getenv("KAFKA_LOG4J_OPTS") == "" { // whoever logs in their own way may not log what is waited for
-		options, says = append(options, "-Dlog4j2.configurationFile="+h.path("nodes", n.Name, "log4j2.properties")), kafkaServes
+		options, says = append(options, h.kafkaLoggingOption(n, kafka)), kafkaServes
 	}
 	properties := h.serverProperties(n)
 	java := func(line []string) []string {

@@ -25,8 +25,13 @@ var ErrNoRelease = errors.New("no such release in Maven's repositories")
 // ErrNoMaven is in the error of [Fetch] where there is no Maven.
 var ErrNoMaven = errors.New("Maven (mvn) is not on this machine") //nolint:staticcheck // a name
 
-// log4jVersion is that of what Kafka 4 logs with: a release has it beside Kafka's jars, Kafka's own artifacts leave it out.
-const log4jVersion = "2.25.1"
+// The logging libraries. A distribution of Kafka includes them, but its Maven artifacts do not depend on them.
+const (
+	log4j2 = `<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.1</version></dependency>`
+
+	reload4j = `<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-reload4j</artifactId><version>1.7.36</version></dependency>
+    <dependency><groupId>ch.qos.reload4j</groupId><artifactId>reload4j</artifactId><version>1.2.25</version></dependency>`
+)
 
 // project asks Maven for Kafka's server, its tools, and what they need.
 const project = `<project xmlns="http://maven.apache.org/POM/4.0.0">
@@ -38,10 +43,18 @@ const project = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <dependencies>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>%[1]s</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>%[1]s</version></dependency>
-    <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>%[2]s</version></dependency>
+    %[2]s
   </dependencies>
 </project>
 `
+
+// projectFor returns the Maven project for a version, with the logging library that it uses.
+func projectFor(version string) []byte {
+	if Before(version, 4, 0) {
+		return fmt.Appendf(nil, project, version, reload4j)
+	}
+	return fmt.Appendf(nil, project, version, log4j2)
+}
 
 // Fetch makes the home of a version in dir, by Maven, which asks whatever repositories its settings name. A home that is
 // there is taken as it is. It is put there in one step, so that nobody finds half of one; several may fetch the same one at
@@ -92,7 +105,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	err = errors.Join(
 		os.Chmod(temp, 0o755), //nolint:gosec // jars that everybody may have
 		os.Mkdir(home, 0o755), //nolint:gosec // as above
-		os.WriteFile(pom, fmt.Appendf(nil, project, version, log4jVersion), 0o644), //nolint:gosec // as above
+		os.WriteFile(pom, projectFor(version), 0o644), //nolint:gosec // as above
 		who.give(temp), who.give(home))
 	if err != nil {
 		return err

@@ -51,17 +51,22 @@ func Dir() (string, error) {
 	return filepath.Join(cache, "brokerlab", "kafka"), nil
 }
 
-// CheckVersion tells whether text can be a released version that brokerlab runs: 4.0.0 or later, by all its numbers.
+// CheckVersion tells whether text can be a released version that brokerlab runs: 3.7.0 or later, with all three numbers.
 // Whether there is such a release only Maven knows.
 func CheckVersion(text string) error {
-	match := regexp.MustCompile(`^(\d{1,4})\.\d{1,4}\.\d{1,4}(-[A-Za-z0-9.-]{1,32})?$`).FindStringSubmatch(text)
-	if match == nil {
+	if !regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}(-[A-Za-z0-9.-]{1,32})?$`).MatchString(text) {
 		return fmt.Errorf("invalid Kafka version %.100q (example: %s)", text, Default)
 	}
-	if major, err := strconv.Atoi(match[1]); err != nil || major < 4 {
-		return fmt.Errorf("version %s: want 4.0.0 or later", text)
+	if Before(text, 3, 7) {
+		return fmt.Errorf("version %s is too old: brokerlab runs Kafka 3.7.0 or later, in KRaft mode", text)
 	}
 	return nil
+}
+
+// Before tells whether a version, such as 3.9.1, is older than the first release of major.minor.
+func Before(version string, major, minor int) bool {
+	release, _, _ := strings.Cut(version, "-")
+	return slices.Compare(numbers(release), []int{major, minor}) < 0
 }
 
 // Find is the home of a version in [Dir]. Where it is not there the error has [ErrNotFetched] and says how to get it.

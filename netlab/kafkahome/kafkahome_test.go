@@ -38,7 +38,7 @@ func TestAHomeHasTheVersionOfItsJar(t *testing.T) {
 	}{
 		{nil, "has no kafka_SCALA-VERSION.jar"},
 		{[]string{"kafka-clients-4.4.0.jar"}, "has no kafka_SCALA-VERSION.jar"},
-		{[]string{"kafka_2.13-3.9.0.jar"}, "want 4.0.0 or later"},
+		{[]string{"kafka_2.13-3.6.2.jar"}, "brokerlab runs Kafka 3.7.0 or later"},
 	} {
 		if _, err := At(release(t, t.TempDir(), c.jars...)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("At a folder with %v = %v, want %q", c.jars, err, c.want)
