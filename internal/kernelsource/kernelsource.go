@@ -9,7 +9,7 @@
 // [Local] counts in the broker's own process and network namespace. [Serve] counts for many brokers,
 // each in a namespace of its own, in the process that owns their lab; [Dial] is the broker's end of that. Loading the programs
 // once costs each connection of the machine less than loading them in every broker. [Observe] counts the
-// listeners of other programs.
+// listeners of other programs, and [OpenSockets] lists the connections that one process has accepted.
 package kernelsource
 
 import (

@@ -47,11 +47,15 @@ func listenersOf(diag *sockdiag.Conn) (listeners, error) {
 	if err != nil {
 		return nil, err
 	}
-	byPort := listeners{}
+	return byPort(sockets), nil
+}
+
+func byPort(sockets []sockdiag.Socket) listeners {
+	all := listeners{}
 	for i := range sockets {
-		byPort[sockets[i].Local.Port()] = append(byPort[sockets[i].Local.Port()], sockets[i])
+		all[sockets[i].Local.Port()] = append(all[sockets[i].Local.Port()], sockets[i])
 	}
-	return byPort, nil
+	return all
 }
 
 // acceptor returns the address of the listener that would accept the connection of s now, or the zero Addr. As in the kernel, a

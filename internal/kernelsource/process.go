@@ -135,10 +135,14 @@ func socketInodes(pid int) (map[uint32]bool, error) {
 	}
 	inodes := map[uint32]bool{}
 	for _, f := range files {
-		link, _ := os.Readlink(dir + f.Name()) // it may have been closed meanwhile
-		var inode uint32
-		if _, err := fmt.Sscanf(link, "socket:[%d]", &inode); err == nil {
-			inodes[inode] = true
+		link, err := os.Readlink(dir + f.Name())
+		if errors.Is(err, os.ErrPermission) { // any other error: it was closed meanwhile
+			return nil, fmt.Errorf("find the listeners of process %d: %w", pid, err)
+		}
+		if number, ok := strings.CutPrefix(link, "socket:["); ok {
+			if inode, err := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32); err == nil {
+				inodes[uint32(inode)] = true
+			}
 		}
 	}
 	return inodes, nil

@@ -110,6 +110,7 @@ type Socket struct {
 	// As ss(8) shows them: the end of a stream counts as one byte.
 	BytesIn, BytesOut uint64
 	RTT               time.Duration
+	Idle              time.Duration // since payload was last sent or received, or else since the handshake
 }
 
 // Conn is an open netlink socket. Safe for concurrent use; dumps run one after another.
@@ -158,6 +159,8 @@ const (
 	attrCgroup  = 21 // INET_DIAG_CGROUP_ID
 	memoryDrops = 8  // SK_MEMINFO_DROPS
 	infoUnacked = 24
+	infoLastOut = 44
+	infoLastIn  = 52
 	infoRTT     = 68
 	infoAcked   = 120
 	infoRecv    = 128
@@ -304,6 +307,7 @@ func (s *Socket) readInfo(info []byte, unacked uint32) {
 		return
 	}
 	s.RTT = time.Duration(e.Uint32(info[infoRTT:])) * time.Microsecond
+	s.Idle = time.Duration(min(e.Uint32(info[infoLastOut:]), e.Uint32(info[infoLastIn:]))) * time.Millisecond
 	s.BytesOut, s.BytesIn = e.Uint64(info[infoAcked:]), e.Uint64(info[infoRecv:])
 	if len(info) < infoResent+8 || !Connected().Has(s.State) {
 		return

@@ -1,0 +1,53 @@
+package kafkalist
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+)
+
+// ErrNeedsAgent is returned for a filter on a field that the kernel does not know.
+var ErrNeedsAgent = errors.New("only the agent knows the principal, listener, protocol and software of a connection")
+
+// Filter returns the rows that match all of f, by the rules of a brokerlab broker. A row does not match a filter on a field that is
+// unknown for it.
+func (r *Result) Filter(f admin.DescribeFilter) ([]Row, error) {
+	if !r.Agent && (f.Principal != nil || f.Listener != nil || f.Protocol != nil || f.Software != nil) {
+		return nil, ErrNeedsAgent
+	}
+	within, err := addressFilter(f.Address)
+	if err != nil {
+		return nil, err
+	}
+	exact := func(want *string, got string) bool { return want == nil || *want == got }
+	anyCase := func(want *string, got string) bool { return want == nil || strings.EqualFold(*want, got) }
+	var rows []Row
+	for i := range r.Rows {
+		row := &r.Rows[i]
+		if within(row.Remote.Addr()) && exact(f.Principal, row.Principal) && exact(f.Software, row.SoftwareName) &&
+			anyCase(f.Listener, row.ListenerName) && anyCase(f.Protocol, row.SecurityProtocol) &&
+			(len(f.Nodes) == 0 || slices.Contains(f.Nodes, row.NodeID)) {
+			rows = append(rows, *row)
+		}
+	}
+	return rows, nil
+}
+
+func addressFilter(text *string) (func(netip.Addr) bool, error) {
+	if text == nil {
+		return func(netip.Addr) bool { return true }, nil
+	}
+	if only, err := netip.ParseAddr(*text); err == nil {
+		only = only.Unmap().WithZone("")
+		return func(a netip.Addr) bool { return a == only }, nil
+	}
+	prefix, err := netip.ParsePrefix(*text)
+	if err != nil {
+		return nil, fmt.Errorf("invalid address filter %q: use an IP address or a CIDR range", *text)
+	}
+	return prefix.Contains, nil
+}

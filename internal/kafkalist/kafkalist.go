@@ -1,0 +1,88 @@
+// Package kafkalist lists the client connections of an Apache Kafka process on this machine.
+//
+// The kernel says which connections exist: the sockets that the process has accepted on its listeners and still holds. With
+// [Options.Attach], a Java agent in the process adds what Kafka knows about each. The agent never adds or removes a
+// connection of a Kafka listener.
+//
+// Without the agent the package only reads /proc and the socket table, so the process may be any TCP server. [Open] needs Linux.
+package kafkalist
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/broker/admin"
+)
+
+// UnknownNode is the node ID of a process whose ID could not be read.
+const UnknownNode = -1
+
+// StateNoChannel is the state of a socket that Kafka has accepted but that none of its network threads serves. Kafka holds such
+// a socket while it waits for a connection slot, delays it for a connection rate quota, or is about to close it.
+const StateNoChannel = "no-channel"
+
+// KernelSourceProc is [admin.Connection.KernelSource] of a row from /proc/PID/net, which has no bytes, RTT or idle time.
+const KernelSourceProc = "proc"
+
+// Options select what a [Lister] reads.
+type Options struct {
+	// Attach adds the agent's fields. The agent is loaded into the JVM unless it is there already.
+	Attach bool
+	// Accounting, if set, adds the connect time and the detected protocol of the sockets that it has seen from their start.
+	Accounting Accounting
+}
+
+// Accounting is eBPF accounting of the process's network namespace. It returns an error for a port that it does not count.
+type Accounting interface {
+	Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket, error)
+}
+
+// Process identifies the listed process.
+type Process struct {
+	PID   int // differs from the ID given to [Open] if that was a thread's
+	Name  string
+	Kafka bool // its command line names Kafka's main class, or it has Kafka's jar open
+}
+
+// String names the process in messages. A process chooses its own name, so that is quoted.
+func (p Process) String() string { return fmt.Sprintf("process %d (%q)", p.PID, p.Name) }
+
+// Result is one listing. A connection is in it if the process held it from the start of the listing to its end.
+type Result struct {
+	NodeID     int32  // or [UnknownNode]
+	ClusterID  string // "" if unknown
+	Version    string // of Kafka; "" without the agent
+	Agent      bool   // the rows have the agent's fields
+	Counters   bool   // the rows have bytes, RTT and idle time
+	Incomplete bool   // the agent may have missed channels, so that a row with [StateNoChannel] may have one
+	Listeners  []Listener
+	Rows       []Row // sorted by client address and port
+}
+
+// Listener is a listening TCP socket of the process.
+type Listener struct {
+	Address        netip.AddrPort
+	Name, Protocol string // "" without the agent, and for a port that is not Kafka's, such as that of JMX
+	Controller     bool   // it is the KRaft controller's; known only with the agent
+	Connections    int    // with the agent, those of a port that is not Kafka's are only counted here and have no rows
+	Queue          int    // connections in the accept queue; they have no rows
+	Backlog        int    // capacity of the accept queue; 0 if unknown
+}
+
+// Row is one connection. Unknown strings are "", and unknown times are 0. Bytes and idle time are the kernel's, and are valid
+// only if [Row.HasCounters].
+type Row struct {
+	admin.Connection
+
+	Local, Remote netip.AddrPort // IPv4 is never mapped to IPv6
+	// PrincipalSource is principal-builder if Principal is the one that Kafka authorizes. It is certificate-subject or sasl-name
+	// if a custom principal builder was not called, and "" without a principal.
+	PrincipalSource string
+
+	inode uint32
+}
+
+// HasCounters reports whether the row's bytes, RTT and idle time are known.
+func (r *Row) HasCounters() bool { return r.KernelSource != KernelSourceProc }

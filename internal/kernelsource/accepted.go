@@ -1,0 +1,135 @@
+package kernelsource
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
+)
+
+// ProcessSockets reads the TCP listeners of one process and the connections that it accepted on them. The caller must be root or
+// the process's user. Safe for concurrent use.
+type ProcessSockets struct {
+	pid  int
+	diag *sockdiag.Conn // nil: the process's network namespace may not be entered, and /proc/PID/net is read
+}
+
+// Accepted is one reading of a process's sockets, in no particular order.
+type Accepted struct {
+	Listeners   []sockdiag.Socket
+	Connections []sockdiag.Socket // without those in an accept queue, which no process holds yet
+	// Counters is false if the sockets were read from /proc/PID/net, which has no backlog, cookie, bytes, RTT or idle time.
+	Counters bool
+}
+
+// OpenSockets prepares to read the sockets of a process, in its network namespace.
+func OpenSockets(pid int) (*ProcessSockets, error) {
+	p := &ProcessSockets{pid: pid}
+	within, leave, err := enter(pid)
+	if errors.Is(err, os.ErrPermission) {
+		return p, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer leave() //nolint:errcheck // only entered; the netlink socket stays in the namespace
+	if err := within(func() (err error) { p.diag, err = sockdiag.Open(); return err }); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Read returns the sockets that the process held when the call began and that are still connected.
+func (p *ProcessSockets) Read() (Accepted, error) {
+	held, err := socketInodes(p.pid)
+	if err != nil {
+		return Accepted{}, err
+	}
+	read := Accepted{Counters: p.diag != nil}
+	if read.Listeners, err = p.dump([]uint16{0}, sockdiag.Set(sockdiag.Listen)); err != nil {
+		return Accepted{}, err
+	}
+	read.Listeners = slices.DeleteFunc(read.Listeners, func(s sockdiag.Socket) bool { return !held[s.Inode] })
+	listening := byPort(read.Listeners)
+	// A walk of the socket table can skip or repeat a socket while its neighbours in a hash bucket change, so there are two.
+	for range 2 {
+		sockets, err := p.dump(slices.Collect(maps.Keys(listening)), sockdiag.Connected())
+		if err != nil {
+			return Accepted{}, err
+		}
+		for i := range sockets {
+			if s := &sockets[i]; held[s.Inode] && s.Origin != sockdiag.Outgoing && listening.acceptor(s).IsValid() {
+				delete(held, s.Inode)
+				read.Connections = append(read.Connections, *s)
+			}
+		}
+	}
+	return read, nil
+}
+
+// Held returns the inodes of the sockets that the process has open now.
+func (p *ProcessSockets) Held() (map[uint32]bool, error) { return socketInodes(p.pid) }
+
+// Close releases the process's network namespace.
+func (p *ProcessSockets) Close() error {
+	if p.diag == nil {
+		return nil
+	}
+	return p.diag.Close()
+}
+
+// dump returns at least the sockets in these states on these local ports. Port 0 is every port.
+func (p *ProcessSockets) dump(ports []uint16, states sockdiag.States) ([]sockdiag.Socket, error) {
+	if p.diag == nil {
+		return procSockets(p.pid, states)
+	}
+	var all []sockdiag.Socket
+	for _, port := range ports {
+		sockets, err := p.diag.Dump(port, states)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, sockets...)
+	}
+	return all, nil
+}
+
+// procSockets reads the socket tables in /proc/PID/net, which every user may do.
+func procSockets(pid int, states sockdiag.States) ([]sockdiag.Socket, error) {
+	fs, err := procfs.NewFS(fmt.Sprintf("/proc/%d", pid))
+	if err != nil {
+		return nil, err
+	}
+	endpoint := func(ip net.IP, port uint64) netip.AddrPort {
+		addr, _ := netip.AddrFromSlice(ip) // procfs returns 4 or 16 bytes
+		return netip.AddrPortFrom(addr.Unmap(), uint16(port))
+	}
+	var all []sockdiag.Socket
+	for i, table := range []func() (procfs.NetTCP, error){fs.NetTCP, fs.NetTCP6} { //nolint:staticcheck // netlink is not allowed here
+		ipv6 := i == 1
+		lines, err := table()
+		if err != nil && (!ipv6 || !errors.Is(err, os.ErrNotExist)) { // IPv6 may be off
+			return nil, fmt.Errorf("read the sockets of process %d: %w", pid, err)
+		}
+		for _, l := range lines {
+			s := sockdiag.Socket{
+				Local: endpoint(l.LocalAddr, l.LocalPort), Remote: endpoint(l.RemAddr, l.RemPort),
+				State: sockdiag.State(l.St), Inode: uint32(l.Inode), IPv6: ipv6,
+			}
+			if s.State == sockdiag.Listen {
+				s.Queue = uint32(l.RxQueue)
+			}
+			if states.Has(s.State) {
+				all = append(all, s)
+			}
+		}
+	}
+	return all, nil
+}
