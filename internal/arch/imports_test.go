@@ -14,7 +14,7 @@ func parts() map[string][]string {
 	return map[string][]string{
 		"cmd":                   {"*"},
 		"scenarios":             {"*"},
-		"broker":                append([]string{"broker"}, leaves...),
+		"broker":                append([]string{"broker", "internal/tlsparams"}, leaves...),
 		"bpf":                   {"bpf", "internal/kernel", "internal/testenv"},
 		"netlab":                append([]string{"netlab", "internal/condition", "internal/testenv", "internal/tlsparams"}, leaves...),
 		"kernelcount":           {"broker", "internal/kernelsource"},

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -32,15 +33,11 @@ func (d Dial) handshake(ctx context.Context, network, address, name string, conf
 	if err != nil {
 		return nil, err
 	}
-	if config.ServerName == "" {
-		host, _, err := net.SplitHostPort(name)
-		if err != nil {
-			return nil, errors.Join(err, raw.Close())
-		}
-		config = config.Clone()
-		config.ServerName = host
+	host, _, err := net.SplitHostPort(name)
+	if err != nil && config.ServerName == "" {
+		return nil, errors.Join(err, raw.Close())
 	}
-	c := tls.Client(raw, config)
+	c := tls.Client(raw, tlsparams.ForHost(config, host))
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", name, err), raw.Close())
 	}
@@ -60,6 +57,27 @@ func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, confi
 	leaf := c.ConnectionState().PeerCertificates[0]
 	_ = c.Close() // nothing was sent but the handshake
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw})), nil
+}
+
+// Prepare does [Verify] and [ClientTLS] with one connection. Of several client keys it takes the one that the server asks for.
+func Prepare(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (t fleet.TLS, pin string, err error) {
+	config = config.Clone()
+	keys, chosen := config.Certificates, config.Certificates
+	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		for i := range keys {
+			if request.SupportsCertificate(&keys[i]) == nil {
+				chosen = keys[i:]
+				return &keys[i], nil
+			}
+		}
+		return &tls.Certificate{}, nil
+	}
+	if pin, err = Verify(ctx, d, name, addr, config); err != nil {
+		return t, "", fmt.Errorf("verify the certificate of %s: %w", name, err)
+	}
+	config.Certificates = chosen
+	t, err = ClientTLS(config)
+	return t, pin, err
 }
 
 // ClientTLS is what fleet clients take from a client's TLS configuration: its own certificate and the versions. What the broker is

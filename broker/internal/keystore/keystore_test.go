@@ -31,9 +31,23 @@ func text(t *testing.T, name string) string {
 // oneLine is a PEM text as it comes out of a properties file with continued lines.
 func oneLine(pem string) string { return strings.ReplaceAll(strings.TrimSpace(pem), "\n", " ") }
 
+// loadIdentity returns the first key of a store.
+func loadIdentity(s keystore.Store) (tls.Certificate, error) {
+	ids, _, err := keystore.LoadIdentities(s)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return ids[0], nil
+}
+
+func loadTrust(s keystore.Store) (*x509.CertPool, error) {
+	pool, _, err := keystore.LoadTrust(s)
+	return pool, err
+}
+
 func trust(t *testing.T) *x509.CertPool {
 	t.Helper()
-	pool, err := keystore.LoadTrust(keystore.Store{Type: "PEM", Location: file("ca.pem")})
+	pool, err := loadTrust(keystore.Store{Type: "PEM", Location: file("ca.pem")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +74,7 @@ func TestEveryKindOfKeyStoreLoads(t *testing.T) {
 		"inline encrypted PEM":        {Type: "PEM", Key: oneLine(text(t, "key-encrypted.pem")), Chain: text(t, "chain.pem"), KeyPassword: "secret2"},
 		"inline PKCS#1":               {Type: "PEM", Key: text(t, "key-pkcs1.pem"), Chain: text(t, "chain.pem")},
 	} {
-		c, err := keystore.LoadIdentity(s)
+		c, err := loadIdentity(s)
 		if err != nil {
 			t.Errorf("%s: LoadIdentity = %v", what, err)
 			continue
@@ -72,7 +86,7 @@ func TestEveryKindOfKeyStoreLoads(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if c, err := keystore.LoadIdentity(keystore.Store{Type: "PEM", Location: file("client.pem")}); err != nil || keystore.DistinguishedName(c.Leaf) != "CN=alice,O=brokerlab" {
+	if c, err := loadIdentity(keystore.Store{Type: "PEM", Location: file("client.pem")}); err != nil || keystore.DistinguishedName(c.Leaf) != "CN=alice,O=brokerlab" {
 		t.Errorf("EC PRIVATE KEY: LoadIdentity = %v", err)
 	}
 }
@@ -82,18 +96,19 @@ func TestEveryKindOfTrustStoreLoads(t *testing.T) {
 	for what, s := range map[string]keystore.Store{
 		"JKS":                    {Type: "JKS", Location: file("trust.jks"), Password: password},
 		"JKS by default":         {Location: file("trust.jks"), Password: password},
+		"JKS without a password": {Location: file("trust.jks")},
 		"PKCS12":                 {Type: "PKCS12", Location: file("trust.p12"), Password: password},
 		"JKS that is PKCS12":     {Type: "JKS", Location: file("trust.p12"), Password: password},
 		"PEM":                    {Type: "PEM", Location: file("ca.pem")},
 		"inline PEM":             {Type: "PEM", Certificates: text(t, "ca.pem")},
 		"inline PEM on one line": {Type: "PEM", Certificates: oneLine(text(t, "chain.pem"))},
 	} {
-		pool, err := keystore.LoadTrust(s)
+		pool, err := loadTrust(s)
 		if err != nil {
 			t.Errorf("%s: LoadTrust = %v", what, err)
 			continue
 		}
-		c, err := keystore.LoadIdentity(keystore.Store{Type: "PEM", Location: file("client.pem")})
+		c, err := loadIdentity(keystore.Store{Type: "PEM", Location: file("client.pem")})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +116,7 @@ func TestEveryKindOfTrustStoreLoads(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if pool, err := keystore.LoadTrust(keystore.Store{Type: "JKS"}); pool != nil || err != nil {
+	if pool, err := loadTrust(keystore.Store{Type: "JKS"}); pool != nil || err != nil {
 		t.Errorf("LoadTrust of nothing = %v, %v, want nil, nil", pool, err)
 	}
 }
@@ -133,7 +148,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		{"missing key password", keystore.Store{Location: file("keypass.jks"), Password: password}, []string{"keypass.jks", "ssl.key.password"}},
 		{"another key password in PKCS12", keystore.Store{Location: file("server.p12"), Password: password, KeyPassword: "x"}, []string{"server.p12", "differs"}},
 		{"trust store as key store", keystore.Store{Location: file("trust.jks"), Password: password}, []string{"trust.jks", "no private key"}},
-		{"PKCS12 trust store as key store", keystore.Store{Location: file("trust.p12"), Password: password}, []string{"trust.p12", "private key missing"}},
+		{"PKCS12 trust store as key store", keystore.Store{Location: file("trust.p12"), Password: password}, []string{"trust.p12", "no private key"}},
 		{"encrypted without password", keystore.Store{Type: "PEM", Location: file("server-encrypted.pem")}, []string{"server-encrypted.pem", "ssl.key.password"}},
 		{"encrypted with a wrong password", keystore.Store{Type: "PEM", Location: file("server-encrypted.pem"), KeyPassword: "x"}, []string{"server-encrypted.pem", "wrong password"}},
 		{"password for a plain key", keystore.Store{Type: "PEM", Location: file("server.pem"), KeyPassword: "x"}, []string{"server.pem", "not encrypted"}},
@@ -147,7 +162,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		{"chain of another key", keystore.Store{Type: "PEM", Key: text(t, "key.pem"), Chain: text(t, "ca.pem")}, []string{"ssl.keystore.certificate.chain: ", "CN=Test CA,O=brokerlab", "does not match"}},
 		{"no certificate", keystore.Store{Type: "PEM", Location: file("key.pem")}, []string{"key.pem", "CERTIFICATE"}},
 	} {
-		_, err := keystore.LoadIdentity(c.store)
+		_, err := loadIdentity(c.store)
 		checkError(t, c.what, err, c.want)
 	}
 	for _, c := range []struct {
@@ -157,14 +172,13 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 	}{
 		{"no such file", keystore.Store{Location: "/nowhere/x.jks", Password: "x"}, []string{"ssl.truststore.location=/nowhere/x.jks: no such file"}},
 		{"wrong password", keystore.Store{Location: file("trust.jks"), Password: "x"}, []string{"trust.jks", "wrong password"}},
-		{"no password", keystore.Store{Location: file("trust.jks")}, []string{"trust.jks", "ssl.truststore.password"}},
-		{"key store as PKCS12 trust store", keystore.Store{Location: file("server.p12"), Password: password}, []string{"server.p12"}},
+		{"PKCS12 without its password", keystore.Store{Location: file("trust.p12")}, []string{"trust.p12", "ssl.truststore.password"}},
 		{"inline as JKS", keystore.Store{Certificates: text(t, "ca.pem")}, []string{"ssl.truststore.certificates: "}},
 		{"damaged inline", keystore.Store{Type: "PEM", Certificates: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"}, []string{"ssl.truststore.certificates: certificate 1"}},
 		{"password for PEM", keystore.Store{Type: "PEM", Location: file("ca.pem"), Password: "x"}, []string{"ssl.truststore.password: "}},
 		{"unknown type", keystore.Store{Type: "X", Location: file("ca.pem")}, []string{"ssl.truststore.type: "}},
 	} {
-		_, err := keystore.LoadTrust(c.store)
+		_, err := loadTrust(c.store)
 		checkError(t, "trust: "+c.what, err, c.want)
 	}
 }
@@ -387,7 +401,7 @@ func TestStoresOfThisMachinesKeytoolLoad(t *testing.T) {
 		if out, err := exec.CommandContext(t.Context(), "keytool", args...).CombinedOutput(); err != nil {
 			t.Fatalf("keytool: %v\n%s", err, out)
 		}
-		c, err := keystore.LoadIdentity(keystore.Store{Location: path, Password: "pass1word"})
+		c, err := loadIdentity(keystore.Store{Location: path, Password: "pass1word"})
 		if err != nil {
 			t.Errorf("%v: %v", kind, err)
 			continue
@@ -416,9 +430,9 @@ func FuzzStores(f *testing.F) {
 		if isPEM {
 			s = keystore.Store{Type: "PEM", Location: path}
 		}
-		if c, err := keystore.LoadIdentity(s); err == nil && c.Leaf == nil {
+		if c, err := loadIdentity(s); err == nil && c.Leaf == nil {
 			t.Fatal("an identity without a certificate")
 		}
-		_, _ = keystore.LoadTrust(s)
+		_, _ = loadTrust(s)
 	})
 }

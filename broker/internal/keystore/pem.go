@@ -39,43 +39,54 @@ func blocks(text []byte, kind string) ([]block, error) {
 	return found, nil
 }
 
-func certificates(text []byte) ([]*x509.Certificate, error) {
+// certificates returns the certificates of a PEM text as DER.
+func certificates(text []byte) ([][]byte, error) {
 	found, err := blocks(text, "CERTIFICATE")
-	if err != nil {
-		return nil, err
-	}
-	var certs []*x509.Certificate
+	certs := make([][]byte, len(found))
 	for i, b := range found {
-		cert, err := x509.ParseCertificate(b.der)
-		if err != nil {
-			return nil, fmt.Errorf("certificate %d: %w", i+1, err)
-		}
-		certs = append(certs, cert)
+		certs[i] = b.der
 	}
-	return certs, nil
+	return certs, err
 }
 
-func identityFromPEM(keyText, chainText []byte, password string, where *Error) (tls.Certificate, error) {
-	key, err := privateKey(keyText, password)
+func (r *reading) identityFromPEM(keyText, chainText []byte) ([]tls.Certificate, error) {
+	key, err := privateKey(keyText, r.KeyPassword)
+	if errors.Is(err, errKeyEncryption) {
+		err = fmt.Errorf("%w. %s", err, convertPEM(r.Location))
+	}
 	if err != nil {
-		return tls.Certificate{}, where.with(err)
+		return nil, r.where.with(err)
 	}
-	if where.Location == "" {
-		where = &Error{Property: "ssl.keystore.certificate.chain"}
+	if r.Location == "" {
+		r.where = &Error{Property: "ssl.keystore.certificate.chain"}
 	}
-	chain, err := certificates(chainText)
+	ders, err := certificates(chainText)
 	if err != nil {
-		return tls.Certificate{}, where.with(err)
+		return nil, r.where.with(err)
 	}
-	return identity(key, chain, where)
+	chain, err := parseCertificates(ders)
+	if err != nil {
+		return nil, r.where.with(err)
+	}
+	id, err := identity(key, chain)
+	if err != nil {
+		return nil, r.where.with(err)
+	}
+	return []tls.Certificate{id}, nil
 }
 
-func trustFromPEM(text []byte, where *Error) (*x509.CertPool, error) {
-	certs, err := certificates(text)
-	if err != nil {
-		return nil, where.with(err)
+var errKeyEncryption = errors.New("the key's encryption is not supported")
+
+// decryptKey reads an ENCRYPTED PRIVATE KEY.
+func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
+	key, err := pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
+	switch {
+	case err == nil:
+		return key, nil
+	case strings.Contains(err.Error(), "supported"): // "only PBES2 supported", "unsupported cipher": the library has no error values
+		return nil, fmt.Errorf("%w (%s)", errKeyEncryption, strings.TrimPrefix(err.Error(), "pkcs8: "))
 	}
-	return pool(certs, where)
+	return nil, fmt.Errorf("%w: is ssl.key.password correct? (%w)", ErrPassword, err)
 }
 
 // privateKey reads the one private key of a text: PKCS#8, encrypted or not;
@@ -91,15 +102,11 @@ func privateKey(text []byte, password string) (crypto.PrivateKey, error) {
 	b := found[0]
 	switch {
 	case strings.Contains(b.headers, "ENCRYPTED"):
-		return nil, errors.New("the key uses OpenSSL's legacy encryption: convert it to PKCS#8 with 'openssl pkcs8 -topk8 -v2 aes-256-cbc'")
+		return nil, fmt.Errorf("%w (OpenSSL's legacy format)", errKeyEncryption)
 	case b.label == "ENCRYPTED PRIVATE KEY" && password == "":
 		return nil, errors.New("the key is encrypted: set ssl.key.password")
 	case b.label == "ENCRYPTED PRIVATE KEY":
-		encrypted, parseErr := pkcs8.ParsePKCS8PrivateKey(b.der, []byte(password))
-		if parseErr != nil {
-			return nil, fmt.Errorf("%w: is ssl.key.password correct? (%w)", ErrPassword, parseErr)
-		}
-		return encrypted, nil
+		return decryptKey(b.der, password)
 	case password != "":
 		return nil, errors.New("ssl.key.password is set, but the key is not encrypted")
 	case b.label == "RSA PRIVATE KEY":

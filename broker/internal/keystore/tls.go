@@ -2,12 +2,13 @@ package keystore
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
 // Options is what the ssl.* properties of one listener, or of a client, say.
@@ -36,10 +37,10 @@ func ServerConfig(o Options) (c *tls.Config, warnings []string, err error) {
 			problems = append(problems, err)
 		}
 	}
-	id, err := LoadIdentity(o.Identity)
+	var ofKeys, ofTrust []string
+	c.Certificates, ofKeys, err = LoadIdentities(o.Identity)
 	note(err)
-	c.Certificates = []tls.Certificate{id}
-	c.ClientCAs, err = LoadTrust(o.Trust)
+	c.ClientCAs, ofTrust, err = LoadTrust(o.Trust)
 	note(err)
 	switch o.ClientAuth {
 	case "", "none":
@@ -53,14 +54,15 @@ func ServerConfig(o Options) (c *tls.Config, warnings []string, err error) {
 	}
 	warnings, err = o.versionsAndSuites(c)
 	note(err)
+	warnings = slices.Concat(ofKeys, ofTrust, warnings)
 	if len(problems) > 0 {
 		return nil, warnings, errors.Join(problems...)
 	}
 	return c, warnings, nil
 }
 
-// ClientConfig makes a client's TLS configuration; whoever dials sets its
-// ServerName. The error joins all problems, each an [*Error].
+// ClientConfig makes a client's TLS configuration; whoever dials passes it to
+// [tlsparams.ForHost]. The error joins all problems, each an [*Error].
 func ClientConfig(o Options) (c *tls.Config, warnings []string, err error) {
 	c = &tls.Config{}
 	var problems []error
@@ -69,40 +71,27 @@ func ClientConfig(o Options) (c *tls.Config, warnings []string, err error) {
 			problems = append(problems, err)
 		}
 	}
-	if o.Identity != (Store{}) && o.Identity != (Store{Type: o.Identity.Type}) {
-		id, loadErr := LoadIdentity(o.Identity)
-		note(loadErr)
-		c.Certificates = []tls.Certificate{id}
+	var ofKeys, ofTrust []string
+	if o.Identity != (Store{Type: o.Identity.Type, KeyPassword: o.Identity.KeyPassword}) { // Kafka ignores these two without a key store
+		c.Certificates, ofKeys, err = LoadIdentities(o.Identity)
+		note(err)
 	}
-	c.RootCAs, err = LoadTrust(o.Trust)
+	c.RootCAs, ofTrust, err = LoadTrust(o.Trust)
 	note(err)
 	switch {
 	case o.Endpoint == "":
 		c.InsecureSkipVerify = true // only the name is not checked
-		c.VerifyConnection = verifyChain(c.RootCAs)
+		c.VerifyConnection = func(s tls.ConnectionState) error { return tlsparams.VerifyChain(s, c.RootCAs) }
 	case !strings.EqualFold(o.Endpoint, "https"):
 		note(problem("ssl.endpoint.identification.algorithm", "%q is not supported (allowed: https, or empty to skip host name verification)", o.Endpoint))
 	}
 	warnings, err = o.versionsAndSuites(c)
 	note(err)
+	warnings = slices.Concat(ofKeys, ofTrust, warnings)
 	if len(problems) > 0 {
 		return nil, warnings, errors.Join(problems...)
 	}
 	return c, warnings, nil
-}
-
-// verifyChain checks the server's certificates without its name.
-func verifyChain(roots *x509.CertPool) func(tls.ConnectionState) error {
-	return func(s tls.ConnectionState) error {
-		o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, c := range s.PeerCertificates[1:] {
-			o.Intermediates.AddCert(c)
-		}
-		if _, err := s.PeerCertificates[0].Verify(o); err != nil {
-			return fmt.Errorf("verify the server's certificate: %w", err)
-		}
-		return nil
-	}
 }
 
 // versionsAndSuites sets MinVersion, MaxVersion and CipherSuites.

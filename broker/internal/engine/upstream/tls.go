@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
 const (
@@ -69,12 +70,9 @@ func (c *carrier) Write(record []byte) (int, error) {
 
 // encrypt makes the handshake of a connection on which nothing was said yet.
 func (c *remoteConn) encrypt(ctx context.Context, config *tls.Config, pool *wire.Buffers) error {
-	if config.ServerName == "" {
-		config = config.Clone()
-		config.ServerName, _, _ = net.SplitHostPort(c.host)
-	}
+	host, _, _ := net.SplitHostPort(c.host)
 	c.carrier = &carrier{Conn: c.conn, pool: pool, wakeAt: c.wakeAt}
-	conn := tls.Client(c.carrier, config)
+	conn := tls.Client(c.carrier, tlsparams.ForHost(config, host))
 	c.conn = conn
 	c.read.Reset(conn)
 	err := conn.HandshakeContext(ctx)

@@ -223,14 +223,11 @@ func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbe
 	o.Protocol = fleet.Protocol(s.Protocol)
 	o.Mechanism, o.Username, o.Password = s.Mechanism, s.Username, s.Password
 	if s.TLS != nil {
-		var err error
-		if o.TLS, err = connbench.ClientTLS(s.TLS); err != nil {
-			return err
-		}
 		bounded, cancel := context.WithTimeout(ctx, config.RequestTimeout)
 		defer cancel()
-		if one.Pin, err = connbench.Verify(bounded, t.dial, one.Name, one.Addr, s.TLS); err != nil {
-			return fmt.Errorf("verify the certificate of %s: %w", one.Name, err)
+		var err error
+		if o.TLS, one.Pin, err = connbench.Prepare(bounded, t.dial, one.Name, one.Addr, s.TLS); err != nil {
+			return err
 		}
 	}
 	options := []kgo.Opt{

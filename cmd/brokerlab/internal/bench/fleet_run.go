@@ -98,15 +98,9 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env) (fleet.Plan, er
 		return plan, refused
 	}
 	s := config.Security
-	var trust fleet.TLS
-	if s.TLS != nil {
-		if trust, err = connbench.ClientTLS(s.TLS); err != nil {
-			return plan, err
-		}
-	}
 	for i, name := range names {
 		g := fleet.Group{
-			Name: name, Protocol: fleet.Protocol(s.Protocol), Username: s.Username, Password: s.Password, Mechanism: s.Mechanism, TLS: trust,
+			Name: name, Protocol: fleet.Protocol(s.Protocol), Username: s.Username, Password: s.Password, Mechanism: s.Mechanism,
 			ClientID: o.clientID, Behaviour: fleet.Behaviour(o.behaviour), Every: o.every, Topic: o.records,
 			Count: o.connections / len(names),
 		}
@@ -119,11 +113,13 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env) (fleet.Plan, er
 		if s.TLS != nil {
 			bounded, cancel := context.WithTimeout(ctx, config.RequestTimeout)
 			var d net.Dialer
-			g.TLS.Pin, err = connbench.Verify(bounded, d.DialContext, name, g.Target, s.TLS)
+			var pin string
+			g.TLS, pin, err = connbench.Prepare(bounded, d.DialContext, name, g.Target, s.TLS)
 			cancel()
 			if err != nil {
-				return plan, fmt.Errorf("verify the certificate of %s: %w", name, err)
+				return plan, err
 			}
+			g.TLS.Pin = pin
 		}
 		plan.Groups = append(plan.Groups, g)
 	}

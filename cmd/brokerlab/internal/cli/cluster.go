@@ -46,9 +46,7 @@ func LoadClient(env Env, servers, file string) (seeds []string, config *admin.Cl
 			return nil, nil, err
 		}
 	}
-	if config.Security.TLS == nil {
-		config.Options = append(config.Options, plaintextOptions()...)
-	}
+	config.Options = append(config.Options, dialOptions(config.Security.TLS)...)
 	return seeds, config, nil
 }
 

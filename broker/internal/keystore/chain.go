@@ -1,0 +1,97 @@
+package keystore
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+var errNegativeSerial = errors.New("its serial number is negative, which Kafka accepts and brokerlab does not")
+
+func parseCertificate(der []byte) (*x509.Certificate, error) {
+	cert, err := x509.ParseCertificate(der)
+	if err != nil && strings.Contains(err.Error(), "negative serial number") { // crypto/x509 has no error value for it
+		return nil, errNegativeSerial
+	}
+	return cert, err
+}
+
+func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
+	certs := make([]*x509.Certificate, len(ders))
+	for i, der := range ders {
+		var err error
+		if certs[i], err = parseCertificate(der); err != nil {
+			return nil, fmt.Errorf("certificate %d: %w", i+1, err)
+		}
+	}
+	return certs, nil
+}
+
+// warnOfSHA1 names the certificates of a key's chain that brokerlab refuses as a peer. A root's own signature is never checked.
+func (r *reading) warnOfSHA1(id tls.Certificate) {
+	for _, der := range id.Certificate {
+		c, err := x509.ParseCertificate(der)
+		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !selfIssued(c) {
+			r.warn("certificate %s is signed with SHA-1: Kafka accepts it, but brokerlab's broker and clients refuse it", DistinguishedName(c))
+		}
+	}
+}
+
+func selfIssued(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
+
+// sortChain puts the key's own certificate first and its issuers behind it;
+// what belongs to neither is left out.
+func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certificate {
+	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return belongs(key, c) })
+	if i < 0 {
+		return certs
+	}
+	chain := []*x509.Certificate{certs[i]}
+	certs = slices.Delete(slices.Clone(certs), i, i+1)
+	for {
+		last := chain[len(chain)-1]
+		i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return issued(c, last) })
+		if i < 0 || selfIssued(last) {
+			return chain
+		}
+		chain = append(chain, certs[i])
+		certs = slices.Delete(certs, i, i+1)
+	}
+}
+
+// issued reports whether issuer signed c, with SHA-1 too: the result only orders a chain.
+func issued(issuer, c *x509.Certificate) bool {
+	return bytes.Equal(issuer.RawSubject, c.RawIssuer) && issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+}
+
+func belongs(key crypto.PrivateKey, cert *x509.Certificate) bool {
+	signer, ok := key.(crypto.Signer)
+	if !ok {
+		return false
+	}
+	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
+	return ok && public.Equal(cert.PublicKey)
+}
+
+// identity joins a key and its chain, the key's own certificate first.
+func identity(key crypto.PrivateKey, chain []*x509.Certificate) (tls.Certificate, error) {
+	if len(chain) == 0 {
+		return tls.Certificate{}, errors.New("no certificate found")
+	}
+	if _, ok := key.(crypto.Signer); !ok {
+		return tls.Certificate{}, fmt.Errorf("private keys of type %T are not supported: use RSA, EC or Ed25519", key)
+	}
+	if !belongs(key, chain[0]) {
+		return tls.Certificate{}, fmt.Errorf("the first certificate (%s) does not match the private key", DistinguishedName(chain[0]))
+	}
+	c := tls.Certificate{PrivateKey: key, Leaf: chain[0]}
+	for _, cert := range chain {
+		c.Certificate = append(c.Certificate, cert.Raw)
+	}
+	return c, nil
+}

@@ -1,0 +1,153 @@
+package keystore
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"software.sslmate.com/src/go-pkcs12"
+)
+
+// The library has three readers, for one key with any certificates, for several keys without trusted entries, and for trusted
+// entries alone. It reports what a file holds only through the texts of their errors.
+const (
+	pkcs12NoKey       = "private key missing"
+	pkcs12SeveralKeys = "expected exactly one key bag"
+	pkcs12NoMAC       = "no MAC in data"
+	pkcs12NotTrusted  = "not marked as trusted"
+	pkcs12TrustedMark = "2.16.840.1.113894.746875.1.1" // the attribute of Java's trusted certificate entries
+)
+
+var errNoKey = errors.New("no private key found")
+
+func says(err error, text string) bool { return err != nil && strings.Contains(err.Error(), text) }
+
+func (r *reading) identitiesFromPKCS12(content []byte) ([]tls.Certificate, error) {
+	keys, certs, err := r.decodePKCS12(content)
+	if err != nil {
+		return nil, r.where.with(r.explainPKCS12(content, err))
+	}
+	if r.KeyPassword != "" && r.KeyPassword != r.Password {
+		return nil, r.where.with(errors.New("ssl.key.password differs from ssl.keystore.password, which protects the key: remove it"))
+	}
+	ids := make([]tls.Certificate, len(keys))
+	for i, key := range keys {
+		if ids[i], err = identity(key, sortChain(key, certs)); err != nil {
+			return nil, r.where.with(err)
+		}
+	}
+	return ids, nil
+}
+
+// decodePKCS12 returns the keys and all certificates of a file that has a key, in the file's order.
+func (r *reading) decodePKCS12(content []byte) (keys []crypto.PrivateKey, certs []*x509.Certificate, err error) {
+	if err = claimsOfPKCS12(content); err != nil {
+		return nil, nil, err
+	}
+	key, first, others, err := pkcs12.DecodeChain(content, r.Password)
+	if !says(err, pkcs12SeveralKeys) {
+		return []crypto.PrivateKey{key}, append([]*x509.Certificate{first}, others...), err
+	}
+	all, err := pkcs12.ToPEM(content, r.Password) //nolint:staticcheck // the only reader of several keys
+	if err != nil {
+		return nil, nil, fmt.Errorf("several keys are read only if all are RSA or EC keys and the file has no trusted entries: %w", err)
+	}
+	var ders [][]byte
+	for _, b := range all {
+		if b.Type == "CERTIFICATE" {
+			ders = append(ders, b.Bytes)
+			continue
+		}
+		if key, err = x509.ParsePKCS1PrivateKey(b.Bytes); err != nil {
+			if key, err = x509.ParseECPrivateKey(b.Bytes); err != nil {
+				return nil, nil, err
+			}
+		}
+		keys = append(keys, key)
+	}
+	certs, err = parseCertificates(ders)
+	return keys, certs, err
+}
+
+// trustedInPKCS12 returns what Java trusts: the trusted certificate entries, and the first certificate of each key.
+func (r *reading) trustedInPKCS12(content []byte) ([][]byte, error) {
+	if err := claimsOfPKCS12(content); err != nil {
+		return nil, err
+	}
+	trusted, err := pkcs12.DecodeTrustStore(content, r.Password)
+	if says(err, pkcs12NoMAC) { // such as the JDK's cacerts: Java ignores the password
+		trusted, err = pkcs12.DecodeTrustStore(content, "")
+	}
+	if err != nil {
+		keys, certs, ofKeys := r.decodePKCS12(content)
+		switch {
+		case ofKeys == nil:
+			trusted = r.trustedBesideKeys(content, keys, certs)
+		case says(err, pkcs12NotTrusted) && says(ofKeys, pkcs12NoKey):
+			return nil, fmt.Errorf("its certificates are not marked as trusted, so Kafka does not use them either. %s", convertToPEM(r.Location))
+		case says(ofKeys, pkcs12NoMAC):
+			return nil, r.explainPKCS12(content, err)
+		default:
+			return nil, r.explainPKCS12(content, ofKeys)
+		}
+	}
+	ders := make([][]byte, len(trusted))
+	for i, c := range trusted {
+		ders[i] = c.Raw
+	}
+	return ders, nil
+}
+
+// trustedBesideKeys leaves out the issuers in a key's chain, which Java does not trust. The library does not say which certificates
+// are trusted entries, only whether there is one. Java writes a chain directly after its key's certificate, and a trusted CA once more.
+func (r *reading) trustedBesideKeys(content []byte, keys []crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certificate {
+	ofKey := func(c *x509.Certificate) bool {
+		return slices.ContainsFunc(keys, func(key crypto.PrivateKey) bool { return belongs(key, c) })
+	}
+	leaf := slices.IndexFunc(certs, ofKey)
+	if _, err := pkcs12.ToPEM(content, r.Password); !says(err, pkcs12TrustedMark) || leaf < 0 { //nolint:staticcheck // only to find the mark
+		return slices.DeleteFunc(certs, func(c *x509.Certificate) bool { return !ofKey(c) })
+	}
+	end := leaf + 1
+	for end < len(certs) && !selfIssued(certs[end-1]) && issued(certs[end], certs[end-1]) {
+		end++
+	}
+	if leaf == 0 && end == len(certs) && end > 1 { // one certificate is a trusted entry, so it is the last
+		end--
+	}
+	trusted := slices.Concat(certs[:leaf+1], certs[end:])
+	if top := certs[end-1]; end > leaf+1 && end == len(certs) && !slices.ContainsFunc(trusted, top.Equal) {
+		r.warn("%s is read as part of the key's chain and is not trusted. If keytool -list shows it as a trustedCertEntry: %s",
+			DistinguishedName(top), convertToJKS(r.Location))
+	}
+	return trusted
+}
+
+// explainPKCS12 turns an error of the library into the cause and the next step.
+func (r *reading) explainPKCS12(content []byte, err error) error {
+	const sequence = 0x30 // the first byte of every PKCS12 file
+	wrongPassword := errors.Is(err, pkcs12.ErrIncorrectPassword)
+	cause := strings.ReplaceAll(err.Error(), "pkcs12: ", "")
+	switch {
+	case bytes.Contains(content, []byte("-----BEGIN")):
+		return errors.New("the file is PEM: set the store type to PEM")
+	case bytes.HasPrefix(content, []byte{0xce, 0xce, 0xce, 0xce}):
+		return fmt.Errorf("JCEKS is not supported. %s", convertToJKS(r.Location))
+	case wrongPassword && r.Password == "":
+		return errors.New("this PKCS12 file needs its password (ssl.truststore.password), in Kafka too")
+	case wrongPassword:
+		return ErrPassword
+	case says(err, pkcs12NoKey):
+		return errNoKey
+	case !bytes.HasPrefix(content, []byte{sequence}):
+		return fmt.Errorf("not a readable JKS or PKCS12 file: %s", cause)
+	case r.KeyPassword != "" && r.KeyPassword != r.Password:
+		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s", cause, convertToJKS(r.Location))
+	}
+	return fmt.Errorf("this PKCS12 file is damaged or not supported (%s). %s", cause, convertToJKS(r.Location))
+}

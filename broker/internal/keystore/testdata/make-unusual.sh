@@ -1,0 +1,41 @@
+#!/bin/sh
+# Makes the stores in unusual/ from those of make.sh; password "changeit".
+set -e
+cd "$(dirname "$0")"
+rm -rf unusual && mkdir unusual && cd unusual
+kt() { keytool -J-XX:TieredStopAtLevel=1 -noprompt -storepass changeit "$@"; }
+openssl pkcs12 -in ../ca.p12 -passin pass:changeit -nodes -nocerts | openssl pkey >ca.key
+# leaf NAME SUBJECT EXTENSION [flags of openssl x509]: NAME.pem, the key and a certificate from the CA
+leaf() {
+	name=$1 subject=$2 && echo "$3" >ext && shift 3
+	{ cat ../key.pem; openssl req -new -key ../key.pem -subj "$subject" | openssl x509 -req -CA ../ca.pem -CAkey ca.key -days 36500 -extfile ext "$@"; } >"$name.pem"
+}
+leaf cn-only /CN=localhost basicConstraints=CA:FALSE
+leaf cn-address /CN=127.0.0.1 basicConstraints=CA:FALSE
+leaf cn-and-ip /CN=localhost subjectAltName=IP:127.0.0.1
+leaf cn-and-dns /CN=localhost subjectAltName=DNS:other.example
+leaf sha1 /CN=localhost subjectAltName=DNS:localhost -sha1
+leaf negative /CN=localhost subjectAltName=DNS:localhost -set_serial -5
+openssl req -x509 -new -key ../key.pem -subj "/CN=Other CA" -days 36500 -out other-ca.pem
+for cipher in PBE-SHA1-3DES PBE-MD5-DES; do
+	openssl pkcs8 -topk8 -v1 $cipher -provider default -provider legacy -in ../key.pem -passout pass:changeit | cat - ../chain.pem >$cipher.pem
+done
+# A key without its issuer, and the CA as a trusted entry.
+openssl pkcs12 -export -in ../client.pem -name new -passout pass:changeit -out leaf-and-ca.p12
+cp leaf-and-ca.p12 two.p12
+kt -importcert -alias ca -file ../ca.pem -keystore leaf-and-ca.p12
+# A key with its chain, and another CA as a trusted entry.
+cp ../server.p12 chain-and-other.p12
+kt -importcert -alias other -file other-ca.pem -keystore chain-and-other.p12
+# A self-signed key before the one that the CA signed.
+kt -genkeypair -alias former -keyalg EC -dname CN=former -validity 36500 -keystore two.p12
+kt -importkeystore -srckeystore two.p12 -srcstorepass changeit -destkeystore two.jks -deststoretype JKS
+kt -genkeypair -alias dsa -keyalg DSA -dname CN=dsa -validity 36500 -keystore two.jks -keypass changeit
+cp two.p12 two-and-ca.p12
+kt -importcert -alias ca -file ../ca.pem -keystore two-and-ca.p12
+kt -importkeystore -srckeystore ../server.jks -srcstorepass changeit -destkeystore server.jceks -deststoretype JCEKS
+openssl pkcs12 -export -nokeys -in ../ca.pem -passout pass:changeit -out unmarked.p12
+kt -J-Dkeystore.pkcs12.certProtectionAlgorithm=NONE -J-Dkeystore.pkcs12.macAlgorithm=NONE -importcert -alias ca -file ../ca.pem -keystore unprotected.p12
+cp ../trust.jks negative.jks
+openssl x509 -in negative.pem | kt -importcert -alias negative -keystore negative.jks
+rm -f ca.key ext ../ca.srl

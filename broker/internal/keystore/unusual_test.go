@@ -1,0 +1,208 @@
+package keystore_test
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/internal/keystore"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+)
+
+func unusual(name string) string { return file(filepath.Join("unusual", name)) }
+
+func testCA() keystore.Store { return keystore.Store{Type: "PEM", Location: file("ca.pem")} }
+
+// poolOf holds the first certificate of each file.
+func poolOf(t *testing.T, names ...string) *x509.CertPool {
+	t.Helper()
+	pool := x509.NewCertPool()
+	for _, name := range names {
+		block, rest := pem.Decode([]byte(text(t, name)))
+		for block.Type != "CERTIFICATE" {
+			block, rest = pem.Decode(rest)
+		}
+		pool.AppendCertsFromPEM(pem.EncodeToMemory(block))
+	}
+	return pool
+}
+
+// The expected sets are those of keytool -list: each trustedCertEntry, and the first certificate of each PrivateKeyEntry.
+func TestAStoreWithKeysTrustsWhatJavaTrusts(t *testing.T) {
+	t.Parallel()
+	for store, want := range map[string][]string{
+		"server.p12":                  {"server-cert.pem"},
+		"openssl.p12":                 {"server-cert.pem"},
+		"mixed.p12":                   {"server-cert.pem", "ca.pem"},
+		"unusual/leaf-and-ca.p12":     {"client.pem", "ca.pem"},
+		"unusual/chain-and-other.p12": {"server-cert.pem", "unusual/other-ca.pem"},
+		"unusual/unprotected.p12":     {"ca.pem"},
+	} {
+		pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: file(store), Password: password})
+		if err != nil || len(warnings) > 0 || !pool.Equal(poolOf(t, want...)) {
+			t.Errorf("%s: warnings %q, error %v, want exactly %v trusted", store, warnings, err, want)
+		}
+	}
+}
+
+func TestAClientTakesTheKeyThatTheServerAsksFor(t *testing.T) {
+	t.Parallel()
+	for store, leftOut := range map[string]int{"two.jks": 1, "two.p12": 0} {
+		client, warnings, err := keystore.ClientConfig(keystore.Options{
+			Trust: testCA(), Identity: keystore.Store{Location: unusual(store), Password: password}, Endpoint: "https",
+		})
+		if err != nil || len(warnings) != leftOut || len(client.Certificates) != 2 {
+			t.Fatalf("%s: warnings %q, error %v, want two keys and %d warnings", store, warnings, err, leftOut)
+		}
+		for range 2 {
+			slices.Reverse(client.Certificates)
+			state, err, _ := handshake(t, mustServer(t, serverOptions("required")), tlsparams.ForHost(client, "localhost"))
+			if err != nil || keystore.DistinguishedName(state.PeerCertificates[0]) != "CN=alice,O=brokerlab" {
+				t.Errorf("%s: error %v, want alice's certificate", store, err)
+			}
+		}
+	}
+}
+
+func TestAKeyPasswordWithoutAKeyStoreIsIgnored(t *testing.T) {
+	t.Parallel()
+	client := mustClient(t, keystore.Options{Trust: testCA(), Identity: keystore.Store{KeyPassword: "left over"}, Endpoint: "https"})
+	if _, _, err := handshake(t, mustServer(t, serverOptions("none")), client); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTheCommonNameCountsOnlyWithoutDNSNames(t *testing.T) {
+	t.Parallel()
+	client, _, err := keystore.ClientConfig(keystore.Options{Trust: testCA(), Endpoint: "https"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ store, host, refusal string }{
+		{"cn-only.pem", "localhost", ""},
+		{"cn-only.pem", "LocalHost", ""},
+		{"cn-only.pem", "elsewhere", "valid for localhost, not elsewhere"},
+		{"cn-and-ip.pem", "localhost", ""},
+		{"cn-and-ip.pem", "127.0.0.1", ""},
+		{"cn-and-ip.pem", "127.0.0.2", "not 127.0.0.2"},
+		{"cn-and-dns.pem", "localhost", "valid for other.example, not localhost"},
+		{"cn-address.pem", "127.0.0.1", "use SANs instead"},
+		{"sha1.pem", "localhost", "SHA1"},
+	} {
+		server, _, err := keystore.ServerConfig(keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusual(c.store)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _, err = handshake(t, server, tlsparams.ForHost(client, c.host))
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s at %s: error %v, want %q", c.store, c.host, err, c.refusal)
+		}
+	}
+	client.RootCAs = poolOf(t, "unusual/other-ca.pem")
+	server := mustServer(t, keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusual("cn-only.pem")}})
+	if _, _, err := handshake(t, server, tlsparams.ForHost(client, "localhost")); err == nil {
+		t.Error("a certificate of an unknown CA was accepted by its common name")
+	}
+}
+
+func TestSHA1AndNegativeSerialNumbersAreNamed(t *testing.T) {
+	t.Parallel()
+	_, warnings, err := keystore.LoadIdentities(keystore.Store{Type: "PEM", Location: unusual("sha1.pem")})
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "CN=localhost is signed with SHA-1") {
+		t.Errorf("SHA-1: warnings %q, error %v", warnings, err)
+	}
+	negative := keystore.Store{Type: "PEM", Location: unusual("negative.pem")}
+	_, err = loadIdentity(negative)
+	checkError(t, "key store", err, []string{"negative.pem", "serial number is negative"})
+	_, err = loadTrust(negative)
+	checkError(t, "the only trusted certificate", err, []string{"negative.pem", "serial number is negative"})
+	pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: unusual("negative.jks")})
+	if err != nil || !pool.Equal(poolOf(t, "ca.pem")) || len(warnings) != 1 || !strings.Contains(warnings[0], "negative") {
+		t.Errorf("one of two trusted certificates: warnings %q, error %v", warnings, err)
+	}
+}
+
+// convert runs the command that a refusal ends with, in dir, and types the passwords.
+func convert(t *testing.T, dir string, refusal error, passwords ...string) {
+	t.Helper()
+	if refusal == nil {
+		t.Fatal("the store was not refused")
+	}
+	command := regexp.MustCompile(`: ((keytool|openssl) .*)$`).FindStringSubmatch(refusal.Error())
+	if command == nil {
+		t.Fatalf("%q ends with no command", refusal)
+	}
+	if _, err := exec.LookPath(command[2]); err != nil {
+		t.Skip("missing dependency:", err)
+	}
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", command[1])
+	cmd.Dir, cmd.Stdin = dir, strings.NewReader(strings.Join(passwords, "\n")+"\n")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, the tools read passwords from standard input
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command[1], err, out)
+	}
+}
+
+func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		file      string
+		from      keystore.Store
+		trust     bool
+		extension string
+		to        keystore.Store
+	}{
+		{"unusual/PBE-SHA1-3DES.pem", keystore.Store{Type: "PEM", KeyPassword: password}, false, ".p12", keystore.Store{Type: "PKCS12", Password: password}},
+		{"unusual/PBE-MD5-DES.pem", keystore.Store{Type: "PEM", KeyPassword: password}, false, ".p12", keystore.Store{Type: "PKCS12", Password: password}},
+		{"unusual/server.jceks", keystore.Store{Type: "JCEKS", Password: password}, false, ".jks", keystore.Store{Password: password}},
+		{"unusual/two-and-ca.p12", keystore.Store{Password: password}, true, ".jks", keystore.Store{Password: password}},
+		{"unusual/unmarked.p12", keystore.Store{Password: password}, true, ".pem", keystore.Store{Type: "PEM"}},
+	} {
+		t.Run(filepath.Base(c.file), func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			c.from.Location, c.to.Location = filepath.Join(dir, "ann's store.x"), filepath.Join(dir, "ann's store-converted"+c.extension)
+			if err := os.WriteFile(c.from.Location, []byte(text(t, c.file)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			load := func(s keystore.Store) (err error) {
+				if c.trust {
+					_, err = loadTrust(s)
+				} else {
+					_, err = loadIdentity(s)
+				}
+				return err
+			}
+			convert(t, dir, load(c.from), password, password, password)
+			if err := load(c.to); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestTheCommandOfARefusalConvertsAnInlineKey(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := keystore.Store{Type: "PEM", Key: text(t, "key-oldstyle.pem"), Chain: text(t, "chain.pem"), KeyPassword: "secret2"}
+	if err := os.WriteFile(filepath.Join(dir, "key.pem"), []byte(s.Key), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := loadIdentity(s)
+	convert(t, dir, err, "secret2", "secret2", "secret2")
+	key, err := os.ReadFile(filepath.Join(dir, "key-converted.pem"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Key = string(key)
+	if _, err := loadIdentity(s); err != nil {
+		t.Error(err)
+	}
+}
