@@ -39,6 +39,7 @@ func parts() map[string][]string {
 		"internal/tlsparams":    {},
 		"internal/serverconfig": leaves,
 		"internal/javafmt":      {},
+		"internal/kafkaagent":   {},
 		"internal/textfmt":      {},
 		"internal/testsummary":  {},
 		"internal/arch":         {},
