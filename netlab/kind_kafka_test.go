@@ -105,21 +105,20 @@ func TestANodesOwnJavaRunsItsKafka(t *testing.T) {
 	if err != nil || len(first) != 1 || first[0][0] != p.args[0] {
 		t.Errorf("before = %v, %v, want the same java", first, err)
 	}
-	if _, err := withKafka(lab); err == nil || !strings.Contains(err.Error(), java) {
+	if _, err := withKafka(t.Context(), lab); err == nil || !strings.Contains(err.Error(), java) {
 		t.Errorf("withKafka = %v, want that there is no java in %s", err, java)
 	}
 }
 
-// needKafka skips t where there is no Kafka to run.
-func needKafka(t *testing.T) {
+// needKafka returns a version of Kafka, or skips t where it cannot run.
+func needKafka(t *testing.T, version string) kafkahome.Home {
 	t.Helper()
 	testenv.NeedRoot(t)
-	if _, err := kafkahome.Find(kafkahome.Default); err != nil {
+	kafka, err := kafkahome.Find(version)
+	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
 		t.Skip("missing dependency:", err)
 	}
-	if err := kafkahome.CheckJava(); err != nil {
-		t.Skip("missing dependency:", err)
-	}
+	return kafka
 }
 
 // patient is a context for what Java does on a machine that does much else.
@@ -132,11 +131,21 @@ func patient(t *testing.T) context.Context {
 
 func TestApacheKafkaServesALabsUsersAndKeepsItsData(t *testing.T) {
 	testenv.Long(t, "it starts and restarts Apache Kafka")
-	needKafka(t)
+	for _, version := range []string{kafkahome.Default, "3.9.1", "3.8.1", "3.7.2"} {
+		t.Run(version, func(t *testing.T) {
+			needKafka(t, version)
+			servesUsersAndKeepsData(t, version)
+		})
+	}
+}
+
+func servesUsersAndKeepsData(t *testing.T, version string) {
+	t.Helper()
 	lab, err := Up(patient(t), resolved(t, `
 nodes:
   kafka1:
     kind: kafka
+    version: `+version+`
     env: {KAFKA_HEAP_OPTS: -Xmx256m, KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1}
     config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer, max.connections.per.ip: 10}
 subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}}
@@ -185,12 +194,13 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}}
 	}
 	produceAndConsume(t, 5, ask("SASL_PLAINTEXT", "10.1.0.7", nil, password))
 	log, err := os.ReadFile(node.LogPath())
-	if err != nil || strings.Count(string(log), kafkaServes) != 2 || strings.Contains(string(log), "storedKey") {
-		t.Errorf("the log, %v, does not have %q twice, or has credentials", err, kafkaServes)
+	if err != nil || strings.Count(string(log), kafkaServes) != 2 || strings.Contains(string(log), "storedKey") ||
+		strings.Contains(string(log), "Config values:") {
+		t.Errorf("the log, %v, does not have %q twice, or has credentials or all configs", err, kafkaServes)
 	}
 	status, err := node.Status(patient(t))
-	if err != nil || status.Version != kafkahome.Default {
-		t.Errorf("version = %q, %v, want %s", status.Version, err, kafkahome.Default)
+	if err != nil || status.Version != version {
+		t.Errorf("version = %q, %v, want %s", status.Version, err, version)
 	}
 	// Nobody is left behind where the owner was killed: lower looks.
 	st, err := lab.Inspect(patient(t))
@@ -200,6 +210,37 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}}
 	if err := syscall.Kill(st.OwnerPID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestThreeNodesOfKafka3KeepTheirDataWhenOneIsUpgradedToKafka4(t *testing.T) {
+	testenv.Long(t, "it starts three nodes of Apache Kafka")
+	needKafka(t, "3.9.1")
+	newer := needKafka(t, kafkahome.Default)
+	lab, err := Up(patient(t), resolved(t, `
+defaults:
+  kafka:
+    version: 3.9.1
+    cluster: c
+    env: {KAFKA_HEAP_OPTS: -Xmx256m, KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1}
+    config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}
+nodes: {kafka1: {kind: kafka}, kafka2: {kind: kafka}, kafka3: {kind: kafka}}
+subnets: {office: {cidr: 10.1.0.0/24}}
+`), Options{})
+	if err != nil {
+		t.Fatalf("Up = %v, want nil", err)
+	}
+	defer lower(t, lab)
+	options := []kgo.Opt{
+		kgo.SeedBrokers("kafka1:9094"), kgo.Dialer(lab.Subnets()[0].Dialer(netip.Addr{})),
+		kgo.SASL(scram.Auth{User: "admin", Pass: "admin-secret"}.AsSha256Mechanism()),
+		kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	}
+	produceAndConsume(t, 1, options)
+	// The restart returns once the node has logged its start, so each version has found its logging configuration.
+	if err := lab.Nodes()[0].RestartKafka(patient(t), newer); err != nil {
+		t.Fatal(err)
+	}
+	produceAndConsume(t, 2, options)
 }
 
 // produceAndConsume writes one more record, and reads all that there are then.

@@ -20,7 +20,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -208,7 +207,7 @@ func (h home) raise(ctx context.Context, lab *topology.Lab, o Options) error {
 		}
 	}
 	var err error
-	if s.Lab, err = withKafka(s.Lab); err != nil {
+	if s.Lab, err = withKafka(ctx, s.Lab); err != nil {
 		return err
 	}
 	if s.Binary == "" {
@@ -323,7 +322,7 @@ func withoutIPv6(lab *topology.Lab, why string) (*topology.Lab, []Skipped, error
 }
 
 // withKafka is the lab with the folder of each node's release of Kafka, which has to be on this machine.
-func withKafka(lab *topology.Lab) (*topology.Lab, error) {
+func withKafka(ctx context.Context, lab *topology.Lab) (*topology.Lab, error) {
 	with := *lab
 	with.Nodes = slices.Clone(lab.Nodes)
 	for i := range with.Nodes {
@@ -331,10 +330,9 @@ func withKafka(lab *topology.Lab) (*topology.Lab, error) {
 		if n.Kind != topology.Kafka {
 			continue
 		}
-		err := kafkahome.CheckProgram(kafkahome.Program("java", kafkaEnv(n)))
-		var kafka kafkahome.Home
+		kafka, err := kafkaHome(n)
 		if err == nil {
-			kafka, err = kafkaHome(n)
+			err = checkJava(ctx, n, kafka)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("node %s: %w", n.Name, err)

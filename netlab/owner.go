@@ -421,8 +421,8 @@ func (o *Owner) operate(ctx context.Context, i int, r request) error {
 	case opKill:
 		return p.kill(ctx)
 	case opRestart:
-		if r.Kafka != nil && p.node.Kind != topology.Kafka { // before anything is stopped
-			return fmt.Errorf("node %s is of kind %s: only a node of kind %s can change its version", p.node.Name, p.node.Kind, topology.Kafka)
+		if err := checkChange(ctx, p.node, r.Kafka); err != nil { // before anything is stopped
+			return err
 		}
 		if err := p.stop(ctx); err != nil {
 			return err
@@ -440,6 +440,17 @@ func (o *Owner) operate(ctx context.Context, i int, r request) error {
 		return err
 	}
 	return p.ready(ctx)
+}
+
+// checkChange tells why a node cannot restart with a release of Kafka. A nil release is no change.
+func checkChange(ctx context.Context, n *topology.Node, kafka *kafkahome.Home) error {
+	switch {
+	case kafka == nil:
+		return nil
+	case n.Kind != topology.Kafka:
+		return fmt.Errorf("node %s is of kind %s: only a node of kind %s can change its version", n.Name, n.Kind, topology.Kafka)
+	}
+	return checkJava(ctx, n, *kafka)
 }
 
 // changeKafka gives a node another release of Kafka, also for those who open the lab later.

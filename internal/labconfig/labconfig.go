@@ -38,7 +38,9 @@ func checkNode(lab *topology.Lab, n *topology.Node) (warnings []string, err erro
 	source := cmp.Or(n.ConfigSource, &topology.ConfigSource{})
 	where := func(key string) string { return cmp.Or(source.Places[key], "node "+n.Name) }
 	if n.Kind == topology.Kafka {
-		warnings, err = broker.CheckKafkaProperties(n.Config, netlab.KafkaListenerNames(n), where)
+		config, ignored := asInKafka44(n, where)
+		warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), where)
+		warnings = append(warnings, ignored...)
 	} else {
 		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), where)
 	}

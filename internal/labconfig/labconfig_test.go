@@ -105,3 +105,32 @@ func TestTheExamplesHaveNoWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestAKafka3NodeIsCheckedByItsOwnConfigs(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ version, property, want string }{
+		{"3.9.1", "group.streams.max.size: 5", "has no effect: Kafka 3.9.1 does not have this config"},
+		{"3.9.1", "listener.name.sasl_ssl.sasl.oauthbearer.scope: a", "has no effect: Kafka 3.9.1 does not have this config"},
+		{"3.8.1", "group.share.max.size: 50", "has no effect: Kafka 3.8.1 does not have this config"},
+		{"3.9.1", "group.share.max.size: 50", ""},
+		{"3.7.2", "compression.gzip.level: 5", "has no effect: Kafka 3.7.2 does not have this config"},
+		{"3.8.1", "compression.gzip.level: 5", ""},
+		{"3.9.1", "controlled.shutdown.max.retries: 5", ""},
+		{"3.9.1", "log.segment.bytes: 1000", ""},
+		{"4.4.0", "log.segment.bytes: 1000", "at least 1048576"},
+		{"3.9.1", "max.conections: 5", "did you mean max.connections?"},
+		{"3.9.1", "max.connections: many", "lab.yaml:2: max.connections: "},
+	} {
+		lab, err := topology.Parse("lab.yaml", fmt.Appendf(nil, "name: x\nnodes: {a: {kind: kafka, version: %s, config: {%s}}}", c.version, c.property))
+		if err != nil {
+			t.Fatal(err)
+		}
+		said, err := labconfig.Check(lab)
+		if err != nil {
+			said = append(said, err.Error())
+		}
+		if got := strings.Join(said, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("Kafka %s with %s: %q, want %q", c.version, c.property, got, c.want)
+		}
+	}
+}

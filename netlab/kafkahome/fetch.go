@@ -103,8 +103,8 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	home := filepath.Join(temp, version)
 	pom := filepath.Join(temp, "pom.xml")
 	err = errors.Join(
-		os.Chmod(temp, 0o755), //nolint:gosec // jars that everybody may have
-		os.Mkdir(home, 0o755), //nolint:gosec // as above
+		os.Chmod(temp, 0o755),                         //nolint:gosec // jars that everybody may have
+		os.Mkdir(home, 0o755),                         //nolint:gosec // as above
 		os.WriteFile(pom, projectFor(version), 0o644), //nolint:gosec // as above
 		who.give(temp), who.give(home))
 	if err != nil {

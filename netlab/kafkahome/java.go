@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -73,6 +75,35 @@ func CheckJava() error { return CheckProgram(Program("java", os.Getenv)) }
 func CheckProgram(java string) error {
 	if _, err := exec.LookPath(java); err != nil {
 		return fmt.Errorf("Kafka needs Java 17 or later: %w (install one, such as Debian's openjdk-17-jre-headless, or set JAVA_HOME)", err) //nolint:staticcheck // a name
+	}
+	return nil
+}
+
+// JavaRelease returns the feature release of a java program, such as 8 or 17, or 0 if it does not say. No JVM starts.
+func JavaRelease(ctx context.Context, java string) int {
+	out, _ := exec.CommandContext(ctx, java, "-fullversion").CombinedOutput() // a java that fails says why when it runs Kafka
+	match := regexp.MustCompile(`full version "(?:1\.)?(\d{1,4})`).FindSubmatch(out)
+	if match == nil {
+		return 0
+	}
+	release, _ := strconv.Atoi(string(match[1])) // digits
+	return release
+}
+
+// CheckJavaRelease tells why this version cannot run on a [JavaRelease], or returns nil. saslClient says that the JVM
+// authenticates with SASL, as a broker does when its inter-broker listener uses SASL.
+func (h Home) CheckJavaRelease(java int, saslClient bool) error {
+	const noGetSubject = 23 // from this release on, Subject.getSubject throws
+	oldest := 17
+	if Before(h.Version, 4, 0) {
+		oldest = 11
+	}
+	switch {
+	case java != 0 && java < oldest:
+		return fmt.Errorf("Java %d is too old for Kafka %s in a lab: set JAVA_HOME to Java %d or later", java, h.Version, oldest) //nolint:staticcheck // a name
+	case saslClient && java >= noGetSubject && compareVersions(h.Version, "3.9.1") < 0:
+		return fmt.Errorf("Kafka %s cannot use SASL between brokers or controllers on Java %d, which disables Subject.getSubject: "+ //nolint:staticcheck // a name
+			"set JAVA_HOME to Java 17 or 21, or use Kafka 3.9.1 or later", h.Version, java)
 	}
 	return nil
 }

@@ -236,3 +236,22 @@ func TestFormatIsKafkasOwn(t *testing.T) {
 		t.Errorf("meta.properties = %s, %v, want the cluster's id", meta, err)
 	}
 }
+
+func TestADistributionOfKafka3IsAHome(t *testing.T) {
+	for want, jars := range map[string][]string{
+		"3.7.2": {"connect-api-3.7.2.jar", "kafka-streams-scala_2.12-3.7.2.jar", "kafka_2.12-3.7.2.jar", "reload4j-1.2.25.jar", "trogdor-3.7.2.jar"},
+		"3.9.1": {"kafka-server-3.9.1.jar", "kafka_2.13-3.9.1-test.jar", "kafka_2.13-3.9.1.jar", "kafka_2.13-3.9.1.jar.asc", "zookeeper-3.8.4.jar"},
+	} {
+		if h, err := At(release(t, t.TempDir(), jars...)); err != nil || h.Version != want {
+			t.Errorf("At a directory with %v = %+v, %v, want %s", jars, h, err, want)
+		}
+	}
+}
+
+func TestVersionsFrom37OnAreSupported(t *testing.T) {
+	for version, want := range map[string]bool{"2.8.2": false, "3.6.9": false, "3.7.0-rc1": true, "3.7.0": true, "3.10.0": true, "4.0.0": true} {
+		if err := CheckVersion(version); (err == nil) != want {
+			t.Errorf("CheckVersion(%s) = %v, want supported: %t", version, err, want)
+		}
+	}
+}

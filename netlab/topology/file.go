@@ -53,7 +53,7 @@ type FileNode struct {
 	Kind string `json:"kind,omitempty" jsonschema:"enum=broker,enum=engine,enum=kafka,enum=exec"`
 	// The node's IPv4 and IPv6 addresses. Default: one from 198.18.0.0/15 and one from fd00:6c61:62::/64.
 	Addresses Strings `json:"addresses,omitempty"`
-	// For kafka: the release to run, such as 4.3.0. lab up fetches it with Maven if it is missing. Default: 4.4.0.
+	// For kafka: the release to run, 3.7.0 or later. lab up fetches it with Maven if it is missing. Default: 4.4.0.
 	Version string `json:"version,omitempty"`
 	// For kafka, instead of version: a directory with a Kafka release, relative to the lab file.
 	Home string `json:"home,omitempty"`

@@ -34,10 +34,11 @@ func newKafkaFetch(env cli.Env) *cobra.Command {
 		Use:   "fetch [VERSION …]",
 		Short: "Download Kafka releases with Maven",
 		Long: `Download the Apache Kafka server, its tools and their dependencies with Maven (mvn), from the repositories that Maven is
-configured for. A version that is already present is not downloaded again. The default version is ` + kafkahome.Default + `.
+configured for. A version that is already present is not downloaded again. Versions from 3.7.0 on are supported, and the
+default is ` + kafkahome.Default + `.
 
 Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
-		Example: "  brokerlab kafka fetch\n  brokerlab kafka fetch 4.3.0 4.4.0 --dir build/kafka",
+		Example: "  brokerlab kafka fetch\n  brokerlab kafka fetch 3.9.1 4.4.0 --dir build/kafka",
 		Args:    versions,
 		RunE:    func(c *cobra.Command, args []string) error { return kafkaFetch(c.Context(), env, dir, args) },
 	}

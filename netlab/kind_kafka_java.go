@@ -1,0 +1,38 @@
+package netlab
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// checkJava tells why a node's Java cannot run a release of Kafka with the node's config, or returns nil.
+func checkJava(ctx context.Context, n *topology.Node, kafka kafkahome.Home) error {
+	java := kafkahome.Program("java", kafkaEnv(n))
+	if err := kafkahome.CheckProgram(java); err != nil {
+		return err
+	}
+	return kafka.CheckJavaRelease(kafkahome.JavaRelease(ctx, java), isSASLClient(n))
+}
+
+// isSASLClient reports whether a Kafka node authenticates with SASL to brokers or controllers. GSSAPI, the default mechanism,
+// does not count: its client does not read credentials through Subject.getSubject.
+func isSASLClient(n *topology.Node) bool {
+	protocols := map[string]string{}
+	for _, l := range n.Listeners {
+		protocols[l.Name] = l.Protocol
+	}
+	for _, entry := range entries(strings.ToUpper(n.Config["listener.security.protocol.map"])) {
+		name, protocol, _ := strings.Cut(entry, ":")
+		protocols[name] = protocol
+	}
+	uses := func(protocol, mechanism string) bool {
+		return strings.HasPrefix(strings.ToUpper(protocol), "SASL") && cmp.Or(n.Config[mechanism], "GSSAPI") != "GSSAPI"
+	}
+	brokers := cmp.Or(n.Config["security.inter.broker.protocol"],
+		protocols[strings.ToUpper(cmp.Or(n.Config["inter.broker.listener.name"], brokersListener))])
+	return uses(brokers, "sasl.mechanism.inter.broker.protocol") || uses(protocols[controllersListener], "sasl.mechanism.controller.protocol")
+}
