@@ -28,7 +28,7 @@ func (l *Lister) addAgent(ctx context.Context, r *Result) error {
 		if err != nil {
 			return err
 		}
-		r.Rows = slices.DeleteFunc(r.Rows, func(row Row) bool { return !held[row.inode] })
+		r.Rows = slices.DeleteFunc(r.Rows, func(row Row) bool { return !held[row.Inode] })
 		unmatched := r.join(&listing)
 		r.Incomplete = unmatched && listing.Incomplete
 		// A socket that was just accepted gets its channel a moment later, so one more reading is always worth it.

@@ -81,7 +81,8 @@ type Row struct {
 	// if a custom principal builder was not called, and "" without a principal.
 	PrincipalSource string
 
-	inode uint32
+	// Inode identifies the socket from one listing to the next.
+	Inode uint32
 }
 
 // HasCounters reports whether the row's bytes, RTT and idle time are known.

@@ -110,7 +110,7 @@ func rowsOf(read *kernelsource.Accepted, now time.Time) []Row {
 	rows := make([]Row, len(read.Connections))
 	for i := range rows {
 		s, r := &read.Connections[i], &rows[i]
-		r.Local, r.Remote, r.inode = s.Local, s.Remote, s.Inode
+		r.Local, r.Remote, r.Inode = s.Local, s.Remote, s.Inode
 		r.ClientAddress, r.ClientPort = acl.HostText(s.Remote.Addr()), int32(s.Remote.Port())
 		r.LocalAddress, r.LocalPort = acl.HostText(s.Local.Addr()), int32(s.Local.Port())
 		r.Kernel = &protocol.DescribeConnectionsResponseKernel{

@@ -21,6 +21,9 @@ type connectionsOptions struct {
 	orderOptions
 
 	lab           labOptions
+	pid           int
+	attach        bool
+	kafka         *kafkaSource // what --pid or --lab selects of Apache Kafka; nil for nothing
 	principal     string
 	clientAddress string
 	listener      string
@@ -56,7 +59,7 @@ every broker.`,
 func newConnectionsList(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	c := &cobra.Command{
-		Use:   "list (--bootstrap-server host:port | --lab LAB)",
+		Use:   "list (--bootstrap-server host:port | --lab LAB | --pid PID [--attach])",
 		Short: "List the client connections of every broker",
 		Long: `List the open connections of every broker. The list includes connections that are still in a TLS handshake or a SASL
 exchange, and this command's own. A "-" is a value that the broker does not know yet. With several brokers, the first
@@ -76,6 +79,8 @@ need --wide, --closed or --group-by.
 certificate-until. --closed adds closed-at, lasted, reason, in and out. With --group-by the names are group,
 connections, opened, closed and lifetime.
 
+` + kafkaHelp + `
+
 ` + labHelp + `
 
 Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, 1 if not or if a filter is invalid.
@@ -87,7 +92,8 @@ Errors of single brokers go to standard error, and the results of the others are
   brokerlab connections list --bootstrap-server localhost:9092 --group-by subnet
   brokerlab connections list --bootstrap-server localhost:9092 --closed --limit 20
   brokerlab connections list --bootstrap-server localhost:9092 --format json
-  sudo brokerlab connections list --lab quickstart --group-by subnet`,
+  sudo brokerlab connections list --lab quickstart --group-by subnet
+  sudo brokerlab connections list --pid "$(pgrep -nf kafka.Kafka)" --attach --group-by principal`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runConnectionsList(c, env, &o) },
 	}
@@ -101,7 +107,7 @@ Errors of single brokers go to standard error, and the results of the others are
 	f.BoolVar(&o.closed, "closed", false, "list recently closed connections with the reason")
 	f.StringVar(&o.reason, "reason", "", "only connections that closed for this `reason`, such as client_reset (with --closed)")
 	cli.AddFormat(c, &o.format)
-	o.lab.add(c, &o.BootstrapOptions)
+	o.addTargets(c, env)
 	return c
 }
 
@@ -135,6 +141,8 @@ func runConnectionsList(c *cobra.Command, env cli.Env, o *connectionsOptions) er
 		return o.runClosed(c, env)
 	case o.groupBy != "":
 		return o.runGroups(c, env)
+	case o.kafka != nil:
+		return o.runKafka(c, env)
 	case o.wide:
 		return o.runWide(c, env)
 	}
@@ -205,7 +213,7 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 	if reasons := protocol.CloseReasons(); c.Flags().Changed("reason") && !slices.Contains(reasons, strings.ToLower(o.reason)) {
 		problems = append(problems, fmt.Errorf("--reason: invalid reason %q: use one of %s", o.reason, strings.Join(reasons, ", ")))
 	}
-	if !o.wide && !o.closed && o.groupBy == "" {
+	if !o.wide && !o.closed && o.groupBy == "" && o.kafka == nil {
 		problems = append(problems, o.wideOnlyFilters(c))
 	}
 	return errors.Join(problems...)

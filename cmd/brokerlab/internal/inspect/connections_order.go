@@ -99,7 +99,7 @@ func arrange[T any](o *orderOptions, columns []column[T]) (arranger[T], error) {
 
 // sortKey reads one COLUMN[:desc].
 func sortKey[T any](text string, columns []column[T]) (func(a, b *T) int, error) {
-	name, direction, _ := strings.Cut(strings.ToLower(strings.TrimSpace(text)), ":")
+	name, direction := splitSortKey(text)
 	i := slices.IndexFunc(columns, func(c column[T]) bool { return c.name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("--sort: unknown column %q: use one of %s", name, names(columns))
@@ -112,6 +112,11 @@ func sortKey[T any](text string, columns []column[T]) (func(a, b *T) int, error)
 		return func(a, b *T) int { return compare(b, a) }, nil
 	}
 	return nil, fmt.Errorf("--sort: invalid direction %q for %s: use asc or desc", direction, name)
+}
+
+func splitSortKey(text string) (name, direction string) {
+	name, direction, _ = strings.Cut(strings.ToLower(strings.TrimSpace(text)), ":")
+	return name, direction
 }
 
 func names[T any](columns []column[T]) string {

@@ -50,6 +50,14 @@ func (o *connectionsOptions) printList(env cli.Env, rows []admin.ClientConnectio
 	if len(rows) == 0 && err != nil {
 		return nil //nolint:nilerr // the errors say all that there is
 	}
+	several := err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID })
+	if err := cli.PrintTable(env.Stdout, listTable(rows, several && !o.script)); err != nil {
+		return err
+	}
+	return noteCut(env, len(rows), total, "connections")
+}
+
+func listTable(rows []admin.ClientConnection, withNode bool) [][]string {
 	table := [][]string{{"NODE", "CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE", "CONNECTED-SINCE"}}
 	for i := range rows {
 		r := &rows[i]
@@ -58,16 +66,12 @@ func (o *connectionsOptions) printList(env cli.Env, rows []admin.ClientConnectio
 			cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
 		})
 	}
-	several := err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID })
-	if o.script || !several {
+	if !withNode {
 		for i := range table {
 			table[i] = table[i][1:]
 		}
 	}
-	if err := cli.PrintTable(env.Stdout, table); err != nil {
-		return err
-	}
-	return noteCut(env, len(rows), total, "connections")
+	return table
 }
 
 func jsonOf(r *admin.ClientConnection) JSONConnection {
@@ -217,9 +221,7 @@ func jsonWideOf(r *admin.Connection) JSONWide {
 // writeBlock writes one connection: a line that names it, then a line for each source with what that source knows. The
 // writer keeps the first error for Flush.
 func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
-	line := func(source string, facts ...string) {
-		w.WriteString(cli.Pad(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // Flush returns it
-	}
+	line := blockLines(w)
 	line("node "+strconv.Itoa(int(r.NodeID)), cli.Shown(r.ConnectionID), cli.Shown(r.Principal))
 	client := cli.Unknown
 	if r.ClientID != nil {
@@ -229,6 +231,29 @@ func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
 		"software "+software(r.SoftwareName, r.SoftwareVersion), "client-id "+client)
 	line("", "since "+since(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
 		"in "+byteCount(uint64(max(r.BytesIn, 0))), "out "+byteCount(uint64(max(r.BytesOut, 0))))
+	writeSecurity(line, r)
+	if config != "" {
+		line("  config", config)
+	}
+	switch k := r.Kernel; {
+	case k != nil:
+		line("  kernel", cli.Shown(k.State), "carries "+cli.Shown(k.Protocol), "rtt "+roundTrip(k.RTTMicros), "in "+byteCount(k.BytesIn),
+			"out "+byteCount(k.BytesOut), "(accounting: "+cli.Shown(r.KernelSource)+")")
+	case r.KernelWhy != "":
+		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelWhy)+")")
+	default:
+		line("  kernel", cli.Unknown, "(accounting: "+cli.Shown(r.KernelSource)+")")
+	}
+}
+
+// blockLines returns the function that writes one line of a block.
+func blockLines(w *bufio.Writer) func(source string, facts ...string) {
+	return func(source string, facts ...string) {
+		w.WriteString(cli.Pad(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // Flush returns it
+	}
+}
+
+func writeSecurity(line func(source string, facts ...string), r *admin.Connection) {
 	if t := r.TLS; t != nil {
 		line("  tls", cli.Shown(t.ProtocolVersion), cli.Shown(t.CipherSuite), "server-name "+cli.Shown(t.ServerName))
 		if t.PeerSubject != "" {
@@ -238,22 +263,13 @@ func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
 	if s := r.SASL; s != nil {
 		line("  sasl", cli.Shown(s.Mechanism), "since "+since(s.AuthenticatedSince))
 	}
-	if config != "" {
-		line("  config", config)
+}
+
+func roundTrip(micros int64) string {
+	if micros <= 0 {
+		return cli.Unknown
 	}
-	switch k := r.Kernel; {
-	case k != nil:
-		rtt := cli.Unknown
-		if k.RTTMicros > 0 {
-			rtt = (time.Duration(k.RTTMicros) * time.Microsecond).String()
-		}
-		line("  kernel", cli.Shown(k.State), "carries "+cli.Shown(k.Protocol), "rtt "+rtt, "in "+byteCount(k.BytesIn),
-			"out "+byteCount(k.BytesOut), "(accounting: "+cli.Shown(r.KernelSource)+")")
-	case r.KernelWhy != "":
-		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelWhy)+")")
-	default:
-		line("  kernel", cli.Unknown, "(accounting: "+cli.Shown(r.KernelSource)+")")
-	}
+	return (time.Duration(micros) * time.Microsecond).String()
 }
 
 func software(name, version string) string {

@@ -23,7 +23,7 @@ func newConnectionsWatch(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	w := &cli.Watching{Env: env}
 	c := &cobra.Command{
-		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
+		Use:   "watch (--bootstrap-server host:port | --lab LAB | --pid PID [--attach])",
 		Short: "Watch connection counts and the rates of opens and closes",
 		Long: `Count client connections repeatedly, until interrupted or --count times, with the opens and closes per second since the
 previous sample. A terminal shows the largest groups and is refreshed in place. Other output gets one line of key=value
@@ -34,6 +34,9 @@ that history is incomplete or missing, the numbers are lower bounds (≥).
 
 A broker is named on standard error when it stops responding and when it responds again. A broker that hangs delays each
 sample by a few seconds.
+
+` + kafkaHelp + ` So Kafka's opens
+and closes are lower bounds. Without --attach the default of --group-by is subnet.
 
 ` + labHelp + `
 
@@ -57,7 +60,7 @@ otherwise 0.`,
 	addOrder(c, &o.orderOptions, watchRows)
 	w.AddFlags(c)
 	cli.AddFormat(c, &o.format)
-	o.lab.add(c, &o.BootstrapOptions)
+	o.addTargets(c, env)
 	return c
 }
 
@@ -93,11 +96,15 @@ func (t *tally) after() map[int32]int64 {
 	return all
 }
 
-// look takes the lists of those brokers that answered, and what they told of closed connections.
-func (t *tally) look(now time.Time, open []admin.ClientConnection, closed []*protocol.DescribeClosedConnectionsResponse) change {
+// look takes the lists of those brokers that answered, and what they told of closed connections. listed are nodes that
+// answered although they may have neither.
+func (t *tally) look(now time.Time, open []admin.ClientConnection, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) change {
 	ch := change{open: len(open), known: !t.at.IsZero(), elapsed: now.Sub(t.at)}
 	t.at = now
 	current := map[int32]map[string]bool{}
+	for _, node := range listed {
+		current[node] = map[string]bool{}
+	}
 	for i := range open {
 		ids := current[open[i].NodeID]
 		if ids == nil {
@@ -205,25 +212,28 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	if err != nil {
 		return err
 	}
-	cl, err := o.Open(env, w)
-	if err != nil {
-		return err
+	src := o.source(env)
+	if src.brokers != nil { // one client for all samples
+		cl, err := o.Open(env, w)
+		if err != nil {
+			return err
+		}
+		defer cl.Kgo.Close()
+		src.brokers = func(ctx context.Context, ask askBrokers) error {
+			return cl.Call(ctx, func(ctx context.Context) error { return ask(ctx, cl.Admin) })
+		}
 	}
-	defer cl.Kgo.Close()
 	f, t := o.filter(c), &tally{brokers: map[int32]*seen{}}
 	since := closedFilter(f)
 	var open []admin.ClientConnection
 	var closed []*protocol.DescribeClosedConnectionsResponse
-	ask := func(ctx context.Context) (bool, error) {
-		err := cl.Call(ctx, func(ctx context.Context) (err error) {
-			since.After = t.after()
-			open, closed, err = openAndClosed(ctx, cl.Admin, f, since)
-			return err
-		})
-		return len(open) > 0 || len(closed) > 0, err
+	ask := func(ctx context.Context) (_ bool, err error) {
+		since.After = t.after()
+		open, closed, err = src.openAndClosed(ctx, f, since)
+		return len(open)+len(closed)+len(src.kafkaNodes()) > 0, err
 	}
 	return w.Run(c.Context(), ask, func(asked error) error {
-		ch := t.look(time.Now(), open, closed)
+		ch := t.look(time.Now(), open, closed, src.kafkaNodes()...)
 		all, _ := groups(name, open, nil)
 		total := len(all)
 		return o.printChange(env, &ch, order(all), total, asked)

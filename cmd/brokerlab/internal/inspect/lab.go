@@ -26,6 +26,8 @@ type labOptions struct {
 	name    string
 	nodes   nodeFlag
 	subnets []labSubnet
+
+	kafkaListeners []string // of the Kafka nodes that the command lists beside the brokers
 }
 
 // nodeFlag extends --node, which takes broker IDs, to take the names of a lab's nodes too.

@@ -76,8 +76,8 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 		}
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("lab %[1]s has no brokerlab broker, and Apache Kafka does not report its connections: "+
-			"count them with brokerlab kernel show --lab %[1]s", plan.Name)
+		return nil, fmt.Errorf("lab %[1]s has no brokerlab broker, which this command needs: "+
+			"for Apache Kafka, see brokerlab connections list --lab %[1]s and brokerlab kernel show --lab %[1]s", plan.Name)
 	}
 	var selected []*topology.Node
 	for _, name := range o.nodes.names {
@@ -103,8 +103,8 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 // noteKafka names the nodes of Apache Kafka that clients use directly, which the output leaves out.
 func (o *labOptions) noteKafka(stderr io.Writer, plan *topology.Lab) {
 	for i := range plan.Nodes {
-		if n := &plan.Nodes[i]; n.Kind == topology.Kafka && !plan.Behind(n) && len(o.nodes.names) == 0 {
-			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (see brokerlab kernel show --lab %s)\n", n.Name, plan.Name)
+		if n := &plan.Nodes[i]; n.Kind == topology.Kafka && !plan.Behind(n) && len(o.nodes.names)+len(o.kafkaListeners) == 0 {
+			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (see brokerlab connections list --lab %s)\n", n.Name, plan.Name)
 		}
 	}
 }

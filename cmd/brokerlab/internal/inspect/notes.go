@@ -27,8 +27,9 @@ type brokerCheck struct {
 	stderr   io.Writer
 	started  time.Time
 	nodes    []int32
-	listener *string // of --listener
-	strict   bool    // an unknown listener is an error
+	listener *string  // of --listener
+	strict   bool     // an unknown listener is an error
+	others   []string // listeners that are known without asking
 }
 
 func (o *labOptions) newBrokerCheck(c *cobra.Command) *brokerCheck {
@@ -39,6 +40,7 @@ func (o *labOptions) newBrokerCheck(c *cobra.Command) *brokerCheck {
 	history := closed || c.Name() == "timeline" // closed connections can be of a listener that was removed
 	return &brokerCheck{
 		stderr: c.ErrOrStderr(), started: time.Now(), nodes: nodes, listener: given(c, "listener", listener), strict: o.name != "" && !history,
+		others: o.kafkaListeners,
 	}
 }
 
@@ -56,6 +58,9 @@ func (k *brokerCheck) run(ctx context.Context, cl *cli.Cluster) error {
 
 func (k *brokerCheck) checkListener(answers []*protocol.DescribeLimitsResponse) error {
 	names := map[string]bool{}
+	for _, name := range k.others {
+		names[strings.ToUpper(name)] = true
+	}
 	for _, a := range answers {
 		for i := range a.Listeners {
 			names[cli.Shown(a.Listeners[i].ListenerName)] = true

@@ -1,0 +1,56 @@
+package lab
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/google/renameio/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+)
+
+func newKafkaAgent(env cli.Env) *cobra.Command {
+	var output string
+	c := &cobra.Command{
+		Use:   "agent --output FILE",
+		Short: "Write the Java agent that lists Kafka's connections",
+		Long: `Write the jar of the read-only Java agent that brokerlab connections list --pid PID --attach uses. Add
+-javaagent:FILE to Kafka's KAFKA_OPTS, and --attach finds the agent in the JVM and loads nothing. Use this where dynamic
+agent loading is disabled or not wanted. The agent opens no network port and changes no class.
+
+An existing file is replaced atomically, so a JVM that has it open is not affected.`,
+		Example: "  brokerlab kafka agent --output brokerlab-agent.jar",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if output == "" {
+				return cli.Misused(c, errors.New("--output needs the name of a file"))
+			}
+			return writeAgent(env, output)
+		},
+	}
+	c.Flags().StringVarP(&output, "output", "o", "", "the `FILE` to write")
+	return c
+}
+
+func writeAgent(env cli.Env, output string) error {
+	if err := cli.CheckOutputPath("--output", output); err != nil {
+		return err
+	}
+	if info, err := os.Lstat(output); err == nil && !info.Mode().IsRegular() {
+		return cli.Usage(fmt.Sprintf("--output: %s is not a regular file", output))
+	}
+	path, err := filepath.Abs(output)
+	if err == nil {
+		const everybodyReads = 0o644 // Kafka's user is seldom the caller
+		err = renameio.WriteFile(path, kafkaagent.Jar(), everybodyReads, renameio.WithStaticPermissions(everybodyReads))
+	}
+	if err != nil {
+		return cli.OutputError("--output", output, err)
+	}
+	_, err = fmt.Fprintf(env.Stdout, "Add to Kafka's KAFKA_OPTS: -javaagent:%s\n", path)
+	return err
+}
