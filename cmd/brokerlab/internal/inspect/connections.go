@@ -92,8 +92,7 @@ Errors of single brokers go to standard error, and the results of the others are
   brokerlab connections list --bootstrap-server localhost:9092 --group-by subnet
   brokerlab connections list --bootstrap-server localhost:9092 --closed --limit 20
   brokerlab connections list --bootstrap-server localhost:9092 --format json
-  sudo brokerlab connections list --lab quickstart --group-by subnet
-  sudo brokerlab connections list --pid "$(pgrep -nf kafka.Kafka)" --attach --group-by principal`,
+  sudo brokerlab connections list --lab quickstart --group-by subnet`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runConnectionsList(c, env, &o) },
 	}
