@@ -134,10 +134,10 @@ func TestAllThatIsWrongWithAFileIsSaidAtOnceWithItsLine(t *testing.T) {
 		want []string
 	}{
 		KafkaACLs: {"(principal=User:a, host=*, operation=READ, permissionType=ALLOW)\nnonsense\nCurrent ACLs for resource `ResourcePattern(resourceType=THING, name=x, patternType=LITERAL)`:\n\t(principal=a, host=*, operation=EAT, permissionType=ALLOW)\n", []string{"f:1: an entry before", "f:2: not a line", `f:4: unknown resource type "THING"`, `f:4: unknown operation "EAT"`}},
-		KSM:       {"KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:a,Topic,LITERAL,t,Read,Allow,\nalice,Topic,LITERAL,t,Read,Allow,*\nUser:a,Topic\n", []string{"f:2: Host pattern cannot", "f:3: Could not parse principal", "f:4: has 2 fields"}},
+		KSM:       {"KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:a,Topic,LITERAL,t,Read,Allow,\nalice,Topic,LITERAL,t,Read,Allow,*\nUser:a,Topic\n", []string{"f:2: the Host is empty", "f:3: Could not parse principal", "f:4: has 2 fields"}},
 		Strimzi:   {"kind: KafkaUser\nmetadata:\n  name: a\nspec:\n  authorization:\n    type: simple\n    acls:\n      - resource: {type: thing, name: x}\n        operations: [Read]\n      - resource: {type: topic, name: x}\n        hosts: [a]\n        operations: [Read]\n---\nkind: KafkaUser\n", []string{`f:8: unknown resource type "thing"`, `f:11: acl: unknown field "hosts"`, "f:14: KafkaUser: want metadata.name"}},
 		Terraform: {"{\"version\":4,\n\"resources\":[{\"type\":\"kafka_acl\",\"instances\":[\n{\"attributes\":{\"acl_principal\":\"User:a\",\"resource_type\":\"Cluster\",\"resource_name\":\"cluster\",\"acl_host\":\"*\",\"acl_operation\":\"Alter\",\"acl_permission_type\":\"Allow\"}},\n{\"attributes\":{}}]}]}", []string{"f:3: The only valid name for the CLUSTER resource is kafka-cluster", "f:4: has no attributes"}},
-		JSONLines: {"{}\n{\"hosts\":1}\nx\n", []string{`f:1: unknown resource type ""`, `f:2: json: unknown field "hosts"`, "f:3: invalid character"}},
+		JSONLines: {"{}\n{\"hosts\":1}\nx\n", []string{"f:1: missing ResourceName", "f:2: missing ResourceName", "f:3: invalid JSON"}},
 	} {
 		_, err := Read(strings.NewReader(test.text), "f", f)
 		for _, want := range test.want {

@@ -4,16 +4,31 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/texttable"
+)
+
+var (
+	terraformSource = regexp.MustCompile(`(?m)^resource "\w+" "`)
+	jsonStart       = regexp.MustCompile(`^(\{\s*("|\}|$)|\[\s*([]["{]|$))`)
+	yamlListField   = regexp.MustCompile(`(?mi)(^[ -]*|[{,] *)["']?(resource|pattern)[_ -]?type["']? *:`)
 )
 
 // Detect tells a file's format by its name and its content; head may be the first few kilobytes only. The result is the reader to
 // try: that reader refuses a file of another tool.
 func Detect(name string, head []byte) (Format, error) {
-	if f := formatOfContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom)))); f != "" {
+	extension := strings.ToLower(filepath.Ext(name))
+	f := formatOfContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
+	if extension == ".tf" && f != Terraform || f == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
+		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, pullState)
+	}
+	if f != "" {
 		return f, nil
 	}
-	switch strings.ToLower(filepath.Ext(name)) {
+	switch extension {
 	case ".yaml", ".yml":
 		return Strimzi, nil
 	case ".csv":
@@ -24,39 +39,48 @@ func Detect(name string, head []byte) (Format, error) {
 		return JSONLines, nil
 	case ".txt":
 		return KafkaACLs, nil
-	case ".tf":
-		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, pullState)
 	}
-	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s): %s", name, formatNames(), listInstead)
+	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s). %s", name, formatNames(InputFormats()), derivedACLs)
 }
 
 // formatOfContent is empty where the content does not tell.
 func formatOfContent(text []byte) Format {
 	has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
-	starts := func(part string) bool { return bytes.HasPrefix(text, []byte(part)) }
-	hasLine := func(start string) bool { return starts(start) || has("\n"+start) }
-	firstLine, _, _ := bytes.Cut(text[:min(len(text), 1024)], []byte("\n"))
+	hasLine := func(start string) bool { return bytes.HasPrefix(text, []byte(start)) || has("\n"+start) }
 	switch {
-	case starts("{") && (has(`"terraform_version"`) || has(`"lineage"`)):
-		return Terraform
-	case (starts("{") || starts("[")) && has(`"resourceType"`):
-		return JSONLines
-	case starts("{") && has(`"KafkaUser"`):
-		return Strimzi
-	case starts("{") && has(`"resources"`):
-		return Terraform
+	case jsonStart.Match(text):
+		return formatOfJSON(has)
 	case hasLine("kind:"), hasLine("apiVersion:"):
 		return Strimzi
 	case hasLine("users:"):
 		return KSMYAML
-	case has("for resource `ResourcePattern("), has("ACLs for principal `"):
+	case has("ACLs for resource `"), has("for resource `ResourcePattern("), has("ACLs for principal `"):
 		return KafkaACLs
-	case starts("["):
-		return JSONLines
-	case starts("KafkaPrincipal"), bytes.Contains(firstLine, []byte("KafkaPrincipal")) && bytes.Contains(firstLine, []byte("ResourceName")):
-		return KSM
 	case has("kind: KafkaUser"):
 		return Strimzi
 	}
+	head := text[:min(len(text), 1<<20)]
+	switch t := texttable.Find(string(head), isColumn); {
+	case t != nil && slices.Contains(t.Header.Cells, "KafkaPrincipal"):
+		return KSM
+	case t != nil:
+		return Table
+	case yamlListField.Match(head):
+		return List
+	}
 	return ""
+}
+
+func formatOfJSON(has func(part string) bool) Format {
+	switch {
+	case has(`"terraform_version"`), has(`"lineage"`):
+		return Terraform
+	case has(`"resourceType"`):
+		return JSONLines
+	case has(`"KafkaUser"`), has(`"apiVersion"`):
+		return Strimzi
+	case has(`"resources"`) && has(`"version"`):
+		return Terraform
+	}
+	return List
 }

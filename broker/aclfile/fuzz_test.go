@@ -56,3 +56,7 @@ func FuzzTerraform(f *testing.F) {
 }
 
 func FuzzJSONLines(f *testing.F) { fuzzFormat(f, JSONLines, `[{"resourceType":"TOPIC"}]`) }
+
+func FuzzTable(f *testing.F) { fuzzFormat(f, KSM, alignedTable, boxedTable, barredTable) }
+
+func FuzzList(f *testing.F) { fuzzFormat(f, JSONLines, groupedYAML, restResponse("null")) }

@@ -25,65 +25,6 @@ type jsonRow struct {
 	Permission   string `json:"permissionType"`
 }
 
-// jsonLines reads objects one after the other, or an array of them.
-func (p *reading) jsonLines(text []byte) {
-	at := lines{text: text}
-	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 && trimmed[0] == '[' {
-		start := len(text) - len(trimmed)
-		if err := elements(trimmed, start, func(object []byte, start int) { p.jsonRow(at.of(start), object) }); err != nil {
-			p.problem(at.of(err.at), "%v", err)
-		}
-		return
-	}
-	number := 0
-	for line := range bytes.Lines(text) {
-		number++
-		if p.stopped() {
-			return
-		}
-		if line = bytes.TrimSpace(line); len(line) > 0 {
-			p.jsonRow(number, line)
-		}
-	}
-}
-
-func (p *reading) jsonRow(line int, object []byte) {
-	if p.stopped() {
-		return
-	}
-	d := json.NewDecoder(bytes.NewReader(object))
-	d.DisallowUnknownFields()
-	var r jsonRow
-	if err := d.Decode(&r); err != nil {
-		p.problem(line, "%s", shorten(err.Error()))
-		return
-	}
-	if int(d.InputOffset()) < len(object) {
-		p.problem(line, "text follows the object: want one object per line")
-		return
-	}
-	// Decode keeps the last value of a repeated key. Seven valid fields are 14 strings.
-	if countStrings(object) > 14 {
-		p.problem(line, "duplicate field")
-		return
-	}
-	p.add(line, row{r.ResourceType, r.Name, r.PatternType, r.Principal, r.Host, r.Operation, r.Permission})
-}
-
-// countStrings counts the keys and string values of valid JSON.
-func countStrings(doc []byte) int {
-	quotes := 0
-	for i := 0; i < len(doc); i++ {
-		switch doc[i] {
-		case '\\':
-			i++
-		case '"':
-			quotes++
-		}
-	}
-	return quotes / 2
-}
-
 func writeJSONLines(w io.Writer, rules []acl.Binding) error {
 	out := bufio.NewWriter(w)
 	for _, b := range rules {

@@ -2,6 +2,7 @@ package aclfile
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -10,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// listReader reads what kafka-acls.sh --list prints (AclCommand.java). Names and principals may have commas: the words around
+// listingReader reads what kafka-acls.sh --list prints (AclCommand.java). Names and principals may have commas: the words around
 // them are looked for from both ends.
-type listReader struct {
+type listingReader struct {
 	*reading
 
 	principal string // the line "ACLs for principal …" above, if any
@@ -21,8 +22,11 @@ type listReader struct {
 	foreign   int // lines that are not part of a listing
 }
 
-// oldListing matches the lines of a listing by the ZooKeeper-based kafka-acls.sh of Kafka 2.x and earlier.
-var oldListing = regexp.MustCompile("^\\S.* has (Allow|Deny) permission for operations: |^Current ACLs for resource `(Topic|Group|Cluster|TransactionalId|DelegationToken):")
+// The lines of kafka-acls.sh in Kafka 2.x and earlier. Before 2.0 there is no pattern type.
+var (
+	oldResource = regexp.MustCompile("^[^`]*for resource `(\\w+):(?:(LITERAL|PREFIXED):)?([^`]*)`[ :]*$")
+	oldEntry    = regexp.MustCompile(`^(\w+:.*?) has (\w+) permission for operations: (\w+) from hosts: (\S+)$`)
+)
 
 // listBlock is a resource and the entries below it.
 type listBlock struct {
@@ -38,33 +42,28 @@ type listKey struct {
 }
 
 func (p *reading) kafkaACLs(text string) {
-	l := listReader{reading: p, listed: map[listKey]*listBlock{}}
+	l := listingReader{reading: p, listed: map[listKey]*listBlock{}}
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
 		if p.stopped() {
 			return
 		}
-		l.line(number, strings.Trim(line, " \t\r\n"+bom))
+		l.line(number, strings.Trim(line, " \t\n\u00a0"))
 	}
 	l.endBlock()
 	if l.foreign > 0 && len(p.entries) > 0 && !p.advised {
-		p.problems = append(p.problems, fmt.Errorf("%s: delete the lines that are not part of the listing (%d), such as prompts and log messages. "+
+		p.problems = append(p.problems, fmt.Errorf("%s: delete the lines that are not part of the listing (%d). "+
 			"If one is an error of kafka-acls.sh, or is cut off, list the ACLs again", p.name, l.foreign))
 	}
 }
 
-func (l *listReader) line(number int, line string) {
+func (l *listingReader) line(number int, line string) {
 	switch {
 	case line == "":
-	case !strings.HasPrefix(line, "(principal=") && oldListing.MatchString(line):
-		if l.once("old") {
-			l.refuse(number, "this is the listing of an old kafka-acls.sh, which is not supported: list the ACLs with the kafka-acls.sh of Kafka 3.0 or later, "+
-				"or read them from the cluster with --bootstrap-server")
-		}
 	case strings.HasPrefix(line, "Are you sure you want to"):
 		l.refuse(number, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s", listInstead)
-	case strings.HasPrefix(line, "("):
+	case strings.HasPrefix(line, "(principal="), strings.Contains(line, " permission for operations: "):
 		entry, ok := parseEntry(line)
 		switch {
 		case !ok:
@@ -82,6 +81,9 @@ func (l *listReader) line(number int, line string) {
 	case strings.HasPrefix(line, "ACLs for principal `") && !strings.Contains(line, "(principal="):
 		l.endBlock()
 		l.principal = line
+	case l.skipNoise(number, line):
+	case strings.HasPrefix(line, "#") && !hasACL(line):
+		l.skip(number)
 	default:
 		l.foreign++
 		if l.foreign <= maxUnreadProblems {
@@ -90,10 +92,10 @@ func (l *listReader) line(number int, line string) {
 	}
 }
 
-func (l *listReader) beginBlock(number int, line string) {
+func (l *listingReader) beginBlock(number int, line string) {
 	resource, ok := parseResource(line)
 	lead, _, _ := strings.Cut(line, "for resource `")
-	if !ok || strings.Contains(lead, "(principal=") || strings.Contains(lead, "ACLs for principal") {
+	if !ok || strings.Contains(lead, "(principal=") || strings.Contains(lead, " permission for ") || strings.Contains(lead, "ACLs for principal") {
 		l.problem(number, "want Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
 		return
 	}
@@ -110,7 +112,7 @@ func (l *listReader) beginBlock(number int, line string) {
 }
 
 // endBlock checks that the entries of a resource are there, and are there once: one listing names each resource once.
-func (l *listReader) endBlock() {
+func (l *listingReader) endBlock() {
 	b := l.block
 	if l.block = nil; b == nil || len(l.problems) > 0 {
 		return
@@ -171,6 +173,13 @@ func shortenTo(text string, most int) string {
 }
 
 func parseResource(line string) (r row, ok bool) {
+	if !strings.Contains(line, "`ResourcePattern(") {
+		m := oldResource.FindStringSubmatch(line)
+		if m == nil {
+			return row{}, false
+		}
+		return row{resourceType: m[1], patternType: cmp.Or(m[2], acl.Literal.String()), name: m[3]}, true
+	}
 	_, text, ok1 := strings.Cut(line, "for resource `ResourcePattern(resourceType=")
 	text = strings.TrimRight(text, " \t:")
 	text, ok2 := strings.CutSuffix(text, ")`")
@@ -182,14 +191,21 @@ func parseResource(line string) (r row, ok bool) {
 }
 
 func parseEntry(text string) (r row, ok bool) {
-	text, ok1 := strings.CutPrefix(text, "(principal=")
+	text, current := strings.CutPrefix(text, "(principal=")
+	if !current {
+		m := oldEntry.FindStringSubmatch(text)
+		if m == nil || strings.Contains(m[1], " permission for ") || strings.Contains(m[1], "`") {
+			return row{}, false
+		}
+		return row{principal: m[1], permission: m[2], operation: m[3], host: m[4]}, true
+	}
 	text, ok2 := strings.CutSuffix(text, ")")
 	var ok3, ok4, ok5 bool
 	text, r.permission, ok3 = cutLast(text, ", permissionType=")
 	text, r.operation, ok4 = cutLast(text, ", operation=")
 	r.principal, r.host, ok5 = cutLast(text, ", host=")
 	joined := strings.Contains(text, ", permissionType=") || strings.Contains(text, "(principal=")
-	return r, ok1 && ok2 && ok3 && ok4 && ok5 && !joined
+	return r, ok2 && ok3 && ok4 && ok5 && !joined
 }
 
 func cutLast(text, separator string) (before, after string, ok bool) {

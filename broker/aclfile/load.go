@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // Limits of one file.
@@ -31,6 +28,7 @@ const (
 // Next steps that several messages name.
 const (
 	listInstead = "save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
+	derivedACLs = "Tools that derive ACLs from roles or code (JulieOps, kafka-gitops, Jikkou, topicctl, Ansible, scripts) are not supported: " + listInstead
 	splitFile   = "split it into several files"
 )
 
@@ -57,6 +55,9 @@ func Load(r io.Reader, name string, format Format) (*File, error) {
 	if more := len(warnings) - maxWarnings; more > 0 {
 		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", name, more))
 	}
+	if p.skipped > 0 {
+		warnings = append(warnings, p.at(p.firstSkipped, "skipped this and other lines without ACLs, such as titles, prompts and log messages (%d in all)", p.skipped))
+	}
 	if len(p.entries) == 0 {
 		warnings = append(warnings, name+" has no ACLs")
 	}
@@ -66,7 +67,7 @@ func Load(r io.Reader, name string, format Format) (*File, error) {
 // Read is [Load] for a known format. It cannot return warnings, so it refuses a file of which Load would warn that permissions
 // may be missing.
 func Read(r io.Reader, name string, f Format) ([]Entry, error) {
-	if _, err := ParseFormat(string(f)); err != nil {
+	if _, err := ParseInputFormat(string(f)); err != nil {
 		return nil, err
 	}
 	p, err := load(r, name, f)
@@ -80,13 +81,18 @@ func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 }
 
 func load(r io.Reader, name string, f Format) (*reading, error) {
-	text, err := readText(r, name)
+	text, err := texttable.ReadText(r, name, MaxBytes)
 	if err != nil {
 		return nil, err
 	}
 	p := &reading{name: name}
+	text = p.trimNoise(text)
+	empty := len(bytes.TrimSpace(text)) == 0
+	if empty && p.skipped > 0 {
+		return nil, fmt.Errorf("%s: the file has only commands and log messages, and no ACLs: %s", name, listInstead)
+	}
 	if f == "" {
-		if len(bytes.TrimSpace(text)) == 0 {
+		if empty {
 			return p, nil
 		}
 		if f, err = Detect(name, text); err != nil {
@@ -98,65 +104,20 @@ func load(r io.Reader, name string, f Format) (*reading, error) {
 		p.kafkaACLs(string(text))
 	case Strimzi:
 		p.strimzi(text)
-	case KSM:
-		p.ksm(text)
+	case KSM, Table:
+		p.table(string(text))
 	case KSMYAML:
 		p.ksmYAML(text)
 	case Terraform:
 		p.terraform(text)
-	case JSONLines:
-		p.jsonLines(text)
+	case JSONLines, List:
+		p.list(text)
 	default:
-		_, err = ParseFormat(string(f))
+		_, err = ParseInputFormat(string(f))
 		return nil, err
 	}
 	err = p.err(f)
 	return p, err
-}
-
-// readText returns the UTF-8 text of a file without a byte order mark. It converts UTF-16, which Windows PowerShell writes.
-func readText(r io.Reader, name string) ([]byte, error) {
-	tooLarge := fmt.Errorf("%s: the file is larger than the limit of %d MiB: %s", name, MaxBytes>>20, splitFile)
-	if file, ok := r.(fs.File); ok {
-		if info, err := file.Stat(); err == nil && info.Size() > MaxBytes {
-			return nil, tooLarge
-		}
-	}
-	text, err := io.ReadAll(io.LimitReader(r, MaxBytes+1))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	case len(text) > MaxBytes:
-		return nil, tooLarge
-	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
-		if text, err = unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Bytes(text); err != nil {
-			return nil, fmt.Errorf("read %s: %w", name, err)
-		}
-		if i := bytes.IndexAny(text, "\x00\ufffd"); i >= 0 { // UTF-32, or the decoder's replacement for invalid input
-			return nil, fmt.Errorf("%s:%d: the line is not valid UTF-16: save the file as UTF-8 text", name, 1+bytes.Count(text[:i], []byte("\n")))
-		}
-	case !utf8.Valid(text):
-		return nil, fmt.Errorf("%s:%d: the line is not UTF-8: save the file as UTF-8 text", name, invalidAt(text))
-	}
-	if !bytes.Contains(text, []byte("\n")) {
-		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	}
-	return bytes.TrimPrefix(text, []byte(bom)), nil
-}
-
-func invalidAt(text []byte) (line int) {
-	line = 1
-	for len(text) > 0 {
-		r, size := utf8.DecodeRune(text)
-		if r == utf8.RuneError && size <= 1 {
-			break
-		}
-		if r == '\n' {
-			line++
-		}
-		text = text[size:]
-	}
-	return line
 }
 
 // reading collects what is read from one file, and what is wrong with it.
@@ -170,6 +131,9 @@ type reading struct {
 	advised  bool  // a problem names a next step
 	fatal    error // a limit was exceeded
 	parsed   map[row]acl.Binding
+
+	skipped, firstSkipped int // lines without ACLs, and the first of them
+	continuedOn           int // the line that continues a command
 }
 
 // stopped reports whether the file is refused and there is no point in reading on.
@@ -225,7 +189,7 @@ func (p *reading) err(f Format) error {
 		problems = append(problems[:most], fmt.Errorf("%s: more problems are not shown", p.name))
 	}
 	if len(p.entries) == 0 && !p.advised {
-		problems = append(problems, fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s", p.name, f, formatNames(), listInstead))
+		problems = append(problems, fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s", p.name, f, formatNames(InputFormats()), listInstead))
 	}
 	return errors.Join(problems...)
 }

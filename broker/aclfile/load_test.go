@@ -66,7 +66,7 @@ func TestFilesAreReadWholeAlsoWithCRLFAndAByteOrderMark(t *testing.T) {
 		"a list":                {ordersHeader + annReads + benReads, []acl.Binding{ann, ben}},
 		"a list by principal":   {"ACLs for principal `User:ann`\n" + ordersHeader + annReads + "ACLs for principal `User:ben`\n" + ordersHeader + benReads, []acl.Binding{ann, ben}},
 		"JSON lines":            {annReadsJSON + "\n", []acl.Binding{ann}},
-		"CSV in another order":  {"Host,KafkaPrincipal,ResourceType,ResourceName,Operation,PermissionType\n*,User:ann,Topic,orders,Read,Allow\n", []acl.Binding{ann}},
+		"CSV in another order":  {"Host,KafkaPrincipal,ResourceType,ResourceName,Operation,PermissionType,PatternType\n*,User:ann,Topic,orders,Read,Allow,Literal\n", []acl.Binding{ann}},
 		"two providers' ACLs":   {state(annReadsTF, confluentResource("lkc-1", "User:ben"), `{"type":"aws_network_acl"}`), []acl.Binding{ann, ben}},
 		"a long comment first":  {strings.Repeat("# licence\n", 1000) + kafkaUser("ann", "c"), []acl.Binding{ann}},
 		"a document after ...":  {kafkaUser("ann", "c") + "...\n" + kafkaUser("ben", "c"), []acl.Binding{ann, ben}},
@@ -128,7 +128,7 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"other.csv":          {"a,b\n1,2\n", list},
 		"other.json":         {`[{"a":1}]`, list},
 		"main.tf":            {`resource "kafka_acl" "a" {}`, "terraform state pull"},
-		"show.json":          {`{"terraform_version":"1.9.5","values":{}}`, "terraform state pull"},
+		"show.json":          {`{"terraform_version":"1.9.5","planned_values":{}}`, "terraform state pull"},
 		"utf16.txt":          {"\xff\xfeC\x00\n\x00u", "utf16.txt:2: the line is not valid UTF-16"},
 		"clusters.yaml":      {ann + kafkaUser("ann", "staging"), `several Kafka clusters: "prod", "staging"`},
 		"namespaces.yaml":    {inNamespace(ann, "a") + inNamespace(kafkaUser("ben", "prod"), "b"), `several namespaces`},
@@ -152,8 +152,8 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"joined-entries.txt": {ordersHeader + strings.TrimSpace(annReads) + benReads, ":2: want (principal="},
 		"joined-header.txt":  {ordersHeader + annReads + strings.TrimSpace(benReads) + ordersHeader + annReads, ":3: want (principal="},
 		"removed.txt":        {strings.Replace(ordersHeader, "Current", "Removing", 1) + annReads, ":1: want Current ACLs"},
-		"trailing.jsonl":     {annReadsJSON + "]" + annReadsJSON, "text follows the object"},
-		"field-twice.jsonl":  {`{"permissionType":"DENY",` + annReadsJSON[1:], "duplicate field"},
+		"trailing.jsonl":     {annReadsJSON + "]" + annReadsJSON, "invalid JSON"},
+		"field-twice.jsonl":  {`{"permissionType":"DENY",` + annReadsJSON[1:], `duplicate key "permissionType"`},
 		"quotes.csv":         {csvHeader + "User:a,Topic,LITERAL,\"t,Read,Deny,*\nUser:a,Topic,LITERAL,u\",Read,Allow,*\n", ":2: a field contains a line break"},
 		"aiven.tfstate":      {state(annReadsTF, `{"type":"aiven_kafka_acl"}`), `:2: the ACLs in "aiven_kafka_acl" resources cannot be read`},
 		"manifest.tfstate":   {state(annReadsTF, `{"type":"kubernetes_manifest","instances":[{"kind":"KafkaUser"}]}`), list},
@@ -246,9 +246,8 @@ func TestAFileBeyondALimitIsRefused(t *testing.T) {
 
 func TestAListingWithOtherLinesIsRefusedBrieflyWithANextStep(t *testing.T) {
 	for text, want := range map[string]string{
-		"Current ACLs for resource `Topic:LITERAL:orders`:\n\tUser:ann has Allow permission for operations: Read from hosts: *\n": "an old kafka-acls.sh",
-		ordersHeader + annReads + "Are you sure you want to remove ACLs:\n" + benReads:                                            "--remove",
-		ordersHeader + annReads + strings.Repeat("[2020-05-12 12:20:57,354] WARN unknown config\n", 60):                           "delete the lines that are not part of the listing (60)",
+		ordersHeader + annReads + "Are you sure you want to remove ACLs:\n" + benReads: "--remove",
+		ordersHeader + annReads + strings.Repeat("some text\n", 60):                    "delete the lines that are not part of the listing (60)",
 	} {
 		_, err := Load(strings.NewReader(text), "acls.txt", "")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > maxUnreadProblems {

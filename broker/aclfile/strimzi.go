@@ -58,7 +58,7 @@ func (s *strimziReader) resource(n *yaml.Node, depth int) {
 			s.resource(item, depth+1)
 		}
 	case kind == "":
-		s.refuse(n.Line, "not a Strimzi KafkaUser: the document has no kind. Files of JulieOps, kafka-gitops, topicctl and similar tools are not supported: %s", listInstead)
+		s.refuse(n.Line, "not a Strimzi KafkaUser: the document has no kind. %s", derivedACLs)
 	default:
 		s.otherKind(n, kind, fields)
 	}
@@ -219,8 +219,8 @@ func (s *strimziReader) rule(principal string, n *yaml.Node) {
 		name:         s.text("resource: name", resource.values["name"], ""),
 		patternType:  s.text("resource: patternType", resource.values["patternType"], "literal"),
 	}
-	if strings.EqualFold(r.resourceType, "cluster") && r.name == "" {
-		r.name = acl.ClusterName
+	if strings.EqualFold(r.resourceType, "cluster") { // Strimzi ignores the name and pattern type of a cluster
+		r.name, r.patternType = acl.ClusterName, "literal"
 	}
 	if r.patternType == "prefix" {
 		r.patternType = "prefixed"

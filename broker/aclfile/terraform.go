@@ -47,6 +47,7 @@ type stateReader struct {
 	lines     lines
 	clusters  origins // of confluent_kafka_acl resources
 	providers origins
+	shown     bool // the output of terraform show -json, which has a resource for each instance
 }
 
 func (p *reading) terraform(text []byte) {
@@ -59,17 +60,37 @@ func (p *reading) terraform(text []byte) {
 		case "resources":
 			seen = true
 			s.syntax(elements(part, start, s.resource))
+		case "values": // terraform show -json
+			s.shown = true
+			s.member(part, start, "root_module", func(module []byte, start int) { s.module(module, start, 0) })
 		}
 	}))
 	switch {
 	case len(p.problems) > 0:
-	case version != "4" || !seen:
+	case !s.shown && (version != "4" || !seen):
 		p.refuse(1, "not a Terraform state of version 4 with a list of resources (version is %q): %s, or %s", shorten(version), pullState, listInstead)
 	case s.clusters.several():
 		p.refuse(s.clusters.line, "the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.clusters)
 	case s.providers.several():
 		p.warn(s.providers.line, "the ACLs of several providers are read as those of one cluster: %s", &s.providers)
 	}
+}
+
+// module reads a module of terraform show -json and its child modules.
+func (s *stateReader) module(module []byte, start, depth int) {
+	const deepest = 32
+	if depth > deepest {
+		s.refuse(s.lines.of(start), "modules are nested more than %d deep: %s", deepest, pullState)
+		return
+	}
+	s.syntax(members(module, start, func(key string, part []byte, start int) {
+		switch key {
+		case "resources":
+			s.syntax(elements(part, start, s.resource))
+		case "child_modules":
+			s.syntax(elements(part, start, func(child []byte, start int) { s.module(child, start, depth+1) }))
+		}
+	}))
 }
 
 func (s *stateReader) syntax(err *syntaxError) {
@@ -127,6 +148,10 @@ func (s *stateReader) otherResource(line int, kind string, resource []byte) {
 
 // instances calls read with the attributes of each instance of a resource.
 func (s *stateReader) instances(resource []byte, start int, read func(line int, attributes []byte)) {
+	if s.shown {
+		s.member(resource, start, "values", func(attributes []byte, start int) { read(s.lines.of(start), attributes) })
+		return
+	}
 	s.member(resource, start, "instances", func(list []byte, start int) {
 		s.syntax(elements(list, start, func(instance []byte, start int) {
 			s.member(instance, start, "attributes", func(attributes []byte, start int) { read(s.lines.of(start), attributes) })
@@ -147,7 +172,7 @@ func (s *stateReader) member(object []byte, start int, name string, f func([]byt
 		}
 	}))
 	if !found {
-		s.refuse(line, "an ACL resource has no %q: run `terraform refresh` and pull the state again", name)
+		s.refuse(line, "a resource or module has no %q: run `terraform refresh` and pull the state again", name)
 	}
 }
 

@@ -26,8 +26,12 @@ type yamlReader struct {
 	visits int
 }
 
-// documents calls f with the root of each document that is not empty.
+// documents calls f with the root of each document that is not empty. The text may be JSON.
 func (y *yamlReader) documents(text []byte, f func(root *yaml.Node)) {
+	if jsonStart.Match(bytes.TrimSpace(text)) && !bytes.Contains(text, []byte("\n---")) {
+		y.jsonDocuments(text, f)
+		return
+	}
 	items := 0
 	for _, start := range []string{"\n", ",", "[", "{", "- ", "? "} {
 		items += bytes.Count(text, []byte(start))

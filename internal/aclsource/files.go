@@ -30,7 +30,7 @@ func Bindings(entries []Entry) []acl.Binding {
 func ReadFiles(paths []string, format string, stdin io.Reader) (entries []Entry, warnings []string, err error) {
 	var f aclfile.Format
 	if format != "" {
-		if f, err = aclfile.ParseFormat(format); err != nil {
+		if f, err = aclfile.ParseInputFormat(format); err != nil {
 			return nil, nil, err
 		}
 	}

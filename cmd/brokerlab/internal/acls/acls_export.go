@@ -31,17 +31,17 @@ func newACLsExport(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export --to FORMAT",
 		Short: "Write the ACLs of a cluster or of files in another format",
-		Long: `Write the ACLs of a cluster or of files in another format. These formats are read and written:
+		Long: `Write the ACLs of a cluster or of files in another format. These formats are written:
 
   kafka-acls  the output of kafka-acls.sh --list
-  strimzi     Strimzi KafkaUser resources: YAML documents, or a List from kubectl
+  strimzi     Strimzi KafkaUser resources
   ksm-csv     the CSV file of kafka-security-manager
   ksm-yaml    the YAML file of kafka-security-manager
-  terraform   Terraform state with kafka_acl resources; confluent_kafka_acl is also read
+  terraform   Terraform state with kafka_acl resources
   jsonl       one JSON object per line, with Kafka's field names
 
-A file is read whole or refused. For other tools, such as Jikkou, JulieOps, kafka-gitops and topicctl, use the output of
-kafka-acls.sh --list. A file may have up to 500,000 ACLs and 256 MiB (YAML: 64 MiB), and must describe one cluster.
+All of them are also read, as are CSV files, terminal tables, and JSON or YAML lists of other tools: see
+docs/file-formats.md. A file is read whole or refused.
 
 Each ACL is written byte for byte, and duplicates become one. If the format cannot express an ACL, nothing is written. For
 example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.

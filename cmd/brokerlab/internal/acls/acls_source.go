@@ -45,14 +45,15 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 }
 
 func addACLFormat(c *cobra.Command, format *string, flag, what string) {
+	formats, detected := aclfile.Formats(), ""
+	if flag != "to" {
+		formats, detected = aclfile.InputFormats(), " (default: detected from the file)"
+	}
 	var names []string
-	for _, f := range aclfile.Formats() {
+	for _, f := range formats {
 		names = append(names, string(f))
 	}
-	usage := "the " + what + " `format`: " + strings.Join(names, ", ")
-	if flag != "to" { // only what is read can be recognised
-		usage += " (default: detected from the file)"
-	}
+	usage := "the " + what + " `format`: " + strings.Join(names, ", ") + detected
 	c.Flags().StringVar(format, flag, "", usage)
 }
 
