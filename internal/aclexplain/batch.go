@@ -2,12 +2,16 @@ package aclexplain
 
 import (
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/agnivade/levenshtein"
+
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // Limits of a batch.
@@ -16,41 +20,38 @@ const (
 	maxProblems = 100
 )
 
-// ReadBatch reads a CSV file of requests. listener applies to the rows that name none. The error joins the problems of all rows,
+const wantHeader = "the header is principal,host,operation,resourceType,resourceName and optionally listener"
+
+// ReadBatch reads a table of requests. listener applies to the rows that name none. The error joins the problems of all rows,
 // each with its line.
 func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, error) {
-	r := csv.NewReader(in)
-	header, err := r.Read()
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	columns, err := readHeader(header)
+	table, err := readTable(in, name)
 	if err != nil {
-		return nil, fmt.Errorf("%s:1: %w; the header is principal,host,operation,resourceType,resourceName and optionally listener", name, err)
+		return nil, err
+	}
+	columns, err := readHeader(table.Header.Cells)
+	if err != nil {
+		return nil, fmt.Errorf("%s:%d: %w; %s", name, table.Header.Line, err, wantHeader)
 	}
 	var all []Query
 	var problems []error
-	for len(problems) < maxProblems {
-		row, err := r.Read()
-		if errors.Is(err, io.EOF) {
-			break
+	for row, err := range table.Rows() {
+		var q Query
+		if err == nil {
+			request := columns.request(row.Cells)
+			request.Listener = cmp.Or(request.Listener, listener)
+			q, err = e.Parse(request)
+		}
+		if err == nil && q.Name == "" {
+			err = errors.New("the resourceName is empty")
 		}
 		if err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", name, err))
-			if errors.Is(err, csv.ErrFieldCount) {
-				continue
-			}
-			break
-		}
-		request := columns.request(row)
-		request.Listener = cmp.Or(request.Listener, listener)
-		q, err := e.Parse(request)
-		if err != nil {
-			line, _ := r.FieldPos(0)
-			problems = append(problems, fmt.Errorf("%s:%d: %w", name, line, err))
+			problems = append(problems, fmt.Errorf("%s:%d: %w", name, row.Line, err))
 		}
 		if all = append(all, q); len(all) > maxRequests {
-			problems = append(problems, fmt.Errorf("%s: has more than %d requests", name, maxRequests))
+			return nil, fmt.Errorf("%s: has more than %d requests", name, maxRequests)
+		}
+		if len(problems) == maxProblems {
 			break
 		}
 	}
@@ -63,27 +64,47 @@ func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, err
 	return all, nil
 }
 
+func readTable(in io.Reader, name string) (*texttable.Table, error) {
+	text, err := texttable.ReadText(in, name, aclfile.MaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	table := texttable.Find(string(text), func(key string) bool { return columnIndex(key) >= 0 })
+	if table == nil {
+		return nil, fmt.Errorf("%s:1: has no header; %s", name, wantHeader)
+	}
+	return table, nil
+}
+
+// columnNames are those of a batch. Only the last one is optional.
+var columnNames = [...]string{"principal", "host", "operation", "resourceType", "resourceName", "listener"}
+
+func columnIndex(key string) int {
+	return slices.IndexFunc(columnNames[:], func(name string) bool { return strings.EqualFold(name, key) })
+}
+
 // columns maps the name of a column to its position.
 type columns map[string]int
 
-// readHeader accepts the columns in any order and case. It refuses unknown ones: a misspelled listener column would change the
-// answers.
+// readHeader accepts the columns in any order and case. It skips other columns, but not a misspelled listener column, which would
+// change the answers.
 func readHeader(header []string) (columns, error) {
-	required := []string{"principal", "host", "operation", "resourceType", "resourceName"}
-	known := slices.Concat(required, []string{"listener"})
 	found := columns{}
 	for i, text := range header {
-		text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
-		at := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, text) })
+		key := texttable.Key(text)
+		at := columnIndex(key)
 		if at < 0 {
-			return nil, fmt.Errorf("unknown column %.40q", text)
+			if strings.Contains(key, "listen") || levenshtein.ComputeDistance(key, "listener") <= 2 {
+				return nil, fmt.Errorf("unknown column %.40q", text)
+			}
+			continue
 		}
-		if _, twice := found[known[at]]; twice {
+		if _, twice := found[columnNames[at]]; twice {
 			return nil, fmt.Errorf("duplicate column %q", text)
 		}
-		found[known[at]] = i
+		found[columnNames[at]] = i
 	}
-	for _, name := range required {
+	for _, name := range columnNames[:len(columnNames)-1] {
 		if _, ok := found[name]; !ok {
 			return nil, fmt.Errorf("missing column %s", name)
 		}
@@ -92,12 +113,14 @@ func readHeader(header []string) (columns, error) {
 }
 
 func (c columns) request(row []string) Request {
-	r := Request{
-		Principal: row[c["principal"]], Host: row[c["host"]], Operation: row[c["operation"]],
-		ResourceType: row[c["resourceType"]], ResourceName: row[c["resourceName"]],
+	cell := func(name string) string {
+		if at, ok := c[name]; ok {
+			return strings.TrimSpace(row[at])
+		}
+		return ""
 	}
-	if at, ok := c["listener"]; ok {
-		r.Listener = strings.TrimSpace(row[at])
+	return Request{
+		Principal: cell("principal"), Host: cell("host"), Operation: cell("operation"),
+		ResourceType: cell("resourceType"), ResourceName: cell("resourceName"), Listener: cell("listener"),
 	}
-	return r
 }

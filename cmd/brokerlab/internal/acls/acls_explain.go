@@ -42,7 +42,7 @@ CIDR hosts match addresses only from Kafka 4.4 on. When one affects the decision
 is shown as Kafka prints it, because exact hosts are compared with that text.
 
 --batch reads many requests from a CSV file with the columns principal, host, operation, resourceType, resourceName and,
-optionally, listener.
+optionally, listener. Their order and case and the separator do not matter. Other columns and empty rows are skipped.
 
 Needs DESCRIBE on the cluster, if one is given. Exit status: 0 allowed (in a batch: all), 1 denied, 2 the request or the ACLs
 cannot be read, or no such client can connect.`,
