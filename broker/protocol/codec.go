@@ -140,27 +140,47 @@ func (c *codec) tags(v *kmsg.Tags) {
 	}
 }
 
-// tagsWithString ends a struct whose tagged field 0 is a string. The empty string is left out.
-func (c *codec) tagsWithString(unknown *kmsg.Tags, v *string) {
+// tagsWith ends a struct that knows tagged field 0. The field is written if present, and read if the bytes have it.
+func (c *codec) tagsWith(unknown *kmsg.Tags, present bool, field func(*codec)) {
 	var all, rest kmsg.Tags
 	if !c.reading {
 		unknown.Each(all.Set)
-		if *v != "" {
-			all.Set(0, kbin.AppendCompactString(nil, *v))
+		if present {
+			all.Set(0, appendTo(nil, field))
 		}
 		c.tags(&all)
 		return
 	}
 	c.tags(&all)
-	*v = ""
 	all.Each(func(key uint32, value []byte) {
 		if key != 0 {
 			rest.Set(key, value)
-		} else if readFrom(value, func(field *codec) { field.string(v) }) != nil {
+		} else if readFrom(value, field) != nil {
 			c.fail()
 		}
 	})
 	*unknown = rest
+}
+
+// tagsWithString ends a struct whose tagged field 0 is a string. The empty string is left out.
+func (c *codec) tagsWithString(unknown *kmsg.Tags, v *string) {
+	if c.reading {
+		*v = ""
+	}
+	c.tagsWith(unknown, *v != "", func(field *codec) { field.string(v) })
+}
+
+// tagsWithStruct ends a struct whose tagged field 0 is another struct. Nil is left out.
+func tagsWithStruct[T any](c *codec, unknown *kmsg.Tags, v **T, fields func(*T, *codec)) {
+	if c.reading {
+		*v = nil
+	}
+	c.tagsWith(unknown, *v != nil, func(field *codec) {
+		if field.reading {
+			*v = new(T)
+		}
+		fields(*v, field)
+	})
 }
 
 // array walks *v. No element is shorter than atLeast bytes on the wire, which bounds what a claimed count can allocate;

@@ -65,6 +65,8 @@ type DescribeClosedConnectionsResponseConnection struct {
 	BytesIn          int64   // from the client; ciphertext over TLS
 	BytesOut         int64   // to the client; ciphertext over TLS
 
+	Failure *ConnectionFailure // why it failed; nil if it did not, or if the broker predates this field
+
 	UnknownTags kmsg.Tags
 }
 
@@ -113,7 +115,7 @@ func (v *DescribeClosedConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.Reason)
 	c.int64(&v.BytesIn)
 	c.int64(&v.BytesOut)
-	c.tags(&v.UnknownTags)
+	tagsWithStruct(c, &v.UnknownTags, &v.Failure, (*ConnectionFailure).fields)
 }
 
 // NewPtrDescribeClosedConnectionsRequest returns a request without filters, for all that is remembered, under the standard key.

@@ -56,6 +56,8 @@ type DescribeConnectionTimelineResponseConnection struct {
 	ClosedFor        string  // principal and address of the operator who closed it; otherwise ""
 	Events           []DescribeConnectionTimelineResponseEvent
 
+	Failure *ConnectionFailure // why it failed; nil if it did not, or if the broker predates this field
+
 	UnknownTags kmsg.Tags
 }
 
@@ -144,7 +146,7 @@ func (v *DescribeConnectionTimelineResponseConnection) fields(c *codec) {
 	c.string(&v.ClosedBy)
 	c.string(&v.ClosedFor)
 	array(c, &v.Events, leastTimelineEvent, (*DescribeConnectionTimelineResponseEvent).fields)
-	c.tags(&v.UnknownTags)
+	tagsWithStruct(c, &v.UnknownTags, &v.Failure, (*ConnectionFailure).fields)
 }
 
 func (v *DescribeConnectionTimelineResponseEvent) fields(c *codec) {

@@ -70,6 +70,7 @@ func closedRow(c *network.Closed) protocol.DescribeClosedConnectionsResponseConn
 		Reason:           c.Reason.String(),
 		BytesIn:          c.BytesIn,
 		BytesOut:         c.BytesOut,
+		Failure:          c.Failure,
 	}
 	row.Principal, row.PrincipalType = whoWas(c)
 	return row

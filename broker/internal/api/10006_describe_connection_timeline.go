@@ -153,7 +153,7 @@ func (s *Server) lifeOf(l *life, now time.Time) protocol.DescribeConnectionTimel
 			ConnectionID: c.ID(), ClientAddress: network.JavaAddr(c.Remote.Addr()), ClientPort: int32(c.Remote.Port()),
 			ListenerName: c.Listener.Name, SecurityProtocol: c.Listener.Protocol.String(),
 			SoftwareName: c.Software, SoftwareVersion: c.SoftwareVersion, ClientID: nonEmpty(c.ClientID),
-			State: protocol.StateClosed, Reason: c.Reason.String(), ClosedBy: closedBy(c.Reason),
+			State: protocol.StateClosed, Reason: c.Reason.String(), ClosedBy: closedBy(c.Reason), Failure: c.Failure,
 		}
 		row.Principal, _ = whoWas(c)
 		if c.Refused {

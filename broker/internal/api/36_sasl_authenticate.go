@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // saslAuthenticate carries one SASL token.
@@ -91,7 +92,8 @@ func (q *call) settle(r sasl.TokenResult) bool {
 	if r.Code != 0 || r.NoAnswer {
 		q.countRefusal()
 		q.server.o.Log.Info("failed authentication", slog.String("connection", q.conn.ID()), slog.String("listener", q.conn.Listener().Name),
-			slog.String("host", network.JavaAddr(q.conn.Remote().Addr())), slog.String("message", r.Message), slog.Any("error", r.Err))
+			slog.String("host", network.JavaAddr(q.conn.Remote().Addr())), slog.String("message", protocol.Truncate(r.Message)),
+			slog.String("error", protocol.Truncate(fmt.Sprint(r.Err))))
 	}
 	if r.NoAnswer {
 		q.hangUp()
@@ -100,8 +102,9 @@ func (q *call) settle(r sasl.TokenResult) bool {
 	return true
 }
 
-// countRefusal counts an authentication that has failed.
+// countRefusal counts an authentication that has failed, and records why.
 func (q *call) countRefusal() {
+	q.conn.Explain(q.session.sasl.Failure())
 	q.server.metrics.refusedAuthentication(q.conn.Listener().Name, q.conn.Identity().Type != "")
 }
 

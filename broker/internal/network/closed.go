@@ -2,16 +2,14 @@ package network
 
 import (
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // ClosedKept is how many of the connections that ended last a server remembers.
 const ClosedKept = 4096
-
-// longestKept bounds what is remembered of a text that a client chose, in bytes.
-const longestKept = 256
 
 // Closed is what is remembered of a connection that has ended, or of a socket
 // that was refused and never became one. It holds nothing of the connection
@@ -35,6 +33,8 @@ type Closed struct {
 	// Type to ClientID are of the last [Identity]; a text that is longer than
 	// 256 bytes is cut and ends in an ellipsis.
 	Type, Name, Software, SoftwareVersion, ClientID string
+	// Failure is nil if the reason says it all. It must not be changed.
+	Failure *protocol.ConnectionFailure
 }
 
 // ID is the id that the connection had, "" for a refused socket.
@@ -96,14 +96,7 @@ func (l *loop) remember(c *Conn, reason Reason) {
 	l.server.ended.add(&Closed{
 		Local: c.local, Remote: c.remote, Listener: &l.listener.Listener, Since: c.Since(), Reason: reason,
 		BytesIn: c.BytesIn(), BytesOut: c.BytesOut(), Opened: c.opened, processor: l.processor, index: c.index, stamps: c.stamps.copy(), lastActive: c.lastActive.Load(),
-		Type: id.Type, Name: cut(id.Name), Software: cut(id.Software), SoftwareVersion: cut(id.SoftwareVersion), ClientID: cut(id.ClientID),
+		Type: id.Type, Name: protocol.Truncate(id.Name), Software: protocol.Truncate(id.Software),
+		SoftwareVersion: protocol.Truncate(id.SoftwareVersion), ClientID: protocol.Truncate(id.ClientID), Failure: c.failure.Load(),
 	})
-}
-
-// cut bounds a text, so that names of 32 KiB do not stay behind by the thousand.
-func cut(s string) string {
-	if len(s) <= longestKept {
-		return s
-	}
-	return strings.ToValidUTF8(s[:longestKept], "") + "…"
 }

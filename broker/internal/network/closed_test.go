@@ -1,7 +1,6 @@
 package network
 
 import (
-	"strings"
 	"testing"
 	"unsafe"
 )
@@ -50,16 +49,5 @@ func TestTheRingIsSmall(t *testing.T) {
 	t.Parallel()
 	if size := unsafe.Sizeof(Closed{}) * ClosedKept; size > 1<<20+1<<19 {
 		t.Errorf("the ring takes %d bytes", size)
-	}
-}
-
-func TestALongNameIsNotKeptWhole(t *testing.T) {
-	t.Parallel()
-	long := strings.Repeat("ä", 20_000)
-	if got := cut(long); len(got) > longestKept+len("…") || !strings.HasPrefix(long, strings.TrimSuffix(got, "…")) || !strings.HasSuffix(got, "…") {
-		t.Errorf("cut = %q", got)
-	}
-	if got := cut("short"); got != "short" {
-		t.Errorf("cut = %q", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
@@ -69,6 +70,7 @@ type Conn struct {
 	older, newer      *Conn        // guarded by the idle list
 	identity          atomic.Pointer[Identity]
 	tlsInfo           atomic.Pointer[TLSInfo]
+	failure           atomic.Pointer[protocol.ConnectionFailure]
 	session           *session // nil on a plaintext listener
 	stamps            stamps
 	held              quota.Slot // the zero value without limits

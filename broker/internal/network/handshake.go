@@ -39,6 +39,9 @@ func (l *loop) startHandshake(c *Conn) {
 	l.server.turnstile.start(func() {
 		defer l.server.running.Done()
 		err := s.shake()
+		if err != nil && !errors.Is(err, net.ErrClosed) && handshakeReason(err) == ReasonTLSFailed {
+			c.Explain(s.handshakeFailure(err))
+		}
 		l.post(task{conn: c, kind: taskHandshaken, err: err})
 	})
 }

@@ -1,9 +1,6 @@
 package network
 
-import (
-	"bytes"
-	"errors"
-)
+import "errors"
 
 // maxHello bounds the bytes collected before a handshake starts. A ClientHello
 // is a few hundred bytes, two kilobytes with post-quantum keys; record headers
@@ -43,12 +40,28 @@ func looksLikeTLS(b []byte) bool {
 
 var errProxyHeader = errors.New("received a PROXY protocol header, which Kafka does not support: turn it off in the load balancer")
 
-// proxyHeaderError returns an error if b starts like a PROXY protocol header of version 1 or 2, and nil otherwise.
+// proxyHeaderError returns an error if b starts with a PROXY protocol header, and nil otherwise.
 func proxyHeaderError(b []byte) error {
-	if bytes.HasPrefix(b, []byte("PROX")) || bytes.HasPrefix(b, []byte("\r\n\r\n")) {
+	if proxyVersion(b) != 0 {
 		return errProxyHeader
 	}
 	return nil
+}
+
+// proxyVersion is the version of the PROXY protocol header that b starts with, or 0. A part of the signature is enough, but
+// not the two empty lines with which that of version 2 begins.
+func proxyVersion(b []byte) int {
+	starts := func(signature string, least int) bool {
+		n := min(len(b), len(signature))
+		return n >= least && string(b[:n]) == signature[:n]
+	}
+	switch {
+	case starts("PROXY ", sizePrefix):
+		return 1
+	case starts("\r\n\r\n\x00\r\nQUIT\n", sizePrefix+1):
+		return 2
+	}
+	return 0
 }
 
 // readHello looks whether b holds a whole ClientHello, which may be spread over

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // admit registers the sockets that the acceptor has queued.
@@ -95,9 +97,11 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	if c.phase == phaseClosed {
 		return
 	}
-	if !c.ending.CompareAndSwap(uint32(ReasonNone), uint32(reason)) {
-		reason = Reason(c.ending.Load())
+	c.ending.CompareAndSwap(uint32(ReasonNone), uint32(reason))
+	if first := Reason(c.ending.Load()); first != reason {
+		reason, err = first, nil
 	}
+	c.Explain(c.closeFailure(reason, err))
 	was := c.phase
 	c.phase = phaseClosed
 
@@ -182,8 +186,10 @@ func (l *loop) closeAll() {
 // INFO, else at DEBUG. A storm of failures is logged in part; the counters by
 // reason tell all.
 func (l *loop) logClose(c *Conn, reason Reason, err error) {
+	failure := c.failure.Load()
+	failed := reason.failure() || failure != nil
 	level := slog.LevelDebug
-	if reason.failure() {
+	if failed {
 		level = slog.LevelInfo
 	}
 	ctx := context.Background()
@@ -191,7 +197,7 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 		return
 	}
 	unsaid := uint64(0)
-	if reason.failure() {
+	if failed {
 		var say bool
 		if say, unsaid = l.listener.complaints[reason].Admit(l.server.clock.now()); !say {
 			return
@@ -206,13 +212,32 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 		slog.Int64("bytes_in", c.BytesIn()),
 		slog.Int64("bytes_out", c.BytesOut()),
 	}
-	if err != nil {
-		attrs = append(attrs, slog.String("error", err.Error()))
-	}
+	attrs = appendFailure(attrs, failure, err)
 	if unsaid > 0 {
 		attrs = append(attrs, slog.Uint64("not_logged", unsaid))
 	}
 	l.server.log.LogAttrs(ctx, level, "connection closed", attrs...)
+}
+
+// appendFailure adds what is known of a failure to a log line. f and err may be nil.
+func appendFailure(attrs []slog.Attr, f *protocol.ConnectionFailure, err error) []slog.Attr {
+	if f == nil {
+		if err != nil {
+			attrs = append(attrs, slog.String("error", protocol.Truncate(err.Error())))
+		}
+		return attrs
+	}
+	attrs = append(attrs, slog.String("cause", f.Cause))
+	if f.Detail != "" {
+		attrs = append(attrs, slog.String("error", f.Detail))
+	}
+	switch f.ClaimedType {
+	case protocol.ClaimedSubject:
+		attrs = append(attrs, slog.String("unverified_subject", f.ClaimedName))
+	case protocol.ClaimedUser:
+		attrs = append(attrs, slog.String("unverified_user", f.ClaimedName))
+	}
+	return attrs
 }
 
 // unmapped makes an address of a dual-stack socket one of its own family.

@@ -47,6 +47,9 @@ type handshake struct {
 	wake chan struct{}
 	// tokened: the handshake's goroutine holds a token of the turnstile.
 	tokened bool
+	// plainAlert is the latest record if that was an unencrypted alert. OpenSSL rejects a certificate that way in TLS 1.3,
+	// and crypto/tls reports only a bad record MAC.
+	plainAlert tls.AlertError
 }
 
 var _ net.Conn = (*session)(nil)
@@ -105,6 +108,10 @@ func (s *session) readHandshake(p []byte) (int, error) {
 			return 0, err
 		}
 		s.left, _ = record(s.held.b)
+		s.handshake.plainAlert = 0
+		if s.held.b[0] == recordAlert && s.left == recordHeader+2 {
+			s.handshake.plainAlert = tls.AlertError(s.held.b[s.left-1])
+		}
 	}
 	n := copy(p, s.held.b[:s.left])
 	s.left -= n

@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/xdg-go/scram"
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // Principal is who a session authenticated. Its type is User for every
@@ -188,6 +190,7 @@ type Session struct {
 	user      string        // authenticated, also while it re-authenticates
 	expires   time.Time
 	began     time.Time // start of the latest re-authentication
+	failure   *protocol.ConnectionFailure
 }
 
 // API keys of the requests that authentication is made of.
@@ -235,16 +238,21 @@ func (x *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
 		}
 		x.state = stateFailed
 		x.exchange = nil
+		x.explain(protocol.CauseSASLError, x.mechanism+": unexpected "+requestName(key)+" request during authentication", "")
 		return Verdict{
 			Action: RefuseState, Message: "Unexpected Kafka request of type " + requestName(key) + " during SASL authentication.",
 			Close: true, Delay: true, Reason: AuthenticationFailed,
 		}
 	case stateBadMechanism:
+		x.explain(protocol.CauseSASLError, "re-authentication with another mechanism than "+x.mechanism, "")
 		x.state = stateFailed
 		return Verdict{Action: CloseSilently, Close: true, Delay: true, Reason: AuthenticationFailed}
 	case stateComplete:
 		return x.admitAuthenticated(key, now)
 	case stateRehandshake, stateFailed:
+	}
+	if key != keyVersions && (x.state == stateInitial || x.state == stateVersioned) {
+		x.explain(protocol.CauseNoSASLHandshake, requestName(key)+" request before authentication: check the client's security.protocol", "")
 	}
 	x.exchange, x.state = nil, stateFailed
 	return silently
@@ -308,6 +316,7 @@ func (x *Session) Handshake(version int16, mechanism string, _ time.Time) Handsh
 	}
 	if !slices.Contains(mechanisms, mechanism) {
 		x.state = stateFailed
+		x.explain(protocol.CauseUnsupportedMechanism, fmt.Sprintf("the client requested %.40q; enabled: %s", mechanism, strings.Join(mechanisms, ", ")), "")
 		return HandshakeResult{
 			Code: codeUnsupportedMechanism, Mechanisms: mechanisms,
 			NoAnswer: again, Close: true, Delay: !again, Reason: AuthenticationFailed,
@@ -337,16 +346,19 @@ func (x *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
 	}
 	answer, user, done, err := x.exchange.step(token)
 	again := x.reauthenticating()
-	if err == nil && done && again && user != x.user {
-		err = denied("Cannot change principals during re-authentication from User.%s: User.%s", x.user, user)
-	}
 	if err != nil {
+		x.explainToken(token, err)
 		return x.fail(err, again)
+	}
+	if done && again && user != x.user {
+		x.explain(protocol.CauseSASLError, x.mechanism+": re-authentication as another user", user)
+		return x.fail(denied("Cannot change principals during re-authentication from User.%s: User.%s", x.user, user), again)
 	}
 	r := TokenResult{Token: answer}
 	if !done {
 		return r
 	}
+	user = strings.Clone(user) // a PLAIN user name shares its memory with the password
 	x.user, x.exchange, x.state = user, nil, stateComplete
 	x.expires = time.Time{}
 	if x.lifetime > 0 {

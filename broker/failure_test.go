@@ -1,0 +1,316 @@
+package broker_test
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
+	"log/slog"
+	"math/big"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/xdg-go/scram"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+)
+
+// diagnosed is a broker with every security protocol, its log, and an operator's connection.
+type diagnosed struct {
+	*broker.Broker
+
+	log      *saying
+	operator *raw
+}
+
+func startDiagnosed(t *testing.T, cfg *broker.Config) *diagnosed {
+	t.Helper()
+	log := new(saying)
+	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(log, nil))))
+	return &diagnosed{b, log, dial(t, b.Addr("PLAINTEXT_V4"))}
+}
+
+// explanation is what a test expects of a closed connection. The actual detail must contain detail.
+type explanation struct{ reason, cause, detail, claimed string }
+
+// want waits until r is closed, and checks the history, the timeline and the log. The connection must have no other principal
+// than it had before it authenticated.
+func (d *diagnosed) want(t *testing.T, name string, r *raw, want explanation) {
+	t.Helper()
+	req := protocol.NewPtrDescribeConnectionTimelineRequest()
+	req.ClientPort, req.Most = int32(local(r).Port()), 1
+	var line protocol.DescribeConnectionTimelineResponseConnection
+	testenv.Eventually(t, name+" to close", func() bool {
+		for _, line = range ask[*protocol.DescribeConnectionTimelineResponse](d.operator, req).Connections {
+			return line.State == protocol.StateClosed
+		}
+		return false
+	})
+	f := line.Failure
+	if f == nil || line.Reason != want.reason || f.Cause != want.cause || !strings.Contains(f.Detail, want.detail) ||
+		strings.TrimSpace(f.ClaimedType+" "+f.ClaimedName) != want.claimed || len(f.Detail) > 300 {
+		t.Errorf("%s: timeline has %s, %+v, want %+v", name, line.Reason, f, want)
+		return
+	}
+	rows := ask[*protocol.DescribeClosedConnectionsResponse](d.operator, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
+	row := rows[len(rows)-1]
+	if row.ConnectionID != line.ConnectionID || fmt.Sprint(row.Failure) != fmt.Sprint(f) {
+		t.Errorf("%s: history has %+v, want %+v", name, row.Failure, f)
+	}
+	if row.Principal != "" && row.Principal != "User:ANONYMOUS" || line.Principal != row.Principal {
+		t.Errorf("%s: principal = %q and %q", name, row.Principal, line.Principal)
+	}
+	filtered := protocol.NewPtrDescribeClosedConnectionsRequest()
+	filtered.PrincipalFilter = new("User:" + f.ClaimedName)
+	if got := ask[*protocol.DescribeClosedConnectionsResponse](d.operator, filtered).Connections; len(got) > 0 {
+		t.Errorf("%s: the claimed name matches as a principal: %+v", name, got)
+	}
+	testenv.Eventually(t, name+" in the log", func() bool { return d.log.has("cause=" + want.cause) })
+}
+
+// variant makes a client certificate for CN=alice with one change.
+func (p *pki) variant(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "alice"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+	}
+	change(template)
+	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, &key.PublicKey, p.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf, err := x509.ParseCertificate(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+}
+
+// chained makes a client certificate that is signed by an intermediate CA with one change.
+func (p *pki) chained(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
+	t.Helper()
+	ca := p.variant(t, func(c *x509.Certificate) {
+		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid = "intermediate", true, true
+		change(c)
+	})
+	cert := (&pki{cert: ca.Leaf, key: ca.PrivateKey.(*ecdsa.PrivateKey)}).variant(t, func(*x509.Certificate) {})
+	cert.Certificate = append(cert.Certificate, ca.Certificate...)
+	return cert
+}
+
+func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
+	t.Parallel()
+	p := newPKI(t)
+	cfg := fourProtocols(t, p)
+	rules, err := sasl.ParseRules("RULE:^CN=(bob)$/$1/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.TLS != nil {
+			l.TLS.ClientAuth, l.Principals = tls.RequireAndVerifyClientCert, rules
+		}
+	}
+	d := startDiagnosed(t, cfg)
+	same := func(*x509.Certificate) {}
+	expired := func(c *x509.Certificate) {
+		c.NotBefore, c.NotAfter = time.Date(2019, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+	}
+	with := func(cert tls.Certificate) func(*tls.Config) {
+		return func(c *tls.Config) {
+			c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil }
+		}
+	}
+	alone, wrongKey := p.chained(t, same), p.variant(t, same)
+	alone.Certificate, wrongKey.PrivateKey = alone.Certificate[:1], p.key
+	const failed, alice = "tls_failed", "subject CN=alice"
+	for name, test := range map[string]struct {
+		change func(*tls.Config)
+		want   explanation
+	}{
+		"expired": {with(p.variant(t, expired)), explanation{failed, "certificate_expired", "until 2020-01-02T03:04:05Z", alice}},
+		"not yet valid": {
+			with(p.variant(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour / 2) })),
+			explanation{failed, "certificate_not_yet_valid", "valid from", alice},
+		},
+		"unknown CA":          {with(alone), explanation{failed, "unknown_ca", "lacks the issuer CN=intermediate", alice}},
+		"CA of the same name": {with(newPKI(t).variant(t, same)), explanation{failed, "unknown_ca", "key of the issuer CN=test CA", alice}},
+		"expired CA":          {with(p.chained(t, expired)), explanation{failed, "ca_not_valid", "until 2020-01-02T03:04:05Z: CN=intermediate", alice}},
+		"for servers only": {
+			with(p.variant(t, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })),
+			explanation{failed, "certificate_invalid", "key usage", alice},
+		},
+		"another's certificate": {with(wrongKey), explanation{failed, "certificate_invalid", "invalid signature", alice}},
+		"long subject": {
+			with(p.variant(t, func(c *x509.Certificate) { expired(c); c.Subject.CommonName = "\x1b[2J" + strings.Repeat("x", 9000) })),
+			explanation{failed, "certificate_expired", "", "subject CN=\x1b[2J" + strings.Repeat("x", 249) + "…"},
+		},
+		"no certificate":  {func(*tls.Config) {}, explanation{failed, "no_certificate", "", ""}},
+		"no mapping rule": {with(p.variant(t, same)), explanation{"principal_not_mappable", "no_mapping_rule", "", alice}},
+		"distrusts the broker": {
+			func(c *tls.Config) { c.RootCAs = x509.NewCertPool() }, explanation{failed, "broker_certificate_rejected", "bad certificate", ""},
+		},
+		"TLS 1.1": {
+			func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS11, tls.VersionTLS11 }, explanation{failed, "unsupported_tls_version", "", ""},
+		},
+		"RSA only": {
+			func(c *tls.Config) {
+				c.MinVersion, c.MaxVersion, c.CipherSuites = tls.VersionTLS12, tls.VersionTLS12, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
+			},
+			explanation{failed, "no_common_cipher", "", ""},
+		},
+	} {
+		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+			config := &tls.Config{RootCAs: p.pool, ServerName: "localhost", MinVersion: version, MaxVersion: version}
+			test.change(config)
+			r := dial(t, d.Addr("SSL_V4"))
+			_, _ = tls.Client(r.conn, config).Write(frameOf(versionsRequest(3))) // the handshake may fail first
+			d.want(t, name+" with "+tls.VersionName(version), r, test.want)
+		}
+	}
+	if !d.log.has(`unverified_subject="CN=alice"`) || d.log.has("\x1b") || d.log.has(strings.Repeat("x", 300)) {
+		t.Error("the log lacks the subject, or has a client's raw or unbounded text")
+	}
+}
+
+func TestAnUnencryptedAlertInTLS13IsTheClientsAlert(t *testing.T) {
+	t.Parallel()
+	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	r := dial(t, d.Addr("SSL_V4"))
+	config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, VerifyConnection: func(tls.ConnectionState) error {
+		r.bytes([]byte{21, 3, 3, 0, 2, 2, 48}) // unknown_ca, as OpenSSL sends it
+		return net.ErrClosed
+	}}
+	if err := tls.Client(r.conn, config).HandshakeContext(t.Context()); err == nil {
+		t.Fatal("the handshake succeeded")
+	}
+	d.want(t, "alert", r, explanation{"tls_failed", "broker_certificate_rejected", "unknown certificate authority", ""})
+}
+
+func TestAFailedPLAINLoginHasACauseAndTheClaimedUser(t *testing.T) {
+	t.Parallel()
+	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	const failed, invalid = "authentication_failed", "Authentication failed: Invalid username or password"
+	for text, test := range map[string]struct {
+		told string
+		want explanation
+	}{
+		"\x00alice\x00bad-secret":      {invalid, explanation{failed, "wrong_password", "PLAIN", "user alice"}},
+		"\x00bob\x00bad-secret":        {invalid, explanation{failed, "unknown_user", "PLAIN", "user bob"}},
+		"\x00alice-secret\x00alice":    {invalid, explanation{failed, "unknown_user", "swapped", ""}},
+		"alice\x00alice-secret\x00":    {"password not specified", explanation{failed, "sasl_error", "password not specified", ""}},
+		"\x00alice\x00":                {"password not specified", explanation{failed, "sasl_error", "password not specified", "user alice"}},
+		"alice\x00alice-secret":        {"expected 3 tokens", explanation{failed, "sasl_error", "expected 3 tokens", ""}},
+		"bob\x00alice\x00alice-secret": {"authorization id", explanation{failed, "sasl_error", "authorization id", "user alice"}},
+		"\x00\x1b[2J\xff" + strings.Repeat("x", 9000) + "\x00bad-secret": {
+			invalid, explanation{failed, "unknown_user", "", "user \x1b[2J\ufffd" + strings.Repeat("x", 249) + "…"},
+		},
+	} {
+		name := fmt.Sprintf("%.30q", text)
+		r := dial(t, d.Addr("SASL_PLAINTEXT_V4"))
+		ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
+		if got := ask[*kmsg.SASLAuthenticateResponse](r, token(text)); got.ErrorMessage == nil || !strings.Contains(*got.ErrorMessage, test.told) {
+			t.Errorf("%s: response = %+v, want %q", name, got, test.told)
+		}
+		d.want(t, name, r, test.want)
+	}
+	history := ask[*protocol.DescribeClosedConnectionsResponse](d.operator, protocol.NewPtrDescribeClosedConnectionsRequest())
+	if d.log.has("-secret") || strings.Contains(string(history.AppendTo(nil)), "-secret") {
+		t.Error("the log or the history has a password")
+	}
+	if !d.log.has("unverified_user=bob") || d.log.has("\x1b") || d.log.has(strings.Repeat("x", 300)) {
+		t.Error("the log lacks the user, or has a client's raw or unbounded text")
+	}
+
+	r := dial(t, d.Addr("SASL_PLAINTEXT_V4"))
+	ask[*kmsg.SASLHandshakeResponse](r, handshake("GSSAPI\x1b"))
+	d.want(t, "mechanism", r, explanation{failed, "unsupported_mechanism", `requested "GSSAPI\x1b"; enabled: PLAIN`, ""})
+}
+
+func TestAFailedSCRAMLoginHasACauseAndTheClaimedUser(t *testing.T) {
+	t.Parallel()
+	p := newPKI(t)
+	d := startDiagnosed(t, fourProtocols(t, p))
+	user := []kadm.UpsertSCRAM{{User: "a,b", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}}
+	if _, err := kadm.NewClient(client(t, d.Addr("PLAINTEXT_V4"))).AlterUserSCRAMs(limit(t), nil, user); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		mechanism   string
+		hash        scram.HashGeneratorFcn
+		user, cause string
+	}{
+		{"SCRAM-SHA-256", scram.SHA256, "a,b", "wrong_password"},
+		{"SCRAM-SHA-256", scram.SHA256, "bob", "unknown_user"},
+		{"SCRAM-SHA-512", scram.SHA512, "a,b", "unknown_user"},
+	} {
+		r := overTLS(t, dial(t, d.Addr("SASL_SSL_V4")), p.client(t))
+		ask[*kmsg.SASLHandshakeResponse](r, handshake(test.mechanism))
+		login, err := test.hash.NewClient(test.user, "wrong", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp := new(kmsg.SASLAuthenticateResponse)
+		for exchange := login.NewConversation(); resp.ErrorCode == 0; {
+			next, err := exchange.Step(string(resp.SASLAuthBytes))
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp = ask[*kmsg.SASLAuthenticateResponse](r, token(next))
+		}
+		told := "Authentication failed during authentication due to invalid credentials with SASL mechanism " + test.mechanism
+		if resp.ErrorCode != kerr.SaslAuthenticationFailed.Code || *resp.ErrorMessage != told {
+			t.Errorf("%s: response = %d, %s", test.cause, resp.ErrorCode, *resp.ErrorMessage)
+		}
+		d.want(t, test.cause, r, explanation{"authentication_failed", test.cause, test.mechanism, "user " + test.user})
+	}
+}
+
+func TestAProxyHeaderIsTheCauseOnEveryListener(t *testing.T) {
+	t.Parallel()
+	cfg := fourProtocols(t, newPKI(t))
+	cfg.FailedAuthDelay = time.Millisecond
+	d := startDiagnosed(t, cfg)
+	for listener, reason := range map[string]string{
+		"PLAINTEXT_V4": "oversize_frame", "SASL_PLAINTEXT_V4": "oversize_frame", "SSL_V4": "plaintext_on_tls", "SASL_SSL_V4": "plaintext_on_tls",
+	} {
+		other := map[string]string{"oversize_frame": "frame_too_large", "plaintext_on_tls": "not_tls"}[reason]
+		for first, want := range map[string]explanation{
+			"PROXY TCP4 10.1.0.1 10.2.0.1 5000 9092\r\n": {reason, "proxy_header", "PROXY protocol header (v1)", ""},
+			"\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00":     {reason, "proxy_header", "PROXY protocol header (v2)", ""},
+			"\r\n\r\n\r\n":                               {reason, other, "", ""},
+			"PROXIMITY":                                  {reason, other, "", ""},
+		} {
+			r := dial(t, d.Addr(listener))
+			r.bytes([]byte(first))
+			d.want(t, fmt.Sprintf("%q to %s", first, listener), r, want)
+		}
+	}
+}
+
+// A version 2 header reads as a frame of 209 MiB, which a broker may allow.
+func TestAProxyHeaderIsTheCauseWhenTheClientClosesFirst(t *testing.T) {
+	t.Parallel()
+	cfg := fourProtocols(t, newPKI(t))
+	cfg.MaxRequestBytes = 1 << 30
+	d := startDiagnosed(t, cfg)
+	r := dial(t, d.Addr("PLAINTEXT_V4"))
+	r.bytes([]byte("\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"))
+	r.close()
+	d.want(t, "header", r, explanation{"client_closed", "proxy_header", "(v2)", ""})
+}

@@ -1,0 +1,67 @@
+package protocol
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ConnectionFailure explains why a connection failed. It is always present for the close reasons tls_failed,
+// authentication_failed, plaintext_on_tls and oversize_frame, unless the broker predates it.
+type ConnectionFailure struct {
+	Cause       string // in snake case, such as certificate_expired or wrong_password; later brokers may add causes
+	Detail      string // text for people, which may quote the client; "" if there is none
+	ClaimedType string // what ClaimedName is: subject or user; "" if the client claimed no name
+	ClaimedName string // the certificate subject or SASL user name that the client sent; unverified, and not a principal
+
+	UnknownTags kmsg.Tags
+}
+
+// The causes of a [ConnectionFailure].
+const (
+	CauseCertificateExpired        = "certificate_expired"
+	CauseCertificateNotYetValid    = "certificate_not_yet_valid"
+	CauseCertificateInvalid        = "certificate_invalid" // any other fault, such as its key usage
+	CauseUnknownCA                 = "unknown_ca"
+	CauseCANotValid                = "ca_not_valid" // a CA in the chain has expired or is not yet valid
+	CauseNoCertificate             = "no_certificate"
+	CauseNoMappingRule             = "no_mapping_rule"
+	CauseBrokerCertificateRejected = "broker_certificate_rejected"
+	CauseUnsupportedTLSVersion     = "unsupported_tls_version"
+	CauseNoCommonCipher            = "no_common_cipher"
+	CauseTLSError                  = "tls_error" // any other TLS failure
+
+	CauseWrongPassword        = "wrong_password"
+	CauseUnknownUser          = "unknown_user"
+	CauseUnsupportedMechanism = "unsupported_mechanism"
+	CauseNoSASLHandshake      = "no_sasl_handshake"
+	CauseSASLError            = "sasl_error" // any other SASL failure
+
+	CauseProxyHeader   = "proxy_header"
+	CauseNotTLS        = "not_tls"
+	CauseFrameTooLarge = "frame_too_large"
+)
+
+// The types of a claimed name.
+const (
+	ClaimedSubject = "subject"
+	ClaimedUser    = "user"
+)
+
+func (v *ConnectionFailure) fields(c *codec) {
+	c.string(&v.Cause)
+	c.string(&v.Detail)
+	c.string(&v.ClaimedType)
+	c.string(&v.ClaimedName)
+	c.tags(&v.UnknownTags)
+}
+
+// Truncate shortens client-supplied text as a broker does for its history of closed connections: to 256 bytes and an
+// ellipsis. Apply it to the names of an open connection before comparing them with those of a closed one.
+func Truncate(s string) string {
+	const longest = 256
+	if len(s) <= longest {
+		return s
+	}
+	return strings.ToValidUTF8(s[:longest], "") + "…"
+}
