@@ -43,8 +43,9 @@ type Broker struct {
 	openKernel func() (KernelSource, error) // nil: kernel is what there is
 	start      context.Context              //nolint:containedctx // an option of New, and of it alone
 
-	quota     *quota.Connections
-	overrides overrides
+	quota        *quota.Connections
+	overrides    overrides
+	clientQuotas api.ClientQuotas
 
 	dir     *dataDir // nil without log.dirs
 	meta    *metadata.Store
@@ -124,6 +125,7 @@ func (b *Broker) open() error {
 	}
 	b.overrides = overrides{b.cfg.Properties[dynamicconfig.PerIPOverrides], b.cfg.PerIPOverrides}
 	b.quota = quota.New(b.cfg.Window, b.cfg.quotas(b.cfg.Properties, nil, b.overrides))
+	b.clientQuotas = api.NewClientQuotas(b.cfg.Window)
 	ctx, cancel := context.WithTimeout(b.start, cmp.Or(b.cfg.StartTimeout, defaultStartTimeout))
 	defer cancel()
 	var opening sync.WaitGroup
@@ -201,7 +203,7 @@ func (b *Broker) openMetadata(ctx context.Context, cluster string) error {
 	o := metadata.Options{
 		NodeID: b.cfg.NodeID, ClusterID: cluster, Log: b.log, Supported: b.cfg.supported(),
 		Bootstrap:     api.Bootstrap(level, dynamicconfig.Values(b.cfg.Properties).Get("min.insync.replicas")),
-		QuotasChanged: b.setIPRates, Changed: b.imageChanged,
+		QuotasChanged: b.applyQuotas, Changed: b.imageChanged,
 	}
 	if b.cfg.Metadata == nil {
 		o.Dir = b.dir.sub("metadata")
@@ -212,6 +214,12 @@ func (b *Broker) openMetadata(ctx context.Context, cluster string) error {
 		return fmt.Errorf("open metadata: %w", err)
 	}
 	return nil
+}
+
+// applyQuotas enforces the quotas of an image.
+func (b *Broker) applyQuotas(image *metadata.Image) {
+	b.setIPRates(image)
+	b.clientQuotas.Apply(image)
 }
 
 // newClusterLevel is the level of a new cluster by name; without one it is what Kafka 4.4 gives.
@@ -257,7 +265,7 @@ func (b *Broker) openListeners(ctx context.Context, cluster string) error {
 		NodeID: b.cfg.NodeID, ClusterID: cluster, Rack: b.cfg.Rack,
 		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.hides, SupportedLevel: b.cfg.SupportedLevel,
 		Connections: b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts, AcceptQueue: b.network.AcceptQueue, Limits: b.quota, Unsent: b.network.Unsent, Log: b.log,
-		ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
+		Quotas: b.clientQuotas, ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
 		Workers: b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests, FailedAuthDelay: b.cfg.FailedAuthDelay,
 		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions, Replication: b.cfg.DefaultReplicationFactor,
 		OwnAPIs: b.cfg.APIsEnabled, Keys: keys,

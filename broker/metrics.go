@@ -121,6 +121,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 	idleMetrics(out, counts)
 	limitMetrics(out, b.quota)
+	b.quotaMetrics(out)
 	softwareMetrics(out, b.network)
 	b.clusterMetrics(out)
 	waiting, busy, workers := b.api.Load()

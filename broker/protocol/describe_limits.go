@@ -33,6 +33,8 @@ type DescribeLimitsResponse struct {
 	AddressCount int32 // matching client addresses that have connections or their own limit
 	Addresses    []DescribeLimitsResponseAddress
 
+	ClientQuotas *DescribeLimitsResponseClientQuotas // tagged field 0; nil from a broker that enforces no byte rates
+
 	UnknownTags kmsg.Tags
 
 	key int16
@@ -193,7 +195,7 @@ func (v *DescribeLimitsResponse) fields(c *codec) {
 	array(c, &v.Listeners, leastLimitListener, (*DescribeLimitsResponseListener).fields)
 	c.int32(&v.AddressCount)
 	array(c, &v.Addresses, leastLimitAddress, (*DescribeLimitsResponseAddress).fields)
-	c.tags(&v.UnknownTags)
+	v.tagsWithQuotas(c)
 }
 
 func (v *DescribeLimitsResponseLimit) fields(c *codec) {

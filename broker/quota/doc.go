@@ -1,5 +1,6 @@
 // Package quota decides whether a connection may exist: Kafka's
 // ConnectionQuotas (KIP-402, KIP-612) with KIP-1015's max.ssl.connections.
+// [ByteRates] decides how fast its client may produce and fetch (KIP-13).
 //
 // An acceptor that has taken a socket from the kernel calls
 // [Connections.Acquire], which takes Kafka's steps in Kafka's order: it records

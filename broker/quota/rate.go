@@ -111,9 +111,14 @@ func (r *rate) throttle(w window, limit int, now int64) time.Duration {
 	}
 	delay := float64(w.size)
 	if bound > 0 {
-		delay = min(delay, math.Floor((perSecond-bound)/bound*float64(elapsed)+0.5))
+		delay = min(delay, excessMillis(perSecond, bound, elapsed))
 	}
 	return time.Duration(delay) * time.Millisecond
+}
+
+// excessMillis is how long a rate that was measured over elapsed milliseconds takes to fall to bound.
+func excessMillis(perSecond, bound float64, elapsed int64) float64 {
+	return math.Floor((perSecond-bound)/bound*float64(elapsed) + 0.5)
 }
 
 // unrecord takes an event back. Its own sample may be another by now, so that

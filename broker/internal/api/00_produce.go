@@ -11,6 +11,7 @@ import (
 //
 // Versions: 3-13.
 // Needs: WRITE on each TOPIC; WRITE on TRANSACTIONAL_ID for transactional batches.
+// Quota: producer_byte_rate, on the size of the request.
 // Differs from Kafka: record batches are validated more strictly, because the engine trusts them.
 func produce() through[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 	return through[*kmsg.ProduceRequest, *kmsg.ProduceResponse]{
@@ -22,6 +23,7 @@ func produce() through[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 				q.answer(emptyResponse(req))
 				return false
 			}
+			q.recordProduce()
 			return q.permit(req, right{acl.Write, acl.Topic, "Topics"})
 		},
 		send: (*call).sendProduce,

@@ -27,6 +27,7 @@ const (
 //
 // Versions: 4-18.
 // Needs: READ on each TOPIC; CLUSTER_ACTION on CLUSTER for a follower.
+// Quota: consumer_byte_rate, on the size of the response; none for a follower.
 // Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL changes.
 // The session ID is always 0, so clients send full requests. A response holds at most 8 MB, less when many are in flight,
 // and one batch while clients leave much data unread.
@@ -36,6 +37,7 @@ func fetch() through[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 		permit: func(q *call, req *kmsg.FetchRequest) bool {
 			q.noteRules()
 			if req.ReplicaID < 0 && req.ReplicaState.ID < 0 {
+				q.capFetch(req, &req.MaxBytes, &req.MinBytes)
 				return q.permit(req, right{acl.Read, acl.Topic, "Topics"})
 			}
 			if !q.may(acl.ClusterAction, acl.Cluster, acl.ClusterName) {

@@ -37,7 +37,7 @@ const (
 const perIPOverrides = "max.connections.per.ip.overrides"
 
 // describeLimits returns each connection limit with its source, usage and waiting connections, and what would happen to
-// the next connection.
+// the next connection. It also returns the client quotas with their usage, and the throttled clients.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
@@ -62,6 +62,7 @@ func describeLimits(ctx context.Context, q *call, req *protocol.DescribeLimitsRe
 	d.addresses(resp, &f, int(req.AddressLimit))
 	resp.Limits = d.limits(f.listener)
 	resp.Listeners = d.listeners(ctx, f.listener)
+	resp.ClientQuotas = q.server.describeQuotas(&f)
 	q.audit("DescribeLimits", len(resp.Addresses))
 	return resp, nil
 }

@@ -21,8 +21,8 @@ import (
 //
 // Versions: 0-1.
 // Needs: ALTER_CONFIGS on CLUSTER.
-// Differs from Kafka: user and client ID quotas are stored and described, but not enforced. IP addresses are normalized
-// and host names are resolved, so two notations of an address are one entity.
+// Differs from Kafka: request_percentage and controller_mutation_rate are stored and described, but not enforced. IP
+// addresses are normalized and host names are resolved, so two notations of an address are one entity.
 func alterClientQuotas(ctx context.Context, q *call, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
 	const patience = 10 * time.Second
 	a := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
@@ -140,10 +140,10 @@ func (q *call) logQuotas(a *quotaAlteration) {
 		if len(o.values) == 0 {
 			continue
 		}
-		if _, ofAddress := o.values[metadata.ConnectionCreationRate]; !ofAddress {
-			q.server.quotas.Do(func() {
-				q.server.o.Log.Warn("client quotas are stored and described, but byte and request quotas are not enforced")
-			})
+		for _, name := range []string{"request_percentage", "controller_mutation_rate"} {
+			if o.values[name] != nil {
+				q.server.o.Log.Warn("the quota is stored, but not enforced", slog.String("quota", name), slog.String("entity", o.entity.String()))
+			}
 		}
 		q.server.o.Log.Info("altered client quota", slog.String("entity", o.entity.String()), slog.String("principal", principal(q.conn.Identity())))
 	}

@@ -10,6 +10,7 @@ import (
 //
 // Versions: 1-2.
 // Needs: READ on GROUP, then READ on each TOPIC of the session, each time.
+// Quota: consumer_byte_rate, on the size of the response.
 // Differs from Kafka: a share session is tied to one connection. A waiting ShareFetch returns no records for a topic that
 // has been denied meanwhile.
 func shareFetch() through[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse] {
@@ -17,10 +18,12 @@ func shareFetch() through[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse] {
 		rights: []right{{acl.Read, acl.Group, "GroupID"}},
 		topics: []string{"Topics.TopicID", "ForgottenTopicsData.TopicID"},
 		permit: func(q *call, req *kmsg.ShareFetchRequest) bool { return q.permitShares(req) },
+		before: func(q *call, req *kmsg.ShareFetchRequest) { q.capFetch(req, &req.MaxBytes, &req.MinBytes) },
 		after: func(q *call, req *kmsg.ShareFetchRequest, resp *kmsg.ShareFetchResponse) {
 			q.settleShares(req, resp)
 			if resp.ErrorCode != 0 {
 				resp.AcquisitionLockTimeoutMillis = 0
+				q.fetch = nil // Kafka does not count a request that fails as a whole
 			}
 			leaders := q.hints(true)
 			for i := range resp.Topics {

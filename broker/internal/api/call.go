@@ -39,6 +39,7 @@ type call struct {
 	row      *row
 	header   wire.Header
 	body     []byte
+	length   int // of the request, with its header
 	received time.Time
 	do       func(*call)
 
@@ -64,6 +65,9 @@ type call struct {
 	nextShares     *shareSession                                   // what a ShareFetch makes of its session
 
 	relayed []byte // the answer to a Fetch that is sent on while it arrives
+
+	throttle time.Duration // from this broker's quotas
+	fetch    kmsg.Request  // the request, if its response counts against consumer_byte_rate
 
 	silent bool // the client wants no answer
 	size   int  // about how many bytes the answer will have; 0 where it is small
@@ -121,22 +125,47 @@ func (q *call) answer(served kmsg.Response) {
 	}
 	resp := merge(served, q.refused)
 	resp.SetVersion(q.header.Version)
+	q.noteThrottle(resp)
+	frame, lent := q.encode(resp)
+	if q.fetch != nil && !q.reserveFetch(frame) {
+		q.emptyFetch(resp)
+		q.noteThrottle(resp)
+		if lent {
+			q.server.frames.Put(frame)
+		}
+		q.size = 0
+		frame, lent = q.encode(resp)
+	}
 	q.server.metrics.answered(q.row, q.header.Version, resp, time.Since(q.received))
+	q.mute(resp)
 	switch {
 	case q.silent && len(q.refused) > 0:
 		q.drop(network.ReasonAcksZeroFailed, errRefusedSilently)
-		return
 	case q.silent:
 		q.conn.NoReply()
-		return
+	case lent:
+		q.replyFrom(frame)
+	default:
+		q.send(frame)
 	}
-	flexible := resp.IsFlexible() && q.header.Key != keyAPIVersions
-	if q.size >= lentFrom && !q.closing {
-		frame := wire.AppendResponse(q.server.frames.Get(q.size), q.header.CorrelationID, flexible, resp)
-		q.conn.ReplyFrom(frame, func() { q.server.frames.Put(frame) })
-		return
+}
+
+// encode returns the frame of resp, or nil if the client wants none. A lent frame goes back to Server.frames.
+func (q *call) encode(resp kmsg.Response) (frame []byte, lent bool) {
+	switch lent = q.size >= lentFrom && !q.closing; {
+	case q.silent:
+		return nil, false
+	case lent:
+		frame = q.server.frames.Get(q.size)
+	default:
+		frame = make([]byte, 0, max(q.size, 128))
 	}
-	q.send(wire.AppendResponse(make([]byte, 0, max(q.size, 128)), q.header.CorrelationID, flexible, resp))
+	return wire.AppendResponse(frame, q.header.CorrelationID, resp.IsFlexible() && q.header.Key != keyAPIVersions, resp), lent
+}
+
+// replyFrom is a function of its own so that only lent frames pay for the closure.
+func (q *call) replyFrom(frame []byte) {
+	q.conn.ReplyFrom(frame, func() { q.server.frames.Put(frame) })
 }
 
 func (q *call) send(frame []byte) {

@@ -31,7 +31,7 @@ func (s *Server) Ahead(c *network.Conn, frame []byte) {
 		return
 	}
 	q := s.newCall(c)
-	q.row, q.header, q.body, q.do = row, header, body, (*call).serve
+	q.row, q.header, q.body, q.length, q.do = row, header, body, len(frame), (*call).serve
 	ss := q.session
 	ss.mu.Lock()
 	q.number, ss.turns.next = ss.turns.now+1, q
@@ -123,8 +123,11 @@ func (q *call) follow(req *kmsg.ProduceRequest, then func(kmsg.Response)) bool {
 	})
 }
 
-// lead lets the next Produce follow q, which may have been answered meanwhile.
+// lead lets the next Produce follow q, which may have been answered meanwhile. Nothing follows a throttled request.
 func (q *call) lead() {
+	if q.throttle > 0 {
+		return
+	}
 	ss := q.session
 	ss.mu.Lock()
 	ss.turns.sent = max(ss.turns.sent, q.number)

@@ -22,12 +22,15 @@ func (q *call) relay() link.Relay {
 	return relay{q}
 }
 
-// Begin takes the answer, unless a part of it is refused, may have to be since the rules changed while the client waited, or there is no
-// room for it.
+// Begin takes the answer, unless a part of it is refused, may have to be since the rules changed while the client waited, there is no
+// room for it, or the client is over its quota.
 func (r relay) Begin(frame []byte, sent func()) bool {
 	q := r.call
 	defer q.survive()
 	if q.closing || len(q.refused) > 0 || q.rulesChanged() || q.server.o.Unsent()+int64(len(frame)) > unsentMost {
+		return false
+	}
+	if q.fetch != nil && !q.reserveFetch(frame) {
 		return false
 	}
 	binary.BigEndian.PutUint32(frame[link.CorrelationAt:], uint32(q.header.CorrelationID))
@@ -56,5 +59,6 @@ func (r relay) Leads(node int32) bool {
 // endRelay sends the last bytes of an answer, whose errors resp has.
 func (q *call) endRelay(resp kmsg.Response) {
 	q.server.metrics.answered(q.row, q.header.Version, resp, time.Since(q.received))
+	q.mute(resp)
 	q.conn.ReplyMore(len(q.relayed))
 }

@@ -55,6 +55,8 @@ type Options struct {
 	AcceptQueue func(listener string) (network.AcceptQueue, error)
 	// Limits are asked for what they are and how far they are used; nil: there are none.
 	Limits Limits
+	// Quotas throttle clients that produce or fetch too fast.
+	Quotas ClientQuotas
 	// Closed copies what is remembered of the connections that ended after that of a sequence number.
 	Closed func(after uint64) (all []network.Closed, latest uint64, complete time.Time)
 	// Unsent is how many bytes of answers clients have not taken yet.
@@ -101,7 +103,6 @@ type Server struct {
 	ctx            context.Context
 	cancel         context.CancelFunc
 	following      sync.WaitGroup
-	quotas         sync.Once // says once that client quotas are not enforced
 
 	closedFor closers // for whom connections were closed on request
 
@@ -275,7 +276,7 @@ func (s *Server) Frame(c *network.Conn, frame []byte) {
 		s.malformed(c, err)
 		return
 	}
-	q.header, q.body = header, body
+	q.header, q.body, q.length = header, body, len(frame)
 	q.row = s.offer.Load().rows[header.Key]
 	served := q.row != nil && q.row.min <= header.Version && header.Version <= q.row.max
 	if ss.sasl != nil {

@@ -39,6 +39,7 @@ const (
 	taskLinger                     // a client that ended its stream was given its time
 	taskFlush                      // there is more to send
 	taskAhead                      // there is more to read of the frame after a large one
+	taskUnmute                     // the time of a mute is over
 )
 
 // task is what another goroutine wants a loop to do with a connection.
@@ -56,6 +57,7 @@ type loop struct {
 	listener  *listener
 	processor int32
 	idle      idleList
+	muted     mutes
 	incoming  chan accepted
 
 	bytesIn, bytesOut atomic.Int64
@@ -231,7 +233,13 @@ func (l *loop) handle(event unix.EpollEvent) {
 	if event.Events&^uint32(unix.EPOLLOUT) == 0 || c.phase == phaseClosed {
 		return
 	}
-	l.idle.touch(c, l.server.clock.now())
+	switch {
+	case !c.muted():
+		l.idle.touch(c, l.server.clock.now())
+	case event.Events&(unix.EPOLLHUP|unix.EPOLLERR) != 0: // no read would find the reset
+		l.hangUp(c, event.Events)
+		return
+	}
 	c.drained = false
 	c.hungUp = c.hungUp || event.Events&hungUp != 0
 	if c.phase == phaseHandshake {
@@ -285,6 +293,8 @@ func (l *loop) do(t task) {
 		l.flush(c)
 	case taskAhead:
 		l.readAhead(c)
+	case taskUnmute:
+		l.unmute(c)
 	case taskResume:
 		c.run.Store(runBusy)
 		l.serve(c)

@@ -35,11 +35,15 @@ var (
 // has no more. c.run is busy.
 func (l *loop) serve(c *Conn) {
 	for reads := 0; c.ending.Load() == uint32(ReasonNone); reads++ {
-		if c.phase == phaseHello {
+		switch {
+		case c.phase == phaseHello:
 			if l.hello(c) {
 				return
 			}
-		} else if l.nextFrame(c) {
+		case len(c.unread()) > 0 && c.muted():
+			l.settle(c)
+			return
+		case l.nextFrame(c):
 			l.readAhead(c)
 			return
 		}
@@ -63,8 +67,9 @@ func (l *loop) serve(c *Conn) {
 }
 
 // settle makes c idle, with no more memory than its half-read frame needs.
+// A frame that the handler has seen stays where it is.
 func (l *loop) settle(c *Conn) {
-	if c.in != nil && c.credit == 0 {
+	if c.in != nil && c.credit == 0 && !c.shown {
 		c.in, c.begin = l.server.buffers.fit(c.in, c.unread()), 0
 	}
 	c.run.Store(runIdle)

@@ -1,0 +1,52 @@
+package api
+
+import (
+	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/broker/quota"
+)
+
+// ClientQuotas are the byte-rate quotas of one broker. As in Kafka, each broker measures only its own traffic.
+type ClientQuotas struct{ Produce, Fetch *quota.ByteRates }
+
+// NewClientQuotas returns quotas that limit nothing until [ClientQuotas.Apply].
+func NewClientQuotas(w quota.Window) ClientQuotas {
+	return ClientQuotas{Produce: quota.NewByteRates(w), Fetch: quota.NewByteRates(w)}
+}
+
+// enforced returns the rates by quota name.
+func (c ClientQuotas) enforced() map[string]*quota.ByteRates {
+	return map[string]*quota.ByteRates{protocol.ProducerByteRate: c.Produce, protocol.ConsumerByteRate: c.Fetch}
+}
+
+// Apply replaces the quotas with those of image.
+func (c ClientQuotas) Apply(image *metadata.Image) {
+	stored := image.Quotas()
+	for name, rates := range c.enforced() {
+		limits := map[quota.ClientEntity]float64{}
+		for _, q := range stored {
+			if limit, set := q.Values[name]; set {
+				limits[clientEntity(q.Entity)] = limit
+			}
+		}
+		rates.SetLimits(limits)
+	}
+}
+
+// clientEntity returns the user and client ID of e; the zero value for an IP address.
+func clientEntity(e metadata.Entity) (entity quota.ClientEntity) {
+	for _, part := range e {
+		name := quota.Name{Default: true}
+		if part.Name != nil {
+			name = quota.Name{Value: *part.Name}
+		}
+		switch part.Type {
+		case metadata.EntityUser:
+			entity.User = name
+		case metadata.EntityClientID:
+			entity.ClientID = name
+		case metadata.EntityIP:
+		}
+	}
+	return entity
+}

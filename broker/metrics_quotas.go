@@ -1,0 +1,61 @@
+package broker
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/brokerlab/brokerlab/broker/internal/api"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/broker/quota"
+)
+
+// mostQuotaGroups bounds the series with a user or client ID, for produce and for fetch. The busiest groups are shown.
+const mostQuotaGroups = 100
+
+// quotaMetrics are Kafka's metrics of client quotas (KIP-13).
+func (b *Broker) quotaMetrics(out chan<- prometheus.Metric) {
+	muted := map[string]int{}
+	for c := range b.network.Connections() {
+		if mute, ok := c.Muted(); ok {
+			muted[mute.Cause]++
+		}
+	}
+	gauge(out, "kafka_server_produce_queue_size", "Connections muted by producer_byte_rate.", float64(muted[protocol.ProducerByteRate]))
+	gauge(out, "kafka_server_fetch_queue_size", "Connections muted by consumer_byte_rate.", float64(muted[protocol.ConsumerByteRate]))
+	groupMetrics(out, "produce", b.clientQuotas.Produce.Usage())
+	groupMetrics(out, "fetch", b.clientQuotas.Fetch.Usage())
+}
+
+func groupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage) {
+	slices.SortFunc(usage, func(a, b quota.Usage) int {
+		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(a.Group.User, b.Group.User), cmp.Compare(a.Group.ClientID, b.Group.ClientID))
+	})
+	shown := map[quota.Group]bool{} // shortened names can be equal, and a duplicate series would fail the scrape
+	overflow := 0.0
+	for _, u := range usage {
+		if u.Overflow {
+			overflow += u.PerSecond
+		}
+		if u.Overflow || len(shown) == mostQuotaGroups {
+			continue
+		}
+		g := quota.Group{User: api.ShortName(sanitize(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID)}
+		if shown[g] {
+			continue
+		}
+		shown[g] = true
+		labels := []string{"user", g.User, "client_id", g.ClientID}
+		gauge(out, "kafka_server_"+kind+"_byte_rate", "Bytes per second over the quota window.", u.PerSecond, labels...)
+		gauge(out, "kafka_server_"+kind+"_throttle_time", "Average throttle time in milliseconds; NaN if there was none.", u.ThrottleTime, labels...)
+	}
+	gauge(out, "brokerlab_quota_overflow_byte_rate", "Bytes per second of clients that share a quota because too many are tracked.", overflow, "type", kind)
+}
+
+// sanitize encodes a user name as Kafka does in metric tags.
+func sanitize(user string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(url.QueryEscape(user), "+", "%20"), "~", "%7E")
+}

@@ -1,0 +1,117 @@
+package protocol
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The client quotas that a brokerlab broker enforces.
+const (
+	ProducerByteRate = "producer_byte_rate"
+	ConsumerByteRate = "consumer_byte_rate"
+)
+
+// ThrottledByUpstream is the cause of a throttle time that the Kafka cluster behind a proxy has set.
+const ThrottledByUpstream = "upstream"
+
+// DescribeLimitsResponseClientQuotas is one broker's view of the quotas of users and client IDs. Names are cut after 256
+// bytes.
+type DescribeLimitsResponseClientQuotas struct {
+	QuotaCount     int32 // all quotas; Quotas has the 1,000 most used
+	Quotas         []DescribeLimitsResponseQuota
+	ThrottledCount int32 // all throttled clients that match the filters; Throttled has the 1,000 that wait longest
+	Throttled      []DescribeLimitsResponseThrottled
+
+	UnknownTags kmsg.Tags
+}
+
+// DescribeLimitsResponseQuota is one quota of one entity. Clients that share a measured rate form a group. An entity with
+// a default has one group per name, and each group gets the whole quota.
+type DescribeLimitsResponseQuota struct {
+	Name            string  // producer_byte_rate, consumer_byte_rate, request_percentage or controller_mutation_rate
+	User            string  // the entity's user; "" if it has none, or the default
+	DefaultUser     bool    // the entity has the default user
+	ClientID        string  // the entity's client ID; "" if it has none, or the default
+	DefaultClientID bool    // the entity has the default client ID
+	Value           float64 // the quota; bytes per second for a byte rate
+	Enforced        bool    // false: the quota is only stored, and the following fields are empty
+	Groups          int32   // groups with traffic in the quota window
+	InUse           float64 // bytes per second of the busiest group over the quota window; counted by the broker
+	BusiestUser     string  // user of that group; "" for any
+	BusiestClientID string  // client ID of that group; "" for any
+	Overflow        bool    // the broker tracks too many groups, so some share one rate and count as one group
+
+	UnknownTags kmsg.Tags
+}
+
+// DescribeLimitsResponseThrottled is the muted connections of one user and client ID.
+type DescribeLimitsResponseThrottled struct {
+	User            string // name of the principal
+	ClientID        string // the client ID that the connections sent last
+	Cause           string // producer_byte_rate, consumer_byte_rate, or upstream for a throttle time from Kafka
+	Connections     int32  // muted connections; counted by the broker, exact
+	RemainingMillis int64  // the longest remaining throttle time
+
+	UnknownTags kmsg.Tags
+}
+
+// The sizes of structs whose fields are all empty.
+const (
+	leastQuota     = 5 + 4 + 2*8 + 4 + 1
+	leastThrottled = 3 + 4 + 8 + 1
+)
+
+// tagsWithQuotas ends a DescribeLimitsResponse, whose tagged field 0 is ClientQuotas.
+func (v *DescribeLimitsResponse) tagsWithQuotas(c *codec) {
+	var all kmsg.Tags
+	if !c.reading {
+		v.UnknownTags.Each(all.Set)
+		if v.ClientQuotas != nil {
+			all.Set(0, appendTo(nil, v.ClientQuotas.fields))
+		}
+		c.tags(&all)
+		return
+	}
+	c.tags(&all)
+	v.ClientQuotas, v.UnknownTags = nil, kmsg.Tags{}
+	all.Each(func(key uint32, value []byte) {
+		if key != 0 {
+			v.UnknownTags.Set(key, value)
+			return
+		}
+		v.ClientQuotas = new(DescribeLimitsResponseClientQuotas)
+		if readFrom(value, v.ClientQuotas.fields) != nil {
+			c.fail()
+		}
+	})
+}
+
+func (v *DescribeLimitsResponseClientQuotas) fields(c *codec) {
+	c.int32(&v.QuotaCount)
+	array(c, &v.Quotas, leastQuota, (*DescribeLimitsResponseQuota).fields)
+	c.int32(&v.ThrottledCount)
+	array(c, &v.Throttled, leastThrottled, (*DescribeLimitsResponseThrottled).fields)
+	c.tags(&v.UnknownTags)
+}
+
+func (v *DescribeLimitsResponseQuota) fields(c *codec) {
+	c.string(&v.Name)
+	c.string(&v.User)
+	c.bool(&v.DefaultUser)
+	c.string(&v.ClientID)
+	c.bool(&v.DefaultClientID)
+	c.float64(&v.Value)
+	c.bool(&v.Enforced)
+	c.int32(&v.Groups)
+	c.float64(&v.InUse)
+	c.string(&v.BusiestUser)
+	c.string(&v.BusiestClientID)
+	c.bool(&v.Overflow)
+	c.tags(&v.UnknownTags)
+}
+
+func (v *DescribeLimitsResponseThrottled) fields(c *codec) {
+	c.string(&v.User)
+	c.string(&v.ClientID)
+	c.string(&v.Cause)
+	c.int32(&v.Connections)
+	c.int64(&v.RemainingMillis)
+	c.tags(&v.UnknownTags)
+}

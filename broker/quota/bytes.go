@@ -1,0 +1,227 @@
+package quota
+
+import (
+	"container/list"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// sensorBudget bounds the memory of the sensors of one [ByteRates]: about 100,000 groups with short names.
+	sensorBudget = 64 << 20
+	// sensorCost is the estimated size of a sensor with the default window, without its names.
+	sensorCost = 640
+)
+
+// ByteRates enforces one kind of client quota, producer_byte_rate or consumer_byte_rate (KIP-13). While any quota is
+// set, it measures every client, so that a new quota also counts what its clients sent just before. Safe for
+// concurrent use.
+//
+// Clients choose their client IDs, so memory is bounded. At the bound, sensors with an empty window are dropped. If
+// that frees nothing, new groups that match a default share one sensor per entity: together they get the quota once.
+// Groups without a quota may fill only half of the memory, and are not measured beyond that.
+type ByteRates struct {
+	window window
+	start  time.Time
+	budget int
+	limits atomic.Pointer[byteLimits] // nil: no quota is set
+
+	mu       sync.Mutex // guards what follows
+	sensors  map[Group]*list.Element
+	byUse    list.List // of *byteSensor, the least recently used first
+	used     int       // of the budget
+	overflow map[ClientEntity]*byteSensor
+}
+
+// byteSensor measures one group.
+type byteSensor struct {
+	group    Group
+	bytes    rate
+	throttle average
+	lastUse  int64
+}
+
+func (g Group) cost() int { return sensorCost + len(g.User) + len(g.ClientID) }
+
+// NewByteRates returns a ByteRates without quotas.
+func NewByteRates(w Window) *ByteRates {
+	w = w.resolve()
+	return &ByteRates{
+		window: window{samples: w.Samples, size: w.Size.Milliseconds()}, start: time.Now(), budget: sensorBudget,
+		sensors: map[Group]*list.Element{}, overflow: map[ClientEntity]*byteSensor{},
+	}
+}
+
+// SetLimits replaces all quotas, in bytes per second. They apply from the next request on, and measured rates are kept.
+func (b *ByteRates) SetLimits(limits map[ClientEntity]float64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.overflow, func(e ClientEntity, _ *byteSensor) bool { return limits[e] == 0 })
+	if len(limits) == 0 {
+		b.limits.Store(nil)
+		return
+	}
+	b.limits.Store(new(byteLimits(maps.Clone(limits))))
+}
+
+// Record counts bytes that a client has sent, and returns its throttle time: how long it must pause for its rate to
+// fall to the quota.
+func (b *ByteRates) Record(user, clientID string, bytes int) time.Duration {
+	return b.record(user, clientID, bytes, true)
+}
+
+// Reserve is Record for bytes that are still to be sent. If the throttle time is not zero they are not counted, and the
+// caller must not send them.
+func (b *ByteRates) Reserve(user, clientID string, bytes int) time.Duration {
+	return b.record(user, clientID, bytes, false)
+}
+
+// Burst returns the most bytes that a client with an empty window can get at once without being throttled.
+func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
+	limits := b.limits.Load()
+	if limits == nil {
+		return 0, false
+	}
+	_, limit, limited := limits.quota(limits.group(user, clientID))
+	return limit * float64(b.window.samples-1) * float64(b.window.size) / 1000, limited
+}
+
+func (b *ByteRates) record(user, clientID string, bytes int, keep bool) time.Duration {
+	limits := b.limits.Load()
+	if limits == nil {
+		return 0
+	}
+	group := limits.group(user, clientID)
+	entity, limit, limited := limits.quota(group)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := b.now()
+	s := b.sensor(group, entity, now)
+	if s == nil {
+		return 0
+	}
+	s.lastUse = now
+	s.bytes.record(b.window, int64(bytes), now)
+	s.bytes.purge(b.window, now)
+	perSecond, elapsed := s.bytes.measure(b.window, now)
+	if !limited || perSecond <= limit {
+		return 0
+	}
+	delay := time.Duration(min(excessMillis(perSecond, limit, elapsed), math.MaxInt32)) * time.Millisecond
+	if delay > 0 {
+		s.throttle.record(delay, now)
+		if !keep {
+			s.bytes.record(b.window, -int64(bytes), now)
+		}
+	}
+	return delay
+}
+
+func (b *ByteRates) now() int64 { return time.Since(b.start).Milliseconds() }
+
+// sensor returns the sensor that counts a group, or nil for a group without a quota that finds no room.
+func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSensor {
+	b.expire(now)
+	if e := b.sensors[group]; e != nil {
+		b.byUse.MoveToBack(e)
+		return sensorOf(e)
+	}
+	switch {
+	case entity == ClientEntity{}:
+		if !b.makeRoom(b.budget/2-group.cost(), now) {
+			return nil
+		}
+	case entity.User.Default || entity.ClientID.Default:
+		if !b.makeRoom(b.budget-group.cost(), now) {
+			if b.overflow[entity] == nil {
+				b.overflow[entity] = &byteSensor{}
+			}
+			return b.overflow[entity]
+		}
+	default: // one group per configured entity, so clients cannot multiply these
+	}
+	s := &byteSensor{group: group}
+	if shared := b.overflow[entity]; shared != nil && b.measuring(shared, now) {
+		// The group may have been counted there. An empty window would give it a second burst.
+		s.bytes = shared.bytes
+		s.bytes.ring = slices.Clone(shared.bytes.ring)
+	}
+	b.sensors[group] = b.byUse.PushBack(s)
+	b.used += group.cost()
+	return s
+}
+
+// measuring reports whether the window of s still holds anything.
+func (b *ByteRates) measuring(s *byteSensor, now int64) bool {
+	return now-s.lastUse < b.window.expireAge()
+}
+
+// makeRoom drops sensors with an empty window until at most target is used, and reports whether that succeeded.
+func (b *ByteRates) makeRoom(target int, now int64) bool {
+	for e := b.byUse.Front(); e != nil && b.used > target && !b.measuring(sensorOf(e), now); e = b.byUse.Front() {
+		b.drop(e)
+	}
+	return b.used <= target
+}
+
+// expire drops the sensors that have been unused for sensorLife, unless the window is longer than that.
+func (b *ByteRates) expire(now int64) {
+	life := max(sensorLife, b.window.expireAge())
+	for e := b.byUse.Front(); e != nil && now-sensorOf(e).lastUse >= life; e = b.byUse.Front() {
+		b.drop(e)
+	}
+}
+
+func (b *ByteRates) drop(e *list.Element) {
+	group := sensorOf(e).group
+	b.byUse.Remove(e)
+	delete(b.sensors, group)
+	b.used -= group.cost()
+}
+
+func sensorOf(e *list.Element) *byteSensor { return e.Value.(*byteSensor) } //nolint:forcetypeassert // byUse holds nothing else
+
+// Usage is the measured rate of one group.
+type Usage struct {
+	Group Group
+	// Entity has the quota that applies to the group. It is the zero value if none does.
+	Entity ClientEntity
+	// Overflow marks the sensor that groups of Entity share because memory is full. Group is then empty.
+	Overflow     bool
+	PerSecond    float64 // bytes
+	ThrottleTime float64 // recent average in milliseconds; NaN if the group was not throttled
+}
+
+// Usage returns the rate of every measured group, in no particular order.
+func (b *ByteRates) Usage() []Usage {
+	b.mu.Lock()
+	now := b.now()
+	b.expire(now)
+	all := make([]Usage, 0, len(b.sensors)+len(b.overflow))
+	add := func(s *byteSensor, u Usage) {
+		u.PerSecond, _ = s.bytes.measure(b.window, now)
+		u.ThrottleTime = s.throttle.measure(now)
+		all = append(all, u)
+	}
+	for group, e := range b.sensors {
+		add(sensorOf(e), Usage{Group: group})
+	}
+	own := len(all)
+	for entity, s := range b.overflow {
+		if b.measuring(s, now) {
+			add(s, Usage{Entity: entity, Overflow: true})
+		}
+	}
+	b.mu.Unlock()
+	if limits := b.limits.Load(); limits != nil {
+		for i := range all[:own] {
+			all[i].Entity, _, _ = limits.quota(all[i].Group)
+		}
+	}
+	return all
+}

@@ -1,0 +1,45 @@
+package quota
+
+// Name is the user or the client ID of a [ClientEntity]. The zero value means that the entity has no such part.
+type Name struct {
+	Value   string // "" for the default
+	Default bool
+}
+
+// ClientEntity is what a byte-rate quota is set on: a user, a client ID, or both.
+type ClientEntity struct{ User, ClientID Name }
+
+// Group identifies the clients that share one measured rate, as Kafka's metric tags do. An empty field stands for any
+// user, or for any client ID.
+type Group struct{ User, ClientID string }
+
+// byteLimits are quotas in bytes per second. The map is not changed after it is published.
+type byteLimits map[ClientEntity]float64
+
+// group returns the group of a client. The first entity that has a quota decides: the group has the parts that the
+// entity has, with the client's own names in place of defaults.
+func (l byteLimits) group(user, clientID string) Group {
+	for _, u := range [...]Name{{Value: user}, {Default: true}} {
+		for _, c := range [...]Name{{Value: clientID}, {Default: true}} {
+			if _, set := l[ClientEntity{u, c}]; set && u != (Name{}) && c != (Name{}) {
+				return Group{user, clientID}
+			}
+		}
+		if _, set := l[ClientEntity{User: u}]; set {
+			return Group{User: user}
+		}
+	}
+	return Group{ClientID: clientID}
+}
+
+// quota returns the entity whose quota applies to a group. As in Kafka, a default does not match an empty name.
+func (l byteLimits) quota(g Group) (entity ClientEntity, limit float64, limited bool) {
+	for _, u := range [...]Name{{Value: g.User}, {Default: g.User != ""}} {
+		for _, c := range [...]Name{{Value: g.ClientID}, {Default: g.ClientID != ""}} {
+			if limit, limited = l[ClientEntity{u, c}]; limited {
+				return ClientEntity{u, c}, limit, true
+			}
+		}
+	}
+	return ClientEntity{}, 0, false
+}
