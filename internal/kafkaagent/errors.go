@@ -22,6 +22,7 @@ const (
 	NoPermission       Reason = "no-permission"
 	NotLoaded          Reason = "not-loaded" // no agent of this version, and Options.Attach is false
 	NotJVM             Reason = "not-jvm"
+	JDKReplaced        Reason = "jdk-replaced"      // its files on disk are no longer those that it runs
 	NoSignalHandler    Reason = "no-signal-handler" // -Xrs, or a JVM that has only just started
 	AttachDisabled     Reason = "attach-disabled"
 	DynamicLoadingOff  Reason = "dynamic-loading-off"

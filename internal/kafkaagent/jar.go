@@ -1,4 +1,15 @@
 package kafkaagent
 
-// Jar returns the agent's jar.
-func Jar() []byte { return nil }
+import _ "embed" // for the jar
+
+//go:generate go run ./jargen agent.jar
+
+//go:embed agent.jar
+var jar string
+
+// version is in the name of the agent's Java package, its thread and its files. A JVM cannot unload an agent, so a released
+// agent that changes gets the next version, here and in Agent.java, and is loaded beside the old one.
+const version = "v1"
+
+// Jar returns the agent. It works as -javaagent:FILE, without arguments, and needs Java 11 or later.
+func Jar() []byte { return []byte(jar) }

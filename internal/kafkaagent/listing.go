@@ -5,7 +5,7 @@ import "net/netip"
 // Listing is what one Kafka process knows of its connections. Its strings come from clients and may hold control characters.
 type Listing struct {
 	NodeID       int32      `json:"nodeId"`
-	KafkaVersion string     `json:"kafkaVersion"`
+	KafkaVersion string     `json:"kafkaVersion"` // "" when unknown
 	JavaVersion  string     `json:"javaVersion"`
 	Listeners    []Listener `json:"listeners"` // in a combined process, those of the controller too
 	Channels     []Channel  `json:"channels"`  // in no order
@@ -45,7 +45,7 @@ type TLS struct {
 	Cipher       string `json:"cipher"`       // IANA name
 	ServerName   string `json:"serverName"`   // SNI; "" when the client sent none
 	PeerSubject  string `json:"peerSubject"`  // RFC 2253; "" without a client certificate
-	PeerSerial   string `json:"peerSerial"`   // hexadecimal
+	PeerSerial   string `json:"peerSerial"`   // decimal
 	PeerNotAfter int64  `json:"peerNotAfter"` // Unix milliseconds; 0 without a client certificate
 }
 

@@ -1,0 +1,128 @@
+package kafkaagent
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// attach loads the agent, unless another caller does so first.
+func (p *process) attach(ctx context.Context, tool string) error {
+	// Only root and the process's user can open this directory, and so hold the lock.
+	lock, err := os.Open(p.path("fd"))
+	if err != nil {
+		return p.unreadable(err)
+	}
+	defer lock.Close()
+	if err = p.await(ctx, func() bool { return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil }); err != nil {
+		return err
+	}
+	threads, err := p.threads()
+	if err != nil || hasAgent(threads) {
+		return err
+	}
+	if err = p.checkAttach(threads); err != nil {
+		return err
+	}
+	tmp, err := p.openTmp()
+	if err != nil {
+		return err
+	}
+	defer tmp.dir.Close()
+	if err = tmp.checkAttachSocket(); err != nil {
+		return err
+	}
+
+	name := ".brokerlab-agent-" + rand.Text() + ".jar"
+	cmd, err := p.loader(ctx, tool, "/tmp/"+name)
+	if err != nil {
+		return err
+	}
+	defer tmp.remove(name) // the JVM keeps it open
+	if err = tmp.create(name, Jar()); err != nil {
+		return err
+	}
+	return p.load(ctx, cmd)
+}
+
+// loader returns the command that loads a jar, which is named as the process sees it.
+func (p *process) loader(ctx context.Context, tool, jar string) (*exec.Cmd, error) {
+	pid := strconv.Itoa(p.pid)
+	if path, err := exec.LookPath("jattach"); err == nil && tool != "jcmd" {
+		return exec.CommandContext(ctx, path, pid, "load", "instrument", "false", jar), nil //nolint:gosec // from PATH
+	}
+	if tool == "jattach" {
+		return nil, p.refuse(NoTool, "cannot be attached to: jattach is not in PATH")
+	}
+	args := []string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid, "JVMTI.agent_load", jar}
+	if path := p.ownJcmd(); path != "" {
+		cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // runs as the user who chose it
+		if os.Geteuid() != p.uid {
+			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(p.uid), Gid: uint32(p.gid)}, Setsid: true}
+		}
+		return cmd, nil
+	}
+	if path, err := exec.LookPath("jcmd"); err == nil {
+		return exec.CommandContext(ctx, path, args...), nil //nolint:gosec // from PATH
+	}
+	return nil, p.refuse(NoTool, "cannot be attached to without jattach or a JDK's jcmd in PATH: install the package jattach")
+}
+
+// ownJcmd returns the jcmd beside the process's java, or "". A container's programs must not run outside it.
+func (p *process) ownJcmd() string {
+	java, err := os.Readlink(p.path("exe"))
+	if err != nil || !p.sharesWithUs("ns/mnt") || !p.sharesWithUs("ns/user") || !p.sharesWithUs("root") {
+		return ""
+	}
+	path, _ := exec.LookPath(filepath.Join(filepath.Dir(java), "jcmd"))
+	return path
+}
+
+// load runs the tool. The tool knows only the PID, so it is killed as soon as the process exits.
+func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
+	var output head
+	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{}, "/", time.Second
+	tool := filepath.Base(cmd.Path)
+	if p.exited() {
+		return ErrExited
+	}
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("run %s: %w", tool, err)
+	}
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+	if err := p.await(ctx, func() bool { return len(done) > 0 }); err != nil {
+		_ = cmd.Process.Kill()
+		<-done
+		return err
+	}
+	// The tools' exit statuses do not tell whether the agent started.
+	threads, err := p.threads()
+	if err != nil || hasAgent(threads) {
+		return err
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return errors.Join(fmt.Errorf("%s did not load the agent; the broker's standard error may say why. %[1]s printed %q",
+		tool, strings.TrimSpace(string(output))), <-done)
+}
+
+// head keeps the first bytes that are written to it.
+type head []byte
+
+func (h *head) Write(p []byte) (int, error) {
+	*h = append(*h, p[:min(len(p), 500-len(*h))]...)
+	return len(p), nil
+}

@@ -1,0 +1,130 @@
+package kafkaagent
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// tmpDir is the /tmp of a process. Its user may plant anything there, so every operation takes a single name and follows no link.
+type tmpDir struct {
+	dir   *os.File
+	owner *process
+}
+
+func (p *process) openTmp() (*tmpDir, error) {
+	dir, err := os.OpenFile(p.path("root/tmp"), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	switch {
+	case err == nil:
+		return &tmpDir{dir, p}, nil
+	case errors.Is(err, fs.ErrPermission) || p.exited():
+		return nil, p.unreadable(err)
+	default:
+		return nil, p.refuse(UnsafeTmpDirectory, "has no /tmp, or its /tmp is a symbolic link: the agent needs a real directory")
+	}
+}
+
+func (t *tmpDir) path(name string) string { return pathOf(t.dir) + "/" + name }
+
+// create makes a new file that only the process's user can read.
+func (t *tmpDir) create(name string, content []byte) error {
+	f, err := os.OpenFile(t.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o400)
+	if err == nil {
+		_, err = f.Write(content)
+		if err == nil {
+			err = f.Chown(t.owner.uid, -1)
+		}
+		if closed := f.Close(); err == nil {
+			err = closed
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("create a file in the JVM's /tmp: %w", withoutPath(err))
+	}
+	return nil
+}
+
+// open opens a regular file of the process's user.
+func (t *tmpDir) open(name string) (*os.File, error) {
+	handle, err := os.OpenFile(t.path(name), unix.O_PATH|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, withoutPath(err)
+	}
+	f, stat, err := reopenRegular(handle)
+	if err == nil && (int(stat.Uid) != t.owner.uid || stat.Nlink > 1) {
+		f.Close()
+		return nil, errors.New("not a file that the JVM created")
+	}
+	return f, err
+}
+
+func (t *tmpDir) remove(names ...string) {
+	for _, name := range names {
+		_ = unix.Unlinkat(int(t.dir.Fd()), name, 0)
+	}
+}
+
+// reopenRegular closes an O_PATH handle and opens its file for reading. Opening a FIFO or a device could block or have effects.
+func reopenRegular(handle *os.File) (*os.File, *syscall.Stat_t, error) {
+	defer handle.Close()
+	var stat syscall.Stat_t
+	if err := syscall.Fstat(int(handle.Fd()), &stat); err != nil {
+		return nil, nil, err
+	}
+	if stat.Mode&unix.S_IFMT != unix.S_IFREG {
+		return nil, nil, errors.New("not a regular file")
+	}
+	f, err := os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NONBLOCK, 0)
+	return f, &stat, withoutPath(err)
+}
+
+// withoutPath drops a path through /proc/self/fd, which means nothing to the reader.
+func withoutPath(err error) error {
+	if inner := errors.Unwrap(err); inner != nil {
+		return inner
+	}
+	return err
+}
+
+const maxOptionsFile = 1 << 20
+
+// readUnchanged reads a file as the process sees it, if it has not changed after a time. Links stay inside the process's root.
+func (p *process) readUnchanged(name string, since time.Time) (string, error) {
+	if !strings.HasPrefix(name, "/") {
+		cwd, err := os.Readlink(p.path("cwd"))
+		if err != nil {
+			return "", withoutPath(err)
+		}
+		name = cwd + "/" + name
+	}
+	root, err := os.OpenFile(p.path("root"), unix.O_PATH, 0)
+	if err != nil {
+		return "", withoutPath(err)
+	}
+	defer root.Close()
+	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS}
+	fd, err := unix.Openat2(int(root.Fd()), name, &how)
+	if err != nil {
+		return "", err
+	}
+	f, stat, err := reopenRegular(os.NewFile(uintptr(fd), name))
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	switch {
+	case stat.Size > maxOptionsFile:
+		return "", fmt.Errorf("larger than %d MiB", maxOptionsFile>>20)
+	case time.Unix(stat.Ctim.Unix()).After(since):
+		return "", errors.New("changed after the JVM started")
+	}
+	text, err := io.ReadAll(io.LimitReader(f, stat.Size))
+	return string(text), withoutPath(err)
+}

@@ -1,0 +1,78 @@
+// Command jargen compiles Agent.java in the current directory into the jar that its argument names. With the javac of
+// JDK 17, the bytes depend only on the source.
+package main
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+)
+
+func main() {
+	if err := run(context.Background(), os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "jargen:", err)
+		os.Exit(1) //nolint:forbidigo // this is main
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	if len(args) != 1 {
+		return errors.New("usage: jargen FILE")
+	}
+	version, err := exec.CommandContext(ctx, "javac", "-version").Output()
+	if err != nil {
+		return fmt.Errorf("the agent needs the javac of JDK 17: %w", err)
+	}
+	if !bytes.HasPrefix(version, []byte("javac 17")) {
+		return fmt.Errorf("the agent needs the javac of JDK 17 first in PATH, but found %s", bytes.TrimSpace(version))
+	}
+	classes, err := os.MkdirTemp("", "jargen")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(classes) //nolint:errcheck // a temporary directory
+
+	// Inline concatenation keeps the JVM from generating classes for the agent at run time.
+	javac := exec.CommandContext(ctx, "javac", "--release", "11", "-encoding", "UTF-8", "-g:none", "-proc:none", //nolint:gosec // our directory
+		"-Xlint:all", "-Werror", "-XDstringConcat=inline", "-d", classes, "Agent.java")
+	if out, failed := javac.CombinedOutput(); failed != nil {
+		return fmt.Errorf("javac: %w\n%s", failed, out)
+	}
+	jar, err := pack(os.DirFS(classes))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(args[0], jar, 0o644) //nolint:gosec // a source file
+}
+
+// pack stores the classes uncompressed, in the order of their names and with a fixed time.
+func pack(classes fs.FS) ([]byte, error) {
+	names, err := fs.Glob(classes, "brokerlab/*/*.class")
+	if err != nil || len(names) == 0 {
+		return nil, errors.Join(errors.New("no classes in a package below brokerlab"), err)
+	}
+	entry := "brokerlab." + strings.Split(names[0], "/")[1] + ".Agent"
+	var jar bytes.Buffer
+	archive := zip.NewWriter(&jar)
+	add := func(name string, content []byte) error {
+		w, failed := archive.CreateHeader(&zip.FileHeader{Name: name, Modified: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)})
+		if failed == nil {
+			_, failed = w.Write(content)
+		}
+		return failed
+	}
+	err = add("META-INF/MANIFEST.MF", fmt.Appendf(nil, "Manifest-Version: 1.0\nPremain-Class: %s\nAgent-Class: %[1]s\n", entry))
+	for _, name := range names {
+		class, failed := fs.ReadFile(classes, name)
+		err = errors.Join(err, failed, add(name, class))
+	}
+	err = errors.Join(err, archive.Close())
+	return jar.Bytes(), err
+}
