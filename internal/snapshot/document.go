@@ -1,0 +1,179 @@
+package snapshot
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// document is the output of one command.
+type document struct {
+	name   string // the file, with the line if it has several documents
+	rows   []row
+	listed bool // it has the key connections
+
+	total  int
+	errors []struct {
+		NodeID         int32
+		Address, Error string
+	}
+	sources map[string]string
+}
+
+// incomplete says what the document lacks.
+func (d *document) incomplete() []string {
+	var all []string
+	if d.total > len(d.rows) {
+		all = append(all, fmt.Sprintf("%s has only %d of %d connections: list them without --limit", d.name, len(d.rows), d.total))
+	}
+	for _, e := range d.errors {
+		broker := strings.TrimSpace("a broker " + e.Address)
+		if e.NodeID >= 0 {
+			broker = fmt.Sprintf("node %d", e.NodeID)
+		}
+		all = append(all, fmt.Sprintf("%s lacks connections of %s: %.300s", d.name, broker, e.Error))
+	}
+	return all
+}
+
+// parser reads the documents of one file.
+type parser struct {
+	name    string
+	text    []byte
+	start   int // of the current document
+	line    int // the number of line ends before start
+	decoder *json.Decoder
+}
+
+// advance moves start forward.
+func (p *parser) advance(n int) {
+	p.line += bytes.Count(p.text[p.start:p.start+n], []byte("\n"))
+	p.start += n
+}
+
+// skipSpace moves to the next document, and reports whether there is one. Each of several joined files may have a byte order mark.
+func (p *parser) skipSpace() bool {
+	rest := p.text[p.start:]
+	p.advance(len(rest) - len(bytes.TrimLeft(rest, " \t\r\n\ufeff")))
+	return p.start < len(p.text)
+}
+
+// at puts the line of the first token from an offset of the current document before an error.
+func (p *parser) at(offset int64, err error) error {
+	rest := p.text[p.start+int(offset):]
+	end := len(p.text) - len(bytes.TrimLeft(rest, " \t\r\n,:"))
+	return fmt.Errorf("%s:%d: %w", p.name, 1+p.line+bytes.Count(p.text[p.start:end], []byte("\n")), err)
+}
+
+// document reads the document at start.
+func (p *parser) document() (*document, error) {
+	rest := p.text[p.start:]
+	if rest[0] != '{' {
+		first, _, _ := bytes.Cut(rest[:min(len(rest), 200)], []byte("\n"))
+		return nil, p.at(0, fmt.Errorf("not a snapshot: want a JSON object, found %.40q: %s, without its standard error", bytes.TrimSpace(first), source))
+	}
+	p.decoder = json.NewDecoder(bytes.NewReader(rest))
+	d := &document{name: fmt.Sprintf("%s:%d", p.name, p.line+1)}
+	if err := p.members(d); err != nil {
+		return nil, err
+	}
+	if !d.listed {
+		return nil, p.at(0, fmt.Errorf("not a snapshot: the object has no list of connections: %s", source))
+	}
+	for i := range d.rows {
+		r := &d.rows[i]
+		r.KernelOnly = r.Principal == "" && (d.sources["principal"] == "unavailable" || d.sources == nil && r.Listener == "")
+	}
+	p.advance(int(p.decoder.InputOffset()))
+	return d, nil
+}
+
+// members reads an object from its opening brace to its closing one.
+func (p *parser) members(d *document) error {
+	if _, err := p.decoder.Token(); err != nil {
+		return p.invalid(0, err)
+	}
+	keys := map[json.Token]bool{}
+	for {
+		offset := p.decoder.InputOffset()
+		key, err := p.decoder.Token()
+		switch {
+		case err != nil:
+			return p.invalid(offset, err)
+		case key == json.Delim('}'):
+			return nil
+		case keys[key]:
+			return p.at(offset, fmt.Errorf("the key %.40q is repeated: put the documents one after another, each in its own braces", key))
+		}
+		keys[key] = true
+		if err := p.member(d, key, offset); err != nil {
+			return err
+		}
+	}
+}
+
+func (p *parser) member(d *document, key json.Token, offset int64) error {
+	var into any = &json.RawMessage{}
+	switch key {
+	case "connections":
+		return p.rows(d, offset)
+	case "groupBy", "groups":
+		return p.at(offset, errors.New("not a snapshot: this is the output of --group-by, which has counts only: list the connections without it"))
+	case "total":
+		into = &d.total
+	case "errors":
+		into = &d.errors
+	case "sources":
+		into = &d.sources
+	}
+	if err := p.decoder.Decode(into); err != nil {
+		return p.invalid(offset, err)
+	}
+	if raw, ok := into.(*json.RawMessage); ok && key == "brokers" && (*raw)[0] == '[' {
+		return p.at(offset, errClosed) // even without rows
+	}
+	return nil
+}
+
+func (p *parser) rows(d *document, offset int64) error {
+	switch first, err := p.decoder.Token(); {
+	case err != nil:
+		return p.invalid(offset, err)
+	case first != json.Delim('['):
+		return p.at(offset, fmt.Errorf("not a snapshot: connections is not a list, as in the output of connections watch: %s", source))
+	}
+	for d.listed = true; p.decoder.More(); {
+		offset = p.decoder.InputOffset()
+		var given jsonRow
+		if err := p.decoder.Decode(&given); err != nil {
+			return p.invalid(offset, err)
+		}
+		r, err := given.row()
+		if err != nil {
+			return p.at(offset, err)
+		}
+		d.rows = append(d.rows, r)
+	}
+	if _, err := p.decoder.Token(); err != nil {
+		return p.invalid(p.decoder.InputOffset(), err)
+	}
+	return nil
+}
+
+// invalid describes an error of the decoder in the value that begins at offset.
+func (p *parser) invalid(offset int64, err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return p.at(offset, fmt.Errorf("%s has the wrong type (%s): %s", strings.TrimSpace("the value "+wrong.Field), wrong.Value, source))
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return p.at(int64(len(p.text)-p.start), errors.New("the snapshot ends in the middle of a document: it was cut off, so save it again"))
+	}
+	// The offsets of a decoder that has returned tokens are not those of its input.
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(p.text[p.start:], &struct{}{})); ok {
+		offset = max(syntax.Offset-1, 0)
+	}
+	return p.at(offset, fmt.Errorf("invalid JSON: %w", err))
+}

@@ -1,0 +1,192 @@
+// Package snapshot reads the saved output of connections list --format json: the plain list, --wide, and --pid or --lab for
+// Apache Kafka.
+//
+// A snapshot is any number of such documents, in one file or in several. A connection that is in more than one counts once. What
+// the documents are known to lack is in [Snapshot.Incomplete]. A list that was made with a filter looks like a whole one.
+package snapshot
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+)
+
+// Snapshot is the connections of a cluster at one time.
+type Snapshot struct {
+	Connections []Connection // in the order of the files
+	Brokers     []Broker     // those with connections, by node ID; unknown IDs come last
+	Repeated    int          // rows that were dropped as copies
+	Incomplete  []string     // what is missing, each with its file
+}
+
+// Broker is a broker that has connections.
+type Broker struct {
+	NodeID int32  // -1 if it is unknown
+	Source string // the first document that lists it
+}
+
+// String names the broker by its node ID, or else by its document.
+func (b Broker) String() string {
+	if b.NodeID < 0 {
+		return "the broker of " + b.Source
+	}
+	return fmt.Sprintf("node %d", b.NodeID)
+}
+
+// Connection is one row. A text that is unknown is empty.
+type Connection struct {
+	Broker int            // index into [Snapshot.Brokers]
+	Client netip.AddrPort // never IPv4-mapped
+	Local  netip.AddrPort // the broker's end; invalid if it is unknown
+
+	Principal string // Type:name
+	// Unconfirmed marks a Principal that is a certificate subject or SASL name. A custom principal builder may authorize another.
+	Unconfirmed bool
+	// KernelOnly marks a row that only the kernel has seen. Any other row without a Principal has not authenticated yet.
+	KernelOnly bool
+
+	Listener, Protocol        string // in upper case
+	TLS                       bool   // the kernel saw a TLS handshake
+	Mechanism                 string // of SASL
+	Software, SoftwareVersion string
+}
+
+// Authorized returns the principal that the broker authorizes, or "" if it is not known.
+func (c *Connection) Authorized() string {
+	if c.Unconfirmed {
+		return ""
+	}
+	return c.Principal
+}
+
+// SoftwareText returns NAME/VERSION, NAME, or "".
+func (c *Connection) SoftwareText() string {
+	if c.Software == "" || c.SoftwareVersion == "" {
+		return c.Software
+	}
+	return c.Software + "/" + c.SoftwareVersion
+}
+
+// Own reports whether the client is a brokerlab command, such as the one that made the list.
+func (c *Connection) Own() bool { return c.Software == "brokerlab" }
+
+// Read reads files as one snapshot. The path "-" is stdin. The error joins the first problem of each file.
+func Read(paths []string, stdin io.Reader) (*Snapshot, error) {
+	var documents []*document
+	var errs []error
+	for i, path := range paths {
+		if path == "-" && slices.Contains(paths[:i], path) {
+			return nil, errors.New("only one snapshot can be standard input")
+		}
+		more, err := readFile(path, stdin)
+		documents, errs = append(documents, more...), append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	s := &Snapshot{}
+	s.assignBrokers(documents)
+	seen := map[socket][]int{}
+	for _, d := range documents {
+		s.Incomplete = append(s.Incomplete, d.incomplete()...)
+		for i := range d.rows {
+			s.add(&d.rows[i].Connection, seen)
+		}
+	}
+	return s, nil
+}
+
+// socket identifies a connection.
+type socket struct {
+	broker int
+	client netip.AddrPort
+	port   uint16
+}
+
+// add appends a connection unless it is a copy. Of two copies it keeps the one that says more. Rows with different principals are
+// different connections: the port was used again between two lists.
+func (s *Snapshot) add(c *Connection, seen map[socket][]int) {
+	key := socket{c.Broker, c.Client, c.Local.Port()}
+	for _, i := range seen[key] {
+		first := &s.Connections[i]
+		if a, b := first.Authorized(), c.Authorized(); a != b && a != "" && b != "" {
+			continue
+		}
+		if c.detail() > first.detail() {
+			*first = *c
+		}
+		s.Repeated++
+		return
+	}
+	if c.Client.Port() != 0 { // without a port, two rows of one host cannot be told from copies
+		seen[key] = append(seen[key], len(s.Connections))
+	}
+	s.Connections = append(s.Connections, *c)
+}
+
+// detail ranks copies of a connection.
+func (c *Connection) detail() (rank int) {
+	for _, known := range []bool{c.Authorized() != "", c.Principal != "", !c.KernelOnly, c.Software != "", c.Mechanism != ""} {
+		if rank *= 2; known {
+			rank++
+		}
+	}
+	return rank
+}
+
+// assignBrokers gives each row its broker. The rows of a document that have no node ID are one broker's: that of other rows with
+// the same local address and port, or else a new one.
+func (s *Snapshot) assignBrokers(documents []*document) {
+	byNode, byLocal := map[int32]int{}, map[netip.AddrPort]int{}
+	for _, d := range documents {
+		for i := range d.rows {
+			id := d.rows[i].node
+			if _, known := byNode[id]; id >= 0 && !known {
+				byNode[id], s.Brokers = 0, append(s.Brokers, Broker{id, d.name})
+			}
+		}
+	}
+	slices.SortFunc(s.Brokers, func(a, b Broker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	for i, b := range s.Brokers {
+		byNode[b.NodeID] = i
+	}
+	for _, d := range documents {
+		for i := range d.rows {
+			if r := &d.rows[i]; r.node >= 0 {
+				r.Broker, byLocal[r.Local] = byNode[r.node], byNode[r.node]
+			}
+		}
+	}
+	for _, d := range documents {
+		s.assignUnnamed(d, byLocal)
+	}
+}
+
+func (s *Snapshot) assignUnnamed(d *document, byLocal map[netip.AddrPort]int) {
+	var rows []*row
+	loopbackOnly := true
+	for i := range d.rows {
+		if r := &d.rows[i]; r.node < 0 {
+			rows, loopbackOnly = append(rows, r), loopbackOnly && r.Local.Addr().IsLoopback()
+		}
+	}
+	if len(rows) == 0 {
+		return
+	}
+	broker := len(s.Brokers)
+	for _, r := range rows { // every broker has the loopback address, so it decides only where there is no other
+		if known, ok := byLocal[r.Local]; ok && r.Local.IsValid() && (loopbackOnly || !r.Local.Addr().IsLoopback()) {
+			broker = known
+			break
+		}
+	}
+	if broker == len(s.Brokers) {
+		s.Brokers = append(s.Brokers, Broker{-1, d.name})
+	}
+	for _, r := range rows {
+		r.Broker, byLocal[r.Local] = broker, broker
+	}
+}
