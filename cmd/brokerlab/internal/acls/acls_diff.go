@@ -17,9 +17,10 @@ import (
 type aclsDiffOptions struct {
 	aclSource
 
-	upgrade bool
-	all     bool
-	format  cli.Format
+	upgrade     bool
+	connections []string
+	all         bool
+	format      cli.Format
 }
 
 func newACLsDiff(env cli.Env) *cobra.Command {
@@ -42,11 +43,22 @@ where CIDR hosts begin to match.
 A principal's changes with the same operations and addresses are one group. The names under a prefix or * that the same ACLs
 decide are counted, not listed. --all and --format json list every change. The limit is 1,000,000 changes.
 
-Exit status: 0 every decision is the same, 1 some differ, 2 the ACLs cannot be read or no file has any.`,
+Exit status: 0 every decision is the same, 1 some differ, 2 the ACLs cannot be read or no file has any.
+
+--connections names the connected clients that would lose a permission, with their principal, address, software and number.
+A snapshot is the saved output of brokerlab connections list --format json, made without filters: one file for all brokers, or one
+for each. Clients that are not in it are not covered. A connection without a known principal is not checked; its address is listed
+if any principal loses a permission from there.
+
+Exit status with --connections: 0 no client loses a permission, 1 some do, 2 that is not proven. It is not proven if the snapshot
+is incomplete, if it has no client with a known principal and a permission, if an unchecked connection has a listed address, or if
+the Kafka version is assumed and clients would lose a permission before 4.4.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt > /tmp/folded.txt
   brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt
   brokerlab acls diff --upgrade examples/acls/acls.txt || true
-  brokerlab acls diff --bootstrap-server localhost:9092 examples/acls/acls.txt || true`,
+  brokerlab acls diff --bootstrap-server localhost:9092 examples/acls/acls.txt || true
+  brokerlab connections list --bootstrap-server localhost:9092 --format json > /tmp/snapshot.json
+  brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt --connections /tmp/snapshot.json || true`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c.Context(), env, args) },
 	}
@@ -54,12 +66,16 @@ Exit status: 0 every decision is the same, 1 some differ, 2 the ACLs cannot be r
 	f := c.Flags()
 	f.Lookup("acls").Usage = "with --upgrade: read the ACLs from this `file`, the same as an argument; may be repeated"
 	f.BoolVar(&o.upgrade, "upgrade", false, "compare one set of ACLs on Kafka before 4.4 and on 4.4")
-	f.BoolVar(&o.all, "all", false, "list each change instead of groups")
+	f.StringArrayVar(&o.connections, "connections", nil, "name the clients of this `snapshot` that would lose a permission, - is standard input; may be repeated")
+	f.BoolVar(&o.all, "all", false, "list each change instead of groups; with --connections, every client and loss")
 	cli.AddFormat(c, &o.format)
 	return c
 }
 
 func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) error {
+	if len(o.connections) > 0 {
+		return o.runImpact(ctx, env, args)
+	}
 	compare := o.compareSets
 	if o.upgrade {
 		compare = o.compareVersions
@@ -99,8 +115,8 @@ func evaluate(ctx context.Context, env cli.Env, what string, diff func(tell func
 	return changes, nil
 }
 
-// compareVersions is --upgrade.
-func (o *aclsDiffOptions) compareVersions(ctx context.Context, env cli.Env, args []string) (*diffReport, error) {
+// loadOne returns the setup of --upgrade.
+func (o *aclsDiffOptions) loadOne(ctx context.Context, env cli.Env, args []string) (*aclsource.Setup, error) {
 	if len(args) > 1 || (o.Servers == "") == (len(args)+len(o.files) == 0) {
 		return nil, cli.Usage("--upgrade takes one set of ACLs: one file, --acls for each of several files, or --bootstrap-server host:port")
 	}
@@ -111,6 +127,15 @@ func (o *aclsDiffOptions) compareVersions(ctx context.Context, env cli.Env, args
 	}
 	if len(s.ACLs) == 0 && o.Servers == "" {
 		return nil, &cli.ExitError{Code: 2, Err: errNothingCompared}
+	}
+	return s, nil
+}
+
+// compareVersions is --upgrade.
+func (o *aclsDiffOptions) compareVersions(ctx context.Context, env cli.Env, args []string) (*diffReport, error) {
+	s, err := o.loadOne(ctx, env, args)
+	if err != nil {
+		return nil, err
 	}
 	r := &diffReport{
 		same: "The upgrade changes no decision.",

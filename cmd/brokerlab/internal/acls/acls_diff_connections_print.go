@@ -1,0 +1,178 @@
+package acls
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// How much the text lists without --all.
+const (
+	listedGroups    = 10
+	listedItems     = 5 // clients or kinds of loss of a group, and names in a line
+	listedAddresses = 20
+)
+
+// head returns the items to list, and the number of the others.
+func head[T any](items []T, most int, all bool) ([]T, int) {
+	if all || len(items) <= most {
+		return items, 0
+	}
+	return items[:most], len(items) - most
+}
+
+// some joins the first texts, and counts the others.
+func (r *impactReport) some(texts []string, shown func(string) string) string {
+	listed, more := head(texts, listedItems, r.all)
+	names := make([]string, len(listed))
+	for i, text := range listed {
+		names[i] = shown(text)
+	}
+	if more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (r *impactReport) print(out io.Writer) error {
+	w := newWrapped(out)
+	groups, more := head(r.Groups, listedGroups, r.all)
+	for _, g := range groups {
+		r.printGroup(w, g)
+	}
+	if more > 0 {
+		var principals []string
+		seen, connections := map[string]bool{}, 0
+		for _, g := range r.Groups[len(groups):] {
+			if connections += g.Connections; !seen[g.Principal] {
+				seen[g.Principal], principals = true, append(principals, g.Principal)
+			}
+		}
+		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", cli.Plural(connections, "connection"), r.some(principals, cli.Shown)))
+		fmt.Fprintln(w)
+	}
+	r.printAtRisk(w)
+	r.printSummary(w)
+	return w.Flush()
+}
+
+func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
+	const labelWidth = 9
+	field := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
+	w.line("", fmt.Sprintf("%s: %s", cli.Shown(g.Principal), cli.Plural(g.Connections, "connection")))
+	kinds, more := head(audit.GroupChanges(g.Losses), listedItems, r.all)
+	for _, kind := range kinds {
+		c := &kind.Listed[0]
+		if c.Resource.Name == audit.AtLeastOne {
+			field("loses", "WRITE on its last topic, which an idempotent producer needs")
+			continue
+		}
+		names := make([]string, len(kind.Listed))
+		for i := range kind.Listed {
+			names[i] = changedName(&kind.Listed[i])
+		}
+		field("loses", fmt.Sprintf("%s on %s %s", operationsText(c.Denied), c.Resource.Type, r.some(names, strings.Clone)))
+		field("", "by "+reasonsText(kind.Listed, func(c *audit.ListedChange) acl.Reason { return c.After }))
+	}
+	if more > 0 {
+		field("loses", cli.Plural(more, "more set")+" of operations (--all lists them)")
+	}
+	clients, more := head(g.Clients, listedItems, r.all)
+	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "SOFTWARE"}}
+	for _, c := range clients {
+		software := strings.TrimSuffix(c.Software+"/"+c.Version, "/")
+		rows = append(rows, []string{"  " + cli.Shown(acl.HostText(c.Address)), strconv.Itoa(c.Connections), cli.Shown(software)})
+	}
+	_ = cli.PrintTable(w, rows, 2) // Flush has the error
+	if more > 0 {
+		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", more, r.some(networks(g.Clients[len(clients):]), strings.Clone)))
+	}
+	fmt.Fprintln(w)
+}
+
+// networks returns the CIDR ranges that clients are in, in the order of the clients.
+func networks(clients []aclimpact.Client) []string {
+	var all []string
+	seen := map[string]bool{}
+	for _, c := range clients {
+		bits := cli.PrefixBits4
+		if c.Address.Is6() {
+			bits = cli.PrefixBits6
+		}
+		if p, err := c.Address.Prefix(bits); err == nil && !seen[p.String()] {
+			seen[p.String()], all = true, append(all, p.String())
+		}
+	}
+	return all
+}
+
+func (r *impactReport) printAtRisk(w wrapped) {
+	outside := slices.IndexFunc(r.AtRisk, func(a aclimpact.Address) bool { return !a.Outside })
+	if outside < 0 {
+		outside = len(r.AtRisk)
+	}
+	r.printAddresses(w, "Unknown principal, and outside the new CIDR ranges and hosts", r.AtRisk[:outside])
+	r.printAddresses(w, "Unknown principal, and some principals lose a permission from there", r.AtRisk[outside:])
+}
+
+func (r *impactReport) printAddresses(w wrapped, title string, all []aclimpact.Address) {
+	if len(all) == 0 {
+		return
+	}
+	w.line("", title+":")
+	listed, more := head(all, listedAddresses, r.all)
+	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "LOSES IF IT IS"}}
+	for _, a := range listed {
+		who := principalText(a.Losers[0])
+		if len(a.Losers) > 1 {
+			who = fmt.Sprintf("%s or %s", cli.Shorten(who, 28), cli.Plural(len(a.Losers)-1, "other"))
+		}
+		rows = append(rows, []string{"  " + cli.Shown(acl.HostText(a.Address)), strconv.Itoa(a.Connections), who})
+	}
+	_ = cli.PrintTable(w, rows, 2) // Flush has the error
+	if more > 0 {
+		w.line("  ", fmt.Sprintf("and %d more (--all lists them)", more))
+	}
+	fmt.Fprintln(w)
+}
+
+func (r *impactReport) printSummary(w wrapped) {
+	checked := cli.Plural(r.Checked, "checked connection")
+	switch _, code := r.outcome(); code {
+	case 0:
+		w.line("", "PASSED: 0 of "+checked+" would lose a permission.")
+	case 1:
+		w.line("", fmt.Sprintf("FAILED: %d of %s would lose a permission.", r.Losing, checked))
+	default:
+		w.line("", "INCONCLUSIVE: 0 of "+checked+" would lose a permission, but:")
+	}
+	for _, text := range r.Unproven {
+		w.line("  - ", cli.Shown(text))
+	}
+	if r.NotChecked > 0 {
+		text := "Not checked: " + cli.Plural(r.NotChecked, "connection") + " without a known principal."
+		if len(r.AtRisk) == 0 {
+			text += " No principal loses a permission from those addresses."
+		}
+		w.line("", text)
+	}
+	text := fmt.Sprintf("The snapshot has %s of %s", cli.Plural(len(r.snapshot.Connections), "connection"), cli.Plural(len(r.snapshot.Brokers), "broker"))
+	if r.snapshot.Repeated > 0 {
+		text += fmt.Sprintf(", after dropping %s", cli.Plural(r.snapshot.Repeated, "repeated row"))
+	}
+	w.line("", text+". Clients that are not in it are not covered.")
+	if len(r.Absent) > 0 {
+		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, cli.Shown)+".")
+	}
+	for _, note := range r.notes {
+		w.line("", note)
+	}
+}
