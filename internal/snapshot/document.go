@@ -20,7 +20,9 @@ type document struct {
 		NodeID         int32
 		Address, Error string
 	}
-	sources map[string]string
+	sources   map[string]string
+	processes []process
+	filtered  int // connections of the processes that have no row
 }
 
 // incomplete says what the document lacks.
@@ -28,6 +30,8 @@ func (d *document) incomplete() []string {
 	var all []string
 	if d.total > len(d.rows) {
 		all = append(all, fmt.Sprintf("%s has only %d of %d connections: list them without --limit", d.name, len(d.rows), d.total))
+	} else if d.filtered > 0 {
+		all = append(all, fmt.Sprintf("%s has only %d of %d connections: list them without filters", d.name, len(d.rows), len(d.rows)+d.filtered))
 	}
 	for _, e := range d.errors {
 		broker := strings.TrimSpace("a broker " + e.Address)
@@ -87,6 +91,7 @@ func (p *parser) document() (*document, error) {
 		r := &d.rows[i]
 		r.KernelOnly = r.Principal == "" && (d.sources["principal"] == "unavailable" || d.sources == nil && r.Listener == "")
 	}
+	d.applyProcesses()
 	p.advance(int(p.decoder.InputOffset()))
 	return d, nil
 }
@@ -128,6 +133,8 @@ func (p *parser) member(d *document, key json.Token, offset int64) error {
 		into = &d.errors
 	case "sources":
 		into = &d.sources
+	case "processes":
+		into = &d.processes
 	}
 	if err := p.decoder.Decode(into); err != nil {
 		return p.invalid(offset, err)

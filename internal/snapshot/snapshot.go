@@ -2,7 +2,7 @@
 // Apache Kafka.
 //
 // A snapshot is any number of such documents, in one file or in several. A connection that is in more than one counts once. What
-// the documents are known to lack is in [Snapshot.Incomplete]. A list that was made with a filter looks like a whole one.
+// the documents are known to lack is in [Snapshot.Incomplete]. Only a list of Apache Kafka shows that it was made with a filter.
 package snapshot
 
 import (
@@ -20,6 +20,9 @@ type Snapshot struct {
 	Brokers     []Broker     // those with connections, by node ID; unknown IDs come last
 	Repeated    int          // rows that were dropped as copies
 	Incomplete  []string     // what is missing, each with its file
+	Queued      int          // connections in Apache Kafka's accept queues, which have no rows
+
+	versions []string // of Apache Kafka
 }
 
 // Broker is a broker that has connections.
@@ -49,6 +52,7 @@ type Connection struct {
 	KernelOnly bool
 
 	Listener, Protocol        string // in upper case
+	Controller                bool   // the list says that the listener is a KRaft controller's
 	TLS                       bool   // the kernel saw a TLS handshake
 	Mechanism                 string // of SASL
 	Software, SoftwareVersion string
@@ -88,6 +92,9 @@ func Read(paths []string, stdin io.Reader) (*Snapshot, error) {
 		return nil, err
 	}
 	s := &Snapshot{}
+	if err := s.takeProcesses(documents); err != nil {
+		return nil, err
+	}
 	s.assignBrokers(documents)
 	seen := map[socket][]int{}
 	for _, d := range documents {

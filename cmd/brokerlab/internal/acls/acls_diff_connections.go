@@ -9,7 +9,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/aclimpact"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 
@@ -39,23 +38,22 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 	if slices.Contains(o.connections, "-") && slices.Contains(slices.Concat(args, o.files), "-") {
 		return cli.Usage("only one of the ACL files and the snapshot can be standard input")
 	}
-	setup, before, after, err := o.policies(ctx, env, args)
-	if err != nil {
-		return err
-	}
-	r := &impactReport{all: o.all}
 	p := cli.NewProgress(env.Stderr)
 	p.Set("reading the snapshot")
-	r.snapshot, err = snapshot.Read(o.connections, env.Stdin)
+	s, err := snapshot.Read(o.connections, env.Stdin)
 	p.Stop()
-	if err == nil {
-		r.Result, err = checkImpact(ctx, env, before, after, r.snapshot)
-	}
-	if err == nil && !o.upgrade {
-		err = r.noteVersion(ctx, env, setup, before, after)
-	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
+	}
+	r, check := &impactReport{snapshot: s, all: o.all}, o.checkSets
+	if o.upgrade {
+		check = o.checkUpgrade
+	}
+	if err = check(ctx, env, args, r); err != nil {
+		return err
+	}
+	if s.Queued > 0 {
+		r.notes = append(r.notes, "Not in the snapshot: "+cli.Plural(s.Queued, "connection")+" that waited in an accept queue.")
 	}
 	if o.properties == "" && len(o.overrides) == 0 && o.superUsers == "" && !o.allowEveryone {
 		r.notes = append(r.notes, "Assumed without --properties: no super users, and allow.everyone.if.no.acl.found=false.")
@@ -71,23 +69,41 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 	return err
 }
 
-// policies returns what decides before and after the change.
-func (o *aclsDiffOptions) policies(ctx context.Context, env cli.Env, args []string) (s *aclsource.Setup, before, after *audit.Policy, err error) {
-	if o.upgrade {
-		if s, err = o.loadOne(ctx, env, args); err != nil {
-			return nil, nil, nil, err
-		}
-		after = &audit.Policy{Rules: s.ACLs, SuperUsers: s.SuperUsers, AllowEveryone: s.AllowEveryone}
-		return s, before44(after), after, nil
-	}
-	s, second, err := o.loadBoth(ctx, env, args)
+// checkUpgrade evaluates one set of ACLs before Kafka 4.4 and on 4.4.
+func (o *aclsDiffOptions) checkUpgrade(ctx context.Context, env cli.Env, args []string, r *impactReport) error {
+	s, err := o.loadOne(ctx, env, args)
 	if err != nil {
-		return nil, nil, nil, err
+		return err
 	}
-	if len(s.ACLs)+len(second.ACLs) == 0 {
-		return nil, nil, nil, &cli.ExitError{Code: 2, Err: errNothingCompared}
+	stored := &audit.Policy{Rules: s.ACLs, SuperUsers: s.SuperUsers, AllowEveryone: s.AllowEveryone}
+	r.notes = append(r.notes, "Compared Kafka before 4.4, where CIDR hosts match nobody, with 4.4.")
+	r.Result, err = checkImpact(ctx, env, before44(stored), stored, r.snapshot)
+	return err
+}
+
+// checkSets evaluates two sets of ACLs.
+func (o *aclsDiffOptions) checkSets(ctx context.Context, env cli.Env, args []string, r *impactReport) error {
+	before, after, err := o.loadBoth(ctx, env, args)
+	if err != nil {
+		return err
 	}
-	return s, s.Policy(), second.Policy(), nil
+	if len(before.ACLs)+len(after.ACLs) == 0 {
+		return &cli.ExitError{Code: 2, Err: errNothingCompared}
+	}
+	version, warning := r.snapshot.Version(before.Version)
+	before.Version, after.Version = version, version
+	r.Result, err = checkImpact(ctx, env, before.Policy(), after.Policy(), r.snapshot)
+	if err != nil || acl.CountCIDR(before.ACLs)+acl.CountCIDR(after.ACLs) == 0 {
+		return err
+	}
+	r.version, r.notes = new(versionOf(version)), append(r.notes, cidrNote(version))
+	if warning != "" {
+		r.notes = append(r.notes, "Warning: "+cli.Shown(warning)+".")
+	}
+	if version.Known || r.Losing > 0 {
+		return nil
+	}
+	return r.checkEarlier(ctx, env, before.Policy(), after.Policy())
 }
 
 func before44(p *audit.Policy) *audit.Policy {
@@ -101,21 +117,13 @@ func checkImpact(ctx context.Context, env cli.Env, before, after *audit.Policy, 
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, &cli.ExitError{Code: 2, Err: err}
 	}
 	return result, nil
 }
 
-// noteVersion names the Kafka version if CIDR hosts matter. An assumed version proves nothing if clients lose permissions on an
-// earlier one.
-func (r *impactReport) noteVersion(ctx context.Context, env cli.Env, s *aclsource.Setup, before, after *audit.Policy) error {
-	if !slices.ContainsFunc(slices.Concat(before.Rules, after.Rules), func(b acl.Binding) bool { return b.AsStored().HasRange() }) {
-		return nil
-	}
-	r.version, r.notes = new(versionOf(s.Version)), append(r.notes, cidrNote(s.Version))
-	if s.Version.Known || r.Losing > 0 {
-		return nil
-	}
+// checkEarlier is for an assumed Kafka version, which proves nothing if clients lose permissions on an earlier one.
+func (r *impactReport) checkEarlier(ctx context.Context, env cli.Env, before, after *audit.Policy) error {
 	earlier, err := checkImpact(ctx, env, before44(before), before44(after), r.snapshot)
 	switch {
 	case err != nil:
