@@ -22,7 +22,7 @@ func (l *Lister) addAgent(ctx context.Context, r *Result) error {
 	for read := 1; ; read++ {
 		listing, err := l.agent.List(ctx)
 		if err != nil {
-			return err
+			return &AgentError{err}
 		}
 		held, err := l.sockets.Held()
 		if err != nil {

@@ -26,6 +26,9 @@ const StateNoChannel = "no-channel"
 // KernelSourceProc is [admin.Connection.KernelSource] of a row from /proc/PID/net, which has no bytes, RTT or idle time.
 const KernelSourceProc = "proc"
 
+// WhyNoCounters says why rows come from /proc/PID/net.
+const WhyNoCounters = "bytes, RTT and idle time need root for a process in another network namespace"
+
 // Options select what a [Lister] reads.
 type Options struct {
 	// Attach adds the agent's fields. The agent is loaded into the JVM unless it is there already.
@@ -33,6 +36,15 @@ type Options struct {
 	// Accounting, if set, adds the connect time and the detected protocol of the sockets that it has seen from their start.
 	Accounting Accounting
 }
+
+// AgentError is a refusal or failure of the agent. The process can still be listed without [Options.Attach].
+type AgentError struct{ Err error }
+
+// Error returns the agent's message.
+func (e *AgentError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error of package kafkaagent.
+func (e *AgentError) Unwrap() error { return e.Err }
 
 // Accounting is eBPF accounting of the process's network namespace. It returns an error for a port that it does not count.
 type Accounting interface {

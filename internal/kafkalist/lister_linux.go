@@ -43,7 +43,7 @@ func Open(ctx context.Context, pid int, o Options) (*Lister, error) {
 	}
 	if o.Attach {
 		if l.agent, err = kafkaagent.Connect(ctx, p.PID, kafkaagent.Options{Attach: true}); err != nil {
-			return nil, errors.Join(err, l.sockets.Close())
+			return nil, errors.Join(p.explain(&AgentError{err}), l.sockets.Close())
 		}
 	}
 	return l, nil
@@ -117,7 +117,7 @@ func rowsOf(read *kernelsource.Accepted, now time.Time) []Row {
 			State: s.State.String(), Protocol: sockacct.Unknown.String(), RTTMicros: s.RTT.Microseconds(), BytesIn: s.BytesIn, BytesOut: s.BytesOut,
 		}
 		if !read.Counters {
-			r.KernelSource, r.KernelWhy = KernelSourceProc, "bytes, RTT and idle time need root for a process in another network namespace"
+			r.KernelSource, r.KernelWhy = KernelSourceProc, WhyNoCounters
 			continue
 		}
 		r.KernelSource, r.SocketCookie = broker.KernelModeSockDiag, s.Cookie

@@ -65,7 +65,7 @@ func (p *process) explain(err error) error {
 	if stat, gone := p.proc.Stat(); gone != nil || stat.Starttime != p.started || stat.State == "Z" || stat.State == "X" {
 		return fmt.Errorf("%v has ended", p.Process)
 	}
-	if errors.Is(err, os.ErrPermission) {
+	if _, agent := errors.AsType[*AgentError](err); !agent && errors.Is(err, os.ErrPermission) {
 		return fmt.Errorf("the sockets of %v cannot be read: run this command as root or as the user of that process: %w", p.Process, os.ErrPermission)
 	}
 	return err

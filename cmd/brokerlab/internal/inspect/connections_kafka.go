@@ -53,9 +53,6 @@ type kafkaRow struct {
 func kafkaOfProcess(env cli.Env, pid int, attach bool) *kafkaSource {
 	open := func(ctx context.Context) (*kafkalist.Lister, error) {
 		l, err := openLister(ctx, env.Stderr, pid, kafkalist.Options{Attach: attach})
-		if _, refused := errors.AsType[*kafkaagent.RefusedError](err); refused {
-			return nil, fmt.Errorf("--attach: %w\nbrokerlab: the process was not touched. Without --attach, the kernel lists its connections", err)
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +74,16 @@ func openLister(ctx context.Context, stderr io.Writer, pid int, o kafkalist.Opti
 		defer p.Stop()
 		p.Set(fmt.Sprintf("waiting for the agent in process %d", pid))
 	}
-	return kafkalist.Open(ctx, pid, o)
+	l, err := kafkalist.Open(ctx, pid, o)
+	return l, suggestKernel(err, pid)
+}
+
+// suggestKernel adds the next step to an error of the agent.
+func suggestKernel(err error, pid int) error {
+	if _, ok := errors.AsType[*kafkalist.AgentError](err); ok {
+		return fmt.Errorf("%w; without --attach, connections list --pid %d lists its connections from the kernel", err, pid)
+	}
+	return err
 }
 
 // rows lists every process. Nodes that fail are reported as [admin.BrokerError] beside the rows of the others.
@@ -123,6 +129,7 @@ func (p *kafkaProcess) list(ctx context.Context) (_ kafkaListing, err error) {
 	}
 	result, err := p.lister.List(ctx)
 	if err != nil {
+		err = suggestKernel(err, p.lister.Process.PID)
 		_ = p.lister.Close() // the next sample of a watch looks for the node's process again
 		p.lister = nil
 		return kafkaListing{}, err

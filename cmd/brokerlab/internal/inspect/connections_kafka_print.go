@@ -34,7 +34,7 @@ func (o *connectionsOptions) runKafka(c *cobra.Command, env cli.Env) error {
 		return err
 	})
 	if len(rows) > 0 && !rows[0].HasCounters() && slices.ContainsFunc(o.sort, sortsByCounter) {
-		return cli.Usage("--sort: " + rows[0].KernelWhy)
+		return cli.Usage("--sort: " + kafkalist.WhyNoCounters)
 	}
 	for i := range described {
 		rows = append(rows, kafkaRow{Row: kafkalist.Row{Connection: described[i]}})
@@ -149,6 +149,9 @@ func (k *kafkaSource) noteSources(columns, fields []string) {
 		if len(names) > 0 {
 			fmt.Fprintf(k.stderr, "brokerlab: %s: %s\n", from[1], strings.Join(names, ", "))
 		}
+	}
+	if len(k.listed) == 1 && !k.listed[0].Counters {
+		fmt.Fprintln(k.stderr, "brokerlab: "+kafkalist.WhyNoCounters)
 	}
 	if !k.agent && k.listed[0].process.Kafka {
 		fmt.Fprintln(k.stderr, "brokerlab: --attach adds the principal, listener, protocol and software")

@@ -27,6 +27,7 @@ type labOptions struct {
 	nodes   nodeFlag
 	subnets []labSubnet
 
+	kafkaHandled   bool     // the command lists the Kafka nodes, or --node has excluded them
 	kafkaListeners []string // of the Kafka nodes that the command lists beside the brokers
 }
 

@@ -23,7 +23,7 @@ func (o *connectionsOptions) kafkaOfLab(env cli.Env) (*kafkaSource, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes, mixed, err := o.selectKafkaNodes(opened.Topology())
+	nodes, mixed, err := o.selectKafkaNodes(env, opened.Topology())
 	if err != nil || len(nodes) == 0 {
 		_ = opened.Close() // nothing was entered
 		return nil, err
@@ -39,13 +39,14 @@ func (o *connectionsOptions) kafkaOfLab(env cli.Env) (*kafkaSource, error) {
 
 // selectKafkaNodes returns the Kafka nodes to list, and whether brokerlab brokers are listed too. A node behind a proxy broker has
 // that broker's ID and its pooled connections, so only its name selects it.
-func (o *connectionsOptions) selectKafkaNodes(plan *topology.Lab) (nodes []*topology.Node, mixed bool, _ error) {
+func (o *connectionsOptions) selectKafkaNodes(env cli.Env, plan *topology.Lab) (nodes []*topology.Node, mixed bool, _ error) {
 	names := &o.lab.nodes.names
 	all := len(*names)+len(o.nodes) == 0
 	hasBrokers := slices.ContainsFunc(plan.Nodes, func(n topology.Node) bool { return n.Kind == topology.Broker })
 	if all && hasBrokers && o.closed {
 		return nil, false, nil // only the brokers have a history
 	}
+	o.lab.kafkaHandled = true
 	var kafkas []string
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
@@ -56,6 +57,8 @@ func (o *connectionsOptions) selectKafkaNodes(plan *topology.Lab) (nodes []*topo
 		named := remove(names, n.Name)
 		if byID := !plan.Behind(n) && (remove(&o.nodes, nodeID(n)) || all); named || byID {
 			nodes = append(nodes, n)
+		} else if all {
+			fmt.Fprintf(env.Stderr, "brokerlab: %[1]s runs Apache Kafka behind a proxy broker, and is listed only with --node %[1]s\n", n.Name)
 		}
 	}
 	others := len(*names)+len(o.nodes) > 0

@@ -103,7 +103,7 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 // noteKafka names the nodes of Apache Kafka that clients use directly, which the output leaves out.
 func (o *labOptions) noteKafka(stderr io.Writer, plan *topology.Lab) {
 	for i := range plan.Nodes {
-		if n := &plan.Nodes[i]; n.Kind == topology.Kafka && !plan.Behind(n) && len(o.nodes.names)+len(o.kafkaListeners) == 0 {
+		if n := &plan.Nodes[i]; n.Kind == topology.Kafka && !plan.Behind(n) && len(o.nodes.names) == 0 && !o.kafkaHandled {
 			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (see brokerlab connections list --lab %s)\n", n.Name, plan.Name)
 		}
 	}

@@ -41,7 +41,7 @@ func writeAgent(env cli.Env, output string) error {
 		return err
 	}
 	if info, err := os.Lstat(output); err == nil && !info.Mode().IsRegular() {
-		return cli.Usage(fmt.Sprintf("--output: %s is not a regular file", output))
+		return cli.OutputError("--output", output, errors.New("is not a regular file"))
 	}
 	path, err := filepath.Abs(output)
 	if err == nil {
