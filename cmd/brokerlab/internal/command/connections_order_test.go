@@ -90,7 +90,8 @@ func TestWrongOrdersAndGroupsAreRefusedBeforeAnyoneIsAsked(t *testing.T) {
 		"list --group-by subnet --subnet-prefix a,64":  `invalid prefix length "a"`,
 		"list --group-by subnet --subnet-prefix 1,2,3": "too many values",
 		"list --group-by subnet --sort port":           "connections, opened, closed",
-		"list --closed --group-by subnet":              "cannot be used together",
+		"list --group-by cause":                        "needs connections list --closed",
+		"clients --group-by listener":                  "works only with connections list",
 		"list --reason idle":                           "--reason needs --closed",
 		"watch --interval 0s":                          "--interval",
 		"watch --count -1":                             "--count",
@@ -152,13 +153,14 @@ func TestGroupsCountWhatIsOpenAndWhatHappenedInTheLastMinute(t *testing.T) {
 		return run(t, append([]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0)}, args...)...)
 	}
 	for by, want := range map[string]string{
-		"subnet": `SUBNET              CONNECTIONS  OPENED/MIN  CLOSED/MIN  MEDIAN-LIFETIME
-10.0.0.0/24         2            3           3           3s
-2001:db8:0:1::/64   1            0           0           -
+		"subnet": `SUBNET              CONNECTIONS  OPENED/MIN  CLOSED/MIN  MEDIAN-LIFETIME  REFUSED/MIN
+10.0.0.0/24         2            3           3           3s               1
+2001:db8:0:1::/64   1            0           0           -                0
 `,
-		"principal": `PRINCIPAL   CONNECTIONS  OPENED/MIN  CLOSED/MIN  MEDIAN-LIFETIME
-User:bob    2            3           3           3s
-User:alice  1            0           0           -
+		"principal": `PRINCIPAL   CONNECTIONS  OPENED/MIN  CLOSED/MIN  MEDIAN-LIFETIME  REFUSED/MIN
+User:bob    2            3           3           3s               -
+User:alice  1            0           0           -                -
+-           0            0           0           -                1
 `,
 	} {
 		if got := list("--group-by", by); got.code != 0 || strings.Join(strings.Fields(got.out), " ") != strings.Join(strings.Fields(want), " ") {

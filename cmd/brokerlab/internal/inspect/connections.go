@@ -68,16 +68,19 @@ column is NODE.
 The default list uses the ListClientConnections request of KIP-1329. These flags use brokerlab's own requests:
 
 - --wide shows all details of each connection, grouped by source: broker, tls, sasl or kernel.
-- --group-by counts connections per group, the largest first. It adds how many opened and closed in the last
-  minute, and the median lifetime of the closed ones.
+- --group-by counts connections per group, the largest first. It adds how many were opened, closed and refused in
+  the last minute, and the median lifetime of the closed ones.
 - --closed lists closed and refused connections with the reason, the latest first. A broker keeps the last 4,096.
+  A failed connection also shows the cause, and the unverified certificate subject or user name that the client claimed.
+- --closed with --group-by counts that whole history, and also takes the keys reason and cause. A count with ≥ is a
+  lower bound.
 
 The brokers apply the filters, and all filters must match. --protocol, --software and a CIDR range in --client-address
 need --wide, --closed or --group-by.
 
 --sort takes the column names of the default list in lower case. --wide adds client-id, state, idle, in, out, rtt and
 certificate-until. --closed adds closed-at, lasted, reason, in and out. With --group-by the names are group,
-connections, opened, closed and lifetime.
+connections, opened, closed, refused and lifetime. With both they are group, closed, refused, lifetime, closed-at and reason.
 
 ` + kafkaHelp + `
 
@@ -91,6 +94,7 @@ Errors of single brokers go to standard error, and the results of the others are
   brokerlab connections list --bootstrap-server localhost:9092 --sort port:desc --limit 10
   brokerlab connections list --bootstrap-server localhost:9092 --group-by subnet
   brokerlab connections list --bootstrap-server localhost:9092 --closed --limit 20
+  brokerlab connections list --bootstrap-server localhost:9092 --closed --group-by address
   brokerlab connections list --bootstrap-server localhost:9092 --format json
   sudo brokerlab connections list --lab quickstart --group-by subnet`,
 		Args: cobra.NoArgs,
@@ -202,9 +206,6 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	if o.protocol != "" && !slices.Contains(protocols, strings.ToUpper(o.protocol)) {
 		problems = append(problems, fmt.Errorf("--protocol: invalid protocol %q: use one of %s", o.protocol, strings.Join(protocols, ", ")))
-	}
-	if o.closed && o.groupBy != "" {
-		problems = append(problems, errors.New("--closed and --group-by cannot be used together"))
 	}
 	if o.reason != "" && !o.closed {
 		problems = append(problems, errors.New("--reason needs --closed"))

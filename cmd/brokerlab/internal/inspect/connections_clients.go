@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
@@ -33,8 +34,19 @@ connection, plus one to the coordinator for a consumer. For franz-go it is 2N in
 connections. Other software gets Java's bound, marked with ~. A replaced connection counts until the broker has closed
 it.
 
-Members of consumer groups have the ROLE consumer, and all other clients count as producers. If the groups cannot be
-described, which needs DESCRIBE on them, ROLE is "-" and every client gets a consumer's bound.
+The line below a client has its software, its role and its connections per broker. Members of consumer groups are
+consumers, and all other clients count as producers. If the groups cannot be described, which needs DESCRIBE on them,
+the role is "-" and every client gets a consumer's bound.
+
+GROWTH/MIN is the number of the client's connections now, minus that number 60 s ago. Connections that opened and closed
+in between do not count. FIRST-SEEN is the start of its oldest known connection. Both are computed from the open
+connections and each broker's last 4,096 closed ones, and start again when a broker restarts. If a broker has dropped
+closed connections, they are bounds (≤ and ≥).
+
+--group-by adds up clients. Use it with address to find an application that leaks whole clients, each with a new ID.
+
+--sort takes client-id, principal, address, software, role, actual, bound, excess, first-seen and growth. With
+--group-by, group and clients replace the first five.
 
 ` + labHelp + `
 
@@ -42,7 +54,8 @@ Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, 1 if no
 Errors of single brokers go to standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab connections clients --bootstrap-server localhost:9092
   brokerlab connections clients --bootstrap-server localhost:9092 --principal User:alice --limit 20
-  brokerlab connections clients --bootstrap-server localhost:9092 --sort actual:desc --format json`,
+  brokerlab connections clients --bootstrap-server localhost:9092 --sort growth:desc --format json
+  brokerlab connections clients --bootstrap-server localhost:9092 --group-by address`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.runClients(c, env) },
 	}
@@ -50,6 +63,8 @@ Errors of single brokers go to standard error, and the results of the others are
 	addListFilters(c, &o)
 	addOwnFilters(c, &o, "")
 	addOrder(c, &o.orderOptions, 0)
+	addGrouping(c, &o, "")
+	c.Flags().Lookup("group-by").Usage = "add up clients per `KEY`: principal, subnet, address or client-id"
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)
 	return c
@@ -66,11 +81,17 @@ type clientName struct {
 	principal, address, id, software string
 }
 
+func clientNameOf(m *member) clientName {
+	return clientName{m.Principal, m.ClientAddress, m.clientID, m.SoftwareName}
+}
+
 // clientRow is a client, and how many connections it has and should have.
 type clientRow struct {
 	clientName
+	trend
 
-	role    string // "" where groups could not be asked
+	sample  *member // one of its connections
+	role    string  // "" where groups could not be asked
 	actual  int
 	byNode  map[int32]int
 	bound   int
@@ -97,17 +118,14 @@ func boundOf(software, role string, brokers int) (bound int, assumed bool) {
 }
 
 // clientRows counts connections by client, the greatest excess first. consumers are nil where groups could not be asked.
-func clientRows(conns []admin.Connection, brokers int, consumers map[[2]string]bool) []clientRow {
-	found := map[clientName]*clientRow{}
-	for i := range conns {
-		c := &conns[i]
-		name := clientName{c.Principal, c.ClientAddress, "", c.SoftwareName}
-		if c.ClientID != nil {
-			name.id = *c.ClientID
-		}
+func clientRows(open []member, h *history, brokers int, consumers map[[2]string]bool) []clientRow {
+	found, trendOf := map[clientName]*clientRow{}, trends(clientNameOf, open, h)
+	for i := range open {
+		c := &open[i]
+		name := clientNameOf(c)
 		r := found[name]
 		if r == nil {
-			r = &clientRow{clientName: name, byNode: map[int32]int{}}
+			r = &clientRow{clientName: name, trend: *trendOf[name], sample: c, byNode: map[int32]int{}}
 			found[name] = r
 		}
 		r.actual++
@@ -142,6 +160,8 @@ func clientColumns() []column[clientRow] {
 		by("actual", func(r *clientRow) int { return r.actual }),
 		by("bound", func(r *clientRow) int { return r.bound }),
 		by("excess", (*clientRow).excess),
+		by("first-seen", func(r *clientRow) int64 { return r.firstSeen }),
+		by("growth", func(r *clientRow) int { return r.growth }),
 	}
 }
 
@@ -150,52 +170,96 @@ func (o *connectionsOptions) runClients(c *cobra.Command, env cli.Env) error {
 	if err := o.validate(c); err != nil {
 		return err
 	}
-	order, err := arrange(&o.orderOptions, clientColumns())
+	show, err := o.clientPrinter(env)
 	if err != nil {
 		return err
 	}
+	s, err := o.surveyClients(c, env)
+	if err != nil {
+		return err
+	}
+	return cli.Printed(env, s.failed, func() error {
+		if s.noRoles != nil {
+			if _, err := fmt.Fprintf(env.Stderr, "brokerlab: client roles are unknown: %v\n", s.noRoles); err != nil {
+				return err
+			}
+		}
+		return show(s)
+	})
+}
+
+// clientPrinter reads --group-by, --sort and --limit into the function that prints the result.
+func (o *connectionsOptions) clientPrinter(env cli.Env) (func(*clientSurvey) error, error) {
+	if o.groupBy == "" {
+		order, err := arrange(&o.orderOptions, clientColumns())
+		return func(s *clientSurvey) error { return o.printClients(env, order(s.rows), s) }, err
+	}
+	if o.groupBy == groupListener || o.groupBy == groupSoftware { // one client can be in several such groups
+		return nil, cli.Usage("--group-by " + o.groupBy + " works only with connections list: use principal, subnet, address or client-id")
+	}
+	name, err := o.grouping()
+	if err != nil {
+		return nil, cli.Usage(err.Error())
+	}
+	order, err := arrange(&o.orderOptions, clientGroupColumns())
+	return func(s *clientSurvey) error {
+		all := clientGroups(name, s)
+		return o.printClientGroups(env, order(all), len(all), s)
+	}, err
+}
+
+// clientSurvey is the clients of a cluster, with the data that they were computed from.
+type clientSurvey struct {
+	rows    []clientRow
+	sum     JSONClientSum
+	brokers int
+	open    []member
+	history *history
+	bounds  trendBounds
+	failed  error // of single brokers
+	noRoles error // why groups could not be described
+}
+
+// surveyClients queries the brokers. It fails only if there is nothing to show.
+func (o *connectionsOptions) surveyClients(c *cobra.Command, env cli.Env) (*clientSurvey, error) {
 	cl, err := o.Open(env)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer cl.Kgo.Close()
-	f := o.filter(c)
+	f, s := o.filter(c), new(clientSurvey)
 	f.PageSize = widePage
 	var conns []admin.Connection
-	brokers := 0
-	err = cl.Call(c.Context(), func(ctx context.Context) (err error) {
-		conns, err = cl.Admin.DescribeConnections(ctx, f)
+	var closed []*protocol.DescribeClosedConnectionsResponse
+	s.failed = cl.Call(c.Context(), func(ctx context.Context) (err error) {
+		if conns, err = cl.Admin.DescribeConnections(ctx, f); !cli.Nobody(err) {
+			closed, err = closedBeside(ctx, cl.Admin, closedFilter(f), err)
+		}
 		return err
 	})
-	if cli.Nobody(err) {
-		return err
+	if cli.Nobody(s.failed) {
+		return nil, s.failed
 	}
 	conns = slices.DeleteFunc(conns, func(c admin.Connection) bool { return cl.Own.Has(c.ClientPort) && c.SoftwareName == cli.SoftwareName })
 	var consumers map[[2]string]bool
-	groupsErr := cl.Call(c.Context(), func(ctx context.Context) (failed error) {
+	s.noRoles = cl.Call(c.Context(), func(ctx context.Context) (failed error) {
 		adm := kadm.NewClient(cl.Kgo)
 		all, failed := adm.ListBrokers(ctx) // a client connects to all of them, whichever are asked here
 		if failed != nil {
 			return failed
 		}
-		brokers = len(all)
+		s.brokers = len(all)
 		consumers, failed = membersOf(ctx, adm)
 		return failed
 	})
-	if brokers == 0 {
-		return errors.Join(groupsErr, err)
+	if s.brokers == 0 {
+		return nil, cmp.Or(errors.Join(s.noRoles, s.failed), errors.New("the cluster's metadata lists no broker"))
 	}
-	rows := clientRows(conns, brokers, consumers)
-	sum := sumOf(rows, brokers)
-	rows = order(rows)
-	return cli.Printed(env, err, func() error {
-		if groupsErr != nil {
-			if _, failed := fmt.Fprintf(env.Stderr, "brokerlab: client roles are unknown: %v\n", groupsErr); failed != nil {
-				return failed
-			}
-		}
-		return o.printClients(env, rows, sum, err)
-	})
+	s.open, s.history = describedMembers(conns), historyOf(closed)
+	s.bounds = boundsOf(s.open, s.history)
+	s.rows = clientRows(s.open, s.history, s.brokers, consumers)
+	s.sum = sumOf(s.rows)
+	return s, nil
 }
 
 // membersOf are the members of all consumer groups, by client id and address.
@@ -205,7 +269,7 @@ func membersOf(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error
 		return nil, err
 	}
 	found := map[[2]string]bool{}
-	add := func(id, host string) { found[[2]string{id, strings.TrimPrefix(host, "/")}] = true }
+	add := func(id, host string) { found[[2]string{protocol.Truncate(id), strings.TrimPrefix(host, "/")}] = true }
 	var classic, consumer []string
 	for name, g := range listed {
 		if strings.EqualFold(g.GroupType, "consumer") {
@@ -243,6 +307,8 @@ func membersOf(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error
 
 // JSONPerClient is the document of connections clients with --format json.
 type JSONPerClient struct {
+	JSONTrendExactness
+
 	Brokers int               `json:"brokers"`
 	Clients []jsonClientCount `json:"clients"`
 	Sum     JSONClientSum     `json:"sum"` // of all clients, before --limit
@@ -258,6 +324,8 @@ type JSONClientSum struct {
 }
 
 type jsonClientCount struct {
+	jsonTrend
+
 	ClientID      *string       `json:"clientId"`
 	Principal     *string       `json:"principal"`
 	ClientAddress string        `json:"clientAddress"`
@@ -270,52 +338,63 @@ type jsonClientCount struct {
 	Excess        int           `json:"excess"`
 }
 
-func sumOf(rows []clientRow, brokers int) JSONPerClient {
-	sum := JSONPerClient{Brokers: brokers, Sum: JSONClientSum{Clients: len(rows)}}
+func sumOf(rows []clientRow) JSONClientSum {
+	sum := JSONClientSum{Clients: len(rows)}
 	for i := range rows {
 		r := &rows[i]
-		sum.Sum.Actual, sum.Sum.Bound, sum.Sum.Excess = sum.Sum.Actual+r.actual, sum.Sum.Bound+r.bound, sum.Sum.Excess+r.excess()
+		sum.Actual, sum.Bound, sum.Excess = sum.Actual+r.actual, sum.Bound+r.bound, sum.Excess+r.excess()
 	}
 	return sum
 }
 
-func (o *connectionsOptions) printClients(env cli.Env, rows []clientRow, doc JSONPerClient, asked error) error {
+func (o *connectionsOptions) printClients(env cli.Env, rows []clientRow, s *clientSurvey) error {
 	if o.format == cli.FormatJSON {
-		doc.Clients, doc.Errors = make([]jsonClientCount, len(rows)), cli.JSONErrors(asked)
+		doc := JSONPerClient{
+			JSONTrendExactness: s.bounds.exactness(), Brokers: s.brokers, Clients: make([]jsonClientCount, len(rows)), Sum: s.sum, Errors: cli.JSONErrors(s.failed),
+		}
 		for i := range rows {
 			r := &rows[i]
 			doc.Clients[i] = jsonClientCount{
 				ClientID: orNull(r.id), Principal: orNull(r.principal), ClientAddress: r.address, SoftwareName: orNull(r.software), Role: orNull(r.role),
-				Actual: r.actual, ByNode: r.byNode, Bound: r.bound, Assumed: r.assumed, Excess: r.excess(),
+				Actual: r.actual, ByNode: r.byNode, Bound: r.bound, Assumed: r.assumed, Excess: r.excess(), jsonTrend: s.bounds.json(&r.trend),
 			}
 		}
 		return cli.PrintJSON(env.Stdout, doc)
 	}
-	table := [][]string{{"CLIENT-ID", "PRINCIPAL", "ADDRESS", "SOFTWARE", "ROLE", "ACTUAL", "BY NODE", "BOUND", "EXCESS"}}
+	table := [][]string{{"CLIENT-ID", "PRINCIPAL", "ADDRESS", "ACTUAL", "BOUND", "EXCESS", "FIRST-SEEN", "GROWTH/MIN"}}
 	for i := range rows {
 		r := &rows[i]
 		bound := strconv.Itoa(r.bound)
 		if r.assumed {
 			bound = "~" + bound
 		}
-		var nodes []string
-		for _, node := range slices.Sorted(maps.Keys(r.byNode)) {
-			nodes = append(nodes, fmt.Sprintf("%d:%d", node, r.byNode[node]))
-		}
-		table = append(table, []string{
-			cli.Shown(r.id), cli.Shown(r.principal), cli.Shown(r.address), cli.Shown(r.software), cmp.Or(r.role, cli.Unknown),
-			strconv.Itoa(r.actual), strings.Join(nodes, " "), bound, strconv.Itoa(r.excess()),
-		})
+		row := []string{cli.Shown(r.id), cli.Shown(r.principal), cli.Shown(shortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
+		table = append(table, append(row, s.bounds.cells(&r.trend)...))
 	}
-	const id, principal, address, name, nodes = 0, 1, 2, 3, 6
-	if err := cli.PrintTable(env.Stdout, table, id, principal, address, name, nodes); err != nil {
+	const id, principal, address = 0, 1, 2
+	if err := printAnnotated(env.Stdout, table, func(i int) string { return rows[i].details() }, id, principal, address); err != nil {
 		return err
 	}
-	s := doc.Sum
+	if err := s.printSum(env); err != nil {
+		return err
+	}
+	return noteCut(env, len(rows), s.sum.Clients, "clients")
+}
+
+// details is the line below a client's row.
+func (r *clientRow) details() string {
+	var nodes []string
+	for _, node := range slices.Sorted(maps.Keys(r.byNode)) {
+		nodes = append(nodes, fmt.Sprintf("%d:%d", node, r.byNode[node]))
+	}
+	return hanging("  ", "software "+cli.Shown(r.software)+"  role "+cli.Shown(r.role)+"  by node "+strings.Join(nodes, " "))
+}
+
+func (s *clientSurvey) printSum(env cli.Env) error {
 	_, err := fmt.Fprintf(env.Stdout, "%s on %s: %d actual, %d expected at most, %d in excess\n",
-		cli.Plural(s.Clients, "client"), cli.Plural(doc.Brokers, "broker"), s.Actual, s.Bound, s.Excess)
-	if err != nil {
-		return err
+		cli.Plural(s.sum.Clients, "client"), cli.Plural(s.brokers, "broker"), s.sum.Actual, s.sum.Bound, s.sum.Excess)
+	if err == nil && s.bounds.known && s.bounds.earlier {
+		_, err = fmt.Fprintln(env.Stderr, "brokerlab: a broker has dropped closed connections, so values with ≥ or ≤ are bounds")
 	}
-	return noteCut(env, len(rows), s.Clients, "clients")
+	return err
 }

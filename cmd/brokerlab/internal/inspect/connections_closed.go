@@ -66,20 +66,18 @@ func closedFilter(f admin.DescribeFilter) admin.ClosedFilter {
 }
 
 func (o *connectionsOptions) runClosed(c *cobra.Command, env cli.Env) error {
+	f := closedFilter(o.filter(c))
+	f.Reason = given(c, "reason", o.reason)
+	if o.groupBy != "" {
+		return o.runClosedGroups(c, env, f)
+	}
 	order, err := arrange(&o.orderOptions, closedColumns())
 	if err != nil {
 		return err
 	}
-	f := closedFilter(o.filter(c))
-	f.Reason = given(c, "reason", o.reason)
 	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 		answers, err := cl.DescribeClosedConnections(ctx, f)
-		var rows []ended
-		for _, a := range answers {
-			for i := range a.Connections {
-				rows = append(rows, endedOf(a, i))
-			}
-		}
+		rows := historyOf(answers).rows
 		slices.SortStableFunc(rows, func(a, b ended) int { // the latest first
 			return cmp.Or(cmp.Compare(b.ClosedAt, a.ClosedAt), cmp.Compare(a.node, b.node), cmp.Compare(b.Sequence, a.Sequence))
 		})
@@ -100,13 +98,14 @@ type JSONClosed struct {
 type jsonEnded struct {
 	JSONConnection
 
-	ClientID   *string `json:"clientId"`
-	Sequence   int64   `json:"sequence"`
-	ClosedAt   *string `json:"closedAt"`
-	LifetimeMs int64   `json:"lifetimeMs"`
-	Reason     string  `json:"reason"`
-	BytesIn    int64   `json:"bytesIn"`
-	BytesOut   int64   `json:"bytesOut"`
+	ClientID   *string      `json:"clientId"`
+	Sequence   int64        `json:"sequence"`
+	ClosedAt   *string      `json:"closedAt"`
+	LifetimeMs int64        `json:"lifetimeMs"`
+	Reason     string       `json:"reason"`
+	BytesIn    int64        `json:"bytesIn"`
+	BytesOut   int64        `json:"bytesOut"`
+	Failure    *jsonFailure `json:"failure"`
 }
 
 // jsonRemembered is how much of the past a broker remembers.
@@ -117,13 +116,21 @@ type jsonRemembered struct {
 	CompleteSince *string `json:"completeSince"` // null: it has forgotten nothing
 }
 
+func jsonOfHistories(answers []*protocol.DescribeClosedConnectionsResponse) []jsonRemembered {
+	all := make([]jsonRemembered, len(answers))
+	for i, a := range answers {
+		all[i] = jsonRemembered{a.NodeID, a.Sequence, a.Capacity, cli.Timestamp(a.CompleteSince)}
+	}
+	return all
+}
+
 func (o *connectionsOptions) printClosed(
 	env cli.Env, rows []ended, total int, answers []*protocol.DescribeClosedConnectionsResponse, err error,
 ) error {
 	if o.format == cli.FormatJSON {
 		doc := JSONClosed{
 			Connections: make([]jsonEnded, len(rows)), Total: cutTotal(len(rows), total),
-			Brokers: make([]jsonRemembered, len(answers)), Errors: cli.JSONErrors(err),
+			Brokers: jsonOfHistories(answers), Errors: cli.JSONErrors(err),
 		}
 		for i := range rows {
 			r := &rows[i]
@@ -131,24 +138,16 @@ func (o *connectionsOptions) printClosed(
 			doc.Connections[i] = jsonEnded{
 				JSONConnection: jsonOf(&listed), ClientID: r.ClientID, Sequence: r.Sequence, ClosedAt: cli.Timestamp(r.ClosedAt),
 				LifetimeMs: r.lifetime().Milliseconds(), Reason: r.Reason, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
+				Failure: jsonOfFailure(failureOf(r.Reason, r.Failure)),
 			}
-		}
-		for i, a := range answers {
-			doc.Brokers[i] = jsonRemembered{a.NodeID, a.Sequence, a.Capacity, cli.Timestamp(a.CompleteSince)}
 		}
 		return cli.PrintJSON(env.Stdout, doc)
 	}
 	if err := o.writeClosed(env, rows); err != nil {
 		return err
 	}
-	for _, a := range answers {
-		if a.CompleteSince == 0 {
-			continue
-		}
-		_, err := fmt.Fprintf(env.Stderr, "brokerlab: broker %d keeps only the last %d of %d closed connections; the list is complete since %s\n", a.NodeID, a.Capacity, a.Sequence, since(a.CompleteSince))
-		if err != nil {
-			return err
-		}
+	if err := noteDropped(env, answers, "the list is"); err != nil {
+		return err
 	}
 	return noteCut(env, len(rows), total, "connections")
 }
@@ -170,13 +169,14 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []ended) error {
 		})
 	}
 	const principal, client, listener = 3, 4, 5
-	return cli.PrintTable(env.Stdout, table, principal, client, listener)
+	below := func(i int) string { return failureLines(failureOf(rows[i].Reason, rows[i].Failure)) }
+	return printAnnotated(env.Stdout, table, below, principal, client, listener)
 }
 
 // writeEnded writes all that is remembered of one connection. The writer keeps the first error for Flush.
 func writeEnded(w *bufio.Writer, r *ended) {
 	id, client := cli.Shown(r.ConnectionID), cli.Unknown
-	if r.ConnectionID == "" {
+	if r.refused() {
 		id = clientOf(r) + " (refused)"
 	}
 	if r.ClientID != nil {
@@ -185,6 +185,7 @@ func writeEnded(w *bufio.Writer, r *ended) {
 	fmt.Fprintf(w, "node %-4d %s  %s\n", r.node, id, cli.Shown(r.Principal))
 	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", since(r.ClosedAt), cli.Shown(r.Reason), age(r.lifetime()),
 		byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))))
+	fmt.Fprint(w, failureLines(failureOf(r.Reason, r.Failure)))
 	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol),
 		software(r.SoftwareName, r.SoftwareVersion), client, since(r.ConnectedSince))
 }

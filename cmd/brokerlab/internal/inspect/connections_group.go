@@ -24,17 +24,28 @@ const (
 	groupSubnet    = "subnet"
 	groupSoftware  = "software"
 	groupListener  = "listener"
+	groupAddress   = "address"
+	groupClientID  = "client-id"
+	groupReason    = "reason" // with --closed
+	groupCause     = "cause"  // with --closed
 )
-
-// groupWindow is the time whose openings and closings --group-by counts.
-const groupWindow = time.Minute
 
 // group is the connections that have one thing in common.
 type group struct {
-	name           string
-	connections    int
-	opened, closed int             // within groupWindow
-	lifetimes      []time.Duration // of those that closed within it
+	name                    string
+	connections             int
+	opened, closed, refused int
+	lifetimes               []time.Duration // of the closed ones
+}
+
+// addEnded counts a closed or refused connection.
+func (g *group) addEnded(e *ended) {
+	if e.refused() {
+		g.refused++
+		return
+	}
+	g.closed++
+	g.lifetimes = append(g.lifetimes, e.lifetime())
 }
 
 // median is the lifetime of the closed; ok is false when none was.
@@ -46,39 +57,78 @@ func (g *group) median() (d time.Duration, ok bool) {
 	return sorted[len(sorted)/2], true
 }
 
+func (g *group) shownMedian() string {
+	if d, ok := g.median(); ok {
+		return age(d)
+	}
+	return cli.Unknown
+}
+
 // addGrouping gives c the flags --group-by and --subnet-prefix.
 func addGrouping(c *cobra.Command, o *connectionsOptions, groupBy string) {
 	f := c.Flags()
-	f.StringVar(&o.groupBy, "group-by", groupBy, "count connections per `KEY`: principal, subnet, software or listener")
+	f.StringVar(&o.groupBy, "group-by", groupBy, "count connections per `KEY`: principal, subnet, address, client-id, software or listener")
 	f.StringVar(&o.subnetPrefix, "subnet-prefix", "", "prefix `lengths` for --group-by subnet, as IPv4[,IPv6]\n"+
 		"(default: the lab's subnets for a broker in a lab, otherwise 24,64)")
 }
 
 // grouping reads --group-by and --subnet-prefix into the function that names a connection's group.
-func (o *connectionsOptions) grouping() (func(*admin.ClientConnection) string, error) {
+func (o *connectionsOptions) grouping() (func(*member) string, error) {
 	switch o.groupBy {
 	case groupPrincipal:
-		return func(r *admin.ClientConnection) string { return r.Principal }, nil
+		return func(r *member) string { return r.Principal }, nil
 	case groupSoftware:
-		return func(r *admin.ClientConnection) string {
+		return func(r *member) string {
 			if r.SoftwareName == "" || r.SoftwareVersion == "" {
 				return r.SoftwareName
 			}
 			return r.SoftwareName + "/" + r.SoftwareVersion
 		}, nil
 	case groupListener:
-		return func(r *admin.ClientConnection) string { return r.ListenerName }, nil
+		return func(r *member) string { return r.ListenerName }, nil
+	case groupAddress:
+		return func(r *member) string { return shortAddress(r.ClientAddress) }, nil
+	case groupClientID:
+		return func(r *member) string { return r.clientID }, nil
 	case groupSubnet:
-	default:
-		return nil, fmt.Errorf("--group-by: invalid key %q: use principal, subnet, software or listener", o.groupBy)
+		return o.subnetGrouping()
+	case groupReason, groupCause:
+		if !o.closed {
+			return nil, fmt.Errorf("--group-by %s needs connections list --closed", o.groupBy)
+		}
+		if o.groupBy == groupReason {
+			return func(r *member) string { return r.reason }, nil
+		}
+		return func(r *member) string { return r.cause }, nil
 	}
+	return nil, fmt.Errorf("--group-by: invalid key %q: use principal, subnet, address, client-id, software or listener, "+
+		"or with --closed reason or cause", o.groupBy)
+}
+
+// seesRefusals reports whether refusals can be attributed to a group. A refused socket has no principal, client ID or software.
+func (o *connectionsOptions) seesRefusals(name string) bool {
+	if o.principal != "" || o.software != "" {
+		return false
+	}
+	return name == "" || o.groupBy != groupPrincipal && o.groupBy != groupClientID && o.groupBy != groupSoftware
+}
+
+// shortAddress is an address in its shortest notation. Other text is returned as it is.
+func shortAddress(address string) string {
+	if a, err := netip.ParseAddr(address); err == nil {
+		return a.Unmap().String()
+	}
+	return address
+}
+
+func (o *connectionsOptions) subnetGrouping() (func(*member) string, error) {
 	bits := [2]int{cli.PrefixBits4, cli.PrefixBits6}
 	if o.subnetPrefix == "" {
 		known := o.lab.subnets
 		if o.lab.name == "" {
 			known = labSubnets(o.Servers)
 		}
-		return func(r *admin.ClientConnection) string { return subnetIn(r.ClientAddress, known, bits) }, nil
+		return func(r *member) string { return subnetIn(r.ClientAddress, known, bits) }, nil
 	}
 	parts := strings.Split(o.subnetPrefix, ",")
 	if len(parts) > len(bits) {
@@ -92,10 +142,10 @@ func (o *connectionsOptions) grouping() (func(*admin.ClientConnection) string, e
 		}
 		bits[i] = n
 	}
-	return func(r *admin.ClientConnection) string { return subnetOf(r.ClientAddress, bits) }, nil
+	return func(r *member) string { return subnetOf(r.ClientAddress, bits) }, nil
 }
 
-// labSubnet is a client subnet of a lab.
+// labSubnet is a named address range of a lab.
 type labSubnet struct {
 	name     string
 	prefixes []netip.Prefix
@@ -134,55 +184,47 @@ func subnetOf(address string, bits [2]int) string {
 	return p.String()
 }
 
-// groups counts connections by name: those that are open, and those that opened and closed within groupWindow of each
-// broker's own time. The fullest come first. lower is whether brokers have forgotten some of what closed in that time.
-func groups(
-	name func(*admin.ClientConnection) string, open []admin.ClientConnection, closed []*protocol.DescribeClosedConnectionsResponse,
-) (all []group, lower bool) {
+// groups counts by name the open connections, and those that were opened, closed and refused within groupWindow. The largest
+// group comes first.
+func groups(name func(*member) string, open []member, h *history) []group {
 	found := map[string]*group{}
-	of := func(r *admin.ClientConnection) *group {
+	of := func(r *member) *group {
 		n := name(r)
-		g := found[n]
-		if g == nil {
-			g = &group{name: n}
-			found[n] = g
+		if found[n] == nil {
+			found[n] = &group{name: n}
 		}
-		return g
+		return found[n]
 	}
-	now := map[int32]int64{}
-	for _, answer := range closed {
-		now[answer.NodeID] = answer.Time
-		begin := answer.Time - groupWindow.Milliseconds()
-		lower = lower || answer.CompleteSince > begin
-		for i := range answer.Connections {
-			c := &answer.Connections[i]
-			if c.ConnectionID == "" || c.ClosedAt < begin {
-				continue // refused, or too long ago
-			}
-			e := endedOf(answer, i)
-			row := e.listed()
-			g := of(&row)
-			g.closed++
-			g.lifetimes = append(g.lifetimes, e.lifetime())
-			if c.ConnectedSince >= begin {
-				g.opened++
-			}
+	for i := range h.rows {
+		e := &h.rows[i]
+		if !e.recent(e.ClosedAt) {
+			continue
 		}
-	}
-	for i := range open {
-		g := of(&open[i])
-		g.connections++
-		if t, ok := now[open[i].NodeID]; ok && open[i].ConnectedSince >= t-groupWindow.Milliseconds() {
+		g := of(e.member())
+		g.addEnded(e)
+		if !e.refused() && e.recent(e.ConnectedSince) {
 			g.opened++
 		}
 	}
+	for i := range open {
+		m := &open[i]
+		if h.has(m) {
+			continue
+		}
+		g := of(m)
+		g.connections++
+		if age, known := h.age(m); known && age <= groupWindow {
+			g.opened++
+		}
+	}
+	all := make([]group, 0, len(found))
 	for _, g := range found {
 		all = append(all, *g)
 	}
 	slices.SortFunc(all, func(a, b group) int {
-		return cmp.Or(cmp.Compare(b.connections, a.connections), cmp.Compare(b.opened, a.opened), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(b.connections, a.connections), cmp.Compare(b.opened+b.refused, a.opened+a.refused), cmp.Compare(a.name, b.name))
 	})
-	return all, lower
+	return all
 }
 
 func groupColumns() []column[group] {
@@ -191,6 +233,7 @@ func groupColumns() []column[group] {
 		by("connections", func(g *group) int { return g.connections }),
 		by("opened", func(g *group) int { return g.opened }),
 		by("closed", func(g *group) int { return g.closed }),
+		by("refused", func(g *group) int { return g.refused }),
 		by("lifetime", func(g *group) time.Duration { d, _ := g.median(); return d }),
 	}
 }
@@ -205,24 +248,28 @@ func (o *connectionsOptions) runGroups(c *cobra.Command, env cli.Env) error {
 		return err
 	}
 	f := o.filter(c)
-	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-		open, closed, err := openAndClosed(ctx, cl, f, closedFilter(f))
-		if cli.Nobody(err) {
+	open, closed, err := o.source(env).openAndClosed(c.Context(), f, closedFilter(f))
+	if cli.Nobody(err) {
+		return err
+	}
+	h := historyOf(closed)
+	all := groups(name, open, h)
+	total := len(all)
+	all = order(all)
+	count := tallied{known: len(closed) > 0, lower: h.cutRecently || !h.covers(open) || o.kafka != nil || err != nil}
+	return cli.Printed(env, err, func() error {
+		if o.format == cli.FormatJSON {
+			return cli.PrintJSON(env.Stdout, o.jsonGroups(all, count, cutTotal(len(all), total), err))
+		}
+		if err := cli.PrintTable(env.Stdout, o.groupRows(all, count), 0); err != nil {
 			return err
 		}
-		all, lower := groups(name, open, closed)
-		total := len(all)
-		all = order(all)
-		count := tallied{known: len(closed) > 0, lower: lower}
-		return cli.Printed(env, err, func() error {
-			if o.format == cli.FormatJSON {
-				return cli.PrintJSON(env.Stdout, jsonGroupsOf(o.groupBy, all, count, cutTotal(len(all), total), err))
-			}
-			if err := cli.PrintTable(env.Stdout, groupRows(o.groupBy, all, count), 0); err != nil {
+		if h.cutRecently {
+			if err := noteDropped(env, closed, "the rates are"); err != nil {
 				return err
 			}
-			return noteCut(env, len(all), total, "groups")
-		})
+		}
+		return noteCut(env, len(all), total, "groups")
 	})
 }
 
@@ -246,20 +293,39 @@ func openConnections(ctx context.Context, cl *admin.Client, f admin.DescribeFilt
 	return rows, err
 }
 
-// openAndClosed asks for open connections, and those brokers that answered for the closed ones beside them.
-func openAndClosed(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, since admin.ClosedFilter) (
-	open []admin.ClientConnection, closed []*protocol.DescribeClosedConnectionsResponse, err error,
-) {
-	open, err = openConnections(ctx, cl, f)
-	if cli.Nobody(err) {
-		return nil, nil, err
+// openMembers lists the open connections, with their client IDs if asked.
+func openMembers(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, clientIDs bool) ([]member, error) {
+	if clientIDs {
+		f.PageSize = widePage
+		described, err := cl.DescribeConnections(ctx, f)
+		return describedMembers(described), err
 	}
-	err = cli.Beside(ctx, cl, f.Nodes, err, func(nodes []int32) (failed error) {
-		since.Nodes = nodes
-		closed, failed = cl.DescribeClosedConnections(ctx, since)
+	listed, err := openConnections(ctx, cl, f)
+	rows := make([]member, len(listed))
+	for i := range listed {
+		rows[i] = memberOf(&listed[i], nil)
+	}
+	return rows, err
+}
+
+func describedMembers(described []admin.Connection) []member {
+	rows := make([]member, len(described))
+	for i := range described {
+		rows[i] = memberOf(new(listedOf(&described[i])), described[i].ClientID)
+	}
+	return rows
+}
+
+// closedBeside lists the closed connections of the brokers that an earlier error does not name, and adds to that error.
+func closedBeside(ctx context.Context, cl *admin.Client, f admin.ClosedFilter, earlier error) (
+	closed []*protocol.DescribeClosedConnectionsResponse, err error,
+) {
+	err = cli.Beside(ctx, cl, f.Nodes, earlier, func(nodes []int32) (failed error) {
+		f.Nodes = nodes
+		closed, failed = cl.DescribeClosedConnections(ctx, f)
 		return failed
 	})
-	return open, closed, err
+	return closed, err
 }
 
 // tallied is how far numbers of openings and closings may be trusted.
@@ -285,15 +351,18 @@ func (c tallied) exactness() string {
 	return "exact"
 }
 
-func groupRows(by string, all []group, count tallied) [][]string {
-	rows := [][]string{{strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME"}}
+func (o *connectionsOptions) groupRows(all []group, count tallied) [][]string {
+	const lifetime, roomForName = 4, 33
+	rows := [][]string{{strings.ToUpper(o.groupBy), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN"}}
 	for i := range all {
 		g := &all[i]
-		lifetime := cli.Unknown
-		if d, ok := g.median(); ok {
-			lifetime = d.String()
+		if len(g.name) > roomForName {
+			rows[0][lifetime] = "LIFETIME" // leaves room for any IPv6 address
 		}
-		rows = append(rows, []string{cli.Shown(g.name), strconv.Itoa(g.connections), count.number(g.opened), count.number(g.closed), lifetime})
+		refusals := tallied{count.known && o.seesRefusals(g.name), count.lower}
+		rows = append(rows, []string{
+			cli.Shown(g.name), strconv.Itoa(g.connections), count.number(g.opened), count.number(g.closed), g.shownMedian(), refusals.number(g.refused),
+		})
 	}
 	return rows
 }
@@ -301,27 +370,31 @@ func groupRows(by string, all []group, count tallied) [][]string {
 // JSONGroups is the document of --group-by with --format json.
 type JSONGroups struct {
 	GroupBy   string          `json:"groupBy"`
-	Exactness string          `json:"exactness"` // of what opened and closed: exact, lower bound or unavailable
+	Exactness string          `json:"exactness"` // of the opened, closed and refused: exact, lower bound or unavailable
 	Groups    []jsonGroup     `json:"groups"`
 	Total     *int            `json:"total,omitempty"` // groups before --limit
 	Errors    []cli.JSONError `json:"errors"`
 }
 
 type jsonGroup struct {
-	Group            *string `json:"group"`
-	Connections      int     `json:"connections"`
-	OpenedLastMinute *int    `json:"openedLastMinute"`
-	ClosedLastMinute *int    `json:"closedLastMinute"`
-	MedianLifetimeMs *int64  `json:"medianLifetimeMs"` // of those that closed in the last minute
+	Group             *string `json:"group"`
+	Connections       int     `json:"connections"`
+	OpenedLastMinute  *int    `json:"openedLastMinute"`
+	ClosedLastMinute  *int    `json:"closedLastMinute"`
+	RefusedLastMinute *int    `json:"refusedLastMinute"` // also null if refusals cannot be attributed to this group
+	MedianLifetimeMs  *int64  `json:"medianLifetimeMs"`  // of those that closed in the last minute
 }
 
-func jsonGroupsOf(by string, all []group, count tallied, total *int, err error) JSONGroups {
-	doc := JSONGroups{GroupBy: by, Exactness: count.exactness(), Groups: make([]jsonGroup, len(all)), Total: total, Errors: cli.JSONErrors(err)}
+func (o *connectionsOptions) jsonGroups(all []group, count tallied, total *int, err error) JSONGroups {
+	doc := JSONGroups{GroupBy: o.groupBy, Exactness: count.exactness(), Groups: make([]jsonGroup, len(all)), Total: total, Errors: cli.JSONErrors(err)}
 	for i := range all {
 		g := &all[i]
 		row := jsonGroup{Group: orNull(g.name), Connections: g.connections}
 		if count.known {
 			row.OpenedLastMinute, row.ClosedLastMinute = &g.opened, &g.closed
+		}
+		if count.known && o.seesRefusals(g.name) {
+			row.RefusedLastMinute = &g.refused
 		}
 		if d, ok := g.median(); ok {
 			row.MedianLifetimeMs = new(d.Milliseconds())

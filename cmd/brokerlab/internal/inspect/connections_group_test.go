@@ -71,12 +71,12 @@ func TestATallySaysWhenItMayHaveMissedSome(t *testing.T) {
 
 func timeOf(second int) time.Time { return time.Unix(1_790_000_000+int64(second), 0) }
 
-func rowsOf(ids string) []admin.ClientConnection {
-	var rows []admin.ClientConnection
+func rowsOf(ids string) []member {
+	var rows []member
 	for _, id := range ids {
-		rows = append(rows, admin.ClientConnection{
+		rows = append(rows, member{ClientConnection: admin.ClientConnection{
 			NodeID: 1, ListClientConnectionsResponseConnection: protocol.ListClientConnectionsResponseConnection{ConnectionID: string(id)},
-		})
+		}})
 	}
 	return rows
 }

@@ -12,8 +12,9 @@ import (
 
 // source is where connections come from: brokers that answer requests, Kafka processes on this machine, or in a lab both.
 type source struct {
-	brokers func(context.Context, askBrokers) error // nil: none
-	kafka   *kafkaSource                            // nil: none
+	brokers   func(context.Context, askBrokers) error // nil: none
+	kafka     *kafkaSource                            // nil: none
+	clientIDs bool                                    // counting needs them
 }
 
 // askBrokers sends requests to the brokers of a cluster.
@@ -21,7 +22,7 @@ type askBrokers = func(context.Context, *admin.Client) error
 
 // source returns what the command line names. Each read connects to the brokers anew.
 func (o *connectionsOptions) source(env cli.Env) *source {
-	s := &source{kafka: o.kafka}
+	s := &source{kafka: o.kafka, clientIDs: o.groupBy == groupClientID}
 	if o.kafka == nil || o.kafka.mixed {
 		s.brokers = func(ctx context.Context, ask askBrokers) error { return o.WithCluster(ctx, env, ask) }
 	}
@@ -50,16 +51,18 @@ func (s *source) read(ctx context.Context, f admin.DescribeFilter, ask askBroker
 
 // openAndClosed returns the open connections for counting, and the brokers' history of closed ones. Kafka keeps no such history.
 func (s *source) openAndClosed(ctx context.Context, f admin.DescribeFilter, since admin.ClosedFilter) (
-	open []admin.ClientConnection, closed []*protocol.DescribeClosedConnectionsResponse, _ error,
+	open []member, closed []*protocol.DescribeClosedConnectionsResponse, _ error,
 ) {
 	rows, err := s.read(ctx, f, func(ctx context.Context, cl *admin.Client) (err error) {
-		open, closed, err = openAndClosed(ctx, cl, f, since)
+		if open, err = openMembers(ctx, cl, f, s.clientIDs); !cli.Nobody(err) {
+			closed, err = closedBeside(ctx, cl, since, err)
+		}
 		return err
 	})
 	for i := range rows {
 		row := listedOf(&rows[i].Connection)
 		row.ConnectionID = "socket " + strconv.FormatUint(uint64(rows[i].Inode), 10) // a socket has an ID only while it has a channel
-		open = append(open, row)
+		open = append(open, memberOf(&row, nil))
 	}
 	return open, closed, err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// labSubnets are the client subnets of the lab that servers are of: the lab in which this process runs, or the one
+// labSubnets are the address ranges of the lab that servers are of: the lab in which this process runs, or the one
 // that forwards a port of this machine to its broker. Nil: servers are of no lab, or of one that this user may not see.
 func labSubnets(servers string) []labSubnet {
 	names, err := netlab.List(netlab.Options{})
@@ -38,12 +38,24 @@ func labSubnets(servers string) []labSubnet {
 	return nil
 }
 
+// subnetsOf names the addresses of a lab: its nodes, its client subnets, and the ranges that every lab uses itself. The first
+// match counts.
 func subnetsOf(plan *topology.Lab) []labSubnet {
-	subnets := make([]labSubnet, len(plan.Subnets))
-	for i, s := range plan.Subnets {
-		subnets[i] = labSubnet{s.Name, s.Prefixes}
+	var subnets []labSubnet
+	for i := range plan.Nodes {
+		n := &plan.Nodes[i]
+		for _, a := range n.Addresses {
+			subnets = append(subnets, labSubnet{"(node " + n.Name + ")", []netip.Prefix{netip.PrefixFrom(a, a.BitLen())}})
+		}
 	}
-	return subnets
+	for _, s := range plan.Subnets {
+		subnets = append(subnets, labSubnet{s.Name, s.Prefixes})
+	}
+	cidr := netip.MustParsePrefix
+	return append(subnets,
+		labSubnet{"(exposed ports)", []netip.Prefix{cidr("169.254.0.1/32"), cidr("fd00:6c61:62:ffff::1/128")}}, // the router forwards them
+		labSubnet{"(lab links)", []netip.Prefix{cidr("169.254.0.0/16"), cidr("fe80::/10")}},
+		labSubnet{"(loopback)", []netip.Prefix{cidr("127.0.0.0/8"), cidr("::1/128")}})
 }
 
 // runsIn tells whether a process whose /proc/self/cgroup says cgroups is one of the lab's.

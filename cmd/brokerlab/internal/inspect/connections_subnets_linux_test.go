@@ -29,10 +29,12 @@ func TestConnectionsAreGroupedByTheSubnetsOfALab(t *testing.T) {
 		}
 	}
 	subnet := lab.Subnets[0]
-	known := []labSubnet{{subnet.Name, subnet.Prefixes}}
+	known := subnetsOf(lab)
+	node := lab.Nodes[0].Addresses[0].String()
 	inside := subnet.Prefixes[0].Addr().Next().String()
 	for address, want := range map[string]string{
 		inside: subnet.Prefixes[0].String() + " " + subnet.Name, "192.0.2.77": "192.0.2.0/24", "2001:db8:9:9::1": "2001:db8:9:9::/64", "?": "?",
+		node: node + "/32 (node " + lab.Nodes[0].Name + ")", "169.254.0.1": "169.254.0.1/32 (exposed ports)", "127.0.0.1": "127.0.0.0/8 (loopback)",
 	} {
 		if got := subnetIn(address, known, [2]int{24, 64}); got != want {
 			t.Errorf("subnetIn(%s) = %q, want %q", address, got, want)

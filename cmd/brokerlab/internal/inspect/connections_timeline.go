@@ -33,7 +33,8 @@ func newConnectionsTimeline(env cli.Env) *cobra.Command {
 		Use:   "timeline [ID] (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show the history of a connection",
 		Long: `Show the events of a connection in order: established, accepted, waits for a rate or a slot (with the limit), admitted,
-registered, TLS, authenticated, first request, last active, and closed (by whom and why).
+registered, TLS, authenticated, first request, last active, and closed (by whom and why). A failed connection also
+shows the cause, and the certificate subject or user name that the client claimed, which is unverified.
 
 Select a connection by the ID that connections list shows, or select several by client address, port or listener. The
 latest come last. The command covers open connections, the last 4,096 closed ones of each broker, and refused ones,
@@ -111,21 +112,22 @@ type jsonTimelineBroker struct {
 }
 
 type jsonTimeline struct {
-	NodeID           int32       `json:"nodeId"`
-	ConnectionID     *string     `json:"connectionId"` // null of a refused socket
-	Principal        *string     `json:"principal"`
-	ClientAddress    string      `json:"clientAddress"`
-	ClientPort       int32       `json:"clientPort"`
-	ListenerName     string      `json:"listenerName"`
-	SecurityProtocol string      `json:"securityProtocol"`
-	SoftwareName     *string     `json:"softwareName"`
-	SoftwareVersion  *string     `json:"softwareVersion"`
-	ClientID         *string     `json:"clientId"`
-	State            string      `json:"state"`
-	Reason           *string     `json:"reason"`
-	ClosedBy         *string     `json:"closedBy"`
-	ClosedFor        *string     `json:"closedFor"` // who asked an operator's close
-	Events           []jsonEvent `json:"events"`
+	NodeID           int32        `json:"nodeId"`
+	ConnectionID     *string      `json:"connectionId"` // null of a refused socket
+	Principal        *string      `json:"principal"`
+	ClientAddress    string       `json:"clientAddress"`
+	ClientPort       int32        `json:"clientPort"`
+	ListenerName     string       `json:"listenerName"`
+	SecurityProtocol string       `json:"securityProtocol"`
+	SoftwareName     *string      `json:"softwareName"`
+	SoftwareVersion  *string      `json:"softwareVersion"`
+	ClientID         *string      `json:"clientId"`
+	State            string       `json:"state"`
+	Reason           *string      `json:"reason"`
+	ClosedBy         *string      `json:"closedBy"`
+	ClosedFor        *string      `json:"closedFor"` // who asked an operator's close
+	Failure          *jsonFailure `json:"failure"`
+	Events           []jsonEvent  `json:"events"`
 }
 
 type jsonEvent struct {
@@ -187,7 +189,7 @@ func jsonOfTimelines(answers []*protocol.DescribeConnectionTimelineResponse, err
 				ClientPort: c.ClientPort, ListenerName: c.ListenerName, SecurityProtocol: c.SecurityProtocol,
 				SoftwareName: orNull(c.SoftwareName), SoftwareVersion: orNull(c.SoftwareVersion), ClientID: c.ClientID,
 				State: c.State, Reason: orNull(c.Reason), ClosedBy: orNull(c.ClosedBy), ClosedFor: orNull(c.ClosedFor),
-				Events: make([]jsonEvent, len(c.Events)),
+				Failure: jsonOfFailure(failureOf(c.Reason, c.Failure)), Events: make([]jsonEvent, len(c.Events)),
 			}
 			for k := range c.Events {
 				e := &c.Events[k]
@@ -244,6 +246,7 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 		line(scale.row(before, e.At, cli.Shown(e.CountedBy), cli.Shown(e.Name), happening(c, e, before)))
 		before = e.At
 	}
+	text.WriteString(failureLines(failureOf(c.Reason, c.Failure)))
 	if open {
 		line(scale.row(before, last, protocol.CountedByBroker, "now", "idle "+micros(last-before)))
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
@@ -98,7 +97,7 @@ func (t *tally) after() map[int32]int64 {
 
 // look takes the lists of those brokers that answered, and what they told of closed connections. listed are nodes that
 // answered although they may have neither.
-func (t *tally) look(now time.Time, open []admin.ClientConnection, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) change {
+func (t *tally) look(now time.Time, open []member, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) change {
 	ch := change{open: len(open), known: !t.at.IsZero(), elapsed: now.Sub(t.at)}
 	t.at = now
 	current := map[int32]map[string]bool{}
@@ -225,7 +224,7 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	}
 	f, t := o.filter(c), &tally{brokers: map[int32]*seen{}}
 	since := closedFilter(f)
-	var open []admin.ClientConnection
+	var open []member
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	ask := func(ctx context.Context) (_ bool, err error) {
 		since.After = t.after()
@@ -234,7 +233,7 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	}
 	return w.Run(c.Context(), ask, func(asked error) error {
 		ch := t.look(time.Now(), open, closed, src.kafkaNodes()...)
-		all, _ := groups(name, open, nil)
+		all := groups(name, open, historyOf(nil))
 		total := len(all)
 		return o.printChange(env, &ch, order(all), total, asked)
 	})

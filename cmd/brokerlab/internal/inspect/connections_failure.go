@@ -1,0 +1,99 @@
+package inspect
+
+import (
+	"io"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// failureOf returns a connection's failure, or nil if it has none. The cause is "unknown" where only an older broker
+// reports none.
+func failureOf(reason string, f *protocol.ConnectionFailure) *protocol.ConnectionFailure {
+	switch reason {
+	case "tls_failed", "authentication_failed", "plaintext_on_tls", "oversize_frame":
+		if f == nil {
+			return &protocol.ConnectionFailure{Cause: "unknown", Detail: "this version of the broker does not report it"}
+		}
+	}
+	return f
+}
+
+type jsonFailure struct {
+	Cause             string  `json:"cause"`
+	Detail            *string `json:"detail"`
+	UnverifiedSubject *string `json:"unverifiedSubject"`
+	UnverifiedUser    *string `json:"unverifiedUser"`
+}
+
+func jsonOfFailure(f *protocol.ConnectionFailure) *jsonFailure {
+	if f == nil {
+		return nil
+	}
+	doc := &jsonFailure{Cause: f.Cause, Detail: orNull(f.Detail)}
+	switch f.ClaimedType {
+	case protocol.ClaimedSubject:
+		doc.UnverifiedSubject = &f.ClaimedName
+	case protocol.ClaimedUser:
+		doc.UnverifiedUser = &f.ClaimedName
+	}
+	return doc
+}
+
+// failureLines returns the indented lines that explain a failure, or "" for nil. The name is quoted to show its spaces.
+func failureLines(f *protocol.ConnectionFailure) string {
+	if f == nil {
+		return ""
+	}
+	cause := cli.Shown(f.Cause)
+	if f.Detail != "" {
+		cause += ": " + cli.Shown(f.Detail)
+	}
+	text := hanging("  cause   ", cause)
+	if f.ClaimedType == "" {
+		return text
+	}
+	name := ""
+	if f.ClaimedName != "" {
+		name = cli.Shown(f.ClaimedName)
+	}
+	return text + hanging("  claims  ", "unverified "+cli.Shown(f.ClaimedType)+` "`+name+`"`)
+}
+
+// hanging returns lead and text in lines of a table's width, indented by the width of lead. Unlike [cli.PrintHanging], it keeps
+// the spaces within a line and splits long words by display width.
+func hanging(lead, text string) string {
+	var lines strings.Builder
+	for text != "" {
+		line := text
+		if room := cli.TableWidth - len(lead); textfmt.Width(text) > room {
+			line = strings.TrimSuffix(textfmt.Truncate(text, room), "…")
+			if space := strings.LastIndexByte(line, ' '); space > len(line)/2 {
+				line = line[:space+1]
+			}
+		}
+		lines.WriteString(lead + strings.TrimRight(line, " ") + "\n")
+		lead, text = strings.Repeat(" ", len(lead)), text[len(line):]
+	}
+	return lines.String()
+}
+
+// printAnnotated is [cli.PrintTable] with the lines of below(i) under row i. The header does not count as a row.
+func printAnnotated(w io.Writer, table [][]string, below func(i int) string, flexible ...int) error {
+	var plain, text strings.Builder
+	if err := cli.PrintTable(&plain, table, flexible...); err != nil {
+		return err
+	}
+	i := -1
+	for line := range strings.Lines(plain.String()) {
+		text.WriteString(line)
+		if i >= 0 {
+			text.WriteString(below(i))
+		}
+		i++
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
+}
