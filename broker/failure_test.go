@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -138,6 +139,8 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 	}
 	alone, wrongKey := p.chained(t, same), p.variant(t, same)
 	alone.Certificate, wrongKey.PrivateKey = alone.Certificate[:1], p.key
+	negative := p.variant(t, func(c *x509.Certificate) { c.SerialNumber.SetBytes([]byte("serial")) })
+	negative.Certificate[0] = bytes.Replace(negative.Certificate[0], []byte("serial"), []byte("\x80erial"), 1)
 	const failed, alice = "tls_failed", "subject CN=alice"
 	for name, test := range map[string]struct {
 		change func(*tls.Config)
@@ -151,6 +154,15 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 		"unknown CA":          {with(alone), explanation{failed, "unknown_ca", "lacks the issuer CN=intermediate", alice}},
 		"CA of the same name": {with(newPKI(t).variant(t, same)), explanation{failed, "unknown_ca", "key of the issuer CN=test CA", alice}},
 		"expired CA":          {with(p.chained(t, expired)), explanation{failed, "ca_not_valid", "until 2020-01-02T03:04:05Z: CN=intermediate", alice}},
+		"SHA-1": {
+			with(p.variant(t, func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 })),
+			explanation{failed, "insecure_signature", "SHA-1 signatures (ECDSA-SHA1)", alice},
+		},
+		"CA with SHA-1": {
+			with(p.chained(t, func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 })),
+			explanation{failed, "insecure_signature", "SHA-1 signatures (ECDSA-SHA1); issuer CN=test CA", alice},
+		},
+		"negative serial number": {with(negative), explanation{failed, "negative_serial", "negative serial number", ""}},
 		"for servers only": {
 			with(p.variant(t, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })),
 			explanation{failed, "certificate_invalid", "key usage", alice},

@@ -22,6 +22,8 @@ const (
 	CauseCertificateExpired        = "certificate_expired"
 	CauseCertificateNotYetValid    = "certificate_not_yet_valid"
 	CauseCertificateInvalid        = "certificate_invalid" // any other fault, such as its key usage
+	CauseInsecureSignature         = "insecure_signature"  // SHA-1 or MD5
+	CauseNegativeSerial            = "negative_serial"
 	CauseUnknownCA                 = "unknown_ca"
 	CauseCANotValid                = "ca_not_valid" // a CA in the chain has expired or is not yet valid
 	CauseNoCertificate             = "no_certificate"

@@ -91,6 +91,8 @@ func (s *session) handshakeFailure(err error) *protocol.ConnectionFailure {
 		f.Cause, f.Detail = protocol.CauseUnsupportedTLSVersion, "the client offered no version in ssl.enabled.protocols"
 	case strings.HasPrefix(f.Detail, "tls: no cipher suite"), strings.HasPrefix(f.Detail, "tls: no key exchanges"):
 		f.Cause = protocol.CauseNoCommonCipher
+	case strings.HasSuffix(f.Detail, "x509: negative serial number"): // it cannot be parsed, so its subject is unknown
+		f.Cause, f.Detail = protocol.CauseNegativeSerial, "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
 	case strings.Contains(f.Detail, "client certificate"):
 		f.Cause = protocol.CauseCertificateInvalid
 		if inner := errors.Unwrap(err); inner != nil { // without the subject, which could fill the detail
@@ -135,7 +137,11 @@ func certificateFailure(err error, leaf *x509.Certificate, subject func(*x509.Ce
 	issuer := subject(&x509.Certificate{Subject: unknown.Cert.Issuer, RawSubject: unknown.Cert.RawIssuer})
 	_, hint, _ := strings.Cut(err.Error(), `(possibly because of "`)
 	hint, _, _ = strings.Cut(hint, `" while trying`)
-	switch {
+	switch _, algorithm, insecure := strings.Cut(hint, "insecure algorithm "); {
+	case insecure && strings.Contains(algorithm, "SHA1"):
+		return protocol.CauseInsecureSignature, "unlike Kafka, brokerlab refuses SHA-1 signatures (" + algorithm + "); issuer " + issuer
+	case insecure:
+		return protocol.CauseInsecureSignature, "signed with " + algorithm + "; issuer " + issuer
 	case hint == "":
 		return protocol.CauseUnknownCA, "the truststore lacks the issuer " + issuer
 	case strings.Contains(hint, "verification"), strings.Contains(hint, "public key of type"):
