@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafkaagent"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -39,6 +40,13 @@ func KafkaListenerNames(n *topology.Node) []string {
 	return names
 }
 
+// kafkaServes is what Kafka logs once it serves. Its ports are open before: until then the cluster has no broker that a
+// topic could be put on.
+const kafkaServes = "Kafka Server started"
+
+// agentJar is the agent that lists a node's connections. The JVM starts with it, so that listing needs no attach tool.
+const agentJar = "agent.jar"
+
 // kafkaKind runs Apache Kafka in KRaft's combined mode: each node is a broker and a controller.
 type kafkaKind struct{}
 
@@ -53,7 +61,10 @@ func (kafkaKind) prepare(h home, s *state, n *topology.Node, _ string) error {
 	}
 	complete(config, n, all)
 	lab.complete(config, n)
-	if err := h.writeKafkaLogging(n); err != nil {
+	if err := kafkahome.WriteLogging(h.path("nodes", n.Name)); err != nil {
+		return err
+	}
+	if err := writeSecret(h.path("nodes", n.Name, agentJar), kafkaagent.Jar()); err != nil {
 		return err
 	}
 	return h.writeServerProperties(s.Lab, n, config)
@@ -65,9 +76,9 @@ func (kafkaKind) command(h home, s *state, n *topology.Node) (program, error) {
 		return program{}, err
 	}
 	getenv := kafkaEnv(n)
-	options, says := kafkahome.Options(getenv), ""
+	options, says := append(kafkahome.Options(getenv), "-javaagent:"+h.path("nodes", n.Name, agentJar)), ""
 	if getenv("KAFKA_LOG4J_OPTS") == "" { // whoever logs in their own way may not log what is waited for
-		options, says = append(options, h.kafkaLoggingOption(n, kafka)), kafkaServes
+		options, says = append(options, kafka.LoggingOption(h.path("nodes", n.Name))), kafkaServes
 	}
 	properties := h.serverProperties(n)
 	java := func(line []string) []string {

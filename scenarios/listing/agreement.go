@@ -50,7 +50,7 @@ func mix(ctx context.Context, s *stage.Stage, total int) []fleet.Group {
 	return groups
 }
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("matches the records of 3,000 clients of all protocols and the kernel's count", Label(stage.Demo), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		f := s.Fleet(ctx, mix(ctx, s, stage.Scale(3000))...)
@@ -88,5 +88,5 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			Expect(got-s.Own(ctx, port.ListenerName)).To(BeEquivalentTo(len(of)), "connections of %s by their first bytes", port.ListenerName)
 			Expect(want).To(BeZero(), "connections of %s that speak the wrong protocol", port.ListenerName)
 		}
-	}, SpecTimeout(3*time.Minute))
+	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

@@ -2,6 +2,7 @@ package listing
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -21,7 +22,7 @@ type answer struct {
 	Errors []struct{ NodeID int }
 }
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing, stage.Faces), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("of three brokers has each connection at its broker, matches the kernel, and works with one broker down", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet("10.1.0.0/24", "fd00:1::/64"),
 			stage.Broker("broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"))
@@ -46,9 +47,13 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		}
 
 		By("one command for all of them")
+		command := []string{"connections", "list", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT")}
+		if !stage.Has(stage.Listing) {
+			command = []string{"connections", "list", "--format", "json", "--lab", s.Lab().Name()}
+		}
 		list := func(want int, args ...string) answer {
 			GinkgoHelper()
-			out, problems, code := s.TryCommand(ctx, append([]string{"connections", "list", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT")}, args...)...)
+			out, problems, code := s.TryCommand(ctx, slices.Concat(command, args)...)
 			Expect(code).To(Equal(want), problems)
 			var a answer
 			Expect(json.Unmarshal([]byte(out), &a)).To(Succeed(), out)
@@ -82,5 +87,5 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		shows(rest, 1)
 		shows(rest, 2)
 		Expect(rest.Errors).To(ConsistOf(HaveField("NodeID", 3)))
-	}, SpecTimeout(2*time.Minute))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

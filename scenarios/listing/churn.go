@@ -61,7 +61,7 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 	return out
 }
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("differs from clients and kernel only by connections in transit, at 300 new connections per second", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
 		steady := s.Fleet(ctx, mix(ctx, s, stage.Scale(200))...)
@@ -116,5 +116,5 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 				Should(Equal(stage.CountByClient(steady.Up())))
 		}
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-	}, SpecTimeout(3*time.Minute))
+	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

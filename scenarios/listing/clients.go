@@ -37,7 +37,7 @@ func everyBroker(ctx context.Context, s *stage.Stage, id string, address int) {
 	}
 }
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing, stage.Faces), func() {
+var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.ClientIDs), func() {
 	It("of three brokers gives each producer's and consumer's actual, expected and excess connections", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet("10.1.0.0/24"))
 		s.CreateTopic(ctx, "orders", 3)

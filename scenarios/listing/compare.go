@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 // end is a client's end of a connection: a port may be used at the same time towards several listeners.
@@ -67,6 +68,9 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	field("protocol", row.SecurityProtocol, string(client.Protocol))
 	field("software name", row.SoftwareName, client.Software)
 	field("software version", row.SoftwareVersion, client.SoftwareVersion)
+	if row.ConnectedSince == 0 && !stage.Checks("connect times that eBPF did not see", stage.History) {
+		return out
+	}
 	// Admission is between the client's SYN and its first rest. Both clocks are this machine's.
 	since := time.UnixMilli(row.ConnectedSince)
 	earliest, latest := client.Started.Add(-time.Second), client.Started.Add(client.Ready+time.Second)

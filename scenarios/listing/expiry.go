@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("A listed connection", Label("listing"), func() {
 	It("is removed when its SASL session expires, for 100 sessions at once, and other listeners are unaffected", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.reauth.ms=2000"))
 		busy := func(prefix, listener, user string, count int) fleet.Group {
@@ -30,8 +30,7 @@ var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.List
 		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		stage.AllUp(others)
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
-			Should(HaveKeyWithValue("session_expired", 100))
+		expectClosed(ctx, s, "session_expired", 100)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

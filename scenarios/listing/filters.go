@@ -27,7 +27,7 @@ func spellings(addr netip.Addr) []string {
 	return []string{addr.String(), addr.StringExpanded(), java, strings.ToUpper(java)}
 }
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("can be filtered by principal, address in any notation, and listener, alone and combined", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		all := s.Fleet(ctx,
@@ -61,7 +61,11 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 				list(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool { return r.Local.Addr() == addr })
 			}
 		}
-		for _, text := range []string{"10.1.0.200", "10.1.0", "10.1.0.0/24", "broker", "", "::", "fd00:1::zz", "10.1.0.01"} {
+		unmatched := []string{"10.1.0.200", "::"}
+		if stage.Checks("address filters that are not addresses", stage.Listing) {
+			unmatched = append(unmatched, "10.1.0", "10.1.0.0/24", "broker", "", "fd00:1::zz", "10.1.0.01")
+		}
+		for _, text := range unmatched {
 			list(admin.ListFilter{ClientAddress: &text}, none)
 		}
 
@@ -81,9 +85,9 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 				return r.Principal == alice && r.Local.Addr().String() == addr && r.Listener == ssl
 			})
 		}
-	}, SpecTimeout(2*time.Minute))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 
-	It("can be filtered by network, protocol and software with DescribeConnections, and paged", func(ctx SpecContext) {
+	It("can be filtered by network, protocol and software, and paged", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		var groups []fleet.Group
 		for i, listener := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
@@ -122,14 +126,18 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		for _, software := range []string{"tool-0", "tool-1", "tool-2", "tool", ""} {
 			describe(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool { return r.Software == software })
 		}
-		By("page")
-		for _, size := range []int32{1, 7, 1000} {
-			describe(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
+		if stage.Checks("paging", stage.Listing) {
+			By("page")
+			for _, size := range []int32{1, 7, 1000} {
+				describe(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
+			}
 		}
 		By("all fields of each connection")
-		exact := s.KernelExact(ctx)
+		exact, clientIDs := s.KernelExact(ctx), stage.Checks("client IDs", stage.ClientIDs)
 		for _, row := range s.Describe(ctx, admin.DescribeFilter{Kernel: true}) {
-			Expect(row.ClientID).To(HaveValue(Equal("who-" + row.ListenerName)))
+			if clientIDs {
+				Expect(row.ClientID).To(HaveValue(Equal("who-" + row.ListenerName)))
+			}
 			Expect(row.State).To(Equal("open"))
 			Expect(row.TLS != nil).To(Equal(strings.HasSuffix(row.ListenerName, "SSL")), row.ConnectionID)
 			Expect(row.SASL != nil).To(Equal(strings.HasPrefix(row.ListenerName, "SASL")), row.ConnectionID)
@@ -139,5 +147,5 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 				Expect(row.Kernel.Protocol == "tls").To(Equal(row.TLS != nil)) //nolint:ginkgolinter // both ways are expected
 			}
 		}
-	}, SpecTimeout(2*time.Minute))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

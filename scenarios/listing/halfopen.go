@@ -11,7 +11,15 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+// beforeHandshake is the principal of an SSL client whose TLS handshake has not ended. Kafka has none for it.
+func beforeHandshake() string {
+	if stage.Target().IsKafka() {
+		return ""
+	}
+	return stage.Anonymous
+}
+
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("includes clients that have not authenticated yet", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		half := func(prefix, listener, principal string, b fleet.Behaviour) fleet.Group {
@@ -26,8 +34,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		}
 		f := s.Fleet(ctx,
 			half("10.1.0.0/24", "PLAINTEXT", stage.Anonymous, fleet.Silent),
-			half("fd00:1::/64", "SSL", stage.Anonymous, fleet.Silent),
-			half("10.1.0.0/24", "SSL", stage.Anonymous, fleet.HalfHello),
+			half("fd00:1::/64", "SSL", beforeHandshake(), fleet.Silent),
+			half("10.1.0.0/24", "SSL", beforeHandshake(), fleet.HalfHello),
 			half("fd00:1::/64", "SASL_SSL", "", fleet.Silent),
 			half("10.1.0.0/24", "SASL_SSL", "", fleet.HalfHello),
 			half("10.1.0.0/24", "SASL_PLAINTEXT", "", fleet.Silent),
@@ -46,7 +54,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			want := where(f.Up(), func(r *fleet.Record) bool { return r.Principal == principal })
 			Expect(differences(want, s.ListWhere(ctx, admin.ListFilter{Principal: &principal}))).To(BeEmpty())
 		}
-	}, SpecTimeout(2*time.Minute))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("keeps a client's principal during re-authentication", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=600000"))
@@ -57,5 +65,5 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			Expect(err).NotTo(HaveOccurred())
 		}
 		Expect(differences(f.Up(), s.Connections(ctx))).To(BeEmpty())
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

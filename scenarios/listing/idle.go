@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("A listed connection", Label("listing"), func() {
 	It("is removed after connections.max.idle.ms without traffic, and a busy one stays", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.idle.ms=2000"))
 		idle := s.Fleet(ctx,
@@ -33,9 +33,8 @@ var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.List
 		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		stage.AllUp(working)
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
-			Should(HaveKeyWithValue("idle", BeNumerically(">=", 30)))
-	}, SpecTimeout(2*time.Minute))
+		expectClosed(ctx, s, "idle", BeNumerically(">=", 30))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("is removed at the idle timeout when its client disappeared without a packet", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000"))
@@ -51,17 +50,23 @@ var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.List
 		Expect(differences(clients, s.Connections(ctx))).To(BeEmpty(), "nobody can know yet that they are gone")
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
+		if !stage.Checks(closeReasons, stage.Metrics) {
+			return
+		}
 		// What the broker had sent last may be unacknowledged: the client's machine, which lives, then answers the
 		// retransmission with a reset.
 		closed := s.Closed(ctx)
 		Expect(closed["idle"]+closed["client_reset"]).To(BeNumerically(">=", 20), "%v", closed)
 		Expect(closed["idle"]).To(BeNumerically(">", 0), "%v", closed)
-	}, SpecTimeout(2*time.Minute))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("stays, with its age, until the idle timeout when its client's network is partitioned", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24"),
 			stage.Broker("connections.max.idle.ms=6000", "socket.listen.backlog.size=4096"))
 		count := stage.Scale(2000)
+		if stage.Target().IsKafka() {
+			count = stage.Scale(100) // an idle network thread expires one connection every 300 ms
+		}
 		lost := s.Fleet(ctx, s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, count))
 		stage.AllUp(lost)
 		group := s.Group("10.2.0.0/24", "SSL", "alice", 5)
@@ -87,11 +92,10 @@ var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.List
 		Expect(time.Since(cut)).To(BeNumerically(">", time.Second))
 		stage.AllUp(others)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-		if s.KernelExact(ctx) {
+		if s.KernelExact(ctx) && stage.Checks("kernel reconcile --bootstrap-server", stage.Listing) {
 			By("brokerlab kernel reconcile explains sockets whose close is not acknowledged")
 			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).To(ContainSubstring("CLOSING"))
 		}
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
-			Should(HaveKeyWithValue("idle", BeNumerically(">=", count)))
-	}, SpecTimeout(3*time.Minute))
+		expectClosed(ctx, s, "idle", BeNumerically(">=", count))
+	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

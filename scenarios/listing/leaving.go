@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("A listed connection", Label("listing"), func() {
 	for _, how := range []fleet.How{fleet.FIN, fleet.RST} {
 		It("is removed when its client disconnects with a "+map[fleet.How]string{fleet.FIN: "FIN", fleet.RST: "reset"}[how], func(ctx SpecContext) {
 			s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
@@ -34,6 +34,6 @@ var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.List
 				Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 			}
 			Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-		}, SpecTimeout(2*time.Minute))
+		}, SpecTimeout(stage.Within(2*time.Minute)))
 	}
 })

@@ -62,7 +62,7 @@ func ask(ctx context.Context, f *fleet.Fleet, id int, until time.Time) (answers 
 	return answers
 }
 
-var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("A listed connection", Label("listing"), func() {
 	It("is removed at each session expiry if the client cannot re-authenticate (SaslAuthenticate v0), and stays if it can", Label(stage.Long), func(ctx SpecContext) {
 		const lifetimes, lifetime = 5, 1500 * time.Millisecond
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=1500"))
@@ -99,7 +99,6 @@ var _ = Describe("A listed connection", Label("listing"), stage.Needs(stage.List
 		}
 		report.Attach(table)
 		stage.AllUp(able)
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20*time.Second).
-			Should(HaveKeyWithValue("session_expired", lifetimes), "one disconnect per session lifetime")
-	}, SpecTimeout(time.Minute))
+		expectClosed(ctx, s, "session_expired", lifetimes)
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("returns each of 10,000 connections once, in less than a second, while 1,000 clients produce", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "fd00:1::/64"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.CreateTopic(ctx, "load", 1)
@@ -48,7 +48,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		stage.AllUp(producers)
 		Expect(producers.Stats().Failures).To(BeZero())
 		Expect(time.Duration(times.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<", time.Second), "the median list")
-	}, SpecTimeout(4*time.Minute))
+	}, SpecTimeout(stage.Within(4*time.Minute)))
 })
 
 // p99 is in milliseconds.

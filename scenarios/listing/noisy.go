@@ -14,7 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.History), func() {
 	It("finds the source of 500 extra sockets by subnet, principal or software, in one command each", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24", "10.3.0.0/24", "fd00:1::/64"),
 			stage.Broker("socket.listen.backlog.size=4096"))

@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A producer that is idle for too long", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("A producer that is idle for too long", Label("listing"), func() {
 	It("loses its connection with the reason idle, and its next record comes over a new one", func(ctx SpecContext) {
 		const idle = 1500 * time.Millisecond
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker(fmt.Sprintf("connections.max.idle.ms=%d", idle.Milliseconds())))
@@ -33,7 +33,7 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), stage
 		begin := time.Now()
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Expect(time.Since(begin)).To(BeNumerically(">", idle/2), "it is not closed at once")
-		Expect(s.Closed(ctx)).To(HaveKeyWithValue("idle", BeNumerically(">=", len(before))))
+		expectClosed(ctx, s, "idle", BeNumerically(">=", len(before)))
 		produce("second")
 		for _, row := range s.Connections(ctx) {
 			Expect(row.ClientAddress).To(Equal("10.1.0.77"))
@@ -42,5 +42,5 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), stage
 		offsets, err := s.EndOffset(ctx, "slow", 0)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(offsets).To(BeEquivalentTo(2), "each record once")
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

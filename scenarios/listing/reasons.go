@@ -21,7 +21,7 @@ type closedRow struct {
 	BytesIn, LifetimeMs                            int64
 }
 
-var _ = Describe("The list of closed connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of closed connections", Label("listing"), stage.Needs(stage.History), func() {
 	It("gives the identity and close reason of each client that disconnected or was closed", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connection.failed.authentication.delay.ms=0"))
 		leaving := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 10), s.Group("fd00:1::/64", "SASL_SSL", "bob", 10))

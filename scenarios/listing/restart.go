@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("and the kernel's count start from zero after the broker is killed", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		groups := []fleet.Group{
@@ -31,5 +31,5 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 			Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(fresh.Up())))
 		}
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

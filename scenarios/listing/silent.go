@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The list of connections", Label("listing"), func() {
 	It("shows 5,000 sockets that never finish a handshake until they idle out, while others are served", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "10.2.0.0/24"),
 			stage.Broker("connections.max.idle.ms=8000", "socket.listen.backlog.size=4096"))
@@ -22,9 +22,9 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		quiet := served.Latencies()[fleet.RequestLatency]
 
 		silent := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
-		silent.Behaviour = fleet.Silent
+		silent.Behaviour, silent.Principal = fleet.Silent, beforeHandshake()
 		half := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
-		half.Behaviour = fleet.HalfHello
+		half.Behaviour, half.Principal = fleet.HalfHello, beforeHandshake()
 		hostile := s.Fleet(ctx, silent, half)
 		Expect(hostile.FirstError()).NotTo(HaveOccurred())
 		Eventually(func() []string { return differences(append(hostile.Up(), served.Up()...), s.Connections(ctx)) }).
@@ -42,9 +42,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		for _, r := range hostile.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20 * time.Second).
-			Should(HaveKeyWithValue("idle", BeNumerically(">=", hostile.Stats().Connected)))
+		expectClosed(ctx, s, "idle", BeNumerically(">=", hostile.Stats().Connected))
 		Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(30 * time.Second).
 			Should(BeNumerically("<=", 40))
-	}, SpecTimeout(3*time.Minute))
+	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

@@ -25,7 +25,7 @@ func apiVersions(version int16, name, softwareVersion string) *kmsg.ApiVersionsR
 	return req
 }
 
-var _ = Describe("The software column of the list", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The software column of the list", Label("listing"), func() {
 	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"))
 		fresh := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 1)
@@ -68,6 +68,9 @@ var _ = Describe("The software column of the list", Label("listing"), stage.Need
 		Expect(code(f, apiVersions(2, "", ""))).To(BeZero())
 		Expect(software(f)).To(Equal("/"), "after ApiVersions v2")
 		long := strings.Repeat("x", 10<<10)
+		if stage.Target().IsKafka() {
+			long = long[:256] // the agent shortens longer names
+		}
 		for _, good := range []struct{ name, version string }{
 			{"apache-kafka-java", "4.4.0"}, {"a", "1"}, {"a.b-c", "1-2.3"}, {long, "1"}, {"librdkafka", "2.16.0"},
 		} {
@@ -76,5 +79,5 @@ var _ = Describe("The software column of the list", Label("listing"), stage.Need
 		}
 		Expect(code(f, apiVersions(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(software(f)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("The listener filter", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("The listener filter", Label("listing"), func() {
 	It("finds the 3 stragglers on the listener that is to be retired among 1,000 clients", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24", "fd00:1::/64"),
 			stage.Broker("socket.listen.backlog.size=4096"))
@@ -30,5 +30,5 @@ var _ = Describe("The listener filter", Label("listing"), stage.Needs(stage.List
 			principals[i] = rows[i].Principal
 		}
 		Expect(principals).To(ConsistOf("User:alice", "User:alice", "User:bob"))
-	}, SpecTimeout(2*time.Minute))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

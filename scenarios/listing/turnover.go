@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("Clients that are re-created for each request", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("Clients that are re-created for each request", Label("listing"), func() {
 	It("are counted exactly at 100 per second, with their lifetime and TIME_WAIT sockets", Label(stage.Long), func(ctx SpecContext) {
 		const network, lasting = "10.1.0.0/16", 5 * time.Second
 		s := stage.New(ctx, stage.Subnet(network), stage.Broker("socket.listen.backlog.size=4096"))
@@ -47,7 +47,9 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		Expect(after.Broker).NotTo(BeNil())
 		Expect(opened).To(BeEquivalentTo(len(lifetimes)), "opened, as the kernel counts")
 		Expect(closed).To(BeEquivalentTo(len(lifetimes)), "closed, as the kernel counts")
-		Expect(after.Broker.Accepted-before.Broker.Accepted).To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
+		if stage.Checks("the broker's count of accepted connections", stage.History) {
+			Expect(after.Broker.Accepted-before.Broker.Accepted).To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
+		}
 		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)))
 		brokers, clients := s.TimeWait(ctx, network, "SASL_PLAINTEXT")
 		Expect(brokers).To(BeZero(), "the clients closed first")
@@ -57,5 +59,5 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		report.Attach(report.Figure{Name: "median lifetime", Value: milliseconds(lifetimes[len(lifetimes)/2]), Unit: "ms", Note: "from the client's SYN to its FIN"})
 		report.Attach(report.Figure{Name: "TIME_WAIT at the broker", Value: float64(brokers)})
 		report.Attach(report.Figure{Name: "TIME_WAIT at the clients", Value: float64(clients), Note: "of " + network})
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -43,7 +43,7 @@ func forged(trusted string) (certificate, key string) {
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 }
 
-var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), func() {
+var _ = Describe("Good clients", Label("listing"), func() {
 	It("are served and listed while other clients keep retrying with an untrusted certificate", Label(stage.Long), func(ctx SpecContext) {
 		const lasting = 5 * time.Second
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.9.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
@@ -84,8 +84,7 @@ var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), f
 			Expect(delays.RecordValue(r.Ended.Sub(r.Started).Microseconds())).To(Succeed())
 		}
 		Expect(len(refused)).To(BeNumerically(">", stage.Scale(100)))
-		Eventually(s.Closed).WithContext(ctx).WithTimeout(20*time.Second).
-			Should(HaveKeyWithValue("tls_failed", len(refused)), "each has its reason")
+		expectClosed(ctx, s, "tls_failed", len(refused))
 		stage.AllUp(working)
 		Expect(working.Stats().Failures).To(BeZero())
 		Expect(busy.TotalCount()).To(BeNumerically(">", quiet.TotalCount()), "they were served all the time")
@@ -98,5 +97,5 @@ var _ = Describe("Good clients", Label("listing"), stage.Needs(stage.Listing), f
 		report.Attach(report.Figure{Name: "good clients' p99 before", Value: p99(quiet), Unit: "ms"})
 		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: p99(busy), Unit: "ms"})
 		report.Attach(report.NewLatency("from SYN to refusal, with connection.failed.authentication.delay.ms", delays))
-	}, SpecTimeout(time.Minute))
+	}, SpecTimeout(stage.Within(time.Minute)))
 })

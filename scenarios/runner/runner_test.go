@@ -71,7 +71,7 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(promises[0]).To(HaveField("Name", "A toy breaks"))
 	g.Expect(promises).To(HaveEach(HaveField("Skips", "")))
 	kafka := stage.Product{Kafka: "4.4.0"}
-	const why = "Apache Kafka 4.4.0 has no connection listing (KIP-1329) and no max.ssl.connections (KIP-1015)"
+	const why = "Apache Kafka 4.4.0 has no request that lists connections (KIP-1329) and no max.ssl.connections (KIP-1015)"
 	promises, err = runner.List(runner.Options{Suites: []string{"toys"}, LabelFilter: "needs: containsAny listing", Target: kafka})
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(promises).To(ConsistOf(HaveField("Skips", why)))

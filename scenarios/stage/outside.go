@@ -1,40 +1,60 @@
 package stage
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
+	"sync"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// What a broker that has none of our requests can be seen to do from outside: the kernel counts in its namespace, for this process,
-// as a [Witness] does, and /proc tells what the broker's process has done with each connection.
-
-// taken is a connection that the broker's process has accepted.
-type taken struct {
-	Listener string
-	Local    netip.AddrPort
-	Remote   netip.AddrPort
-	// Threaded is set once a network thread looks after it: it waits for the socket, or has sent something. (Java takes a socket out of
-	// the epoll instance while its request is worked on.) Until then it is in the acceptor's hand, or held back by a rate.
-	Threaded bool
+// outside observes Apache Kafka, which has none of brokerlab's requests. The kernel counts in its namespace for this process,
+// and kafkalist lists its connections.
+type outside struct {
+	witness *Witness
+	agent   kafkaLister // for specs
+	sockets kafkaLister // for the timeline: it gives the JVM no work, and no spec waits for it
 }
 
-// outside is how a stage sees such a broker. nil: it can be asked.
-type outside struct{ witness *Witness }
+// kafkaLister lists the connections of a node's current process. It is safe for concurrent use.
+type kafkaLister struct {
+	options kafkalist.Options
+
+	mu     sync.Mutex // guards lister
+	lister *kafkalist.Lister
+}
+
+func (k *kafkaLister) list(ctx context.Context, pid int) (kafkalist.Result, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.lister == nil || k.lister.Process.PID != pid {
+		err := k.close()
+		if err == nil {
+			k.lister, err = kafkalist.Open(ctx, pid, k.options)
+		}
+		if err != nil {
+			return kafkalist.Result{}, err
+		}
+	}
+	return k.lister.List(ctx)
+}
+
+// close needs the lock, or that no listing is in progress.
+func (k *kafkaLister) close() error {
+	lister := k.lister
+	if k.lister = nil; lister == nil {
+		return nil
+	}
+	return lister.Close()
+}
 
 // watchFromOutside begins to count all of the broker's connections.
 func (s *Stage) watchFromOutside(ctx context.Context) {
@@ -48,85 +68,49 @@ func (s *Stage) watchFromOutside(ctx context.Context) {
 	}
 	DeferCleanup(w.Close)
 	w.start(ctx)
-	s.outside = &outside{w}
+	o := &outside{witness: w, agent: kafkaLister{options: kafkalist.Options{Attach: true, Accounting: w.client}}}
+	DeferCleanup(func() error { return errors.Join(o.agent.close(), o.sockets.close()) })
+	s.outside = o
 }
 
-// taken are the connections that the broker's process has accepted and neither side has ended, as far as the broker is concerned: one
-// that its client has closed is still there until the broker closes it.
-func (s *Stage) taken(ctx context.Context) ([]taken, error) {
+// listKafka returns the connections that Kafka has accepted on the stage's listeners and that match f, also those that no network
+// thread serves yet. A connection that its client has closed is there until Kafka closes it.
+func (s *Stage) listKafka(ctx context.Context, from *kafkaLister, f admin.DescribeFilter) ([]admin.Connection, error) {
 	pid, err := s.running(ctx)
 	if err != nil {
 		return nil, err
 	}
-	files, err := filesOf(pid)
+	result, err := from.list(ctx, pid)
 	if err != nil {
 		return nil, err
 	}
-	var all []taken
-	for _, l := range s.node.Listeners {
-		sockets, err := s.sockets(l.Port, sockdiag.Set(sockdiag.Established, sockdiag.CloseWait))
-		if err != nil {
-			return nil, err
-		}
-		for i := range sockets {
-			k := &sockets[i]
-			if waited, accepted := files[k.Inode]; accepted {
-				all = append(all, taken{l.Name, k.Local, k.Remote, waited || k.BytesOut > 0})
-			}
+	rows, err := result.Filter(f)
+	var all []admin.Connection
+	for i := range rows {
+		if slices.ContainsFunc(s.node.Listeners, func(l topology.Listener) bool { return l.Port == rows[i].Local.Port() }) {
+			all = append(all, rows[i].Connection)
 		}
 	}
-	return all, nil
+	return all, err
 }
 
-// filesOf are the inodes of a process's sockets, and whether an epoll instance of the process waits for each.
-func filesOf(pid int) (map[uint32]bool, error) {
-	folder := fmt.Sprintf("/proc/%d/fd", pid)
-	names, err := os.ReadDir(folder)
-	if err != nil {
-		return nil, fmt.Errorf("list the broker's file descriptors: %w", err)
-	}
-	sockets, waited := map[string]uint32{}, map[string]bool{}
-	for _, name := range names {
-		target, err := os.Readlink(filepath.Join(folder, name.Name()))
-		if err != nil {
-			continue // it was closed meanwhile
-		}
-		if inode, ok := strings.CutPrefix(target, "socket:["); ok {
-			n, _ := strconv.ParseUint(strings.TrimSuffix(inode, "]"), 10, 32) // the kernel prints no other
-			sockets[name.Name()] = uint32(n)
-			continue
-		}
-		if target != "anon_inode:[eventpoll]" {
-			continue
-		}
-		if err := eachWaited(fmt.Sprintf("/proc/%d/fdinfo/%s", pid, name.Name()), func(fd string) { waited[fd] = true }); err != nil {
-			return nil, err
-		}
-	}
-	inodes := make(map[uint32]bool, len(sockets))
-	for fd, inode := range sockets {
-		inodes[inode] = waited[fd]
-	}
-	return inodes, nil
+// describeFromOutside returns the connections that Kafka's network threads serve, which are those that KIP-1329 lists.
+func (s *Stage) describeFromOutside(ctx context.Context, f admin.DescribeFilter) ([]admin.Connection, error) {
+	rows, err := s.listKafka(ctx, &s.outside.agent, f)
+	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return r.State == kafkalist.StateNoChannel }), err
 }
 
-// eachWaited tells which descriptors an epoll instance has, from its file in fdinfo (see proc(5)).
-func eachWaited(path string, tell func(fd string)) error {
-	f, err := os.Open(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil // it was closed meanwhile
+// listFromOutside is [Stage.describeFromOutside] with the filters and fields of KIP-1329.
+func (s *Stage) listFromOutside(ctx context.Context, f admin.ListFilter) ([]admin.ClientConnection, error) {
+	described, err := s.describeFromOutside(ctx, admin.DescribeFilter{Principal: f.Principal, Address: f.ClientAddress, Listener: f.Listener})
+	rows := make([]admin.ClientConnection, len(described))
+	for i := range described {
+		d, r := &described[i], &rows[i]
+		r.NodeID, r.ConnectionID, r.Principal, r.ConnectedSince = d.NodeID, d.ConnectionID, d.Principal, d.ConnectedSince
+		r.ClientAddress, r.ClientPort, r.ListenerName, r.SecurityProtocol = d.ClientAddress, d.ClientPort, d.ListenerName, d.SecurityProtocol
+		r.SoftwareName, r.SoftwareVersion = d.SoftwareName, d.SoftwareVersion
 	}
-	if err != nil {
-		return fmt.Errorf("read the broker's epoll set: %w", err)
-	}
-	defer func() { _ = f.Close() }() // nothing was written
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		if fields := strings.Fields(lines.Text()); len(fields) > 1 && fields[0] == "tfd:" {
-			tell(fields[1])
-		}
-	}
-	return lines.Err()
+	return rows, err
 }
 
 // running is the broker's process.
@@ -141,13 +125,14 @@ func (s *Stage) running(ctx context.Context) (int, error) {
 	return status.PID, nil
 }
 
-// kernelFromOutside is what a broker of ours would answer to DescribeKernel. Of the broker's own side only Listed and Held are known.
-func (s *Stage) kernelFromOutside(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
+// kernelFromOutside is what a broker of ours would answer to DescribeKernel. Of the broker's own side only Listed and Held are
+// known. Without the agent, every accepted socket counts as Listed.
+func (s *Stage) kernelFromOutside(ctx context.Context, from *kafkaLister) (*protocol.DescribeKernelResponse, error) {
 	r, err := s.outside.witness.try(ctx)
 	if err != nil {
 		return nil, err
 	}
-	there, err := s.taken(ctx)
+	rows, err := s.listKafka(ctx, from, admin.DescribeFilter{})
 	if err != nil {
 		return nil, err
 	}
@@ -155,46 +140,33 @@ func (s *Stage) kernelFromOutside(ctx context.Context) (*protocol.DescribeKernel
 	byPort := resp.Ports
 	resp.Ports = nil
 	for _, l := range s.node.Listeners {
-		i := slices.IndexFunc(byPort, func(p protocol.DescribeKernelResponsePort) bool { return p.Port == int32(l.Port) })
-		if i < 0 {
-			continue
+		if port := portNumbered(byPort, int32(l.Port)); port != nil {
+			port.ListenerName, port.Broker = l.Name, brokersSide(port.Port, rows)
+			resp.Ports = append(resp.Ports, *port)
 		}
-		port := byPort[i]
-		port.ListenerName, port.Broker = l.Name, brokersSide(l.Name, there)
-		resp.Ports = append(resp.Ports, port)
 	}
 	return resp, nil
 }
 
-// brokersSide is how many connections of a listener there are that a network thread looks after, and that wait for one.
-func brokersSide(listener string, there []taken) *protocol.DescribeKernelResponseBroker {
+// portNumbered returns the counts of a port, or nil.
+func portNumbered(ports []protocol.DescribeKernelResponsePort, number int32) *protocol.DescribeKernelResponsePort {
+	if i := slices.IndexFunc(ports, func(p protocol.DescribeKernelResponsePort) bool { return p.Port == number }); i >= 0 {
+		return &ports[i]
+	}
+	return nil
+}
+
+// brokersSide counts the connections of a port that a network thread serves, and those that wait for one.
+func brokersSide(port int32, rows []admin.Connection) *protocol.DescribeKernelResponseBroker {
 	side := &protocol.DescribeKernelResponseBroker{}
-	for i := range there {
+	for i := range rows {
 		switch {
-		case there[i].Listener != listener:
-		case there[i].Threaded:
-			side.Listed++
-		default:
+		case rows[i].LocalPort != port:
+		case rows[i].State == kafkalist.StateNoChannel:
 			side.Held++
+		default:
+			side.Listed++
 		}
 	}
 	return side
-}
-
-// listFromOutside is the connections that the broker's network threads look after, with the listener and the client's
-// address and port alone.
-func (s *Stage) listFromOutside(ctx context.Context) ([]admin.ClientConnection, error) {
-	there, err := s.taken(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var rows []admin.ClientConnection
-	for i := range there {
-		if t := &there[i]; t.Threaded {
-			var row admin.ClientConnection
-			row.ListenerName, row.ClientAddress, row.ClientPort = t.Listener, t.Remote.Addr().String(), int32(t.Remote.Port())
-			rows = append(rows, row)
-		}
-	}
-	return rows, nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -74,9 +75,9 @@ func busy(pid int) []string {
 func (s *Stage) BrokerFiles(ctx context.Context) int {
 	GinkgoHelper()
 	if s.outside != nil {
-		sockets, err := filesOf(s.pid(ctx))
+		targets, err := s.proc(ctx).FileDescriptorTargets()
 		Expect(err).NotTo(HaveOccurred())
-		return len(sockets)
+		return len(slices.DeleteFunc(targets, func(target string) bool { return !strings.HasPrefix(target, "socket:") }))
 	}
 	n, err := s.proc(ctx).FileDescriptorsLen()
 	Expect(err).NotTo(HaveOccurred())

@@ -10,16 +10,17 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/onsi/gomega/types"
 
+	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/reconcile"
 )
 
 // Reconcile compares the broker's list of connections with the kernel's count, listener by listener, the stage's own
 // connections included. A difference without a name is looked at again, and only what is still there is kept. Where the
-// kernel does not count at all, or the target keeps no list, there is nothing to compare: no result.
+// kernel does not count at all, there is nothing to compare: no result.
 func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 	GinkgoHelper()
 	if s.outside != nil {
-		return nil
+		return s.reconcileKafka(ctx)
 	}
 	const readings = 2
 	brokers, err := reconcile.Cluster(ctx, s.admin, readings, 0)
@@ -29,6 +30,47 @@ func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 		s.KernelExact(ctx) // notes in the report that nothing was compared
 	}
 	return brokers[i].Listeners
+}
+
+// reconcileKafka compares the agent's list with the kernel's count, twice if a difference is unexplained.
+func (s *Stage) reconcileKafka(ctx context.Context) []reconcile.Result {
+	GinkgoHelper()
+	first := s.compareKafka(ctx)
+	if !slices.ContainsFunc(first, func(r reconcile.Result) bool { return !r.Explained() }) {
+		return first
+	}
+	second := s.compareKafka(ctx)
+	Expect(second).To(HaveLen(len(first)), "listeners that the kernel counts")
+	for i := range second {
+		second[i] = reconcile.Confirm(&first[i], &second[i])
+	}
+	return second
+}
+
+// compareKafka reads the kernel's counts before and after the list, to know how much changed meanwhile.
+func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
+	GinkgoHelper()
+	k := s.Kernel(ctx)
+	if k.Mode == broker.KernelModeOff {
+		s.KernelExact(ctx) // notes in the report that nothing was compared
+		return nil
+	}
+	counted, err := s.outside.witness.try(ctx)
+	Expect(err).NotTo(HaveOccurred())
+	later := counted.Message().Ports
+	results := make([]reconcile.Result, len(k.Ports))
+	for i := range k.Ports {
+		before := &k.Ports[i]
+		after := portNumbered(later, before.Port)
+		Expect(after).NotTo(BeNil(), "the kernel no longer counts listener %s", before.ListenerName)
+		results[i] = reconcile.Compare(&reconcile.Counts{
+			Listener: before.ListenerName, Port: uint16(before.Port), Kernel: after.Gauge.Established, Broker: before.Broker.Listed,
+			Known:      reconcile.Known{AcceptQueue: max(before.AcceptQueue, after.AcceptQueue), Held: before.Broker.Held, Closing: after.Closing},
+			Changed:    int64(after.Gauge.Opened - before.Gauge.Opened + after.Gauge.Closed - before.Gauge.Closed),
+			LowerBound: k.Exactness == broker.KernelLowerBound,
+		})
+	}
+	return results
 }
 
 // BeExplained succeeds when every difference between broker and kernel has a name.

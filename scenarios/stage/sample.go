@@ -7,6 +7,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -62,7 +63,7 @@ func (t *timeline) take(ctx context.Context, s *Stage) {
 		if b.frozen.Load() {
 			continue
 		}
-		k, err := b.TryKernel(ctx)
+		k, err := b.sampleKernel(ctx)
 		if err != nil {
 			continue
 		}
@@ -87,6 +88,14 @@ func (t *timeline) take(ctx context.Context, s *Stage) {
 	if counts {
 		t.kernel.Points = append(t.kernel.Points, point(established))
 	}
+}
+
+// sampleKernel is [Stage.TryKernel] without the agent.
+func (s *Stage) sampleKernel(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
+	if s.outside != nil {
+		return s.kernelFromOutside(ctx, &s.outside.sockets)
+	}
+	return s.TryKernel(ctx)
 }
 
 // up is how many clients of all fleets are up.

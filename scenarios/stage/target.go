@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -100,7 +100,8 @@ func (p Product) Node(config map[string]topology.Text, listeners []string) topol
 	return n
 }
 
-// Command is p as a process of this machine, outside of labs, told by a server.properties.
+// Command is p as a process of this machine, outside of labs, told by a server.properties. Kafka's logging
+// configuration is written beside that file.
 func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, error) {
 	var line []string
 	if p.IsKafka() {
@@ -108,7 +109,11 @@ func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, err
 		if err != nil {
 			return nil, err
 		}
-		line = home.Java(kafkahome.Server, properties)
+		dir := filepath.Dir(properties)
+		if err := kafkahome.WriteLogging(dir); err != nil {
+			return nil, err
+		}
+		line = home.JavaWith(append([]string{home.LoggingOption(dir)}, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
 	} else {
 		binary, err := Binary(ctx)
 		if err != nil {
@@ -124,11 +129,13 @@ type Ability string
 
 // What a product can lack.
 const (
-	Listing    Ability = "listing"     // a list of connections (KIP-1329)
+	Listing    Ability = "listing"     // requests that list connections (KIP-1329); [Stage.Connections] does not need them
 	ConfigPush Ability = "config-push" // clients push their configurations (KIP-1324)
 	MaxSSL     Ability = "max-ssl"     // max.ssl.connections (KIP-1015)
 	Ranges     Ability = "ranges"      // hosts of ACLs that are ranges (KIP-1276)
 	Metrics    Ability = "metrics"     // metrics over HTTP, with the reasons for which connections ended
+	History    Ability = "history"     // connect times and closed connections
+	ClientIDs  Ability = "client-ids"  // the client ID of each connection
 	Faces      Ability = "faces"       // brokers before an engine that is somewhere else
 )
 
@@ -160,6 +167,15 @@ func Needs(needs ...Ability) Labels {
 //	}
 func Has(need Ability) bool { return Target().lacks(need) == "" }
 
+// Checks is [Has] for a part of a spec. If the target lacks the ability, the report names that part as not checked.
+func Checks(part string, need Ability) bool {
+	why := Target().Lacks(Needs(need))
+	if why != "" {
+		report.Attach(report.Unchecked(part + ": " + why))
+	}
+	return why == ""
+}
+
 // Lacks is why specs with these labels cannot run against p; "" if they can.
 func (p Product) Lacks(labels []string) string {
 	if p.IsKafka() && slices.Contains(labels, NoTarget) {
@@ -186,7 +202,11 @@ func (p Product) lacks(need Ability) string {
 	}
 	switch need {
 	case Listing:
-		return "connection listing (KIP-1329)"
+		return "request that lists connections (KIP-1329)"
+	case History:
+		return "record of connect times or closed connections"
+	case ClientIDs:
+		return "record of a connection's client ID"
 	case ConfigPush:
 		return "configuration push (KIP-1324)"
 	case MaxSSL:
@@ -196,24 +216,12 @@ func (p Product) lacks(need Ability) string {
 	case Metrics:
 		return "HTTP metrics with close reasons"
 	case Ranges:
-		if p.before(4, 4) {
+		if kafkahome.Before(p.Kafka, 4, 4) {
 			return "CIDR ranges in ACLs (KIP-1276, since 4.4)"
 		}
 		return ""
 	}
 	return fmt.Sprintf("%q (unknown feature)", string(need))
-}
-
-// before tells whether p is Apache Kafka of a release before major.minor.
-func (p Product) before(major, minor int) bool {
-	parts := strings.Split(p.Kafka, ".")
-	const both = 2
-	if len(parts) < both {
-		return false
-	}
-	m, _ := strconv.Atoi(parts[0]) // digits, as ParseTarget looked
-	n, _ := strconv.Atoi(parts[1])
-	return m < major || m == major && n < minor
 }
 
 // SkipForTarget skips the spec that runs if the target lacks what it [Needs]. Runs of specs call it before each.

@@ -41,7 +41,9 @@ func TestATargetSaysWhatItLacks(t *testing.T) {
 		{kafka("4.4.0"), []Ability{Ranges}, ""},
 		{kafka("5.0.0"), []Ability{Ranges}, ""},
 		{kafka("4.3.0"), []Ability{Ranges}, "Apache Kafka 4.3.0 has no CIDR ranges in ACLs (KIP-1276, since 4.4)"},
-		{kafka("4.4.0"), []Ability{Listing, MaxSSL}, "Apache Kafka 4.4.0 has no connection listing (KIP-1329) and no max.ssl.connections (KIP-1015)"},
+		{kafka("4.4.0"), []Ability{Listing, MaxSSL}, "Apache Kafka 4.4.0 has no request that lists connections (KIP-1329) and no max.ssl.connections (KIP-1015)"},
+		{kafka("3.9.1"), []Ability{Ranges}, "Apache Kafka 3.9.1 has no CIDR ranges in ACLs (KIP-1276, since 4.4)"},
+		{kafka("3.9.1"), []Ability{History}, "Apache Kafka 3.9.1 has no record of connect times or closed connections"},
 		{kafka("4.4.0"), []Ability{"nonsense"}, `Apache Kafka 4.4.0 has no "nonsense" (unknown feature)`},
 	} {
 		labels := append([]string{"limits", "slow"}, Needs(test.needs...)...)

@@ -20,42 +20,46 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Connections is the broker's list (ListClientConnections) without the stage's own. Of a target that keeps no list it is the sockets
-// that its network threads look after, by listener, address and port alone.
+// Connections is the broker's list (ListClientConnections) without the stage's own. Apache Kafka is listed through the agent. Its
+// connect times are the kernel's, and are 0 without eBPF.
 func (s *Stage) Connections(ctx context.Context) []admin.ClientConnection {
 	GinkgoHelper()
-	rows := s.everyConnection(ctx)
-	return slices.DeleteFunc(rows, func(r admin.ClientConnection) bool { return own(r.ClientAddress) })
+	return s.ListWhere(ctx, admin.ListFilter{})
 }
 
-// everyConnection is [Stage.Connections] with the stage's own.
-func (s *Stage) everyConnection(ctx context.Context) []admin.ClientConnection {
+// everyConnection is [Stage.ListWhere] with the stage's own.
+func (s *Stage) everyConnection(ctx context.Context, f admin.ListFilter) []admin.ClientConnection {
 	GinkgoHelper()
 	var rows []admin.ClientConnection
 	var err error
 	if s.outside != nil {
-		rows, err = s.listFromOutside(ctx)
+		rows, err = s.listFromOutside(ctx, f)
 	} else {
-		rows, err = s.admin.ListClientConnections(ctx, admin.ListFilter{Nodes: s.nodes()})
+		f.Nodes = s.nodes()
+		rows, err = s.admin.ListClientConnections(ctx, f)
 	}
 	Expect(err).NotTo(HaveOccurred())
 	return rows
 }
 
-// ListWhere is the broker's list with filters. A spec that filters needs [Listing].
+// ListWhere is [Stage.Connections] with filters.
 func (s *Stage) ListWhere(ctx context.Context, f admin.ListFilter) []admin.ClientConnection {
 	GinkgoHelper()
-	f.Nodes = s.nodes()
-	rows, err := s.admin.ListClientConnections(ctx, f)
-	Expect(err).NotTo(HaveOccurred())
-	return slices.DeleteFunc(rows, func(r admin.ClientConnection) bool { return own(r.ClientAddress) })
+	return slices.DeleteFunc(s.everyConnection(ctx, f), func(r admin.ClientConnection) bool { return own(r.ClientAddress) })
 }
 
-// Describe is the broker's rich list (DescribeConnections) without the stage's own connections. A spec that asks for it needs [Listing].
+// Describe is the broker's rich list (DescribeConnections) without the stage's own connections. Apache Kafka's rows have
+// no client ID, and come in one page.
 func (s *Stage) Describe(ctx context.Context, f admin.DescribeFilter) []admin.Connection {
 	GinkgoHelper()
-	f.Nodes = s.nodes()
-	rows, err := s.admin.DescribeConnections(ctx, f)
+	var rows []admin.Connection
+	var err error
+	if s.outside != nil {
+		rows, err = s.describeFromOutside(ctx, f)
+	} else {
+		f.Nodes = s.nodes()
+		rows, err = s.admin.DescribeConnections(ctx, f)
+	}
 	Expect(err).NotTo(HaveOccurred())
 	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return own(r.ClientAddress) })
 }
@@ -96,7 +100,7 @@ func (s *Stage) TryKernel(ctx context.Context) (*protocol.DescribeKernelResponse
 
 func (s *Stage) tryKernel(ctx context.Context, f admin.KernelFilter) (*protocol.DescribeKernelResponse, error) {
 	if s.outside != nil {
-		return s.kernelFromOutside(ctx)
+		return s.kernelFromOutside(ctx, &s.outside.agent)
 	}
 	f.Nodes = s.nodes()
 	answers, err := s.admin.DescribeKernel(ctx, f)
@@ -165,7 +169,7 @@ func CountByClient(records []fleet.Record) map[netip.Addr]int64 {
 // Own is how many of the stage's own connections are at a listener.
 func (s *Stage) Own(ctx context.Context, listener string) int64 {
 	GinkgoHelper()
-	rows := s.everyConnection(ctx)
+	rows := s.everyConnection(ctx, admin.ListFilter{})
 	n := int64(0)
 	for i := range rows {
 		if own(rows[i].ClientAddress) && strings.EqualFold(rows[i].ListenerName, listener) {
@@ -178,7 +182,7 @@ func (s *Stage) Own(ctx context.Context, listener string) int64 {
 // OwnAddresses are the addresses that the stage asks from, as the broker sees them.
 func (s *Stage) OwnAddresses(ctx context.Context) []string {
 	GinkgoHelper()
-	rows := s.everyConnection(ctx)
+	rows := s.everyConnection(ctx, admin.ListFilter{})
 	var all []string
 	for i := range rows {
 		if a := rows[i].ClientAddress; own(a) && !slices.Contains(all, a) {

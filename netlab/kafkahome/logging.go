@@ -1,0 +1,59 @@
+package kafkahome
+
+import (
+	"errors"
+	"net/url"
+	"os"
+	"path/filepath"
+)
+
+// Kafka logs as in a distribution, but to standard output, and without the list of all configs. Kafka 4 uses Log4j 2, and
+// Kafka 3 uses reload4j.
+const (
+	log4j2File   = "log4j2.properties"
+	log4j2Config = `# Written by brokerlab.
+status = error
+appender.stdout.type = Console
+appender.stdout.name = stdout
+appender.stdout.layout.type = PatternLayout
+appender.stdout.layout.pattern = [%d] %p %m (%c)%n
+rootLogger.level = info
+rootLogger.appenderRef.stdout.ref = stdout
+logger.config.name = org.apache.kafka.common.config.AbstractConfig
+logger.config.level = warn
+logger.channel.name = kafka.network.RequestChannel$
+logger.channel.level = warn
+logger.authorizer.name = kafka.authorizer.logger
+logger.authorizer.level = info
+`
+	reload4jFile   = "log4j.properties"
+	reload4jConfig = `# Written by brokerlab.
+log4j.rootLogger=INFO, stdout
+log4j.appender.stdout=org.apache.log4j.ConsoleAppender
+log4j.appender.stdout.layout=org.apache.log4j.PatternLayout
+log4j.appender.stdout.layout.ConversionPattern=[%d] %p %m (%c)%n
+log4j.logger.kafka.server.KafkaConfig=WARN
+log4j.logger.org.apache.kafka.server.log.remote.storage.RemoteLogManagerConfig=WARN
+log4j.logger.kafka.network.RequestChannel$=WARN
+log4j.logger.kafka.authorizer.logger=INFO
+`
+)
+
+// WriteLogging writes the logging configurations of all versions into a directory, which it creates if necessary.
+func WriteLogging(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, log4j2File), []byte(log4j2Config), 0o600),
+		os.WriteFile(filepath.Join(dir, reload4jFile), []byte(reload4jConfig), 0o600))
+}
+
+// LoggingOption returns the Java option that selects this version's configuration from those that [WriteLogging] wrote. Without
+// a configuration, Kafka 3 logs nothing, not even why it exits.
+func (h Home) LoggingOption(dir string) string {
+	if Before(h.Version, 4, 0) {
+		return "-Dlog4j.configuration=" + (&url.URL{Scheme: "file", OmitHost: true, Path: filepath.Join(dir, reload4jFile)}).String()
+	}
+	return "-Dlog4j2.configurationFile=" + filepath.Join(dir, log4j2File)
+}

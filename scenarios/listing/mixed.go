@@ -1,0 +1,122 @@
+package listing
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// The clients that stay and those that come and go have separate subnets, so that the former can be compared exactly under churn.
+const (
+	stay4, stay6   = "10.1.0.0/16", "fd00:1::/64"
+	churn4, churn6 = "10.2.0.0/16", "fd00:2::/64"
+)
+
+// mixedWithSilent returns total clients, or at least 20, in equal parts from two subnets: of each ten, two use plaintext, three
+// mutual TLS and three SASL_SSL, and two send nothing.
+func mixedWithSilent(s *stage.Stage, total int, prefixes ...string) []fleet.Group {
+	tenth := max(1, total/len(prefixes)/10)
+	var groups []fleet.Group
+	for _, prefix := range prefixes {
+		scram := s.Group(prefix, "SASL_SSL", "carol", tenth)
+		scram.Mechanism = fleet.ScramSHA256
+		speaking := []fleet.Group{
+			s.Group(prefix, "PLAINTEXT", stage.Nobody, 2*tenth),
+			s.Group(prefix, "SSL", "alice", 2*tenth), s.Group(prefix, "SSL", "bob", tenth),
+			s.Group(prefix, "SASL_SSL", "bob", 2*tenth), scram,
+		}
+		for i := range speaking {
+			speaking[i].Software, speaking[i].SoftwareVersion = "mixed", string(rune('1'+i))
+		}
+		plain, secure := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth), s.Group(prefix, "SSL", stage.Nobody, tenth)
+		plain.Behaviour, plain.Name = fleet.Silent, "silent at "+plain.Name
+		secure.Behaviour, secure.Name, secure.Principal = fleet.Silent, "silent at "+secure.Name, beforeHandshake()
+		groups = append(groups, append(speaking, plain, secure)...)
+	}
+	return groups
+}
+
+func churns(a netip.Addr) bool {
+	return netip.MustParsePrefix(churn4).Contains(a) || netip.MustParsePrefix(churn6).Contains(a)
+}
+
+// expectStaying compares the clients that stay with a list, field by field, and with the kernel's count for each address.
+func expectStaying(ctx context.Context, s *stage.Stage, staying []fleet.Record, rows []admin.ClientConnection) {
+	GinkgoHelper()
+	rows = slices.DeleteFunc(slices.Clone(rows), func(r admin.ClientConnection) bool {
+		from, _ := remote(&r) // differences reports an invalid address
+		return churns(from.Addr())
+	})
+	Expect(differences(staying, rows)).To(BeEmpty())
+	counted := s.KernelByClient(ctx)
+	maps.DeleteFunc(counted, func(a netip.Addr, _ int64) bool { return churns(a) })
+	Expect(counted).To(Equal(stage.CountByClient(staying)), "connections by client address, kernel against clients")
+	Expect(s.Reconcile(ctx)).To(And(Not(BeEmpty()), stage.BeExplained()))
+}
+
+var _ = Describe("The list of connections", Label("listing"), func() {
+	It("agrees with the records of 3,000 mixed and silent clients and with the kernel, also under churn", Label(stage.Long), func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Subnet(stay4, stay6, churn4, churn6), stage.Broker("socket.listen.backlog.size=4096"))
+		s.NeedKernel(ctx)
+		s.Scram(ctx, "carol", fleet.ScramSHA256)
+		steady := s.Fleet(ctx, mixedWithSilent(s, stage.Scale(3000), stay4, stay6)...)
+		stage.AllUp(steady)
+		staying := steady.Up()
+		settled := func() []string { return differences(staying, s.Connections(ctx)) }
+		Eventually(settled).WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "a silent client is up before it is accepted")
+		expectStaying(ctx, s, staying, s.Connections(ctx))
+
+		By("listing while other clients come and go")
+		const lists, lag = 20, 10 * time.Second
+		churning, wanted := s.NewFleet(), stage.Scale(1000)
+		// Without the silent groups: the client of one cannot know when the broker has accepted it.
+		groups := slices.DeleteFunc(mixedWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
+		rush, stop := context.WithCancel(ctx)
+		var going sync.WaitGroup
+		defer going.Wait()
+		defer stop()
+		going.Go(func() {
+			defer GinkgoRecover()
+			defer stop()
+			Expect(churning.Churn(rush, fleet.Churn{
+				Plan: fleet.Plan{Rate: float64(stage.Scale(100)), Groups: groups},
+				Hold: time.Second, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
+			})).To(Succeed())
+		})
+		var taken []snapshot
+		transient := 0
+		for rush.Err() == nil && (len(taken) < lists || churning.Stats().Connected < wanted) {
+			one := snapshot{asked: time.Now()}
+			one.rows = s.Connections(ctx)
+			one.answered = time.Now()
+			taken, transient = append(taken, one), transient+len(one.rows)-len(staying)
+			expectStaying(ctx, s, staying, one.rows)
+		}
+		stop()
+		going.Wait()
+		clients := append(steady.Records(), churning.Records()...)
+		for i := range taken {
+			Expect(taken[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(taken))
+		}
+		Expect(transient).To(BeNumerically(">", 0), "rows of clients that came and went")
+
+		By("waiting for the churn to end")
+		Eventually(settled).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
+		Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(stage.CountByClient(staying)))
+		stage.AllUp(steady)
+		report.Attach(report.Figure{Name: "clients that stayed", Value: float64(len(staying)), Note: "each compared with every list"})
+		report.Attach(report.Figure{Name: "clients that came and went", Value: float64(churning.Stats().Connected)})
+		report.Attach(report.Figure{Name: "lists compared under churn", Value: float64(len(taken))})
+	}, SpecTimeout(stage.Within(3*time.Minute)))
+})
