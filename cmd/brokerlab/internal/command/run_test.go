@@ -76,10 +76,10 @@ func TestRunListsWhatItWouldSkipAgainstATarget(t *testing.T) {
 			t.Errorf("%s is skipped because %q", p.Name, p.Skips)
 		}
 	}
-	if tried["listing"] != 0 || tried["limits"] < 15 || tried["acl"] < 20 {
-		t.Errorf("against Kafka %v are tried, want no list, and most of limits and rules", tried)
+	if tried["listing"] < 20 || tried["limits"] < 15 || tried["acl"] < 20 {
+		t.Errorf("against Kafka %v are tried, want most of listing, limits and acl", tried)
 	}
-	if got := run(t, "brokerlab", "run", "--list", "--target", "kafka", "listing"); strings.Count(got.out, "Skipped: Apache Kafka 4.4.0 has no connection listing (KIP-1329)\n") != 1 {
+	if got := run(t, "brokerlab", "run", "--list", "--target", "kafka", "listing"); strings.Count(got.out, "Skipped: Apache Kafka 4.4.0 has no record of connect times or closed connections\n") != 1 {
 		t.Errorf("run --list --target kafka listing = %s, want the reason once", got.out)
 	}
 }

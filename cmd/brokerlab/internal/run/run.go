@@ -65,9 +65,9 @@ A FILE is a scenario file: a lab file with the keys clients and steps (docs/guid
 log, its properties (passwords removed), its connections, the kernel's counts and the clients' records. --keep leaves the lab of
 a failed spec running: examine it with lab exec and remove it with lab down.
 
---target kafka runs the specs against Apache Kafka; download it first with "brokerlab kafka fetch". Specs are skipped if they
-need a feature that Kafka lacks (connection listing, configuration push, max.ssl.connections, HTTP metrics) or if they start no
-broker. --list shows which, and why.
+--target kafka runs the specs against Apache Kafka, 3.7.0 or later; download it first with "brokerlab kafka fetch". Specs are
+skipped if they need a feature that the version lacks (such as configuration push, max.ssl.connections or CIDR ranges in ACLs)
+or if they start no broker. --list shows which, and why.
 
 Large fleets are split over local processes. With --workers they are split over running "brokerlab fleet worker" processes
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
