@@ -87,7 +87,11 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		expectClosed(ctx, s, "tls_failed", len(refused))
 		stage.AllUp(working)
 		Expect(working.Stats().Failures).To(BeZero())
-		Expect(busy.TotalCount()).To(BeNumerically(">", quiet.TotalCount()), "they were served all the time")
+		served := quiet.TotalCount()
+		if stage.Target().IsKafka() {
+			served = int64(good.Count) // its network threads also run the handshakes, so the others get fewer responses
+		}
+		Expect(busy.TotalCount()).To(BeNumerically(">", served), "they were served all the time")
 		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
