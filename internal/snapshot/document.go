@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -173,7 +174,7 @@ func (p *parser) rows(d *document, offset int64) error {
 // invalid describes an error of the decoder in the value that begins at offset.
 func (p *parser) invalid(offset int64, err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return p.at(offset, fmt.Errorf("%s has the wrong type (%s): %s", strings.TrimSpace("the value "+wrong.Field), wrong.Value, source))
+		return p.at(offset, fmt.Errorf("%s has an invalid value (%s): %s", cmp.Or(wrong.Field, "the entry"), wrong.Value, source))
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return p.at(int64(len(p.text)-p.start), errors.New("the snapshot ends in the middle of a document: it was cut off, so save it again"))

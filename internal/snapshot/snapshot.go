@@ -66,14 +66,6 @@ func (c *Connection) Authorized() string {
 	return c.Principal
 }
 
-// SoftwareText returns NAME/VERSION, NAME, or "".
-func (c *Connection) SoftwareText() string {
-	if c.Software == "" || c.SoftwareVersion == "" {
-		return c.Software
-	}
-	return c.Software + "/" + c.SoftwareVersion
-}
-
 // Own reports whether the client is a brokerlab command, such as the one that made the list.
 func (c *Connection) Own() bool { return c.Software == "brokerlab" }
 

@@ -169,7 +169,7 @@ func (r *impactReport) printSummary(w wrapped) {
 		text += fmt.Sprintf(", after dropping %s", cli.Plural(r.snapshot.Repeated, "repeated row"))
 	}
 	w.line("", text+". Clients that are not in it are not covered.")
-	if len(r.Absent) > 0 {
+	if len(r.Absent) > 0 && r.Checked > 0 {
 		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, cli.Shown)+".")
 	}
 	for _, note := range r.notes {

@@ -1,0 +1,87 @@
+package command
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// snapshotFile writes a snapshot with more members, and rows that are given as "principal address software". "-" is unknown.
+func snapshotFile(t *testing.T, members string, rows ...string) string {
+	t.Helper()
+	var all []string
+	for i, text := range rows {
+		f := strings.Fields(text)
+		all = append(all, strings.ReplaceAll(fmt.Sprintf(`{"nodeId":1,"principal":%q,"clientAddress":%q,"clientPort":%d,"softwareName":%q,`+
+			`"listenerName":"CLIENTS","securityProtocol":"SASL_SSL"}`, f[0], f[1], i+1, f[2]), `"-"`, "null"))
+	}
+	path := filepath.Join(t.TempDir(), "snapshot.json")
+	if err := os.WriteFile(path, fmt.Appendf(nil, `{%s"connections":[%s]}`, members, strings.Join(all, ",")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// narrowing is a diff, up to the snapshot, in which a and c may read only from one range each.
+func narrowing(t *testing.T) string {
+	t.Helper()
+	return "diff " + readACLsFile(t, "ALLOW User:a t *", "ALLOW User:b t *", "ALLOW User:c t *") + " " +
+		readACLsFile(t, "ALLOW User:a t 10.1.0.0/16", "ALLOW User:b t *", "ALLOW User:c t 10.0.0.0/8") + " --connections "
+}
+
+func TestADiffNamesTheClientsThatLoseAPermission(t *testing.T) {
+	t.Parallel()
+	file := snapshotFile(t, "", "User:a ::ffff:10.1.0.5 kgo", "User:a 10.2.0.5 sarama", "User:a 10.2.0.5 sarama", "User:a 2001:db8::1 -", "User:b 10.2.0.5 kgo")
+	diff := narrowing(t) + file
+	expectACLs(t, diff+" --connections "+file, 1, "User:a: 3 connections loses READ, DESCRIBE on TOPIC t by DefaultDeny", "10.2.0.5 2 sarama", "2001:db8:0:0:0:0:0:1 1 -",
+		"FAILED: 3 of 5 checked", "5 repeated rows", "Clients that are not in it are not covered", "no checked connection: User:c.", "!User:b", "!kgo")
+	expectACLs(t, diff+" --kafka-version 4.4 --super-users User:a", 0, "PASSED: 0 of 5 checked", "not covered", "!Assumed")
+	expectACLs(t, diff+" --kafka-version 3.9.1", 1, "4 of 5 checked")
+	expectACLs(t, diff+" --format json", 1, `"outcome": "failed"`, `"losing": 3`, `"address": "10.2.0.5", "softwareName": "sarama", "connections": 2`,
+		`"resourceName": "t", "denied": [ "READ", "DESCRIBE" ]`)
+	expectACLs(t, "diff --upgrade "+readACLsFile(t, "ALLOW User:b t *", "DENY User:b t 10.2.0.0/16")+" --connections "+file, 1, "loses READ on TOPIC t by DENY")
+	first := "diff " + readACLsFile(t) + " " + readACLsFile(t, "ALLOW User:a t *") + " --connections " + file
+	expectACLs(t, first+" --override allow.everyone.if.no.acl.found=true", 1, "User:b: 1 connection", "5 of 5 checked")
+}
+
+func TestADiffThatProvesNothingAboutTheClientsDoesNotPass(t *testing.T) {
+	t.Parallel()
+	const inside, on44 = "User:a 10.1.0.5 kgo", " --kafka-version 4.4"
+	diff := narrowing(t)
+	expectACLs(t, diff+snapshotFile(t, "", inside)+on44, 0, "PASSED")
+	expectACLs(t, diff+snapshotFile(t, "", inside, "- 10.1.0.6 -")+on44, 0, "0 of 1 checked", "Not checked: 1 connection")
+	expectACLs(t, diff+snapshotFile(t, "", inside), 2, "INCONCLUSIVE", "before Kafka 4.4, 1 connection would lose a permission")
+	expectACLs(t, diff+snapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside), 1, "Kafka 3.9.1 (from the snapshot)")
+	expectACLs(t, diff+snapshotFile(t, `"total":2,`, inside)+on44, 2, "only 1 of 2 connections")
+	expectACLs(t, diff+snapshotFile(t, `"errors":[{"nodeId":2,"error":"down"}],`, inside)+on44+" --format json", 2, `"inconclusive"`, "node 2: down")
+	expectACLs(t, diff+snapshotFile(t, "")+on44, 2, "has no connections")
+	expectACLs(t, diff+snapshotFile(t, "", "- 10.1.0.6 -")+on44, 2, "no connection has a known principal")
+	expectACLs(t, diff+snapshotFile(t, "", "User:b 10.1.0.5 brokerlab")+on44, 2, "brokerlab's own commands")
+	expectACLs(t, diff+snapshotFile(t, "", "User:x 10.1.0.5 kgo")+on44, 2, "allow no connected client anything")
+	expectACLs(t, diff+snapshotFile(t, "", inside, "- 192.0.2.1 -", "- 10.2.0.1 -")+on44, 2, "Not checked: 2 connections",
+		"outside the new CIDR ranges and hosts: ADDRESS CONNECTIONS LOSES IF IT IS 192.0.2.1 1 User:a or 1 other Unknown", "10.2.0.1 1 User:a INCONCLUSIVE")
+	expectACLs(t, diff+"missing.json", 2, "missing.json")
+	expectACLs(t, "diff - b --connections -", 2, "only one of")
+}
+
+func TestManyLosingClientsAreCountedUnlessAllAreWanted(t *testing.T) {
+	t.Parallel()
+	var rows []string
+	for i := range 3000 {
+		rows = append(rows, fmt.Sprintf("User:u%d 10.%d.0.1 kgo", i%100, i/100))
+	}
+	diff := "diff " + readACLsFile(t, "ALLOW User:* t *") + " " + readACLsFile(t, "ALLOW User:* t 10.0.0.0/16") + " --connections " + snapshotFile(t, "", rows...)
+	if got := expectACLs(t, diff, 1, "2900 of 3000", "and 24 more in 10.6.0.0/24", "2610 connections of"); strings.Count(got.out, "\n") > 150 {
+		t.Errorf("the text has %d lines, want at most 150", strings.Count(got.out, "\n"))
+	}
+	if n := strings.Count(expectACLs(t, diff+" --all", 1, "!more").out, "kgo"); n != 2900 {
+		t.Errorf("--all lists %d clients, want 2900", n)
+	}
+	var doc struct{ Groups []struct{ Clients []any } }
+	if err := json.Unmarshal([]byte(expectACLs(t, diff+" --format json", 1).out), &doc); err != nil || len(doc.Groups) != 100 || len(doc.Groups[99].Clients) != 29 {
+		t.Errorf("JSON has %d groups (%v), want 100 with 29 clients each", len(doc.Groups), err)
+	}
+}
