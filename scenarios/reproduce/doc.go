@@ -6,5 +6,7 @@
 // expected decision over real connections and return a [Result] for each. [Book.Coverage] counts the ACLs that those results
 // exercised, and explains the rest.
 //
+// [PlanReplay] makes such a lab a scenario, in which the clients of a snapshot connect and a broker restarts.
+//
 // The package decides nothing about access itself: expectations come from [acl.Authorizer], observations from the broker.
 package reproduce

@@ -45,6 +45,8 @@ type Setup struct {
 
 	Omitted []acl.Binding // ACLs with a CIDR host that matches no client of the cluster
 	Gaps    []Gap         // the ACLs that Expect does not exercise
+
+	Replay *Replay // only from [PlanReplay]
 }
 
 // Row is what one principal may do to one resource from one address.
@@ -102,6 +104,11 @@ func withSourceProblems(source Source, err error) error {
 // PlanFor is [Plan] for properties that are already resolved, and a Kafka version that was determined elsewhere, such as by a live
 // cluster. It changes config. The warnings of reading the source become notes.
 func PlanFor(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string) (*Setup, error) {
+	return planWith(source, config, version, warnings, nil)
+}
+
+// planWith is [PlanFor] for a lab that also has users for some clients.
+func planWith(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity) (*Setup, error) {
 	err := withSourceProblems(source, nil)
 	if err != nil {
 		return nil, err
@@ -128,7 +135,7 @@ func PlanFor(source Source, config *serverconfig.Config, version kafkaversion.Ve
 	if len(rows) == 0 {
 		return nil, errors.New("no client can authenticate on any listener: found no certificate subject that ssl.principal.mapping.rules map")
 	}
-	s.Expect, s.Gaps, s.Users = rows, gaps, labUsers(senders)
+	s.Expect, s.Gaps, s.Users = rows, gaps, labUsers(slices.Concat(senders, clients))
 	s.Node, s.Addresses, s.Subnets = nodeName(f), f.land.nodes, f.land.subnets()
 	s.Notes = append(s.Notes, f.land.notes...)
 	s.noteClients(f)

@@ -26,7 +26,14 @@ import (
 // Wants tells whether a lab file asks for anything that [Seed] gives.
 func Wants(lab *topology.Lab) bool {
 	return len(lab.Topics)+len(lab.ACLs) > 0 || lab.ACLFile != "" || len(lab.Expect) > 0 || lab.UserFile != "" ||
-		slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Login != "" })
+		slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Login != "" }) || needsSCRAM(lab)
+}
+
+// needsSCRAM reports whether clients of a scenario log in on a listener that has SCRAM and no PLAIN.
+func needsSCRAM(lab *topology.Lab) bool {
+	return lab.Scenario != nil && slices.ContainsFunc(lab.Scenario.Clients, func(c topology.Clients) bool {
+		return strings.HasPrefix(c.Listener.Protocol, "SASL") && netlab.Mechanism(lab.NodeNamed(c.Broker), c.Listener) != "PLAIN"
+	})
 }
 
 // Seed gives every cluster of a lab that is up, at its first broker, the file's topics, SCRAM users where a listener has no PLAIN,

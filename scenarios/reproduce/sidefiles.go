@@ -48,7 +48,7 @@ func (s *Setup) Files(name string) ([]File, error) {
 		return files, nil
 	}
 	if err := readBack(files); err != nil {
-		return nil, fmt.Errorf("the lab file for these ACLs cannot be used:\n%w", err)
+		return nil, fmt.Errorf("the lab file for this input cannot be used:\n%w", err)
 	}
 	return files, nil
 }

@@ -23,10 +23,7 @@ func (s *Setup) yaml(side map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# yaml-language-server: $schema=https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json")
-	line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.")
-	line("#")
-	line("#   brokerlab check FILE      checks every expected decision over real connections")
-	line("#   brokerlab lab up FILE     leaves the lab running")
+	s.writeUsage(line)
 	line("name: %s", quote(s.Name))
 	s.writeNotes(line)
 	s.writeNode(line)
@@ -45,12 +42,28 @@ func (s *Setup) yaml(side map[string]string) []byte {
 		for _, key := range slices.Sorted(maps.Keys(side)) {
 			line("%s: %s", key, quote(side[key]))
 		}
-		return b.Bytes()
+	} else {
+		s.writeUsers(line)
+		s.writeACLs(line)
+		s.writeExpect(line)
 	}
-	s.writeUsers(line)
-	s.writeACLs(line)
-	s.writeExpect(line)
+	if s.Replay != nil {
+		s.Replay.write(line)
+	}
 	return b.Bytes()
+}
+
+func (s *Setup) writeUsage(line printer) {
+	if s.Replay == nil {
+		line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.\n#")
+	} else {
+		line("# Written by brokerlab lab init: a scenario with the clients of a cluster. The notes say what is not reproduced.\n#")
+		line("#   brokerlab run FILE        connects the clients and restarts a broker; --target kafka does that on Apache Kafka")
+	}
+	if s.Replay == nil || len(s.Expect) > 0 {
+		line("#   brokerlab check FILE      checks every expected decision over real connections")
+	}
+	line("#   brokerlab lab up FILE     leaves the lab running")
 }
 
 func (s *Setup) writeNotes(line printer) {
@@ -67,10 +80,19 @@ func (s *Setup) writeNotes(line printer) {
 }
 
 func (s *Setup) writeNode(line printer) {
+	if s.Replay != nil && s.Replay.Brokers() > 1 {
+		s.writeCluster(line)
+		return
+	}
 	line("\nnodes:\n  %s:\n    kind: broker", s.Node)
 	if len(s.Addresses) > 0 {
 		line("    addresses: [%s]", quoteAll(s.Addresses))
 	}
+	s.writeBroker(line)
+}
+
+// writeBroker writes the listeners and the config.
+func (s *Setup) writeBroker(line printer) {
 	line("    listeners:")
 	for i, l := range s.Listeners {
 		if i == len(s.Listeners)-1 && strings.HasPrefix(l, adminListener) {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
@@ -30,6 +32,9 @@ type labInitOptions struct {
 	name   string
 	force  bool
 
+	connections []string
+	population  reproduce.Population
+
 	example string
 	list    bool
 	format  cli.Format
@@ -38,12 +43,12 @@ type labInitOptions struct {
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
-		Use:   "init (--example NAME | --list | --from-acls FILE --properties FILE)",
-		Short: "Write an example lab file, or one that reproduces a cluster's ACLs",
+		Use:   "init (--example NAME | --list | --from-acls FILE --properties FILE | --from-connections SNAPSHOT)",
+		Short: "Write an example lab file, or one that reproduces a cluster's ACLs or clients",
 		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
 schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.
 
-Otherwise, write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
+With --from-acls, write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
 files (the output of kafka-acls.sh --list, or another format that acls import reads) or from the cluster itself. The lab has:
 
 - the broker's listeners, with their protocols, client authentication and principal mapping rules. Passwords replace Kerberos
@@ -59,6 +64,12 @@ for its version. For files it is --kafka-version, else what the properties imply
 Assumptions and the ACLs that no request can exercise are printed on standard error. A large lab keeps its ACLs, users and
 expectations in JSON-lines files beside the lab file. The limits are %d ACLs and %d principals. The same input gives the same
 files.
+
+With --from-connections, write a scenario file for brokerlab run. A snapshot is the saved output of brokerlab connections list
+--format json: one file for all brokers, or one for each. The scenario has an idle client for each connection, with its address,
+principal, listener and software. The clients connect, the busiest broker restarts, and all must come back. --properties adds the
+broker's listeners and connection limits, and --from-acls the ACLs. Above --max-brokers or --max-clients, the least busy brokers
+are left out, and then the clients are sampled. The notes, on standard error and in the file, say what is not reproduced.
 
 Exit status: 0 if the files were written, 2 if the input is invalid or a file would be replaced.`, reproduce.MaxACLs, reproduce.MaxPrincipals),
 		Example: `  brokerlab lab init --list
@@ -79,6 +90,9 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "the output format of --list"
 	f.StringArrayVar(&o.source.Files, "from-acls", nil, "read the ACLs from `FILE`, - is standard input; may be repeated")
+	f.StringArrayVar(&o.connections, "from-connections", nil, "write a scenario with the clients of this `SNAPSHOT`, - is standard input; may be repeated")
+	f.IntVar(&o.population.MaxClients, "max-clients", 15_000, "with --from-connections: the most clients of the scenario")
+	f.IntVar(&o.population.MaxBrokers, "max-brokers", 5, "with --from-connections: the most brokers of the scenario")
 	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
 	f.StringVar(&o.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")
@@ -105,11 +119,37 @@ func (o *labInitOptions) run(c *cobra.Command, env cli.Env) error {
 		return writeExample(env.Stdout, o.example, o.force)
 	case c.Flags().Changed("format"):
 		return errors.New("--format works only with --list")
-	case o.source.Properties == "":
-		return errors.New("give --example NAME (--list shows the names), or a cluster's ACLs and --properties FILE")
 	}
-	return o.fromACLs(c.Context(), env)
+	if err := o.checkSources(c); err != nil {
+		return err
+	}
+	return o.fromCluster(c.Context(), env)
 }
+
+// checkSources refuses flags that do not describe a cluster.
+func (o *labInitOptions) checkSources(c *cobra.Command) error {
+	const mostBrokers = 100
+	replay := len(o.connections) > 0
+	switch {
+	case !replay && (c.Flags().Changed("max-clients") || c.Flags().Changed("max-brokers")):
+		return errors.New("--max-clients and --max-brokers work only with --from-connections")
+	case !replay && o.source.Properties == "":
+		return errors.New("give --example NAME (--list shows the names), --from-connections SNAPSHOT, or a cluster's ACLs and --properties FILE")
+	case o.Servers != "" && len(o.source.Files) > 0, !replay && !o.hasACLs():
+		return errors.New("give the ACLs with either --from-acls FILE or --bootstrap-server HOST:PORT")
+	case !o.hasACLs() && (o.source.KafkaVersion != "" || o.source.Format != "" || o.Config != ""):
+		return errors.New("--kafka-version, --from and --command-config are about ACLs: add --from-acls FILE, or choose a Kafka release with brokerlab run --target")
+	case slices.Contains(o.connections, "-") && slices.Contains(o.source.Files, "-"):
+		return errors.New("only one of the ACLs and the snapshot can be standard input")
+	case o.population.MaxClients < 1:
+		return fmt.Errorf("--max-clients is %d: want at least 1", o.population.MaxClients)
+	case o.population.MaxBrokers < 1 || o.population.MaxBrokers > mostBrokers:
+		return fmt.Errorf("--max-brokers is %d: want 1 to %d", o.population.MaxBrokers, mostBrokers)
+	}
+	return nil
+}
+
+func (o *labInitOptions) hasACLs() bool { return o.Servers != "" || len(o.source.Files) > 0 }
 
 // onlyFlags returns an error if a flag other than mode and its option was given.
 func onlyFlags(c *cobra.Command, mode, option string) (err error) {
@@ -121,10 +161,7 @@ func onlyFlags(c *cobra.Command, mode, option string) (err error) {
 	return err
 }
 
-func (o *labInitOptions) fromACLs(ctx context.Context, env cli.Env) error {
-	if (o.Servers == "") == (len(o.source.Files) == 0) {
-		return errors.New("give the ACLs with either --from-acls FILE or --bootstrap-server HOST:PORT")
-	}
+func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 	if o.output != "" { // the names of side files are known only later
 		if err := o.mayWrite(o.output); err != nil {
 			return err
@@ -153,6 +190,9 @@ func (o *labInitOptions) fromACLs(ctx context.Context, env cli.Env) error {
 	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil || o.output == "" {
 		return err
 	}
+	if setup.Replay != nil {
+		return o.printReplay(env.Stdout, setup)
+	}
 	decisions := 0
 	for i := range setup.Expect {
 		decisions += len(setup.Expect[i].Cells)
@@ -163,16 +203,23 @@ func (o *labInitOptions) fromACLs(ctx context.Context, env cli.Env) error {
 }
 
 func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress) (*reproduce.Setup, []reproduce.File, error) {
-	p.Set("reading the ACLs")
+	p.Set("reading the ACLs and the properties")
 	loaded, err := o.load(ctx, env)
 	if err != nil {
 		return nil, nil, err
 	}
-	p.Set(fmt.Sprintf("planning requests for %d ACLs", len(loaded.ACLs)))
 	source := reproduce.Source{Name: cmp.Or(o.name, nameFromFile(o.output)), Rules: loaded.ACLs, Properties: loaded.Config.Properties}
-	setup, err := reproduce.PlanFor(source, loaded.Config, loaded.Version, loaded.Warnings)
+	var setup *reproduce.Setup
+	if len(o.connections) > 0 {
+		setup, err = o.planReplay(env, p, source, loaded)
+	} else {
+		p.Set(fmt.Sprintf("planning requests for %d ACLs", len(loaded.ACLs)))
+		if setup, err = reproduce.PlanFor(source, loaded.Config, loaded.Version, loaded.Warnings); err != nil {
+			err = fmt.Errorf("%s, %s:\n%w", loaded.From, o.source.Properties, err)
+		}
+	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s, %s:\n%w", loaded.From, o.source.Properties, err)
+		return nil, nil, err
 	}
 	p.Set("writing the lab file")
 	files, err := setup.Files(filepath.Base(cmp.Or(o.output, source.Name+".yaml")))
@@ -180,6 +227,13 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 }
 
 func (o *labInitOptions) load(ctx context.Context, env cli.Env) (loaded *aclsource.Setup, err error) {
+	if !o.hasACLs() {
+		config, err := serverconfig.Load(o.source.Properties, o.source.Overrides)
+		if err != nil {
+			return nil, err
+		}
+		return &aclsource.Setup{Config: config, Warnings: config.Warnings}, nil
+	}
 	options := o.source
 	options.Stdin = env.Stdin
 	if o.Servers == "" {
@@ -234,7 +288,7 @@ func (o *labInitOptions) mayWrite(path string) error {
 	case err != nil:
 		return err
 	}
-	for _, input := range append([]string{o.source.Properties, o.Config}, o.source.Files...) {
+	for _, input := range slices.Concat([]string{o.source.Properties, o.Config}, o.source.Files, o.connections) {
 		if info, err := os.Stat(input); err == nil && os.SameFile(existing, info) {
 			return fmt.Errorf("%s is an input and would be replaced: choose another name with --output", path)
 		}

@@ -1,0 +1,43 @@
+//go:build linux
+
+package lab
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+)
+
+// planReplay plans the scenario of --from-connections.
+func (o *labInitOptions) planReplay(env cli.Env, p *cli.Progress, source reproduce.Source, loaded *aclsource.Setup) (_ *reproduce.Setup, err error) {
+	if o.hasACLs() && len(source.Rules) == 0 {
+		return nil, fmt.Errorf("%s: there are no ACLs to reproduce: give --from-connections alone", loaded.From)
+	}
+	p.Set("reading the snapshot")
+	if o.population.Snapshot, err = snapshot.Read(o.connections, env.Stdin); err != nil {
+		return nil, err
+	}
+	p.Set("planning clients for " + cli.Plural(len(o.population.Snapshot.Connections), "connection"))
+	version, warning := o.population.Snapshot.Version(loaded.Version)
+	if warning != "" && acl.CountCIDR(source.Rules) > 0 {
+		loaded.Warnings = append(loaded.Warnings, warning)
+	}
+	return reproduce.PlanReplay(source, loaded.Config, version, loaded.Warnings, o.population)
+}
+
+// printReplay sums up the scenario that was written.
+func (o *labInitOptions) printReplay(w io.Writer, s *reproduce.Setup) error {
+	text := fmt.Sprintf("%s: %d of %s, as %s in %s, on %s\n\nReplay a restart:  brokerlab run %s\n", o.output, s.Replay.Clients,
+		cli.Plural(len(o.population.Snapshot.Connections), "connection"), cli.Plural(s.Replay.Groups(), "client group"),
+		cli.Plural(len(s.Subnets), "subnet"), cli.Plural(s.Replay.Brokers(), "broker"), shellPath(o.output))
+	if len(s.Expect) > 0 {
+		text += fmt.Sprintf("Check the ACLs:    brokerlab check %s\n", shellPath(o.output))
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}

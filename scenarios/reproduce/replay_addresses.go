@@ -1,0 +1,147 @@
+package reproduce
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// relocate gives each address that a lab cannot have, such as a loopback or link-local one, a free address of its family.
+func (r *replayer) relocate() {
+	used, moved := map[netip.Addr]bool{}, map[netip.Addr]netip.Addr{}
+	for _, c := range r.clients {
+		used[c.address] = true
+	}
+	unusable := slices.Concat(reserved(false), reserved(true))
+	next := map[bool]netip.Addr{false: netip.MustParseAddr("198.19.0.1"), true: netip.MustParseAddr("fd00:6c61:62:1::1")}
+	var changes []string
+	for i := range r.clients {
+		c := &r.clients[i]
+		if c.address.Zone() == "" && !overlapsAny(single(c.address), unusable) {
+			continue
+		}
+		if _, done := moved[c.address]; !done {
+			for used[next[c.v6]] {
+				next[c.v6] = next[c.v6].Next()
+			}
+			moved[c.address], used[next[c.v6]] = next[c.v6], true
+		}
+		changes = append(changes, fmt.Sprintf("%s is %s", c.address, moved[c.address]))
+		c.address = moved[c.address]
+	}
+	r.noteCount(len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses, also for ACL hosts and "+
+		"per-address limits: %s", examples(changes))
+}
+
+func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }
+
+// block returns the /24 or /64 of an address, or with wide its /16 or /48.
+func block(a netip.Addr, wide bool) netip.Prefix {
+	bits := blockBits(a.Is6())
+	if wide {
+		bits = map[bool]int{false: 16, true: 48}[a.Is6()]
+	}
+	return netip.PrefixFrom(a, bits).Masked()
+}
+
+// network is the subnets of a lab.
+type network struct {
+	subnets []topology.Subnet
+	index   map[netip.Prefix]int // into subnets
+}
+
+func newNetwork(subnets []topology.Subnet) *network {
+	n := &network{index: map[netip.Prefix]int{}}
+	for _, s := range subnets {
+		n.add(s)
+	}
+	return n
+}
+
+func (n *network) add(s topology.Subnet) {
+	for _, p := range s.Prefixes {
+		n.index[p] = len(n.subnets)
+	}
+	n.subnets = append(n.subnets, s)
+}
+
+// subnet returns the index of the subnet that has an address, or -1.
+func (n *network) subnet(a netip.Addr) int {
+	for bits := a.BitLen(); bits > 0; bits-- {
+		if i, ok := n.index[netip.PrefixFrom(a, bits).Masked()]; ok {
+			return i
+		}
+	}
+	return -1
+}
+
+func (n *network) prefixes() []netip.Prefix {
+	var all []netip.Prefix
+	for _, s := range n.subnets {
+		all = append(all, s.Prefixes...)
+	}
+	return all
+}
+
+// extend returns the subnets with one more for each block of clients outside them. It narrows a block that would overlap one.
+func extend(subnets []topology.Subnet, clients []replayed, wide bool) *network {
+	n := newNetwork(subnets)
+	avoid := slices.Concat(n.prefixes(), reserved(false), reserved(true))
+	for _, c := range clients {
+		if n.subnet(c.address) >= 0 {
+			continue
+		}
+		p := block(c.address, wide)
+		for overlapsAny(p, avoid) && !p.IsSingleIP() {
+			p = netip.PrefixFrom(c.address, p.Bits()+1).Masked()
+		}
+		n.add(topology.Subnet{Name: nameOf(p, len(n.subnets)), Prefixes: []netip.Prefix{p}})
+	}
+	return n
+}
+
+// placeClients gives the lab subnets that have all addresses of the clients. Where those would be many, one subnet has them all.
+func (r *replayer) placeClients(s *Setup) {
+	n := extend(s.Subnets, r.clients, false)
+	added := len(n.subnets) - len(s.Subnets)
+	if added > maxOwnSubnets || !fitsFile(r.clients, n.subnet) {
+		r.note("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)", len(n.subnets))
+		prefixes := extend(s.Subnets, r.clients, true).prefixes()
+		slices.SortFunc(prefixes, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
+		s.Subnets = []topology.Subnet{{Name: "clients", Prefixes: prefixes}}
+		return
+	}
+	slices.SortFunc(n.subnets[len(s.Subnets):], func(a, b topology.Subnet) int { return a.Prefixes[0].Addr().Compare(b.Prefixes[0].Addr()) })
+	s.Subnets = n.subnets
+}
+
+// placeNodes makes a node for each broker that has clients, with addresses outside all subnets.
+func (r *replayer) placeNodes(s *Setup) error {
+	taken := slices.Concat(newNetwork(s.Subnets).prefixes(), reserved(false), reserved(true))
+	brokers, load := r.busiest(), r.load()
+	addresses := make([][]netip.Addr, len(brokers)+1) // the last are the engine's
+	for _, pool := range []string{"198.18.0.0/15", "fd00:6c61:62::/48", "100.64.0.0/10", "2001:2::/48", "0.0.0.0/0", "::/0"} {
+		free := &span{prefix: netip.MustParsePrefix(pool)}
+		taken = append(taken, single(free.prefix.Addr()))
+		for i := range addresses {
+			if slices.ContainsFunc(addresses[i], func(a netip.Addr) bool { return a.Is6() == free.prefix.Addr().Is6() }) {
+				continue
+			}
+			if a, ok := free.free(taken); ok {
+				addresses[i], taken = append(addresses[i], a), append(taken, single(a))
+			}
+		}
+	}
+	if len(addresses[len(brokers)]) < 2 {
+		return fmt.Errorf("the subnets leave no addresses for the brokers (%d)", len(brokers))
+	}
+	for i, b := range brokers {
+		name := fmt.Sprintf("%s%d", strings.TrimSuffix(s.Node, "1"), i+1)
+		s.Replay.brokers = append(s.Replay.brokers, replayBroker{name, r.Snapshot.Brokers[b], addresses[i], load[b]})
+	}
+	s.Addresses, s.Replay.engine = addresses[0], addresses[len(brokers)]
+	return nil
+}

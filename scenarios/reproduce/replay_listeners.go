@@ -1,0 +1,129 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+)
+
+var listenerName = regexp.MustCompile(`^[A-Z0-9_.-]{1,100}$`)
+
+// adaptListeners gives the config each listener that has clients.
+func (r *replayer) adaptListeners() error {
+	given := r.config.ListenersSet
+	if !given {
+		r.config.Listeners, r.config.ListenersSet = nil, true
+		r.note("the listeners are those of the snapshot: give --properties for the broker's own, with its mapping rules, super users and connection limits")
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.seen)) {
+		seen := r.seen[name]
+		switch known := r.listener(name); {
+		case known != nil && seen.protocol != "" && known.Protocol != seen.protocol:
+			return fmt.Errorf("listener %s is %s in the snapshot and %s in the properties: give the properties of one of its brokers", name, seen.protocol, known.Protocol)
+		case known != nil:
+			continue
+		case !listenerName.MatchString(name):
+			return fmt.Errorf("invalid listener name %.100q in the snapshot: a lab takes up to 100 letters, digits and _ . -", name)
+		case given:
+			r.note("listener %s is not in the properties: its settings are taken from the snapshot", name)
+		}
+		l := principal.Listener{Name: name, Protocol: seen.protocol, Rules: r.config.Rules, Mechanisms: slices.Sorted(slices.Values(seen.mechanisms))}
+		if l.Protocol == "" {
+			l.Protocol = map[bool]string{false: "PLAINTEXT", true: "SSL"}[seen.tls]
+			r.note("the snapshot does not have the protocol of listener %s: %s is assumed", name, l.Protocol)
+		}
+		l.ClientAuth = r.clientAuth(l)
+		r.config.Listeners = append(r.config.Listeners, serverconfig.Listener{Listener: l, Port: seen.port})
+	}
+	for i := range r.config.Listeners {
+		r.admitAll(&r.config.Listeners[i].Listener)
+	}
+	return nil
+}
+
+// listener returns a listener of the config, or nil.
+func (r *replayer) listener(name string) *principal.Listener {
+	if i := slices.IndexFunc(r.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name }); i >= 0 {
+		return &r.config.Listeners[i].Listener
+	}
+	return nil
+}
+
+// clientAuth returns the strictest ssl.client.auth that gives the clients of an SSL listener their principals; "" if any would.
+func (r *replayer) clientAuth(l principal.Listener) string {
+	anonymous, named := false, false
+	for _, c := range r.clients {
+		if l.Protocol == "SSL" && c.listener == l.Name && c.principal != "" {
+			anonymous, named = anonymous || c.principal == principal.Anonymous, named || c.principal != principal.Anonymous
+		}
+	}
+	switch {
+	case anonymous && named:
+		return principal.ClientAuthRequested
+	case named:
+		return principal.ClientAuthRequired
+	case anonymous:
+		return principal.ClientAuthNone
+	}
+	return ""
+}
+
+// admitAll changes a listener that could not have had its clients, and notes a choice among its SASL mechanisms.
+func (r *replayer) admitAll(l *principal.Listener) {
+	has := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
+	if needs := r.clientAuth(*l); needs != "" && has != needs && has != principal.ClientAuthRequested {
+		r.note("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s", l.Name, has, principal.ClientAuthRequested)
+		l.ClientAuth = principal.ClientAuthRequested
+	}
+	if !l.SASL() || r.seen[l.Name] == nil {
+		return
+	}
+	switch mechanisms := labMechanisms(*l); {
+	case len(l.Mechanisms) == 0:
+		r.note("the SASL mechanism of listener %s is not known (connections list --wide has it): its clients use PLAIN", l.Name)
+	case len(mechanisms) > 1 && slices.Contains(mechanisms, "PLAIN"):
+		r.note("listener %s has several SASL mechanisms: all of its clients use PLAIN", l.Name)
+	case len(mechanisms) > 1:
+		r.note("listener %s has several SASL mechanisms: all of its clients use %s", l.Name, mechanisms[0])
+	}
+}
+
+// limitKey matches the configs that decide how many clients get in, and how fast.
+var limitKey = regexp.MustCompile(`^((listener\.name\.([^.]+)\.)?(max\.connections|max\.connection\.creation\.rate)|max\.connections\.per\.ip|` +
+	`socket\.listen\.backlog\.size|quota\.window\.num|quota\.window\.size\.seconds)$`)
+
+// takeLimits copies the connection limits of the properties.
+func (r *replayer) takeLimits(s *Setup) {
+	const overrides = "max.connections.per.ip.overrides"
+	isNumber := func(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
+	var unusable []string
+	for key, value := range r.config.Properties {
+		switch m := limitKey.FindStringSubmatch(key); {
+		case m == nil, m[3] != "" && r.listener(strings.ToUpper(m[3])) == nil:
+		case isNumber(value):
+			s.Config[key] = value
+		default:
+			unusable = append(unusable, key)
+		}
+	}
+	var entries []string
+	for _, entry := range strings.FieldsFunc(r.config.Properties[overrides], func(r rune) bool { return r == ',' || r == ' ' }) {
+		colon := strings.LastIndexByte(entry, ':')
+		if _, err := netip.ParseAddr(strings.Trim(entry[:max(colon, 0)], "[]")); err == nil && isNumber(entry[colon+1:]) {
+			entries = append(entries, entry)
+		} else {
+			unusable = append(unusable, overrides)
+		}
+	}
+	if len(entries) > 0 {
+		s.Config[overrides] = strings.Join(entries, ",")
+	}
+	r.noteCount(len(unusable), "connection limits with a host name or a placeholder (%d) are not reproduced: %s", examples(unusable))
+}

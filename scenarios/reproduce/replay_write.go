@@ -1,0 +1,132 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/principal"
+)
+
+// groupKey is equal for the clients of a group.
+type groupKey struct {
+	profile
+
+	address netip.Addr
+}
+
+// clientGroup is an entry of the key clients.
+type clientGroup struct {
+	name, node, listener, user, software string
+	count                                int
+	addresses                            map[netip.Addr]int
+}
+
+// group makes the client groups, in the order of the clients.
+func (r *replayer) group(s *Setup, identities map[profile]identity) {
+	users := map[principal.Credential]string{}
+	for _, u := range s.Users {
+		users[principal.Credential{User: u.SASLName()}] = u.Name
+		if u.DN != "" {
+			users[principal.Credential{Subject: u.DN}] = u.Name
+		}
+	}
+	brokers, index, numbers := r.busiest(), map[groupKey]int{}, map[string]int{}
+	var guessed []string
+	for _, c := range r.clients {
+		key := groupKey{c.profile, c.address}
+		if _, known := index[key]; !known {
+			user := users[identities[c.profile].Credential]
+			base := strings.NewReplacer(".", "-", "@", "-").Replace(cmp.Or(user, "anonymous"))
+			base = cmp.Or(strings.Trim(base[:min(len(base), 34)], "_-"), "user") // a group's name has at most 40 characters
+			numbers[base]++
+			index[key] = len(s.Replay.groups)
+			s.Replay.groups = append(s.Replay.groups, clientGroup{
+				name: fmt.Sprintf("%s-%d", base, numbers[base]), node: s.Replay.brokers[slices.Index(brokers, c.broker)].name,
+				listener: c.listener, user: user, software: c.software, addresses: map[netip.Addr]int{},
+			})
+		}
+		g := &s.Replay.groups[index[key]]
+		g.count++
+		g.addresses[c.address]++
+		if _, known := reconnectPreset(c.software); !known {
+			guessed = append(guessed, c.software)
+		}
+	}
+	r.noteCount(len(guessed), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s", examples(guessed))
+}
+
+// reconnectPreset returns the preset of a client library, or Java's.
+func reconnectPreset(software string) (preset string, known bool) {
+	switch name, _, _ := strings.Cut(software, "/"); {
+	case strings.Contains(name, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
+		return "librdkafka", true
+	case name == "kgo":
+		return "franz-go", true
+	default:
+		return "java", name == "apache-kafka-java"
+	}
+}
+
+// writeCluster writes the nodes of a scenario with several brokers.
+func (s *Setup) writeCluster(line printer) {
+	line("\ndefaults:\n  broker:")
+	s.writeBroker(line)
+	line("\nnodes:")
+	for _, b := range s.Replay.brokers {
+		line("  %s: {kind: broker, cluster: main, addresses: [%s]} # %s", b.name, quoteAll(b.addresses), quote(b.origin.String()))
+	}
+	line("  engine: {kind: engine, cluster: main, addresses: [%s]}", quoteAll(s.Replay.engine))
+}
+
+// write writes the keys clients and steps.
+func (r *Replay) write(line printer) {
+	line("\n# One client for each connection.\nclients:")
+	names := make([]string, len(r.groups))
+	for i := range r.groups {
+		names[i] = quote(r.groups[i].name)
+		line("  %s: {%s}", names[i], r.groups[i].fields())
+	}
+	minutes, first := 3+r.Clients/2000, r.brokers[0]
+	line(`
+steps:
+  - name: all clients connect
+    connect: [%s]
+    until: {connected: %[2]d}
+    timeout: %[3]dm
+    assert: {failed: 0}
+
+  - name: the clients return after a restart of %[4]s
+    restart: %[4]s
+    until: {connected: %[2]d}
+    timeout: %[3]dm
+    assert:
+      dropped: ">= %[5]d" # the clients of %[4]s
+      failed: 0
+      admission.p99: "< %[3]dm" # includes the broker's downtime; replace it with your own target
+
+  - name: the clients stay connected
+    for: 2s
+    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, first.name, first.clients)
+}
+
+func (g *clientGroup) fields() string {
+	var addresses []string
+	for _, a := range slices.SortedFunc(maps.Keys(g.addresses), netip.Addr.Compare) {
+		text := a.String()
+		if a.Is6() {
+			text = quote(text)
+		}
+		addresses = append(addresses, text)
+	}
+	user := ""
+	if g.user != "" {
+		user = ", user: " + quote(g.user)
+	}
+	preset, _ := reconnectPreset(g.software)
+	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, from: %s",
+		g.count, g.node, quote(g.listener), user, quote(g.software), preset, strings.Join(addresses, ", "))
+}
