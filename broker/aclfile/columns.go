@@ -32,7 +32,7 @@ const (
 )
 
 // columnNames lists the names of each column as [texttable.Key] spells them. A vague name counts only if the column has no other.
-var columnNames = [columnCount]struct{ title, names, vague string }{
+var columnNames = [columnCount]struct{ title, names, vague string }{ //nolint:gochecknoglobals // a constant table
 	nameColumn:       {"ResourceName", "resourcename", "name resource"},
 	typeColumn:       {"ResourceType", "resourcetype restype", "resource type"},
 	patternColumn:    {"PatternType", "patterntype resourcepatterntype resourcepatterntypefilter", "pattern resourcepattern type"},
@@ -45,7 +45,8 @@ var columnNames = [columnCount]struct{ title, names, vague string }{
 	errorColumn:      {"Error", "error", ""},
 }
 
-var columnOf = func() map[string]column {
+// columnOf maps each known name to its column.
+var columnOf = func() map[string]column { //nolint:gochecknoglobals // a constant table
 	all := map[string]column{}
 	for c, names := range columnNames {
 		for name := range strings.FieldsSeq(names.names) {
@@ -55,7 +56,7 @@ var columnOf = func() map[string]column {
 			all[name] = vagueColumn
 		}
 	}
-	for name := range strings.FieldsSeq("kind id etag note notes comment comments description ticket # no") {
+	for name := range strings.FieldsSeq("kind id etag note notes comment comments remark remarks reason description ticket # no") {
 		all[name] = remarkColumn
 	}
 	return all
@@ -95,7 +96,8 @@ func findColumns(names []string) (*columns, error) {
 			c.unknown = append(c.unknown, strconv.Quote(shorten(names[i])))
 		}
 	}
-	return c, c.check()
+	err := c.check()
+	return c, err
 }
 
 func (c *columns) claimVague(keys []string) {
@@ -184,10 +186,29 @@ func (r *columnReader) record(line int, c *columns, cells []string) {
 		resourceType: word(typeColumn, ""), patternType: word(patternColumn, acl.Literal.String()), permission: word(permissionColumn, ""),
 		name: c.cell(cells, nameColumn, ""), principal: c.cell(cells, principalColumn, ""), host: c.cell(cells, hostColumn, acl.AnyHost),
 	}
+	if strings.EqualFold(one.patternType, "prefix") {
+		one.patternType = acl.Prefixed.String()
+	}
+	if several := one.severalValues(); several != "" && r.once("several") {
+		r.warn(line, "%q is read as one value: if it is a list, write one ACL for each item", shorten(several))
+	}
 	for operation := range strings.SplitSeq(word(operationColumn, ""), ",") {
 		one.operation = strings.TrimSpace(operation)
 		r.add(line, one)
 	}
+}
+
+// severalValues returns a host, topic name or principal that looks like a list, or "".
+func (r row) severalValues() string {
+	switch {
+	case strings.ContainsAny(strings.TrimSpace(r.host), ",; "):
+		return r.host
+	case strings.ContainsAny(r.name, ",;") && strings.EqualFold(r.resourceType, "topic"):
+		return r.name
+	case strings.LastIndex(r.principal, "User:") > 0 && strings.HasPrefix(r.principal, "User:"):
+		return r.principal
+	}
+	return ""
 }
 
 // finish checks what only the whole file shows.

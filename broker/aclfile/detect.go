@@ -50,7 +50,7 @@ func formatOfContent(text []byte) Format {
 	switch {
 	case jsonStart.Match(text):
 		return formatOfJSON(has)
-	case hasLine("kind:"), hasLine("apiVersion:"):
+	case hasLine("apiVersion:"), hasLine("kind:") && (has("KafkaUser") || !yamlListField.Match(text)):
 		return Strimzi
 	case hasLine("users:"):
 		return KSMYAML

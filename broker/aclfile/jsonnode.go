@@ -78,6 +78,7 @@ func (p *jsonParser) value() *yaml.Node {
 		if n.Kind = yaml.MappingNode; rest[0] == '[' {
 			n.Kind = yaml.SequenceNode
 		}
+		n.Content = make([]*yaml.Node, 0, 16)
 		for p.at++; p.budget >= 0 && p.more(); {
 			n.Content = append(n.Content, p.value())
 		}

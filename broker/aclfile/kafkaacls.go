@@ -194,7 +194,7 @@ func parseEntry(text string) (r row, ok bool) {
 	text, current := strings.CutPrefix(text, "(principal=")
 	if !current {
 		m := oldEntry.FindStringSubmatch(text)
-		if m == nil || strings.Contains(m[1], " permission for ") || strings.Contains(m[1], "`") {
+		if len(m) == 0 || strings.Contains(m[1], " permission for ") || strings.Contains(m[1], "`") {
 			return row{}, false
 		}
 		return row{principal: m[1], permission: m[2], operation: m[3], host: m[4]}, true

@@ -1,6 +1,7 @@
 package aclfile
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,12 +13,12 @@ import (
 
 // Keys of a JSON or YAML list that are not columns, as [texttable.Key] spells them.
 var (
-	// itemKeys hold a list of ACLs, which inherit the fields beside the list.
-	itemKeys = strings.Fields("acls aclentries aclbindings bindings data entries items matches resources results")
-	// partKeys hold some fields of one ACL, as in Kafka's AclBinding.
-	partKeys = strings.Fields("pattern resource resourcepattern entry accesscontrolentry")
-	// envelopeKeys hold facts about a REST response.
-	envelopeKeys = strings.Fields("metadata meta links pagination paging")
+	// itemsKey holds a list of ACLs, which inherit the fields beside the list.
+	itemsKey = regexp.MustCompile(`^(acls|aclentries|aclbindings|bindings|data|entries|items|matches|resources|results)$`)
+	// partKey holds some fields of one ACL, as in Kafka's AclBinding.
+	partKey = regexp.MustCompile(`^(pattern|resource|resourcepattern|entry|accesscontrolentry)$`)
+	// envelopeKey holds facts about a REST response.
+	envelopeKey = regexp.MustCompile(`^(metadata|meta|links|pagination|paging)$`)
 )
 
 // listReader reads ACLs from JSON or YAML objects by the names of their fields.
@@ -63,11 +64,19 @@ func (l *listReader) item(n *yaml.Node, inherited fields, depth int) {
 	}
 	switch {
 	case len(l.problems) > before:
-	case !o.isGroup:
+	case !o.isGroup, len(o.items) == 0 && o.has(operationColumn, permissionColumn): // an ACL may have an empty "data"
 		l.record(n.Line, o.fields)
 	default:
 		l.group(&o, depth)
 	}
+}
+
+// has reports whether a field has the definite name of one of the columns.
+func (f fields) has(columns ...column) bool {
+	return slices.ContainsFunc(f.names, func(name string) bool {
+		c, ok := columnOf[texttable.Key(name)]
+		return ok && slices.Contains(columns, c)
+	})
 }
 
 func (l *listReader) group(o *object, depth int) {
@@ -77,7 +86,7 @@ func (l *listReader) group(o *object, depth int) {
 		}
 	}
 	// Beside a list, "name" is a resource name only if the resource type is there too.
-	if !slices.ContainsFunc(o.names, func(name string) bool { return columnOf[texttable.Key(name)] == typeColumn }) {
+	if !o.has(typeColumn) {
 		o.names = slices.Clone(o.names)
 		for i, name := range o.names {
 			if texttable.Key(name) == "name" {
@@ -102,21 +111,22 @@ func (l *listReader) record(line int, f fields) {
 	}
 }
 
-// collectFields adds the members of n to o. part is the key of n if it is one of [partKeys].
+// collectFields adds the members of n to o. part is the key of n if it matches [partKey].
 func (l *listReader) collectFields(o *object, n *yaml.Node, part string) {
 	m := l.mapping("ACL", n)
+	o.names, o.values = slices.Grow(o.names, len(m.keys)), slices.Grow(o.values, len(m.keys))
 	for _, name := range m.keys {
 		key, value := texttable.Key(name.Value), m.values[name.Value]
 		switch {
 		case l.paging(o, key, value):
-		case slices.Contains(itemKeys, key) && (value.Kind == yaml.SequenceNode || isNull(value)):
+		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
 			o.items, o.isGroup = slices.Concat(o.items, value.Content), true
-		case slices.Contains(envelopeKeys, key) && value.Kind == yaml.MappingNode:
+		case value.Kind == yaml.MappingNode && envelopeKey.MatchString(key):
 			envelope := l.mapping(key, value)
 			for _, k := range envelope.keys {
 				l.paging(o, texttable.Key(k.Value), envelope.values[k.Value])
 			}
-		case slices.Contains(partKeys, key) && value.Kind == yaml.MappingNode && part == "":
+		case value.Kind == yaml.MappingNode && part == "" && partKey.MatchString(key):
 			l.collectFields(o, value, key)
 		case strings.HasPrefix(part, "resource") && (key == "name" || key == "type"):
 			l.field(o, "resource "+key, value)

@@ -14,6 +14,7 @@ var (
 	logLine     = regexp.MustCompile(`^(\[?(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d\S*\s+(\[[^]]*\]\s+)?|\[[^]]*\] )\[?(TRACE|DEBUG|INFO|WARN|WARNING)\b` +
 		`|^(SLF4J(\(.\))?: |log4j:WARN |WARNING: |Warning: |(NOTE: )?Picked up \w+: |(OpenJDK|Java HotSpot).* warning: |\[[\d.]+s\]\[(warning|info))` +
 		`|^(Default(ed|ing) container |Use 'kubectl describe |Unable to use a TTY |If you don't see a command prompt|pod "[^"]+" deleted)` +
+		"|^```\\w*$" + // a Markdown fence
 		`|^([a-z]+(\.[a-z0-9]+)+ =( |$)|\(org\.apache\.kafka\.[\w.]+\)$)`) // the client's logged configuration
 
 	aclText  = regexp.MustCompile("(?i)(^|[^\\w-])(allow|deny)($|[^\\w-])|\\(principal=|for resource `")
@@ -55,7 +56,8 @@ func (p *reading) skipNoise(line int, text string) bool {
 }
 
 func (p *reading) skip(line int) {
-	if p.skipped++; p.skipped == 1 || line < p.firstSkipped {
+	p.skipped++
+	if p.skipped == 1 || line < p.firstSkipped {
 		p.firstSkipped = line
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // clusterLabel names the Kafka cluster of a KafkaUser.
@@ -86,13 +87,14 @@ func (s *strimziReader) otherKind(n *yaml.Node, kind string, fields mapping) {
 	}
 }
 
-// findACLs returns a key below n that holds ACLs. With embedded, KafkaUsers inside of strings count, as in a ConfigMap.
+// findACLs returns a key below n that holds ACLs. With embedded, a pattern type counts too, as do KafkaUsers inside of the
+// strings of a ConfigMap.
 func (s *strimziReader) findACLs(n *yaml.Node, embedded bool) *yaml.Node {
 	return s.find(n, func(key string, value *yaml.Node) bool {
 		if value.Kind == yaml.SequenceNode {
 			return len(value.Content) > 0 && (strings.EqualFold(key, "acls") || strings.EqualFold(key, "acl"))
 		}
-		return embedded && strings.Contains(value.Value, "kind: KafkaUser\n")
+		return embedded && (columnOf[texttable.Key(key)] == patternColumn || strings.Contains(value.Value, "kind: KafkaUser\n"))
 	})
 }
 

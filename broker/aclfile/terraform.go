@@ -89,6 +89,9 @@ func (s *stateReader) module(module []byte, start, depth int) {
 			s.syntax(elements(part, start, s.resource))
 		case "child_modules":
 			s.syntax(elements(part, start, func(child []byte, start int) { s.module(child, start, depth+1) }))
+		case "address":
+		default:
+			s.refuse(s.lines.of(start), "a module has the unknown field %q: %s", shorten(key), pullState)
 		}
 	}))
 }

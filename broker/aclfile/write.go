@@ -56,7 +56,7 @@ func Export(w io.Writer, f Format, rules []acl.Binding, o Options) ([]string, er
 		return nil, writeTerraform(w, rules)
 	case JSONLines:
 		return nil, writeJSONLines(w, rules)
-	case KafkaACLs:
+	case KafkaACLs, Table, List: // ParseFormat refuses the last two
 	}
 	return nil, writeKafkaACLs(w, rules)
 }
@@ -100,7 +100,7 @@ func unkept(scratch *reading, f Format, b acl.Binding) string {
 		return unkeptByTerraform(b)
 	case KSMYAML:
 		return unkeptByKSMYAML(b)
-	case KSM, JSONLines:
+	case KSM, JSONLines, Table, List:
 	}
 	return ""
 }

@@ -102,7 +102,7 @@ func (m *mapping) add(key, value *yaml.Node) {
 
 // mapping returns the members of n. A null has none; any other value that is not a mapping is a problem.
 func (y *yamlReader) mapping(what string, n *yaml.Node) mapping {
-	m := mapping{values: map[string]*yaml.Node{}}
+	m := mapping{keys: make([]*yaml.Node, 0, 8), values: map[string]*yaml.Node{}}
 	y.collect(what, n, &m, 0)
 	return m
 }

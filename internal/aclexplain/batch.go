@@ -77,7 +77,7 @@ func readTable(in io.Reader, name string) (*texttable.Table, error) {
 }
 
 // columnNames are those of a batch. Only the last one is optional.
-var columnNames = [...]string{"principal", "host", "operation", "resourceType", "resourceName", "listener"}
+var columnNames = [...]string{"principal", "host", "operation", "resourceType", "resourceName", "listener"} //nolint:gochecknoglobals // a constant table
 
 func columnIndex(key string) int {
 	return slices.IndexFunc(columnNames[:], func(name string) bool { return strings.EqualFold(name, key) })

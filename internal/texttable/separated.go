@@ -52,6 +52,9 @@ func (s separated) rows(t *Table) iter.Seq2[Row, error] {
 			}
 			line, _ := r.FieldPos(0)
 			cells, err = s.fit(t, cells)
+			if err == nil && isNote(t, cells) {
+				continue
+			}
 			if !yield(Row{t.Header.Line + line, cells}, err) {
 				return
 			}
@@ -75,4 +78,14 @@ func (s separated) fit(t *Table, cells []string) ([]string, error) {
 		}
 	}
 	return cells, nil
+}
+
+// isNote reports whether a row has text only in columns that the caller does not read, and that text is not a pasted row.
+func isNote(t *Table, cells []string) bool {
+	for i, cell := range cells {
+		if !isBlank(cell) && (t.known(Key(t.Header.Cells[i])) || strings.Count(cell, ",")+strings.Count(cell, ";")+strings.Count(cell, "\t") >= headerColumns) {
+			return false
+		}
+	}
+	return true
 }

@@ -1,8 +1,9 @@
 // Package texttable reads tables as spreadsheets save them and terminals show them: CSV with any separator, columns aligned with
 // spaces, and columns between bars (boxed tables and Markdown).
 //
-// [Find] locates the header by the column names that its caller knows. Below the header, only blank rows and borders are skipped.
-// A row that cannot be split into the header's columns, or that a terminal shortened, is an error.
+// [Find] locates the header by the column names that its caller knows. Below the header, only borders and blank rows are skipped.
+// A CSV row counts as blank if the caller's columns are. A row that cannot be split into the header's columns, or that a
+// terminal shortened, is an error.
 package texttable
 
 import (
@@ -89,7 +90,7 @@ func layouts(header string) []layout {
 	}
 	var seen []rune
 	for _, r := range header {
-		separates := r == '\t' || unicode.IsControl(r) || unicode.IsPunct(r) || unicode.IsSymbol(r)
+		separates := unicode.IsControl(r) || unicode.IsPunct(r) || unicode.IsSymbol(r)
 		if separates && !strings.ContainsRune("\"_-.\r\x00\ufffd", r) && !slices.Contains(seen, r) && len(seen) < 8 {
 			seen = append(seen, r)
 			all = append(all, newSeparated(header, r))

@@ -33,7 +33,8 @@ func terminalRows(t *Table, split func(line string) []string) iter.Seq2[Row, err
 			if line = strings.TrimRight(line, " \t\n"); isBorder(line) {
 				continue
 			}
-			row, err := Row{Line: number}, error(nil)
+			var err error
+			row := Row{Line: number}
 			switch m := rowCount.FindStringSubmatch(line); {
 			case m == nil:
 				rows++
@@ -97,10 +98,11 @@ func (a aligned) rows(t *Table) iter.Seq2[Row, error] {
 			return cells
 		}
 		// The row is out of line. Its gaps decide, unless a part of a name could end up in a column that nobody checks.
-		if cells := a.cells(line); len(cells) == width && allKnown {
+		switch cells := a.cells(line); {
+		case !allKnown:
+		case len(cells) == width:
 			return cells
-		}
-		if cells := a.cells(line); len(cells) == width-1 && allKnown && a.gap > 1 {
+		case len(cells) == width-1 && a.gap > 1:
 			return append(cells, "")
 		}
 		return nil
@@ -133,8 +135,8 @@ type boxed struct {
 	positions   []int // of the header's bars, in characters
 }
 
-// bars makes the vertical lines of all box styles one.
-var bars = strings.NewReplacer("┃", "│", "║", "│", "┆", "│")
+// bars makes the vertical lines of all box styles one, and the spaces of a web page plain.
+var bars = strings.NewReplacer("┃", "│", "║", "│", "┆", "│", "\u00a0", " ") //nolint:gochecknoglobals // a constant table
 
 func newBoxed(header string) (boxed, bool) {
 	header = bars.Replace(header)
@@ -175,7 +177,7 @@ func (b boxed) inner(cells []string) []string {
 	return cells
 }
 
-var markdownEscapes = strings.NewReplacer(`\*`, "*", `\_`, "_", `\|`, "|")
+var markdownEscapes = strings.NewReplacer(`\*`, "*", `\_`, "_", `\|`, "|") //nolint:gochecknoglobals // a constant table
 
 func withoutMarkdown(cell string) string {
 	for _, mark := range []string{"**", "`"} {

@@ -13,7 +13,7 @@ import (
 
 var (
 	// escapes matches a terminal's colour and mode codes, and window titles.
-	escapes  = regexp.MustCompile(`\x1b(\[[0-9;:?]*[ -/]*[@-~]|\][^\x07\x1b\n]*(\x07|\x1b\\)|\(B|[=>])`)
+	escapes  = regexp.MustCompile(`\x1b(\[[0-9;:?]*[\x20-\x2f]*[\x40-\x7e]|\][^\x07\x1b\n]*(\x07|\x1b\\)|\(B|[=>])`)
 	lineEnds = regexp.MustCompile(`\r*\n\r*|\r`)
 )
 
