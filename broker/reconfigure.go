@@ -226,8 +226,7 @@ func (r *reconfiguration) renew(l *loading, next *boundListener) error {
 		return errors.New(failed + "errors.InvalidConfigurationException: " + err.Error())
 	}
 	loadingOf(r.broker.cfg.Properties).decode(&static, scope{listener: next.Name})
-	was, is := next.nextTLS.Certificates[0].Leaf, config.Certificates[0].Leaf
-	if err = keystore.CheckRenewal(was, is, static.AllowDNChanges, static.AllowSANChanges); err != nil {
+	if err = keystore.CheckRenewals(next.nextTLS.Certificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges); err != nil {
 		return errors.New(failed + "config.ConfigException: " + err.Error())
 	}
 	rules, err := sasl.ParseRules(dynamic.MappingRules)

@@ -61,6 +61,18 @@ func fanOut[T any](
 	return slices.Concat(rows...), errors.Join(all...)
 }
 
+// Each calls every broker of the cluster, or those of nodes, at the same time. The results are in the order of the node IDs, and the
+// error is as that of [Client.ListClientConnections].
+func Each[T any](ctx context.Context, c *Client, nodes []int32, call func(context.Context, kmsg.Requestor, int32) (T, error)) ([]T, error) {
+	return fanOut(ctx, c, nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]T, error) {
+		result, err := call(ctx, b, node)
+		if err != nil {
+			return nil, err
+		}
+		return []T{result}, nil
+	})
+}
+
 // timeoutError is the time for which a broker did not respond. It matches [context.DeadlineExceeded].
 type timeoutError time.Duration
 
@@ -119,23 +131,15 @@ func (c *Client) fenced(ctx context.Context, b *kgo.Broker) []kmsg.DescribeClust
 // knows the request.
 func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kmsg.Request) (R, error) {
 	var none R
-	most, err := c.offers(ctx, b, req.Key())
+	versions, err := c.apiVersions(ctx, b)
 	if err != nil {
 		return none, err
 	}
 	name := c.keys.Names()[req.Key()]
-	const firstOwn = 10001 // keys from here on are brokerlab's own
-	if most < 0 && (req.Key() >= firstOwn || req.Key() == c.keys.ListClientConnections) {
-		return none, fmt.Errorf("%s (key %d) is %w: only brokerlab brokers support it, not their engine", name, req.Key(), ErrNotOffered)
-	}
-	if most < 0 {
-		return none, fmt.Errorf("%s (key %d) is %w", name, req.Key(), ErrNotOffered)
+	if !has(versions, req.Key()) || usesKafkasKey(versions, req.Key()) {
+		return none, fmt.Errorf("%s (key %d) is %w%s", name, req.Key(), ErrNotOffered, c.alternative(req.Key()))
 	}
 	resp, err := request(ctx, b, req)
-	if closedByPeer(err) && req.Key() == protocol.DefaultListClientConnectionsKey {
-		return none, fmt.Errorf("%s is %w: it closed the connection. It may use key %d for another API, as Apache Kafka 4.4 does, "+
-			"which has no request that lists connections", name, ErrNotOffered, req.Key())
-	}
 	if err != nil {
 		return none, err
 	}
@@ -144,6 +148,29 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 		return none, fmt.Errorf("unexpected %T in response to %s", resp, name)
 	}
 	return typed, nil
+}
+
+func has(versions *kmsg.ApiVersionsResponse, key int16) bool {
+	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+}
+
+// usesKafkasKey reports whether the broker means one of Apache Kafka's APIs by a key that brokerlab may use too, as Kafka 4.4 does
+// with 93. Such a broker has the streams APIs, which brokerlab does not. It would log the request as an error.
+func usesKafkasKey(versions *kmsg.ApiVersionsResponse, key int16) bool {
+	const streamsGroupHeartbeat, streamsGroupDescribe = 88, 89
+	return key < protocol.DefaultPushConfigKey && has(versions, streamsGroupHeartbeat) && has(versions, streamsGroupDescribe)
+}
+
+// alternative ends the error for a request that a broker does not offer.
+func (c *Client) alternative(key int16) string {
+	const only = ": only brokerlab brokers have it"
+	switch key {
+	case c.keys.PushConfig:
+		return ""
+	case c.keys.ListClientConnections, c.keys.DescribeConnections, c.keys.DescribeClosed, c.keys.DescribeTimeline, c.keys.DescribeKernel:
+		return only + ". To list Apache Kafka's open connections, run brokerlab connections list --pid PID on its host"
+	}
+	return only
 }
 
 // offers asks b, a broker or any of the cluster's, for its APIs: it returns the highest version of one, -1 where b does not have it.

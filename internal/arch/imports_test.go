@@ -27,6 +27,7 @@ func parts() map[string][]string {
 		"internal/scenariofile": {"*"},
 		"internal/condition":    {},
 		"internal/reconcile":    {"broker"},
+		"internal/kafkalimits":  {"broker", "internal/kafkaconfig", "internal/kafkalist", "internal/serverconfig"},
 		"internal/kafkaversion": {"broker"},
 		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
 		"internal/aclexplain":   {"broker", "internal/aclsource", "internal/serverconfig", "internal/principal"},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkalimits"
 )
 
 // Control is what a run asks of a target beside connecting to it. Connections that it keeps open count towards the target's limits.
@@ -35,13 +36,13 @@ type Control interface {
 
 // The limits by Kafka's names.
 const (
-	MaxConnections    = "max.connections"
-	MaxSSLConnections = "max.ssl.connections"
-	MaxPerIP          = "max.connections.per.ip"
-	CreationRate      = "max.connection.creation.rate"
-	IPCreationRate    = "connection_creation_rate"
+	MaxConnections    = kafkalimits.MaxConnections
+	MaxSSLConnections = kafkalimits.MaxSSLConnections
+	MaxPerIP          = kafkalimits.MaxPerIP
+	CreationRate      = kafkalimits.CreationRate
+	IPCreationRate    = kafkalimits.IPCreationRate
 
-	perIPOverrides = "max.connections.per.ip.overrides"
+	perIPOverrides = kafkalimits.PerIPOverrides
 )
 
 // LimitValue is one limit that is set.
@@ -259,10 +260,11 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 	if err != nil {
 		return nil, err
 	}
-	configs, err := c.describe(ctx, node)
+	read, err := kafkalimits.ReadConfigs(ctx, c.requestor(), node)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
 	}
+	configs := brokerConfigs{read}
 	listener, beside := configs.listenerOf(c.Addr.Port())
 	// A proxy's port says nothing about the listener behind it, so the advertised address comes first.
 	c.listener = cmp.Or(configs.advertisedAs(c.Name, c.Addr.String()), listener)
@@ -270,64 +272,33 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 		c.listener = described.ListenerName
 	}
 	l := configs.limits(c.listener, beside, c.TLS)
-	quotas, err := c.ipRates(ctx)
+	rates, err := kafkalimits.ReadIPRates(ctx, c.requestor())
 	if err != nil {
-		return l, err
+		return l, fmt.Errorf("read the IP quotas of %s: %w", c.Name, err)
 	}
-	l.Apply = append(l.Apply, quotas...)
+	for _, r := range rates {
+		key := IPCreationRate + " of ip " + cmp.Or(r.Host, "default")
+		l.Apply = append(l.Apply, LimitValue{Name: IPCreationRate, Key: key, Value: r.Value, Source: protocol.SourceClientQuota})
+	}
 	return l, nil
 }
 
 // brokerConfigs are a broker's configs by name.
-type brokerConfigs map[string]kmsg.DescribeConfigsResponseResourceConfig
-
-func (c *Cluster) describe(ctx context.Context, node int32) (brokerConfigs, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(node))
-	req.Resources, req.IncludeSynonyms = append(req.Resources, resource), true
-	resp, err := req.RequestWith(ctx, c.requestor())
-	if err != nil {
-		return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
-	}
-	configs := brokerConfigs{}
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
-		}
-		for _, config := range r.Configs {
-			configs[config.Name] = config
-		}
-	}
-	return configs, nil
-}
-
-func (b brokerConfigs) text(name string) string {
-	if c := b[name]; c.Value != nil {
-		return *c.Value
-	}
-	return ""
-}
-
-// number is a config's value; ok is false where it is not set to one.
-func (b brokerConfigs) number(name string) (n float64, ok bool) {
-	n, err := strconv.ParseFloat(strings.TrimSpace(b.text(name)), 64)
-	return n, err == nil
-}
+type brokerConfigs struct{ kafkalimits.Configs }
 
 // limits are those that are set for a listener. beside tells whether the broker has others.
 func (b brokerConfigs) limits(listener string, beside, tls bool) *Limits {
 	l := &Limits{Listener: listener, Windows: b.windows()}
-	l.Protected = beside && strings.EqualFold(l.Listener, b.interBroker())
+	l.Protected = beside && strings.EqualFold(l.Listener, b.InterBroker())
 	add := func(name, key, listener string) {
-		if n, ok := b.number(key); ok && n < math.MaxInt32 {
-			l.Apply = append(l.Apply, LimitValue{Name: name, Key: key, Listener: listener, Value: n, Source: sourceName(b[key].Source)})
+		if n, ok := b.Number(key); ok && n < math.MaxInt32 {
+			l.Apply = append(l.Apply, LimitValue{Name: name, Key: key, Listener: listener, Value: n, Source: b.Source(key)})
 		}
 	}
 	// A listener without a value of its own has the broker's, as Kafka reads them: what holds the protected listener too.
 	for _, name := range []string{MaxConnections, CreationRate} {
 		own := "listener.name." + strings.ToLower(l.Listener) + "." + name
-		if _, ok := b.number(own); ok && l.Listener != "" {
+		if _, ok := b.Number(own); ok && l.Listener != "" {
 			add(name, own, l.Listener)
 		} else if l.Protected {
 			add(name, name, l.Listener)
@@ -340,13 +311,15 @@ func (b brokerConfigs) limits(listener string, beside, tls bool) *Limits {
 		add(MaxSSLConnections, MaxSSLConnections, "")
 	}
 	add(MaxPerIP, MaxPerIP, "")
-	l.Apply = append(l.Apply, b.overrides()...)
+	for _, o := range b.Overrides() {
+		l.Apply = append(l.Apply, LimitValue{Name: MaxPerIP, Key: perIPOverrides + " " + o.Host, Value: o.Value, Source: b.Source(perIPOverrides)})
+	}
 	return l
 }
 
 // advertisedAs is the name of the listener that is advertised at one of addresses; "": none.
 func (b brokerConfigs) advertisedAs(addresses ...string) string {
-	for entry := range strings.SplitSeq(b.text("advertised.listeners"), ",") {
+	for entry := range strings.SplitSeq(b.Text("advertised.listeners"), ",") {
 		if name, at, _ := strings.Cut(strings.TrimSpace(entry), "://"); at != "" && slices.Contains(addresses, at) {
 			return name
 		}
@@ -357,103 +330,23 @@ func (b brokerConfigs) advertisedAs(addresses ...string) string {
 // listenerOf is the name of the listener at port, "" where there is none, and whether there are others beside it. Those of
 // controllers count for themselves.
 func (b brokerConfigs) listenerOf(port uint16) (name string, beside bool) {
-	controllers := strings.Split(b.text("controller.listener.names"), ",")
 	all := map[string]bool{}
-	for _, key := range []string{"advertised.listeners", "listeners"} { // a listener's own port is the surer one
-		for entry := range strings.SplitSeq(b.text(key), ",") {
-			one, rest, ok := strings.Cut(strings.TrimSpace(entry), "://")
-			n, err := strconv.ParseUint(rest[strings.LastIndex(rest, ":")+1:], 10, 16)
-			if !ok || err != nil || slices.Contains(controllers, one) {
-				continue
-			}
-			all[one] = true
-			if n == uint64(port) {
-				name = one
-			}
+	for _, e := range slices.Concat(b.Endpoints("advertised.listeners"), b.Endpoints("listeners")) { // a listener's own port is the surer one
+		all[e.Name] = true
+		if e.Port == int(port) {
+			name = e.Name
 		}
 	}
 	return name, len(all) > 1
 }
 
-// overrides are the addresses that have a maximum of their own.
-func (b brokerConfigs) overrides() []LimitValue {
-	var all []LimitValue
-	for entry := range strings.SplitSeq(b.text(perIPOverrides), ",") {
-		i := strings.LastIndex(entry, ":")
-		if i < 0 {
-			continue
-		}
-		if n, err := strconv.ParseFloat(strings.TrimSpace(entry[i+1:]), 64); err == nil {
-			all = append(all, LimitValue{
-				Name: MaxPerIP, Key: perIPOverrides + " " + strings.TrimSpace(entry[:i]), Value: n, Source: sourceName(b[perIPOverrides].Source),
-			})
-		}
-	}
-	return all
-}
-
-func (b brokerConfigs) interBroker() string {
-	if name := b.text("inter.broker.listener.name"); name != "" {
-		return name
-	}
-	if name := b.text("security.inter.broker.protocol"); name != "" {
-		return name
-	}
-	return "PLAINTEXT"
-}
-
 func (b brokerConfigs) windows() Windows {
 	w := Windows{Samples: 11, Size: time.Second} // Kafka's defaults
-	if n, ok := b.number("quota.window.num"); ok {
+	if n, ok := b.Number("quota.window.num"); ok {
 		w.Samples = int(n)
 	}
-	if n, ok := b.number("quota.window.size.seconds"); ok {
+	if n, ok := b.Number("quota.window.size.seconds"); ok {
 		w.Size = time.Duration(n * float64(time.Second))
 	}
 	return w
-}
-
-// sourceName is where a config was set.
-func sourceName(s kmsg.ConfigSource) string {
-	switch s { //nolint:exhaustive // others are not a broker's
-	case kmsg.ConfigSourceDynamicBrokerConfig:
-		return "dynamic broker"
-	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
-		return "dynamic default"
-	case kmsg.ConfigSourceStaticBrokerConfig:
-		return "static"
-	case kmsg.ConfigSourceDefaultConfig:
-		return "default"
-	}
-	return ""
-}
-
-// ipRates are the rates that addresses may not exceed.
-func (c *Cluster) ipRates(ctx context.Context) ([]LimitValue, error) {
-	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	component := kmsg.NewDescribeClientQuotasRequestComponent()
-	component.EntityType, component.MatchType = "ip", kmsg.QuotasMatchTypeAny
-	req.Components = append(req.Components, component)
-	resp, err := req.RequestWith(ctx, c.requestor())
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the IP quotas of %s: %w", c.Name, err)
-	}
-	var all []LimitValue
-	for _, entry := range resp.Entries {
-		name := "default"
-		for _, e := range entry.Entity {
-			if e.Type == "ip" && e.Name != nil {
-				name = *e.Name
-			}
-		}
-		for _, v := range entry.Values {
-			if v.Key == IPCreationRate {
-				all = append(all, LimitValue{Name: IPCreationRate, Key: IPCreationRate + " of ip " + name, Value: v.Value, Source: "client quota"})
-			}
-		}
-	}
-	return all, nil
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/kafkalimits"
 )
 
 // What Apache Kafka 4.4.0 admitted a second at 10/s to eight clients that connected without a pause.
@@ -39,10 +41,10 @@ func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 		"listeners=SSL://:19093 advertised.listeners=SSL://a.example:9093 max.connections.per.ip=3":                                      "SSL: max.connections.per.ip=3",
 		"listeners=SSL://:1 max.connections.per.ip.overrides=::1:4,127.0.0.1:x,bad max.connections=2":                                    ": max.connections=2 max.connections.per.ip.overrides ::1=4",
 	} {
-		configs := brokerConfigs{}
+		configs := brokerConfigs{kafkalimits.Configs{}}
 		for entry := range strings.FieldsSeq(text) {
 			name, value, _ := strings.Cut(entry, "=")
-			configs[name] = kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value}
+			configs.Configs[name] = kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value}
 		}
 		listener, beside := configs.listenerOf(9093)
 		l := configs.limits(listener, beside, true)

@@ -1,11 +1,22 @@
 package keystore
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"slices"
 	"strings"
 )
+
+// CheckRenewals is [CheckRenewal] for key stores: each existing key needs a successor.
+func CheckRenewals(existing, next []tls.Certificate, allowDN, allowSAN bool) error {
+	for _, was := range existing {
+		if !slices.ContainsFunc(next, func(is tls.Certificate) bool { return CheckRenewal(was.Leaf, is.Leaf, allowDN, allowSAN) == nil }) {
+			return CheckRenewal(was.Leaf, next[0].Leaf, allowDN, allowSAN)
+		}
+	}
+	return nil
+}
 
 // CheckRenewal tells whether a running listener may take a new certificate for
 // the one it has: the subject must stay, but for case, and every alternative

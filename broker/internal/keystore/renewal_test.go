@@ -1,6 +1,7 @@
 package keystore_test
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"net"
 	"strings"
@@ -37,5 +38,19 @@ func TestARenewedCertificateKeepsItsNames(t *testing.T) {
 		if !strings.HasPrefix(got, c.want) || (c.want == "") != (got == "") {
 			t.Errorf("CheckRenewal to %s %v = %q, want %q", keystore.DistinguishedName(c.next), c.next.DNSNames, got, c.want)
 		}
+	}
+}
+
+func TestEveryKeyOfARenewedStoreNeedsASuccessor(t *testing.T) {
+	t.Parallel()
+	two, _, err := keystore.LoadIdentities(keystore.Store{Location: unusual("two.p12"), Password: password})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := keystore.CheckRenewals(two, []tls.Certificate{two[1], two[0]}, false, false); err != nil {
+		t.Errorf("the same keys in another order: %v", err)
+	}
+	if err := keystore.CheckRenewals(two, two[:1], false, false); err == nil {
+		t.Error("a store without the second key was accepted")
 	}
 }

@@ -40,6 +40,7 @@ type limitsOptions struct {
 	address   string
 	addresses int32
 	nodes     []int32
+	pids      []int
 	format    cli.Format
 }
 
@@ -65,6 +66,9 @@ func newLimitsShow(env cli.Env) *cobra.Command {
 Accept queues are read from the kernel. All other numbers are the broker's own exact counts. A value that is not
 available is "-", and the reason goes to standard error.
 
+For Apache Kafka, the limits are read from its configs and client quotas, which needs DESCRIBE_CONFIGS on the cluster. On
+a broker's host, --pid adds the open connections and accept queues from the kernel; run it as root or as Kafka's user.
+
 ` + labHelp + `
 
 Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, 1 if not, 2 for an invalid command line.
@@ -81,7 +85,7 @@ Errors of single brokers go to standard error, and the results of the others are
 				return err
 			}
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-				answers, err := cl.DescribeLimits(ctx, f)
+				answers, err := o.describe(ctx, cl, f)
 				return cli.Printed(env, err, func() error { return o.printLimits(env, answers, err) })
 			})
 		},
@@ -98,6 +102,8 @@ func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
 	f.StringVar(&o.listener, "listener", "", "only the listener with this `NAME`, and the broker-wide limits")
 	f.StringVar(&o.address, "client-address", "", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f.Int32Var(&o.addresses, "addresses", addresses, "`number` of client addresses to show, the busiest first; at most 1000")
+	f.IntSliceVar(&o.pids, "pid", nil, "count the usage of the Apache Kafka broker with this process `ID` on this machine; repeatable")
+	f.Lookup("pid").DefValue = ""
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
 	o.lab.add(c, &o.BootstrapOptions)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafkalimits"
 )
 
 // JSONLimits is the document of limits show with --format json. Errors are those of brokers that did not answer.
@@ -48,15 +49,15 @@ type jsonLimited struct {
 	Port             int32            `json:"port"`
 	TLS              bool             `json:"tls"`
 	Protected        bool             `json:"protected"`
-	Connections      int64            `json:"connections"`
+	Connections      *int64           `json:"connections"`
 	AcceptQueue      jsonAcceptQueue  `json:"acceptQueue"`
 	Held             *jsonHeld        `json:"heldByAcceptor"`
-	Throttled        int64            `json:"heldByRate"`
-	Queued           int64            `json:"queued"`
+	Throttled        *int64           `json:"heldByRate"`
+	Queued           *int64           `json:"queued"`
 	CountedBy        string           `json:"countedBy"` // of the numbers beside the accept queue's
 	Exactness        string           `json:"exactness"`
 	Blocked          jsonBlockedShare `json:"acceptorBlocked"`
-	Next             jsonNext         `json:"next"`
+	Next             *jsonNext        `json:"next"`
 }
 
 type jsonAcceptQueue struct {
@@ -92,18 +93,18 @@ type jsonNext struct {
 }
 
 type jsonLimitedPlace struct {
-	Address     string   `json:"address"`
-	Connections int64    `json:"connections"`
-	Max         *int64   `json:"max"`
-	MaxSource   string   `json:"maxSource"`
-	MaxSetBy    *string  `json:"maxSetBy"`
-	PerSecond   *float64 `json:"perSecond"` // null without a rate: nobody counts then
-	Rate        *int64   `json:"rate"`
-	RateSource  string   `json:"rateSource"`
-	RateOwn     bool     `json:"rateOwn"`
-	CountedBy   string   `json:"countedBy"`
-	Exactness   string   `json:"exactness"`
-	Next        jsonNext `json:"next"`
+	Address     string    `json:"address"`
+	Connections *int64    `json:"connections"`
+	Max         *int64    `json:"max"`
+	MaxSource   string    `json:"maxSource"`
+	MaxSetBy    *string   `json:"maxSetBy"`
+	PerSecond   *float64  `json:"perSecond"` // null without a rate: nobody counts then
+	Rate        *int64    `json:"rate"`
+	RateSource  string    `json:"rateSource"`
+	RateOwn     bool      `json:"rateOwn"`
+	CountedBy   string    `json:"countedBy"`
+	Exactness   string    `json:"exactness"`
+	Next        *jsonNext `json:"next"`
 }
 
 func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
@@ -125,10 +126,11 @@ func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 		l := &a.Listeners[i]
 		doc.Listeners[i] = jsonLimited{
 			ListenerName: l.ListenerName, SecurityProtocol: l.SecurityProtocol, Port: l.Port, TLS: l.TLS, Protected: l.Protected,
-			Connections: l.Connections, AcceptQueue: jsonOfQueue(&l.AcceptQueue), Throttled: l.Throttled, Queued: l.Queued,
-			CountedBy: protocol.CountedByBroker, Exactness: protocol.ExactnessExact, Next: jsonOfNext(&l.Next),
+			Connections: knownCount(l.Connections), AcceptQueue: jsonOfQueue(&l.AcceptQueue),
+			Throttled: knownCount(l.Throttled), Queued: knownCount(l.Queued), Next: jsonOfNext(&l.Next),
 			Blocked: jsonBlockedShare{number(l.Blocked), number(l.BlockedOneMinute), number(l.BlockedFiveMinutes), number(l.BlockedFifteenMinutes)},
 		}
+		doc.Listeners[i].CountedBy, doc.Listeners[i].Exactness = countedBy(a, l.Connections)
 		if h := l.Held; h != nil {
 			doc.Listeners[i].Held = &jsonHeld{h.Address, cli.Timestamp(h.Since), orNull(h.WaitsFor), orNull(h.Scope), h.DelayMillis}
 		}
@@ -136,10 +138,10 @@ func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	for i := range a.Addresses {
 		p := &a.Addresses[i]
 		doc.Addresses[i] = jsonLimitedPlace{
-			Address: p.Address, Connections: p.Connections, Max: limitValue(p.Max), MaxSource: p.MaxSource, MaxSetBy: orNull(p.MaxSetBy),
-			Rate: limitValue(p.Rate), RateSource: p.RateSource, RateOwn: p.RateOwn,
-			CountedBy: protocol.CountedByBroker, Exactness: protocol.ExactnessExact, Next: jsonOfNext(&p.Next),
+			Address: p.Address, Connections: knownCount(p.Connections), Max: limitValue(p.Max), MaxSource: p.MaxSource, MaxSetBy: orNull(p.MaxSetBy),
+			Rate: limitValue(p.Rate), RateSource: p.RateSource, RateOwn: p.RateOwn, Next: jsonOfNext(&p.Next),
 		}
+		doc.Addresses[i].CountedBy, doc.Addresses[i].Exactness = countedBy(a, p.Connections)
 		if p.Rate != protocol.NoLimit {
 			doc.Addresses[i].PerSecond = number(p.InUseRate)
 		}
@@ -158,8 +160,11 @@ func jsonOfQueue(q *protocol.DescribeLimitsResponseQueue) jsonAcceptQueue {
 	return doc
 }
 
-func jsonOfNext(n *protocol.DescribeLimitsResponseNext) jsonNext {
-	return jsonNext{n.Outcome, orNull(n.Limit), orNull(n.Scope), n.Millis}
+func jsonOfNext(n *protocol.DescribeLimitsResponseNext) *jsonNext {
+	if n.Outcome == "" {
+		return nil
+	}
+	return &jsonNext{n.Outcome, orNull(n.Limit), orNull(n.Scope), n.Millis}
 }
 
 // limitValue is nil where there is no limit.
@@ -223,7 +228,7 @@ func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsRespon
 		if i > 0 {
 			text.WriteByte('\n')
 		}
-		fmt.Fprintf(text, "broker %d, %s: counted by the broker, exact; accept queues by the kernel\n", a.NodeID, since(a.Time))
+		fmt.Fprintf(text, "broker %d, %s: %s\n", a.NodeID, since(a.Time), limitSources(a))
 		for _, table := range []struct {
 			rows     [][]string
 			flexible []int
@@ -271,6 +276,8 @@ func limitRows(a *protocol.DescribeLimitsResponse, terse bool) [][]string {
 // quantity is an amount in the unit of a limit.
 func quantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 	switch {
+	case math.IsNaN(n):
+		return cli.Unknown
 	case n == protocol.NoLimit:
 		return "unlimited"
 	case l.Unit != "connections/s":
@@ -292,16 +299,23 @@ func listenerRows(a *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LISTENER", "PROTOCOL", "OPEN", "ACCEPT QUEUE", "OVERFLOWS", "HELD", "HELD BY RATE", "QUEUED", "BLOCKED"}}
 	for i := range a.Listeners {
 		l := &a.Listeners[i]
-		held := "0"
-		if l.Held != nil {
-			held = "1"
-		}
 		rows = append(rows, []string{
-			cli.Shown(l.ListenerName), cli.Shown(l.SecurityProtocol), strconv.FormatInt(l.Connections, 10), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
-			held, strconv.FormatInt(l.Throttled, 10), strconv.FormatInt(l.Queued, 10), percent(l.BlockedOneMinute),
+			cli.Shown(l.ListenerName), cli.Shown(l.SecurityProtocol), countText(l.Connections), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
+			heldCount(a, l), countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute),
 		})
 	}
 	return rows
+}
+
+// heldCount is the number of sockets that a listener's acceptor holds.
+func heldCount(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) string {
+	switch {
+	case kafkalimits.FromConfigs(a):
+		return cli.Unknown
+	case l.Held != nil:
+		return "1"
+	}
+	return "0"
 }
 
 func queueLength(q *protocol.DescribeLimitsResponseQueue) string {
@@ -359,6 +373,9 @@ func limitPhrase(name, scope string) string {
 
 func nextRows(a *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LISTENER", "NEXT CONNECTION"}}
+	if kafkalimits.FromConfigs(a) {
+		return rows
+	}
 	for i := range a.Listeners {
 		rows = append(rows, []string{cli.Shown(a.Listeners[i].ListenerName), nextPhrase(&a.Listeners[i].Next)})
 	}
@@ -402,7 +419,7 @@ func addressRows(a *protocol.DescribeLimitsResponse) [][]string {
 		if p.Rate != protocol.NoLimit {
 			rate = quantity(perSecond, p.InUseRate)
 		}
-		rows = append(rows, []string{cli.Shown(p.Address), strconv.FormatInt(p.Connections, 10), highest, rate, fastest, nextOf(&p.Next)})
+		rows = append(rows, []string{cli.Shown(p.Address), countText(p.Connections), highest, rate, fastest, nextOf(&p.Next)})
 	}
 	return rows
 }

@@ -58,7 +58,7 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching)
 	var answers []*protocol.DescribeLimitsResponse
 	ask := func(ctx context.Context) (bool, error) {
 		err := cl.Call(ctx, func(ctx context.Context) (err error) {
-			answers, err = cl.Admin.DescribeLimits(ctx, f)
+			answers, err = o.describe(ctx, cl.Admin, f)
 			return err
 		})
 		return len(answers) > 0, err
@@ -89,16 +89,16 @@ func (o *limitsOptions) printAgain(env cli.Env, answers []*protocol.DescribeLimi
 func writeLimitLines(text *strings.Builder, a *protocol.DescribeLimitsResponse) {
 	for i := range a.Listeners {
 		l := &a.Listeners[i]
-		held, address := "0", cli.Unknown
+		address := cli.Unknown
 		if l.Held != nil {
-			held, address = "1", cli.Shown(l.Held.Address)
+			address = cli.Shown(l.Held.Address)
 		}
-		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%d max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
-			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%d queued=%d blocked=%s next=%q\n",
-			since(a.Time), a.NodeID, cli.Shown(l.ListenerName), l.Connections, maxOf(a, "max.connections", l.ListenerName),
+		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%s max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
+			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%s queued=%s blocked=%s next=%q\n",
+			since(a.Time), a.NodeID, cli.Shown(l.ListenerName), countText(l.Connections), maxOf(a, "max.connections", l.ListenerName),
 			useOf(a, "max.connections"), maxOf(a, "max.connections", ""), useOf(a, "max.ssl.connections"), maxOf(a, "max.ssl.connections", ""),
-			strings.ReplaceAll(queueLength(&l.AcceptQueue), " of ", "/"), overflows(&l.AcceptQueue), held, address, l.Throttled, l.Queued,
-			percent(l.BlockedOneMinute), nextPhrase(&l.Next))
+			strings.ReplaceAll(queueLength(&l.AcceptQueue), " of ", "/"), overflows(&l.AcceptQueue), heldCount(a, l), address,
+			countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute), nextPhrase(&l.Next))
 	}
 }
 

@@ -78,9 +78,6 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 		return cli.Usage(fmt.Sprintf("--reads must be at least 2, not %d: a difference in one reading may only be a delay", o.reads))
 	}
 	results, err := o.compare(ctx, env)
-	if errors.Is(err, admin.ErrNotOffered) {
-		err = fmt.Errorf("%w\nApache Kafka has no connection list to compare. For its kernel counts in a lab, run brokerlab kernel show --lab LAB", err)
-	}
 	if err != nil && len(results) == 0 {
 		return &cli.ExitError{Code: 2, Err: err}
 	}

@@ -1,0 +1,141 @@
+package kafkalimits
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+)
+
+// The configs and the client quota that limit connections.
+const (
+	MaxConnections    = "max.connections"
+	MaxSSLConnections = "max.ssl.connections"
+	MaxPerIP          = "max.connections.per.ip"
+	PerIPOverrides    = "max.connections.per.ip.overrides"
+	CreationRate      = "max.connection.creation.rate"
+	IPCreationRate    = "connection_creation_rate"
+)
+
+// Configs are a broker's configs by name.
+type Configs map[string]kmsg.DescribeConfigsResponseResourceConfig
+
+// ReadConfigs sends DescribeConfigs to the broker with this ID.
+func ReadConfigs(ctx context.Context, broker kmsg.Requestor, node int32) (Configs, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	resource := kmsg.NewDescribeConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(node))
+	req.Resources = append(req.Resources, resource)
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	configs := Configs{}
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, err
+		}
+		for _, config := range r.Configs {
+			configs[config.Name] = config
+		}
+	}
+	return configs, nil
+}
+
+// Text returns a config's value, or "" if it is unset or hidden.
+func (c Configs) Text(name string) string {
+	if value := c[name].Value; value != nil {
+		return *value
+	}
+	return ""
+}
+
+// Number returns a config's value; ok is false if that is not a number.
+func (c Configs) Number(name string) (n float64, ok bool) {
+	n, err := strconv.ParseFloat(strings.TrimSpace(c.Text(name)), 64)
+	return n, err == nil
+}
+
+// Source returns where a config was set, as one of the Source constants of package protocol, or "".
+func (c Configs) Source(name string) string {
+	switch c[name].Source { //nolint:exhaustive // the others are not sources of a broker's configs
+	case kmsg.ConfigSourceDynamicBrokerConfig:
+		return protocol.SourceDynamicBroker
+	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+		return protocol.SourceDynamicDefault
+	case kmsg.ConfigSourceStaticBrokerConfig:
+		return protocol.SourceStatic
+	case kmsg.ConfigSourceDefaultConfig:
+		return protocol.SourceDefault
+	}
+	return ""
+}
+
+// InterBroker returns the name of the inter-broker listener.
+func (c Configs) InterBroker() string {
+	return cmp.Or(c.Text("inter.broker.listener.name"), c.Text("security.inter.broker.protocol"), "PLAINTEXT")
+}
+
+// Endpoints returns the entries of listeners or advertised.listeners, without the controller's, which has limits of its own.
+func (c Configs) Endpoints(name string) []serverconfig.Endpoint {
+	controllers := kafkaconfig.SplitList(strings.ToUpper(c.Text("controller.listener.names")))
+	endpoints, _ := serverconfig.ParseEndpoints(kafkaconfig.SplitList(c.Text(name))) // the broker has validated them
+	return slices.DeleteFunc(endpoints, func(e serverconfig.Endpoint) bool { return slices.Contains(controllers, e.Name) })
+}
+
+// HostLimit is the limit of one client address.
+type HostLimit struct {
+	Host  string // an IP address or a host name, as configured; "" for the default of all addresses
+	Value float64
+}
+
+// Overrides returns the entries of max.connections.per.ip.overrides.
+func (c Configs) Overrides() []HostLimit {
+	var all []HostLimit
+	for entry := range strings.SplitSeq(c.Text(PerIPOverrides), ",") {
+		i := strings.LastIndex(entry, ":")
+		if n, err := strconv.ParseFloat(strings.TrimSpace(entry[i+1:]), 64); i > 0 && err == nil {
+			all = append(all, HostLimit{Host: strings.TrimSpace(entry[:i]), Value: n})
+		}
+	}
+	return all
+}
+
+// ReadIPRates returns the connection_creation_rate quotas of the cluster.
+func ReadIPRates(ctx context.Context, broker kmsg.Requestor) ([]HostLimit, error) {
+	component := kmsg.NewDescribeClientQuotasRequestComponent()
+	component.EntityType, component.MatchType = "ip", kmsg.QuotasMatchTypeAny
+	entries, err := readQuotas(ctx, broker, component)
+	var all []HostLimit
+	for _, entry := range entries {
+		for _, v := range entry.Values {
+			if v.Key == IPCreationRate && len(entry.Entity) == 1 {
+				all = append(all, HostLimit{Host: *cmp.Or(entry.Entity[0].Name, new(string)), Value: v.Value})
+			}
+		}
+	}
+	return all, err
+}
+
+func readQuotas(
+	ctx context.Context, broker kmsg.Requestor, components ...kmsg.DescribeClientQuotasRequestComponent,
+) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
+	req := kmsg.NewPtrDescribeClientQuotasRequest()
+	req.Components = components
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Entries, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+var errNoLimits = errors.New("they have no " + MaxConnections)
