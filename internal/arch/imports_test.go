@@ -42,6 +42,7 @@ func parts() map[string][]string {
 		"internal/javafmt":      {},
 		"internal/kafkaagent":   {},
 		"internal/textfmt":      {},
+		"internal/texttable":    {},
 		"internal/testsummary":  {},
 		"internal/arch":         {},
 	}
@@ -78,7 +79,7 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 			for _, a := range allowed {
 				ok = ok || under(dir, a)
 			}
-			ok = ok || dir == "internal/textfmt"
+			ok = ok || dir == "internal/textfmt" || dir == "internal/texttable"
 			// A test may use the helpers for tests, wherever it is.
 			ok = ok || (f.test && dir == "internal/testenv")
 			if !ok {
