@@ -22,6 +22,7 @@ func parts() map[string][]string {
 		"examples":              {"scenarios"}, // as a module of somebody else has it
 		"internal/kernel":       {"bpf"},
 		"internal/kernelsource": {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
+		"internal/kafkalist":    {"broker", "bpf", "internal/javaprops", "internal/kafkaagent", "internal/kernel", "internal/kernelsource"},
 		"internal/labconfig":    {"broker", "netlab"},
 		"internal/benchgate":    {"internal/condition", "scenarios/connbench", "scenarios/fleet", "scenarios/report"},
 		"internal/scenariofile": {"*"},

@@ -22,7 +22,7 @@ func NewKafka(env cli.Env) *cobra.Command {
 user's cache directory. Fetching them needs Maven, and running them needs Java.`,
 		Example: "  brokerlab kafka fetch 4.4.0\n  brokerlab kafka list",
 	}
-	for _, add := range []func(cli.Env) *cobra.Command{newKafkaFetch, newKafkaList, newKafkaPath} {
+	for _, add := range []func(cli.Env) *cobra.Command{newKafkaFetch, newKafkaList, newKafkaPath, newKafkaAgent} {
 		c.AddCommand(add(env))
 	}
 	return c

@@ -30,7 +30,7 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		if !n.Serves() || len(o.nodes) > 0 && !slices.Contains(o.nodes, n.Name) {
 			continue
 		}
-		client, err := watchNode(lab, n)
+		client, err := WatchNode(lab, n)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
 		}
@@ -52,8 +52,8 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 	return &counting{all.ask, all.close}, nil
 }
 
-// watchNode asks a lab's owner for the counts of a node.
-func watchNode(lab *netlab.Lab, n *netlab.Node) (*kernelsource.Client, error) {
+// WatchNode asks a lab's owner for the counts of a node.
+func WatchNode(lab *netlab.Lab, n *netlab.Node) (*kernelsource.Client, error) {
 	ns, err := n.Netns()
 	if err != nil {
 		return nil, err
