@@ -34,6 +34,14 @@ type source struct {
 
 func (s source) Addr(i int) netip.Addr { return fleet.Nth(s.prefix, i) }
 
+// listedSource makes sockets in a subnet, from a list of addresses.
+type listedSource struct {
+	*netlab.Subnet
+	addresses []netip.Addr
+}
+
+func (s listedSource) Addr(i int) netip.Addr { return s.addresses[i%len(s.addresses)] }
+
 func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 	subnet, err := r.live.Subnet(c.Subnet)
 	if err != nil {
@@ -52,6 +60,9 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 		if other := &r.lab.Scenario.Clients[i]; other.From == c.From && other.Name < c.Name {
 			cohort.FirstAddress += other.Count
 		}
+	}
+	if len(c.Addresses) > 0 {
+		cohort.Source, cohort.FirstAddress = listedSource{subnet, c.Addresses}, 0
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Push)) {
 		cohort.Push = append(cohort.Push, fleet.Config{Key: key, Value: c.Push[key]})

@@ -35,6 +35,8 @@ type Clients struct {
 	Subnet string
 	From   netip.Prefix // within Subnet
 	To     []Endpoint
+	// Addresses, if there are any, are the clients' addresses in turn. From is then the first of them.
+	Addresses []netip.Addr
 	// Broker is the node whose Listener the clients use, directly or through an exec node.
 	Broker   string
 	Listener Listener

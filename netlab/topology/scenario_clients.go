@@ -38,7 +38,7 @@ func (r *resolver) clients(name string, f *FileClients, lab *Lab) Clients {
 			r.at(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)", f.Rate, maxClients)
 		}
 	}
-	r.clientSource(path, f.From, &c, lab)
+	r.clientOrigin(path, f, &c, lab)
 	r.clientTargets(path, f, &c, lab)
 	r.clientUser(path, f, &c, lab)
 	r.clientBehaviour(path, f, &c, lab)
@@ -46,7 +46,7 @@ func (r *resolver) clients(name string, f *FileClients, lab *Lab) Clients {
 	c.Reconnect = r.reconnect(path+".reconnect", f.Reconnect)
 	c.SetupTimeout = r.duration(path, "setup-timeout", f.SetupTimeout, 0)
 	c.RequestTimeout = r.duration(path, "request-timeout", f.RequestTimeout, 0)
-	if len(c.To) > 0 {
+	if len(c.To) > 0 && len(c.Addresses) == 0 { // the fleet checks the ports of listed addresses
 		addresses := 1 << min(c.From.Addr().BitLen()-c.From.Bits(), 10)
 		if most := addresses * len(c.To) * ephemeralPorts; c.Count > most && c.Count <= maxClients {
 			r.at(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses", c.Count, printPrefix(c.From), most)

@@ -6,6 +6,8 @@ type FileClients struct {
 	Count int `json:"count" jsonschema:"minimum=1,maximum=1000000"`
 	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses. Default: the lab's only subnet.
 	From string `json:"from,omitempty"`
+	// Instead of from: the clients' addresses, used in turn. ADDRESS*N is an address N times. All are in one subnet and of one family.
+	Addresses Strings `json:"addresses,omitempty"`
 	// The node or nodes to connect to: brokers, or an exec node such as a load balancer. Default: the brokers, evenly.
 	To Strings `json:"to,omitempty"`
 	// The name of the broker's listener. Default: the first one.

@@ -1,0 +1,56 @@
+package topology
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// clientOrigin resolves the key from, or the key addresses.
+func (r *resolver) clientOrigin(path string, f *FileClients, c *Clients, lab *Lab) {
+	switch {
+	case len(f.Addresses) == 0 && r.written(path+".addresses"):
+		r.at(path+".addresses", "addresses is empty: want addresses of one subnet, such as [10.1.0.5, 10.1.0.7*3]")
+	case len(f.Addresses) == 0:
+		r.clientSource(path, f.From, c, lab)
+	case f.From != "":
+		r.at(path+".addresses", "a group has from or addresses, not both")
+	default:
+		for i, text := range f.Addresses {
+			if err := c.addAddress(text, lab); err != nil {
+				r.at(fmt.Sprintf("%s.addresses[%d]", path, i), "%v", err)
+				return
+			}
+		}
+	}
+}
+
+// addAddress appends one entry of the key addresses. It keeps no more addresses than the group has clients.
+func (c *Clients) addAddress(text string, lab *Lab) error {
+	host, times, repeated := strings.Cut(text, "*")
+	a, err := netip.ParseAddr(strings.TrimSpace(host))
+	n := 1
+	if repeated && err == nil {
+		n, err = strconv.Atoi(strings.TrimSpace(times))
+	}
+	if err != nil || n < 1 || n > maxClients {
+		return fmt.Errorf("invalid address %.100q: want ADDRESS, or ADDRESS*N with N from 1 to %d", text, maxClients)
+	}
+	i := slices.IndexFunc(lab.Subnets, func(s Subnet) bool {
+		return slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
+	})
+	switch {
+	case i < 0:
+		return fmt.Errorf("%s is not inside a subnet of the lab", a)
+	case c.Subnet == "":
+		c.Subnet, c.From = lab.Subnets[i].Name, netip.PrefixFrom(a, a.BitLen())
+	case c.Subnet != lab.Subnets[i].Name || a.Is6() != c.From.Addr().Is6():
+		return fmt.Errorf("%s differs from %s in subnet or address family: give it a group of its own", a, c.From.Addr())
+	}
+	for range min(n, min(c.Count, maxClients)-len(c.Addresses)) {
+		c.Addresses = append(c.Addresses, a)
+	}
+	return nil
+}
