@@ -34,6 +34,7 @@ want curl curl
 want openssl openssl
 want ip iproute2
 want mvn maven # downloads Apache Kafka
+want jattach jattach # loads the Java agent into Apache Kafka
 want node nodejs
 want npm npm
 want haproxy haproxy # the load balancer examples

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Fails when a committed generated file is not what the code generates now: references in docs/, and with clang-14 the
-# BPF objects. Builds into a scratch folder, so that the tree is never changed by a check.
+# Fails when a committed generated file is not what the code generates now: references in docs/, with clang-14 the
+# BPF objects, and with JDK 17 the Java agent.
+# Builds into a scratch folder, so that the tree is never changed by a check.
 set -euo pipefail
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
@@ -17,4 +18,10 @@ if command -v clang-14 >/dev/null 2>&1 && command -v llvm-strip-14 >/dev/null 2>
 	diff -r bpf "$tmp/bpf" || { echo "fresh: the BPF objects are stale: run make generate" >&2; exit 1; }
 else
 	echo "not run: comparison of the BPF objects with their source (needs clang-14, llvm-14 and libbpf-dev)"
+fi
+if [[ $(javac -version 2>/dev/null) == "javac 17"* ]]; then
+	go -C internal/kafkaagent run ./jargen "$tmp/agent.jar"
+	cmp internal/kafkaagent/agent.jar "$tmp/agent.jar" || { echo "fresh: the Java agent is stale: run go generate ./internal/kafkaagent" >&2; exit 1; }
+else
+	echo "not run: comparison of the Java agent with its source (needs the javac of JDK 17)"
 fi
