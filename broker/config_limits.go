@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +28,7 @@ func (c *Config) limits(l *loading, p properties) {
 	if l.offline {
 		_, err = values.PerIP()
 	} else {
-		c.PerIPOverrides, err = perIP(context.Background(), values)
+		c.PerIPOverrides, err = perIP(context.Background(), values, func(text string) { l.warn(dynamicconfig.PerIPOverrides, "%s", text) })
 	}
 	if err != nil {
 		l.problem(dynamicconfig.PerIPOverrides, "%w", err)
@@ -34,8 +36,9 @@ func (c *Config) limits(l *loading, p properties) {
 }
 
 // perIP reads max.connections.per.ip.overrides and looks its names up. A host that is unknown is an
-// [inetaddress.ErrUnknownHost], everything else is in Kafka's words.
-func perIP(ctx context.Context, v dynamicconfig.Values) (map[netip.Addr]int, error) {
+// [inetaddress.ErrUnknownHost], everything else is in Kafka's words. If all are known, warn is called for each host with
+// addresses that no override covers.
+func perIP(ctx context.Context, v dynamicconfig.Values, warn func(string)) (map[netip.Addr]int, error) {
 	overrides, err := v.PerIP()
 	if err != nil {
 		return nil, err
@@ -45,15 +48,24 @@ func perIP(ctx context.Context, v dynamicconfig.Values) (map[netip.Addr]int, err
 	defer cancel()
 	byAddress := make(map[netip.Addr]int, len(overrides))
 	var unknown []error
-	for _, o := range overrides {
-		addr, err := inetaddress.Resolve(lookups, o.Host)
+	first, others := make([]netip.Addr, len(overrides)), make([][]netip.Addr, len(overrides))
+	for i, o := range overrides {
+		first[i], others[i], err = inetaddress.ResolveAll(lookups, o.Host)
 		if err != nil {
 			unknown = append(unknown, err)
 			continue
 		}
-		byAddress[addr] = max(o.Count, 0)
+		byAddress[first[i]] = max(o.Count, 0)
 	}
-	return byAddress, errors.Join(unknown...)
+	if len(unknown) > 0 {
+		return byAddress, errors.Join(unknown...)
+	}
+	for i, o := range overrides {
+		if left := slices.DeleteFunc(others[i], func(a netip.Addr) bool { _, covered := byAddress[a]; return covered }); len(left) > 0 {
+			warn(inetaddress.LeftOut(o.Host, first[i], left))
+		}
+	}
+	return byAddress, nil
 }
 
 // overrides are max.connections.per.ip.overrides as they were put to work last. Guarded by the lock of alterations.
@@ -100,7 +112,9 @@ func (b *Broker) readOverrides(v dynamicconfig.Values) (overrides, error) {
 		case <-ctx.Done():
 		}
 	}()
-	addresses, err := perIP(ctx, v)
+	addresses, err := perIP(ctx, v, func(text string) {
+		b.log.Warn("configuration", slog.String("warning", dynamicconfig.PerIPOverrides+": "+text))
+	})
 	if err == nil {
 		next.addresses = addresses
 	}

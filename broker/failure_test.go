@@ -326,3 +326,12 @@ func TestAProxyHeaderIsTheCauseWhenTheClientClosesFirst(t *testing.T) {
 	r.close()
 	d.want(t, "header", r, explanation{"client_closed", "proxy_header", "(v2)", ""})
 }
+
+func TestARequestBeforeTheSASLHandshakeIsTheCause(t *testing.T) {
+	t.Parallel()
+	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	r := dial(t, d.Addr("SASL_PLAINTEXT_V4"))
+	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	r.request(&kmsg.MetadataRequest{Version: 9})
+	d.want(t, "Metadata", r, explanation{"malformed_request", "no_sasl_handshake", "METADATA request before authentication", ""})
+}

@@ -43,7 +43,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		stage.AllUp(noisy)
 		for by, name := range map[string]string{"subnet": "10.3.0.0/24 clients-3", "principal": "User:bob", "software": "leaky-pool/0.1", "listener": "SASL_PLAINTEXT"} {
 			rows := group(by)
-			Expect(rows[0]).To(Equal([]string{strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME"}))
+			Expect(rows[0]).To(Equal([]string{strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN"}))
 			Expect(rows[1][:2]).To(Equal([]string{name, strconv.Itoa(stage.Scale(500))}))
 			Expect(len(rows)).To(BeNumerically("<=", 4))
 		}

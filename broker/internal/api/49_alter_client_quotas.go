@@ -28,7 +28,7 @@ func alterClientQuotas(ctx context.Context, q *call, req *kmsg.AlterClientQuotas
 	a := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
 	lookups, cancel := context.WithTimeout(ctx, patience) // of all names together: what takes longer is no host
 	for i := range req.Entries {
-		a.add(lookups, &req.Entries[i])
+		a.add(lookups, q.server.o.Log, &req.Entries[i])
 	}
 	cancel()
 	if !req.ValidateOnly {
@@ -71,10 +71,10 @@ type quotaOutcome struct {
 
 // add judges one entry. Of entries of the same entity the first stands, and their answer is that there are several; a key
 // twice is answered likewise, and nothing of that entry stands (ClientQuotaControlManager.java).
-func (a *quotaAlteration) add(ctx context.Context, entry *kmsg.AlterClientQuotasRequestEntry) {
+func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg.AlterClientQuotasRequestEntry) {
 	o := &quotaOutcome{written: writtenEntity(entry.Entity), values: map[string]*float64{}}
 	var refusal string
-	o.entity, refusal = o.written.kept(ctx)
+	o.entity, refusal = o.written.kept(ctx, log)
 	identity := o.entity.Identity()
 	former, again := a.outcomes[identity]
 	if !again {

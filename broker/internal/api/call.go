@@ -264,6 +264,7 @@ func (q *call) admit(served bool) bool {
 		}
 		q.do = func(q *call) { q.refuseState(message) }
 	case sasl.CloseSilently:
+		q.conn.Explain(q.session.sasl.Failure())
 		q.server.o.Log.Debug("closing connection during SASL authentication", slog.String("connection", q.conn.ID()),
 			slog.Int("key", int(q.header.Key)), slog.Int("version", int(q.header.Version)))
 		if v.Delay {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -47,7 +48,7 @@ func (e quotaEntity) String() string {
 
 // kept is the entity as it is stored: with an address in one spelling. refusal says in Kafka's words why there is no such
 // entity; what is kept then only tells it from others.
-func (e quotaEntity) kept(ctx context.Context) (entity metadata.Entity, refusal string) {
+func (e quotaEntity) kept(ctx context.Context, log *slog.Logger) (entity metadata.Entity, refusal string) {
 	entity = slices.Clone(metadata.Entity(e))
 	if len(e) == 0 {
 		return entity, "Invalid empty client quota entity"
@@ -69,9 +70,12 @@ func (e quotaEntity) kept(ctx context.Context) (entity metadata.Entity, refusal 
 	case e[at].Name == nil:
 		return entity, ""
 	}
-	addr, err := inetaddress.Resolve(ctx, *e[at].Name)
+	addr, others, err := inetaddress.ResolveAll(ctx, *e[at].Name)
 	if err != nil {
 		return entity, *e[at].Name + " is not a valid IP or resolvable host."
+	}
+	if len(others) > 0 {
+		log.WarnContext(ctx, "IP quota", slog.String("warning", inetaddress.LeftOut(*e[at].Name, addr, others)))
 	}
 	entity[at].Name = new(addr.String())
 	return entity, ""

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,25 +38,40 @@ func Parse(host string) (netip.Addr, bool) {
 // Resolve is [Parse] for literals and asks for the address of everything else. The error wraps [ErrUnknownHost] and
 // names the host.
 func Resolve(ctx context.Context, host string) (netip.Addr, error) {
+	first, _, err := ResolveAll(ctx, host)
+	return first, err
+}
+
+// ResolveAll is [Resolve], and also returns the host's other addresses, which Java leaves out.
+func ResolveAll(ctx context.Context, host string) (first netip.Addr, others []netip.Addr, err error) {
 	if a, ok := Parse(host); ok {
-		return a, nil
+		return a, nil, nil
 	}
 	unknown := fmt.Errorf("%w: %s", ErrUnknownHost, host)
 	if strings.ContainsAny(host, "[]:/* ") {
-		return netip.Addr{}, unknown
+		return netip.Addr{}, nil, unknown
 	}
 	lookup, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	all, err := net.DefaultResolver.LookupNetIP(lookup, "ip", host)
 	if err != nil || len(all) == 0 {
-		return netip.Addr{}, unknown
+		return netip.Addr{}, nil, unknown
 	}
-	for _, a := range all {
-		if a = a.Unmap(); a.Is4() {
-			return a, nil
-		}
+	for i, a := range all {
+		all[i] = a.Unmap().WithZone("")
 	}
-	return all[0].WithZone(""), nil
+	first = all[max(slices.IndexFunc(all, netip.Addr.Is4), 0)]
+	slices.SortFunc(all, netip.Addr.Compare)
+	return first, slices.DeleteFunc(slices.Compact(all), func(a netip.Addr) bool { return a == first }), nil
+}
+
+// LeftOut is the warning that a limit for host does not cover its other addresses.
+func LeftOut(host string, first netip.Addr, others []netip.Addr) string {
+	names := make([]string, len(others))
+	for i, a := range others {
+		names[i] = a.String()
+	}
+	return fmt.Sprintf("%s has several addresses, and as in Kafka the limit covers only %s; left out: %s", host, first, strings.Join(names, ", "))
 }
 
 // parseV4 reads up to four decimal parts, of which the last fills all the bytes that are left

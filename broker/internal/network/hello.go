@@ -38,15 +38,7 @@ func looksLikeTLS(b []byte) bool {
 	return len(b) >= 3 && b[0] == recordHandshake && b[1] == 3 && b[2] <= 4
 }
 
-var errProxyHeader = errors.New("received a PROXY protocol header, which Kafka does not support: turn it off in the load balancer")
-
-// proxyHeaderError returns an error if b starts with a PROXY protocol header, and nil otherwise.
-func proxyHeaderError(b []byte) error {
-	if proxyVersion(b) != 0 {
-		return errProxyHeader
-	}
-	return nil
-}
+var errNoHello = errors.New("the first TLS record is not a valid ClientHello")
 
 // proxyVersion is the version of the PROXY protocol header that b starts with, or 0. A part of the signature is enough, but
 // not the two empty lines with which that of version 2 begins.

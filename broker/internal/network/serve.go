@@ -84,9 +84,9 @@ func (l *loop) hello(c *Conn) (settled bool) {
 	case helloComplete:
 		l.startHandshake(c)
 	case helloPlaintext:
-		l.refuse(c, ReasonPlaintextOnTLS, proxyHeaderError(c.session.heldBytes()))
+		l.refuse(c, ReasonPlaintextOnTLS, nil)
 	case helloBroken:
-		l.refuse(c, ReasonTLSFailed, nil)
+		l.refuse(c, ReasonTLSFailed, errNoHello)
 	}
 	return true
 }
@@ -154,8 +154,6 @@ func (l *loop) refuseFrame(c *Conn, data []byte, size, limit int, unauthenticate
 		reason, err = ReasonMalformedRequest, fmt.Errorf("%w: %d", errNegativeSize, size)
 	case !l.listener.Protocol.TLS() && looksLikeTLS(data):
 		reason = ReasonTLSOnPlaintext
-	case !l.listener.Protocol.TLS():
-		err = cmp.Or(proxyHeaderError(data), err)
 	}
 	if unauthenticated && size != 0 && l.listener.FailureDelay > 0 {
 		time.AfterFunc(l.listener.FailureDelay, func() { c.fail(reason, err) })

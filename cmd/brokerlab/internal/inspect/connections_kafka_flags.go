@@ -100,7 +100,7 @@ func (o *connectionsOptions) refuseUnknownFields(c *cobra.Command) error {
 // whyUnknown returns why no row has the field that a flag, key or column is named after, with the next step, or "".
 func (k *kafkaSource) whyUnknown(field string) string {
 	switch field {
-	case "closed", "reason", "opened", "lifetime":
+	case "closed", "reason", "cause", "opened", "refused", "lifetime":
 		return "Apache Kafka keeps no history of connections: brokerlab connections watch counts opens and closes from now on"
 	case "client-id":
 		return "Apache Kafka keeps no client ID with a connection: use principal or software, with --attach"
