@@ -59,7 +59,7 @@ func start(ctx context.Context, property string) (string, error) {
 	properties := []string{"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + filepath.Join(folder, "data"), property}
 	if stage.Target().IsKafka() {
 		properties = append(properties, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "process.roles=broker,controller",
-			"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=127.0.0.1:1")
+			"controller.listener.names=CONTROLLER", "controller.quorum.voters=1@127.0.0.1:1")
 	}
 	Expect(os.WriteFile(config, []byte(strings.Join(properties, "\n")+"\n"), 0o600)).To(Succeed())
 	cmd, err := stage.Target().Command(ctx, config)
