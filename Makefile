@@ -22,7 +22,7 @@ COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 SERIAL := -p 1 -count=1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps kafka client-libraries build install demo test test-long quick lint vet generate fresh compat compat-baseline compile
+.PHONY: help deps kafka kafka-3 client-libraries build install demo test test-long quick lint vet generate fresh compat compat-baseline compile
 .PHONY: unit root scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
 
 help: ## print the targets
@@ -35,6 +35,9 @@ deps: ## install the Debian or Ubuntu packages that the tests need, including Ja
 
 kafka: build ## download Apache Kafka with Maven, into build/kafka
 	@$(BIN) kafka fetch --dir "$(BROKERLAB_KAFKA_DIR)" 4.4.0 4.3.0 || scripts/not-run.sh "tests that need Apache Kafka (make kafka failed)"
+
+kafka-3: build ## download the Apache Kafka 3.x releases that the long tests need, into build/kafka
+	@$(BIN) kafka fetch --dir "$(BROKERLAB_KAFKA_DIR)" 3.9.1 3.8.1 3.7.2 || scripts/not-run.sh "tests that need Apache Kafka 3.x (make kafka-3 failed)"
 
 client-libraries: ## install the Python and Node clients that tests use, into build/clients
 	@scripts/clients.sh
@@ -67,7 +70,7 @@ test: ## what CI runs; ends with the counts of passed, failed and skipped tests
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
 LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
-test-long: deps build kafka client-libraries ## the slow tests, cross builds and a short fuzz run (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+test-long: deps build kafka kafka-3 client-libraries ## the slow tests, cross builds and a short fuzz run (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
 	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
 	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		$(GO) test $(SERIAL) -timeout 3h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
