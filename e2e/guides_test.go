@@ -15,15 +15,16 @@ import (
 // longGuides are the guides that only make test-long runs, each with the reason.
 func longGuides() map[string]string {
 	return map[string]string{
-		"benchmark-ci.md":      "it runs benchmarks",
-		"benchmark-limits.md":  "it runs benchmarks",
-		"distributed.md":       "it runs several fleets",
-		"guide-cluster.md":     "it kills and restarts brokers",
-		"guide-kafka.md":       "it starts Apache Kafka",
-		"guide-own-suites.md":  "it compiles the suites again, in another module",
-		"guide-scenarios.md":   "it runs scenario files",
-		"guide-suites.md":      "it runs a whole suite",
-		"in-front-of-kafka.md": "it starts a cluster of Apache Kafka",
+		"benchmark-ci.md":            "it runs benchmarks",
+		"benchmark-limits.md":        "it runs benchmarks",
+		"distributed.md":             "it runs several fleets",
+		"guide-cluster.md":           "it kills and restarts brokers",
+		"guide-kafka.md":             "it starts Apache Kafka",
+		"guide-kafka-connections.md": "it starts Apache Kafka and runs a scenario",
+		"guide-own-suites.md":        "it compiles the suites again, in another module",
+		"guide-scenarios.md":         "it runs scenario files",
+		"guide-suites.md":            "it runs a whole suite",
+		"in-front-of-kafka.md":       "it starts a cluster of Apache Kafka",
 	}
 }
 

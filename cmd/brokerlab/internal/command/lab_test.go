@@ -45,22 +45,22 @@ func commandLine(t *testing.T, stdin string, args ...string) (code int, stdout, 
 }
 
 // labFile writes a lab file of one broker under a name of its own.
-func labFile(t *testing.T, text string) (path, name string) {
-	t.Helper()
+func labFile(tb testing.TB, text string) (path, name string) {
+	tb.Helper()
 	name = fmt.Sprintf("cmd%d-%d", os.Getpid(), time.Now().UnixNano()%1e9)
-	path = filepath.Join(t.TempDir(), "lab.yaml")
+	path = filepath.Join(tb.TempDir(), "lab.yaml")
 	if err := os.WriteFile(path, []byte("name: "+name+"\n"+text), 0o600); err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	if os.Geteuid() != 0 {
 		return path, name
 	}
-	t.Cleanup(func() {
-		if err := netlab.Down(context.WithoutCancel(t.Context()), name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
-			t.Errorf("Down = %v, want nil", err)
+	tb.Cleanup(func() {
+		if err := netlab.Down(context.WithoutCancel(tb.Context()), name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
+			tb.Errorf("Down = %v, want nil", err)
 		}
 		if leaks, err := netlab.Leaks(name, netlab.Options{}); err != nil || len(leaks) > 0 {
-			t.Errorf("Leaks = %v, %v, want none", leaks, err)
+			tb.Errorf("Leaks = %v, %v, want none", leaks, err)
 		}
 	})
 	return path, name
