@@ -33,6 +33,8 @@ func parts() map[string][]string {
 		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
 		"internal/aclexplain":   {"broker", "internal/aclsource", "internal/serverconfig", "internal/principal"},
 		"internal/acllint":      {"broker", "internal/aclsource", "internal/aclexplain", "internal/kafkaversion", "internal/serverconfig"},
+		"internal/snapshot":     {"internal/kafkaversion"},
+		"internal/aclimpact":    {"broker", "internal/snapshot"},
 		"internal/testenv":      {},
 		"internal/reference":    {"broker"},
 		"internal/javaprops":    {},
