@@ -25,15 +25,20 @@ func (e *NotBrokerError) Error() string {
 	return fmt.Sprintf("%s is not a broker configuration: it seems to be %s; %s", e.File, e.Kind, e.Next)
 }
 
-// ParseFile parses the content of a server.properties file, or of a fragment of one. The error is a [*NotBrokerError] or a
-// [*javaprops.SyntaxError].
+// ParseFile is [Parse] for server.properties only.
 func ParseFile(name string, content []byte) (*javaprops.File, error) {
+	return parseProperties(name, content, kinds())
+}
+
+// parseProperties parses a properties file, unless it is of one of these kinds. The error is a [*NotBrokerError] or a
+// [*javaprops.SyntaxError].
+func parseProperties(name string, content []byte, refused []kind) (*javaprops.File, error) {
 	file, err := javaprops.Parse(name, content)
 	if err != nil {
 		return nil, err
 	}
 	s := newSample(file, content)
-	for _, k := range kinds() {
+	for _, k := range refused {
 		if k.matches(s) {
 			return nil, &NotBrokerError{File: name, Kind: k.name, Next: k.next, Empty: len(s.values) == 0}
 		}
@@ -99,13 +104,12 @@ func (s *sample) sharedWithHTTPService(key string) bool {
 	return !mapped && strings.HasPrefix(strings.ToLower(s.values[keyListeners]), "http") && (key == keyListeners || key == keyClientAuth)
 }
 
-var environmentVariable = regexp.MustCompile(`(?m)^\s*(?:export\s+)?KAFKA_(?:CFG_)?([A-Z0-9_]+)\s*[=:]`)
+var environmentVariable = regexp.MustCompile(`(?m)^\s*(?:export\s+)?(KAFKA_[A-Z0-9_]+)\s*[=:]`)
 
-// isEnvironment tells whether the file has variables for a Kafka container: only those, or one that decides access.
-func (s *sample) isEnvironment() bool {
-	variables := environmentVariable.FindAllStringSubmatch(s.heads, -1)
-	return len(variables) > 0 && !s.hasKey(IsBrokerKey) || slices.ContainsFunc(variables, func(m []string) bool {
-		key := strings.ToLower(strings.ReplaceAll(m[1], "_", "."))
+// hasAccessVariable tells whether a KAFKA_* variable decides access, and no property of the file does so in its place.
+func (s *sample) hasAccessVariable() bool {
+	return slices.ContainsFunc(environmentVariable.FindAllStringSubmatch(s.heads, -1), func(m []string) bool {
+		key := anyImageKey(m[1])
 		_, name, _ := kafkaconfig.SplitListener(key)
 		_, alsoSet := s.values[key]
 		return decidesAccess(name) && !alsoSet
@@ -118,48 +122,48 @@ type kind struct {
 	matches    func(*sample) bool
 }
 
-const (
-	useServerProperties = "use the broker's server.properties (key=value lines such as listeners=… and super.users=…)"
-	useGenerated        = "use the server.properties that the container generates, or write the KAFKA_* variables as properties " +
-		"(KAFKA_SUPER_USERS becomes super.users)"
-)
+const useServerProperties = "use the broker's server.properties (key=value lines such as listeners=… and super.users=…)"
 
-// kinds lists the kinds, the more specific ones first.
-func kinds() []kind {
-	line := func(pattern string) func(*sample) bool { return func(s *sample) bool { return s.has(pattern) } }
-	yaml := func(pattern string) func(*sample) bool {
-		return func(s *sample) bool { return s.nested && s.has(pattern) }
+func line(pattern string) func(*sample) bool { return func(s *sample) bool { return s.has(pattern) } }
+
+// otherFormats lists the kinds that are not properties at all, the more specific ones first. use says which file to use.
+func otherFormats(use string) []kind {
+	return []kind{
+		{"JSON", use, func(s *sample) bool { return json.Valid(s.content) || s.has(`\A\s*[{\[]\s*[{"]\s*"`) }},
+		{"a Kubernetes manifest", use + " from inside a pod", func(s *sample) bool { return s.nested && s.has(`^\s*apiVersion:`) }},
+		{"Markdown", "copy the properties into a file of their own", line("^\\s*```")},
+		{"YAML", use, func(s *sample) bool { return s.nested }},
+		{"a log", "a log omits secrets and super.users, so " + use, line(`Config values:\s*$|^\[\d{4}-\d\d-\d\d[ T]`)},
+		{"an ACL listing", "pass it where ACLs are expected, and here " + use, line(`^Current ACLs for |^\s*\(principal=|^KafkaPrincipal,`)},
+		{
+			"a JAAS file", "name it with KAFKA_OPTS=-Djava.security.auth.login.config=FILE, and here " + use,
+			line(`^\s*(KafkaServer|KafkaClient|Client|Server|\w+\.KafkaServer)\s*(\{|$)`),
+		},
+		{"a shell script", use, func(s *sample) bool { return bytes.HasPrefix(s.content, []byte("#!/")) }},
+		{"a Dockerfile", use + " from inside the container", line(`^FROM\s+\S`)},
+		{
+			"a template with directives or placeholders in place of keys", "render it first, or " + use,
+			line(`^\s*(\{\{|\{%|<%|%\{|\$\{)|^\s*listener\.name\.[\w.-]*(\{\{|<%|\$\{)`),
+		},
+		{"XML or HTML", use, line(`\A\s*<[?!a-zA-Z]`)},
+		{"a PEM key or certificate", use, line(`\A-----BEGIN `)},
 	}
+}
+
+// kinds lists the kinds that are not a broker's properties, the more specific ones first.
+func kinds() []kind {
 	keys := func(prefixes ...string) func(*sample) bool {
 		return func(s *sample) bool { return s.foreign(prefixes...) }
 	}
-	return []kind{
+	return slices.Concat([]kind{
 		{"empty (it has no properties)", useServerProperties, func(s *sample) bool { return len(s.values) == 0 }},
-		{"JSON", useServerProperties, func(s *sample) bool { return json.Valid(s.content) || s.has(`\A\s*[{\[]\s*[{"]\s*"`) }},
 		{
-			"a Strimzi resource", "use the configuration that Strimzi generates (/tmp/strimzi.properties in a broker pod)",
-			line(`^\s*apiVersion:\s*["']?[\w.]*strimzi\.io`),
+			"a Strimzi resource", "use the properties that Strimzi generates from it: " +
+				"kubectl exec BROKER-POD -c kafka -- cat /tmp/strimzi.properties > server.properties",
+			line(`^[\s{-]*"?apiVersion"?:\s*["']?[\w.]*strimzi\.io`),
 		},
-		{"a Kubernetes manifest", "use the server.properties from inside a broker pod", yaml(`^\s*apiVersion:`)},
-		{"a Docker Compose file", useGenerated, yaml(`^services:|^\s+(image|environment):`)},
-		{"YAML", useServerProperties, func(s *sample) bool { return s.nested }},
-		{
-			"the output of kafka-configs.sh --describe", "that output hides super.users, so " + useServerProperties,
-			line(`\ssensitive=(true|false)\s+synonyms=|^(All|Dynamic|Default) configs for `),
-		},
-		{"a broker's log", "the log omits super.users, so " + useServerProperties, line(`Config values:\s*$|^\[\d{4}-\d\d-\d\d[ T]`)},
-		{"an ACL listing", "pass it where ACLs are expected, and here " + useServerProperties, line(`^Current ACLs for |^\s*\(principal=|^KafkaPrincipal,`)},
-		{"a JAAS file", useServerProperties, line(`^\s*(KafkaServer|KafkaClient|Client|Server|\w+\.KafkaServer)\s*(\{|$)`)},
-		{"a shell script", useServerProperties, func(s *sample) bool { return bytes.HasPrefix(s.content, []byte("#!/")) }},
-		{"a Dockerfile", useGenerated, line(`^FROM\s+\S`)},
-		{"an environment file with KAFKA_* variables", useGenerated, (*sample).isEnvironment},
-		{
-			"a template with directives or placeholders in place of keys", "render it first, or use the server.properties from a broker's host",
-			line(`^\s*(\{\{|\{%|<%|%\{|\$\{)|^\s*listener\.name\.[\w.-]*(\{\{|<%|\$\{)`),
-		},
-		{"Markdown", "copy the properties into a file of their own", line("^\\s*```")},
-		{"XML or HTML", useServerProperties, line(`\A\s*<[?!a-zA-Z]`)},
-		{"a PEM key or certificate", useServerProperties, line(`\A-----BEGIN `)},
+	}, otherFormats(useServerProperties), []kind{
+		{"a mix of properties and KAFKA_* variables", "write all of it in one form (KAFKA_SUPER_USERS is super.users)", (*sample).hasAccessVariable},
 		{"the meta.properties of a log directory", useServerProperties, func(s *sample) bool {
 			return s.has(`^version=\d\s*$`) && !s.hasKey(func(key string) bool {
 				return !slices.Contains([]string{"version", "node.id", "broker.id", "cluster.id", "directory.id"}, key)
@@ -172,8 +176,8 @@ func kinds() []kind {
 		{
 			"a client's properties", "pass it with --command-config where a command takes that flag, and here " + useServerProperties,
 			keys("bootstrap.servers", "security.protocol", "sasl.mechanism", "sasl.username", "client.id", "group.id",
-				"key.serializer", "key.deserializer", "acks", "application.id", "metadata.broker.list"),
+				"ssl.ca.", "key.serializer", "key.deserializer", "acks", "application.id", "metadata.broker.list"),
 		},
 		{"a file without any broker property", useServerProperties, func(s *sample) bool { return !s.hasKey(IsBrokerKey) }},
-	}
+	})
 }

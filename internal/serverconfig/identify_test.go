@@ -15,8 +15,10 @@ func TestAFileOfAnotherKindIsNamed(t *testing.T) {
 		{"empty", "\ufeff# only a comment\n"},
 		{"JSON", "{\n \"listeners\": \"SSL://:9093\"\n}"},
 		{"Strimzi", "apiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nspec:\n  kafka:\n    listeners:\n      - name: tls\n"},
+		{"Strimzi", "{\n  \"apiVersion\": \"kafka.strimzi.io/v1\",\n  \"kind\": \"Kafka\"\n}\n"},
+		{"--describe", "Dynamic configs for broker 1 are:\n  max.connections=5 sensitive=false synonyms={}\n"},
 		{"Kubernetes", "apiVersion: v1\nkind: ConfigMap\ndata:\n  server.properties: |\n    super.users=User:a\n"},
-		{"Compose", "services:\n  kafka:\n    environment:\n      KAFKA_SUPER_USERS: User:a\n"},
+		{"Compose", "services:\n  kafka:\n    environment:\n      KAFKA_TOPIC: a\n"},
 		{"YAML", "kafka:\n  super.users: User:a\n"},
 		{"YAML", "listeners:\n- name: tls\n"},
 		{"--describe", "  listeners=SSL://:9093 sensitive=false synonyms={}\n"},
@@ -25,9 +27,9 @@ func TestAFileOfAnotherKindIsNamed(t *testing.T) {
 		{"JAAS", "KafkaServer {\n org.apache.kafka.common.security.plain.PlainLoginModule required\n password=\"a\";\n};\n"},
 		{"shell script", "#!/bin/sh\ncat >f <<EOF\nsuper.users=User:a\nEOF\n"},
 		{"Dockerfile", "FROM apache/kafka\n"},
-		{"environment", "KAFKA_NODE_ID=1\n"},
-		{"environment", "\ufeffexport KAFKA_CFG_SUPER_USERS=User:a\r\n"},
-		{"environment", "node.id=1\nKAFKA_AUTHORIZER_CLASS_NAME=a.B\n"},
+		{"environment", "KAFKA_HEAP_OPTS=-Xmx1G\n"},
+		{"environment", "\ufeffexport KAFKA_BROKERS=a:1\r\n"},
+		{"a mix", "node.id=1\nKAFKA_AUTHORIZER_CLASS_NAME=a.B\n"},
 		{"template", "{% if open %}\nallow.everyone.if.no.acl.found=true\n{% endif %}\n"},
 		{"template", "listener.name.{{ name }}.ssl.client.auth=required\n"},
 		{"Markdown", "Use:\n```\nsuper.users=User:a\n```\n"},
@@ -42,7 +44,7 @@ func TestAFileOfAnotherKindIsNamed(t *testing.T) {
 		{"client", "bootstrap.servers=a:1\ncompression.type=none\n"},
 		{"without any broker property", "Dear reader,\nhello\n"},
 	} {
-		_, err := serverconfig.ParseFile("f", []byte(c.text))
+		_, err := serverconfig.Parse("f", []byte(c.text), serverconfig.Options{})
 		if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); !ok || !strings.Contains(other.Kind, c.kind) || other.Next == "" {
 			t.Errorf("%q: %v, want %s", c.text, err, c.kind)
 		}
@@ -64,7 +66,7 @@ func TestUntidyBrokerFilesAndFragmentsAreAccepted(t *testing.T) {
 		"node.id=1\nssl.keystore.key=\\\n-----BEGIN PRIVATE KEY-----\\\nAAAA",
 		"\\\n\nnode.id=1\n\\",
 	} {
-		if _, err := serverconfig.ParseFile("f", []byte(text)); err != nil {
+		if _, err := serverconfig.Parse("f", []byte(text), serverconfig.Options{}); err != nil {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -73,8 +75,11 @@ func TestUntidyBrokerFilesAndFragmentsAreAccepted(t *testing.T) {
 // Any content is refused with a reason, or has a key of a broker.
 func FuzzParseFile(f *testing.F) {
 	f.Add("\ufeff#\r\r\nnode.id=1\\\r")
+	f.Add("services:\n  k:\n    environment: &e\n      KAFKA_LISTENERS: ${A:-${B}}\n")
+	f.Add("export KAFKA_LISTENERS=\"a\nb\" # c\n")
+	f.Add("All configs for broker 1 are:\n  listeners=a sensitive=false synonyms={}\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		if file, err := serverconfig.ParseFile("f", []byte(text)); err == nil && len(file.Entries) == 0 {
+		if file, err := serverconfig.Parse("f", []byte(text), serverconfig.Options{}); err == nil && len(file.Settings) == 0 {
 			t.Errorf("%q is accepted without an entry", text)
 		}
 	})

@@ -27,8 +27,9 @@ const (
 )
 
 const (
-	keyRoles   = "process.roles"
-	keyBuilder = "principal.builder.class"
+	keyRoles      = "process.roles"
+	keyAdvertised = "advertised.listeners"
+	keyBuilder    = "principal.builder.class"
 )
 
 // perListener tells whether a property decides access and can have a listener's prefix.

@@ -42,9 +42,13 @@ func (r *reading) checkPlaceholders() {
 		if found == "" {
 			continue
 		}
+		if why := r.unknown[key]; why != "" {
+			r.problem(key, "the value decides access and is not known: %s; supply the value with %s %s=VALUE", why, overrideFlag, key)
+			continue
+		}
 		what := "an unexpanded placeholder, as in a template"
 		if providerForm.MatchString(found) {
-			what = "a config provider reference, which only the broker's host can resolve"
+			what = "a config provider reference, whose value is not known outside the broker's host"
 		}
 		// The placeholder is not quoted: its default may be a secret.
 		r.problem(key, "the value decides access and contains %s; supply the value with %s %s=VALUE", what, overrideFlag, key)

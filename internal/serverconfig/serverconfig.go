@@ -1,4 +1,5 @@
-// Package serverconfig reads what a Kafka server.properties says about access: the listeners and how each authenticates its
+// Package serverconfig reads Kafka configurations. [Parse] and [ParseClient] turn a file of any supported format into
+// properties. [Load] resolves what a broker's properties say about access: the listeners and how each authenticates its
 // clients, the authorizer and the super users.
 //
 // It never guesses. A file of another kind, and a value that decides access but is known only where the broker runs, are
@@ -27,7 +28,8 @@ type Config struct {
 	Authorizer    string            // authorizer.class.name; "" is none
 	Warnings      []string
 
-	where map[string]string
+	where   map[string]string
+	unknown map[string]string // why a value is not known
 }
 
 // Listener is one listener for clients, with its listener.name. overrides applied.
@@ -40,30 +42,36 @@ type Listener struct {
 // overrideFlag is the place of a value that is not from the file.
 const overrideFlag = "--override"
 
-// Load reads a server.properties file and key=value overrides, which win. The path "" is no file. The error for a file of
-// another kind is a [*NotBrokerError]; other errors join one problem for each key.
-func Load(path string, overrides []string) (*Config, error) {
-	r := &reading{Config: &Config{Properties: map[string]string{}, where: map[string]string{}}}
+// Load reads a broker's configuration (see [Parse]) and key=value overrides, which win. The path "" is no file. The error for a
+// file of another kind is a [*NotBrokerError]; other errors join one problem for each key.
+func Load(path string, overrides []string) (*Config, error) { return LoadService(path, "", overrides) }
+
+// LoadService is [Load] for one of a file's brokers: see [Options.Service].
+func LoadService(path, service string, overrides []string) (*Config, error) {
+	r := &reading{Config: &Config{Properties: map[string]string{}, where: map[string]string{}, unknown: map[string]string{}}}
+	if path == "" && service != "" {
+		return nil, errors.New("--service needs --properties")
+	}
 	if path != "" {
 		content, err := javaprops.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("read broker configuration: %w", err)
 		}
-		file, err := ParseFile(path, content)
+		file, err := Parse(path, content, Options{Service: service})
 		if err != nil {
 			return nil, err
 		}
-		for key, value := range file.Map() {
-			r.Properties[key], r.where[key] = javaprops.Trim(value), file.Where(key)
+		for key, s := range file.Settings {
+			r.Properties[key], r.where[key], r.unknown[key] = javaprops.Trim(s.Value), s.Where, s.Unknown
 		}
-		r.Warnings = slices.Clone(file.Warnings)
+		r.Warnings = file.Warnings
 	}
 	for i, override := range overrides {
 		key, value, ok := strings.Cut(override, "=")
 		if key = javaprops.Trim(key); !ok || key == "" {
 			return nil, fmt.Errorf("%s number %d: expected KEY=VALUE", overrideFlag, i+1)
 		}
-		r.Properties[key], r.where[key] = javaprops.Trim(value), overrideFlag
+		r.Properties[key], r.where[key], r.unknown[key] = javaprops.Trim(value), overrideFlag, ""
 		if !IsBrokerKey(key) && misspelled(key) == "" {
 			r.warn(key, "not a broker property, so it has no effect")
 		}

@@ -1,0 +1,133 @@
+package serverconfig
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/container"
+)
+
+// parseEnvironment reads an environment file of a Kafka container.
+func parseEnvironment(name, text string, o Options) (*File, error) {
+	variables, err := container.ParseEnv(name, text, o.lookup())
+	if err != nil {
+		return nil, err
+	}
+	f, err := fromContainer(&container.Service{Variables: variables}, name, o)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(variables, func(v container.Variable) bool { return onlyBrokerKey(anyImageKey(v.Name)) }) {
+		return nil, &NotBrokerError{File: name, Kind: "an environment file without any broker setting, such as KAFKA_LISTENERS", Next: useServerProperties}
+	}
+	return f, nil
+}
+
+// parseCompose reads the environment of a Kafka service.
+func parseCompose(name, text string, o Options) (*File, error) {
+	services, err := container.ParseCompose(name, o.Dir, text, o.lookup())
+	if err != nil {
+		return nil, err
+	}
+	var brokers []string
+	for i := range services {
+		if s := &services[i]; s.Name == o.Service || isBroker(s) {
+			brokers = append(brokers, s.Name)
+		}
+	}
+	if len(brokers) == 0 {
+		return nil, noBroker(name, services)
+	}
+	chosen, err := o.choose(name, brokers)
+	if err != nil {
+		return nil, err
+	}
+	return fromService(name, &services[slices.IndexFunc(services, func(s container.Service) bool { return s.Name == chosen })], o)
+}
+
+// noBroker is the error for a file in which no service is seen to be a broker.
+func noBroker(name string, services []container.Service) error {
+	for i := range services {
+		if services[i].Err != nil { // the part that was not read may be a broker's
+			return services[i].Err
+		}
+	}
+	return &NotBrokerError{File: name, Kind: "a Compose file or other YAML in which no service sets KAFKA_LISTENERS or a similar variable", Next: useServerProperties}
+}
+
+var brokerName = regexp.MustCompile(`(?i)(kafka|broker)[-_]?\d*\z`)
+
+// isBroker tells whether a service is a Kafka node with the broker role. Clients and tools have KAFKA_* variables too.
+func isBroker(s *container.Service) bool {
+	broker := s.Command == "" && (apacheImage.MatchString(s.Image) || bitnamiImage.MatchString(s.Image)) ||
+		s.Err != nil && brokerName.MatchString(s.Name) // its variables may be in the part that was not read
+	roles := ""
+	for _, v := range s.Variables {
+		key := anyImageKey(v.Name)
+		if key == keyRoles {
+			roles = strings.TrimSpace(v.Value)
+		}
+		broker = broker || decidesAccess(key) || slices.Contains([]string{keyRoles, keyAdvertised, "advertised.host.name"}, key)
+	}
+	return broker && roles != "controller"
+}
+
+func fromService(name string, s *container.Service, o Options) (*File, error) {
+	if s.Err != nil {
+		return nil, s.Err
+	}
+	where := name + ": service " + s.Name
+	if mounted := mountedProperties(s.Mounts); mounted != "" {
+		return nil, fmt.Errorf("%s mounts %s, so its environment is not its whole configuration: "+
+			"use that file, or the server.properties from inside the container", where, mounted)
+	}
+	if !slices.ContainsFunc(s.Variables, func(v container.Variable) bool { return onlyBrokerKey(anyImageKey(v.Name)) }) {
+		return nil, fmt.Errorf("%s sets no broker property with a KAFKA_* variable: use the server.properties from inside the container", where)
+	}
+	f, err := fromContainer(s, where, o)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case s.Partial:
+		f.warn(where, "it has no image, so another Compose file has the rest of it; docker compose config merges the files")
+	case !apacheImage.MatchString(s.Image) && !bitnamiImage.MatchString(s.Image):
+		f.warn(where, "the image is not Apache's, Confluent's or Bitnami's, and may have other defaults or variable names")
+	}
+	if s.Command != "" {
+		f.warn(where, "its command is not read, and may change the configuration")
+		f.setByCommand(s.Command, where)
+	}
+	return f, nil
+}
+
+var commandAssignment = regexp.MustCompile(`([\w.-]+)=`)
+
+// setByCommand marks the properties that decide access as not known if a service's command assigns them.
+func (f *File) setByCommand(command, where string) {
+	for _, m := range commandAssignment.FindAllStringSubmatch(command, -1) {
+		for _, key := range []string{m[1], anyImageKey(m[1])} {
+			if _, name, _ := kafkaconfig.SplitListener(key); decidesAccess(name) {
+				f.Settings[key] = Setting{Value: container.Placeholder, Where: where, Unknown: "the service's command sets it"}
+			}
+		}
+	}
+}
+
+// mountedProperties is the host's path of a broker configuration that is mounted into the container, or "".
+func mountedProperties(mounts container.Mounts) string {
+	for _, target := range slices.Sorted(maps.Keys(mounts)) {
+		if base := path.Base(target); base == "server.properties" || base == "kafka.properties" {
+			return mounts[target]
+		}
+	}
+	if file, ok := mounts.HostPath("/mnt/shared/config/server.properties"); ok { // Apache's directory has no other use
+		return file
+	}
+	return mountedFile(mounts, "server.properties")
+}

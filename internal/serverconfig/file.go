@@ -1,0 +1,132 @@
+package serverconfig
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/container"
+)
+
+// File is the properties of a file, whatever its format.
+type File struct {
+	Settings    map[string]Setting
+	Warnings    []string // each begins with its place
+	JavaOptions string   // the KAFKA_OPTS of a container
+	JAASFile    string   // the host's path of the container's JAAS file, if it is mounted
+	Librdkafka  bool     // the file is one of kcat or librdkafka
+}
+
+// Setting is the value of one property.
+type Setting struct {
+	Value   string // not trimmed; a part that is not known is written ${...}
+	Where   string // "file:line"
+	Line    int
+	Unknown string // why the value is not known, or ""
+}
+
+// Options say how to read a file.
+type Options struct {
+	// Service selects one of several brokers: a service of a Compose file, or a broker ID in the output of kafka-configs.sh.
+	Service string
+	// ServiceFlag is how the user gives Service, for messages. The default is --service.
+	ServiceFlag string
+	// Dir is where the files are that a Compose file refers to. The default is the directory of the file's name.
+	Dir string
+	// Local is for a process that runs with the configuration. It reads this process's environment variables, and the password
+	// files that a container image would read. Without Local such values are not known.
+	Local bool
+}
+
+func (o Options) lookup() container.Lookup {
+	if o.Local {
+		return os.LookupEnv
+	}
+	return nil
+}
+
+var (
+	composeLine  = regexp.MustCompile(`(?m)^["']?services["']?:\s*(#.*)?$|^[ \t]+(environment|env_file):`)
+	otherYAML    = regexp.MustCompile("(?m)^\\s*(apiVersion:|```)")
+	variableLine = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+|declare -x )?KAFKA_[\w.-]+[ \t]*[=:]`)
+)
+
+// Parse reads a broker's configuration, or a fragment of one: server.properties, an environment file with KAFKA_* variables, a
+// Compose file, or the output of kafka-configs.sh --describe --all. name is used in messages. A file of another kind is a
+// [*NotBrokerError].
+func Parse(name string, content []byte, o Options) (*File, error) {
+	if o.Dir == "" {
+		o.Dir = filepath.Dir(name)
+	}
+	if o.ServiceFlag == "" {
+		o.ServiceFlag = "--service"
+	}
+	text := javaprops.Text(content)
+	switch {
+	case composeLine.MatchString(text) && !otherYAML.MatchString(text):
+		return parseCompose(name, text, o)
+	case describedLine.MatchString(text):
+		return parseDescribed(name, text, o)
+	case o.Service != "":
+		return nil, fmt.Errorf("%s is for a Compose file or the output of kafka-configs.sh, and %s is neither", o.ServiceFlag, name)
+	case isEnvironmentFile(text, IsBrokerKey):
+		return parseEnvironment(name, text, o)
+	}
+	file, err := parseProperties(name, content, kinds())
+	if err != nil {
+		return nil, err
+	}
+	return fromProperties(file), nil
+}
+
+// isEnvironmentFile tells whether text has KAFKA_* variables, and neither properties nor the marks of another format.
+func isEnvironmentFile(text string, isProperty func(key string) bool) bool {
+	if !variableLine.MatchString(text) {
+		return false
+	}
+	file, err := javaprops.Parse("", []byte(strings.ReplaceAll(text, `\u`, "u")))
+	if err != nil {
+		return false
+	}
+	s := newSample(file, []byte(text))
+	return !s.hasKey(isProperty) && !s.nested && !s.has("^\\s*```|^FROM\\s")
+}
+
+func fromProperties(file *javaprops.File) *File {
+	f := &File{Settings: map[string]Setting{}, Warnings: file.Warnings}
+	for _, e := range file.Entries {
+		where := fmt.Sprintf("%s:%d", file.Name, e.Line)
+		switch {
+		case e.Key != "":
+			f.Settings[e.Key] = Setting{Value: e.Value, Where: where, Line: e.Line}
+		case strings.Trim(e.Value, "=: ") != "": // not just a ruler
+			f.warn(where, "a line without a key has no effect")
+		}
+	}
+	return f
+}
+
+func (f *File) warn(where, format string, args ...any) {
+	f.Warnings = append(f.Warnings, where+": "+fmt.Sprintf(format, args...))
+}
+
+// value is the trimmed value of a key, or "".
+func (f *File) value(key string) string { return javaprops.Trim(f.Settings[key].Value) }
+
+// choose returns the one of a file's brokers to read.
+func (o Options) choose(file string, brokers []string) (string, error) {
+	list := strings.Join(brokers, ", ")
+	switch {
+	case o.Service == "" && len(brokers) == 1:
+		return brokers[0], nil
+	case o.Service == "":
+		return "", fmt.Errorf("%s has %d brokers (%s): choose one with %s", file, len(brokers), list, o.ServiceFlag)
+	case !slices.Contains(brokers, o.Service):
+		return "", fmt.Errorf("%s: %s has no broker %q (brokers: %s)", o.ServiceFlag, file, o.Service, list)
+	}
+	return o.Service, nil
+}
