@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/quota"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
@@ -82,6 +83,8 @@ type Config struct {
 	Ignored    []string          // keys of Kafka that have no use here, sorted
 	Warnings   []string          // to be logged at the start
 	EmptyFile  bool              // the file has no properties
+
+	jaas *sasl.JAASFile // for listeners that are altered or added later; may be nil
 }
 
 // ListenerConfig is one listener with its listener.name. overrides resolved.
@@ -117,19 +120,29 @@ func (e *PropertyError) Error() string {
 
 func (e *PropertyError) Unwrap() error { return e.Err }
 
-// LoadConfig reads a server.properties file ("" is none) and key=value
+// LoadConfig reads a broker's configuration ("" is none) and key=value
 // overrides, which win. With strict, unknown keys are problems instead of
 // warnings.
 //
+// The file is a server.properties, an environment file or Compose file of a Kafka
+// container, or the output of kafka-configs.sh --describe --all. Config providers,
+// variables and the JAAS file of KAFKA_OPTS are resolved in this process.
+//
 // The error joins all problems, each a [*PropertyError] with its file, line and
-// key; a file that is not a broker configuration, such as an environment file,
+// key; a file that is not a broker configuration, such as client properties,
 // is one error that says what it seems to be.
 // Key and trust stores are loaded, so that a broker made of the result does
 // not find out later that one is missing. Values of passwords are in no error.
 func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
+	return LoadServiceConfig(path, "", overrides, strict)
+}
+
+// LoadServiceConfig is [LoadConfig] for a file with several brokers. service is
+// the name of a Compose service, or a broker ID in the output of kafka-configs.sh.
+func LoadServiceConfig(path, service string, overrides []string, strict bool) (*Config, error) {
 	l, empty := &loading{settings: map[string]setting{}}, false
 	if path != "" {
-		err := l.readFile(path)
+		err := l.readFile(path, service)
 		if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty {
 			empty = true
 			l.warnings = append(l.warnings, l.file+" has no properties: only the overrides and the defaults apply")
@@ -137,7 +150,11 @@ func LoadConfig(path string, overrides []string, strict bool) (*Config, error) {
 			return nil, err
 		}
 	}
+	l.readJavaOptions()
 	l.readOverrides(overrides)
+	if !l.resolve() { // missing values would only add misleading problems
+		return nil, l.joined()
+	}
 	c := l.load(strict)
 	if len(l.problems) > 0 {
 		return nil, l.joined()
@@ -153,12 +170,14 @@ type loading struct {
 	settings map[string]setting
 	problems []*PropertyError
 	warnings []string
-	offline  bool // host names are not looked up
+	offline  bool             // host names are not looked up
+	jaas     *sasl.JAASFile   // may be nil
+	resolved *provider.Result // may be nil
 }
 
 // load makes a Config of the settings. It is usable only if there are no problems afterwards.
 func (l *loading) load(strict bool) *Config {
-	c := &Config{Properties: l.values()}
+	c := &Config{Properties: l.values(), jaas: l.jaas}
 	var p properties
 	l.decode(&p, scope{})
 	c.apply(l, p)
@@ -168,6 +187,7 @@ func (l *loading) load(strict bool) *Config {
 	c.InterBrokerListener = l.interBroker(p, c.Listeners)
 	c.limits(l, p)
 	c.cluster(l, p)
+	l.zooKeeperSettings()
 	l.classify(c, controllers, strict)
 	c.Warnings = append(c.Warnings, l.warnings...)
 	slices.Sort(c.Ignored)
@@ -180,6 +200,10 @@ func (c *Config) apply(l *loading, p properties) {
 	c.NodeID = p.NodeID
 	if id, given := l.settings["broker.id"]; given {
 		switch _, both := l.settings["node.id"]; {
+		case p.BrokerID == -1: // ZooKeeper generated an ID
+			if !both {
+				l.warn("broker.id", "-1 does not generate an ID: the broker's ID is %d", c.NodeID)
+			}
 		case !both:
 			c.NodeID = p.BrokerID
 		case p.BrokerID != p.NodeID:
@@ -236,9 +260,10 @@ func (l *loading) values() map[string]string {
 
 // setting is a value and where it was given.
 type setting struct {
-	value string
-	where string
-	line  int // in the file; overrides come after all lines
+	value   string
+	where   string
+	line    int    // in the file; overrides come after all lines
+	unknown string // why the value is not known, or ""
 }
 
 // problem notes a problem with a key. A key that is not given is reported with
@@ -248,11 +273,19 @@ func (l *loading) problem(key, format string, args ...any) {
 	if s, ok := l.settings[key]; ok {
 		where = s.where
 	}
-	l.problems = append(l.problems, &PropertyError{Where: where, Key: key, Err: fmt.Errorf(format, args...)})
+	l.problems = append(l.problems, &PropertyError{Where: where, Key: key, Err: l.hide(key, fmt.Errorf(format, args...))})
+}
+
+// hide takes a config provider's values out of a message. Messages about a password never show it.
+func (l *loading) hide(key string, err error) error {
+	if text := l.resolved.Hide(key, err.Error()); text != err.Error() && !strings.HasSuffix(key, ".password") && !strings.HasSuffix(key, "sasl.jaas.config") {
+		return errors.New(text)
+	}
+	return err
 }
 
 func (l *loading) warn(key, format string, args ...any) {
-	e := PropertyError{Where: l.file, Key: key, Err: fmt.Errorf(format, args...)}
+	e := PropertyError{Where: l.file, Key: key, Err: l.hide(key, fmt.Errorf(format, args...))}
 	if s, ok := l.settings[key]; ok {
 		e.Where = s.where
 	}
@@ -304,6 +337,10 @@ func (l *loading) authorizer(class string) string {
 	case "":
 		return ""
 	case StandardAuthorizer, "brokerlab":
+		return StandardAuthorizer
+	}
+	if zooKeeperAuthorizer(class) {
+		l.warn("authorizer.class.name", "%s was removed in Kafka 4.0; the broker uses %s", class, StandardAuthorizer)
 		return StandardAuthorizer
 	}
 	l.problem("authorizer.class.name", "%q is not supported (allowed: empty, %s, brokerlab)", class, StandardAuthorizer)

@@ -5,17 +5,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // CheckProperties returns the warnings and problems that [LoadConfig] would, for a broker that is to run elsewhere or later:
-// it does not judge key stores and does not look up host names. where gives the place of a key for messages, such as
-// "lab.yaml:7". The error joins all problems, each a [*PropertyError].
+// it does not judge key stores, look up host names or resolve config providers. where gives the place of a key for messages,
+// such as "lab.yaml:7". The error joins all problems, each a [*PropertyError].
 func CheckProperties(properties map[string]string, where func(key string) string) (warnings []string, err error) {
 	l := checking(properties, where)
+	provided := l.notResolved()
 	c := l.load(false)
-	l.problems = slices.DeleteFunc(l.problems, func(p *PropertyError) bool { return aboutStore(p.Key) })
+	l.problems = slices.DeleteFunc(l.problems, func(p *PropertyError) bool { return aboutStore(p.Key) || slices.Contains(provided, p.Key) })
 	for _, key := range c.Ignored {
 		if invalid := l.invalidInKafka(key); invalid != nil {
 			l.warn(key, "%w; brokerlab ignores this property, but Apache Kafka would not start", invalid)
@@ -29,6 +31,7 @@ func CheckProperties(properties map[string]string, where func(key string) string
 // listeners.
 func CheckKafkaProperties(properties map[string]string, listeners []string, where func(key string) string) (warnings []string, err error) {
 	l := checking(properties, where)
+	l.notResolved()
 	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
 		listener, rest, prefixed := kafkaconfig.SplitListener(key)
 		name, _ := withoutMechanism(rest)
@@ -59,6 +62,15 @@ func checking(properties map[string]string, where func(key string) string) *load
 		l.settings[key] = setting{value: javaprops.Trim(value), where: where(key), line: afterAllLines}
 	}
 	return l
+}
+
+// notResolved warns of the keys whose values come from config providers, and returns them.
+func (l *loading) notResolved() []string {
+	keys := provider.Users(l.values())
+	for _, key := range keys {
+		l.warn(key, "not checked: the value is not known until the broker starts and resolves its config provider")
+	}
+	return keys
 }
 
 // invalidInKafka says why every version of Kafka refuses a key's value, or nil. The rules for lists differ between versions, and

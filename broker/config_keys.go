@@ -32,9 +32,6 @@ func (l *loading) classify(c *Config, controllers []string, strict bool) {
 	slices.Sort(keys)
 	for _, key := range keys {
 		value := l.settings[key].value
-		if strings.Contains(value, "${") && l.settings["config.providers"].value != "" {
-			l.problem(key, "refers to a config provider, which is not supported")
-		}
 		listener, rest, prefixed := kafkaconfig.SplitListener(key)
 		if reason := refusal(rest, value); reason != "" {
 			l.problem(key, "%s", reason)
@@ -83,7 +80,7 @@ func useOf(key, value, rest, listener string, prefixed bool, listeners, controll
 		switch {
 		case name == "sasl.jaas.config" && mechanism == "":
 			return used, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
-		case ours, slices.Contains(engine.Obeys(), key), ofClient(key):
+		case ours, slices.Contains(engine.Obeys(), key), ofClient(key), strings.HasPrefix(key, "config.providers"):
 			return used, ""
 		}
 		return kafkas(key), unenforced(key, value)
@@ -140,13 +137,13 @@ func withoutMechanism(key string) (name, mechanism string) {
 
 // kafkas judges whether a key without prefix is one of Kafka's.
 func kafkas(key string) use {
-	if _, ok := kafkaconfig.Resolve(key); ok {
+	if _, ok := kafkaconfig.Resolve(key); ok || zooKeeperEra(key) {
 		return useless
 	}
 	if name, mechanism := withoutMechanism(key); mechanism != "" && name != "" {
 		return useless
 	}
-	for _, prefix := range []string{"rsm.config.", "rlmm.config.", "config.providers.", "group.coordinator.new.", "kafka.metrics."} {
+	for _, prefix := range []string{"rsm.config.", "rlmm.config.", "group.coordinator.new.", "kafka.metrics."} {
 		if strings.HasPrefix(key, prefix) {
 			return useless
 		}

@@ -3,6 +3,7 @@ package broker
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -290,15 +291,12 @@ func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
 	key, given, ok := l.lookup(lower+".sasl.jaas.config", scope{listener: c.Name})
 	if !ok {
 		if mechanism == sasl.Plain {
-			l.problem("listener.name."+strings.ToLower(c.Name)+".plain.sasl.jaas.config", "PLAIN on listener %s has no users: define them in this property", c.Name)
+			l.usersFromFile(c)
 		}
 		return
 	}
 	modules, err := sasl.JAAS(given.value)
-	want := sasl.ScramLoginModule
-	if mechanism == sasl.Plain {
-		want = sasl.PlainLoginModule
-	}
+	want := sasl.ModuleOf(mechanism)
 	switch {
 	case err != nil:
 		l.problem(key, "%s", sasl.WithoutSecrets(err.Error()))
@@ -309,6 +307,24 @@ func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
 	case mechanism == sasl.Plain:
 		c.Plain = sasl.PlainUsers(modules)
 	}
+}
+
+// usersFromFile takes the PLAIN users of a listener from the JAAS file: from its own section, else from KafkaServer.
+func (l *loading) usersFromFile(c *ListenerConfig) {
+	key := serverconfig.Prefix(c.Name) + "plain.sasl.jaas.config"
+	if l.jaas == nil {
+		l.problem(key, "PLAIN on listener %s has no users: define them in this property, or in a JAAS file that KAFKA_OPTS names with -D%s=FILE",
+			c.Name, sasl.JAASProperty)
+		return
+	}
+	modules, err := l.jaas.Section(strings.ToLower(c.Name)+".KafkaServer", "KafkaServer")
+	if err == nil && !slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.PlainLoginModule }) {
+		err = fmt.Errorf("its section of %s has no %s", l.jaas.Path, sasl.PlainLoginModule)
+	}
+	if err != nil {
+		l.problem(key, "not set, and PLAIN on listener %s needs users; %w", c.Name, err)
+	}
+	c.Plain = sasl.PlainUsers(modules)
 }
 
 // checkAddress checks a host:port.

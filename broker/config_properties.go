@@ -87,7 +87,8 @@ type properties struct {
 	QuotaWindowSize int `property:"quota.window.size.seconds"`
 
 	// Authorizer enables ACLs. Use org.apache.kafka.metadata.authorizer.StandardAuthorizer or its alias, brokerlab. If empty,
-	// every request is allowed and ACLs cannot be created.
+	// every request is allowed and ACLs cannot be created. The ZooKeeper-era AclAuthorizer and SimpleAclAuthorizer select the
+	// same authorizer, with a warning.
 	Authorizer string `property:"authorizer.class.name"`
 	// SuperUsers are principals that bypass ACLs, as a semicolon-separated list of Type:name.
 	SuperUsers string `property:"super.users" default:""`
@@ -189,7 +190,8 @@ type listenerProperties struct {
 	Mechanisms []string `property:"sasl.enabled.mechanisms"`
 	// JAAS defines the PLAIN users, in Kafka's format: org.apache.kafka.common.security.plain.PlainLoginModule required
 	// user_alice="secret"; Prefix it with the mechanism: listener.name.<name>.plain.sasl.jaas.config, or
-	// plain.sasl.jaas.config for all listeners. Create SCRAM users at run time, with brokerlab configs --alter.
+	// plain.sasl.jaas.config for all listeners. Without it, the users come from the JAAS file that KAFKA_OPTS names with
+	// -Djava.security.auth.login.config=FILE. Create SCRAM users at run time, with brokerlab configs --alter.
 	JAAS string `property:"sasl.jaas.config" mechanism:"true"`
 	// MaxReauth is the time in milliseconds after which a client must re-authenticate. 0 disables this. It can be set per
 	// mechanism: listener.name.<name>.scram-sha-256.connections.max.reauth.ms.

@@ -55,7 +55,8 @@ const elsewhere = "\n## Other Kafka properties\n\n" +
 	"- Unsupported properties that would change who can connect stop the broker from starting: a custom\n" +
 	"  `principal.builder.class`, `delegation.token.secret.key`, `sasl.server.callback.handler.class`,\n" +
 	"  `ssl.engine.factory.class`, an `ssl.trustmanager.algorithm` other than PKIX or SunX509, `security.providers`,\n" +
-	"  values from `config.providers`, and the GSSAPI and OAUTHBEARER mechanisms on a SASL listener.\n" +
+	"  a config provider other than Kafka's env, file and directory providers, and the GSSAPI and OAUTHBEARER\n" +
+	"  mechanisms on a SASL listener.\n" +
 	"- An unknown property is a warning that suggests the closest name, or an error with `--strict`.\n"
 
 // writeDataPlane lists what the broker hands to its data plane without reading it.

@@ -101,7 +101,7 @@ listeners=EXTERNAL://:9092,\
    EXTERNAL://:9093,nonsense
 num.io.threads=0
 ssl.client.auth=maybe
-authorizer.class.name=kafka.security.authorizer.AclAuthorizer
+authorizer.class.name=com.example.Authorizer
 `), []string{"num.network.threads=none", "kernel.accounting"}, false)
 	want := []string{
 		`server.properties:2: node.id: x: Not a number of type INT (allowed: from 0)`,
@@ -110,7 +110,7 @@ authorizer.class.name=kafka.security.authorizer.AclAuthorizer
 		`server.properties:3: listeners: unable to parse "nonsense": expected NAME://host:port, IPv6 addresses in brackets`,
 		`server.properties: listener.security.protocol.map: no security protocol defined for listener EXTERNAL`,
 		`server.properties:5: num.io.threads: 0: Value must be at least 1`,
-		`server.properties:7: authorizer.class.name: "kafka.security.authorizer.AclAuthorizer" is not supported (allowed: empty, org.apache.kafka.metadata.authorizer.StandardAuthorizer, brokerlab)`,
+		`server.properties:7: authorizer.class.name: "com.example.Authorizer" is not supported (allowed: empty, org.apache.kafka.metadata.authorizer.StandardAuthorizer, brokerlab)`,
 		`-o: num.network.threads: none: Not a number of type INT`,
 		`-o: kernel.accounting: expected key=value`,
 	}
@@ -176,7 +176,7 @@ func TestProblems(t *testing.T) {
 		{"callback handler", "listener.name.plaintext.plain.sasl.server.callback.handler.class=com.example.X", "would change who can connect"},
 		{"engine factory", "ssl.engine.factory.class=com.example.X", "would change who can connect"},
 		{"trust manager", "ssl.trustmanager.algorithm=TrustAll", `trust manager "TrustAll" is not supported`},
-		{"config provider", "config.providers=file\nnum.io.threads=8\nsuper.users=${file:/x:y}", "config provider"},
+		{"config provider", "config.providers=vault\nconfig.providers.vault.class=com.example.Vault\nsuper.users=${vault:/x:y}", `"com.example.Vault" is not supported`},
 		{"super users", "super.users=User:a;bob", "expected a string in format principalType:principalName but got bob"},
 		{"delay and idle", "connections.max.idle.ms=50", "100 must be less than connections.max.idle.ms, which is 50"},
 		{"idle at once", "connections.max.idle.ms=0", "0 would close every connection immediately"},
@@ -323,8 +323,8 @@ func FuzzLoadConfig(f *testing.F) {
 func TestAFileOfAnotherKindNeverMakesAnOpenBroker(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"KAFKA_LISTENERS=SASL_PLAINTEXT://127.0.0.1:9092\nKAFKA_SUPER_USERS=User:alice\n": "an environment file",
-		"security.protocol=SSL\nssl.truststore.location=ca.jks\n":                         "a client's properties",
+		"KAFKA_BOOTSTRAP_SERVERS=a:9092\nKAFKA_TOPIC=orders\n":    "an environment file",
+		"security.protocol=SSL\nssl.truststore.location=ca.jks\n": "a client's properties",
 		"\xff\xfen\x00o\x00": "UTF-16",
 	} {
 		c, err := broker.LoadConfig(write(t, text), []string{"listeners=PLAINTEXT://127.0.0.1:0"}, false)
@@ -341,7 +341,7 @@ func TestAnyOnePropertyIsABrokerConfiguration(t *testing.T) {
 		t.Fatalf("%d properties, want all", len(names))
 	}
 	for _, name := range names {
-		if _, err := serverconfig.ParseFile("f", []byte(name+"=1\n")); err != nil {
+		if _, err := serverconfig.Parse("f", []byte(name+"=1\n"), serverconfig.Options{}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,12 +16,12 @@ import (
 	"github.com/agnivade/levenshtein"
 	"github.com/twmb/franz-go/pkg/kgo"
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
+	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // ClientConfig is a Kafka client.properties file as a kgo client understands it.
@@ -48,23 +50,61 @@ type Security struct {
 }
 
 // LoadClientConfig reads a client.properties file as Java does (ISO 8859-1): security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config (PLAIN
-// and SCRAM), client.id and the common time-outs. A file that is wrong is one error that joins all its problems, each
-// a [*PropertyError] with the key it is about. Keys that mean nothing here are warnings.
+// and SCRAM), client.id and the common time-outs. It resolves the env, file and directory config providers, and without
+// sasl.jaas.config reads the JAAS file that KAFKA_OPTS names. It also reads the files of kcat and librdkafka, and environment files
+// with KAFKA_* variables.
+//
+// A file that is wrong is one error that joins all its problems, each a [*PropertyError] with the key it is about. Keys that mean
+// nothing here are warnings.
 func LoadClientConfig(path string) (*ClientConfig, error) {
-	p, err := javaprops.Load(path)
+	content, err := javaprops.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read client properties: %w", err)
 	}
-	var warnings []string // like the others, without the file's name
-	for _, w := range p.Warnings {
-		warnings = append(warnings, "line "+strings.TrimPrefix(w, path+":"))
-	}
-	c, err := NewClientConfig(p.Map())
+	file, err := serverconfig.ParseClient(path, content)
 	if err != nil {
-		return nil, fmt.Errorf("client properties %s:\n%w", path, withWarnings(err, warnings))
+		return nil, fmt.Errorf("read client properties: %w", err)
 	}
-	c.Warnings = slices.Concat(warnings, c.Warnings)
+	r := fileReader(path, file)
+	if len(r.problems) == 0 { // missing values would only add misleading problems
+		r.fromLibrdkafka()
+	}
+	var c *ClientConfig
+	if err = errors.Join(r.problems...); err == nil {
+		c, err = r.config()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("client properties %s:\n%w", path, withWarnings(err, r.warnings))
+	}
 	return c, nil
+}
+
+// fileReader returns a reader of a file's values, with references to config providers resolved.
+func fileReader(path string, file *serverconfig.File) *reader {
+	r := &reader{props: map[string]string{}, read: map[string]bool{}, origin: map[string]string{}, strict: file.Librdkafka}
+	for _, w := range file.Warnings { // like the others, without the file's name
+		r.warnings = append(r.warnings, "line "+strings.TrimPrefix(w, path+":"))
+	}
+	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
+		s := file.Settings[key]
+		if r.props[key] = s.Value; s.Unknown != "" && securityKey(key) {
+			r.problem(key, "the value is not known: "+s.Unknown)
+		}
+	}
+	resolved := provider.Resolve(r.props)
+	for _, p := range resolved.Errors {
+		r.problem(p.Key, p.Err.Error())
+	}
+	for _, p := range resolved.Warnings {
+		r.warnings = append(r.warnings, p.Key+": "+p.Err.Error())
+	}
+	r.props, r.resolved = resolved.Values, resolved
+	r.jaas = cmp.Or(sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), ""), sasl.OpenJAASFile(file.JavaOptions, ""))
+	return r
+}
+
+func securityKey(key string) bool {
+	return strings.HasPrefix(key, "security.") || strings.Contains(key, "ssl.") || strings.HasPrefix(key, "sasl.")
 }
 
 // withWarnings adds a file's warnings to its problems, which they may explain.
@@ -84,9 +124,14 @@ func ClientOptions(path string) ([]kgo.Opt, error) {
 	return c.Options, nil
 }
 
-// NewClientConfig is [LoadClientConfig] for properties that are not in a file.
+// NewClientConfig is [LoadClientConfig] for Java's properties that are not in a file. It reads neither config providers nor a
+// JAAS file.
 func NewClientConfig(props map[string]string) (*ClientConfig, error) {
 	r := reader{props: props, read: map[string]bool{}}
+	return r.config()
+}
+
+func (r *reader) config() (*ClientConfig, error) {
 	c := &ClientConfig{Bootstrap: r.list("bootstrap.servers", nil)}
 	if id := r.text("client.id", ""); id != "" {
 		c.Options = append(c.Options, kgo.ClientID(id))
@@ -116,7 +161,7 @@ func NewClientConfig(props map[string]string) (*ClientConfig, error) {
 		c.Options = append(c.Options, kgo.SASL(mechanism))
 		c.SASL = mechanism
 	}
-	c.Warnings = append(c.Warnings, r.unread()...)
+	c.Warnings = slices.Concat(r.warnings, c.Warnings, r.unread(protocol))
 	if len(r.problems) > 0 {
 		return nil, errors.Join(r.problems...)
 	}
@@ -128,9 +173,18 @@ type reader struct {
 	props    map[string]string
 	read     map[string]bool
 	problems []error
+	warnings []string
+
+	origin   map[string]string // librdkafka's key, by the Java key that has its value
+	strict   bool              // an unknown security setting is a problem, as it is to librdkafka
+	resolved *provider.Result  // may be nil
+	jaas     *sasl.JAASFile    // may be nil
 }
 
 func (r *reader) problem(key, text string) {
+	if key = cmp.Or(r.origin[key], key); key != "sasl.jaas.config" { // its messages show no secret
+		text = r.resolved.Hide(key, text)
+	}
 	r.problems = append(r.problems, &PropertyError{Key: key, Err: errors.New(text)})
 }
 
@@ -205,6 +259,7 @@ func (r *reader) tls(wanted bool, c *ClientConfig) *tls.Config {
 		Endpoint:         r.text("ssl.endpoint.identification.algorithm", "https"),
 	}
 	r.text("ssl.protocol", "") // only chooses a Java class
+	verifies := r.verifies()
 	if !wanted {
 		return nil
 	}
@@ -214,6 +269,10 @@ func (r *reader) tls(wanted bool, c *ClientConfig) *tls.Config {
 		return nil
 	}
 	c.Warnings = append(c.Warnings, warnings...)
+	if !verifies {
+		config.InsecureSkipVerify, config.VerifyConnection = true, nil
+		c.Warnings = append(c.Warnings, "enable.ssl.certificate.verification is false: the broker's certificate is not verified")
+	}
 	return config
 }
 
@@ -236,60 +295,6 @@ func (r *reader) storeProblems(err error) {
 	}
 }
 
-// sasl reads the sasl.* keys.
-func (r *reader) sasl(wanted bool, c *ClientConfig) kgosasl.Mechanism {
-	mechanism := r.text("sasl.mechanism", "GSSAPI")
-	jaas := r.text("sasl.jaas.config", "")
-	if !wanted {
-		return nil
-	}
-	class := sasl.ScramLoginModule
-	switch mechanism {
-	case "PLAIN":
-		class = sasl.PlainLoginModule
-	case "SCRAM-SHA-256", "SCRAM-SHA-512":
-	default:
-		r.problem("sasl.mechanism", mechanism+" is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
-		return nil
-	}
-	if jaas == "" {
-		r.problem("sasl.jaas.config", "must be set, with a "+class)
-		return nil
-	}
-	modules, err := sasl.JAAS(jaas)
-	if err != nil {
-		r.problem("sasl.jaas.config", sasl.WithoutSecrets(err.Error()))
-		return nil
-	}
-	if len(modules) != 1 {
-		r.problem("sasl.jaas.config", fmt.Sprintf("has %d login modules, and a client needs one", len(modules)))
-		return nil
-	}
-	m := modules[0]
-	if m.Class != class {
-		r.problem("sasl.jaas.config", fmt.Sprintf("has a %s, and %s needs a %s", m.Class, mechanism, class))
-		return nil
-	}
-	user, pass := m.Options["username"], m.Options["password"]
-	if user == "" {
-		r.problem("sasl.jaas.config", "has no username")
-		return nil
-	}
-	c.Security.Mechanism, c.Security.Username, c.Security.Password = mechanism, user, pass
-	token := strings.EqualFold(m.Options["tokenauth"], "true")
-	if !token || mechanism == "PLAIN" {
-		c.User = user
-	}
-	switch mechanism {
-	case "PLAIN":
-		return plain.Auth{User: user, Pass: pass}.AsMechanism()
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha256Mechanism()
-	default:
-		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha512Mechanism()
-	}
-}
-
 // harmless lists keys of Kafka's clients that may stand in a file that is shared with other tools.
 func harmless() []string {
 	return []string{
@@ -297,25 +302,31 @@ func harmless() []string {
 		"connections.max.idle.ms", "enable.auto.commit", "enable.idempotence",
 		"enable.metrics.push", "fetch.max.wait.ms", "group.id", "key.deserializer", "key.serializer", "linger.ms",
 		"max.poll.records", "metadata.max.age.ms", "reconnect.backoff.max.ms", "reconnect.backoff.ms", "retries",
-		"retry.backoff.max.ms", "retry.backoff.ms", "value.deserializer", "value.serializer",
+		"retry.backoff.max.ms", "retry.backoff.ms", "session.timeout.ms", "value.deserializer", "value.serializer",
 	}
 }
 
 // unread returns a warning for each key that nobody has read.
-func (r *reader) unread() []string {
+func (r *reader) unread(protocol string) []string {
 	const near = 2 // letters between a key and what may have been meant
 	known := slices.Sorted(maps.Keys(r.read))
 	var all []string
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
 		// A key that is not printable is a ruler, or may be a piece of a secret.
-		if r.read[key] || slices.Contains(harmless(), key) || !javaprops.Printable(key) {
+		if r.read[key] || slices.Contains(harmless(), key) || strings.HasPrefix(key, "config.providers") || !javaprops.Printable(key) {
 			continue
 		}
-		text := key + " is not supported and is ignored"
+		hint := ""
 		if i := slices.IndexFunc(known, func(k string) bool { return levenshtein.ComputeDistance(key, k) <= near }); i >= 0 {
-			text += "; did you mean " + known[i] + "?"
+			hint = "; did you mean " + known[i] + "?"
 		}
-		all = append(all, text)
+		// librdkafka reads its Kerberos and OAuth settings only for those mechanisms, which are refused.
+		unused := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
+		if r.strict && !unused && (securityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
+			r.problem(key, "this security setting is not supported: correct or remove it"+hint)
+			continue
+		}
+		all = append(all, key+" is not supported and is ignored"+hint)
 	}
 	return all
 }

@@ -93,12 +93,12 @@ func TestSASLNeedsALoginThatFits(t *testing.T) {
 }
 
 func TestKeysThatMeanNothingAreWarnings(t *testing.T) {
-	c, err := load(t, "sasl.mechanisms=PLAIN\nmy.key=1\ngroup.id=g\n")
+	c, err := load(t, "sasl.mechanizm=PLAIN\nmy.key=1\ngroup.id=g\n")
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(c.Warnings, "\n")
-	if want := "my.key is not supported and is ignored\nsasl.mechanisms is not supported and is ignored; did you mean sasl.mechanism?"; got != want {
+	if want := "my.key is not supported and is ignored\nsasl.mechanizm is not supported and is ignored; did you mean sasl.mechanism?"; got != want {
 		t.Errorf("warnings = %q, want %q", got, want)
 	}
 }
@@ -117,12 +117,13 @@ func TestClientFilesAreReadAsJavaReadsThem(t *testing.T) {
 		text, password string
 		warnings       int
 	}{
-		"continued with CRLF": {head + "\\\r\n  " + login + "\r\n", "secret", 0},
-		"ruler":               {"==========\n" + head + login + "\n-----\n", "secret", 0},
-		"trailing backslash":  {head + login + `\`, "secret", 0},
-		"single quotes":       {head + `username='alice' password='secret';`, "secret", 0},
-		"escape":              {head + `username="alice" password="gr\u00fcn";`, "grün", 0},
-		"UTF-8":               {head + `username="alice" password="grün";`, "grÃ¼n", 1},
+		"continued with CRLF":       {head + "\\\r\n  " + login + "\r\n", "secret", 0},
+		"ruler":                     {"==========\n" + head + login + "\n-----\n", "secret", 0},
+		"trailing backslash":        {head + login + `\`, "secret", 0},
+		"single quotes":             {head + `username='alice' password='secret';`, "secret", 0},
+		"PLAIN with SCRAM's module": {strings.Replace(head, "plain.Plain", "scram.Scram", 1) + login, "secret", 0},
+		"escape":                    {head + `username="alice" password="gr\u00fcn";`, "grün", 0},
+		"UTF-8":                     {head + `username="alice" password="grün";`, "grÃ¼n", 1},
 	} {
 		got, err := load(t, c.text)
 		if err != nil {

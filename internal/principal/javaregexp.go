@@ -17,6 +17,18 @@ var (
 	ErrClassAlgebra  = errors.New("a character class inside a character class, and && in one, are not supported")
 )
 
+// CompileWhole compiles a Java pattern that must match a whole text, as with Matcher.matches.
+func CompileWhole(pattern string) (*regexp.Regexp, error) {
+	translated, err := translateRegexp(pattern)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = regexp.Compile(translated); err != nil { // the group below could balance a stray parenthesis
+		return nil, err
+	}
+	return regexp.Compile(`\A(?:` + translated + `)\z`)
+}
+
 // translateRegexp writes a Java pattern in Go's syntax. What the two spell
 // alike and mean differently is either rewritten or refused: a rule never
 // matches other subjects than it would in Kafka.

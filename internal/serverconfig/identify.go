@@ -163,7 +163,7 @@ func kinds() []kind {
 			line(`^[\s{-]*"?apiVersion"?:\s*["']?[\w.]*strimzi\.io`),
 		},
 	}, otherFormats(useServerProperties), []kind{
-		{"a mix of properties and KAFKA_* variables", "write all of it in one form (KAFKA_SUPER_USERS is super.users)", (*sample).hasAccessVariable},
+		{"an environment file with properties mixed in", "write all of it in one form (KAFKA_SUPER_USERS is super.users)", (*sample).hasAccessVariable},
 		{"the meta.properties of a log directory", useServerProperties, func(s *sample) bool {
 			return s.has(`^version=\d\s*$`) && !s.hasKey(func(key string) bool {
 				return !slices.Contains([]string{"version", "node.id", "broker.id", "cluster.id", "directory.id"}, key)

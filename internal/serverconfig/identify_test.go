@@ -29,7 +29,7 @@ func TestAFileOfAnotherKindIsNamed(t *testing.T) {
 		{"Dockerfile", "FROM apache/kafka\n"},
 		{"environment", "KAFKA_HEAP_OPTS=-Xmx1G\n"},
 		{"environment", "\ufeffexport KAFKA_BROKERS=a:1\r\n"},
-		{"a mix", "node.id=1\nKAFKA_AUTHORIZER_CLASS_NAME=a.B\n"},
+		{"mixed in", "node.id=1\nKAFKA_AUTHORIZER_CLASS_NAME=a.B\n"},
 		{"template", "{% if open %}\nallow.everyone.if.no.acl.found=true\n{% endif %}\n"},
 		{"template", "listener.name.{{ name }}.ssl.client.auth=required\n"},
 		{"Markdown", "Use:\n```\nsuper.users=User:a\n```\n"},

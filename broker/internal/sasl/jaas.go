@@ -20,6 +20,14 @@ const (
 	ScramLoginModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
+// ModuleOf returns the login module of a mechanism that is served.
+func ModuleOf(mechanism string) string {
+	if mechanism == Plain {
+		return PlainLoginModule
+	}
+	return ScramLoginModule
+}
+
 // PlainUsers lists the users that PlainLoginModule entries define by options
 // user_<name>="<password>".
 func PlainUsers(modules []LoginModule) map[string]string {
@@ -127,6 +135,7 @@ type tokenizer struct {
 	kind    rune
 	text    string
 	hasText bool // of words and strings
+	star    bool // * is a letter, as in a JAAS file
 }
 
 func (t *tokenizer) peek(ahead int) rune {
@@ -136,8 +145,8 @@ func (t *tokenizer) peek(ahead int) rune {
 	return tokenEOF
 }
 
-func isWordStart(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' || r == '_' || r == '$'
+func (t *tokenizer) isWordStart(r rune) bool {
+	return t.star && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' || r == '_' || r == '$'
 }
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
@@ -153,9 +162,9 @@ func (t *tokenizer) next() {
 		t.kind = tokenEOF
 	case isNumeral(r):
 		t.number()
-	case isWordStart(r):
+	case t.isWordStart(r):
 		start := t.pos
-		for isWordStart(t.peek(0)) || isNumeral(t.peek(0)) {
+		for t.isWordStart(t.peek(0)) || isNumeral(t.peek(0)) {
 			t.pos++
 		}
 		t.kind, t.text, t.hasText = tokenWord, string(t.in[start:t.pos]), true

@@ -36,7 +36,7 @@ func TestABadConfigValueIsRefusedBeforeAnythingIsBuilt(t *testing.T) {
 
 func TestBrokerRefusesAFileOfAnotherKind(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "container.env")
-	if err := os.WriteFile(file, []byte("KAFKA_SUPER_USERS=User:alice\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("KAFKA_TOPIC=orders\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	// The bad override keeps a broker from starting if the file is ever accepted.

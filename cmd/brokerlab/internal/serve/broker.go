@@ -19,6 +19,7 @@ import (
 // brokerOptions are the flags of brokerlab broker.
 type brokerOptions struct {
 	config    string
+	service   string
 	overrides []string
 	strict    bool
 	level     slog.Level
@@ -33,10 +34,14 @@ func NewBroker(env cli.Env) *cobra.Command {
 		Short: "Run a Kafka broker",
 		Long: `Run a Kafka broker until it receives SIGINT or SIGTERM.
 
-The configuration is a Kafka server.properties. If it is invalid, the broker prints every problem
-with its file and line, and does not start. It also refuses a file that is not a broker
-configuration, such as an environment file, client properties or an empty file without -o. The log
-goes to standard error.
+The configuration is a Kafka server.properties, an environment file with KAFKA_* variables, a
+Compose file, or the output of kafka-configs.sh --describe --all. The broker resolves the env, file
+and directory config providers, and reads the JAAS file that KAFKA_OPTS names with
+-Djava.security.auth.login.config=FILE.
+
+If the configuration is invalid, the broker prints every problem with its file and line, and does
+not start. It also refuses a file that is not a broker configuration, such as client properties or
+an empty file without -o. The log goes to standard error.
 
 Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not start.`,
 		Example: `  brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092
@@ -45,7 +50,8 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 		RunE: func(c *cobra.Command, _ []string) error { return runBroker(c.Context(), env, o) },
 	}
 	f := c.Flags()
-	f.StringVarP(&o.config, "config", "c", "", "read the configuration from this server.properties `file`")
+	f.StringVarP(&o.config, "config", "c", "", "read the configuration from this `file`, such as server.properties")
+	f.StringVar(&o.service, "service", "", "the Compose service or broker ID to read, by `name`, if the file has several brokers")
 	f.StringArrayVarP(&o.overrides, "override", "o", nil, "override a property with `key=value`; may be repeated")
 	f.BoolVar(&o.strict, "strict", false, "treat unknown properties as errors instead of warnings")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
@@ -54,7 +60,10 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 }
 
 func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
-	cfg, err := broker.LoadConfig(o.config, o.overrides, o.strict) //nolint:contextcheck // the start waits for names of hosts, for a while
+	if o.service != "" && o.config == "" {
+		return cli.Usage("--service needs --config")
+	}
+	cfg, err := broker.LoadServiceConfig(o.config, o.service, o.overrides, o.strict) //nolint:contextcheck // the start waits for names of hosts, for a while
 	if err == nil && cfg.EmptyFile && len(o.overrides) == 0 {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --config if you want the defaults", o.config)
 	}

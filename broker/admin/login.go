@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	kgosasl "github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+)
+
+// sasl reads the sasl.* keys.
+func (r *reader) sasl(wanted bool, c *ClientConfig) kgosasl.Mechanism {
+	mechanism := r.text("sasl.mechanism", "")
+	for _, key := range []string{"sasl.jaas.config", "sasl.username", "sasl.password"} {
+		r.read[key] = true
+	}
+	switch {
+	case !wanted:
+		return nil
+	case mechanism == "":
+		r.problem("sasl.mechanism", "not set, and the default GSSAPI is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+		return nil
+	case !slices.Contains(sasl.Supported(), mechanism):
+		r.problem("sasl.mechanism", mechanism+" is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+		return nil
+	}
+	options, err := r.login(mechanism)
+	if err != nil {
+		r.problem("sasl.jaas.config", err.Error())
+		return nil
+	}
+	user, pass := options["username"], options["password"]
+	c.Security.Mechanism, c.Security.Username, c.Security.Password = mechanism, user, pass
+	token := strings.EqualFold(options["tokenauth"], "true")
+	if !token || mechanism == sasl.Plain {
+		c.User = user
+	}
+	switch mechanism {
+	case sasl.Plain:
+		return plain.Auth{User: user, Pass: pass}.AsMechanism()
+	case sasl.ScramSHA256:
+		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha256Mechanism()
+	default:
+		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha512Mechanism()
+	}
+}
+
+// login returns the options of the login module: from sasl.jaas.config, else librdkafka's keys, else the JAAS file.
+func (r *reader) login(mechanism string) (map[string]string, error) {
+	inline, user, password := r.text("sasl.jaas.config", ""), r.text("sasl.username", ""), r.text("sasl.password", "")
+	switch {
+	case user+password != "" && r.free("sasl.username", "sasl.jaas.config"):
+		if user == "" || password == "" {
+			return nil, errors.New("not set, and librdkafka's sasl.username and sasl.password need each other")
+		}
+		return map[string]string{"username": user, "password": password}, nil
+	case inline != "":
+		modules, err := sasl.JAAS(inline)
+		if err != nil {
+			return nil, errors.New(sasl.WithoutSecrets(err.Error()))
+		}
+		if len(modules) != 1 {
+			return nil, fmt.Errorf("has %d login modules, and a client needs one", len(modules))
+		}
+		return credentials(modules, mechanism)
+	case r.jaas == nil:
+		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE", sasl.ModuleOf(mechanism), sasl.JAASProperty)
+	}
+	modules, err := r.jaas.Section("KafkaClient")
+	if err != nil {
+		return nil, fmt.Errorf("not set; %w", err)
+	}
+	options, err := credentials(modules, mechanism)
+	if err != nil {
+		return nil, fmt.Errorf("not set; the section KafkaClient of %s %w", r.jaas.Path, err)
+	}
+	return options, nil
+}
+
+// credentials returns the options of the first module with a user name. Java's PLAIN works with either module, but its SCRAM
+// exists only once a ScramLoginModule is loaded.
+func credentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
+	fits := mechanism == sasl.Plain || slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
+	for _, m := range modules {
+		if !fits || m.Class != sasl.PlainLoginModule && m.Class != sasl.ScramLoginModule {
+			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.ModuleOf(mechanism))
+		}
+	}
+	for _, m := range modules {
+		if m.Options["username"] != "" {
+			return m.Options, nil
+		}
+	}
+	return nil, errors.New("has no username")
+}
