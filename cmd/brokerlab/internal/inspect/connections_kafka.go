@@ -23,8 +23,8 @@ type kafkaSource struct {
 	mixed     bool // brokerlab brokers of the lab are listed too
 	release   []func() error
 
-	listed []kafkaListing  // by the last call of rows
-	noted  map[string]bool // a watch prints each kind of note once
+	listed []kafkaListing // by the last call of rows
+	noted  []string       // the kinds of notes that were printed
 }
 
 // kafkaProcess is one process, or a node of a lab, whose process changes when it restarts.
@@ -168,16 +168,10 @@ func (k *kafkaSource) checkListener(name string) error {
 // noteGaps says on standard error what the rows of a listing leave out.
 func (k *kafkaSource) noteGaps(l *kafkaListing) {
 	note := func(format string, count int, args ...any) {
-		kind := fmt.Sprint(l.name, format, args)
-		if count == 0 || k.noted[kind] {
-			return
+		if count > 0 {
+			text := fmt.Sprintf(format, append([]any{cli.Plural(count, "connection")}, args...)...)
+			k.noteOnce(fmt.Sprint(l.name, format, args), strings.TrimPrefix(l.name+": "+text, ": "))
 		}
-		if k.noted == nil {
-			k.noted = map[string]bool{}
-		}
-		k.noted[kind] = true
-		text := fmt.Sprintf(format, append([]any{cli.Plural(count, "connection")}, args...)...)
-		fmt.Fprintf(k.stderr, "brokerlab: %s\n", strings.TrimPrefix(l.name+": "+text, ": "))
 	}
 	for _, at := range l.Listeners {
 		note("not listed: %s in the accept queue of port %d", at.Queue, at.Address.Port())
@@ -201,4 +195,21 @@ func (k *kafkaSource) noteGaps(l *kafkaListing) {
 		note("%s without a channel: accepted, but waiting for a connection limit or rate, or being closed", unserved)
 	}
 	note("%s with a certificate subject or SASL name as the principal: the broker's custom principal builder may return another", unmapped)
+}
+
+// noteCounts names the sources of counts of connections.
+func (k *kafkaSource) noteCounts() {
+	text := "Kafka's connections are counted from the kernel"
+	if k.agent {
+		text += "; principals, listeners and software are from the agent"
+	}
+	k.noteOnce("counts", text)
+}
+
+// noteOnce prints the first note of each kind, so that a watch does not repeat it.
+func (k *kafkaSource) noteOnce(kind, text string) {
+	if !slices.Contains(k.noted, kind) {
+		k.noted = append(k.noted, kind)
+		fmt.Fprintf(k.stderr, "brokerlab: %s\n", text)
+	}
 }

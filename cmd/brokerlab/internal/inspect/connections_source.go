@@ -59,6 +59,9 @@ func (s *source) openAndClosed(ctx context.Context, f admin.DescribeFilter, sinc
 		}
 		return err
 	})
+	if len(s.kafkaNodes()) > 0 {
+		s.kafka.noteCounts()
+	}
 	for i := range rows {
 		row := listedOf(&rows[i].Connection)
 		row.ConnectionID = "socket " + strconv.FormatUint(uint64(rows[i].Inode), 10) // a socket has an ID only while it has a channel
