@@ -39,6 +39,7 @@ import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.zip.Deflater;
 import java.util.zip.GZIPOutputStream;
@@ -69,10 +70,13 @@ public final class Agent {
                 Map.of("java.lang", Set.of(loader.getUnnamedModule())), Set.of(), Map.of());
             Class<?> server = loader.loadClass(Agent.class.getName() + "$Server");
             server.getNestMembers(); // loads all classes now: the jar may be overwritten later
-            Thread thread = new Thread(null, (Runnable) server.getConstructor().newInstance(), NAME + "?", 0, false);
+            CountDownLatch running = new CountDownLatch(1);
+            Runnable task = (Runnable) server.getConstructor(CountDownLatch.class).newInstance(running);
+            Thread thread = new Thread(null, task, NAME + "?", 0, false);
             thread.setDaemon(true);
             thread.start();
             started = true;
+            running.await(10, TimeUnit.SECONDS); // only a running thread shows its name in /proc
         } catch (Throwable t) { // out of premain, it would abort the JVM
             System.err.println("brokerlab agent: not started: " + t);
         }
@@ -84,10 +88,12 @@ public final class Agent {
 
         private final Path tmp = Path.of("/tmp");
         private final Map<Path, Long> written = new HashMap<>();
+        private final CountDownLatch running;
         private final String prefix;
         private final Object user;
 
-        public Server() throws IOException {
+        public Server(CountDownLatch running) throws IOException {
+            this.running = running;
             // Containers may share /tmp and have equal PIDs.
             String namespace = Files.readSymbolicLink(Path.of("/proc/self/ns/pid")).toString().replaceAll("\\D", "");
             prefix = "." + NAME + "-" + namespace + "-" + ProcessHandle.current().pid() + "-";
@@ -97,6 +103,7 @@ public final class Agent {
         /** The thread's name tells brokerlab that the agent is here. It ends in "?" while /tmp is not watched. */
         @Override
         public void run() {
+            running.countDown();
             for (boolean reported = false; ; reported = true) {
                 try {
                     Thread.currentThread().setName(NAME + "?");

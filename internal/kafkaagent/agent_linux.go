@@ -54,7 +54,7 @@ func Connect(ctx context.Context, pid int, o Options) (*Agent, error) {
 	if err == nil {
 		return a, nil
 	}
-	p.dir.Close()
+	_ = p.dir.Close()
 	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		return nil, refused
 	}
@@ -72,7 +72,8 @@ func (p *process) ensureAgent(ctx context.Context, o Options) error {
 		return err
 	case hasAgent(threads):
 	case o.Attach:
-		if err = p.attach(ctx, o.Tool); err != nil {
+		err = p.attach(ctx, o.Tool)
+		if err != nil {
 			return err
 		}
 	case threadWithPrefix(threads, threadPrefix+"v") != 0:
@@ -134,7 +135,7 @@ func (a *Agent) exchange(ctx context.Context) (Listing, error) {
 	} else if err != nil {
 		return Listing{}, fmt.Errorf("open the agent's response: %w", err)
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read
 	tmp.remove(response)
 	return decode(f)
 }

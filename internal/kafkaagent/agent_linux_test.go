@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -54,6 +56,34 @@ func TestConcurrentCallersLoadTheAgentOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheJcmdOfAnotherUsersJVMRunsAsThatUser(t *testing.T) {
+	testenv.NeedRoot(t)
+	cmd := echoJVM(t)
+	cmd.Args, cmd.Dir = append(cmd.Args, "kafka"), "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	e := startEcho(t, cmd)
+	testenv.Eventually(t, "the network thread", func() bool { return threadsNamed(e.pid, "data-pl") == 1 })
+	t.Setenv("PATH", t.TempDir())
+	a := connect(t, e.pid, Options{Attach: true})
+	wantListError(t, a, ErrUnsupported)
+	if loader := must(a.process.loader(t.Context(), "", "agent.jar")); loader.SysProcAttr.Credential.Uid != nobody {
+		t.Errorf("%s runs as user %d", loader.Path, loader.SysProcAttr.Credential.Uid)
+	}
+}
+
+// systemd's PrivateTmp gives a service a mount namespace, but no PID namespace.
+func TestAJVMWithAPrivateTmpNeedsJattach(t *testing.T) {
+	testenv.NeedRoot(t)
+	need(t, "jattach", "unshare")
+	const script = `set -e; mount --bind "$0" /mnt; mount -t tmpfs none /tmp; cd /tmp; exec java -Xmx32m -cp /mnt Echo kafka`
+	echoJVM(t)
+	e := startEcho(t, exec.Command("unshare", "--mount", "sh", "-c", script, shared))
+	testenv.Eventually(t, "the network thread", func() bool { return threadsNamed(e.pid, "data-pl") == 1 })
+	wantRefusal(t, e.pid, Options{Attach: true, Tool: "jcmd"}, NoTool)
+	wantListError(t, connect(t, e.pid, Options{Attach: true}), ErrUnsupported)
+	e.isUntouched(t)
 }
 
 func TestJavaagentNeedsNoAttachAndLetsTheJVMExit(t *testing.T) {

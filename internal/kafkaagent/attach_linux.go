@@ -3,7 +3,6 @@ package kafkaagent
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -23,23 +22,26 @@ func (p *process) attach(ctx context.Context, tool string) error {
 	if err != nil {
 		return p.unreadable(err)
 	}
-	defer lock.Close()
-	if err = p.await(ctx, func() bool { return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil }); err != nil {
+	defer lock.Close() //nolint:errcheck // only read
+	err = p.await(ctx, func() bool { return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil })
+	if err != nil {
 		return err
 	}
 	threads, err := p.threads()
 	if err != nil || hasAgent(threads) {
 		return err
 	}
-	if err = p.checkAttach(threads); err != nil {
+	err = p.checkAttach(threads)
+	if err != nil {
 		return err
 	}
 	tmp, err := p.openTmp()
 	if err != nil {
 		return err
 	}
-	defer tmp.dir.Close()
-	if err = tmp.checkAttachSocket(); err != nil {
+	defer tmp.dir.Close() //nolint:errcheck // only read
+	err = tmp.checkAttachSocket()
+	if err != nil {
 		return err
 	}
 
@@ -49,7 +51,8 @@ func (p *process) attach(ctx context.Context, tool string) error {
 		return err
 	}
 	defer tmp.remove(name) // the JVM keeps it open
-	if err = tmp.create(name, Jar()); err != nil {
+	err = tmp.create(name, Jar())
+	if err != nil {
 		return err
 	}
 	return p.load(ctx, cmd)
@@ -63,6 +66,10 @@ func (p *process) loader(ctx context.Context, tool, jar string) (*exec.Cmd, erro
 	}
 	if tool == "jattach" {
 		return nil, p.refuse(NoTool, "cannot be attached to: jattach is not in PATH")
+	}
+	// Without a PID namespace, JDK 17's jcmd waits for the socket in its own /tmp, and its second SIGQUIT causes a thread dump.
+	if p.innerPID == pid && !p.sharesWithUs("root/tmp") {
+		return nil, p.refuse(NoTool, "has a private /tmp, where jcmd may not find it: install the package jattach")
 	}
 	args := []string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid, "JVMTI.agent_load", jar}
 	if path := p.ownJcmd(); path != "" {
@@ -100,8 +107,11 @@ func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("run %s: %w", tool, err)
 	}
-	done := make(chan error, 1)
-	go func() { done <- cmd.Wait() }()
+	done := make(chan struct{}, 1)
+	go func() {
+		_ = cmd.Wait()
+		done <- struct{}{}
+	}()
 	if err := p.await(ctx, func() bool { return len(done) > 0 }); err != nil {
 		_ = cmd.Process.Kill()
 		<-done
@@ -115,8 +125,8 @@ func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return errors.Join(fmt.Errorf("%s did not load the agent; the broker's standard error may say why. %[1]s printed %q",
-		tool, strings.TrimSpace(string(output))), <-done)
+	return fmt.Errorf("%s did not load the agent (%v, output %q): see the broker's standard error",
+		tool, cmd.ProcessState, strings.TrimSpace(string(output)))
 }
 
 // head keeps the first bytes that are written to it.

@@ -30,7 +30,8 @@ func (p *process) checkAttach(threads map[string]int) error {
 	if caught&(1<<(syscall.SIGQUIT-1)) == 0 || dispatcher == 0 {
 		return p.refuse(NoSignalHandler, "does not handle SIGQUIT, so attaching could end it: the JVM runs with -Xrs or has only just started")
 	}
-	if err = p.checkFlags(dispatcher); err != nil {
+	err = p.checkFlags(dispatcher)
+	if err != nil {
 		return err
 	}
 	if threadWithPrefix(threads, "data-pl") == 0 { // data-plane-kafka-network-thread-…, shortened
@@ -56,7 +57,7 @@ func (p *process) checkHotSpot() error {
 	if err != nil {
 		return p.unreadable(err)
 	}
-	defer maps.Close()
+	defer maps.Close() //nolint:errcheck // only read
 	hotSpot := false
 	lines := bufio.NewScanner(maps)
 	for lines.Scan() {

@@ -30,7 +30,7 @@ const (
 	NotKafka           Reason = "not-kafka"       // also a broker that does not serve yet
 	Stopped            Reason = "stopped"
 	UnsafeTmpDirectory Reason = "unsafe-tmp"
-	NoTool             Reason = "no-tool" // neither jattach nor jcmd
+	NoTool             Reason = "no-tool" // no jattach, and no jcmd that can reach the process
 )
 
 // RefusedError says why [Connect] left a process untouched.

@@ -59,7 +59,7 @@ func (t *tmpDir) open(name string) (*os.File, error) {
 	}
 	f, stat, err := reopenRegular(handle)
 	if err == nil && (int(stat.Uid) != t.owner.uid || stat.Nlink > 1) {
-		f.Close()
+		_ = f.Close()
 		return nil, errors.New("not a file that the JVM created")
 	}
 	return f, err
@@ -73,7 +73,7 @@ func (t *tmpDir) remove(names ...string) {
 
 // reopenRegular closes an O_PATH handle and opens its file for reading. Opening a FIFO or a device could block or have effects.
 func reopenRegular(handle *os.File) (*os.File, *syscall.Stat_t, error) {
-	defer handle.Close()
+	defer handle.Close() //nolint:errcheck // only read
 	var stat syscall.Stat_t
 	if err := syscall.Fstat(int(handle.Fd()), &stat); err != nil {
 		return nil, nil, err
@@ -81,7 +81,7 @@ func reopenRegular(handle *os.File) (*os.File, *syscall.Stat_t, error) {
 	if stat.Mode&unix.S_IFMT != unix.S_IFREG {
 		return nil, nil, errors.New("not a regular file")
 	}
-	f, err := os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NONBLOCK, 0)
+	f, err := os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NONBLOCK, 0) //nolint:gosec // our own descriptor
 	return f, &stat, withoutPath(err)
 }
 
@@ -108,7 +108,7 @@ func (p *process) readUnchanged(name string, since time.Time) (string, error) {
 	if err != nil {
 		return "", withoutPath(err)
 	}
-	defer root.Close()
+	defer root.Close() //nolint:errcheck // only read
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS}
 	fd, err := unix.Openat2(int(root.Fd()), name, &how)
 	if err != nil {
@@ -118,7 +118,7 @@ func (p *process) readUnchanged(name string, since time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // only read
 	switch {
 	case stat.Size > maxOptionsFile:
 		return "", fmt.Errorf("larger than %d MiB", maxOptionsFile>>20)

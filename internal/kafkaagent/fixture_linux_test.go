@@ -51,10 +51,12 @@ ssl.truststore.type=PEM
 ssl.truststore.location=trusted.pem
 ssl.client.auth=requested
 ssl.principal.mapping.rules=RULE:^CN=(.*),O=Test$/$1/L
-sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,OAUTHBEARER
 connections.max.reauth.ms=3600000
 listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_bob="secret";
 listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+listener.name.sasl.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required \
+  unsecuredLoginStringClaim_sub="broker";
 listener.name.customsasl.sasl.enabled.mechanisms=PLAIN
 listener.name.customsasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_bob="secret";
 listener.name.customsasl.principal.builder.class=Builder
@@ -86,7 +88,7 @@ func javas() map[int]string {
 		programs = append(programs, must(filepath.EvalSymlinks(java)))
 	}
 	for _, java := range programs {
-		release, _ := os.ReadFile(filepath.Join(java, "../../release"))
+		release, _ := os.ReadFile(filepath.Join(filepath.Dir(java), "..", "release"))
 		_, value, _ := strings.Cut(string(release), `JAVA_VERSION="`)
 		var major int
 		if _, err := fmt.Sscanf(value, "%d", &major); err == nil && major >= 11 {
@@ -105,7 +107,7 @@ func startKafka(t *testing.T, k kafka) *kafka {
 	if _, err := os.Stat(libs); err != nil {
 		t.Skip("missing dependency: Apache Kafka " + k.version)
 	}
-	k.dir = must(os.MkdirTemp(shared, "kafka"))
+	k.dir = must(os.MkdirTemp(shared, "kafka")) //nolint:usetesting // another user must reach it
 	k.configure(t)
 	run(t, "javac", "-proc:none", "--release", "11", "-cp", libs+"/*", "-d", k.dir, "testdata/Builder.java")
 	java := []string{k.java, "-Xmx256m", "-XX:+UseG1GC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Dlog4j2.level=INFO"}

@@ -59,7 +59,8 @@ func (f *optionFiles) expand(options []string, prefix string, comments bool) []s
 			expanded = append(expanded, option)
 			continue
 		}
-		if f.count++; f.count > maxOptionFiles {
+		f.count++
+		if f.count > maxOptionFiles {
 			f.err = fmt.Errorf("more than %d files", maxOptionFiles)
 			continue
 		}

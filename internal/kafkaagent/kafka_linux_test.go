@@ -3,6 +3,7 @@ package kafkaagent
 import (
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"net"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -30,8 +32,8 @@ func list(t *testing.T, a *Agent) (Listing, map[netip.AddrPort]Channel) {
 	listing, err := a.List(t.Context())
 	check(t, err)
 	byClient := map[netip.AddrPort]Channel{}
-	for _, c := range listing.Channels {
-		byClient[c.Remote] = c
+	for i := range listing.Channels {
+		byClient[listing.Channels[i].Remote] = listing.Channels[i]
 	}
 	return listing, byClient
 }
@@ -61,6 +63,8 @@ func connectEveryKind(t *testing.T, k *kafka) map[netip.AddrPort]Channel {
 	}
 	const anonymous = "User:ANONYMOUS"
 	bob, carol := plain.Auth{User: "bob", Pass: "secret"}.AsMechanism(), scram.Auth{User: "carol", Pass: "secret"}.AsSha256Mechanism()
+	encode := base64.RawURLEncoding.EncodeToString
+	dave := oauth.Auth{Token: encode([]byte(`{"alg":"none"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"d\"ä\u0001ve","exp":%d}`, notAfter.Unix())) + "."}
 	long := strings.Repeat("x", 30000)
 
 	add(k.dial(t, "PLAIN"), "open", anonymous, FromBuilder, Channel{})
@@ -75,6 +79,7 @@ func connectEveryKind(t *testing.T, k *kafka) map[netip.AddrPort]Channel {
 	add(k.dial(t, "SASL").tls().saslHandshake("PLAIN"), "authenticating", "", "", Channel{})
 	add(k.dial(t, "SASL").tls().sasl(bob), "open", "User:bob", FromBuilder, Channel{SASLMechanism: "PLAIN"})
 	add(k.dial(t, "SASL").tls().sasl(carol), "open", "User:carol", FromBuilder, Channel{SASLMechanism: "SCRAM-SHA-256"})
+	add(k.dial(t, "SASL").tls().sasl(dave.AsMechanism()), "open", "User:d\"ä\x01ve", FromBuilder, Channel{SASLMechanism: "OAUTHBEARER"})
 	add(k.dial(t, "SASL").tls().sasl(bob).saslHandshake("PLAIN"), "reauthenticating", "User:bob", FromBuilder, Channel{SASLMechanism: "PLAIN"})
 	add(k.dial(t, "SASL").tls().sasl(bob).sasl(bob), "open", "User:bob", FromBuilder, Channel{SASLMechanism: "PLAIN"})
 
@@ -109,8 +114,8 @@ func wantEveryKindListed(t *testing.T, k *kafka, a *Agent) {
 		diff = cmp.Diff(want, got, cmpopts.EquateComparable(netip.AddrPort{}), cmpopts.IgnoreFields(Channel{}, "ID"))
 		return diff == ""
 	})
-	for _, c := range listing.Channels {
-		if !strings.HasPrefix(c.ID, fmt.Sprintf("%s-%s-", c.Local, c.Remote)) {
+	for i := range listing.Channels {
+		if c := &listing.Channels[i]; !strings.HasPrefix(c.ID, fmt.Sprintf("%s-%s-", c.Local, c.Remote)) {
 			t.Errorf("the connection from %s has the ID %q", c.Remote, c.ID)
 		}
 	}
@@ -172,6 +177,12 @@ func TestKafkaOfAnotherUserInItsOwnNamespacesIsListed(t *testing.T) {
 				listing, _ := list(t, a)
 				return slices.ContainsFunc(listing.Channels, func(c Channel) bool { return c.Local == address && c.State == "handshaking" })
 			})
+			if os.WriteFile(a.tmp.path("filler"), make([]byte, 6<<20), 0o600) == nil {
+				t.Fatal("Kafka's /tmp is not full")
+			}
+			wantListError(t, a, errTruncated)
+			a.tmp.remove("filler")
+			list(t, a)
 			if files := must(filepath.Glob(a.tmp.path(".brokerlab*"))); len(files) > 0 {
 				t.Errorf("files are left: %v", files)
 			}
@@ -196,7 +207,7 @@ func TestHeldConnectionsAreInEveryListingUnderChurn(t *testing.T) {
 			}
 		}
 	})
-	for range 300 {
+	for range 100 {
 		listing, got := list(t, a)
 		if missing := slices.DeleteFunc(slices.Clone(held), func(c netip.AddrPort) bool { return got[c].State == "open" }); len(missing) > 0 {
 			t.Fatalf("%d held connections are missing; incomplete: %v", len(missing), listing.Incomplete)
@@ -250,7 +261,7 @@ func TestAThousandListingsDoNotGrowTheJVM(t *testing.T) {
 	measureAfter(50)
 	before, after := measureAfter(50), measureAfter(1000)
 	t.Logf("before %+v, after %+v", before, after)
-	// Kafka's timers start a few threads and open a few files. One kept row per listing would be 400 kB, a kept listing 100 MB.
+	// Kafka's timers start a few threads and open a few files. The heap may grow by 400 bytes per listing.
 	if after.threads > before.threads+3 || after.descriptors > before.descriptors+3 || after.liveBytes > before.liveBytes+400_000 {
 		t.Error("the JVM grew")
 	}

@@ -27,7 +27,7 @@ func openProcess(pid int) (*process, error) {
 		return nil, p.unreadable(err)
 	}
 	if err = p.identify(); err != nil {
-		p.dir.Close()
+		_ = p.dir.Close()
 		return nil, err
 	}
 	return p, nil
