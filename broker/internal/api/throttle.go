@@ -59,7 +59,7 @@ func (q *call) emptyFetch(resp kmsg.Response) {
 		r.ErrorCode, r.Topics = 0, nil
 	case *kmsg.ShareFetchResponse:
 		r.Topics = acknowledgedOnly(q.fetch.(*kmsg.ShareFetchRequest), r.Topics)
-		r.AcquisitionLockTimeoutMillis, r.NodeEndpoints = 0, nil
+		r.NodeEndpoints = nil
 	}
 }
 
