@@ -178,6 +178,7 @@ func (o *configsOptions) do(ctx context.Context, env cli.Env, cl *cli.Cluster, t
 	if err != nil {
 		return err
 	}
+	warnUnenforced(ctx, env, cl, set)
 	if names[0] == "" {
 		_, err = fmt.Fprintf(env.Stdout, "Completed updating default config for %s in the cluster.\n", types[0])
 	} else {

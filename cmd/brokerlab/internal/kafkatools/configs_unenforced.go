@@ -1,0 +1,34 @@
+package kafkatools
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// warnUnenforced warns of each quota in set that a brokerlab broker has stored but does not enforce.
+func warnUnenforced(ctx context.Context, env cli.Env, cl *cli.Cluster, set map[string]string) {
+	names := slices.DeleteFunc([]string{"request_percentage", "controller_mutation_rate"}, func(name string) bool { return set[name] == "" })
+	if len(names) == 0 || !isBrokerlab(ctx, cl) {
+		return
+	}
+	for _, name := range names {
+		fmt.Fprintf(env.Stderr, "brokerlab: warning: a brokerlab broker stores %s but does not enforce it; test it on Apache Kafka\n", name)
+	}
+}
+
+// isBrokerlab reports whether the cluster advertises brokerlab's own requests. The change has been made by now, so an
+// error only costs the warning.
+func isBrokerlab(ctx context.Context, cl *cli.Cluster) bool {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = cli.SoftwareName, cli.SoftwareVersion
+	resp, err := cli.Ask[*kmsg.ApiVersionsResponse](ctx, cl, req)
+	return err == nil && slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == protocol.DefaultDescribeLimitsKey
+	})
+}
