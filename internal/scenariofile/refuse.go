@@ -80,8 +80,8 @@ func (s *Scenario) checkAction(step *topology.Step) error {
 			return fmt.Errorf("%s would not enforce ACLs: set %s in its config", name, authorizerKey)
 		}
 		for _, key := range slices.Sorted(maps.Keys(step.Quota.Set)) {
-			if key != "connection_creation_rate" && n.Kind != topology.Kafka {
-				return fmt.Errorf("%s is a brokerlab broker, which does not enforce %s: use --target kafka", name, key)
+			if (key == "request_percentage" || key == "controller_mutation_rate") && n.Kind != topology.Kafka {
+				return fmt.Errorf("%s is a brokerlab broker, which does not enforce %s: use kind: kafka, or --target kafka", name, key)
 			}
 		}
 	}

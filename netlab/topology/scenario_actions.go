@@ -137,7 +137,7 @@ func (r *stepResolver) quota(path string, f *FileQuota) Quota {
 	const perIP, most = "connection_creation_rate", 1 << 53
 	values := map[string]Text{
 		"producer_byte_rate": f.ProducerByteRate, "consumer_byte_rate": f.ConsumerByteRate,
-		"request_percentage": f.RequestPercentage, perIP: f.ConnectionCreationRate,
+		"request_percentage": f.RequestPercentage, "controller_mutation_rate": f.ControllerMutationRate, perIP: f.ConnectionCreationRate,
 	}
 	given := slices.DeleteFunc(natural(values), func(key string) bool { return values[key] == "" })
 	if len(given) == 0 {

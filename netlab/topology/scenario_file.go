@@ -112,12 +112,14 @@ type FileQuota struct {
 	ClientID string `json:"client-id,omitempty"`
 	// The client's address, for connection_creation_rate.
 	IP string `json:"ip,omitempty"`
-	// Bytes per second. Only Apache Kafka enforces it.
+	// Bytes per second, on each broker.
 	ProducerByteRate Text `json:"producer_byte_rate,omitempty"`
-	// Bytes per second. Only Apache Kafka enforces it.
+	// Bytes per second, on each broker.
 	ConsumerByteRate Text `json:"consumer_byte_rate,omitempty"`
 	// The percentage of one thread's time. Only Apache Kafka enforces it.
 	RequestPercentage Text `json:"request_percentage,omitempty"`
+	// Partitions created or deleted per second. Only Apache Kafka enforces it.
+	ControllerMutationRate Text `json:"controller_mutation_rate,omitempty"`
 	// Connections per second from the ip.
 	ConnectionCreationRate Text `json:"connection_creation_rate,omitempty"`
 }

@@ -1,4 +1,4 @@
-# Each admin action, and a quota that only Apache Kafka enforces.
+# Each admin action, on Apache Kafka.
 name: kafka
 brokers: 1
 nodes:
