@@ -1,0 +1,169 @@
+package inspect
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// Quotas that were read from Apache Kafka have no usage: InUse is NaN, and ThrottledCount is negative.
+
+// quotaTableRows is how many rows each quota table shows. JSON has all that the broker sent.
+const quotaTableRows = 20
+
+// jsonClientQuotas is one broker's quotas of users and client IDs. What is not known is null.
+type jsonClientQuotas struct {
+	QuotaCount     int32           `json:"quotaCount"` // those that are listed and those that are not
+	Quotas         []jsonQuota     `json:"quotas"`
+	ThrottledCount *int32          `json:"throttledCount"`
+	Throttled      []jsonThrottled `json:"throttled"`
+}
+
+type jsonQuota struct {
+	Name     string             `json:"name"`
+	Entity   map[string]*string `json:"entity"` // by type, user or client-id; null is the default
+	Value    *float64           `json:"value"`
+	Enforced bool               `json:"enforced"`
+	Usage    *jsonQuotaUsage    `json:"usage"`
+}
+
+type jsonQuotaUsage struct {
+	InUse           *float64 `json:"inUse"` // bytes per second of the busiest group
+	Groups          int32    `json:"groups"`
+	BusiestUser     *string  `json:"busiestUser"`
+	BusiestClientID *string  `json:"busiestClientId"`
+	Overflow        bool     `json:"overflow"`
+	CountedBy       string   `json:"countedBy"`
+}
+
+type jsonThrottled struct {
+	User        string `json:"user"`
+	ClientID    string `json:"clientId"`
+	Cause       string `json:"cause"`
+	Connections int32  `json:"connections"`
+	RemainingMs int64  `json:"remainingMs"`
+}
+
+// jsonOfQuotas is nil for a broker that reports no client quotas.
+func jsonOfQuotas(all *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQuotas {
+	if all == nil {
+		return nil
+	}
+	doc := &jsonClientQuotas{QuotaCount: all.QuotaCount, Quotas: make([]jsonQuota, len(all.Quotas))}
+	for i := range all.Quotas {
+		q := &all.Quotas[i]
+		doc.Quotas[i] = jsonQuota{Name: q.Name, Entity: map[string]*string{}, Value: number(q.Value), Enforced: q.Enforced}
+		if q.User != "" || q.DefaultUser {
+			doc.Quotas[i].Entity["user"] = orNull(q.User)
+		}
+		if q.ClientID != "" || q.DefaultClientID {
+			doc.Quotas[i].Entity["client-id"] = orNull(q.ClientID)
+		}
+		if q.Enforced && !math.IsNaN(q.InUse) {
+			doc.Quotas[i].Usage = &jsonQuotaUsage{
+				number(q.InUse), q.Groups, orNull(q.BusiestUser), orNull(q.BusiestClientID), q.Overflow, protocol.CountedByBroker,
+			}
+		}
+	}
+	if all.ThrottledCount >= 0 {
+		doc.ThrottledCount, doc.Throttled = &all.ThrottledCount, make([]jsonThrottled, len(all.Throttled))
+		for i, t := range all.Throttled {
+			doc.Throttled[i] = jsonThrottled{t.User, t.ClientID, t.Cause, t.Connections, t.RemainingMillis}
+		}
+	}
+	return doc
+}
+
+// writeQuotas writes the tables of client quotas and throttled clients, where they have rows.
+func writeQuotas(text *strings.Builder, all *protocol.DescribeLimitsResponseClientQuotas) error {
+	if all == nil {
+		return nil
+	}
+	quotas := [][]string{{"QUOTA", "USER", "CLIENT ID", "VALUE", "IN USE", "BUSIEST"}}
+	for i := range all.Quotas {
+		q := &all.Quotas[i]
+		quotas = append(quotas, []string{
+			cli.Shown(q.Name), entityName(q.User, q.DefaultUser), entityName(q.ClientID, q.DefaultClientID), quotaValue(q), quotaUse(q), busiestGroup(q),
+		})
+	}
+	throttled := [][]string{{"THROTTLED USER", "CLIENT ID", "BY", "CONNECTIONS", "TIME LEFT"}}
+	for _, t := range all.Throttled {
+		throttled = append(throttled, []string{
+			cli.Shown(t.User), cli.Shown(t.ClientID), cli.Shown(t.Cause), strconv.Itoa(int(t.Connections)), age(time.Duration(t.RemainingMillis) * time.Millisecond),
+		})
+	}
+	if err := writeFirstRows(text, quotas, all.QuotaCount, "quotas", 1, 2, 5); err != nil {
+		return err
+	}
+	return writeFirstRows(text, throttled, all.ThrottledCount, "throttled clients", 0, 1)
+}
+
+// writeFirstRows writes a header and the first rows, and says how many of total that is.
+func writeFirstRows(text *strings.Builder, rows [][]string, total int32, what string, flexible ...int) error {
+	shown := min(len(rows)-1, quotaTableRows)
+	if shown == 0 {
+		return nil
+	}
+	text.WriteByte('\n')
+	if err := cli.PrintTable(text, rows[:1+shown], flexible...); err != nil {
+		return err
+	}
+	if shown < int(total) {
+		fmt.Fprintf(text, "… %d of %d %s are shown (--format json has more)\n", shown, total, what)
+	}
+	return nil
+}
+
+// entityName quotes a name that looks like one of the table's own marks.
+func entityName(name string, isDefault bool) string {
+	const byDefault = "<default>"
+	switch {
+	case isDefault:
+		return byDefault
+	case name == byDefault || name == cli.Unknown:
+		return strconv.Quote(name)
+	}
+	return cli.Shown(name)
+}
+
+func quotaValue(q *protocol.DescribeLimitsResponseQuota) string {
+	const plainBelow = 1e12
+	text := strconv.FormatFloat(q.Value, 'g', 6, 64)
+	if q.Value == math.Trunc(q.Value) && math.Abs(q.Value) < plainBelow {
+		text = strconv.FormatFloat(q.Value, 'f', 0, 64)
+	}
+	if q.Name == protocol.ProducerByteRate || q.Name == protocol.ConsumerByteRate {
+		return text + " B/s"
+	}
+	return text
+}
+
+func quotaUse(q *protocol.DescribeLimitsResponseQuota) string {
+	switch {
+	case !q.Enforced:
+		return "not enforced"
+	case math.IsNaN(q.InUse):
+		return cli.Unknown
+	}
+	return strconv.FormatFloat(q.InUse, 'f', 0, 64) + " B/s"
+}
+
+// busiestGroup names the clients whose rate is shown, for an entity with a default: each of its groups gets the whole quota.
+func busiestGroup(q *protocol.DescribeLimitsResponseQuota) string {
+	if q.Groups <= 0 || !q.DefaultUser && !q.DefaultClientID {
+		return cli.Unknown
+	}
+	name := q.BusiestUser + q.BusiestClientID
+	switch {
+	case name == "":
+		name = "overflow group"
+	case q.BusiestUser != "" && q.BusiestClientID != "":
+		name = q.BusiestUser + ", " + q.BusiestClientID
+	}
+	return fmt.Sprintf("%s (of %d)", cli.Shown(name), q.Groups)
+}
