@@ -46,7 +46,7 @@ func TestLimitsFromConfigsAreThoseOfDescribeLimits(t *testing.T) {
 		b := admintest.Real(t, []string{
 			"listeners=PLAINTEXT://127.0.0.1:0,APPS://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,APPS:PLAINTEXT",
 			"max.connections=50", "listener.name.apps.max.connections=7", "max.connections.per.ip=20", "max.ssl.connections=9",
-			"max.connections.per.ip.overrides=10.0.0.1:3,[2001:db8::1]:4", "brokerlab.apis.enable=" + ownAPIs,
+			"max.connections.per.ip.overrides=10.0.0.1:3,2001:db8::1:4", "brokerlab.apis.enable=" + ownAPIs,
 		})
 		server := "--bootstrap-server=" + b.Addr("PLAINTEXT").String()
 		for _, change := range []string{
@@ -107,7 +107,6 @@ func TestLongLimitsOfKafkaAreShownWithoutAnErrorInItsLog(t *testing.T) {
 			g.Eventually(show).WithArguments("--pid", pid).WithTimeout(time.Minute).Should(gomega.And(
 				gomega.ContainSubstring("max.connections APPS 3 4 -1 static\n"), gomega.ContainSubstring("APPS PLAINTEXT 4 2 of 50 - - - - -\n"),
 				gomega.ContainSubstring("127.0.0.9 4 8 (own) - unlimited -\n")))
-			t.Log(show("--pid", pid))
 			g.Expect(show("--pid", strconv.Itoa(os.Getppid()))).To(gomega.ContainSubstring("--pid: "))
 			for _, command := range []string{
 				"connections list", "connections list --api-key 94", "connections list --wide", "connections list --closed", "connections watch --count 1",
@@ -136,7 +135,7 @@ func startLimitedKafka(t *testing.T, version, server, apps string) (pid, log str
 		fmt.Sprintf("listeners=PLAINTEXT://%s,APPS://%s,CONTROLLER://%s", server, apps, controller), "log.dirs="+filepath.Join(dir, "data"),
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,APPS:PLAINTEXT,CONTROLLER:PLAINTEXT", "listener.name.apps.max.connections=3",
 		"max.connections.per.ip.overrides=127.0.0.9:8", "max.ssl.connections=5")
-	if err = home.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", ""); err != nil {
+	if err = errors.Join(home.Format(t.Context(), properties, "4L6g3nShT-eMCtK--X86sw", ""), kafkahome.WriteLogging(dir)); err != nil {
 		t.Fatal(err)
 	}
 	out, err := os.Create(filepath.Join(dir, "log"))
@@ -144,7 +143,7 @@ func startLimitedKafka(t *testing.T, version, server, apps string) (pid, log str
 		t.Fatal(err)
 	}
 	defer out.Close()
-	args := home.JavaWith([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1"}, kafkahome.Server, properties)
+	args := home.JavaWith([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", home.LoggingOption(dir)}, kafkahome.Server, properties)
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -29,6 +30,9 @@ type labOptions struct {
 
 	kafkaHandled   bool     // the command lists the Kafka nodes, or --node has excluded them
 	kafkaListeners []string // of the Kafka nodes that the command lists beside the brokers
+
+	queriesKafka bool                                 // the command's requests work on Apache Kafka too
+	kafkaPIDs    func(context.Context) ([]int, error) // of the queried Kafka nodes that run; nil for brokerlab brokers
 }
 
 // nodeFlag extends --node, which takes broker IDs, to take the names of a lab's nodes too.

@@ -61,17 +61,31 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.
 	d := &labDialer{lab: opened, routes: access.routes}
 	target.Options = d.options
 	o.subnets = subnetsOf(plan)
-	o.noteKafka(stderr, plan)
+	if brokers[0].Kind == topology.Kafka {
+		o.kafkaPIDs = func(ctx context.Context) ([]int, error) { return runningPIDs(ctx, opened, brokers) }
+	} else {
+		o.noteKafka(stderr, plan)
+	}
 	return &labConnection{name: plan.Name, listener: access.listener, credentials: credentials, close: opened.Close}, nil
 }
 
-// selectCluster returns the brokerlab brokers of the cluster that --node names, or of the only one. It adds the IDs of the named
+// kindToQuery is Kafka for a command that works on it, if --node names a Kafka node or the lab has no brokerlab broker.
+func (o *labOptions) kindToQuery(plan *topology.Lab) string {
+	named := slices.ContainsFunc(plan.Nodes, func(n topology.Node) bool { return n.Kind == topology.Kafka && slices.Contains(o.nodes.names, n.Name) })
+	if o.queriesKafka && (named || !slices.ContainsFunc(plan.Nodes, func(n topology.Node) bool { return n.Kind == topology.Broker })) {
+		return topology.Kafka
+	}
+	return topology.Broker
+}
+
+// selectCluster returns the brokers of the cluster that --node names, or of the only one. It adds the IDs of the named
 // nodes to --node.
 func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error) {
 	var all []*topology.Node
 	var names []string
+	kind := o.kindToQuery(plan)
 	for i := range plan.Nodes {
-		if n := &plan.Nodes[i]; n.Kind == topology.Broker {
+		if n := &plan.Nodes[i]; n.Kind == kind {
 			all, names = append(all, n), append(names, n.Name)
 		}
 	}
@@ -79,11 +93,12 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 		return nil, fmt.Errorf("lab %[1]s has no brokerlab broker, which this command needs: "+
 			"for Apache Kafka, see brokerlab connections list --lab %[1]s and brokerlab kernel show --lab %[1]s", plan.Name)
 	}
+	what := map[string]string{topology.Broker: "brokerlab broker", topology.Kafka: "Kafka node"}[kind]
 	var selected []*topology.Node
 	for _, name := range o.nodes.names {
 		i := slices.Index(names, name)
 		if i < 0 {
-			return nil, cli.Usage(fmt.Sprintf("--node: lab %s has no brokerlab broker %q (it has %s)", plan.Name, name, strings.Join(names, ", ")))
+			return nil, cli.Usage(fmt.Sprintf("--node: lab %s has no %s %q (it has %s)", plan.Name, what, name, strings.Join(names, ", ")))
 		}
 		selected = append(selected, all[i])
 		if err := o.nodes.Value.Set(cmp.Or(all[i].Config["node.id"], all[i].Config["broker.id"], "1")); err != nil {
@@ -97,14 +112,18 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 		return nil, cli.Usage(fmt.Sprintf("%s and %s are in different clusters of lab %s: select the brokers of one with --node NAME",
 			selected[0].Name, selected[i].Name, plan.Name))
 	}
-	return plan.With(selected[0], topology.Broker), nil
+	return plan.With(selected[0], kind), nil
 }
 
 // noteKafka names the nodes of Apache Kafka that clients use directly, which the output leaves out.
 func (o *labOptions) noteKafka(stderr io.Writer, plan *topology.Lab) {
 	for i := range plan.Nodes {
 		if n := &plan.Nodes[i]; n.Kind == topology.Kafka && !plan.Behind(n) && len(o.nodes.names) == 0 && !o.kafkaHandled {
-			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (see brokerlab connections list --lab %s)\n", n.Name, plan.Name)
+			next := "see brokerlab connections list --lab " + plan.Name
+			if o.queriesKafka {
+				next = "select it with --node " + n.Name
+			}
+			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (%s)\n", n.Name, next)
 		}
 	}
 }
@@ -128,6 +147,20 @@ func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) 
 		return "", fmt.Errorf("no broker of that cluster of lab %s is running (%s)", opened.Name(), strings.Join(down, ", "))
 	}
 	return strings.Join(servers, ","), nil
+}
+
+func runningPIDs(ctx context.Context, opened *netlab.Lab, nodes []*topology.Node) ([]int, error) {
+	status, err := lab.Inspect(ctx, opened)
+	if err != nil {
+		return nil, err
+	}
+	var pids []int
+	for i := range status.Nodes {
+		if s := &status.Nodes[i]; s.State == netlab.StateRunning && slices.ContainsFunc(nodes, func(n *topology.Node) bool { return n.Name == s.Name }) {
+			pids = append(pids, s.PID)
+		}
+	}
+	return pids, nil
 }
 
 // labDialer connects to each broker from inside that broker's network namespace. So a cut does not stop it, and it uses up no

@@ -68,6 +68,7 @@ available is "-", and the reason goes to standard error.
 
 For Apache Kafka, the limits are read from its configs and client quotas, which needs DESCRIBE_CONFIGS on the cluster. On
 a broker's host, --pid adds the open connections and accept queues from the kernel; run it as root or as Kafka's user.
+For the Kafka nodes of a lab, --lab does both.
 
 ` + labHelp + `
 
@@ -106,7 +107,9 @@ func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
 	f.Lookup("pid").DefValue = ""
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
+	o.lab.queriesKafka = true
 	o.lab.add(c, &o.BootstrapOptions)
+	c.MarkFlagsMutuallyExclusive("lab", "pid")
 }
 
 // filter is what the command line asks for.

@@ -16,6 +16,9 @@ import (
 
 // describe reads the limits of every broker, with the usage of those that run as the processes of --pid.
 func (o *limitsOptions) describe(ctx context.Context, cl *admin.Client, f admin.LimitsFilter) ([]*protocol.DescribeLimitsResponse, error) {
+	if o.lab.kafkaPIDs != nil {
+		return o.describeLab(ctx, cl, f)
+	}
 	processes := make([]kafkalist.Result, len(o.pids))
 	for i, pid := range o.pids {
 		var err error
@@ -31,6 +34,21 @@ func (o *limitsOptions) describe(ctx context.Context, cl *admin.Client, f admin.
 		}
 	}
 	return answers, err
+}
+
+// describeLab is describe for the Kafka nodes of a lab. The usage of one that is starting or stopping stays unknown.
+func (o *limitsOptions) describeLab(ctx context.Context, cl *admin.Client, f admin.LimitsFilter) ([]*protocol.DescribeLimitsResponse, error) {
+	pids, err := o.lab.kafkaPIDs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var processes []kafkalist.Result
+	for _, pid := range pids {
+		if p, err := listProcess(ctx, pid); err == nil {
+			processes = append(processes, p)
+		}
+	}
+	return kafkalimits.Describe(ctx, cl, f, processes)
 }
 
 func listProcess(ctx context.Context, pid int) (kafkalist.Result, error) {
