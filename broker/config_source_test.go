@@ -45,7 +45,7 @@ func TestAComposeServiceWithAMountedJAASFileBecomesABroker(t *testing.T) {
     image: apache/kafka
     volumes: [./jaas.conf:/etc/kafka/jaas.conf]
     environment:
-      KAFKA_LISTENERS: SASL_PLAINTEXT://127.0.0.1:0
+      KAFKA_LISTENERS: SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0
       KAFKA_SASL_ENABLED_MECHANISMS: PLAIN
       KAFKA_SUPER_USERS: User:${UNSET_BOSS}
       KAFKA_LOG_CLEANER_THREADS: ${UNSET_THREADS}
@@ -62,7 +62,12 @@ func TestAComposeServiceWithAMountedJAASFileBecomesABroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := start(t, cfg); !logsIn(t, b, "SASL_PLAINTEXT", "all", "a") || logsIn(t, b, "SASL_PLAINTEXT", "own", "b") {
+	b := start(t, cfg)
+	// An alteration of the listener's SASL settings keeps the file's users.
+	if code, message := alter(dial(t, b.Addr("PLAINTEXT")), "1", map[string]*string{"listener.name.sasl_plaintext.sasl.enabled.mechanisms": new("PLAIN,SCRAM-SHA-256")}); code != 0 {
+		t.Fatalf("alter = %d, %s", code, message)
+	}
+	if !logsIn(t, b, "SASL_PLAINTEXT", "all", "a") || logsIn(t, b, "SASL_PLAINTEXT", "own", "b") {
 		t.Error("want only the user of KafkaServer to log in")
 	}
 }

@@ -144,7 +144,7 @@ func (r *reconfiguration) wanted(a api.Alteration, merged dynamicconfig.Values, 
 	if _, dynamic := a.Next["listeners"]; !dynamic {
 		return r.broker.cfg.Listeners, nil
 	}
-	l := loadingOf(merged)
+	l := r.loadingOf(merged)
 	var p properties
 	l.decode(&p, scope{})
 	controllers := l.controllers(p)
@@ -172,8 +172,8 @@ func (r *reconfiguration) ofFile(c *ListenerConfig) bool {
 }
 
 // loadingOf reads values that are no file's.
-func loadingOf(values map[string]string) *loading {
-	l := &loading{settings: map[string]setting{}}
+func (r *reconfiguration) loadingOf(values map[string]string) *loading {
+	l := &loading{settings: map[string]setting{}, jaas: r.broker.cfg.jaas}
 	for key, value := range values {
 		l.settings[key] = setting{value: value}
 	}
@@ -193,7 +193,7 @@ func (r *reconfiguration) stays(a api.Alteration, merged dynamicconfig.Values, w
 	names := touched(a, was.Name)
 	config := *was.ListenerConfig
 	next := &boundListener{ListenerConfig: &config, bound: was.bound, advertised: was.advertised, tls: was.tls, nextTLS: was.tls.Load()}
-	l := loadingOf(merged)
+	l := r.loadingOf(merged)
 	var p listenerProperties
 	l.decode(&p, scope{listener: was.Name})
 	if names["num.network.threads"] && p.Threads > 0 {
@@ -225,7 +225,7 @@ func (r *reconfiguration) renew(l *loading, next *boundListener) error {
 	if err != nil {
 		return errors.New(failed + "errors.InvalidConfigurationException: " + err.Error())
 	}
-	loadingOf(r.broker.cfg.Properties).decode(&static, scope{listener: next.Name})
+	r.loadingOf(r.broker.cfg.Properties).decode(&static, scope{listener: next.Name})
 	if err = keystore.CheckRenewals(next.nextTLS.Certificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges); err != nil {
 		return errors.New(failed + "config.ConfigException: " + err.Error())
 	}
@@ -260,7 +260,7 @@ func (l *loading) stores(c *ListenerConfig, p listenerProperties) (*tls.Config, 
 
 // addBy is add for a listener whose protocol needs what values say.
 func (r *reconfiguration) addBy(merged dynamicconfig.Values, config ListenerConfig) error {
-	l := loadingOf(merged)
+	l := r.loadingOf(merged)
 	l.secure(&config)
 	if err := l.failed(); err != nil {
 		return err

@@ -29,7 +29,8 @@ type Options struct {
 	Cluster     *kgo.Client // the caller closes it, and bounds the requests with the context
 	ClusterName string      // for messages, usually the bootstrap servers
 
-	Properties    string   // path of a server.properties file, or ""
+	Properties    string   // path of a broker's configuration, or ""
+	Service       string   // which broker of Properties, if it has several
 	Overrides     []string // KEY=VALUE; they replace values of Properties
 	SuperUsers    string   // added to super.users
 	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
@@ -83,7 +84,7 @@ func Load(ctx context.Context, o Options) (*Setup, error) {
 }
 
 func (s *Setup) readSettings(o Options) (err error) {
-	if s.Config, err = serverconfig.Load(o.Properties, o.Overrides); err != nil {
+	if s.Config, err = serverconfig.LoadService(o.Properties, o.Service, o.Overrides); err != nil {
 		return err
 	}
 	s.Warnings = slices.Concat(s.Config.Warnings, authorizerWarnings(s.Config))

@@ -25,11 +25,6 @@ func (e *NotBrokerError) Error() string {
 	return fmt.Sprintf("%s is not a broker configuration: it seems to be %s; %s", e.File, e.Kind, e.Next)
 }
 
-// ParseFile is [Parse] for server.properties only.
-func ParseFile(name string, content []byte) (*javaprops.File, error) {
-	return parseProperties(name, content, kinds())
-}
-
 // parseProperties parses a properties file, unless it is of one of these kinds. The error is a [*NotBrokerError] or a
 // [*javaprops.SyntaxError].
 func parseProperties(name string, content []byte, refused []kind) (*javaprops.File, error) {

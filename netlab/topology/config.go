@@ -3,7 +3,9 @@ package topology
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
@@ -12,12 +14,15 @@ import (
 // config merges a broker's properties: those of the file that it names, then its own keys.
 func (r *resolver) config(path string, n FileNode, node *Node) {
 	node.Config = map[string]string{}
+	if n.ConfigFile == "" && n.ConfigService != "" {
+		r.at(path+".config-service", "config-service needs config-file")
+	}
 	if n.ConfigFile == "" && len(n.Config) == 0 {
 		return
 	}
 	node.ConfigSource = &ConfigSource{Places: map[string]string{}}
 	if n.ConfigFile != "" {
-		if err := r.configFile(n.ConfigFile, node); err != nil {
+		if err := r.configFile(n, node); err != nil {
 			r.at(path+".config-file", "read properties: %v", err)
 		}
 	}
@@ -29,9 +34,10 @@ func (r *resolver) config(path string, n FileNode, node *Node) {
 	}
 }
 
-// configFile reads a server.properties file as Kafka does, after converting one in UTF-16, which Kafka cannot read.
-// An empty file adds nothing to the lab's defaults.
-func (r *resolver) configFile(name string, node *Node) error {
+// configFile reads a broker's configuration, after converting one in UTF-16, which Kafka cannot read. It takes nothing from
+// this process's environment. An empty file adds nothing to the lab's defaults.
+func (r *resolver) configFile(n FileNode, node *Node) error {
+	name := n.ConfigFile
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(r.folder, name)
 	}
@@ -45,7 +51,7 @@ func (r *resolver) configFile(name string, node *Node) error {
 			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 	}
-	file, err := serverconfig.ParseFile(name, content)
+	file, err := serverconfig.Parse(name, content, serverconfig.Options{Service: string(n.ConfigService), ServiceFlag: "config-service"})
 	if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty {
 		return nil
 	}
@@ -53,12 +59,16 @@ func (r *resolver) configFile(name string, node *Node) error {
 		return err
 	}
 	node.ConfigSource.Warnings = file.Warnings
-	for key, value := range file.Map() {
-		if key != "" { // a ruler
-			node.Config[key], node.ConfigSource.Places[key] = javaprops.Trim(value), file.Where(key)
+	var unknown []error
+	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
+		s := file.Settings[key]
+		if _, replaced := n.Config[key]; s.Unknown == "" {
+			node.Config[key], node.ConfigSource.Places[key] = javaprops.Trim(s.Value), s.Where
+		} else if !replaced && serverconfig.IsBrokerKey(key) {
+			unknown = append(unknown, fmt.Errorf("%s: %s: the value is not known: %s; give it under config", s.Where, key, s.Unknown))
 		}
 	}
-	return nil
+	return errors.Join(unknown...)
 }
 
 // ConfigSource tells where the Config of a node comes from.

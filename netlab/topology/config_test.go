@@ -36,9 +36,20 @@ func TestAConfigFileIsReadAsKafkaReadsIt(t *testing.T) {
 	}
 }
 
+func TestAValueThatAConfigFileDoesNotShowMustBeInTheLabFile(t *testing.T) {
+	t.Setenv("BOSS", "alice")
+	lab, err := withConfigFile(t, "KAFKA_SUPER_USERS=User:ops\nKAFKA_MAX_CONNECTIONS=$LIMIT\n")
+	if err != nil || lab.Nodes[0].Config["super.users"] != "User:ops" || lab.Nodes[0].Config["max.connections"] != "5" {
+		t.Fatalf("Load = %+v, %v", lab, err)
+	}
+	if _, err = withConfigFile(t, "KAFKA_SUPER_USERS=User:$BOSS\n"); err == nil || !strings.Contains(err.Error(), "super.users: the value is not known") {
+		t.Errorf("Load = %v, want that the value is not known", err)
+	}
+}
+
 func TestAConfigFileOfAnotherKindIsRefused(t *testing.T) {
 	t.Parallel()
-	if _, err := withConfigFile(t, "KAFKA_SUPER_USERS=User:alice\n"); err == nil || !strings.Contains(err.Error(), "an environment file") {
+	if _, err := withConfigFile(t, "KAFKA_TOPIC=orders\n"); err == nil || !strings.Contains(err.Error(), "an environment file") {
 		t.Errorf("Load = %v, want the kind of the file", err)
 	}
 	if _, err := withConfigFile(t, "# nothing yet\n"); err != nil {

@@ -63,8 +63,10 @@ type FileNode struct {
 	Cluster string `json:"cluster,omitempty"`
 	// For broker and kafka: server.properties keys. They override config-file and the lab's defaults.
 	Config map[string]Text `json:"config,omitempty"`
-	// For broker and kafka: a server.properties to start from, relative to the lab file.
+	// For broker and kafka: a configuration to start from, relative to the lab file: server.properties, KAFKA_* variables, a Compose file, or the output of kafka-configs.sh --describe --all.
 	ConfigFile string `json:"config-file,omitempty"`
+	// For broker and kafka: the Compose service or broker ID to read, if config-file has several brokers.
+	ConfigService Text `json:"config-service,omitempty"`
 	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.
 	Listeners Strings `json:"listeners,omitempty"`
 	// Ports on the host's 127.0.0.1 that are forwarded to the node. For broker and kafka, each gets its own listener.

@@ -412,7 +412,9 @@ func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
 
 // exec resolves what only a program has.
 func (r *resolver) exec(path string, n FileNode, node *Node) {
-	r.refuse(path, "exec", ofKafka(n), map[string]bool{"cluster": n.Cluster != "", "config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "listeners": len(n.Listeners) > 0})
+	r.refuse(path, "exec", ofKafka(n), map[string]bool{
+		"cluster": n.Cluster != "", "config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
+	})
 	if len(n.Cmd) == 0 || n.Cmd[0] == "" {
 		r.at(path, "cmd is missing: the program that the node runs")
 	}

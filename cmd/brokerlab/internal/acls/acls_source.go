@@ -21,6 +21,7 @@ type aclSource struct {
 	files         []string
 	from          string
 	properties    string
+	service       string
 	overrides     []string
 	superUsers    string
 	allowEveryone bool
@@ -36,7 +37,8 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 	f.StringVar(&s.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	f.StringArrayVar(&s.files, "acls", nil, "read the ACLs from this `file`, - is standard input; may be repeated")
 	addACLFormat(c, &s.from, "from", "input")
-	f.StringVar(&s.properties, "properties", "", "a broker's server.properties `file`: its listeners, mapping rules, super.users and allow.everyone.if.no.acl.found")
+	f.StringVar(&s.properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file or kafka-configs.sh output")
+	f.StringVar(&s.service, "service", "", "the Compose service or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringArrayVar(&s.overrides, "override", nil, "set a broker property, `KEY=VALUE`, in place of the value in --properties; may be repeated")
 	f.StringVar(&s.superUsers, "super-users", "", "the super `users`, as in super.users: Type:name;Type:name")
 	f.BoolVar(&s.allowEveryone, "allow-everyone", false, "allow access to resources without ACLs, as allow.everyone.if.no.acl.found=true does")
@@ -71,7 +73,7 @@ func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, er
 
 func (s *aclSource) read(ctx context.Context, env cli.Env) (setup *aclsource.Setup, err error) {
 	o := aclsource.Options{
-		Files: s.files, Format: s.from, Stdin: env.Stdin, Properties: s.properties, Overrides: s.overrides,
+		Files: s.files, Format: s.from, Stdin: env.Stdin, Properties: s.properties, Service: s.service, Overrides: s.overrides,
 		SuperUsers: s.superUsers, AllowEveryone: s.allowEveryone, KafkaVersion: s.kafkaVersion, CopyOnly: s.copyOnly,
 	}
 	if s.Servers == "" {

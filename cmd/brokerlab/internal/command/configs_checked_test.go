@@ -34,6 +34,40 @@ func TestABadConfigValueIsRefusedBeforeAnythingIsBuilt(t *testing.T) {
 	}
 }
 
+func TestToolsReadEveryFormatAndTakeNothingFromThisMachine(t *testing.T) {
+	t.Setenv("BOSS", "alice")
+	const (
+		acls    = "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`:\n\t(principal=User:a, host=*, operation=READ, permissionType=ALLOW)\n"
+		compose = "services:\n  a: {image: apache/kafka, environment: [KAFKA_SUPER_USERS=User:bob]}\n  b: {image: apache/kafka, environment: [KAFKA_SUPER_USERS=User:alice]}\n"
+	)
+	file := filepath.Join(t.TempDir(), "config")
+	for _, c := range []struct{ text, flag, who, want string }{
+		{"super.users=User:ops;\\\r\n  User:alice\r\n", "", "alice", "ALLOWED"},
+		{"super.users=User:CN=Zoë\n", "", "CN=Zoë", "DENIED"},
+		{"KAFKA_SUPER_USERS=User:alice\n", "", "alice", "ALLOWED"},
+		{"KAFKA_SUPER_USERS=User:$BOSS\n", "", "alice", "is not known"},
+		{"config.providers=env\nsuper.users=User:${env:BOSS}\n", "", "alice", "is not known"},
+		{"All configs for broker 1 are:\n  super.users=null sensitive=true synonyms={}\n", "", "alice", "--describe hides it"},
+		{compose, "--service=a", "alice", "DENIED"},
+		{compose, "--service=b", "alice", "ALLOWED"},
+	} {
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		args := append(strings.Fields("acls explain --acls - --host 10.0.0.1 --operation Write --topic orders "+c.flag), "--principal", "User:"+c.who, "--properties", file)
+		if _, out, errs := commandLine(t, acls, args...); !strings.Contains(out+errs, c.want) {
+			t.Errorf("%q %s: %s%s, want %s", c.text, c.flag, out, errs, c.want)
+		}
+	}
+	if _, out, errs := commandLine(t, acls, "lab", "init", "--from-acls", "-", "--properties", file, "--service", "a"); !strings.Contains(out, "User:bob;") {
+		t.Errorf("lab init = %s%s, want the super user of service a", out, errs)
+	}
+	lab, _ := labFile(t, "nodes: {x: {kind: broker, config-file: "+file+", config-service: b}}")
+	if code, _, errs := commandLine(t, "", "lab", "validate", lab); code != 0 {
+		t.Errorf("lab validate = %d, %s", code, errs)
+	}
+}
+
 func TestBrokerRefusesAFileOfAnotherKind(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "container.env")
 	if err := os.WriteFile(file, []byte("KAFKA_TOPIC=orders\n"), 0o600); err != nil {

@@ -96,7 +96,8 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
 	f.StringVar(&o.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")
-	f.StringVar(&o.source.Properties, "properties", "", "the server.properties `FILE` of a broker")
+	f.StringVar(&o.source.Properties, "properties", "", "a broker's configuration `FILE`: server.properties, KAFKA_* variables, a Compose file or kafka-configs.sh output")
+	f.StringVar(&o.source.Service, "service", "", "the Compose service or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringArrayVar(&o.source.Overrides, "override", nil, "replace a property, `KEY=VALUE`, such as one from a config provider; may be repeated")
 	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `release` that the cluster runs, such as 3.9.1")
 	f.StringVarP(&o.output, "output", "o", "", "write the lab file to `FILE` instead of standard output")
@@ -228,7 +229,7 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 
 func (o *labInitOptions) load(ctx context.Context, env cli.Env) (loaded *aclsource.Setup, err error) {
 	if !o.hasACLs() {
-		config, err := serverconfig.Load(o.source.Properties, o.source.Overrides)
+		config, err := serverconfig.LoadService(o.source.Properties, o.source.Service, o.source.Overrides)
 		if err != nil {
 			return nil, err
 		}
