@@ -19,7 +19,7 @@ func fitsFile(clients []replayed, subnet func(netip.Addr) int) bool {
 	groups, listed, prefixes := map[groupKey]bool{}, map[replayed]bool{}, map[netip.Prefix]bool{}
 	size := 0
 	for _, c := range clients {
-		if key := (groupKey{c.profile, c.address}); !groups[key] {
+		if key := (groupKey{c.profile, subnet(c.address)}); !groups[key] {
 			groups[key] = true
 			size += line + 3*min(len(c.principal)+separator, longestName) + len(c.listener) + len(c.software)
 		}

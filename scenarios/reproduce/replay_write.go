@@ -15,7 +15,7 @@ import (
 type groupKey struct {
 	profile
 
-	address netip.Addr
+	subnet int
 }
 
 // clientGroup is an entry of the key clients.
@@ -34,10 +34,10 @@ func (r *replayer) group(s *Setup, identities map[profile]identity) {
 			users[principal.Credential{Subject: u.DN}] = u.Name
 		}
 	}
-	brokers, index, numbers := r.busiest(), map[groupKey]int{}, map[string]int{}
+	brokers, subnets, index, numbers := r.busiest(), newNetwork(s.Subnets), map[groupKey]int{}, map[string]int{}
 	var guessed []string
 	for _, c := range r.clients {
-		key := groupKey{c.profile, c.address}
+		key := groupKey{c.profile, subnets.subnet(c.address)}
 		if _, known := index[key]; !known {
 			user := users[identities[c.profile].Credential]
 			base := strings.NewReplacer(".", "-", "@", "-").Replace(cmp.Or(user, "anonymous"))
@@ -84,7 +84,7 @@ func (s *Setup) writeCluster(line printer) {
 
 // write writes the keys clients and steps.
 func (r *Replay) write(line printer) {
-	line("\n# One client for each connection.\nclients:")
+	line("\n# One client for each connection. ADDRESS*N is N clients from one address.\nclients:")
 	names := make([]string, len(r.groups))
 	for i := range r.groups {
 		names[i] = quote(r.groups[i].name)
@@ -117,6 +117,9 @@ func (g *clientGroup) fields() string {
 	var addresses []string
 	for _, a := range slices.SortedFunc(maps.Keys(g.addresses), netip.Addr.Compare) {
 		text := a.String()
+		if n := g.addresses[a]; n > 1 {
+			text += fmt.Sprintf("*%d", n)
+		}
 		if a.Is6() {
 			text = quote(text)
 		}
@@ -127,6 +130,6 @@ func (g *clientGroup) fields() string {
 		user = ", user: " + quote(g.user)
 	}
 	preset, _ := reconnectPreset(g.software)
-	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, from: %s",
+	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, addresses: [%s]",
 		g.count, g.node, quote(g.listener), user, quote(g.software), preset, strings.Join(addresses, ", "))
 }
