@@ -48,3 +48,28 @@ func TestLabInitChecksItsOutputBeforeItReadsACLs(t *testing.T) {
 		t.Errorf("lab init = %d, %s, want 2 and the directory", code, stderr)
 	}
 }
+
+func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file, acls := snapshotFile(t, `"total":3,`, "User:a 10.1.0.5 kgo", "User:b 10.1.0.5 brokerlab"), readACLsFile(t, "ALLOW User:a t 10.0.0.0/8")
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := func(code int, text string, args ...string) {
+		t.Helper()
+		got, stdout, stderr := commandLine(t, string(content), append([]string{"lab", "init", "--from-connections"}, args...)...)
+		if got != code || !strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), text) {
+			t.Errorf("lab init --from-connections %v = %d, %s%s, want %d and %q", args, got, stdout, stderr, code, text)
+		}
+	}
+	want(0, `notes: - "the snapshot is incomplete: standard input has only 2 of 3`, "-")
+	want(0, "1 of 2 connections, as 1 client group in 1 subnet, on 1 broker Replay a restart: brokerlab run 'a b.yaml' note: the snapshot is incomplete", file, "-o", "a b.yaml")
+	want(0, "Check the ACLs: brokerlab check both.yaml", file, "--from-acls", acls, "-o", "both.yaml")
+	want(2, "is an input and would be replaced", file, "-o", file, "--force")
+	want(2, "no client connections to reproduce connections of brokerlab's own", snapshotFile(t, "", "User:b 10.1.0.5 brokerlab"))
+	want(2, "no ACLs to reproduce", file, "--from-acls", readACLsFile(t))
+	want(2, "only one of", "-", "--from-acls", "-")
+	want(2, "--max-clients is 0", file, "--max-clients", "0")
+	want(2, "are about ACLs", file, "--kafka-version", "3.9.1")
+}

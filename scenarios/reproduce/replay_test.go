@@ -1,0 +1,222 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// connection is a client of a broker, whose address is 10.0.0.1 for broker 0. The listener's name is its protocol.
+func connection(broker int, who, from, listener string) snapshot.Connection {
+	return snapshot.Connection{
+		Broker: broker, Principal: who, Listener: listener, Protocol: listener, Software: "apache-kafka-java", SoftwareVersion: "3.9.1",
+		Client: netip.AddrPortFrom(netip.MustParseAddr(from), 1), Local: netip.MustParseAddrPort(fmt.Sprintf("10.0.0.%d:9092", broker+1)),
+	}
+}
+
+// replayCase is the input of a scenario.
+type replayCase struct {
+	connections []snapshot.Connection
+	properties  map[string]string
+	acls        []acl.Binding
+	maxClients  int
+}
+
+// plan writes the scenario and reads it back. It counts the clients by "node listener principal address", with the principals
+// that the lab's brokers would give them.
+func (c replayCase) plan(t *testing.T) (*topology.Lab, map[string]int) {
+	t.Helper()
+	config, err := serverconfig.FromMap(c.properties)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &snapshot.Snapshot{Connections: c.connections, Brokers: []snapshot.Broker{{NodeID: 7}, {NodeID: 8}, {NodeID: -1, Source: "a\nb: c"}}}
+	setup, err := PlanReplay(Source{Name: "test", Rules: c.acls}, config, kafkaversion.Default(), nil, Population{s, cmp.Or(c.maxClients, 15_000), 5})
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := setup.Files("lab.yaml")
+	dir := t.TempDir()
+	for _, f := range files {
+		err = cmp.Or(err, os.WriteFile(filepath.Join(dir, f.Name), f.Content, 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	lab, err := topology.Load(filepath.Join(dir, "lab.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lab, populationOf(t, lab)
+}
+
+func populationOf(t *testing.T, lab *topology.Lab) map[string]int {
+	t.Helper()
+	config, err := serverconfig.FromMap(netlab.BrokerProperties(lab, lab.NodeNamed("broker1")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := map[string]int{}
+	for i := range lab.Scenario.Clients {
+		g := &lab.Scenario.Clients[i]
+		l, errListener := config.Listener(g.Listener.Name)
+		credential := principal.Credential{User: g.User.SASLName()}
+		if g.User.DN != "" {
+			credential.Subject, _ = principal.Canonical(g.User.DN)
+		}
+		who, err := l.Principal(credential)
+		if err = cmp.Or(errListener, err); err != nil || len(g.Addresses) != g.Count {
+			t.Fatalf("group %s has %d addresses for %d clients: %v", g.Name, len(g.Addresses), g.Count, err)
+		}
+		for _, a := range g.Addresses {
+			all[fmt.Sprint(g.Broker, " ", l.Name, " ", who, " ", a)]++
+		}
+	}
+	return all
+}
+
+func wantPopulation(t *testing.T, got, want map[string]int) {
+	t.Helper()
+	if !maps.Equal(got, want) {
+		t.Errorf("the clients are\n%.2000s\nwant\n%.2000s", fmt.Sprint(got), fmt.Sprint(want))
+	}
+}
+
+func wantNotes(t *testing.T, lab *topology.Lab, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if notes := strings.Join(lab.Notes, "\n"); !strings.Contains(notes, text) {
+			t.Errorf("no note has %q:\n%s", text, notes)
+		}
+	}
+}
+
+func TestAScenarioKeepsPrincipalsAndAddresses(t *testing.T) {
+	t.Parallel()
+	var c replayCase
+	want := map[string]int{}
+	addresses := []string{"10.1.0.0", "10.1.0.255", "198.18.0.1", "192.0.2.254", "fd00:6c61:62::1", "2001:db8::1"}
+	for i, name := range []string{
+		"alice", "CN=ann,OU=a\\, b,O=Example", "CN=a, O=b", "etl/w1@EXAMPLE.COM", `a: "b" #c $(x) ${y} {{z}}`, `Zoë,/\$1 x`, "true", "007", "_", "lab-admin",
+		"spiffe://a/b+c", " a ", strings.Repeat("x", 300), "unknown", "broker1",
+	} {
+		for _, listener := range []string{"SSL", "SASL_SSL"} {
+			from := addresses[i%len(addresses)]
+			c.connections = append(c.connections, connection(0, "User:"+name, from, listener), connection(0, "User:"+name, from, listener), connection(2, "User:"+name, from, listener))
+			want["broker1 "+listener+" User:"+name+" "+from], want["broker2 "+listener+" User:"+name+" "+from] = 2, 1
+		}
+	}
+	_, got := c.plan(t)
+	wantPopulation(t, got, want)
+
+	c.properties = map[string]string{"listeners": "SSL://:1,SASL_SSL://:2", "ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:^CN=(.*),O=x$/$1/L"}
+	for _, host := range []string{"10.1.0.128/25", "198.18.0.0/15", "2001:db8::/32"} {
+		c.acls = append(c.acls, acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:alice", Host: host, Operation: acl.Read, Permission: acl.Allow})
+	}
+	lab, got := c.plan(t)
+	wantPopulation(t, got, want)
+	if len(lab.ACLs) != 3 || len(lab.Expect) == 0 {
+		t.Errorf("the file has %d ACLs and %d expectations, want 3 and some", len(lab.ACLs), len(lab.Expect))
+	}
+}
+
+func TestAScenarioNamesWhatItDoesNotReproduce(t *testing.T) {
+	t.Parallel()
+	own, controller := connection(0, "User:admin", "10.1.0.1", "SASL_SSL"), connection(0, "User:kafka", "10.0.0.9", "QUORUM")
+	own.Software = "brokerlab"
+	lab, got := replayCase{
+		connections: []snapshot.Connection{
+			own, controller, connection(0, "User:kafka", "10.0.0.2", "SSL"), connection(0, "", "10.1.0.1", "SASL_SSL"),
+			connection(0, "User:a", "127.0.0.1", "SASL_SSL"), connection(0, "User:a", "198.19.0.1", "SASL_SSL"), connection(0, "User:a", "fe80::1%eth0", "SASL_SSL"),
+			connection(0, "Group:g", "10.1.0.1", "SASL_SSL"), connection(1, "User:a", "10.0.0.1", "SASL_SSL"), connection(1, "User:a", "10.1.0.1", "SSL"),
+		},
+		properties: map[string]string{
+			"listeners": "SSL://:1,SASL_SSL://:2,QUORUM://:3", "controller.listener.names": "QUORUM", "inter.broker.listener.name": "SSL",
+			"listener.security.protocol.map": "SSL:SSL,SASL_SSL:SASL_SSL,QUORUM:SSL", "sasl.enabled.mechanisms": "GSSAPI",
+			"max.connections": "50", "max.connections.per.ip.overrides": "10.1.0.1:5,gateway:9", "listener.name.quorum.max.connections": "1",
+		},
+	}.plan(t)
+	wantPopulation(t, got, map[string]int{
+		"broker1 SASL_SSL User:a 198.19.0.1": 1, "broker1 SASL_SSL User:a 198.19.0.2": 1, "broker1 SASL_SSL User:a fd00:6c61:62:1::1": 1,
+		"broker1 SASL_SSL User:unknown 10.1.0.1": 1, "broker2 SASL_SSL User:a 10.0.0.1": 1, "broker2 SSL User:a 10.1.0.1": 1,
+	})
+	wantNotes(t, lab, "the one that listed them (1)", "replication (1) are left out: QUORUM", "other brokers (1) are left out: 10.0.0.2", "not authenticated (1)",
+		"127.0.0.1 is 198.19.0.2", "User:unknown: Group:g", "Kerberos", "ssl.client.auth=none does not explain", "with a host name")
+	if config := lab.NodeNamed("broker2").Config; config["max.connections"] != "50" || config["max.connections.per.ip.overrides"] != "10.1.0.1:5" ||
+		config["listener.name.quorum.max.connections"] != "" || config["authorizer.class.name"] != "" {
+		t.Errorf("the config is %v, want the limits of the clients and no authorizer", config)
+	}
+}
+
+func TestKernelRowsGetTheirListenerFromThePort(t *testing.T) {
+	t.Parallel()
+	var c replayCase
+	for port := range uint16(3) {
+		c.connections = append(c.connections, snapshot.Connection{
+			KernelOnly: true, TLS: port == 1, Client: netip.MustParseAddrPort("10.1.0.1:1"), Local: netip.AddrPortFrom(netip.MustParseAddr("10.0.0.1"), 9092+port),
+		})
+	}
+	lab, got := c.plan(t)
+	wantPopulation(t, got, map[string]int{
+		"broker1 PORT_9092 User:ANONYMOUS 10.1.0.1": 1, "broker1 PORT_9093 User:ANONYMOUS 10.1.0.1": 1, "broker1 PORT_9094 User:ANONYMOUS 10.1.0.1": 1,
+	})
+	wantNotes(t, lab, "without a known principal (3)", "PORT_9092: PLAINTEXT is assumed", "PORT_9093: SSL is assumed")
+
+	c.properties = map[string]string{"listeners": "SASL_SSL://:9092,SSL://:9093", "ssl.client.auth": "required"}
+	lab, got = c.plan(t)
+	wantPopulation(t, got, map[string]int{"broker1 SASL_SSL User:unknown 10.1.0.1": 1, "broker1 SSL User:unknown 10.1.0.1": 1})
+	wantNotes(t, lab, "not listeners of the properties (1) are left out: 9094")
+}
+
+func TestALargeSnapshotIsReducedToOneMachine(t *testing.T) {
+	t.Parallel()
+	c := replayCase{connections: []snapshot.Connection{connection(1, "User:rare", "10.1.0.1", "SASL_SSL")}, maxClients: 901}
+	want := map[string]int{"broker1 SASL_SSL User:rare 10.1.0.1": 1}
+	for i := range 600 {
+		from := fmt.Sprintf("10.%d.%d.1", 1+i/200, i%200)
+		c.connections = append(c.connections, connection(1, "User:many", from, "SASL_SSL"))
+		if want["broker1 SASL_SSL User:many "+from] = 1; i < 300 {
+			c.connections = append(c.connections, connection(0, "User:many", from, "SASL_SSL"))
+		}
+	}
+	if lab, got := c.plan(t); len(got) != 901 || len(lab.Subnets) != 1 {
+		t.Errorf("at the limit there are %d clients in %d subnets, want 901 in 1", len(got), len(lab.Subnets))
+	}
+	c.maxClients = 900
+	lab, got := c.plan(t)
+	wantPopulation(t, got, want)
+	wantNotes(t, lab, "brokers (1 of 2) and their connections (300) are left out", "all of their networks (600)")
+
+	c.maxClients = 61
+	if lab, got = c.plan(t); len(got) != 61 || got["broker1 SASL_SSL User:rare 10.1.0.1"] != 1 || got["broker1 SASL_SSL User:many 10.3.190.1"] != 1 {
+		t.Errorf("the sample is %v, want 61 clients with the rare principal and every tenth address", got)
+	}
+	wantNotes(t, lab, "sample of 61 of the 601 connections of node 8, with 2 of their 2 principals")
+}
+
+func TestAScenarioStaysWithinTheSizeOfALabFile(t *testing.T) {
+	t.Parallel()
+	var c replayCase
+	for i := range 12_000 {
+		who := fmt.Sprintf("User:a-principal-with-a-long-name-%d", i%3000)
+		c.connections = append(c.connections, connection(0, who, fmt.Sprintf("2001:%x:1234:5678:9abc:def0:1234:5678", i), "SASL_SSL"))
+	}
+	lab, got := c.plan(t)
+	if len(got) < 1000 {
+		t.Errorf("the scenario has %d clients, want at least 1000", len(got))
+	}
+	wantNotes(t, lab, fmt.Sprintf("sample of %d of the 12000 connections", len(got)), "of their 3000 principals")
+}
