@@ -15,7 +15,7 @@ const (
 
 // fitsFile reports whether the groups and subnets of some clients fit a lab file. subnet gives the subnet of an address.
 func fitsFile(clients []replayed, subnet func(netip.Addr) int) bool {
-	const line, longestName, separator = 100, 40, 8
+	const line, longestName, separator = 115, 40, 8
 	groups, listed, prefixes := map[groupKey]bool{}, map[replayed]bool{}, map[netip.Prefix]bool{}
 	size := 0
 	for _, c := range clients {

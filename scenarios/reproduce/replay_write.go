@@ -88,7 +88,7 @@ func (r *Replay) write(line printer) {
 	names := make([]string, len(r.groups))
 	for i := range r.groups {
 		names[i] = quote(r.groups[i].name)
-		line("  %s: {%s}", names[i], r.groups[i].fields())
+		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/firstRate))
 	}
 	minutes, first := 3+r.Clients/2000, r.brokers[0]
 	line(`
@@ -113,7 +113,11 @@ steps:
     assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, first.name, first.clients)
 }
 
-func (g *clientGroup) fields() string {
+// firstRate is how many clients per second connect in the first step, so that only the restart is a connection storm.
+const firstRate = 500
+
+// fields returns the keys of a group whose clients make their first attempts within some seconds.
+func (g *clientGroup) fields(seconds float64) string {
 	var addresses []string
 	for _, a := range slices.SortedFunc(maps.Keys(g.addresses), netip.Addr.Compare) {
 		text := a.String()
@@ -125,11 +129,14 @@ func (g *clientGroup) fields() string {
 		}
 		addresses = append(addresses, text)
 	}
-	user := ""
+	optional := ""
 	if g.user != "" {
-		user = ", user: " + quote(g.user)
+		optional = ", user: " + quote(g.user)
+	}
+	if seconds > 1 && g.count > 1 {
+		optional += fmt.Sprintf(", rate: %.3g", max(float64(g.count)/seconds, 0.001))
 	}
 	preset, _ := reconnectPreset(g.software)
 	return fmt.Sprintf("count: %d, to: %s, listener: %s%s, software: %s, reconnect: %s, addresses: [%s]",
-		g.count, g.node, quote(g.listener), user, quote(g.software), preset, strings.Join(addresses, ", "))
+		g.count, g.node, quote(g.listener), optional, quote(g.software), preset, strings.Join(addresses, ", "))
 }

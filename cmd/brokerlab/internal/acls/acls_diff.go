@@ -52,7 +52,7 @@ if any principal loses a permission from there.
 
 Exit status with --connections: 0 no client loses a permission, 1 some do, 2 that is not proven. It is not proven if the snapshot
 is incomplete, if it has no client with a known principal and a permission, if an unchecked connection has a listed address, or if
-the Kafka version is assumed and clients would lose a permission before 4.4.`,
+the result depends on a Kafka version that is assumed or differs from the snapshot's.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt > /tmp/folded.txt
   brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt
   brokerlab acls diff --upgrade examples/acls/acls.txt || true

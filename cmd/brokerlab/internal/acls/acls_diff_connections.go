@@ -98,7 +98,7 @@ func (o *aclsDiffOptions) checkSets(ctx context.Context, env cli.Env, args []str
 	}
 	r.version, r.notes = new(versionOf(version)), append(r.notes, cidrNote(version))
 	if warning != "" {
-		r.notes = append(r.notes, "Warning: "+cli.Shown(warning)+".")
+		r.Unproven = append(r.Unproven, warning)
 	}
 	if version.Known || r.Losing > 0 {
 		return nil

@@ -55,6 +55,7 @@ func TestADiffThatProvesNothingAboutTheClientsDoesNotPass(t *testing.T) {
 	expectACLs(t, diff+snapshotFile(t, "", inside, "- 10.1.0.6 -")+on44, 0, "0 of 1 checked", "Not checked: 1 connection")
 	expectACLs(t, diff+snapshotFile(t, "", inside), 2, "INCONCLUSIVE", "before Kafka 4.4, 1 connection would lose a permission")
 	expectACLs(t, diff+snapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside), 1, "Kafka 3.9.1 (from the snapshot)")
+	expectACLs(t, diff+snapshotFile(t, `"processes":[{"kafkaVersion":"3.9.1"}],`, inside)+on44, 2, "they run 3.9.1")
 	expectACLs(t, diff+snapshotFile(t, `"total":2,`, inside)+on44, 2, "only 1 of 2 connections")
 	expectACLs(t, diff+snapshotFile(t, `"errors":[{"nodeId":2,"error":"down"}],`, inside)+on44+" --format json", 2, `"inconclusive"`, "node 2: down")
 	expectACLs(t, diff+snapshotFile(t, "")+on44, 2, "has no connections")

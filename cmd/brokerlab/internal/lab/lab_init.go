@@ -75,7 +75,9 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 		Example: `  brokerlab lab init --list
   brokerlab lab init --example quickstart
   brokerlab lab init --example acls
-  brokerlab lab init --from-acls acls.txt --properties server.properties`,
+  brokerlab lab init --from-acls acls.txt --properties server.properties
+  brokerlab connections list --bootstrap-server localhost:9092 --wide --format json > snapshot.json
+  brokerlab lab init --from-connections snapshot.json --output restart.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := o.run(c, env); err != nil {
