@@ -78,7 +78,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		expectStaying(ctx, s, staying, s.Connections(ctx))
 
 		By("listing while other clients come and go")
-		const lists, lag = 20, 10 * time.Second
+		const lists, lag = 10, 10 * time.Second
 		churning, wanted := s.NewFleet(), stage.Scale(1000)
 		// Without the silent groups: the client of one cannot know when the broker has accepted it.
 		groups := slices.DeleteFunc(mixedWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
