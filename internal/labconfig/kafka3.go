@@ -60,3 +60,13 @@ func asInKafka44(n *topology.Node, where func(key string) string) (config map[st
 	}
 	return config, warnings
 }
+
+// checkRelease refuses a metadata.version that is newer than a node's Kafka 3, whose storage tool would only call it invalid.
+func checkRelease(n *topology.Node) error {
+	var major, minor int
+	_, _ = fmt.Sscanf(n.Release, "%d.%d", &major, &minor) // without a release, 0.0 is older than every version
+	if kafkahome.Before(n.Version, 4, 0) && kafkahome.Before(n.Version, major, minor) {
+		return fmt.Errorf("node %s: metadata.version %s is newer than Kafka %s: lower it, or use a later version", n.Name, n.Release, n.Version)
+	}
+	return nil
+}

@@ -40,7 +40,7 @@ func checkNode(lab *topology.Lab, n *topology.Node) (warnings []string, err erro
 	if n.Kind == topology.Kafka {
 		config, ignored := asInKafka44(n, where)
 		warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), where)
-		warnings = append(warnings, ignored...)
+		warnings, err = append(warnings, ignored...), errors.Join(err, checkRelease(n))
 	} else {
 		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), where)
 	}

@@ -134,3 +134,16 @@ func TestAKafka3NodeIsCheckedByItsOwnConfigs(t *testing.T) {
 		}
 	}
 }
+
+func TestAMetadataVersionThatKafka3DoesNotKnowIsRefused(t *testing.T) {
+	t.Parallel()
+	for release, refused := range map[string]bool{"3.7": false, "3.8-IV0": false, "3.9": true, "4.4-IV1": true} {
+		lab, err := topology.Parse("lab.yaml", []byte("name: x\nnodes: {a: {kind: kafka, version: 3.8.1, release: "+release+"}}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err = labconfig.Check(lab); (err != nil) != refused || refused && !strings.Contains(err.Error(), "is newer than Kafka 3.8.1") {
+			t.Errorf("release %s: %v, want refused: %t", release, err, refused)
+		}
+	}
+}
