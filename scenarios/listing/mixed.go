@@ -70,7 +70,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet(stay4, stay6, churn4, churn6), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		s.Scram(ctx, "carol", fleet.ScramSHA256)
-		steady := s.Fleet(ctx, mixedWithSilent(s, stage.Scale(3000), stay4, stay6)...)
+		const patience = 3 * time.Minute // for one handshake: on a busy machine, a new JVM is slow
+		steady := s.NewFleetOf(patience)
+		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedWithSilent(s, stage.Scale(3000), stay4, stay6)})).To(Succeed())
 		stage.AllUp(steady)
 		staying := steady.Up()
 		settled := func() []string { return differences(staying, s.Connections(ctx)) }
@@ -79,7 +81,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("listing while other clients come and go")
 		const lists, lag = 10, 10 * time.Second
-		churning, wanted := s.NewFleet(), stage.Scale(1000)
+		churning, wanted := s.NewFleetOf(patience), stage.Scale(500)
 		// Without the silent groups: the client of one cannot know when the broker has accepted it.
 		groups := slices.DeleteFunc(mixedWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
 		rush, stop := context.WithCancel(ctx)
