@@ -64,6 +64,10 @@ func (r *run) lastErrors() []string {
 			lines = append(lines, fmt.Sprintf("%s: %s: %s", name, state, report.Clean(t.LastError)))
 		}
 	}
+	const most = 20
+	if len(lines) > most {
+		lines = append(lines[:most], fmt.Sprintf("and %d more groups", len(lines)-most))
+	}
 	return lines
 }
 
