@@ -1,0 +1,10 @@
+package quotas_test
+
+import (
+	"testing"
+
+	_ "github.com/brokerlab/brokerlab/scenarios/quotas"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+func TestQuotas(t *testing.T) { stage.RunSuite(t, "quotas") }
