@@ -91,6 +91,9 @@ func fromConfigs(
 	resp.Listeners = d.listeners()
 	resp.Limits = d.limits(resp.Listeners)
 	resp.Addresses, resp.AddressCount = d.addresses()
+	if resp.ClientQuotas, err = readClientQuotas(ctx, broker); err != nil {
+		return nil, fmt.Errorf("read the client quotas: %w", err)
+	}
 	return resp, nil
 }
 

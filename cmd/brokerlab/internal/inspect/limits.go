@@ -62,6 +62,8 @@ func newLimitsShow(env cli.Env) *cobra.Command {
   rate, closed at once, or held, then closed.
 - Addresses: the busiest client addresses, and what the per-address limits would do to their next connection. If those
   allow it, the result depends on the listener (in JSON, the outcome is admitted).
+- Quotas: each quota of a user or client ID, with the rate of the busiest clients that share it. Then the throttled
+  clients: how many of their connections are muted now, by which quota, and for how much longer.
 
 Accept queues are read from the kernel. All other numbers are the broker's own exact counts. A value that is not
 available is "-", and the reason goes to standard error.

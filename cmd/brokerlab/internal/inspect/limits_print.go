@@ -26,6 +26,7 @@ type jsonBrokerLimits struct {
 	Listeners    []jsonLimited      `json:"listeners"`
 	AddressCount int32              `json:"addressCount"` // those that are listed and those that are not
 	Addresses    []jsonLimitedPlace `json:"addresses"`
+	ClientQuotas *jsonClientQuotas  `json:"clientQuotas"` // null if the broker reports none
 }
 
 // jsonLimit is one limit. Value is null where there is none, and so is HeadRoom; below zero there are more than allowed.
@@ -111,6 +112,7 @@ func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	doc := jsonBrokerLimits{
 		NodeID: a.NodeID, Time: cli.Timestamp(a.Time), AddressCount: a.AddressCount, Limits: make([]jsonLimit, len(a.Limits)),
 		Listeners: make([]jsonLimited, len(a.Listeners)), Addresses: make([]jsonLimitedPlace, len(a.Addresses)),
+		ClientQuotas: jsonOfQuotas(a.ClientQuotas),
 	}
 	for i := range a.Limits {
 		l := &a.Limits[i]
@@ -245,6 +247,9 @@ func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsRespon
 		}
 		if n := len(a.Addresses); n < int(a.AddressCount) {
 			fmt.Fprintf(text, "… %d of %d addresses are shown (--addresses)\n", n, a.AddressCount)
+		}
+		if err := writeQuotas(text, a.ClientQuotas); err != nil {
+			return err
 		}
 	}
 	return nil
