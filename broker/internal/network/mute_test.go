@@ -67,13 +67,17 @@ func TestMutedConnectionsHoldNoGoroutineAndFreeTheirSlotsWhenClosed(t *testing.T
 			conns = append(conns, conn)
 		}
 		testenv.Eventually(t, "no goroutine per connection", func() bool { return runtime.NumGoroutine() < before+n/4 })
-		if mute, muted := s.only().Muted(); !muted || mute.Cause != "test" || time.Until(mute.Until) < time.Minute {
+		first := s.only()
+		if mute, muted := first.Muted(); !muted || mute.Cause != "test" || time.Until(mute.Until) < time.Minute {
 			t.Errorf("Muted() = %+v, %v, want an hour for test", mute, muted)
 		}
 		for _, conn := range conns {
 			_ = conn.Close()
 		}
 		s.wantClosed(t, ReasonClientClosed, n)
+		if _, muted := first.Muted(); muted {
+			t.Error("a closed connection is still held by its timer")
+		}
 		s.wantSlots(t, 0, 0)
 	})
 }

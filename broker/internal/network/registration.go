@@ -142,6 +142,7 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 		}
 	}
 	l.idle.remove(c)
+	l.muted.forget(c)
 	l.server.table.remove(c)
 	l.listener.established.Add(-1)
 	if was < phaseOpen {
