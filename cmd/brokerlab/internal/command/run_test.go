@@ -35,7 +35,7 @@ func TestRunThatMakesNoSenseExitsWithTwo(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"nosuch"}, `unknown suite "nosuch": use accounting, acl, cluster, configpush, hostile, limits, listing`},
+		{[]string{"nosuch"}, `unknown suite "nosuch": use accounting, acl, cluster, configpush, hostile, limits, listing, quotas`},
 		{[]string{"--label-filter", "(("}, "label filter"},
 		{[]string{"--label-filter", "nosuchlabel"}, "no spec matches"},
 		{[]string{"--focus", "The .* list"}, `no selected spec has "The .* list" in its name`},

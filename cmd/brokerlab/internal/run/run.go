@@ -25,6 +25,7 @@ import (
 	_ "github.com/brokerlab/brokerlab/scenarios/hostile"    // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/limits"     // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/listing"    // registers its specs
+	_ "github.com/brokerlab/brokerlab/scenarios/quotas"     // registers its specs
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
