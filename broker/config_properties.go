@@ -81,9 +81,9 @@ type properties struct {
 	// waits until another closes. Other listeners are not blocked. If there are several listeners, connections on the
 	// inter-broker listener count but never wait.
 	MaxSSLConnections int `property:"max.ssl.connections"`
-	// QuotaWindowNum is the number of samples over which connection rates are measured.
+	// QuotaWindowNum is the number of samples over which connection rates and byte rates are measured.
 	QuotaWindowNum int `property:"quota.window.num"`
-	// QuotaWindowSize is the length of a sample in seconds. It is also the longest time that a rate limit delays a connection.
+	// QuotaWindowSize is the length of a sample in seconds. It is also the longest time that a connection rate limit delays a connection.
 	QuotaWindowSize int `property:"quota.window.size.seconds"`
 
 	// Authorizer enables ACLs. Use org.apache.kafka.metadata.authorizer.StandardAuthorizer or its alias, brokerlab. If empty,
