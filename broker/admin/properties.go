@@ -131,6 +131,19 @@ func NewClientConfig(props map[string]string) (*ClientConfig, error) {
 	return r.config()
 }
 
+// reader takes values out of properties, and remembers which it has taken and what is wrong with them.
+type reader struct {
+	props    map[string]string
+	read     map[string]bool
+	problems []error
+	warnings []string
+
+	origin   map[string]string // librdkafka's key, by the Java key that has its value
+	strict   bool              // an unknown security setting is a problem, as it is to librdkafka
+	resolved *provider.Result  // may be nil
+	jaas     *sasl.JAASFile    // may be nil
+}
+
 func (r *reader) config() (*ClientConfig, error) {
 	c := &ClientConfig{Bootstrap: r.list("bootstrap.servers", nil)}
 	if id := r.text("client.id", ""); id != "" {
@@ -166,19 +179,6 @@ func (r *reader) config() (*ClientConfig, error) {
 		return nil, errors.Join(r.problems...)
 	}
 	return c, nil
-}
-
-// reader takes values out of properties, and remembers which it has taken and what is wrong with them.
-type reader struct {
-	props    map[string]string
-	read     map[string]bool
-	problems []error
-	warnings []string
-
-	origin   map[string]string // librdkafka's key, by the Java key that has its value
-	strict   bool              // an unknown security setting is a problem, as it is to librdkafka
-	resolved *provider.Result  // may be nil
-	jaas     *sasl.JAASFile    // may be nil
 }
 
 func (r *reader) problem(key, text string) {

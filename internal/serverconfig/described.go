@@ -25,7 +25,7 @@ func parseDescribed(name, text string, o Options) (*File, error) {
 	var ids []string
 	starts := map[string]int{}
 	for i, line := range lines {
-		if m := describedHeader.FindStringSubmatch(strings.TrimSpace(line)); m != nil && m[1] != "" {
+		if m := describedHeader.FindStringSubmatch(strings.TrimSpace(line)); len(m) > 1 && m[1] != "" {
 			if _, twice := starts[m[1]]; twice {
 				return nil, fmt.Errorf("%s:%d: broker %s is described twice: keep one description", name, i+1, m[1])
 			}

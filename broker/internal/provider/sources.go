@@ -94,7 +94,7 @@ func within(list string, read source) (source, error) {
 	}, nil
 }
 
-// realPath resolves links before it applies "..", which filepath.Abs would not.
+// realPath resolves links before it applies "..", which [filepath.Abs] would not.
 func realPath(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		dir, err := os.Getwd()

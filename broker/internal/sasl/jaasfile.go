@@ -31,7 +31,7 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 	f := &JAASFile{Path: path, system: map[string]string{"/": "/", "file.separator": "/"}}
 	f.system["user.home"], _ = os.UserHomeDir()
 	f.system["user.dir"], _ = os.Getwd()
-	for _, option := range strings.Fields(javaOptions) {
+	for option := range strings.FieldsSeq(javaOptions) {
 		if property, ok := strings.CutPrefix(option, "-D"); ok {
 			name, value, _ := strings.Cut(property, "=")
 			f.system[name] = value
@@ -129,7 +129,8 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 
 // parseSection reads from a section's name to the semicolon after its brace.
 func parseSection(t *tokenizer) (modules []LoginModule, err error) {
-	if t.next(); t.kind != '{' {
+	t.next()
+	if t.kind != '{' {
 		return nil, errors.New("expected a section such as KafkaClient { … }; (a comment begins with //)")
 	}
 	for t.next(); t.kind != '}'; t.next() {
@@ -139,7 +140,8 @@ func parseSection(t *tokenizer) (modules []LoginModule, err error) {
 		}
 		modules = append(modules, m)
 	}
-	if t.next(); t.kind != ';' {
+	t.next()
+	if t.kind != ';' {
 		return nil, errors.New("expected a semicolon after the section's }")
 	}
 	return modules, nil
@@ -157,10 +159,12 @@ func parseFileModule(t *tokenizer) (LoginModule, error) {
 	}
 	for t.next(); t.kind != ';'; t.next() {
 		key, named := t.text, isText()
-		if t.next(); !named || t.kind != '=' {
+		t.next()
+		if !named || t.kind != '=' {
 			return m, errors.New("expected name=\"value\", or a semicolon after the last option (a comment begins with //)")
 		}
-		if t.next(); !isText() {
+		t.next()
+		if !isText() {
 			return m, errors.New("expected the option's value in double quotes")
 		}
 		m.Options[key] = t.text

@@ -71,18 +71,20 @@ func ParseCompose(name, dir, text string, lookup Lookup) ([]Service, error) {
 	overrideFile, overridden := c.overrides()
 	var services []Service
 	for _, key := range slices.Sorted(maps.Keys(nodes)) {
-		if node := resolved(nodes[key]); node.Kind == yaml.MappingNode && !strings.HasPrefix(key, "x-") {
-			fields, err := c.mapping(node)
-			if err != nil {
-				return nil, err
-			}
-			s := Service{Name: key, Mounts: Mounts{}}
-			s.Err = c.service(&s, fields)
-			if _, ok := overridden[key]; ok {
-				s.Err = fmt.Errorf("%s: %s also configures the service %s; %s", name, overrideFile, key, merge)
-			}
-			services = append(services, s)
+		node := resolved(nodes[key])
+		if node.Kind != yaml.MappingNode || strings.HasPrefix(key, "x-") {
+			continue
 		}
+		fields, err := c.mapping(node)
+		if err != nil {
+			return nil, err
+		}
+		s := Service{Name: key, Mounts: Mounts{}}
+		s.Err = c.service(&s, fields)
+		if _, ok := overridden[key]; ok {
+			s.Err = fmt.Errorf("%s: %s also configures the service %s; %s", name, overrideFile, key, merge)
+		}
+		services = append(services, s)
 	}
 	return services, nil
 }
@@ -139,12 +141,12 @@ func (c *compose) mapping(n yaml.Node) (map[string]yaml.Node, error) {
 }
 
 // items returns the items of a list. Anything else that is given is one item.
-func items(n yaml.Node) (all []yaml.Node) {
+func items(n yaml.Node) (all []*yaml.Node) {
 	if n = resolved(n); n.Kind != yaml.SequenceNode && !isNull(n) {
-		return []yaml.Node{n}
+		return []*yaml.Node{&n}
 	}
 	for _, item := range n.Content {
-		all = append(all, resolved(*item))
+		all = append(all, new(resolved(*item)))
 	}
 	return all
 }
@@ -165,14 +167,14 @@ func (c *compose) service(s *Service, fields map[string]yaml.Node) error {
 		s.Command = strings.TrimSpace(s.Command + " " + word.Value)
 	}
 	for _, volume := range items(fields["volumes"]) {
-		c.mount(s.Mounts, volume)
+		c.mount(s.Mounts, *volume)
 	}
 	var problems []error
 	if extends := fields["extends"]; !isNull(extends) {
 		problems = append(problems, fmt.Errorf("%s:%d: the service %s extends another; %s", c.name, extends.Line, s.Name, merge))
 	}
 	for _, item := range items(fields["env_file"]) {
-		variables, unread := c.envFileItem(item)
+		variables, unread := c.envFileItem(*item)
 		s.Variables, problems = append(s.Variables, variables...), append(problems, unread)
 	}
 	variables, err := c.environment(resolved(fields["environment"]))
@@ -227,7 +229,8 @@ func (c *compose) environment(n yaml.Node) ([]Variable, error) {
 	var all []Variable
 	add := func(name, value string, given bool, line int) {
 		v := Variable{Name: name, File: c.name, Line: line}
-		if c.expand(&v, value); !given {
+		c.expand(&v, value)
+		if !given {
 			c.inherit(&v)
 		}
 		all = append(all, v)
@@ -243,12 +246,12 @@ func (c *compose) environment(n yaml.Node) ([]Variable, error) {
 		return all, nil
 	}
 	entries, err := c.mapping(n)
-	for name, entry := range entries {
-		value := resolved(entry)
+	for name := range entries {
+		value := resolved(entries[name])
 		if value.Kind != yaml.ScalarNode {
 			err = fmt.Errorf("%s:%d: environment: a value must be text; put it in quotes", c.name, n.Line)
 		}
-		add(name, value.Value, !isNull(value), entry.Line)
+		add(name, value.Value, !isNull(value), entries[name].Line)
 	}
 	slices.SortFunc(all, func(a, b Variable) int { return cmp.Or(a.Line-b.Line, strings.Compare(a.Name, b.Name)) })
 	return all, err

@@ -77,7 +77,8 @@ func (s scope) write(out *strings.Builder, v *Variable, text string, depth int) 
 	}
 	for {
 		before, rest, found := strings.Cut(text, "$")
-		if out.WriteString(before); !found {
+		out.WriteString(before)
+		if !found {
 			return
 		}
 		name := plainName.FindString(rest)
@@ -131,7 +132,8 @@ func closingBrace(text string) int {
 		case '{':
 			open++
 		case '}':
-			if open--; open == 0 {
+			open--
+			if open == 0 {
 				return i
 			}
 		}
