@@ -91,7 +91,7 @@ type DescribeConnectionsResponseTLS struct {
 	CipherSuite     string // IANA name
 	ServerName      string // SNI; "" when the client sent none
 	PeerSubject     string // RFC 2253; "" without a client certificate
-	PeerSerial      string // hexadecimal
+	PeerSerial      string // decimal
 	PeerNotAfter    int64  // 0 without a client certificate
 
 	UnknownTags kmsg.Tags
