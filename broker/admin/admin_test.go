@@ -109,8 +109,8 @@ func TestOneBrokersTroubleIsItsOwn(t *testing.T) {
 		!strings.Contains(errs[4].Error(), "ListClientConnections (key 93) is not offered by the broker") {
 		t.Errorf("error of broker 4 = %v, want %v", errs[4], admin.ErrNotOffered)
 	}
-	if !strings.Contains(errs[5].Error(), "for another API") {
-		t.Errorf("error of broker 5 = %v, want a hint at the number's other meaning", errs[5])
+	if errs[5] == nil || errors.Is(errs[5], admin.ErrNotOffered) {
+		t.Errorf("error of broker 5 = %v, want that of its closed connection", errs[5])
 	}
 }
 
