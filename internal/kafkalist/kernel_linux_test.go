@@ -38,7 +38,7 @@ func serve(lock string) {
 	}
 	file, _ := os.Open(lock)
 	held := []io.Closer{l, file}
-	fmt.Println(netip.MustParseAddrPort(l.Addr().String()).Port())
+	fmt.Fprintln(os.Stdout, netip.MustParseAddrPort(l.Addr().String()).Port())
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var conn net.Conn
 		if lines.Text() == "accept" {
@@ -50,7 +50,7 @@ func serve(lock string) {
 			panic(err)
 		}
 		held = append(held, conn)
-		fmt.Println("done")
+		fmt.Fprintln(os.Stdout, "done")
 	}
 	for _, c := range held {
 		_ = c.Close()

@@ -58,7 +58,7 @@ func (l *Lister) List(ctx context.Context) (Result, error) {
 	if err == nil && l.agent != nil {
 		err = l.addAgent(ctx, &r)
 	}
-	if err = l.process.explain(err); err != nil {
+	if err := l.process.explain(err); err != nil {
 		return Result{}, err
 	}
 	for i := range r.Rows {

@@ -42,11 +42,10 @@ func findProcess(pid int) (*process, error) {
 		return findProcess(status.TGID)
 	}
 	p := &process{Process: Process{PID: pid, Name: status.Name}, proc: proc}
-	if stat, err := proc.Stat(); err == nil { // otherwise explain finds that it has ended
-		p.started = stat.Starttime
-	}
+	stat, _ := proc.Stat() // if this fails, explain finds that the process has ended
+	p.started = stat.Starttime
 	listens, err := kernelsource.HoldsListener(pid)
-	if err = p.explain(err); err != nil {
+	if err := p.explain(err); err != nil {
 		return nil, err
 	}
 	p.files, _ = proc.FileDescriptorTargets() // only for what may stay unknown

@@ -143,13 +143,14 @@ func (k *kafkaLab) list(flags ...string) map[socketPair]listedRow {
 		k.tb.Fatal(err)
 	}
 	rows := map[socketPair]listedRow{}
-	for _, r := range doc.Connections {
+	for i := range doc.Connections {
+		r := &doc.Connections[i]
 		pair := socketPair{netip.AddrPortFrom(r.ClientAddress, r.ClientPort), netip.AddrPortFrom(r.LocalAddress, r.LocalPort)}
 		if _, twice := rows[pair]; twice {
 			k.tb.Errorf("%v is listed twice", pair)
 		}
 		if slices.ContainsFunc(k.office.Prefixes, func(p netip.Prefix) bool { return p.Contains(r.ClientAddress) }) {
-			rows[pair] = r
+			rows[pair] = *r
 		}
 	}
 	return rows
@@ -199,7 +200,7 @@ func TestApacheKafkaIsListedByItsProcessAndInAMixedLab(t *testing.T) {
 
 	attach, inLab := "list --attach --pid "+k.pid, "list --lab "+k.Name()
 	expectConnections(t, "list --format json --pid "+k.pid, 0, `"nodeId": 2`, `"nodeId": "meta.properties"`, "!does not appear")
-	expectConnections(t, attach+" --principal User:alice", 0, "User:alice fd00:1:0:0:0:0:0:", "SSL SSL test-alice-client/1.0 -", "!User:bob",
+	expectConnections(t, attach+" --principal User:alice", 0, "User:alice fd00:1:0:0:0:0:0:", "SSL test-alice-client/1.0 -", "!User:bob",
 		"from the agent: CONNECTION-ID, PRINCIPAL, LISTENER, PROTOCOL, SOFTWARE", "unavailable: CONNECTED-SINCE")
 	expectConnections(t, attach+" --protocol sasl_ssl --wide", 0, "principal-source principal-builder", "tls TLSv1.3", "sasl PLAIN since -", "!User:alice")
 	expectConnections(t, attach+" --group-by software --listener plaintext", 0, "test--client/1.0 4 - - -")

@@ -65,8 +65,8 @@ func expectOutput(t *testing.T, line string, got ran, code int, texts ...string)
 	all := strings.Join(strings.Fields(got.out+got.errout), " ")
 	ok := got.code == code
 	for _, text := range texts {
-		text, absent := strings.CutPrefix(text, "!")
-		ok = ok && strings.Contains(all, text) != absent
+		part, absent := strings.CutPrefix(text, "!")
+		ok = ok && strings.Contains(all, part) != absent
 	}
 	if !ok {
 		t.Errorf("%s = exit %d\n%s%swant %d and %q", line, got.code, got.out, got.errout, code, texts)

@@ -82,7 +82,8 @@ need --wide, --closed or --group-by.
 certificate-until. --closed adds closed-at, lasted, reason, in and out. With --group-by the names are group,
 connections, opened, closed, refused and lifetime. With both they are group, closed, refused, lifetime, closed-at and reason.
 
-` + kafkaHelp + `
+` + kafkaHelp + ` For Kafka, all
+filters and sort columns work without --wide, and --sort also takes local-address, local-port and tcp-state.
 
 ` + labHelp + `
 
