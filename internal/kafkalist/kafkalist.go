@@ -8,11 +8,9 @@
 package kafkalist
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 
-	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 )
 
@@ -45,11 +43,6 @@ func (e *AgentError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the error of package kafkaagent.
 func (e *AgentError) Unwrap() error { return e.Err }
-
-// Accounting is eBPF accounting of the process's network namespace. It returns an error for a port that it does not count.
-type Accounting interface {
-	Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket, error)
-}
 
 // Process identifies the listed process.
 type Process struct {

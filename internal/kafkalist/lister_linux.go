@@ -17,6 +17,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 )
 
+// Accounting is eBPF accounting of the process's network namespace. It returns an error for a port that it does not count.
+type Accounting interface {
+	Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket, error)
+}
+
 // Lister lists the connections of one process. It is not safe for concurrent use.
 type Lister struct {
 	Process Process

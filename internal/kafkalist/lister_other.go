@@ -9,6 +9,9 @@ import (
 	"runtime"
 )
 
+// Accounting is eBPF accounting. It needs Linux.
+type Accounting any
+
 // Lister lists the connections of one process. It needs Linux.
 type Lister struct{ Process Process }
 

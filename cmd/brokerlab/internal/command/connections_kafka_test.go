@@ -254,10 +254,16 @@ func BenchmarkListKafka(b *testing.B) {
 		b.Fatalf("%d connections are listed, want 10000", listed)
 	}
 	producer := checked(kgo.NewClient(kgo.SeedBrokers("kafka1:9092"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("load"), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(-1),
 		kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return k.office.Dial(ctx, k.office.Addr(0), netip.AddrPortFrom(k.node.Addr(false), 9092))
 		})))
 	defer producer.Close()
+	first, cancel := context.WithTimeout(b.Context(), 2*time.Minute)
+	defer cancel()
+	if err := producer.ProduceSync(first, kgo.StringRecord("creates the topic")).FirstErr(); err != nil {
+		b.Fatal(err)
+	}
 	idle := func() { <-time.After(10 * time.Second) }
 	produceP99(b, producer, idle) // warms up the JVM
 	for _, flags := range [][]string{{"--attach=false"}, {"--attach"}} {
