@@ -59,7 +59,7 @@ every broker.`,
 func newConnectionsList(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	c := &cobra.Command{
-		Use:   "list (--bootstrap-server host:port | --lab LAB | --pid PID [--attach])",
+		Use:   "list (--bootstrap-server host:port | --lab LAB | --pid PID)",
 		Short: "List the client connections of every broker",
 		Long: `List the open connections of every broker. The list includes connections that are still in a TLS handshake or a SASL
 exchange, and this command's own. A "-" is a value that the broker does not know yet. With several brokers, the first

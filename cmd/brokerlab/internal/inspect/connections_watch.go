@@ -22,7 +22,7 @@ func newConnectionsWatch(env cli.Env) *cobra.Command {
 	var o connectionsOptions
 	w := &cli.Watching{Env: env}
 	c := &cobra.Command{
-		Use:   "watch (--bootstrap-server host:port | --lab LAB | --pid PID [--attach])",
+		Use:   "watch (--bootstrap-server host:port | --lab LAB | --pid PID)",
 		Short: "Watch connection counts and the rates of opens and closes",
 		Long: `Count client connections repeatedly, until interrupted or --count times, with the opens and closes per second since the
 previous sample. A terminal shows the largest groups and is refreshed in place. Other output gets one line of key=value
