@@ -195,7 +195,7 @@ func (v *DescribeLimitsResponse) fields(c *codec) {
 	array(c, &v.Listeners, leastLimitListener, (*DescribeLimitsResponseListener).fields)
 	c.int32(&v.AddressCount)
 	array(c, &v.Addresses, leastLimitAddress, (*DescribeLimitsResponseAddress).fields)
-	v.tagsWithQuotas(c)
+	tagsWithStruct(c, &v.UnknownTags, &v.ClientQuotas, (*DescribeLimitsResponseClientQuotas).fields)
 }
 
 func (v *DescribeLimitsResponseLimit) fields(c *codec) {

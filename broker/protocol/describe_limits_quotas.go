@@ -58,31 +58,6 @@ const (
 	leastThrottled = 3 + 4 + 8 + 1
 )
 
-// tagsWithQuotas ends a DescribeLimitsResponse, whose tagged field 0 is ClientQuotas.
-func (v *DescribeLimitsResponse) tagsWithQuotas(c *codec) {
-	var all kmsg.Tags
-	if !c.reading {
-		v.UnknownTags.Each(all.Set)
-		if v.ClientQuotas != nil {
-			all.Set(0, appendTo(nil, v.ClientQuotas.fields))
-		}
-		c.tags(&all)
-		return
-	}
-	c.tags(&all)
-	v.ClientQuotas, v.UnknownTags = nil, kmsg.Tags{}
-	all.Each(func(key uint32, value []byte) {
-		if key != 0 {
-			v.UnknownTags.Set(key, value)
-			return
-		}
-		v.ClientQuotas = new(DescribeLimitsResponseClientQuotas)
-		if readFrom(value, v.ClientQuotas.fields) != nil {
-			c.fail()
-		}
-	})
-}
-
 func (v *DescribeLimitsResponseClientQuotas) fields(c *codec) {
 	c.int32(&v.QuotaCount)
 	array(c, &v.Quotas, leastQuota, (*DescribeLimitsResponseQuota).fields)
