@@ -220,10 +220,9 @@ func TestThreeNodesOfKafka3KeepTheirDataWhenOneIsUpgradedToKafka4(t *testing.T) 
 defaults:
   kafka:
     version: 3.9.1
-    cluster: c
     env: {KAFKA_HEAP_OPTS: -Xmx256m, KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1}
     config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}
-nodes: {kafka1: {kind: kafka}, kafka2: {kind: kafka}, kafka3: {kind: kafka}}
+nodes: {kafka1: {kind: kafka, cluster: c}, kafka2: {kind: kafka, cluster: c}, kafka3: {kind: kafka, cluster: c}}
 subnets: {office: {cidr: 10.1.0.0/24}}
 `), Options{})
 	if err != nil {

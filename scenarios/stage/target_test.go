@@ -22,7 +22,7 @@ func TestATargetIsNamedAsItIsGiven(t *testing.T) {
 			t.Errorf("ParseTarget(%q) = %v, %v, want %v", p, again, err, p)
 		}
 	}
-	for _, text := range []string{"redpanda", "kafka:", "kafka:4", "kafka:4.4.x", "kafka:../4.4.0", "broker:1", "Kafka", "kafka:3.9.0"} {
+	for _, text := range []string{"redpanda", "kafka:", "kafka:4", "kafka:4.4.x", "kafka:../4.4.0", "broker:1", "Kafka", "kafka:3.6.2"} {
 		if p, err := ParseTarget(text); !errors.Is(err, ErrTarget) {
 			t.Errorf("ParseTarget(%q) = %v, %v, want an error", text, p, err)
 		}
