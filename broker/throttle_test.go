@@ -54,10 +54,11 @@ func produceOf(topic string, size int) *kmsg.ProduceRequest {
 	}}}
 }
 
-func fetchAll(topic string) *kmsg.FetchRequest {
+// fetchAll reads the topic "t" from its start.
+func fetchAll() *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.MaxBytes, partition.PartitionMaxBytes = 12, math.MaxInt32, math.MaxInt32
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	return req
 }
 
@@ -120,7 +121,7 @@ func TestAcksZeroIsCountedAndMutedAlsoWhenItFails(t *testing.T) {
 	alice.closed("acks=0 to an unknown partition")
 	login(t, b.Addr("SASL_PLAINTEXT"), "alice").bytes(bytes.Repeat(frameOf(small), 3))
 	wantThrottled(root.raw, protocol.ProducerByteRate)
-	if end := ask[*kmsg.FetchResponse](root.raw, fetchAll("t")).Topics[0].Partitions[0].HighWatermark; end != 1 {
+	if end := ask[*kmsg.FetchResponse](root.raw, fetchAll()).Topics[0].Partitions[0].HighWatermark; end != 1 {
 		t.Errorf("%d of 3 pipelined requests were written, want 1", end)
 	}
 }
@@ -181,7 +182,7 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 			const rate = 70 // 252,000 bytes in a window
 			setByteRate(root.raw, "alice", protocol.ConsumerByteRate, rate)
 			alice, began := login(t, b.Addr("SASL_PLAINTEXT"), "alice"), time.Now()
-			first := ask[*kmsg.FetchResponse](alice, fetchAll("t"))
+			first := ask[*kmsg.FetchResponse](alice, fetchAll())
 			if got := len(first.Topics[0].Partitions[0].RecordBatches); first.ThrottleMillis != 0 || got/100_000 != 2 {
 				t.Fatalf("first Fetch = %d bytes, throttle time %d, want the two batches that fit a window", got, first.ThrottleMillis)
 			}
@@ -189,7 +190,7 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 			for range 2 {
 				alice.close()
 				alice = login(t, b.Addr("SASL_PLAINTEXT"), "alice")
-				resp := ask[*kmsg.FetchResponse](alice, fetchAll("t"))
+				resp := ask[*kmsg.FetchResponse](alice, fetchAll())
 				if len(resp.Topics) != 0 || resp.ErrorCode != 0 || resp.SessionID != 0 {
 					t.Errorf("throttled Fetch has %d topics and error %d, want neither", len(resp.Topics), resp.ErrorCode)
 				}
@@ -206,7 +207,7 @@ func TestAFollowerIsNotThrottled(t *testing.T) {
 	root.make("t")
 	ask[*kmsg.ProduceResponse](root.raw, produceOf("t", 50_000))
 	setByteRate(root.raw, "root", protocol.ConsumerByteRate, 1)
-	req := fetchAll("t")
+	req := fetchAll()
 	req.ReplicaID = 2
 	if resp := ask[*kmsg.FetchResponse](root.raw, req); resp.ThrottleMillis != 0 || len(resp.Topics) != 1 {
 		t.Errorf("Fetch has %d topics and throttle time %d, want 1 and 0", len(resp.Topics), resp.ThrottleMillis)

@@ -6,7 +6,6 @@ import (
 	"math"
 	"os"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -110,9 +109,9 @@ func (m *besideKafka) sustainedRates(b *testing.B, both [2]*peer, loads []quotaL
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
-	var moved [2][]atomic.Int64
+	var moved [2][]deliveries
 	for i, p := range both {
-		moved[i] = make([]atomic.Int64, len(loads))
+		moved[i] = make([]deliveries, len(loads))
 		for j, l := range loads {
 			for range l.clients {
 				work, options := produceUntilDone, []kgo.Opt(nil)
@@ -128,32 +127,69 @@ func (m *besideKafka) sustainedRates(b *testing.B, both [2]*peer, loads []quotaL
 	<-time.After(quotaWarmUp)
 	for i := range moved {
 		for j := range moved[i] {
-			moved[i][j].Store(0)
+			moved[i][j].reset()
 		}
 	}
 	m.doing("measuring for %v", quotaMeasured)
 	<-time.After(quotaMeasured)
 	for i := range moved {
 		for j := range moved[i] {
-			rates[i] = append(rates[i], float64(moved[i][j].Load())/quotaMeasured.Seconds())
+			rates[i] = append(rates[i], moved[i][j].rate())
 		}
 	}
 	return rates
 }
 
-func produceUntilDone(ctx context.Context, cl *kgo.Client, moved *atomic.Int64) {
+func produceUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
 	value := make([]byte, quotaRecord)
 	for ctx.Err() == nil {
 		cl.Produce(ctx, &kgo.Record{Topic: "produce", Value: value}, func(_ *kgo.Record, err error) {
 			if err == nil {
-				moved.Add(quotaRecord)
+				moved.add(quotaRecord)
 			}
 		})
 	}
 }
 
-func fetchUntilDone(ctx context.Context, cl *kgo.Client, moved *atomic.Int64) {
+func fetchUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
 	for ctx.Err() == nil {
-		moved.Add(int64(cl.PollFetches(ctx).NumRecords() * quotaRecord))
+		if n := cl.PollFetches(ctx).NumRecords(); n > 0 {
+			moved.add(n * quotaRecord)
+		}
 	}
+}
+
+// deliveries measures a rate from the first delivery to the last. A throttled consumer gets a whole window's worth at once, so
+// a count over a fixed time would depend on where that time happens to end.
+type deliveries struct {
+	mu          sync.Mutex
+	first, last time.Time
+	bytes       int // after the first delivery
+}
+
+func (d *deliveries) add(bytes int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.last = time.Now(); d.first.IsZero() {
+		d.first = d.last
+		return
+	}
+	d.bytes += bytes
+}
+
+func (d *deliveries) reset() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.first, d.bytes = time.Time{}, 0
+}
+
+// rate is in bytes per second, or NaN if the deliveries span less than half of the measured time, as they do after a stall.
+func (d *deliveries) rate() float64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	span := d.last.Sub(d.first)
+	if d.first.IsZero() || span < quotaMeasured/2 {
+		return math.NaN()
+	}
+	return float64(d.bytes) / span.Seconds()
 }

@@ -18,7 +18,7 @@ type crowd struct {
 	samples  int // quota.window.num
 	measured time.Duration
 	// round is how long the quota needs for one request of every client. Each client sends again after its throttle time, so
-	// a crowd exceeds its quota by up to round divided by the window, on Apache Kafka too.
+	// a crowd exceeds its quota by about round divided by the window, on Apache Kafka too.
 	round time.Duration
 }
 
