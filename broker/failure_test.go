@@ -53,10 +53,10 @@ func (d *diagnosed) want(t *testing.T, name string, r *raw, want explanation) {
 	req.ClientPort, req.Most = int32(local(r).Port()), 1
 	var line protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, name+" to close", func() bool {
-		for _, line = range ask[*protocol.DescribeConnectionTimelineResponse](d.operator, req).Connections {
-			return line.State == protocol.StateClosed
+		if lines := ask[*protocol.DescribeConnectionTimelineResponse](d.operator, req).Connections; len(lines) > 0 {
+			line = lines[0]
 		}
-		return false
+		return line.State == protocol.StateClosed
 	})
 	f := line.Failure
 	if f == nil || line.Reason != want.reason || f.Cause != want.cause || !strings.Contains(f.Detail, want.detail) ||

@@ -16,6 +16,7 @@ bench ./broker/internal/metadata Rules 1x
 bench ./broker/internal/metadata Join 3x
 bench ./broker/internal/metadata Propagation 1000x
 [ "$(id -u)" != 0 ] || bench ./scenarios/reproduce . 1x
+[ "$(id -u)" != 0 ] || bench ./cmd/brokerlab/internal/command ListKafka 20x
 [ "$(id -u)" != 0 ] || bench ./bpf/sockacct . 40x
 
 echo

@@ -49,7 +49,8 @@ func reported(r *Result) map[string]map[string]bool {
 	all := map[string]map[string]bool{}
 	for _, g := range r.Groups {
 		losses := map[string]bool{}
-		for _, c := range g.Losses {
+		for i := range g.Losses {
+			c := &g.Losses[i]
 			for _, op := range c.Denied {
 				losses[c.Resource.Name+" "+op.String()] = true
 			}
@@ -69,7 +70,7 @@ func TestLossesAreThoseOfTheAuthorizer(t *testing.T) {
 			s.Connections = append(s.Connections, snapshot.Connection{Principal: who, Client: netip.AddrPortFrom(netip.MustParseAddr(text), 1)})
 		}
 	}
-	r, losing := rand.New(rand.NewPCG(1, 2)), 0 //nolint:gosec // repeatable on purpose
+	r, losing := rand.New(rand.NewPCG(1, 2)), 0
 	for range 500 {
 		// These give each name that lost asks about a decision of its own.
 		rules := []acl.Binding{

@@ -63,8 +63,8 @@ func (l *Lister) List(ctx context.Context) (Result, error) {
 	if err == nil && l.agent != nil {
 		err = l.addAgent(ctx, &r)
 	}
-	if err := l.process.explain(err); err != nil {
-		return Result{}, err
+	if failed := l.process.explain(err); failed != nil {
+		return Result{}, failed
 	}
 	for i := range r.Rows {
 		row := &r.Rows[i]

@@ -45,8 +45,8 @@ func findProcess(pid int) (*process, error) {
 	stat, _ := proc.Stat() // if this fails, explain finds that the process has ended
 	p.started = stat.Starttime
 	listens, err := kernelsource.HoldsListener(pid)
-	if err := p.explain(err); err != nil {
-		return nil, err
+	if failed := p.explain(err); failed != nil {
+		return nil, failed
 	}
 	p.files, _ = proc.FileDescriptorTargets() // only for what may stay unknown
 	command, _ := proc.CmdLine()

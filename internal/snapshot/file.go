@@ -75,7 +75,8 @@ func readText(name string, in io.Reader) ([]byte, error) {
 	}
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 { // the JSON decoder would change a name without an error
+		number++
+		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 { // the JSON decoder would change a name without an error
 			return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, number)
 		}
 	}

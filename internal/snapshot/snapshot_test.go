@@ -146,7 +146,7 @@ func TestAFileAboveTheLimitIsNotRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer file.Close() //nolint:errcheck // nothing is written
+	defer file.Close()
 	if err = file.Truncate(MaxBytes + 1); err != nil {
 		t.Fatal(err)
 	}

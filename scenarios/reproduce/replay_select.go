@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
@@ -79,7 +80,7 @@ func (x *selector) listener(c *snapshot.Connection) (name, kind, example string)
 	case c.Principal == "" && !c.KernelOnly:
 		return "", "that had not authenticated", ""
 	case name == "" && x.config.ListenersSet:
-		return "", "to ports that are not listeners of the properties", fmt.Sprint(c.Local.Port())
+		return "", "to ports that are not listeners of the properties", strconv.Itoa(int(c.Local.Port()))
 	}
 	return cmp.Or(name, fmt.Sprintf("PORT_%d", c.Local.Port())), "", ""
 }

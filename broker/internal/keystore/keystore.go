@@ -56,10 +56,19 @@ func problem(property, format string, args ...any) error {
 // ErrPassword is a store or key password that does not fit.
 var ErrPassword = errors.New("wrong password, or the file is damaged")
 
+// reading is one store while it is read.
+// reading is one store while it is read.
+type reading struct {
+	Store
+
+	where    *Error
+	warnings []string
+}
+
 // LoadIdentities reads every private key of a key store with its chain. The error is an [*Error].
 func LoadIdentities(s Store) (ids []tls.Certificate, warnings []string, err error) {
-	if err = s.checkIdentity(); err != nil {
-		return nil, nil, err
+	if refused := s.checkIdentity(); refused != nil {
+		return nil, nil, refused
 	}
 	r := reading{Store: s, where: &Error{Property: "ssl.keystore.location", Location: s.Location}}
 	var content []byte
@@ -196,14 +205,6 @@ func kindOf(content []byte, isPEM bool) string {
 
 func (e *Error) with(err error) error {
 	return &Error{Property: e.Property, Location: e.Location, Err: err}
-}
-
-// reading is one store while it is read.
-type reading struct {
-	Store
-
-	where    *Error
-	warnings []string
 }
 
 func (r *reading) warn(format string, args ...any) {

@@ -46,8 +46,8 @@ func (r *reading) identitiesFromPKCS12(content []byte) ([]tls.Certificate, error
 
 // decodePKCS12 returns the keys and all certificates of a file that has a key, in the file's order.
 func (r *reading) decodePKCS12(content []byte) (keys []crypto.PrivateKey, certs []*x509.Certificate, err error) {
-	if err = claimsOfPKCS12(content); err != nil {
-		return nil, nil, err
+	if refused := claimsOfPKCS12(content); refused != nil {
+		return nil, nil, refused
 	}
 	key, first, others, err := pkcs12.DecodeChain(content, r.Password)
 	if !says(err, pkcs12SeveralKeys) {

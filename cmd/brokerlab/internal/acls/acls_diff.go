@@ -57,8 +57,8 @@ the result depends on a Kafka version that is assumed or differs from the snapsh
   brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt
   brokerlab acls diff --upgrade examples/acls/acls.txt || true
   brokerlab acls diff --bootstrap-server localhost:9092 examples/acls/acls.txt || true
-  brokerlab connections list --bootstrap-server localhost:9092 --format json > /tmp/snapshot.json
-  brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt --connections /tmp/snapshot.json || true`,
+  brokerlab connections list --bootstrap-server localhost:9092 --format json > /tmp/clients.json
+  brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt --connections /tmp/clients.json || true`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c.Context(), env, args) },
 	}

@@ -49,8 +49,8 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 	if o.upgrade {
 		check = o.checkUpgrade
 	}
-	if err = check(ctx, env, args, r); err != nil {
-		return err
+	if failed := check(ctx, env, args, r); failed != nil {
+		return failed
 	}
 	if s.Queued > 0 {
 		r.notes = append(r.notes, "Not in the snapshot: "+cli.Plural(s.Queued, "connection")+" that waited in an accept queue.")

@@ -166,7 +166,7 @@ func (r *impactReport) printSummary(w wrapped) {
 	}
 	text := fmt.Sprintf("The snapshot has %s of %s", cli.Plural(len(r.snapshot.Connections), "connection"), cli.Plural(len(r.snapshot.Brokers), "broker"))
 	if r.snapshot.Repeated > 0 {
-		text += fmt.Sprintf(", after dropping %s", cli.Plural(r.snapshot.Repeated, "repeated row"))
+		text += ", after dropping " + cli.Plural(r.snapshot.Repeated, "repeated row")
 	}
 	w.line("", text+". Clients that are not in it are not covered.")
 	if len(r.Absent) > 0 && r.Checked > 0 {

@@ -1,9 +1,9 @@
 package command
 
 import (
-	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -165,7 +165,7 @@ func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
 func leakAndChurn() *listing {
 	l := new(listing)
 	add := func(id, address string, opened, closed int64) {
-		name := fmt.Sprint(len(l.wide) + len(l.gone))
+		name := strconv.Itoa(len(l.wide) + len(l.gone))
 		if closed < 0 {
 			l.wide = append(l.wide, openRow{ConnectionID: name, ClientID: &id, ClientAddress: address, ConnectedSince: secondsAgo(opened)})
 			return

@@ -66,7 +66,13 @@ func TestLimitsFromConfigsAreThoseOfDescribeLimits(t *testing.T) {
 		if err := json.Unmarshal([]byte(got.out), &doc); err != nil || got.code != 0 {
 			t.Fatalf("limits show = %+v: %v", got, err)
 		}
-		text := func(v ...any) string { raw, _ := json.Marshal(v); return string(raw) }
+		text := func(v ...any) string {
+			raw, err := json.Marshal(v)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return string(raw)
+		}
 		for _, l := range doc.Brokers[0].Limits {
 			limits = append(limits, text(l.Name, l.Scope, l.ListenerName, l.Unit, l.Value, l.Source, l.SetBy))
 		}

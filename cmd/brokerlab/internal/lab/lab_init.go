@@ -43,7 +43,7 @@ type labInitOptions struct {
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
-		Use:   "init (--example NAME | --list | --from-acls FILE --properties FILE | --from-connections SNAPSHOT)",
+		Use:   "init (--example NAME | --list | --from-acls FILE | --from-connections FILE)",
 		Short: "Write an example lab file, or one that reproduces a cluster's ACLs or clients",
 		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
 schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.
@@ -231,9 +231,9 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 
 func (o *labInitOptions) load(ctx context.Context, env cli.Env) (loaded *aclsource.Setup, err error) {
 	if !o.hasACLs() {
-		config, err := serverconfig.LoadService(o.source.Properties, o.source.Service, o.source.Overrides)
-		if err != nil {
-			return nil, err
+		config, failed := serverconfig.LoadService(o.source.Properties, o.source.Service, o.source.Overrides)
+		if failed != nil {
+			return nil, failed
 		}
 		return &aclsource.Setup{Config: config, Warnings: config.Warnings}, nil
 	}
