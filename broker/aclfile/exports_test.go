@@ -213,7 +213,7 @@ func TestAnExportThatMayBeMisreadIsRefused(t *testing.T) {
 		"an error response":      {`{"error_code":401,"message":"Unauthorized"}`, listInstead},
 		"the tool's error":       {shopListing + "Error while executing ACL command: timed out\n", "list the ACLs again"},
 		"a logged error":         {"[2026-01-05 09:00:00,120] ERROR failed\n" + shopListing, "list the ACLs again"},
-		"a log line in a row":    {shopListing + "[2026-01-05 09:00:00,120] WARN x" + annReads, "f:7: not a line"},
+		"a log line in a row":    {shopListing + "[2026-01-05 09:00:00,120] WARN x" + annReads, "f:7: the line has other text"},
 		"only log lines":         {"$ kafka-acls.sh --list\n[2026-01-05 09:00:00,120] WARN no connection\n", "only commands and log messages"},
 		"a script":               {"#!/bin/sh\nkafka-acls.sh --add --deny-principal User:a --topic t\nkafka-acls.sh --list\n", listInstead},
 		"Ansible":                {"- hosts: all\n  tasks:\n  - kafka_acl:\n      resource_type: topic\n", listInstead},

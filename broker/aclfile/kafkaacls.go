@@ -84,6 +84,8 @@ func (l *listingReader) line(number int, line string) {
 	case l.skipNoise(number, line):
 	case strings.HasPrefix(line, "#") && !hasACL(line):
 		l.skip(number)
+	case hasACL(line):
+		l.refuse(number, "the line has other text beside an ACL: remove only that text, or list the ACLs again: %q", shorten(line))
 	default:
 		l.foreign++
 		if l.foreign <= maxUnreadProblems {
@@ -165,7 +167,11 @@ const longestQuote = 200
 
 func shorten(text string) string { return shortenTo(text, longestQuote) }
 
+// secret matches a password in a command or a properties file that was copied with the ACLs, up to the end of the text.
+var secret = regexp.MustCompile(`(?is)((?:pass|secret|jaas\.config)[\w.-]*\s*=|--(?:password|secret|api-secret)\s).+`)
+
 func shortenTo(text string, most int) string {
+	text = secret.ReplaceAllString(text, "$1…")
 	if len(text) > most {
 		return strings.ToValidUTF8(text[:most], "") + "…"
 	}

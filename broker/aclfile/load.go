@@ -132,8 +132,9 @@ type reading struct {
 	fatal    error // a limit was exceeded
 	parsed   map[row]acl.Binding
 
-	skipped, firstSkipped int // lines without ACLs, and the first of them
-	continuedOn           int // the line that continues a command
+	skipped, firstSkipped int    // lines without ACLs, and the first of them
+	continuedOn           int    // the line that continues a command
+	cluster               string // the bootstrap servers of the first command
 }
 
 // stopped reports whether the file is refused and there is no point in reading on.

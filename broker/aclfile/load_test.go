@@ -248,10 +248,25 @@ func TestAListingWithOtherLinesIsRefusedBrieflyWithANextStep(t *testing.T) {
 	for text, want := range map[string]string{
 		ordersHeader + annReads + "Are you sure you want to remove ACLs:\n" + benReads: "--remove",
 		ordersHeader + annReads + strings.Repeat("some text\n", 60):                    "delete the lines that are not part of the listing (60)",
+		ordersHeader + annReads + "--More--" + benReads:                                "remove only that text",
+		ordersHeader + annReads + "ssl.truststore.password=S3cret\n":                   `"ssl.truststore.password=…"`,
 	} {
 		_, err := Load(strings.NewReader(text), "acls.txt", "")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > maxUnreadProblems {
 			t.Errorf("Load = %v, want a short error with %q", err, want)
+		}
+	}
+}
+
+func TestCopiedCommandsThatChangeTheListingGetAWarning(t *testing.T) {
+	const list = "$ kafka-acls.sh --list --bootstrap-server "
+	for text, want := range map[string]string{
+		list + "a:9092 | grep -v DENY\n" + ordersHeader + annReads:                                                                      "only some ACLs",
+		list + "a:9092\n" + ordersHeader + annReads + list + "b:9092\n" + strings.ReplaceAll(ordersHeader, "orders", "news") + benReads: "two clusters",
+	} {
+		f, err := Load(strings.NewReader(text), "acls.txt", "")
+		if err != nil || !strings.Contains(strings.Join(f.Warnings, "\n"), want) {
+			t.Errorf("Load = %+v, %v, want a warning with %q", f, err, want)
 		}
 	}
 }

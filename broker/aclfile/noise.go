@@ -17,18 +17,20 @@ var (
 		"|^```\\w*$" + // a Markdown fence
 		`|^([a-z]+(\.[a-z0-9]+)+ =( |$)|\(org\.apache\.kafka\.[\w.]+\)$)`) // the client's logged configuration
 
-	aclText  = regexp.MustCompile("(?i)(^|[^\\w-])(allow|deny)($|[^\\w-])|\\(principal=|for resource `")
-	failure  = regexp.MustCompile(`(?i)\b(errors?|failed|unable|delet\w+|remov\w+|truncated|are you sure|page \d+|showing \d+)\b|Exception`)
-	removal  = regexp.MustCompile(`--remove\b|\bacls? delete\b|\bdelete acls?\b`)
-	filtered = regexp.MustCompile(`\s--(topics?|group|cluster(\s+-|\s*$)|(allow-|deny-)?(principal|host)|service-account|transactional-id|operation)\b|\|\s*(e?grep|head|tail|sed|awk)\b`)
-	adding   = regexp.MustCompile(`--add\b|\bacls? create\b|\bcreate acls?\b`)
+	aclText   = regexp.MustCompile("(?i)(^|[^\\w-])(allow|deny)($|[^\\w-])|\\(principal=|for resource `")
+	failure   = regexp.MustCompile(`(?i)\b(errors?|failed|unable|delet\w+|remov\w+|truncated|are you sure|page \d+|showing \d+)\b|Exception`)
+	removal   = regexp.MustCompile(`--remove\b|\bacls? delete\b|\bdelete acls?\b`)
+	filtered  = regexp.MustCompile(`\s--(topics?|group|cluster(\s+-|\s*$)|(allow-|deny-)?(principal|host)|service-account|transactional-id|operation)\b|\|\s*(e?grep|head|tail|sed|awk)\b`)
+	bootstrap = regexp.MustCompile(`--(?:bootstrap-server|brokers)[= ]+(\S+)`)
+	adding    = regexp.MustCompile(`--add\b|\bacls? create\b|\bcreate acls?\b`)
 )
 
 func hasACL(line string) bool { return aclText.MatchString(line) }
 
 // isNoise reports whether a line is a prompt, or a message of a logger, the JVM or kubectl that is not an error.
 func isNoise(line string) bool {
-	return (isCommand(line) || logLine.MatchString(line)) && !hasACL(line)
+	command, _, _ := strings.Cut(line, "| grep ") // its pattern may be DENY
+	return isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") || logLine.MatchString(line) && !hasACL(line)
 }
 
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
@@ -46,6 +48,7 @@ func (p *reading) skipNoise(line int, text string) bool {
 	if strings.HasSuffix(text, `\`) {
 		p.continuedOn = line + 1
 	}
+	p.noteCluster(line, text)
 	switch {
 	case removal.MatchString(text):
 		p.refuse(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s", listInstead)
@@ -53,6 +56,18 @@ func (p *reading) skipNoise(line int, text string) bool {
 		p.omit(line, "this command may print only some ACLs: to read all, %s", listInstead)
 	}
 	return true
+}
+
+// noteCluster warns if two commands name different bootstrap servers.
+func (p *reading) noteCluster(line int, command string) {
+	m := bootstrap.FindStringSubmatch(command)
+	switch {
+	case m == nil:
+	case p.cluster == "":
+		p.cluster = m[1]
+	case p.cluster != m[1] && p.once("clusters"):
+		p.omit(line, "the commands name %q and %q: if these are two clusters, their ACLs are merged; keep those of one", shorten(p.cluster), shorten(m[1]))
+	}
 }
 
 func (p *reading) skip(line int) {

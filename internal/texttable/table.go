@@ -119,7 +119,7 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 		}
 		for row, err := range t.layout.rows(t) {
 			if len(row.Cells) > 0 && t.known(Key(row.Cells[len(row.Cells)/2])) && t.countKnown(row.Cells) == t.countKnown(t.Header.Cells) {
-				err = errors.New("a second header: keep one table in a file")
+				err = errors.New("a second header: if both tables belong together, delete this line")
 			}
 			if !yield(row, err) {
 				return
