@@ -90,7 +90,7 @@ func (r *reading) trustedInPKCS12(content []byte) ([][]byte, error) {
 			trusted = r.trustedBesideKeys(content, keys, certs)
 		case says(err, pkcs12NotTrusted) && says(ofKeys, pkcs12NoKey):
 			return nil, fmt.Errorf("its certificates are not marked as trusted, so Kafka does not use them either. %s", convertToPEM(r.Location))
-		case says(ofKeys, pkcs12NoMAC):
+		case says(ofKeys, pkcs12NoMAC), says(ofKeys, pkcs12NoKey):
 			return nil, r.explainPKCS12(content, err)
 		default:
 			return nil, r.explainPKCS12(content, ofKeys)
@@ -133,7 +133,10 @@ func (r *reading) explainPKCS12(content []byte, err error) error {
 	const sequence = 0x30 // the first byte of every PKCS12 file
 	wrongPassword := errors.Is(err, pkcs12.ErrIncorrectPassword)
 	cause := strings.ReplaceAll(err.Error(), "pkcs12: ", "")
+	_, notCertificate := x509.ParseCertificate(content)
 	switch {
+	case notCertificate == nil:
+		return fmt.Errorf("the file is a DER certificate, not a store. %s", convertDER(r.Location))
 	case bytes.Contains(content, []byte("-----BEGIN")):
 		return errors.New("the file is PEM: set the store type to PEM")
 	case bytes.HasPrefix(content, []byte{0xce, 0xce, 0xce, 0xce}):
@@ -147,7 +150,7 @@ func (r *reading) explainPKCS12(content []byte, err error) error {
 	case !bytes.HasPrefix(content, []byte{sequence}):
 		return fmt.Errorf("not a readable JKS or PKCS12 file: %s", cause)
 	case r.KeyPassword != "" && r.KeyPassword != r.Password:
-		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s", cause, convertToJKS(r.Location))
+		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s", cause, convertKeyPassword(r.Location))
 	}
 	return fmt.Errorf("this PKCS12 file is damaged or not supported (%s). %s", cause, convertToJKS(r.Location))
 }

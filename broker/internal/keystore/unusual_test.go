@@ -1,6 +1,7 @@
 package keystore_test
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"os"
@@ -163,6 +164,10 @@ func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
 		{"unusual/PBE-MD5-DES.pem", keystore.Store{Type: "PEM", KeyPassword: password}, false, ".p12", keystore.Store{Type: "PKCS12", Password: password}},
 		{"unusual/server.jceks", keystore.Store{Type: "JCEKS", Password: password}, false, ".jks", keystore.Store{Password: password}},
 		{"unusual/two-and-ca.p12", keystore.Store{Password: password}, true, ".jks", keystore.Store{Password: password}},
+		{"unusual/keypass.p12", keystore.Store{Password: password, KeyPassword: "secret2"}, false, ".jks", keystore.Store{Password: password, KeyPassword: "secret2"}},
+		{"unusual/secret.p12", keystore.Store{Password: password}, true, ".jks", keystore.Store{Password: password}},
+		{"unusual/ca.der", keystore.Store{}, true, ".pem", keystore.Store{Type: "PEM"}},
+		{"unusual/unmarked-rc2.p12", keystore.Store{Password: password}, true, ".pem", keystore.Store{Type: "PEM"}},
 		{"unusual/unmarked.p12", keystore.Store{Password: password}, true, ".pem", keystore.Store{Type: "PEM"}},
 	} {
 		t.Run(filepath.Base(c.file), func(t *testing.T) {
@@ -180,7 +185,7 @@ func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
 				}
 				return err
 			}
-			convert(t, dir, load(c.from), password, password, password)
+			convert(t, dir, load(c.from), password, password, password, cmp.Or(c.from.KeyPassword, "no")) // keytool may ask whether to quit
 			if err := load(c.to); err != nil {
 				t.Error(err)
 			}

@@ -36,6 +36,13 @@ kt -importcert -alias ca -file ../ca.pem -keystore two-and-ca.p12
 kt -importkeystore -srckeystore ../server.jks -srcstorepass changeit -destkeystore server.jceks -deststoretype JCEKS
 openssl pkcs12 -export -nokeys -in ../ca.pem -passout pass:changeit -out unmarked.p12
 kt -J-Dkeystore.pkcs12.certProtectionAlgorithm=NONE -J-Dkeystore.pkcs12.macAlgorithm=NONE -importcert -alias ca -file ../ca.pem -keystore unprotected.p12
+openssl pkcs12 -export -legacy -nokeys -in ../ca.pem -passout pass:changeit -out unmarked-rc2.p12
+openssl x509 -in ../ca.pem -outform der -out ca.der
+cp ../trust.p12 secret.p12
+kt -genseckey -alias secret -keyalg AES -keysize 128 -keystore secret.p12
+# Opened as type JKS, a PKCS12 file takes a key password of its own.
+cp ../server.p12 keypass.p12
+kt -keypasswd -alias server -new secret2 -storetype JKS -keystore keypass.p12 -keypass changeit
 cp ../trust.jks negative.jks
 openssl x509 -in negative.pem | kt -importcert -alias negative -keystore negative.jks
 rm -f ca.key ext ../ca.srl
