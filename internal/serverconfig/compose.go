@@ -86,6 +86,10 @@ func fromService(name string, s *container.Service, o Options) (*File, error) {
 		return nil, fmt.Errorf("%s mounts %s, so its environment is not its whole configuration: "+
 			"use that file, or the server.properties from inside the container", where, mounted)
 	}
+	if i := slices.IndexFunc(s.Supplied, holdsProperties); i >= 0 {
+		return nil, fmt.Errorf("%s gets %s from a volume, config or secret, so its environment is not its whole configuration: "+
+			"use the server.properties from inside the container", where, s.Supplied[i])
+	}
 	if !slices.ContainsFunc(s.Variables, func(v container.Variable) bool { return onlyBrokerKey(anyImageKey(v.Name)) }) {
 		return nil, fmt.Errorf("%s sets no broker property with a KAFKA_* variable: use the server.properties from inside the container", where)
 	}
@@ -119,14 +123,25 @@ func (f *File) setByCommand(command, where string) {
 	}
 }
 
+// apacheProperties is the file that Apache's image reads. Its directory has no other use.
+const apacheProperties = "/mnt/shared/config/server.properties"
+
+func isProperties(target string) bool {
+	return path.Base(target) == "server.properties" || path.Base(target) == "kafka.properties"
+}
+
+func holdsProperties(target string) bool {
+	return isProperties(target) || target == path.Dir(apacheProperties)
+}
+
 // mountedProperties is the host's path of a broker configuration that is mounted into the container, or "".
 func mountedProperties(mounts container.Mounts) string {
 	for _, target := range slices.Sorted(maps.Keys(mounts)) {
-		if base := path.Base(target); base == "server.properties" || base == "kafka.properties" {
+		if isProperties(target) {
 			return mounts[target]
 		}
 	}
-	if file, ok := mounts.HostPath("/mnt/shared/config/server.properties"); ok { // Apache's directory has no other use
+	if file, ok := mounts.HostPath(apacheProperties); ok {
 		return file
 	}
 	return mountedFile(mounts, "server.properties")

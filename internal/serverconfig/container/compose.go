@@ -26,7 +26,8 @@ type Service struct {
 	Command   string     // its entrypoint and command
 	Variables []Variable // of env_file, then of environment; the last of a name wins
 	Mounts    Mounts
-	Err       error // why the environment is incomplete; it matters only if the service is used
+	Supplied  []string // the container's paths of named volumes, configs and secrets, whose content is not read
+	Err       error    // why the environment is incomplete; it matters only if the service is used
 }
 
 // Mounts are the files and directories of the host in a container, by their path in the container.
@@ -92,6 +93,9 @@ func ParseCompose(name, dir, text string, lookup Lookup) ([]Service, error) {
 func (c *compose) services(text string) (map[string]yaml.Node, error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+		if strings.Contains(err.Error(), "unknown anchor") { // the error quotes the value, which may be a password
+			return nil, fmt.Errorf("%s: invalid Compose file: a value that starts with * names no anchor: put it in quotes", c.name)
+		}
 		return nil, fmt.Errorf("%s: invalid Compose file: %w", c.name, err)
 	}
 	if len(document.Content) == 0 {
@@ -167,7 +171,16 @@ func (c *compose) service(s *Service, fields map[string]yaml.Node) error {
 		s.Command = strings.TrimSpace(s.Command + " " + word.Value)
 	}
 	for _, volume := range items(fields["volumes"]) {
-		c.mount(s.Mounts, *volume)
+		c.mount(s, *volume)
+	}
+	for _, item := range slices.Concat(items(fields["configs"]), items(fields["secrets"])) {
+		target := *item // a name, which is also that of the file
+		if long, err := c.mapping(*item); err == nil {
+			if target = long["target"]; isNull(target) {
+				target = long["source"]
+			}
+		}
+		s.Supplied = append(s.Supplied, path.Clean(c.text(target)))
 	}
 	var problems []error
 	if extends := fields["extends"]; !isNull(extends) {
@@ -182,15 +195,17 @@ func (c *compose) service(s *Service, fields map[string]yaml.Node) error {
 	return errors.Join(append(problems, err)...)
 }
 
-// mount notes a bind mount. Named volumes have no files of the project.
-func (c *compose) mount(mounts Mounts, volume yaml.Node) {
+// mount notes a bind mount or a named volume.
+func (c *compose) mount(s *Service, volume yaml.Node) {
 	source, target, _ := strings.Cut(c.text(volume), ":")
 	target, _, _ = strings.Cut(target, ":")
 	if fields, err := c.mapping(volume); err == nil {
 		source, target = c.text(fields["source"]), c.text(fields["target"])
 	}
 	if target != "" && strings.ContainsAny(source, "./$") {
-		mounts[path.Clean(target)], _ = filepath.Abs(c.path(source))
+		s.Mounts[path.Clean(target)], _ = filepath.Abs(c.path(source))
+	} else if target != "" {
+		s.Supplied = append(s.Supplied, path.Clean(target))
 	}
 }
 
