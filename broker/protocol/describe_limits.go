@@ -72,7 +72,7 @@ type DescribeLimitsResponseLimit struct {
 	Value        int64   // 2147483647: no limit
 	Source       string  // dynamic broker, dynamic default, static, default or client quota
 	SetBy        string  // the config that sets the value, broker-wide if the listener has none; "" if unset
-	InUse        float64 // usage in the limit's unit; for a per-address limit, that of the busiest address
+	InUse        float64 // usage in the limit's unit; for a per-address limit, that of the busiest address without a limit of its own
 	CountedBy    string  // broker
 	Exactness    string  // exactness of InUse: exact, lower bound or unavailable
 

@@ -56,10 +56,21 @@ func (d *description) addresses() (rows []protocol.DescribeLimitsResponseAddress
 		}
 	}
 	slices.SortFunc(rows, func(a, b protocol.DescribeLimitsResponseAddress) int {
-		return cmp.Or(cmp.Compare(b.Connections, a.Connections), addrOf(a.Address).Compare(addrOf(b.Address)), cmp.Compare(a.Address, b.Address))
+		return cmp.Or(cmp.Compare(rank(&b), rank(&a)), addrOf(a.Address).Compare(addrOf(b.Address)), cmp.Compare(a.Address, b.Address))
 	})
 	return rows[:min(len(rows), int(cmp.Or(d.filter.Addresses, usualAddresses)))], int32(len(rows))
 }
+
+// rank puts host names first, because their limit may be that of any row below.
+func rank(r *protocol.DescribeLimitsResponseAddress) int64 {
+	if IsHostName(r.Address) {
+		return math.MaxInt64
+	}
+	return r.Connections
+}
+
+// IsHostName reports whether the address of a row is a host name, which was not resolved.
+func IsHostName(address string) bool { return !addrOf(address).IsValid() }
 
 // addrOf is invalid for a host name.
 func addrOf(host string) netip.Addr {

@@ -88,7 +88,9 @@ func fromConfigs(
 	}
 	resp := protocol.NewPtrDescribeLimitsResponse()
 	resp.NodeID, resp.Time = node, time.Now().UnixMilli()
-	resp.Listeners = d.listeners()
+	if resp.Listeners = d.listeners(); len(resp.Listeners) == 0 && f.Listener != nil {
+		return nil, fmt.Errorf("it has no broker listener %q (listeners=%s); a controller's listener is not shown", *f.Listener, d.configs.Text("listeners"))
+	}
 	resp.Limits = d.limits(resp.Listeners)
 	resp.Addresses, resp.AddressCount = d.addresses()
 	if resp.ClientQuotas, err = readClientQuotas(ctx, broker); err != nil {
@@ -134,7 +136,7 @@ func (d *description) limits(listeners []protocol.DescribeLimitsResponseListener
 	if i := slices.IndexFunc(d.rates, func(r HostLimit) bool { return r.Host == "" }); i >= 0 {
 		rate.Value, rate.Source, rate.SetBy = int64(d.rates[i].Value), protocol.SourceClientQuota, IPCreationRate
 	}
-	return append(all, d.limit(MaxPerIP, protocol.ScopeAddress, "", d.usage.busiest()), rate)
+	return append(all, d.limit(MaxPerIP, protocol.ScopeAddress, "", d.usage.busiest(d.configs.Overrides())), rate)
 }
 
 // limit describes one config. A listener without a value of its own inherits the broker's.

@@ -88,12 +88,19 @@ func (u *usage) total() (n int64) {
 	return n
 }
 
-func (u *usage) busiest() (n int64) {
-	if !u.known() {
+// busiest is the most connections of an address without an override. An override for a host name may be that of any address.
+func (u *usage) busiest(overrides []HostLimit) (n int64) {
+	own := map[netip.Addr]bool{}
+	for _, o := range overrides {
+		own[addrOf(o.Host)] = true
+	}
+	if !u.known() || own[netip.Addr{}] {
 		return Unknown
 	}
-	for _, connections := range u.byAddress {
-		n = max(n, connections)
+	for addr, connections := range u.byAddress {
+		if !own[addr] {
+			n = max(n, connections)
+		}
 	}
 	return n
 }

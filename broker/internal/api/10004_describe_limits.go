@@ -302,12 +302,16 @@ func (d *limitsDescriber) addresses(resp *protocol.DescribeLimitsResponse, f *fi
 		return all[addr]
 	}
 	d.server.o.Limits.EachIP(func(addr netip.Addr, connections int) bool {
-		d.busiest = max(d.busiest, connections)
+		if _, own := d.state.Config.PerIP[addr]; !own {
+			d.busiest = max(d.busiest, connections)
+		}
 		of(addr).connections = connections
 		return true
 	})
 	d.server.o.Limits.EachIPRate(func(addr netip.Addr, perSecond float64) bool {
-		d.fastest = max(d.fastest, perSecond)
+		if _, own := d.state.IPRates[addr]; !own {
+			d.fastest = max(d.fastest, perSecond)
+		}
 		of(addr).perSecond = perSecond
 		return true
 	})

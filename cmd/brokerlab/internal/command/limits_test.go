@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/json"
 	"math"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -28,6 +29,15 @@ func TestWhoIsClosedAtOnceIsToldOfTheLimitOfAddresses(t *testing.T) {
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", b.Addr("PLAINTEXT").String())
 	if got.code != 1 || !strings.Contains(got.errout, "max.connections.per.ip") || !strings.Contains(got.errout, "TLS or SASL") {
 		t.Errorf("connections list = %+v, want exit 1 and both reasons", got)
+	}
+}
+
+func TestAnAddressWithItsOwnLimitDoesNotUseTheDefault(t *testing.T) {
+	t.Parallel()
+	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "max.connections.per.ip=1", "max.connections.per.ip.overrides=127.0.0.1:9"})
+	got := run(t, "brokerlab", "limits", "show", "--bootstrap-server", b.Addr("PLAINTEXT").String())
+	if !regexp.MustCompile(`max.connections.per.ip +each address +1 +0 +1 `).MatchString(got.out) {
+		t.Errorf("limits show = %+v, want the default unused", got)
 	}
 }
 

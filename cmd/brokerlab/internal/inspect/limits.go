@@ -106,7 +106,6 @@ func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
 	f.StringVar(&o.address, "client-address", "", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f.Int32Var(&o.addresses, "addresses", addresses, "`number` of client addresses to show, the busiest first; at most 1000")
 	f.IntSliceVar(&o.pids, "pid", nil, "count the usage of the Apache Kafka broker with this process `ID` on this machine; repeatable")
-	f.Lookup("pid").DefValue = ""
 	cli.AddNodes(c, &o.nodes)
 	cli.AddFormat(c, &o.format)
 	o.lab.queriesKafka = true

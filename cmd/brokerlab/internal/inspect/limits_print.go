@@ -207,9 +207,13 @@ func jsonOfAnswers(answers []*protocol.DescribeLimitsResponse, err error) JSONLi
 	return doc
 }
 
-// noteUncounted says on standard error why an accept queue is not counted.
+// noteUncounted says on standard error what was not resolved or counted.
 func noteUncounted(env cli.Env, answers []*protocol.DescribeLimitsResponse) error {
 	for _, a := range answers {
+		if kafkalimits.FromConfigs(a) && len(a.Addresses) > 0 && kafkalimits.IsHostName(a.Addresses[0].Address) {
+			fmt.Fprintf(env.Stderr, "brokerlab: broker %d has a limit for the host name %s, which is not resolved here: "+
+				"the row of its address shows the default instead\n", a.NodeID, cli.Shown(a.Addresses[0].Address))
+		}
 		for i := range a.Listeners {
 			q := &a.Listeners[i].AcceptQueue
 			if q.Why == "" {
