@@ -6,6 +6,7 @@ package aclimpact
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -20,8 +21,10 @@ type Result struct {
 	Checked, Losing int
 	Groups          []*Group // the largest first
 
-	NotChecked int       // without a known principal
-	AtRisk     []Address // of those, the addresses from which some principal loses a permission; those outside the new hosts first
+	NotChecked int // those without a known principal, and NoZone
+	NoZone     int // from a link-local address whose zone decides what is lost and is not in the snapshot
+	// AtRisk are the addresses without a known principal from which some principal loses a permission, those outside the new hosts first.
+	AtRisk []Address
 	// Absent are the principals that lose a permission from some address and have no checked connection.
 	Absent []string
 	// Unproven says why the absence of losses would not show that the change is safe for the connected clients.
@@ -60,13 +63,20 @@ func Check(before, after *audit.Policy, s *snapshot.Snapshot, progress func(done
 	}
 	l, r := newLosses(before, after, changes), &Result{}
 	unknown, present := map[netip.Addr]int{}, map[string]bool{}
-	clients := map[*Group]map[Client]int{}
+	clients, zones := map[*Group]map[Client]int{}, namedZones(before, after)
+	var zoneless netip.Addr
 	for i := range s.Connections {
 		c := &s.Connections[i]
 		who := c.Authorized()
 		if who == "" {
 			r.NotChecked++
 			unknown[c.Client.Addr()]++
+			continue
+		}
+		if l.dependsOnZone(who, c.Client.Addr(), zones[c.Client.Addr()]) {
+			r.NotChecked++
+			r.NoZone++
+			zoneless = c.Client.Addr()
 			continue
 		}
 		r.Checked++
@@ -91,6 +101,10 @@ func Check(before, after *audit.Policy, s *snapshot.Snapshot, progress func(done
 	r.AtRisk = l.atRisk(unknown, after)
 	r.Absent = slices.DeleteFunc(slices.Sorted(maps.Keys(l.byPrincipal)), func(who string) bool { return present[who] || who == audit.SomebodyElse })
 	r.Unproven = unproven(r, before, s)
+	if r.NoZone > 0 {
+		r.Unproven = append(r.Unproven, fmt.Sprintf("an exact host decides for the link-local client %s, and Kafka compares it with the zone "+
+			"(such as %%1), which the snapshot lacks: use a CIDR range, such as %s/128", acl.HostText(zoneless), zoneless))
+	}
 	return r, nil
 }
 
@@ -117,6 +131,7 @@ func unproven(r *Result, before *audit.Policy, s *snapshot.Snapshot) []string {
 	switch {
 	case len(s.Connections) == 0:
 		return append(all, "the snapshot has no connections")
+	case r.NoZone > 0: // Check adds the reason
 	case r.Checked == 0:
 		return append(all, "no connection has a known principal: on Apache Kafka, list them with --pid and --attach")
 	case !slices.ContainsFunc(s.Connections, func(c snapshot.Connection) bool { return c.Authorized() != "" && !c.Own() }):

@@ -98,12 +98,17 @@ func compare(t *testing.T, before, after *audit.Policy, s *snapshot.Snapshot) in
 		t.Fatal(err)
 	}
 	got, was, is := reported(result), before.Authorizer(), after.Authorizer()
+	noZone := 0
 	for i := range s.Connections {
 		who, from := s.Connections[i].Principal, s.Connections[i].Client.Addr()
 		if who == "" {
 			continue
 		}
 		want := lost(was, is, who, from)
+		if from.String() == "fe80::1" && (!maps.Equal(want, lost(was, is, who, from.WithZone("1"))) || !maps.Equal(want, lost(was, is, who, from.WithZone("2")))) {
+			want = nil
+			noZone++
+		}
 		if !maps.Equal(got[fmt.Sprint(who, from)], want) {
 			t.Fatalf("%s from %s loses %v, want %v\nbefore: %v\nafter: %v", who, from, got[fmt.Sprint(who, from)], want, before, after)
 		}
@@ -111,8 +116,8 @@ func compare(t *testing.T, before, after *audit.Policy, s *snapshot.Snapshot) in
 			t.Fatalf("%s loses from %s, which is not at risk\nbefore: %v\nafter: %v", who, from, before, after)
 		}
 	}
-	if result.Losing != len(got) || result.Checked != 60 || result.NotChecked != 12 {
-		t.Fatalf("losing, checked, not checked = %d, %d, %d, want %d, 60, 12", result.Losing, result.Checked, result.NotChecked, len(got))
+	if result.Losing != len(got) || result.Checked != 60-noZone || result.NotChecked != 12+noZone {
+		t.Fatalf("losing, checked, not checked = %d, %d, %d, want %d, %d, %d", result.Losing, result.Checked, result.NotChecked, len(got), 60-noZone, 12+noZone)
 	}
 	return result.Losing
 }

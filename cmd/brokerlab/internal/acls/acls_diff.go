@@ -51,8 +51,9 @@ for each. Clients that are not in it are not covered. A connection without a kno
 if any principal loses a permission from there.
 
 Exit status with --connections: 0 no client loses a permission, 1 some do, 2 that is not proven. It is not proven if the snapshot
-is incomplete, if it has no client with a known principal and a permission, if an unchecked connection has a listed address, or if
-the result depends on a Kafka version that is assumed or differs from the snapshot's.`,
+is incomplete, if it has no client with a known principal and a permission, if an unchecked connection has a listed address, if an
+exact host decides for a link-local client, or if the cluster's metadata.version is too low for the new CIDR ACLs. Nor is it proven
+if the result depends on an assumed allow.everyone.if.no.acl.found, or on a Kafka version that is assumed or not the snapshot's.`,
 		Example: `  brokerlab acls fold --acls examples/acls/acls.txt > /tmp/folded.txt
   brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt
   brokerlab acls diff --upgrade examples/acls/acls.txt || true

@@ -2,7 +2,6 @@ package acls
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -35,6 +34,9 @@ func (r *impactReport) outcome() (string, int) {
 
 // runImpact is --connections.
 func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []string) error {
+	if len(args) > 2 || len(args) > 1 && (o.upgrade || o.Servers != "") {
+		return cli.Usage("too many files: --connections takes one snapshot, so repeat it for each, as in --connections a.json --connections b.json")
+	}
 	if slices.Contains(o.connections, "-") && slices.Contains(slices.Concat(args, o.files), "-") {
 		return cli.Usage("only one of the ACL files and the snapshot can be standard input")
 	}
@@ -55,9 +57,6 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 	if s.Queued > 0 {
 		r.notes = append(r.notes, "Not in the snapshot: "+cli.Plural(s.Queued, "connection")+" that waited in an accept queue.")
 	}
-	if o.properties == "" && len(o.overrides) == 0 && o.superUsers == "" && !o.allowEveryone {
-		r.notes = append(r.notes, "Assumed without --properties: no super users, and allow.everyone.if.no.acl.found=false.")
-	}
 	if o.format == cli.FormatJSON {
 		err = r.printJSON(env.Stdout)
 	} else {
@@ -77,8 +76,11 @@ func (o *aclsDiffOptions) checkUpgrade(ctx context.Context, env cli.Env, args []
 	}
 	stored := &audit.Policy{Rules: s.ACLs, SuperUsers: s.SuperUsers, AllowEveryone: s.AllowEveryone}
 	r.notes = append(r.notes, "Compared Kafka before 4.4, where CIDR hosts match nobody, with 4.4.")
-	r.Result, err = checkImpact(ctx, env, before44(stored), stored, r.snapshot)
-	return err
+	if r.Result, err = checkImpact(ctx, env, before44(stored), stored, r.snapshot); err != nil {
+		return err
+	}
+	r.noteInvalidCIDR(s.Entries)
+	return r.checkAssumptions(ctx, env, before44(stored), stored, o.assumedSettings(s, r))
 }
 
 // checkSets evaluates two sets of ACLs.
@@ -93,17 +95,23 @@ func (o *aclsDiffOptions) checkSets(ctx context.Context, env cli.Env, args []str
 	version, warning := r.snapshot.Version(before.Version)
 	before.Version, after.Version = version, version
 	r.Result, err = checkImpact(ctx, env, before.Policy(), after.Policy(), r.snapshot)
-	if err != nil || acl.CountCIDR(before.ACLs)+acl.CountCIDR(after.ACLs) == 0 {
+	if err != nil {
 		return err
 	}
-	r.version, r.notes = new(versionOf(version)), append(r.notes, cidrNote(version))
-	if warning != "" {
-		r.Unproven = append(r.Unproven, warning)
+	hasCIDR := acl.CountCIDR(before.ACLs)+acl.CountCIDR(after.ACLs) > 0
+	if hasCIDR {
+		r.version, r.notes = new(versionOf(version)), append(r.notes, cidrNote(version))
+		if warning != "" {
+			r.Unproven = append(r.Unproven, warning)
+		}
+		r.checkCreation(before, after)
 	}
-	if version.Known || r.Losing > 0 {
-		return nil
+	r.noteInvalidCIDR(after.Entries)
+	others := o.assumedSettings(before, r)
+	if hasCIDR && !version.Known {
+		others = withEarlierKafka(others)
 	}
-	return r.checkEarlier(ctx, env, before.Policy(), after.Policy())
+	return r.checkAssumptions(ctx, env, before.Policy(), after.Policy(), others)
 }
 
 func before44(p *audit.Policy) *audit.Policy {
@@ -120,20 +128,4 @@ func checkImpact(ctx context.Context, env cli.Env, before, after *audit.Policy, 
 		return nil, &cli.ExitError{Code: 2, Err: err}
 	}
 	return result, nil
-}
-
-// checkEarlier is for an assumed Kafka version, which proves nothing if clients lose permissions on an earlier one.
-func (r *impactReport) checkEarlier(ctx context.Context, env cli.Env, before, after *audit.Policy) error {
-	earlier, err := checkImpact(ctx, env, before44(before), before44(after), r.snapshot)
-	switch {
-	case err != nil:
-		return err
-	case earlier.Losing > 0:
-		r.Unproven = append(r.Unproven, fmt.Sprintf("before Kafka 4.4, %s would lose a permission: give the cluster's version with --kafka-version",
-			cli.Plural(earlier.Losing, "connection")))
-	case len(earlier.AtRisk) > 0 && len(r.AtRisk) == 0:
-		r.Unproven = append(r.Unproven, "before Kafka 4.4, connections without a known principal may lose a permission: "+
-			"give the cluster's version with --kafka-version")
-	}
-	return nil
 }

@@ -157,8 +157,11 @@ func (r *impactReport) printSummary(w wrapped) {
 	for _, text := range r.Unproven {
 		w.line("  - ", cli.Shown(text))
 	}
-	if r.NotChecked > 0 {
-		text := "Not checked: " + cli.Plural(r.NotChecked, "connection") + " without a known principal."
+	if r.NoZone > 0 {
+		w.line("", "Not checked: "+cli.Plural(r.NoZone, "connection")+" from a link-local address.")
+	}
+	if unknown := r.NotChecked - r.NoZone; unknown > 0 {
+		text := "Not checked: " + cli.Plural(unknown, "connection") + " without a known principal."
 		if len(r.AtRisk) == 0 {
 			text += " No principal loses a permission from those addresses."
 		}

@@ -38,7 +38,7 @@ func TestADiffNamesTheClientsThatLoseAPermission(t *testing.T) {
 	diff := narrowing(t) + file
 	expectACLs(t, diff+" --connections "+file, 1, "User:a: 3 connections loses READ, DESCRIBE on TOPIC t by DefaultDeny", "10.2.0.5 2 sarama", "2001:db8:0:0:0:0:0:1 1 -",
 		"FAILED: 3 of 5 checked", "5 repeated rows", "Clients that are not in it are not covered", "no checked connection: User:c.", "!User:b", "!kgo")
-	expectACLs(t, diff+" --kafka-version 4.4 --super-users User:a", 0, "PASSED: 0 of 5 checked", "not covered", "!Assumed")
+	expectACLs(t, diff+" --kafka-version 4.4 --super-users User:a", 0, "PASSED: 0 of 5 checked", "not covered", "!no super users")
 	expectACLs(t, diff+" --kafka-version 3.9.1", 1, "4 of 5 checked")
 	expectACLs(t, diff+" --format json", 1, `"outcome": "failed"`, `"losing": 3`, `"address": "10.2.0.5", "softwareName": "sarama", "connections": 2`,
 		`"resourceName": "t", "denied": [ "READ", "DESCRIBE" ]`)
@@ -84,5 +84,55 @@ func TestManyLosingClientsAreCountedUnlessAllAreWanted(t *testing.T) {
 	var doc struct{ Groups []struct{ Clients []any } }
 	if err := json.Unmarshal([]byte(expectACLs(t, diff+" --format json", 1).out), &doc); err != nil || len(doc.Groups) != 100 || len(doc.Groups[99].Clients) != 29 {
 		t.Errorf("JSON has %d groups (%v), want 100 with 29 clients each", len(doc.Groups), err)
+	}
+}
+
+func TestCIDRACLsThatTheClusterRefusesDoNotPass(t *testing.T) {
+	t.Parallel()
+	old, narrow := readACLsFile(t, "ALLOW User:a t *"), readACLsFile(t, "ALLOW User:a t 10.1.0.0/16")
+	clients := " --connections " + snapshotFile(t, "", "User:a 10.1.0.5 kgo")
+	live := func(metadataVersion string) string {
+		flag := " --bootstrap-server " + brokerWithAuthorizer(t, metadataVersion)
+		expectACLs(t, "import --yes --acls "+old+flag, 0)
+		return flag
+	}
+	on43 := live("4.3")
+	expectACLs(t, "diff "+narrow+on43+clients, 2, "INCONCLUSIVE", "cannot be created at metadata.version 4.3-IV0")
+	expectACLs(t, "diff "+old+on43+clients, 0, "PASSED")
+	expectACLs(t, "diff "+narrow+live("4.4-IV2")+clients, 0, "PASSED", "!metadata.version")
+	expectACLs(t, "diff --kafka-version 4.4 "+old+" "+narrow+clients, 0, "metadata.version was not checked")
+	expectACLs(t, "diff --kafka-version 4.4 "+narrow+" "+narrow+clients, 0, "!metadata.version")
+}
+
+func TestALossWithAllowEveryoneDoesNotPassUntilTheSettingIsGiven(t *testing.T) {
+	t.Parallel()
+	diff := "diff " + readACLsFile(t, "ALLOW User:a t *") + " " + readACLsFile(t, "ALLOW User:a t *", "ALLOW User:b new *") +
+		" --connections " + snapshotFile(t, "", "User:a 10.1.0.5 kgo")
+	for _, flags := range []string{"", " --super-users User:root", " --override super.users=User:root"} {
+		expectACLs(t, diff+flags, 2, "with allow.everyone.if.no.acl.found=true, 1 connection would lose a permission", "--allow-everyone")
+	}
+	expectACLs(t, diff+" --allow-everyone", 1, "on TOPIC new")
+	expectACLs(t, diff+" --override allow.everyone.if.no.acl.found=false", 0, "PASSED", "!allow.everyone")
+}
+
+func TestALinkLocalClientIsNotCheckedWhereItsZoneDecides(t *testing.T) {
+	t.Parallel()
+	diff := "diff --kafka-version 4.4 --connections " + snapshotFile(t, "", "User:a fe80:0:0:0:0:0:0:5 kgo") + " " + readACLsFile(t, "ALLOW User:a t *") + " "
+	for _, host := range []string{"fe80:0:0:0:0:0:0:5", "fe80:0:0:0:0:0:0:5%1"} {
+		exact := "ALLOW User:a t " + host
+		expectACLs(t, diff+readACLsFile(t, exact), 2, "Not checked: 1 connection from a link-local address", "fe80::5/128", "!known principal")
+		expectACLs(t, diff+readACLsFile(t, exact, "ALLOW User:a t fe80::/10"), 0, "PASSED: 0 of 1 checked")
+	}
+	expectACLs(t, diff+readACLsFile(t, "ALLOW User:a t *", "DENY User:a t fe80:0:0:0:0:0:0:5%1"), 2, "link-local")
+	expectACLs(t, diff+readACLsFile(t, "ALLOW User:a t fe80:0:0:0:0:0:0:6%1"), 1, "FAILED: 1 of 1")
+}
+
+func TestADiffNamesInvalidCIDRHostsAndExtraSnapshots(t *testing.T) {
+	t.Parallel()
+	old, invalid := readACLsFile(t, "ALLOW User:a t *"), readACLsFile(t, "ALLOW User:a t *", "DENY User:a t 10.1.0.0/33")
+	file := snapshotFile(t, "", "User:a 10.1.0.5 kgo")
+	for _, diff := range []string{"diff " + old + " " + invalid, "diff --upgrade " + invalid} {
+		expectACLs(t, diff+" --connections "+file, 0, "invalid CIDR host", "DENY User:a from 10.1.0.0/33", "acls.jsonl:2")
+		expectACLs(t, diff+" --connections "+file+" "+file, 2, "repeat it for each")
 	}
 }

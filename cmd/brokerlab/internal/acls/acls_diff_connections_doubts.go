@@ -1,0 +1,118 @@
+package acls
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
+)
+
+const allowEveryoneKey = "allow.everyone.if.no.acl.found"
+
+// alternative is a way in which the cluster may differ from what was assumed.
+type alternative struct {
+	when, remedy string
+	apply        func(*audit.Policy) *audit.Policy
+	combined     bool // of others, which come first; it matters only if the result would still pass
+}
+
+// assumedSettings notes the broker settings that nothing gives, and returns the alternatives under which clients could lose more.
+func (o *aclsDiffOptions) assumedSettings(s *aclsource.Setup, r *impactReport) []alternative {
+	if o.properties != "" {
+		return nil
+	}
+	var assumed []string
+	var others []alternative
+	if _, given := s.Config.Properties["super.users"]; !given && o.superUsers == "" {
+		assumed = append(assumed, "no super users")
+	}
+	if _, given := s.Config.Properties[allowEveryoneKey]; !given && !o.allowEveryone {
+		assumed = append(assumed, allowEveryoneKey+"=false")
+		others = append(others, alternative{
+			when:   "with " + allowEveryoneKey + "=true",
+			remedy: "give the cluster's value with --properties, --allow-everyone or --override " + allowEveryoneKey + "=false",
+			apply: func(p *audit.Policy) *audit.Policy {
+				return &audit.Policy{Rules: p.Rules, SuperUsers: p.SuperUsers, AllowEveryone: true}
+			},
+		})
+	}
+	if len(assumed) > 0 {
+		r.notes = append(r.notes, "Assumed without --properties: "+strings.Join(assumed, ", and ")+".")
+	}
+	return others
+}
+
+// withEarlierKafka adds Kafka before 4.4 to the alternatives, alone and combined with each of them.
+func withEarlierKafka(others []alternative) []alternative {
+	earlier := alternative{when: "before Kafka 4.4", remedy: "give the cluster's version with --kafka-version", apply: before44}
+	all := append(slices.Clone(others), earlier)
+	for _, a := range others {
+		all = append(all, alternative{
+			when: earlier.when + " and " + a.when, remedy: earlier.remedy + ", and " + a.remedy,
+			apply: func(p *audit.Policy) *audit.Policy { return a.apply(before44(p)) }, combined: true,
+		})
+	}
+	return all
+}
+
+// checkAssumptions makes a result without losses inconclusive if clients may lose a permission under an alternative.
+func (r *impactReport) checkAssumptions(ctx context.Context, env cli.Env, before, after *audit.Policy, others []alternative) error {
+	for _, a := range others {
+		if r.Losing > 0 || a.combined && len(r.Unproven) > 0 {
+			return nil
+		}
+		other, err := checkImpact(ctx, env, a.apply(before), a.apply(after), r.snapshot)
+		switch {
+		case err != nil:
+			return err
+		case other.Losing > 0:
+			r.Unproven = append(r.Unproven, fmt.Sprintf("%s, %s would lose a permission: %s", a.when, cli.Plural(other.Losing, "connection"), a.remedy))
+		case len(other.AtRisk) > 0 && len(r.AtRisk) == 0:
+			r.Unproven = append(r.Unproven, a.when+", connections without a known principal may lose a permission: "+a.remedy)
+		case other.NoZone > 0 && r.NoZone == 0:
+			r.Unproven = append(r.Unproven, a.when+", connections from link-local addresses may lose a permission: "+a.remedy)
+		}
+	}
+	return nil
+}
+
+// checkCreation makes the result inconclusive if the change adds CIDR ACLs that the cluster refuses.
+func (r *impactReport) checkCreation(before, after *aclsource.Setup) {
+	stored := map[acl.Binding]bool{}
+	for _, b := range before.ACLs {
+		stored[b] = true
+	}
+	added := slices.DeleteFunc(slices.Clone(after.ACLs), func(b acl.Binding) bool { return stored[b] || !b.HasRange() })
+	switch v := after.Version; {
+	case len(added) == 0:
+	case v.RefusesCIDR():
+		r.Unproven = append(r.Unproven, v.CIDRWarning(added))
+	case v.CIDR && v.MetadataVersion == 0:
+		r.notes = append(r.notes, "metadata.version was not checked (--bootstrap-server does that): the new CIDR ACLs need "+feature.Name(feature.CIDR)+" or later.")
+	}
+}
+
+// noteInvalidCIDR names the ACLs whose host has a slash but is not a CIDR range.
+func (r *impactReport) noteInvalidCIDR(entries []aclsource.Entry) {
+	var invalid []string
+	for i := range entries {
+		e := &entries[i]
+		if !acl.IsCIDR(e.Host) || e.HasRange() {
+			continue
+		}
+		text := ruleText(e.Binding)
+		if e.File != "" {
+			text += fmt.Sprintf(" (%s:%d)", cli.Shown(e.File), e.Line)
+		}
+		invalid = append(invalid, text)
+	}
+	if len(invalid) > 0 {
+		r.notes = append(r.notes, "ACLs with an invalid CIDR host match nobody, and Kafka 4.4 refuses to create them: "+r.some(invalid, strings.Clone)+".")
+	}
+}
