@@ -61,8 +61,8 @@ func (s *Snapshot) takeProcesses(documents []*document) error {
 			case p.ClusterID != "" && p.ClusterID != cluster:
 				return fmt.Errorf("%s has brokers of the cluster %.50q, and %s of %.50q: a snapshot is of one cluster", source, cluster, d.name, p.ClusterID)
 			}
-			if p.KafkaVersion != "" && !slices.Contains(s.versions, p.KafkaVersion) {
-				s.versions = append(s.versions, p.KafkaVersion)
+			if p.KafkaVersion != "" && !slices.Contains(s.Versions, p.KafkaVersion) {
+				s.Versions = append(s.Versions, p.KafkaVersion)
 			}
 			for _, l := range p.Listeners {
 				s.Queued += l.AcceptQueue
@@ -76,7 +76,7 @@ func (s *Snapshot) takeProcesses(documents []*document) error {
 // brokers if they agree about CIDR hosts. The warning says that brokers treat those differently from the result; it may be empty.
 func (s *Snapshot) Version(given kafkaversion.Version) (_ kafkaversion.Version, warning string) {
 	var all []kafkaversion.Version
-	for _, text := range s.versions {
+	for _, text := range s.Versions {
 		if v, err := kafkaversion.ForFiles(text, nil); err == nil {
 			v.Source = "the snapshot"
 			all = append(all, v)
@@ -89,7 +89,7 @@ func (s *Snapshot) Version(given kafkaversion.Version) (_ kafkaversion.Version, 
 	case !given.Known && len(all) > 0 && !differ(all[0]):
 		return all[0], ""
 	case differ(given):
-		return given, fmt.Sprintf("the snapshot has brokers that treat CIDR hosts differently from %s: they run %.100s", given, strings.Join(s.versions, ", "))
+		return given, fmt.Sprintf("the snapshot has brokers that treat CIDR hosts differently from %s: they run %.100s", given, strings.Join(s.Versions, ", "))
 	}
 	return given, ""
 }

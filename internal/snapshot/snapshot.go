@@ -21,8 +21,7 @@ type Snapshot struct {
 	Repeated    int          // rows that were dropped as copies
 	Incomplete  []string     // what is missing, each with its file
 	Queued      int          // connections in Apache Kafka's accept queues, which have no rows
-
-	versions []string // of Apache Kafka
+	Versions    []string     // of Apache Kafka, each once; only a list with --attach has them
 }
 
 // Broker is a broker that has connections.

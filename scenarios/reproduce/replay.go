@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // Population is the connections that a scenario replays, and how much of them one machine is to hold.
@@ -21,7 +22,8 @@ type Population struct {
 
 // Replay is the part of a [Setup] that makes its file a scenario.
 type Replay struct {
-	Clients int // of all groups
+	Clients int    // of all groups
+	Release string // of Apache Kafka that the snapshot's brokers run; "" if it is unknown or a lab cannot run it
 
 	brokers []replayBroker // the busiest first
 	engine  []netip.Addr   // with several brokers
@@ -62,7 +64,8 @@ type replayer struct {
 
 	config  *serverconfig.Config
 	clients []replayed
-	seen    map[string]*seenListener // by name
+	seen    map[string]*seenListener  // by name
+	moved   map[netip.Addr]netip.Addr // the addresses that clients have in place of their own
 	notes   []string
 }
 
@@ -84,7 +87,7 @@ func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion
 	if len(r.clients) == 0 {
 		return nil, errors.New(strings.Join(append([]string{"the snapshot has no client connections to reproduce"}, r.notes...), "\n"))
 	}
-	r.relocate()
+	r.relocate(len(source.Rules) > 0)
 	r.fit()
 	if len(source.Rules) == 0 || !config.ListenersSet && config.Authorizer == "" {
 		config.Authorizer = broker.StandardAuthorizer // nothing to note about it
@@ -98,7 +101,7 @@ func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion
 		return nil, err
 	}
 	r.takeLimits(s)
-	s.Replay = &Replay{Clients: len(r.clients)}
+	s.Replay = &Replay{Clients: len(r.clients), Release: r.release()}
 	r.placeClients(s)
 	if err := r.placeNodes(s); err != nil {
 		return nil, err
@@ -107,6 +110,21 @@ func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion
 	r.note("each connection is an idle client: requests, client IDs, TLS parameters, latency, dynamic configs and quotas are not reproduced")
 	s.Notes = slices.Concat(r.notes, s.Notes)
 	return s, nil
+}
+
+// release returns the Kafka release of the snapshot, if there is one that a lab can run.
+func (r *replayer) release() string {
+	all := r.Snapshot.Versions
+	if len(all) == 1 && kafkahome.CheckVersion(all[0]) == nil {
+		if _, err := kafkaversion.ForFiles(all[0], nil); err == nil { // not a vendor's version
+			return all[0]
+		}
+	}
+	if len(all) > 0 {
+		r.note("the brokers run Kafka %s, but --target kafka runs %s: choose one Apache Kafka release from 3.7.0 on with --target kafka:VERSION",
+			examples(all), kafkahome.Default)
+	}
+	return ""
 }
 
 // lab plans the broker and the users, with the ACLs if there are any.

@@ -10,10 +10,14 @@ import (
 )
 
 // relocate gives each address that a lab cannot have, such as a loopback or link-local one, a free address of its family.
-func (r *replayer) relocate() {
+func (r *replayer) relocate(hasACLs bool) {
 	used, moved := map[netip.Addr]bool{}, map[netip.Addr]netip.Addr{}
 	for _, c := range r.clients {
 		used[c.address] = true
+	}
+	limits, _ := r.addressLimits()
+	for _, l := range limits {
+		used[l.address] = true
 	}
 	unusable := slices.Concat(reserved(false), reserved(true))
 	next := map[bool]netip.Addr{false: netip.MustParseAddr("198.19.0.1"), true: netip.MustParseAddr("fd00:6c61:62:1::1")}
@@ -32,8 +36,12 @@ func (r *replayer) relocate() {
 		changes = append(changes, fmt.Sprintf("%s is %s", c.address, moved[c.address]))
 		c.address = moved[c.address]
 	}
-	r.noteCount(len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses, also for ACL hosts and "+
-		"per-address limits: %s", examples(changes))
+	r.moved = moved
+	effect := ""
+	if hasACLs {
+		effect = ". ACL hosts are unchanged, so ACLs for the original addresses no longer apply to these clients"
+	}
+	r.noteCount(len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses: %s%s", examples(changes), effect)
 }
 
 func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }

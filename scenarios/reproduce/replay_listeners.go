@@ -99,10 +99,32 @@ func (r *replayer) admitAll(l *principal.Listener) {
 var limitKey = regexp.MustCompile(`^((listener\.name\.([^.]+)\.)?(max\.connections|max\.connection\.creation\.rate)|max\.connections\.per\.ip|` +
 	`socket\.listen\.backlog\.size|quota\.window\.num|quota\.window\.size\.seconds)$`)
 
+const overridesKey = "max.connections.per.ip.overrides"
+
+// addressLimit is an entry of [overridesKey].
+type addressLimit struct {
+	host, limit string     // as written
+	address     netip.Addr // without a zone, which Kafka ignores here
+}
+
+func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
+
+// addressLimits returns the entries of [overridesKey] that have an address and a number, and counts the others.
+func (r *replayer) addressLimits() (limits []addressLimit, others int) {
+	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], func(r rune) bool { return r == ',' || r == ' ' }) {
+		colon := strings.LastIndexByte(entry, ':')
+		host, limit := entry[:max(colon, 0)], entry[colon+1:]
+		if a, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil && isNumber(limit) {
+			limits = append(limits, addressLimit{host, limit, a.Unmap().WithZone("")})
+		} else {
+			others++
+		}
+	}
+	return limits, others
+}
+
 // takeLimits copies the connection limits of the properties.
 func (r *replayer) takeLimits(s *Setup) {
-	const overrides = "max.connections.per.ip.overrides"
-	isNumber := func(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 	var unusable []string
 	for key, value := range r.config.Properties {
 		switch m := limitKey.FindStringSubmatch(key); {
@@ -113,17 +135,21 @@ func (r *replayer) takeLimits(s *Setup) {
 			unusable = append(unusable, key)
 		}
 	}
-	var entries []string
-	for _, entry := range strings.FieldsFunc(r.config.Properties[overrides], func(r rune) bool { return r == ',' || r == ' ' }) {
-		colon := strings.LastIndexByte(entry, ':')
-		if _, err := netip.ParseAddr(strings.Trim(entry[:max(colon, 0)], "[]")); err == nil && isNumber(entry[colon+1:]) {
-			entries = append(entries, entry)
-		} else {
-			unusable = append(unusable, overrides)
+	limits, others := r.addressLimits()
+	unusable = append(unusable, slices.Repeat([]string{overridesKey}, others)...)
+	var entries, added []string
+	origins := slices.SortedFunc(maps.Keys(r.moved), netip.Addr.Compare)
+	for _, l := range limits {
+		entries = append(entries, l.host+":"+l.limit) // the broker's own connections may come from there
+		for _, from := range origins {
+			if from.WithZone("") == l.address {
+				added = append(added, r.moved[from].String()+":"+l.limit)
+			}
 		}
 	}
 	if len(entries) > 0 {
-		s.Config[overrides] = strings.Join(entries, ",")
+		s.Config[overridesKey] = strings.Join(append(entries, added...), ",")
 	}
+	r.noteCount(len(added), "clients with other addresses keep their limits, through new entries (%d) in %s: %s", overridesKey, examples(added))
 	r.noteCount(len(unusable), "connection limits with a host name or a placeholder (%d) are not reproduced: %s", examples(unusable))
 }

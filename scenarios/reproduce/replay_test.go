@@ -220,3 +220,19 @@ func TestAScenarioStaysWithinTheSizeOfALabFile(t *testing.T) {
 	}
 	wantNotes(t, lab, fmt.Sprintf("sample of %d of the 12000 connections", len(got)), "of their 3000 principals")
 }
+
+func TestMovedClientsKeepTheirLimits(t *testing.T) {
+	t.Parallel()
+	lab, got := replayCase{
+		connections: []snapshot.Connection{connection(0, "User:a", "127.0.9.9", "SASL_SSL"), connection(0, "User:a", "fe80::5%1", "SASL_SSL")},
+		properties:  map[string]string{overridesKey: "127.0.9.9:1,198.19.0.1:7,fe80::5:2"},
+		acls: []acl.Binding{
+			{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Allow},
+		},
+	}.plan(t)
+	wantPopulation(t, got, map[string]int{"broker1 SASL_SSL User:a 198.19.0.2": 1, "broker1 SASL_SSL User:a fd00:6c61:62:1::1": 1})
+	if got, want := lab.NodeNamed("broker1").Config[overridesKey], "127.0.9.9:1,198.19.0.1:7,fe80::5:2,198.19.0.2:1,fd00:6c61:62:1::1:2"; got != want {
+		t.Errorf("the overrides are %s, want %s", got, want)
+	}
+	wantNotes(t, lab, "keep their limits", "ACLs for the original addresses no longer apply")
+}

@@ -58,7 +58,8 @@ func (s *Setup) writeUsage(line printer) {
 		line("# Written by brokerlab lab init: a lab in which a cluster's ACLs decide as they do there.\n#")
 	} else {
 		line("# Written by brokerlab lab init: a scenario with the clients of a cluster. The notes say what is not reproduced.\n#")
-		line("#   brokerlab run FILE        connects the clients and restarts a broker; --target kafka does that on Apache Kafka")
+		line("#   brokerlab run FILE        connects the clients and restarts a broker; --target %s does that on Apache Kafka",
+			strings.TrimSuffix("kafka:"+s.Replay.Release, ":"))
 	}
 	if s.Replay == nil || len(s.Expect) > 0 {
 		line("#   brokerlab check FILE      checks every expected decision over real connections")

@@ -78,7 +78,12 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
   brokerlab lab init --from-acls acls.txt --properties server.properties
   brokerlab connections list --bootstrap-server localhost:9092 --wide --format json > snapshot.json
   brokerlab lab init --from-connections snapshot.json --output restart.yaml`,
-		Args: cobra.NoArgs,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 && len(o.connections) > 0 {
+				return cli.Usage("too many files: --from-connections takes one snapshot, so repeat it for each")
+			}
+			return cobra.NoArgs(c, args)
+		},
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := o.run(c, env); err != nil {
 				return &cli.ExitError{Code: 2, Err: err}

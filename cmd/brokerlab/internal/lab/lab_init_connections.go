@@ -35,6 +35,9 @@ func (o *labInitOptions) printReplay(w io.Writer, s *reproduce.Setup) error {
 	text := fmt.Sprintf("%s: %d of %s, as %s in %s, on %s\n\nReplay a restart:  brokerlab run %s\n", o.output, s.Replay.Clients,
 		cli.Plural(len(o.population.Snapshot.Connections), "connection"), cli.Plural(s.Replay.Groups(), "client group"),
 		cli.Plural(len(s.Subnets), "subnet"), cli.Plural(s.Replay.Brokers(), "broker"), shellPath(o.output))
+	if s.Replay.Release != "" {
+		text += fmt.Sprintf("On Apache Kafka:   brokerlab run %s --target kafka:%s\n", shellPath(o.output), s.Replay.Release)
+	}
 	if len(s.Expect) > 0 {
 		text += fmt.Sprintf("Check the ACLs:    brokerlab check %s\n", shellPath(o.output))
 	}
