@@ -73,8 +73,6 @@ func TestAClientFileThatCannotBeHonouredIsRefused(t *testing.T) {
 		"KafkaClient {\n" + plainLogin + "password=\"Hunter2\";\n};": "name it with KAFKA_OPTS",
 		"KAFKA_USERNAME=a\nKAFKA_PASSWORD=Hunter2\n":                 "without KAFKA_SECURITY_PROTOCOL",
 		"services:\n  kafka:\n    image: a\n":                        "YAML",
-		"listeners=SSL://:1\nssl.keystore.location=a.jks\n":          "a broker's configuration",
-		"spring.kafka.security.protocol=SSL\n":                       "without any client property",
 	} {
 		_, err := load(t, text)
 		if said := fmt.Sprint(err); !strings.Contains(said, want) || strings.Contains(strings.ToLower(said), "hunter2") {

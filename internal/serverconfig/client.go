@@ -35,10 +35,6 @@ func ParseClient(name string, content []byte) (*File, error) {
 	}
 	file, err := parseProperties(name, content, append(otherFormats(useClientProperties),
 		kind{"the output of kafka-configs.sh --describe", useClientProperties, func(*sample) bool { return describedLine.MatchString(text) }},
-		kind{"a broker's configuration", useClientProperties, func(s *sample) bool {
-			return s.has(`^\s*(advertised\.)?listeners\s*=\s*[A-Z_]+://`) && !s.has(`^\s*(security\.protocol|bootstrap\.servers)\b`)
-		}},
-		kind{"a file without any client property", useClientProperties, func(s *sample) bool { return len(s.values) > 0 && !s.hasKey(clientKey.MatchString) }},
 	))
 	if other, ok := errors.AsType[*NotBrokerError](err); ok {
 		return nil, notClient(name, other.Kind, other.Next)
