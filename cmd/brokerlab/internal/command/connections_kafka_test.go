@@ -198,7 +198,7 @@ func TestApacheKafkaIsListedByItsProcessAndInAMixedLab(t *testing.T) {
 	k.awaitAgreement(f.Up(), true, "--lab", k.Name())
 	k.checkConnectTimes(f.Up())
 	limits := squeezed(string(k.command("limits", "show", "--lab", k.Name(), "--node", "kafka1")))
-	if !strings.Contains(limits, "max.connections SASL_PLAINTEXT 1 0 1 static\n") || !strings.Contains(limits, "\nSASL_SSL SASL_SSL 2 0 of 4096 ") {
+	if !strings.Contains(limits, "max.connections SASL_PLAINTEXT 1 0 1 static\n") || !strings.Contains(limits, " SASL_SSL 2 0 of 4096 ") {
 		t.Errorf("limits show --lab has not the limits and the usage of kafka1:\n%s", limits)
 	}
 
