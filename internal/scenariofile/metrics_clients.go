@@ -3,10 +3,12 @@ package scenariofile
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -93,6 +95,48 @@ func (r *run) absent() []string {
 	return lines
 }
 
+// check judges a condition on a client metric.
+func (all tallies) check(kind string, c *topology.Check) CheckResult {
+	o, doubt := observeClients(all.sum(c.Prefix), &c.Metric, kind == "until")
+	result := judge(kind, c, o, doubt)
+	if result.Outcome == Failed || !ofResponses(&c.Metric) && c.Metric.Latency != "request" {
+		return result
+	}
+	if unheard := all.unheard(c, o); unheard != "" {
+		result.Outcome, result.Note, result.awaitsResponse = Inconclusive, unheard, true
+	}
+	return result
+}
+
+// unheard names a group whose missing responses could break a condition on responses, or returns "". The responses of other
+// clients say nothing about those that are throttled or get none.
+func (all tallies) unheard(c *topology.Check, o condition.Observation) string {
+	holdsUpTo := func(high float64) bool {
+		return c.Check(condition.Between(o.Low, max(o.High, high), "")).Outcome == condition.Passed
+	}
+	if holdsUpTo(math.MaxInt64) {
+		return ""
+	}
+	throttling := c.Metric.Latency != "" || fleet.Counter(c.Metric.Name) == fleet.CountThrottled && !holdsUpTo(float64(all.sum(c.Prefix).Throttled))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		t := all[name]
+		silent := t.Requests && t.Connected+t.Waiting > 0 && t.Counts[fleet.CountResponses] == 0
+		switch {
+		case c.Prefix != "" && c.Prefix != name:
+		case t.Throttled > 0 && (throttling || silent):
+			return fmt.Sprintf("group %s is still throttled: %d of its clients had a throttle time in their latest response", name, t.Throttled)
+		case silent && c.Prefix == "" && c.Check(o).Outcome == condition.Passed:
+			return fmt.Sprintf("group %s got no response in this step: wait longer, or check the other groups by name", name)
+		}
+	}
+	return ""
+}
+
+// ofResponses reports whether m counts a part of the responses.
+func ofResponses(m *condition.Metric) bool {
+	return slices.Contains([]fleet.Counter{fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled}, fleet.Counter(m.Name))
+}
+
 // observeClients reads a client metric. A doubt says why the value cannot make a condition pass.
 func observeClients(t *fleet.Tally, m *condition.Metric, until bool) (o condition.Observation, doubt string) {
 	switch {
@@ -103,13 +147,12 @@ func observeClients(t *fleet.Tally, m *condition.Metric, until bool) (o conditio
 	default:
 		o = gauge(t, m.Name, until)
 	}
-	ofResponses := slices.Contains([]fleet.Counter{fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled}, fleet.Counter(m.Name))
 	switch {
 	case !t.Started:
 		doubt = "no step has connected these clients yet"
 	case m.Latency != "" && until && t.NotDue > 0:
 		doubt = fmt.Sprintf("%d clients are not due yet", t.NotDue)
-	case ofResponses && t.Counts[fleet.CountResponses] == 0:
+	case ofResponses(m) && t.Counts[fleet.CountResponses] == 0:
 		doubt = "the clients got no response in this step (only metadata, produce and consume clients send requests)"
 	case m.Counter && t.GaveUp > 0 && t.Connected+t.Waiting+t.NotDue == 0 && len(t.Counts) == 0:
 		doubt = "all of these clients gave up in an earlier step, and do not reconnect"

@@ -14,7 +14,7 @@ import (
 
 func parseCheck(t *testing.T, text string) *topology.Check {
 	t.Helper()
-	c, err := (&condition.Scope{Metrics: condition.ScenarioMetrics()}).Parse(text)
+	c, err := (&condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: []string{"busy", "other"}}).Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +104,48 @@ func TestClientsThatWereNotHeardFromDoNotPassACondition(t *testing.T) {
 		o, doubt := observeClients(&c.tally, &check.Metric, true)
 		if got := judge("until", check, o, doubt); got.Outcome != c.want {
 			t.Errorf("%s on %+v = %s, want %s", c.condition, c.tally, got.Outcome, c.want)
+		}
+	}
+}
+
+func TestOneGroupsResponsesDoNotPassAConditionForAnother(t *testing.T) {
+	responses := map[fleet.Counter]int{fleet.CountResponses: 9, fleet.CountErrors: 1}
+	busy := &fleet.Tally{
+		Started: true, Requests: true, Connected: 1, Counts: responses,
+		Finished: map[fleet.Latency][]time.Duration{fleet.RequestLatency: {time.Millisecond}},
+	}
+	muted := fleet.Tally{Requests: true, Connected: 2, Throttled: 2}
+	oneMuted := fleet.Tally{Requests: true, Connected: 2, Throttled: 1, Counts: responses}
+	refused := fleet.Tally{Requests: true, Waiting: 2}
+	const throttled, silent = "group other is still throttled", "group other got no response"
+	for _, c := range []struct {
+		other           fleet.Tally
+		condition, note string // no note: it passes
+	}{
+		{muted, "throttled = 0", throttled},
+		{muted, "other.throttled = 0", throttled},
+		{muted, "request.max < 1s", throttled},
+		{muted, "denied = 0", throttled},
+		{muted, "busy.throttled = 0", ""},
+		{muted, "errors > 0", ""},
+		{muted, "connected = 3", ""},
+		{oneMuted, "other.throttled = 0", throttled},
+		{oneMuted, "request.p99 < 1s", throttled},
+		{oneMuted, "throttled < 5", ""},
+		{oneMuted, "denied = 0", ""},
+		{refused, "errors <= 1", silent},
+		{refused, "request.max < 1s", silent},
+		{fleet.Tally{Connected: 2}, "denied = 0", ""},   // idle
+		{fleet.Tally{Requests: true}, "denied = 0", ""}, // disconnected
+	} {
+		c.other.Started = true
+		want := Inconclusive
+		if c.note == "" {
+			want = Passed
+		}
+		got := tallies{"busy": busy, "other": &c.other}.check("assert", parseCheck(t, c.condition))
+		if got.Outcome != want || !strings.Contains(got.Note, c.note) {
+			t.Errorf("%s beside %+v = %s (%s), want %s (%s)", c.condition, c.other, got.Outcome, got.Note, want, c.note)
 		}
 	}
 }

@@ -75,6 +75,8 @@ type CheckResult struct {
 	// Value is in seconds, bytes or a count. Unless Exact is set, it is a lower bound.
 	Value *float64 `json:"value,omitempty"`
 	Exact bool     `json:"exact"`
+
+	awaitsResponse bool // it is inconclusive until some clients get a response
 }
 
 // judge evaluates a condition. If doubt is set, it cannot pass.

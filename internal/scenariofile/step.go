@@ -107,7 +107,9 @@ func (r *run) wait(ctx context.Context, s *topology.Step) ([]CheckResult, error)
 // a moment more.
 func (r *run) assert(ctx context.Context, conditions []topology.Check) ([]CheckResult, error) {
 	checks := r.evaluate(ctx, "assert", conditions)
-	undecided := func(c *CheckResult) bool { return c.Outcome == Inconclusive && c.Value != nil && !c.Exact }
+	undecided := func(c *CheckResult) bool {
+		return c.awaitsResponse || c.Outcome == Inconclusive && c.Value != nil && !c.Exact
+	}
 	_, err := poll(ctx, settleTime, func() (bool, error) {
 		done := true
 		for i := range checks {
@@ -146,8 +148,7 @@ func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.C
 	for i := range conditions {
 		c := &conditions[i]
 		if c.Metric.Prefix == condition.GroupPrefix {
-			o, doubt := observeClients(r.tallies.sum(c.Prefix), &c.Metric, kind == "until")
-			results[i] = judge(kind, c, o, doubt)
+			results[i] = r.tallies.check(kind, c)
 		} else {
 			results[i] = judge(kind, c, r.observeNodes(ctx, c), "")
 		}

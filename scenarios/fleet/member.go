@@ -29,6 +29,7 @@ type member struct {
 	disturbed time.Time // zero: the connection has worked since its network path last changed
 	sampled   Phase     // the latest step of the connection whose latency is in the tally
 	counted   bool      // the connection has counted as connected
+	throttled bool      // the latest response on the connection had a throttle time
 	admitted  bool      // it has been connected at some time
 }
 

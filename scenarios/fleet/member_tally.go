@@ -76,7 +76,7 @@ func (m *member) confirm(t *Tally, sent time.Time) {
 
 func (m *member) responded(t *Tally, r *reply) {
 	sent := m.sent
-	m.sent = time.Time{}
+	m.sent, m.throttled = time.Time{}, r.throttle > 0
 	if sent.After(m.disturbed) {
 		m.disturbed = time.Time{}
 	}
@@ -111,7 +111,7 @@ func (m *member) ended(t *Tally, r *Record) {
 	if m.state == connected {
 		m.state, m.since = waiting, r.Ended
 	}
-	m.client, m.sent = nil, time.Time{}
+	m.client, m.sent, m.throttled = nil, time.Time{}, false
 	switch {
 	case r.Outcome == ClosedByClient || r.Outcome == Abandoned:
 		return
@@ -162,6 +162,9 @@ func (m *member) addState(t *Tally, now time.Time) {
 	}
 	if !m.doubted.IsZero() {
 		t.Doubted++
+	}
+	if m.throttled {
+		t.Throttled++
 	}
 	r := m.client.record()
 	m.sample(t, &r)

@@ -188,7 +188,7 @@ func (p *Population) Take() (map[string]*Tally, error) {
 	for name, c := range p.cohorts {
 		t := c.tally
 		all[name], c.tally = t, NewTally()
-		t.Started = true
+		t.Started, t.Requests = true, c.behaviour().repeats()
 		for _, m := range c.members {
 			m.addState(t, now)
 		}

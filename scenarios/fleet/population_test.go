@@ -8,6 +8,7 @@ import (
 
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -59,6 +60,25 @@ func TestProducersFollowTheLeaderAndConsumersReadEachRecordOnce(t *testing.T) {
 	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountResponses, 10))
 	g.Expect(consumed()).To(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, int(cluster.PartitionInfo("t", 0).HighWatermark))))
 	g.Expect(cluster.PartitionInfo("t", 0).NumBytes).To(BeNumerically(">", 3000))
+}
+
+func TestAClientStaysThrottledWhenItsResponseIsForgotten(t *testing.T) {
+	g := NewWithT(t)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	g.Expect(err).NotTo(HaveOccurred())
+	t.Cleanup(cluster.Close)
+	cluster.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		return &kmsg.ProduceResponse{Version: req.GetVersion(), ThrottleMillis: 3_600_000}, nil, true
+	})
+	p, tally := populate(t, &fleet.Cohort{
+		Group:   fleet.Group{Count: 1, Behaviour: fleet.Produce, Topic: "t", Every: time.Millisecond},
+		Targets: []fleet.Target{{Address: netip.MustParseAddrPort(cluster.ListenAddrs()[0])}},
+	})
+	g.Eventually(tally, time.Minute).Should(counted(fleet.CountThrottled, 1))
+	p.ForgetResponses()
+	g.Expect(tally()).To(And(HaveField("Throttled", 1), HaveField("Requests", true)))
+	g.Expect(p.Disconnect("c", fleet.FIN)).To(Succeed())
+	g.Expect(tally()).To(HaveField("Throttled", 0))
 }
 
 func TestAClientTriesTheNextTargetAndItsAdmissionIncludesTheRetry(t *testing.T) {

@@ -36,6 +36,10 @@ type Tally struct {
 	GaveUp    int  // lost or never got their connection, and do not reconnect
 	// Unconfirmed is how many of Connected send requests and have had no response to one since [Population.Disturb].
 	Unconfirmed int
+	// Throttled is how many clients had a throttle time in their latest response, which may be from an earlier period.
+	Throttled int
+	// Requests is true if the clients' behaviour is to send requests.
+	Requests bool
 	// Pending are the waits so far of what is under way.
 	Pending map[Latency][]time.Duration
 
@@ -59,12 +63,15 @@ func NewTally() *Tally {
 func (t *Tally) Extend(later *Tally) {
 	t.Started, t.GaveUp, t.Unconfirmed, t.Pending = later.Started, later.GaveUp, later.Unconfirmed, maps.Clone(later.Pending)
 	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
+	t.Throttled, t.Requests = later.Throttled, later.Requests
 	t.addEvents(later)
 }
 
 // Add adds another group's tally of the same period.
 func (t *Tally) Add(other *Tally) {
 	t.Started = t.Started || other.Started
+	t.Requests = t.Requests || other.Requests
+	t.Throttled += other.Throttled
 	t.GaveUp += other.GaveUp
 	t.Unconfirmed += other.Unconfirmed
 	t.Connected += other.Connected
