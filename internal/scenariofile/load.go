@@ -23,7 +23,7 @@ type Options struct {
 // Scenario is a file that is ready to run.
 type Scenario struct {
 	Result   Result   // complete once the spec has run
-	Warnings []string // about the brokers' configs
+	Warnings []string // about the brokers' configs and quotas
 
 	lab *topology.Lab // with the runner's own subnet and listener
 	own access
@@ -53,7 +53,7 @@ func Load(path string, o Options) (*Scenario, error) {
 	if s.Warnings, err = labconfig.Check(lab); err != nil {
 		return nil, err
 	}
-	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkPush(), s.checkCapacity())
+	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkQuotas(), s.checkPush(), s.checkCapacity())
 	if err == nil && reproduce.Wants(lab) {
 		_, err = reproduce.Open(lab)
 	}

@@ -28,6 +28,11 @@ func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
 		"no authorizer":     {steps: check + ", {acls: {add: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]}}", want: "would not enforce ACLs"},
 		"unenforced quota":  {steps: check + ", {quota: {user: alice, request_percentage: 5}}", want: "does not enforce request_percentage: use kind: kafka"},
 		"mutation quota":    {steps: check + ", {quota: {user: alice, controller_mutation_rate: 5}}", want: "does not enforce controller_mutation_rate: use kind: kafka"},
+		"unused client ID":  {steps: check + ", {quota: {client-id: b, producer_byte_rate: 5}}", want: `no group has the client-id "b"`},
+		"another's quota": {
+			steps: check + ", {quota: {user: alice, producer_byte_rate: 5}}, {quota: {user: alice, client-id: a, producer_byte_rate: none}}",
+			want:  "there is no producer_byte_rate to remove",
+		},
 		"too many clients":  {clients: "huge: {count: 1000000}, huger: {count: 1000000}", steps: "{connect: [huge, huger], until: {connected: 1}}", want: "2000000 clients need"},
 		"Kafka's list":      {steps: "{assert: {broker.connections: 0}}", options: kafka, want: "s.yaml:5:19: broker.connections cannot be measured"},
 		"Kafka's TLS limit": {config: "max.ssl.connections: 5", steps: check, options: kafka, want: "which has no max.ssl.connections"},
@@ -43,5 +48,29 @@ func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
 		if _, err := Load(path, c.options); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: Load = %v, want an error with %q", name, err, c.want)
 		}
+	}
+}
+
+func TestAQuotaThatOnlyAProgramCouldUseIsAWarning(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "s.yaml")
+	text := `name: s
+nodes: {b: {kind: broker}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {a: {count: 1, client-id: etl}}
+steps:
+  - quota: {client-id: etl, producer_byte_rate: 5}
+  - quota: {client-id: etl, producer_byte_rate: none}
+  - quota: {client-id: app, producer_byte_rate: 5}
+  - exec: {in: dc, cmd: ./app}
+`
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Load(path, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], `s.yaml:8:10: no group has the client-id "app"`) {
+		t.Errorf("warnings = %q, want one about the client-id app", s.Warnings)
 	}
 }

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -117,15 +118,22 @@ func (r *stepResolver) configAction(path string, configs map[string]map[string]T
 	}
 }
 
-func (r *stepResolver) quota(path string, f *FileQuota) Quota {
-	q := Quota{Entity: map[string]string{}, Set: map[string]float64{}}
-	for kind, name := range map[string]string{"user": f.User, "client-id": f.ClientID, "ip": f.IP} {
-		if name != "" {
-			q.Entity[kind] = name
+func (r *stepResolver) quotaEntity(path string, f *FileQuota) map[string]string {
+	entity, names := map[string]string{}, map[string]string{"user": f.User, "client-id": f.ClientID, "ip": f.IP}
+	for _, kind := range natural(names) {
+		switch at := path + "." + kind; {
+		case names[kind] == "*":
+			r.at(at, "a quota has no wildcards: for every %s, write %q", kind, DefaultEntity)
+			return nil
+		case names[kind] != "":
+			entity[kind] = names[kind]
+		case r.written(at):
+			r.at(at, "%s is empty: want a name or %q, or remove the key", kind, DefaultEntity)
+			return nil
 		}
 	}
 	switch _, err := netip.ParseAddr(f.IP); {
-	case len(q.Entity) == 0 || f.IP != "" && len(q.Entity) > 1:
+	case len(entity) == 0 || f.IP != "" && len(entity) > 1:
 		r.at(path, "a quota is for a user, a client-id, both of them, or an ip")
 	case f.IP != "" && f.IP != DefaultEntity && err != nil:
 		r.at(path+".ip", "invalid ip %.100q: want one address, or %s", f.IP, DefaultEntity)
@@ -134,12 +142,17 @@ func (r *stepResolver) quota(path string, f *FileQuota) Quota {
 	case f.User != "":
 		r.quotaUser(path+".user", f.User)
 	}
+	return entity
+}
+
+func (r *stepResolver) quota(path string, f *FileQuota) Quota {
+	q := Quota{Entity: r.quotaEntity(path, f), Set: map[string]float64{}}
 	const perIP, most = "connection_creation_rate", 1 << 53
 	values := map[string]Text{
 		"producer_byte_rate": f.ProducerByteRate, "consumer_byte_rate": f.ConsumerByteRate,
 		"request_percentage": f.RequestPercentage, "controller_mutation_rate": f.ControllerMutationRate, perIP: f.ConnectionCreationRate,
 	}
-	given := slices.DeleteFunc(natural(values), func(key string) bool { return values[key] == "" })
+	given := slices.DeleteFunc(natural(values), func(key string) bool { return values[key] == "" && !r.written(path+"."+key) })
 	if len(given) == 0 {
 		r.at(path, "the quota has no value: want one of %s", strings.Join(natural(values), ", "))
 	}
@@ -152,6 +165,10 @@ func (r *stepResolver) quota(path string, f *FileQuota) Quota {
 			q.Remove = append(q.Remove, key)
 		case !ok || n == 0:
 			r.at(path+"."+key, "invalid %s %.100q: want a number above 0, or none to remove the quota", key, values[key])
+		case n != math.Trunc(n) && key != "request_percentage" && key != "controller_mutation_rate":
+			r.at(path+"."+key, "invalid %s %.100q: want a whole number", key, values[key])
+		case key == perIP && n > math.MaxInt32:
+			r.at(path+"."+key, "invalid %s %.100q: want at most %d", key, values[key], math.MaxInt32)
 		default:
 			q.Set[key] = n
 		}

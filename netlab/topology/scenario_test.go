@@ -95,6 +95,20 @@ func TestMistakesInStepsAreReportedAtTheirPlace(t *testing.T) {
 	}
 }
 
+func TestAQuotaThatWouldNotApplyAsWrittenIsRefused(t *testing.T) {
+	for quota, want := range map[string]string{
+		"user: alice, client-id: '', producer_byte_rate: 1":          "7:27: client-id is empty",
+		"user: , client-id: a, producer_byte_rate: 1":                "user is empty",
+		"user: '*', producer_byte_rate: 1":                           `for every user, write "<default>"`,
+		"user: alice, producer_byte_rate: 1.5":                       `"1.5": want a whole number`,
+		"user: alice, producer_byte_rate: 1, consumer_byte_rate: ''": "invalid consumer_byte_rate",
+		"ip: 10.1.0.1, connection_creation_rate: 3000000000":         "want at most 2147483647",
+	} {
+		expectProblem(t, scenarioLab+"clients: {a: {count: 1, from: dc}}\nsteps:\n  - {quota: {"+quota+"}}\n", want)
+	}
+	parse(t, scenarioLab+"steps: [{quota: {user: alice, request_percentage: 1.5, producer_byte_rate: 1e6}}]\n")
+}
+
 func expectProblem(t *testing.T, text, want string) {
 	t.Helper()
 	if _, err := Parse("s.yaml", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
