@@ -335,3 +335,21 @@ func TestARequestBeforeTheSASLHandshakeIsTheCause(t *testing.T) {
 	r.request(&kmsg.MetadataRequest{Version: 9})
 	d.want(t, "Metadata", r, explanation{"malformed_request", "no_sasl_handshake", "METADATA request before authentication", ""})
 }
+
+func TestTLSOrSASLOnAListenerWithoutItIsTheCause(t *testing.T) {
+	t.Parallel()
+	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	for _, listener := range []string{"PLAINTEXT_V4", "SASL_PLAINTEXT_V4"} {
+		r := dial(t, d.Addr(listener))
+		if err := tls.Client(r.conn, &tls.Config{ServerName: "localhost"}).HandshakeContext(t.Context()); err == nil {
+			t.Fatal("the handshake succeeded")
+		}
+		d.want(t, "TLS to "+listener, r, explanation{"tls_on_plaintext", "unexpected_tls", "security.protocol", ""})
+	}
+	r := dial(t, d.Addr("PLAINTEXT_V4"))
+	if got := ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN")); got.ErrorCode != kerr.IllegalSaslState.Code {
+		t.Errorf("error code = %d, want ILLEGAL_SASL_STATE", got.ErrorCode)
+	}
+	r.close()
+	d.want(t, "SASL", r, explanation{"client_closed", "unexpected_sasl", "security.protocol", ""})
+}

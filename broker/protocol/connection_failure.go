@@ -7,7 +7,7 @@ import (
 )
 
 // ConnectionFailure explains why a connection failed. It is always present for the close reasons tls_failed,
-// authentication_failed, plaintext_on_tls and oversize_frame, unless the broker predates it.
+// authentication_failed, plaintext_on_tls, tls_on_plaintext and oversize_frame, unless the broker predates it.
 type ConnectionFailure struct {
 	Cause       string // in snake case, such as certificate_expired or wrong_password; later brokers may add causes
 	Detail      string // text for people, which may quote the client; "" if there is none
@@ -42,7 +42,21 @@ const (
 	CauseProxyHeader   = "proxy_header"
 	CauseNotTLS        = "not_tls"
 	CauseFrameTooLarge = "frame_too_large"
+
+	CauseUnexpectedTLS  = "unexpected_tls"  // on a listener without TLS
+	CauseUnexpectedSASL = "unexpected_sasl" // on a listener without SASL
 )
+
+// FailureCauses returns the causes that a broker of this version reports.
+func FailureCauses() []string {
+	return []string{
+		CauseCertificateExpired, CauseCertificateNotYetValid, CauseCertificateInvalid, CauseInsecureSignature, CauseNegativeSerial,
+		CauseUnknownCA, CauseCANotValid, CauseNoCertificate, CauseNoMappingRule, CauseBrokerCertificateRejected,
+		CauseUnsupportedTLSVersion, CauseNoCommonCipher, CauseTLSError,
+		CauseWrongPassword, CauseUnknownUser, CauseUnsupportedMechanism, CauseNoSASLHandshake, CauseSASLError,
+		CauseProxyHeader, CauseNotTLS, CauseFrameTooLarge, CauseUnexpectedTLS, CauseUnexpectedSASL,
+	}
+}
 
 // The types of a claimed name.
 const (

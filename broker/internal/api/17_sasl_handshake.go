@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // saslHandshake selects the SASL mechanism.
@@ -16,7 +17,12 @@ import (
 // Needs: nothing.
 // Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence request
 // reaches this handler.
-func saslHandshake(_ context.Context, _ *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
+func saslHandshake(_ context.Context, q *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
+	if !q.conn.Listener().Protocol.SASL() {
+		q.conn.Explain(&protocol.ConnectionFailure{
+			Cause: protocol.CauseUnexpectedSASL, Detail: "this listener has no SASL: check the client's security.protocol",
+		})
+	}
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code
 	return resp, nil

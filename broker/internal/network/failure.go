@@ -43,6 +43,8 @@ func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailur
 		cause = protocol.CauseFrameTooLarge
 	case ReasonPlaintextOnTLS:
 		return &protocol.ConnectionFailure{Cause: protocol.CauseNotTLS, Detail: "check the client's security.protocol"}
+	case ReasonTLSOnPlaintext:
+		return &protocol.ConnectionFailure{Cause: protocol.CauseUnexpectedTLS, Detail: "this listener has no TLS: check the client's security.protocol"}
 	case ReasonPrincipalNotMappable:
 		f := &protocol.ConnectionFailure{Cause: protocol.CauseNoMappingRule, Detail: "see ssl.principal.mapping.rules"}
 		if info := c.TLS(); info != nil {
