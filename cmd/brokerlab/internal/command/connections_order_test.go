@@ -115,9 +115,9 @@ func TestTablesAreCutToAHundredColumns(t *testing.T) {
 		}},
 	}
 	c := admintest.Start(t, l.broker(1))
-	for _, args := range []string{"--group-by principal", "--group-by subnet", "--closed"} {
+	for args, lines := range map[string]int{"--group-by principal": 2, "--group-by subnet": 2, "--closed": 3} {
 		got := run(t, append([]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0)}, strings.Fields(args)...)...)
-		if got.code != 0 || strings.Count(got.out, "\n") != 2 || strings.ContainsAny(got.out, "\x1b\r") {
+		if got.code != 0 || strings.Count(got.out, "\n") != lines || strings.ContainsAny(got.out, "\x1b\r") {
 			t.Errorf("%s = %+v", args, got)
 		}
 		for line := range strings.Lines(got.out) {

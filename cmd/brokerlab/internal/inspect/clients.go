@@ -79,6 +79,9 @@ func (o *clientsOptions) run(c *cobra.Command, env cli.Env, entries bool, show f
 	if err := checkAddress(c, o.address); err != nil {
 		return err
 	}
+	if err := checkSoftware(o.software); err != nil {
+		return cli.Usage(err.Error())
+	}
 	f := admin.ClientConfigsFilter{
 		Principal: given(c, "principal", o.principal), Address: given(c, "client-address", o.address), ClientID: given(c, "client-id", o.clientID),
 		Listener: given(c, "listener", o.listener), Software: given(c, "software", o.software),

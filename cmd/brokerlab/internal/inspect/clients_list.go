@@ -113,13 +113,16 @@ func (o *clientsOptions) printList(env cli.Env, rows []pusher, asked error) erro
 		r := &rows[i]
 		latest := r.latest()
 		table = append(table, []string{
-			strconv.Itoa(int(r.node)), cli.Shown(r.Principal), cli.Shown(r.ClientID), cli.Shown(r.ClientAddress), cli.Shown(r.ListenerName),
+			strconv.Itoa(int(r.node)), cli.Shown(r.Principal), shownName(r.ClientID), cli.Shown(r.ClientAddress), cli.Shown(r.ListenerName),
 			software(r.SoftwareName, r.SoftwareVersion), openCount(r.Connections), r.configurations(),
 			byteCount(uint64(max(latest.Bytes, 0))), age(time.Duration(r.now-latest.LastPushed)*time.Millisecond) + " ago",
 		})
 	}
-	const principal, clientID, address, listener, name = 1, 2, 3, 4, 5
-	return cli.PrintTable(env.Stdout, table, principal, clientID, address, listener, name)
+	l := layout{
+		cutMiddle: []string{"CLIENT-ID"}, cutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"},
+		movable: [][]string{{"LISTENER", "SOFTWARE"}, {"BYTES"}},
+	}
+	return l.print(env.Stdout, table)
 }
 
 func openCount(n int32) string {

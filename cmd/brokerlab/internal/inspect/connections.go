@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // connectionsOptions are the flags of brokerlab connections list.
@@ -211,13 +212,34 @@ func (o *connectionsOptions) validate(c *cobra.Command) error {
 	if o.reason != "" && !o.closed {
 		problems = append(problems, errors.New("--reason needs --closed"))
 	}
-	if reasons := protocol.CloseReasons(); c.Flags().Changed("reason") && !slices.Contains(reasons, strings.ToLower(o.reason)) {
-		problems = append(problems, fmt.Errorf("--reason: invalid reason %q: use one of %s", o.reason, strings.Join(reasons, ", ")))
+	if c.Flags().Changed("reason") {
+		problems = append(problems, checkReason(o.reason))
 	}
+	problems = append(problems, checkSoftware(o.software))
 	if !o.wide && !o.closed && o.groupBy == "" && o.kafka == nil {
 		problems = append(problems, o.wideOnlyFilters(c))
 	}
 	return errors.Join(problems...)
+}
+
+func checkReason(reason string) error {
+	switch reasons := protocol.CloseReasons(); {
+	case slices.Contains(reasons, strings.ToLower(reason)):
+		return nil
+	case slices.Contains(protocol.FailureCauses(), strings.ToLower(reason)):
+		return fmt.Errorf("--reason: %s is a cause, not a reason: --closed shows the cause below each failed connection, "+
+			"and --closed --group-by cause counts them", reason)
+	default:
+		return fmt.Errorf("--reason: invalid reason %q: use one of %s", reason, strings.Join(reasons, ", "))
+	}
+}
+
+// checkSoftware refuses name/version, as the tables print it. No software name has a slash (KIP-511), so it would match nothing.
+func checkSoftware(software string) error {
+	if name, _, versioned := strings.Cut(software, "/"); versioned {
+		return fmt.Errorf("--software: %q has a version, and the filter takes only a name: use --software %s", software, textfmt.ShellQuote(name))
+	}
+	return nil
 }
 
 // wideOnlyFilters returns an error for each filter that ListClientConnections cannot express.

@@ -368,11 +368,14 @@ func (o *connectionsOptions) printClients(env cli.Env, rows []clientRow, s *clie
 		if r.assumed {
 			bound = "~" + bound
 		}
-		row := []string{cli.Shown(r.id), cli.Shown(r.principal), cli.Shown(shortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
+		row := []string{shownName(r.id), cli.Shown(r.principal), cli.Shown(shortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
 		table = append(table, append(row, s.bounds.cells(&r.trend)...))
 	}
-	const id, principal, address = 0, 1, 2
-	if err := printAnnotated(env.Stdout, table, func(i int) string { return rows[i].details() }, id, principal, address); err != nil {
+	l := layout{
+		cutMiddle: []string{"CLIENT-ID"}, cutEnd: []string{"PRINCIPAL"}, least: 16, movable: [][]string{{"FIRST-SEEN"}, {"PRINCIPAL"}},
+		below: func(i int) string { return rows[i].details() },
+	}
+	if err := l.print(env.Stdout, table); err != nil {
 		return err
 	}
 	if err := s.printSum(env); err != nil {

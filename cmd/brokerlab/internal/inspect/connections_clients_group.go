@@ -82,10 +82,10 @@ func (o *connectionsOptions) printClientGroups(env cli.Env, all []clientGroup, t
 	table := [][]string{{strings.ToUpper(o.groupBy), "CLIENTS", "ACTUAL", "BOUND", "EXCESS", "FIRST-SEEN", "GROWTH/MIN"}}
 	for i := range all {
 		g := &all[i]
-		row := []string{cli.Shown(g.name), strconv.Itoa(g.clients), strconv.Itoa(g.actual), strconv.Itoa(g.bound), strconv.Itoa(g.excess)}
+		row := []string{shownName(g.name), strconv.Itoa(g.clients), strconv.Itoa(g.actual), strconv.Itoa(g.bound), strconv.Itoa(g.excess)}
 		table = append(table, append(row, s.bounds.cells(&g.trend)...))
 	}
-	if err := cli.PrintTable(env.Stdout, table, 0); err != nil {
+	if err := o.printGroupTable(env.Stdout, table); err != nil {
 		return err
 	}
 	if err := s.printSum(env); err != nil {

@@ -290,7 +290,8 @@ func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) erro
 			age(time.Duration(d.IdleMillis) * time.Millisecond), d.outcome(o.yes),
 		})
 	}
-	if err := cli.PrintTable(env.Stdout, rows, 1, 2, 3, 4); err != nil {
+	l := layout{cutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"}, movable: [][]string{{"LISTENER", "SOFTWARE"}}}
+	if err := l.print(env.Stdout, rows); err != nil {
 		return err
 	}
 	return o.noteClosing(env, r, closed)

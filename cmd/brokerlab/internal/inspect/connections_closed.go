@@ -168,9 +168,11 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []ended) error {
 			byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))),
 		})
 	}
-	const principal, client, listener = 3, 4, 5
-	below := func(i int) string { return failureLines(failureOf(rows[i].Reason, rows[i].Failure)) }
-	return printAnnotated(env.Stdout, table, below, principal, client, listener)
+	l := layout{
+		cutEnd: []string{"PRINCIPAL", "LISTENER"}, least: 12, movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
+		below: func(i int) string { return failureLines(failureOf(rows[i].Reason, rows[i].Failure)) },
+	}
+	return l.print(env.Stdout, table)
 }
 
 // writeEnded writes all that is remembered of one connection. The writer keeps the first error for Flush.

@@ -101,10 +101,10 @@ func (o *connectionsOptions) printClosedGroups(env cli.Env, all []closedGroup, c
 		g := &all[i]
 		refusals := tallied{o.seesRefusals(g.name), count.lower}
 		rows = append(rows, []string{
-			cli.Shown(g.name), count.number(g.closed), refusals.number(g.refused), g.shownMedian(), age(g.last.ago()), cli.Shown(g.topReason()),
+			shownName(g.name), count.number(g.closed), refusals.number(g.refused), g.shownMedian(), age(g.last.ago()), cli.Shown(g.topReason()),
 		})
 	}
-	return cli.PrintTable(env.Stdout, rows, 0)
+	return o.printGroupTable(env.Stdout, rows)
 }
 
 // JSONClosedGroups is the document of --closed --group-by with --format json.

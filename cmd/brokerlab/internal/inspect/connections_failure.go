@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"io"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
@@ -13,7 +12,7 @@ import (
 // reports none.
 func failureOf(reason string, f *protocol.ConnectionFailure) *protocol.ConnectionFailure {
 	switch reason {
-	case "tls_failed", "authentication_failed", "plaintext_on_tls", "oversize_frame":
+	case "tls_failed", "authentication_failed", "plaintext_on_tls", "tls_on_plaintext", "oversize_frame":
 		if f == nil {
 			return &protocol.ConnectionFailure{Cause: "unknown", Detail: "this version of the broker does not report it"}
 		}
@@ -78,22 +77,4 @@ func hanging(lead, text string) string {
 		lead, text = strings.Repeat(" ", len(lead)), text[len(line):]
 	}
 	return lines.String()
-}
-
-// printAnnotated is [cli.PrintTable] with the lines of below(i) under row i. The header does not count as a row.
-func printAnnotated(w io.Writer, table [][]string, below func(i int) string, flexible ...int) error {
-	var plain, text strings.Builder
-	if err := cli.PrintTable(&plain, table, flexible...); err != nil {
-		return err
-	}
-	i := -1
-	for line := range strings.Lines(plain.String()) {
-		text.WriteString(line)
-		if i >= 0 {
-			text.WriteString(below(i))
-		}
-		i++
-	}
-	_, err := io.WriteString(w, text.String())
-	return err
 }

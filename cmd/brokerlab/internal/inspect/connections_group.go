@@ -261,7 +261,7 @@ func (o *connectionsOptions) runGroups(c *cobra.Command, env cli.Env) error {
 		if o.format == cli.FormatJSON {
 			return cli.PrintJSON(env.Stdout, o.jsonGroups(all, count, cutTotal(len(all), total), err))
 		}
-		if err := cli.PrintTable(env.Stdout, o.groupRows(all, count), 0); err != nil {
+		if err := o.printGroupTable(env.Stdout, o.groupRows(all, count)); err != nil {
 			return err
 		}
 		if h.cutRecently {
@@ -361,7 +361,7 @@ func (o *connectionsOptions) groupRows(all []group, count tallied) [][]string {
 		}
 		refusals := tallied{count.known && o.seesRefusals(g.name), count.lower}
 		rows = append(rows, []string{
-			cli.Shown(g.name), strconv.Itoa(g.connections), count.number(g.opened), count.number(g.closed), g.shownMedian(), refusals.number(g.refused),
+			shownName(g.name), strconv.Itoa(g.connections), count.number(g.opened), count.number(g.closed), g.shownMedian(), refusals.number(g.refused),
 		})
 	}
 	return rows

@@ -291,9 +291,9 @@ func (o *connectionsOptions) printPicture(w io.Writer, at time.Time, ch *change,
 		cli.Refresh, at.Format(time.RFC3339), ch.open, ch.rate(ch.opened), ch.rate(ch.closed))
 	rows := [][]string{{strings.ToUpper(o.groupBy), "CONNECTIONS"}}
 	for i := range all {
-		rows = append(rows, []string{cli.Shown(all[i].name), strconv.Itoa(all[i].connections)})
+		rows = append(rows, []string{shownName(all[i].name), strconv.Itoa(all[i].connections)})
 	}
-	if err := cli.PrintTable(&text, rows, 0); err != nil {
+	if err := o.printGroupTable(&text, rows); err != nil {
 		return err
 	}
 	if len(all) < total {

@@ -94,23 +94,24 @@ func writeQuotas(text *strings.Builder, all *protocol.DescribeLimitsResponseClie
 	throttled := [][]string{{"THROTTLED USER", "CLIENT ID", "BY", "CONNECTIONS", "TIME LEFT"}}
 	for _, t := range all.Throttled {
 		throttled = append(throttled, []string{
-			cli.Shown(t.User), cli.Shown(t.ClientID), cli.Shown(t.Cause), strconv.Itoa(int(t.Connections)), age(time.Duration(t.RemainingMillis) * time.Millisecond),
+			shownName(t.User), shownName(t.ClientID), cli.Shown(t.Cause), strconv.Itoa(int(t.Connections)), age(time.Duration(t.RemainingMillis) * time.Millisecond),
 		})
 	}
-	if err := writeFirstRows(text, quotas, all.QuotaCount, "quotas", 1, 2, 5); err != nil {
+	if err := writeFirstRows(text, quotas, all.QuotaCount, "quotas"); err != nil {
 		return err
 	}
-	return writeFirstRows(text, throttled, all.ThrottledCount, "throttled clients", 0, 1)
+	return writeFirstRows(text, throttled, all.ThrottledCount, "throttled clients")
 }
 
 // writeFirstRows writes a header and the first rows, and says how many of total that is.
-func writeFirstRows(text *strings.Builder, rows [][]string, total int32, what string, flexible ...int) error {
+func writeFirstRows(text *strings.Builder, rows [][]string, total int32, what string) error {
 	shown := min(len(rows)-1, quotaTableRows)
 	if shown == 0 {
 		return nil
 	}
 	text.WriteByte('\n')
-	if err := cli.PrintTable(text, rows[:1+shown], flexible...); err != nil {
+	l := layout{cutEnd: []string{"USER", "THROTTLED USER"}, cutMiddle: []string{"CLIENT ID", "BUSIEST"}}
+	if err := l.print(text, rows[:1+shown]); err != nil {
 		return err
 	}
 	if shown < int(total) {
@@ -125,10 +126,10 @@ func entityName(name string, isDefault bool) string {
 	switch {
 	case isDefault:
 		return byDefault
-	case name == byDefault || name == cli.Unknown:
+	case name == byDefault:
 		return strconv.Quote(name)
 	}
-	return cli.Shown(name)
+	return shownName(name)
 }
 
 func quotaValue(q *protocol.DescribeLimitsResponseQuota) string {

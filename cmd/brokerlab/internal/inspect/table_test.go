@@ -1,0 +1,68 @@
+package inspect
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+const (
+	longID   = "payments-reconciliation-7f9c8d6b5-x2x9z-0b1c2d3e-aaaa-bbbb-0b1c2d3e-aaaa-bbbb-0b1c2d3e-StreamThread-1-producer"
+	longName = "CN=payments-service,OU=platform,O=Example Corp,C=US"
+	longIPv6 = "2001:1db8:1234:3400:a1b2:c3d4:e5f6:1001"
+)
+
+func wantTable(t *testing.T, table string, wants ...string) {
+	t.Helper()
+	for line := range strings.Lines(table) {
+		if textfmt.Width(line) > cli.TableWidth {
+			t.Errorf("a line is too wide: %s", line)
+		}
+	}
+	for _, want := range wants {
+		if !strings.Contains(table, want) {
+			t.Errorf("the table lacks %q:\n%s", want, table)
+		}
+	}
+}
+
+func TestAClosedConnectionShowsItsWholeAddress(t *testing.T) {
+	for address, want := range map[string]string{"192.168.100.101": "192.168.100.101:54321", longIPv6: "[" + longIPv6 + "]:54321"} {
+		for _, reason := range protocol.CloseReasons() {
+			var text strings.Builder
+			row := ended{now: 3_599_000, DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{
+				Reason: reason, Principal: "User:" + longName, ClientAddress: address, ClientPort: 54321, ListenerName: "SASL_PLAINTEXT",
+				BytesIn: 1500, BytesOut: 2500,
+			}}
+			if err := new(connectionsOptions).writeClosed(cli.Env{Stdout: &text}, []ended{row}); err != nil {
+				t.Fatal(err)
+			}
+			wantTable(t, text.String(), want, reason, "User:CN=pay", "SASL_PLAIN", "1.5 KiB", "2.4 KiB")
+		}
+	}
+}
+
+func TestALongClientIDKeepsItsStartAndItsEnd(t *testing.T) {
+	tables, _ := printedQuotas(t, &protocol.DescribeLimitsResponseClientQuotas{
+		ThrottledCount: 1, Throttled: []protocol.DescribeLimitsResponseThrottled{{User: longName, ClientID: longID, Cause: "producer_byte_rate"}},
+	})
+	wantTable(t, tables, "  payments…", "Thread-1-producer")
+	var text strings.Builder
+	o := connectionsOptions{groupBy: groupClientID}
+	if err := o.printGroupTable(&text, o.groupRows([]group{{name: longID}, {name: strings.Repeat("日本", 50) + "語"}}, tallied{})); err != nil {
+		t.Fatal(err)
+	}
+	wantTable(t, text.String(), "\npayments", "StreamThread-1-producer", "日本語")
+}
+
+func TestAClientIDThatLooksLikeAnotherIsQuoted(t *testing.T) {
+	o := connectionsOptions{groupBy: groupClientID}
+	for name, want := range map[string]string{"": "-", "-": `"-"`, `"-"`: `"\"-\""`, "orders ": `"orders "`, " ": `" "`, "a b": "a b"} {
+		if got := o.groupRows([]group{{name: name}}, tallied{})[1][0]; got != want {
+			t.Errorf("the group of %q = %s, want %s", name, got, want)
+		}
+	}
+}
