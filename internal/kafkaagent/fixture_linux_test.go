@@ -205,7 +205,8 @@ type client struct {
 
 func (k *kafka) dial(t *testing.T, listener string) client {
 	t.Helper()
-	conn := must(net.Dial("tcp", k.addresses[listener].String()))
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}} // once bound, no two connections share a client port
+	conn := must(dialer.Dial("tcp", k.addresses[listener].String()))
 	t.Cleanup(func() { conn.Close() })
 	return client{conn, t}
 }

@@ -83,6 +83,9 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 
 		By("one reason as a table")
 		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason", "authentication_failed")
-		Expect(strings.Split(strings.TrimSpace(table), "\n")).To(HaveLen(1 + 3))
+		for _, text := range []string{"authentication_failed", "wrong_password", `unverified user "bob"`} {
+			Expect(strings.Count(table, text)).To(Equal(3), "%s in\n%s", text, table)
+		}
+		Expect(table).NotTo(ContainSubstring("client_closed"))
 	}, SpecTimeout(2*time.Minute))
 })
