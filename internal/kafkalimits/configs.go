@@ -80,6 +80,13 @@ func (c Configs) Source(name string) string {
 	return ""
 }
 
+// Brokerlab reports whether the configs are a brokerlab broker's. Apache Kafka has no max.ssl.connections, and hides its value
+// if it is set anyway.
+func (c Configs) Brokerlab() bool {
+	_, known := c.Number(MaxSSLConnections)
+	return known
+}
+
 // InterBroker returns the name of the inter-broker listener.
 func (c Configs) InterBroker() string {
 	return cmp.Or(c.Text("inter.broker.listener.name"), c.Text("security.inter.broker.protocol"), "PLAINTEXT")

@@ -93,7 +93,7 @@ func fromConfigs(
 	}
 	resp.Limits = d.limits(resp.Listeners)
 	resp.Addresses, resp.AddressCount = d.addresses()
-	if resp.ClientQuotas, err = readClientQuotas(ctx, broker); err != nil {
+	if resp.ClientQuotas, err = readClientQuotas(ctx, broker, d.configs.Brokerlab()); err != nil {
 		return nil, fmt.Errorf("read the client quotas: %w", err)
 	}
 	return resp, nil

@@ -11,15 +11,18 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
+// KafkaOnlyQuotas returns the quotas that a brokerlab broker stores but does not enforce.
+func KafkaOnlyQuotas() []string { return []string{"request_percentage", "controller_mutation_rate"} }
+
 // readClientQuotas returns the quotas of users and client IDs, without usage.
-func readClientQuotas(ctx context.Context, broker kmsg.Requestor) (*protocol.DescribeLimitsResponseClientQuotas, error) {
+func readClientQuotas(ctx context.Context, broker kmsg.Requestor, brokerlab bool) (*protocol.DescribeLimitsResponseClientQuotas, error) {
 	entries, err := readQuotas(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
 	var all []protocol.DescribeLimitsResponseQuota
 	for _, entry := range entries {
-		q, ofClient := protocol.DescribeLimitsResponseQuota{Enforced: true, InUse: math.NaN(), Groups: Unknown}, false
+		q, ofClient := protocol.DescribeLimitsResponseQuota{InUse: math.NaN(), Groups: Unknown}, false
 		for _, part := range entry.Entity {
 			switch name := *cmp.Or(part.Name, new(string)); part.Type {
 			case "user":
@@ -33,6 +36,7 @@ func readClientQuotas(ctx context.Context, broker kmsg.Requestor) (*protocol.Des
 		}
 		for _, v := range entry.Values {
 			q.Name, q.Value = v.Key, v.Value
+			q.Enforced = !brokerlab || !slices.Contains(KafkaOnlyQuotas(), v.Key)
 			all = append(all, q)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 func TestConfigsWarnsOfQuotasThatOnlyKafkaEnforces(t *testing.T) {
 	t.Parallel()
 	ours := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"}).Addr("PLAINTEXT").String()
+	plain := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "brokerlab.apis.enable=false"}).Addr("PLAINTEXT").String()
 	other, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -23,6 +24,7 @@ func TestConfigsWarnsOfQuotasThatOnlyKafkaEnforces(t *testing.T) {
 		warnings       int
 	}{
 		{ours, both, 2},
+		{plain, both, 2},
 		{ours, "--add-config producer_byte_rate=1,consumer_byte_rate=1", 0},
 		{ours, "--delete-config request_percentage", 0},
 		{other.ListenAddrs()[0], both, 0},

@@ -53,7 +53,7 @@ func TestLimitsFromConfigsAreThoseOfDescribeLimits(t *testing.T) {
 			"--entity-type brokers --entity-default --add-config max.connection.creation.rate=500",
 			"--entity-type ips --entity-default --add-config connection_creation_rate=400",
 			"--entity-type ips --entity-name 10.0.0.2 --add-config connection_creation_rate=5",
-			"--user alice --client-defaults --add-config producer_byte_rate=1000",
+			"--user alice --client-defaults --add-config producer_byte_rate=1000,request_percentage=5,controller_mutation_rate=1",
 		} {
 			if got := run(t, append([]string{"brokerlab", "configs", server, "--alter"}, strings.Fields(change)...)...); got.code != 0 {
 				t.Fatalf("%s = %+v", change, got)
@@ -82,7 +82,7 @@ func TestLimitsFromConfigsAreThoseOfDescribeLimits(t *testing.T) {
 			}
 		}
 		for _, q := range doc.Brokers[0].ClientQuotas.Quotas {
-			limits = append(limits, text(q.Name, q.Entity, q.Value))
+			limits = append(limits, text(q.Name, q.Entity, q.Value, q.Enforced))
 		}
 		return limits, doc
 	}
@@ -90,7 +90,7 @@ func TestLimitsFromConfigsAreThoseOfDescribeLimits(t *testing.T) {
 	got, doc := show("false")
 	g := gomega.NewWithT(t)
 	g.Expect(got).To(gomega.ConsistOf(want))
-	g.Expect(got).To(gomega.HaveLen(13))
+	g.Expect(got).To(gomega.HaveLen(15))
 	b := doc.Brokers[0]
 	g.Expect([]any{b.Limits[0].InUse, b.Limits[0].HeadRoom, b.Listeners[0].Connections, b.Listeners[0].Next, b.Addresses[0].Connections}).
 		To(gomega.HaveEach(gomega.BeNil()), "what was not counted")

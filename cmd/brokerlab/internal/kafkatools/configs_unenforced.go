@@ -9,11 +9,12 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafkalimits"
 )
 
 // warnUnenforced warns of each quota in set that a brokerlab broker has stored but does not enforce.
 func warnUnenforced(ctx context.Context, env cli.Env, cl *cli.Cluster, set map[string]string) {
-	names := slices.DeleteFunc([]string{"request_percentage", "controller_mutation_rate"}, func(name string) bool { return set[name] == "" })
+	names := slices.DeleteFunc(kafkalimits.KafkaOnlyQuotas(), func(name string) bool { return set[name] == "" })
 	if len(names) == 0 || !isBrokerlab(ctx, cl) {
 		return
 	}
@@ -22,9 +23,28 @@ func warnUnenforced(ctx context.Context, env cli.Env, cl *cli.Cluster, set map[s
 	}
 }
 
-// isBrokerlab reports whether the cluster advertises brokerlab's own requests. The change has been made by now, so an
-// error only costs the warning.
+// isBrokerlab tells a brokerlab broker by its own requests or, if they are disabled, by its configs. The change has been
+// made by now, so an error only costs the warning.
 func isBrokerlab(ctx context.Context, cl *cli.Cluster) bool {
+	return offersOwnRequests(ctx, cl) || !cl.Controllers && hasOwnConfigs(ctx, cl)
+}
+
+func hasOwnConfigs(ctx context.Context, cl *cli.Cluster) bool {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // null would be all topics
+	resp, err := cli.Ask[*kmsg.MetadataResponse](ctx, cl, req)
+	if err != nil || len(resp.Brokers) == 0 {
+		return false
+	}
+	var configs kafkalimits.Configs
+	err = cl.Call(ctx, func(ctx context.Context) (err error) {
+		configs, err = kafkalimits.ReadConfigs(ctx, cl.Kgo, resp.Brokers[0].NodeID)
+		return err
+	})
+	return err == nil && configs.Brokerlab()
+}
+
+func offersOwnRequests(ctx context.Context, cl *cli.Cluster) bool {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = cli.SoftwareName, cli.SoftwareVersion
 	resp, err := cli.Ask[*kmsg.ApiVersionsResponse](ctx, cl, req)
