@@ -186,7 +186,10 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 			if got := len(first.Topics[0].Partitions[0].RecordBatches); first.ThrottleMillis != 0 || got/100_000 != 2 {
 				t.Fatalf("first Fetch = %d bytes, throttle time %d, want the two batches that fit a window", got, first.ThrottleMillis)
 			}
-			size := len(first.AppendTo(nil)) + 4
+			size := rate * longWindowSeconds // Kafka would fill the window with a part of the third batch
+			if mode == "proxy" {
+				size = len(first.AppendTo(nil)) + 4 // what the upstream has sent
+			}
 			for range 2 {
 				alice.close()
 				alice = login(t, b.Addr("SASL_PLAINTEXT"), "alice")

@@ -27,7 +27,7 @@ const (
 //
 // Versions: 4-18.
 // Needs: READ on each TOPIC; CLUSTER_ACTION on CLUSTER for a follower.
-// Quota: consumer_byte_rate, on the size of the response; none for a follower.
+// Quota: consumer_byte_rate, on the size of the response and the partial batches that Kafka would add; none for a follower.
 // Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL changes.
 // The session ID is always 0, so clients send full requests. A response holds at most 8 MB, less when many are in flight,
 // and one batch while clients leave much data unread.
@@ -58,6 +58,9 @@ func fetch() through[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 		after: func(q *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 			resp.SessionID = 0
 			q.withdraw(resp)
+			if q.countsPartialBatches() {
+				q.partial = partialBatchBytes(req, resp)
+			}
 			q.size = shorten(resp, unsentMost-q.server.o.Unsent())
 			leaders := q.hints(req.Version >= 16)
 			for i := range resp.Topics {

@@ -68,6 +68,8 @@ type call struct {
 
 	throttle time.Duration // from this broker's quotas
 	fetch    kmsg.Request  // the request, if its response counts against consumer_byte_rate
+	burst    int           // the most that one window of that quota allows; 0 without a quota
+	partial  int           // bytes that count although they are not sent, see [partialBatchBytes]
 
 	silent bool // the client wants no answer
 	size   int  // about how many bytes the answer will have; 0 where it is small

@@ -14,9 +14,9 @@ type relay struct{ *call }
 
 var _ link.Relay = relay{}
 
-// relay is who takes the answer of q while it arrives; nil for another API than Fetch.
+// relay is who takes the answer of q while it arrives; nil for another API than Fetch, and if the quota needs the whole response.
 func (q *call) relay() link.Relay {
-	if q.row.key != kmsg.Fetch.Int16() {
+	if q.row.key != kmsg.Fetch.Int16() || q.countsPartialBatches() {
 		return nil
 	}
 	return relay{q}

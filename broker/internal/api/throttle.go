@@ -1,11 +1,13 @@
 package api
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
@@ -33,9 +35,62 @@ func (q *call) recordProduce() {
 func (q *call) capFetch(req kmsg.Request, maxBytes, minBytes *int32) {
 	q.fetch = req
 	if burst, limited := q.server.o.Quotas.Fetch.Burst(q.client()); limited {
-		*maxBytes = int32(min(float64(*maxBytes), max(burst, 1)))
+		q.burst = int(min(max(burst, 1), math.MaxInt32))
+		*maxBytes = min(*maxBytes, int32(q.burst))
 		*minBytes = min(*minBytes, *maxBytes)
 	}
+}
+
+// countsPartialBatches reports whether [partialBatchBytes] applies. An upstream Kafka sends its partial batches itself.
+func (q *call) countsPartialBatches() bool { return q.burst > 0 && !q.server.o.Engine.Kafka() }
+
+// partialBatchBytes returns how much larger Kafka's response to req would be. The engine stops at a whole batch. Kafka fills
+// the size limits with the start of the next one, which the client discards but the quota counts.
+func partialBatchBytes(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) int {
+	type partition struct {
+		topic string
+		id    [16]byte
+		index int32
+	}
+	key := func(topic string, id [16]byte, index int32) partition {
+		if req.Version >= link.FirstFetchByID {
+			return partition{id: id, index: index}
+		}
+		return partition{topic: topic, index: index}
+	}
+	sent, cut := 0, map[partition]int{}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			sent += len(p.RecordBatches)
+			if stopsEarly(p, req.IsolationLevel) {
+				cut[key(t.Topic, t.TopicID, p.Partition)] = len(p.RecordBatches)
+			}
+		}
+	}
+	partial := 0
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			if size, ok := cut[key(t.Topic, t.TopicID, t.Partitions[i].Partition)]; ok {
+				partial += max(int(t.Partitions[i].PartitionMaxBytes)-size, 0)
+			}
+		}
+	}
+	return max(min(partial, int(req.MaxBytes)-sent), 0)
+}
+
+// stopsEarly reports whether p has records, and the client could read more after them.
+func stopsEarly(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
+	const readCommitted = 1
+	readable := p.HighWatermark
+	if isolation == readCommitted {
+		readable = p.LastStableOffset
+	}
+	end := readable
+	for b := range batch.All(p.RecordBatches) {
+		end = batch.End(b)
+	}
+	return end < readable
 }
 
 // reserveFetch counts the response to a fetch and reports whether it may be sent. A refusal is final.
@@ -45,6 +100,7 @@ func (q *call) reserveFetch(frame []byte) bool {
 		if q.fetch.IsFlexible() {
 			size-- // the header's tagged fields
 		}
+		size = max(size, min(size+q.partial, q.burst)) // unsent bytes must not make a response too large for any window
 		user, clientID := q.client()
 		q.throttle = q.server.o.Quotas.Fetch.Reserve(user, clientID, size)
 	}
