@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	benchQuota  = 50_000 // bytes per second; low, so that the quota and not the CPU sets the pace
+	usualQuota  = 1_000_000 // bytes per second
+	lowQuota    = 50_000    // a window allows less than a consumer asks for
 	quotaRecord = 1000
+	javaBatch   = 16 << 10 // the Java producer's batch.size
 	// The first window allows a burst, so it is left out. Rates swing with the period of the window, so ten are measured.
 	quotaWarmUp, quotaMeasured = 22 * time.Second, 110 * time.Second
 )
@@ -27,9 +29,29 @@ const (
 type quotaLoad struct {
 	kind    string // produce or fetch
 	clients int
+	quota   int
+	topic   quotaTopic
 }
 
-func (l quotaLoad) String() string { return fmt.Sprintf("%s-%d-clients", l.kind, l.clients) }
+func (l quotaLoad) String() string {
+	return fmt.Sprintf("%s-%d-clients-%dkBps-%s", l.kind, l.clients, l.quota/1000, l.topic.name)
+}
+
+type quotaTopic struct {
+	name              string
+	partitions, batch int32
+}
+
+func quotaLoads() (loads []quotaLoad) {
+	empty, small := quotaTopic{"empty", 1, javaBatch}, quotaTopic{"small-batches", 1, javaBatch}
+	for _, quota := range []int{usualQuota, lowQuota} {
+		for _, clients := range []int{1, 20} {
+			loads = append(loads, quotaLoad{"produce", clients, quota, empty}, quotaLoad{"fetch", clients, quota, small})
+		}
+	}
+	return append(loads, quotaLoad{"fetch", 1, usualQuota, quotaTopic{"large-batches", 1, 400_000}},
+		quotaLoad{"fetch", 1, usualQuota, quotaTopic{"12-partitions", 12, javaBatch}})
+}
 
 // BenchmarkQuotasBesideKafka runs franz-go clients as fast as a byte-rate quota lets them, against brokerlab and Apache Kafka at
 // the same time. It fails if their sustained rates of record values differ by more than 10 %.
@@ -44,21 +66,21 @@ func BenchmarkQuotasBesideKafka(b *testing.B) {
 	if err != nil {
 		b.Skipf("missing dependency: %v", err)
 	}
-	loads := []quotaLoad{{"produce", 1}, {"produce", 20}, {"fetch", 1}, {"fetch", 20}}
+	loads := quotaLoads()
 	for b.Loop() {
 		m := &besideKafka{home: home, began: time.Now()}
 		both := m.peers(b, fleet.Plaintext)
 		for _, p := range both {
 			m.doing("starting and filling %s", p.name)
 			p.run(b)
-			prepareQuotas(b, p)
+			prepareQuotas(b, p, loads)
 		}
 		rates := m.sustainedRates(b, both, loads)
 		for i, l := range loads {
 			ratio := rates[0][i] / rates[1][i]
 			b.ReportMetric(rates[0][i], l.String()+"-B/s")
 			b.ReportMetric(rates[1][i], "kafka-"+l.String()+"-B/s")
-			b.Logf("%-18s brokerlab %.0f B/s, Kafka %.0f B/s, ratio %.3f", l, rates[0][i], rates[1][i], ratio)
+			b.Logf("%-42s brokerlab %.0f B/s, Kafka %.0f B/s, ratio %.3f", l, rates[0][i], rates[1][i], ratio)
 			if math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1 {
 				b.Errorf("%s: the rates differ by more than 10 %%", l)
 			}
@@ -66,11 +88,10 @@ func BenchmarkQuotasBesideKafka(b *testing.B) {
 	}
 }
 
-// quotaClient has the batch size of the Java producer.
-func quotaClient(b *testing.B, p *peer, id string, options ...kgo.Opt) *kgo.Client {
+func quotaClient(b *testing.B, p *peer, id string, topic quotaTopic, options ...kgo.Opt) *kgo.Client {
 	b.Helper()
-	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(p.addr.String()), kgo.ClientID(id), kgo.MaxBufferedRecords(500),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))...)
+	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(p.addr.String()), kgo.ClientID(id),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(topic.batch), kgo.DefaultProduceTopic(topic.name))...)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -78,28 +99,42 @@ func quotaClient(b *testing.B, p *peer, id string, options ...kgo.Opt) *kgo.Clie
 	return cl
 }
 
-// prepareQuotas writes more records than a throttled consumer can read, and then sets a quota for every client ID.
-func prepareQuotas(b *testing.B, p *peer) {
+// prepareQuotas creates the topics and sets a quota for each load's client ID.
+func prepareQuotas(b *testing.B, p *peer, loads []quotaLoad) {
 	b.Helper()
-	cl := quotaClient(b, p, "setup")
-	if _, err := kadm.NewClient(cl).CreateTopics(b.Context(), 1, 1, nil, "produce", "fetch"); err != nil {
-		b.Fatal(err)
+	admin, created := kadm.NewClient(quotaClient(b, p, "setup", loads[0].topic)), map[quotaTopic]bool{}
+	for _, l := range loads {
+		if !created[l.topic] {
+			created[l.topic] = true
+			if _, err := admin.CreateTopic(b.Context(), l.topic.partitions, 1, nil, l.topic.name); err != nil {
+				b.Fatal(err)
+			}
+			if l.kind == "fetch" {
+				fillTopic(b, p, l.topic)
+			}
+		}
+		altered, err := admin.AlterClientQuotas(b.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new(l.String())}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: float64(l.quota)}, {Key: "consumer_byte_rate", Value: float64(l.quota)}},
+		}})
+		if err != nil || altered[0].Err != nil {
+			b.Fatalf("set the quotas: %v, %+v", err, altered)
+		}
 	}
-	records, value := make([]*kgo.Record, int(1.5*benchQuota*(quotaWarmUp+quotaMeasured).Seconds()/quotaRecord)), make([]byte, quotaRecord)
+	<-time.After(time.Second) // Kafka applies a quota after it has responded
+}
+
+// fillTopic writes more records than a throttled consumer can read, in full batches.
+func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
+	b.Helper()
+	records, value := make([]*kgo.Record, int(1.25*usualQuota*(quotaWarmUp+quotaMeasured).Seconds()/quotaRecord)), make([]byte, quotaRecord)
 	for i := range records {
-		records[i] = &kgo.Record{Topic: "fetch", Value: value}
+		records[i] = &kgo.Record{Value: value, Partition: int32(i) % topic.partitions}
 	}
+	cl := quotaClient(b, p, "setup", topic, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Second), kgo.MaxBufferedRecords(len(records)))
 	if err := cl.ProduceSync(b.Context(), records...).FirstErr(); err != nil {
 		b.Fatal(err)
 	}
-	altered, err := kadm.NewClient(cl).AlterClientQuotas(b.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id"}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: benchQuota}, {Key: "consumer_byte_rate", Value: benchQuota}},
-	}})
-	if err != nil || altered[0].Err != nil {
-		b.Fatalf("set the quotas: %v, %+v", err, altered)
-	}
-	<-time.After(time.Second) // Kafka applies a quota after it has responded
 }
 
 // sustainedRates runs all loads at once and returns their bytes per second, by peer.
@@ -114,11 +149,11 @@ func (m *besideKafka) sustainedRates(b *testing.B, both [2]*peer, loads []quotaL
 		moved[i] = make([]deliveries, len(loads))
 		for j, l := range loads {
 			for range l.clients {
-				work, options := produceUntilDone, []kgo.Opt(nil)
+				work, options := produceUntilDone, []kgo.Opt{kgo.MaxBufferedRecords(500)}
 				if l.kind == "fetch" {
-					work, options = fetchUntilDone, []kgo.Opt{kgo.ConsumeTopics("fetch")}
+					work, options = fetchUntilDone, []kgo.Opt{kgo.ConsumeTopics(l.topic.name)}
 				}
-				cl := quotaClient(b, p, l.String(), options...)
+				cl := quotaClient(b, p, l.String(), l.topic, options...)
 				running.Go(func() { work(ctx, cl, &moved[i][j]) })
 			}
 		}
@@ -143,7 +178,7 @@ func (m *besideKafka) sustainedRates(b *testing.B, both [2]*peer, loads []quotaL
 func produceUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
 	value := make([]byte, quotaRecord)
 	for ctx.Err() == nil {
-		cl.Produce(ctx, &kgo.Record{Topic: "produce", Value: value}, func(_ *kgo.Record, err error) {
+		cl.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 			if err == nil {
 				moved.add(quotaRecord)
 			}
