@@ -23,9 +23,12 @@ func TestEachSeriesOfALiveBrokerIsOnThePageOfMetrics(t *testing.T) {
 	b.process = start(t, "broker", "--config", b.dir+"/server.properties", "-o", "metrics.listener=127.0.0.1:"+port,
 		"-o", "authorizer.class.name=brokerlab", "-o", "allow.everyone.if.no.acl.found=true", "-o", "client.config.policy.class.name=log")
 	b.wait(t)
+	mustRun(t, "", path(t), "configs", "--bootstrap-server", b.address("PLAINTEXT"), "--alter", "--entity-type", "clients", "--entity-default",
+		"--add-config", "producer_byte_rate=1000000,consumer_byte_rate=1000000")
 	for _, protocol := range protocols() {
 		mustRun(t, "one\n", "kcat", b.kcat(protocol, "-P", "-t", "counted")...)
 	}
+	mustRun(t, "", "kcat", b.kcat("PLAINTEXT", "-C", "-t", "counted", "-c", "1")...)
 	mustRun(t, "", "../examples/push_config.py", b.address("PLAINTEXT"), "pusher", "acks=all")
 	page, text := documented(t), read(t, "../docs/metrics.md")
 	live := scrape(t, "http://127.0.0.1:"+port+"/metrics")

@@ -75,9 +75,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 		Example: `  brokerlab lab init --list
   brokerlab lab init --example quickstart
   brokerlab lab init --example acls
-  brokerlab lab init --from-acls acls.txt --properties server.properties
-  brokerlab connections list --bootstrap-server localhost:9092 --wide --format json > snapshot.json
-  brokerlab lab init --from-connections snapshot.json --output restart.yaml`,
+  brokerlab lab init --from-acls acls.txt --properties server.properties`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 && len(o.connections) > 0 {
 				return cli.Usage("too many files: --from-connections takes one snapshot, so repeat it for each")
