@@ -44,11 +44,13 @@ func findProcess(pid int) (*process, error) {
 	p := &process{Process: Process{PID: pid, Name: status.Name}, proc: proc}
 	stat, _ := proc.Stat() // if this fails, explain finds that the process has ended
 	p.started = stat.Starttime
-	listens, err := kernelsource.HoldsListener(pid)
+	var listens bool
+	if p.files, err = kernelsource.OpenFiles(pid); err == nil {
+		listens, err = kernelsource.ListenerAmong(pid, p.files)
+	}
 	if failed := p.explain(err); failed != nil {
 		return nil, failed
 	}
-	p.files, _ = proc.FileDescriptorTargets() // only for what may stay unknown
 	command, _ := proc.CmdLine()
 	p.Kafka = slices.Contains(command, "kafka.Kafka") || slices.ContainsFunc(p.files, func(file string) bool {
 		return strings.HasPrefix(path.Base(file), "kafka_2.")

@@ -3,7 +3,6 @@ package kernelsource
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -53,14 +52,14 @@ func (p *ProcessSockets) Read() (Accepted, error) {
 		return Accepted{}, err
 	}
 	read := Accepted{Counters: p.diag != nil}
-	if read.Listeners, err = p.dump([]uint16{0}, sockdiag.Set(sockdiag.Listen)); err != nil {
+	if read.Listeners, err = p.dump(sockdiag.Set(sockdiag.Listen)); err != nil {
 		return Accepted{}, err
 	}
 	read.Listeners = slices.DeleteFunc(read.Listeners, func(s sockdiag.Socket) bool { return !held[s.Inode] })
 	listening := byPort(read.Listeners)
 	// A walk of the socket table can skip or repeat a socket while its neighbours in a hash bucket change, so there are two.
 	for range 2 {
-		sockets, err := p.dump(slices.Collect(maps.Keys(listening)), sockdiag.Connected())
+		sockets, err := p.dump(sockdiag.Connected())
 		if err != nil {
 			return Accepted{}, err
 		}
@@ -85,20 +84,12 @@ func (p *ProcessSockets) Close() error {
 	return p.diag.Close()
 }
 
-// dump returns at least the sockets in these states on these local ports. Port 0 is every port.
-func (p *ProcessSockets) dump(ports []uint16, states sockdiag.States) ([]sockdiag.Socket, error) {
+// dump returns the sockets of the network namespace in these states. Each dump walks the whole table, so one is for all ports.
+func (p *ProcessSockets) dump(states sockdiag.States) ([]sockdiag.Socket, error) {
 	if p.diag == nil {
 		return procSockets(p.pid, states)
 	}
-	var all []sockdiag.Socket
-	for _, port := range ports {
-		sockets, err := p.diag.Dump(port, states)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, sockets...)
-	}
-	return all, nil
+	return p.diag.Dump(0, states)
 }
 
 // procSockets reads the socket tables in /proc/PID/net, which every user may do.

@@ -128,32 +128,58 @@ func dialInside(ctx context.Context, pid int, address string) (conn net.Conn, er
 
 // socketInodes returns the inodes of the sockets that a process has open.
 func socketInodes(pid int) (map[uint32]bool, error) {
-	dir := fmt.Sprintf("/proc/%d/fd/", pid)
-	files, err := os.ReadDir(dir)
+	files, err := OpenFiles(pid)
+	return inodesOf(files), err
+}
+
+// OpenFiles returns what the descriptors of a process refer to. It needs the right to read them.
+func OpenFiles(pid int) ([]string, error) {
+	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
 	if err != nil {
 		return nil, fmt.Errorf("find the listeners of process %d: %w", pid, err)
 	}
-	inodes := map[uint32]bool{}
-	for _, f := range files {
-		link, err := os.Readlink(dir + f.Name())
-		if errors.Is(err, os.ErrPermission) { // any other error: it was closed meanwhile
-			return nil, fmt.Errorf("find the listeners of process %d: %w", pid, err)
+	defer dir.Close() //nolint:errcheck // only read
+	names, err := dir.Readdirnames(0)
+	if err != nil {
+		return nil, fmt.Errorf("find the listeners of process %d: %w", pid, err)
+	}
+	files, link, fd := make([]string, 0, len(names)), make([]byte, unix.PathMax), int(dir.Fd())
+	for _, name := range names {
+		n, err := unix.Readlinkat(fd, name, link) // a full path would be walked again for each of thousands of descriptors
+		if errors.Is(err, os.ErrPermission) {
+			return nil, fmt.Errorf("find the listeners of process %d: %w", pid, &os.PathError{Op: "readlink", Path: dir.Name() + "/" + name, Err: err})
 		}
-		if number, ok := strings.CutPrefix(link, "socket:["); ok {
+		if err == nil { // otherwise it was closed meanwhile
+			files = append(files, string(link[:n]))
+		}
+	}
+	return files, nil
+}
+
+func inodesOf(files []string) map[uint32]bool {
+	inodes := make(map[uint32]bool, len(files))
+	for _, file := range files {
+		if number, ok := strings.CutPrefix(file, "socket:["); ok {
 			if inode, err := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32); err == nil {
 				inodes[uint32(inode)] = true
 			}
 		}
 	}
-	return inodes, nil
+	return inodes
 }
 
 // HoldsListener reports whether a process has a listening TCP socket open. It needs the right to read the process's descriptors.
 func HoldsListener(pid int) (bool, error) {
-	inodes, err := socketInodes(pid)
+	files, err := OpenFiles(pid)
 	if err != nil {
 		return false, err
 	}
+	return ListenerAmong(pid, files)
+}
+
+// ListenerAmong is [HoldsListener] for a caller that has read the process's [OpenFiles].
+func ListenerAmong(pid int, files []string) (bool, error) {
+	inodes := inodesOf(files)
 	listeners, err := tableListeners(pid)
 	return slices.ContainsFunc(listeners, func(l tableListener) bool { return inodes[l.inode] }), err
 }
