@@ -49,8 +49,14 @@ func groupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage
 		}
 		shown[g] = true
 		labels := []string{"user", g.User, "client_id", g.ClientID}
-		gauge(out, "kafka_server_"+kind+"_byte_rate", "Bytes per second over the quota window.", u.PerSecond, labels...)
-		gauge(out, "kafka_server_"+kind+"_throttle_time", "Average throttle time in milliseconds; NaN if there was none.", u.ThrottleTime, labels...)
+		const rate, throttle = "Bytes per second over the quota window.", "Average throttle time in milliseconds; NaN if there was none."
+		if kind == "produce" {
+			gauge(out, "kafka_server_produce_byte_rate", rate, u.PerSecond, labels...)
+			gauge(out, "kafka_server_produce_throttle_time", throttle, u.ThrottleTime, labels...)
+		} else {
+			gauge(out, "kafka_server_fetch_byte_rate", rate, u.PerSecond, labels...)
+			gauge(out, "kafka_server_fetch_throttle_time", throttle, u.ThrottleTime, labels...)
+		}
 	}
 	gauge(out, "brokerlab_quota_overflow_byte_rate", "Bytes per second of clients that share a quota because too many are tracked.", overflow, "type", kind)
 }
