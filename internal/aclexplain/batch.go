@@ -112,6 +112,7 @@ func readHeader(header []string) (columns, error) {
 	return found, nil
 }
 
+// request keeps the spaces around a principal or resource name, which Kafka compares, unless the row's keywords have some too.
 func (c columns) request(row []string) Request {
 	cell := func(name string) string {
 		if at, ok := c[name]; ok {
@@ -119,8 +120,12 @@ func (c columns) request(row []string) Request {
 		}
 		return ""
 	}
-	return Request{
+	r := Request{
 		Principal: cell("principal"), Host: cell("host"), Operation: cell("operation"),
 		ResourceType: cell("resourceType"), ResourceName: cell("resourceName"), Listener: cell("listener"),
 	}
+	if r.Operation == row[c["operation"]] && r.ResourceType == row[c["resourceType"]] {
+		r.Principal, r.ResourceName = row[c["principal"]], row[c["resourceName"]]
+	}
+	return r
 }
