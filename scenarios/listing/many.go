@@ -47,7 +47,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		report.Attach(report.Figure{Name: "produce p99 with listing", Value: p99(after), Unit: "ms"})
 		stage.AllUp(producers)
 		Expect(producers.Stats().Failures).To(BeZero())
-		Expect(time.Duration(times.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<", time.Second), "the median list")
+		if stage.Checks("the time limit", stage.Listing) { // on Kafka, the time is that of the agent and the kernel
+			Expect(time.Duration(times.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<", time.Second), "the median list")
+		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })
 
