@@ -18,13 +18,10 @@ const usualAddresses = 10
 // addresses returns the busiest of the client addresses that have connections or a limit of their own, and the number of all. A host
 // name has its own row, without usage: the broker resolved it with its own resolver, at another time.
 func (d *description) addresses() (rows []protocol.DescribeLimitsResponseAddress, count int32) {
-	most := d.limit(MaxPerIP, protocol.ScopeAddress, "", Unknown)
+	most, rate := d.limit(MaxPerIP, protocol.ScopeAddress, "", Unknown), d.defaultIPRate()
 	blank := protocol.DescribeLimitsResponseAddress{
 		Connections: Unknown, Max: most.Value, MaxSource: most.Source, MaxSetBy: most.SetBy,
-		Rate: protocol.NoLimit, RateSource: protocol.SourceDefault, InUseRate: math.NaN(),
-	}
-	if i := slices.IndexFunc(d.rates, func(r HostLimit) bool { return r.Host == "" }); i >= 0 {
-		blank.Rate, blank.RateSource = int64(d.rates[i].Value), protocol.SourceClientQuota
+		Rate: rate.Value, RateSource: rate.Source, InUseRate: math.NaN(),
 	}
 	byHost := map[string]*protocol.DescribeLimitsResponseAddress{}
 	row := func(host string) *protocol.DescribeLimitsResponseAddress {

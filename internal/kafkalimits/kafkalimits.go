@@ -132,11 +132,16 @@ func (d *description) limits(listeners []protocol.DescribeLimitsResponseListener
 		all = append(all, d.limit(MaxConnections, protocol.ScopeListener, l.ListenerName, l.Connections),
 			d.limit(CreationRate, protocol.ScopeListener, l.ListenerName, Unknown))
 	}
+	return append(all, d.limit(MaxPerIP, protocol.ScopeAddress, "", d.usage.busiest(d.configs.Overrides())), d.defaultIPRate())
+}
+
+// defaultIPRate is the connection rate of an address without a quota of its own.
+func (d *description) defaultIPRate() protocol.DescribeLimitsResponseLimit {
 	rate := d.limit(IPCreationRate, protocol.ScopeAddress, "", Unknown)
 	if i := slices.IndexFunc(d.rates, func(r HostLimit) bool { return r.Host == "" }); i >= 0 {
 		rate.Value, rate.Source, rate.SetBy = int64(d.rates[i].Value), protocol.SourceClientQuota, IPCreationRate
 	}
-	return append(all, d.limit(MaxPerIP, protocol.ScopeAddress, "", d.usage.busiest(d.configs.Overrides())), rate)
+	return rate
 }
 
 // limit describes one config. A listener without a value of its own inherits the broker's.
