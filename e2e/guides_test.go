@@ -59,8 +59,10 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 			if reason, ok := longGuides()[filepath.Base(guide)]; ok {
 				kit.Long(t, reason)
 			}
-			for _, version := range kafkaVersions(read(t, guide)) {
-				needKafka(t, version)
+			for _, block := range guideBlocks(read(t, guide)) { // not the prose, which may name releases that the test does not run
+				for _, version := range kafkaVersions(block.commands) {
+					needKafka(t, version)
+				}
 			}
 			runGuide(t, read(t, guide), bin)
 		})
