@@ -38,6 +38,7 @@ want jattach jattach # loads the Java agent into Apache Kafka
 want node nodejs
 want npm npm
 want haproxy haproxy # the load balancer examples
+command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || want chromium chromium fonts-dejavu-core # tests of pages
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3 python3-venv)
 has_jdk17 || missing+=(JDK)
 [ "${BROKERLAB_DEPS_GO:-}" != 1 ] || want go golang-go
@@ -53,6 +54,7 @@ fi
 jdk=default-jdk-headless
 if [[ $(apt-cache policy openjdk-17-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-17-jdk-headless; fi # the default may be 11
 missing=("${missing[@]/JDK/$jdk}")
+[[ $(apt-cache policy chromium) =~ Candidate:\ [0-9] ]] || missing=("${missing[@]/#chromium/chromium-browser}") # Ubuntu's name
 echo "deps: installing ${missing[*]}"
 "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 has_jdk17 || { echo "deps: Apache Kafka needs a JDK 17 or later first in PATH, but found: $(javac -version 2>&1)" >&2; exit 2; }

@@ -36,6 +36,9 @@ func parts() map[string][]string {
 		"internal/snapshot":     {"internal/kafkaversion"},
 		"internal/aclimpact":    {"broker", "internal/snapshot"},
 		"internal/testenv":      {},
+		"internal/browsertest":  {},
+		"internal/webui":        {"*"},
+		"internal/connview":     {"*"},
 		"internal/reference":    {"broker"},
 		"internal/javaprops":    {},
 		"internal/kafkaconfig":  {"internal/javafmt"},
@@ -84,7 +87,7 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 			}
 			ok = ok || dir == "internal/textfmt" || dir == "internal/texttable"
 			// A test may use the helpers for tests, wherever it is.
-			ok = ok || (f.test && dir == "internal/testenv")
+			ok = ok || (f.test && (dir == "internal/testenv" || dir == "internal/browsertest"))
 			if !ok {
 				t.Errorf("%s/%s imports %s, which %s must not know", f.dir, f.name, dir, part)
 			}
