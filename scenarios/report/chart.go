@@ -22,8 +22,8 @@ const (
 	barHeight = 24
 )
 
-// timelineChart draws t as lines over seconds.
-func timelineChart(t Timeline) (template.HTML, error) {
+// Chart draws t as an SVG image for a page that uses [Style]. It is empty if there is nothing to draw.
+func (t Timeline) Chart() (template.HTML, error) {
 	var end time.Duration
 	for _, s := range t.Series {
 		for _, p := range s.Points {

@@ -2,7 +2,9 @@ package report
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"embed"
+	"encoding/base64"
 	"fmt"
 	"html/template"
 	"strconv"
@@ -12,23 +14,37 @@ import (
 //go:embed *.gohtml
 var pages embed.FS
 
+//go:embed style.css
+var style template.CSS
+
+// Style is the style sheet of every report, for pages that should look the same.
+func Style() template.CSS { return style }
+
 // HTML is report.html.
 func (r *Report) HTML() ([]byte, error) {
-	return fill("report.gohtml", r, template.FuncMap{"share": r.share(), "suites": r.suites, "broken": r.broken})
+	var script template.JS
+	if r.Grid != nil {
+		script = gridScript
+	}
+	return fill("report.gohtml", r, script, template.FuncMap{"share": r.share(), "suites": r.suites, "broken": r.broken})
 }
 
-// fill executes the page of this name; own are functions beside those that all pages have.
-func fill(name string, data any, own template.FuncMap) ([]byte, error) {
+// fill executes the page of this name; script is the only one that its content security policy allows, and own are functions
+// beside those that all pages have.
+func fill(name string, data any, script template.JS, own template.FuncMap) ([]byte, error) {
 	t, err := template.New(name).Funcs(template.FuncMap{
-		"timeline": timelineChart,
-		"latency":  latencyChart,
-		"plot":     plotChart,
-		"micros":   Micros,
-		"mean":     func(us float64) string { return Micros(int64(us)) },
-		"value":    func(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) },
-		"seconds":  seconds,
-		"time":     func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
-	}).Funcs(own).ParseFS(pages, name, "parts.gohtml")
+		"style":      Style,
+		"script":     func() template.JS { return script },
+		"scriptHash": func() string { return scriptHash(script) },
+		"timeline":   Timeline.Chart,
+		"latency":    latencyChart,
+		"plot":       plotChart,
+		"micros":     Micros,
+		"mean":       func(us float64) string { return Micros(int64(us)) },
+		"value":      func(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) },
+		"seconds":    seconds,
+		"time":       func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
+	}).Funcs(own).Funcs(gridFuncs()).ParseFS(pages, name, "parts.gohtml", "grid.gohtml")
 	if err != nil {
 		return nil, fmt.Errorf("parse the page: %w", err)
 	}
@@ -37,6 +53,15 @@ func fill(name string, data any, own template.FuncMap) ([]byte, error) {
 		return nil, fmt.Errorf("render the page: %w", err)
 	}
 	return b.Bytes(), nil
+}
+
+// scriptHash is the source expression that allows script in a content security policy, or "" without a script.
+func scriptHash(script template.JS) string {
+	if script == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(script))
+	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
 }
 
 func seconds(s float64) string {

@@ -1,5 +1,10 @@
 package report
 
+import (
+	"html/template"
+	"slices"
+)
+
 // Page is a report of something else than suites, as one HTML file: figures, charts and tables under headings.
 type Page struct {
 	Title    string
@@ -19,6 +24,7 @@ type Section struct {
 	Latencies []Latency
 	Tables    []Table
 	Search    *Search // nil for no search field
+	Grid      *Grid   // shown after Text; may be nil
 }
 
 // Headline is a key figure, shown in large type at the top of its section.
@@ -51,4 +57,13 @@ type Line struct {
 }
 
 // HTML is the page.
-func (p *Page) HTML() ([]byte, error) { return fill("page.gohtml", p, p.searchFuncs()) }
+func (p *Page) HTML() ([]byte, error) {
+	var script template.JS
+	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Search != nil }) {
+		script += searchScript
+	}
+	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Grid != nil }) {
+		script += gridScript
+	}
+	return fill("page.gohtml", p, script, nil)
+}

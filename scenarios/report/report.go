@@ -36,6 +36,7 @@ type Report struct {
 	Host      Host      `json:"host"`
 	Totals    Totals    `json:"totals"`
 	Specs     []Spec    `json:"specs"`
+	Grid      *Grid     `json:"-"` // shown after the failures; may be nil
 
 	ginkgo types.Report
 }
