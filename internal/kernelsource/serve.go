@@ -130,6 +130,8 @@ func answer(ctx context.Context, v *view, q *request) response {
 	case opReport:
 		report, reportErr := v.Report(ctx)
 		r.Report, err = &report, reportErr
+	case opPeek:
+		r.Report, err = v.hub.peek(ctx, v.netns)
 	case opSockets:
 		r.Sockets, err = v.Sockets(ctx, q.Port)
 	default:

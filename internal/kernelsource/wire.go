@@ -26,6 +26,7 @@ const (
 	opWatch   = "watch"
 	opReport  = "report"
 	opSockets = "sockets"
+	opPeek    = "peek" // the report of another client in the same network namespace
 )
 
 type request struct {
