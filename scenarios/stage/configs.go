@@ -7,6 +7,8 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
 )
 
 // setTo and deleted are operations of IncrementalAlterConfigs.
@@ -58,6 +60,9 @@ func (s *Stage) alter(ctx context.Context, changes []kmsg.IncrementalAlterConfig
 	Expect(resp.Resources).To(HaveLen(1))
 	if resp.Resources[0].ErrorCode == 0 {
 		s.settle(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
+		for i := range changes {
+			labfeed.SetConfig(s.lab.Name(), s.node.Name, changes[i].Name, changes[i].Value)
+		}
 	}
 	return Refusal{Code: resp.Resources[0].ErrorCode, Text: textOf(resp.Resources[0].ErrorMessage)}
 }

@@ -1,0 +1,92 @@
+// Package labfeed holds what the run of this process is doing, for the page of run --ui.
+//
+// The run only records what it knows anyway. No call waits for the page, opens a file or starts a goroutine, so the run is the same
+// whether or not anybody reads [Current].
+package labfeed
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+)
+
+// State is what a run is doing. Its maps are replaced, never changed.
+type State struct {
+	Lab     string                       `json:"lab"`     // "" if none is up
+	Configs map[string]map[string]string `json:"configs"` // by node: the dynamic configs that the run has set
+	Counts  map[string]Counts            `json:"counts"`  // by node
+}
+
+// Counts is what a broker last told the run about its listeners.
+type Counts struct {
+	At        time.Time                                        `json:"at"`
+	Listeners map[string]protocol.DescribeKernelResponseBroker `json:"listeners"`
+}
+
+var current struct { //nolint:gochecknoglobals // Ginkgo allows one run in a process
+	mu    sync.Mutex // guards state
+	state State
+}
+
+// Current returns the state now.
+func Current() State {
+	current.mu.Lock()
+	defer current.mu.Unlock()
+	return current.state
+}
+
+// LabUp records that a lab is up. Call down before it is removed; the lab that was up before is then the current one again.
+func LabUp(name string) (down func()) {
+	current.mu.Lock()
+	defer current.mu.Unlock()
+	before := current.state
+	current.state = State{Lab: name}
+	return func() {
+		current.mu.Lock()
+		defer current.mu.Unlock()
+		current.state = before
+	}
+}
+
+// SetConfig records a dynamic config that a node of a lab has accepted. A nil value deletes it.
+func SetConfig(lab, node, key string, value *string) {
+	change(lab, func(s *State) {
+		configs := clone(s.Configs[node])
+		if delete(configs, key); value != nil {
+			configs[key] = *value
+		}
+		s.Configs = clone(s.Configs)
+		s.Configs[node] = configs
+	})
+}
+
+// SetCounts records the broker's own counts in a response of a node of a lab.
+func SetCounts(lab, node string, response *protocol.DescribeKernelResponse) {
+	counts := Counts{At: time.Now(), Listeners: map[string]protocol.DescribeKernelResponseBroker{}}
+	for i := range response.Ports {
+		if p := &response.Ports[i]; p.Broker != nil {
+			counts.Listeners[p.ListenerName] = *p.Broker
+		}
+	}
+	change(lab, func(s *State) {
+		s.Counts = clone(s.Counts)
+		s.Counts[node] = counts
+	})
+}
+
+func change(lab string, apply func(*State)) {
+	current.mu.Lock()
+	defer current.mu.Unlock()
+	if current.state.Lab == lab {
+		apply(&current.state)
+	}
+}
+
+// clone returns a copy that is not nil.
+func clone[V any](m map[string]V) map[string]V {
+	copied := make(map[string]V, len(m)+1)
+	maps.Copy(copied, m)
+	return copied
+}
