@@ -1,0 +1,174 @@
+package webui
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"html/template"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// overdue is how long after its time a sample may be missing before the page calls its values stale.
+const overdue = 10 * time.Second
+
+// page is the data of the templates.
+type page struct {
+	Target
+
+	state *state
+	query url.Values
+
+	Interval          time.Duration
+	Sample            *Sample
+	Alerts            []alert
+	BannerHTML, Extra template.HTML
+	Brokers           []brokerView
+	Since             string // the start of the charts
+	Table             *tableView
+	Detail            *Detail
+	Err               error // of Detail
+}
+
+type alert struct{ Class, Title, Text string }
+
+type brokerView struct {
+	*Broker
+
+	Stale string // the age of its values; "" if they are current
+	Open  bool   // its charts are shown at first
+	Rows  []listenerView
+}
+
+type listenerView struct {
+	Listener
+
+	Total bool
+	Link  string // to its connections; "" if they cannot be selected
+	Chart template.HTML
+}
+
+func newPage(t Target, s *state, interval time.Duration, query url.Values) *page {
+	t.Title = cmp.Or(t.Title, "No target")
+	return &page{Target: t, state: s, query: query, Interval: interval, Sample: s.sample, BannerHTML: s.banner, Extra: s.section}
+}
+
+func (p *page) overview(templates *template.Template) ([]byte, error) {
+	if age := time.Since(p.Sample.Time); !p.Sample.Time.IsZero() && age > p.Interval+overdue {
+		p.Alerts = append(p.Alerts, alert{"warn", "All values are stale", "The last sample is " + seconds(age) + " old."})
+	}
+	if p.Sample.Err != nil {
+		p.Alerts = append(p.Alerts, alert{"warn", "The cluster does not respond", p.Sample.Err.Error()})
+	}
+	for _, b := range p.Sample.Brokers {
+		p.addBroker(b)
+	}
+	if len(p.Brokers) > 0 {
+		p.Since = clock(p.state.history[0].at)
+		p.Table = newTableView(p.Source, p.Sample, p.query)
+	}
+	return p.fill(templates, "overview")
+}
+
+func (p *page) addBroker(b *Broker) {
+	v := brokerView{Broker: b, Open: len(p.Brokers) == 0}
+	rows := b.rows()
+	for i := range rows {
+		row := listenerView{Listener: rows[i], Total: i >= len(b.Listeners), Chart: p.state.charts()[chartKey{b.Name, rows[i].Name}]}
+		if !row.Total && b.Fields >= AgentFields {
+			row.Link = link(url.Values{"listener": {row.Name}, "node": {strconv.Itoa(int(b.ID))}})
+		}
+		v.Rows = append(v.Rows, row)
+	}
+	switch {
+	case b.Err == nil:
+		p.addAlerts(b)
+	case b.Time.IsZero():
+		p.Alerts = append(p.Alerts, alert{"warn", b.Name + " has not responded yet", b.Err.Error()})
+	default:
+		v.Stale = seconds(time.Since(b.Time))
+		p.Alerts = append(p.Alerts, alert{"warn", b.Name + " is stale: its values are " + v.Stale + " old", b.Err.Error()})
+	}
+	p.Brokers = append(p.Brokers, v)
+}
+
+func (p *page) addAlerts(b *Broker) {
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		if l.Full != "" {
+			text := "New connections wait for " + l.Full + "."
+			if l.Waiting.N > 0 {
+				text += " Waiting now: " + l.Waiting.String() + "."
+			}
+			p.Alerts = append(p.Alerts, alert{"full", l.Name + " on " + b.Name + " is full", text})
+		}
+		if l.Refused.N > 0 {
+			p.Alerts = append(p.Alerts, alert{"warn", l.Name + " on " + b.Name + " refused connections", l.Refused.String() + " in the last minute."})
+		}
+	}
+	for _, text := range b.Warnings {
+		p.Alerts = append(p.Alerts, alert{"warn", b.Name, text})
+	}
+}
+
+func (p *page) connection(ctx context.Context, templates *template.Template) ([]byte, error) {
+	if p.Source == nil {
+		p.Err = errors.New("no broker is shown now")
+	} else {
+		p.Detail, p.Err = p.Source.Detail(ctx, p.Sample, p.query)
+	}
+	return p.fill(templates, "connection")
+}
+
+func (p *page) fill(templates *template.Template, name string) ([]byte, error) {
+	var html bytes.Buffer
+	if err := templates.ExecuteTemplate(&html, name, p); err != nil {
+		return nil, fmt.Errorf("render the page: %w", err)
+	}
+	return html.Bytes(), nil
+}
+
+// Status says when the values were read.
+func (p *page) Status() string {
+	switch {
+	case !p.Sample.Time.IsZero():
+		return fmt.Sprintf("Sampled at %s, every %v", clock(p.Sample.Time), p.Interval)
+	case p.Source != nil:
+		return "Waiting for the first sample"
+	}
+	return ""
+}
+
+// LimitText is the limit's value.
+func (l listenerView) LimitText() string {
+	switch {
+	case l.Limit.set():
+		return strconv.FormatInt(l.Limit.Value, 10)
+	case l.Limit.Name == "":
+		return Count{}.String()
+	}
+	return "none"
+}
+
+// Used is the percentage of the limit in use, or "" if either is unknown.
+func (l listenerView) Used() string {
+	const percent = 100
+	open := l.Broker
+	if !open.Known {
+		open = l.Kernel
+	}
+	switch {
+	case !open.Known || !l.Limit.set():
+		return ""
+	case open.N >= l.Limit.Value:
+		return strconv.Itoa(percent)
+	}
+	return strconv.FormatInt(open.N*percent/l.Limit.Value, 10)
+}
+
+func clock(t time.Time) string { return t.UTC().Format("15:04:05 UTC") }
+
+func seconds(d time.Duration) string { return d.Round(time.Second).String() }

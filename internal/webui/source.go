@@ -1,0 +1,165 @@
+package webui
+
+import (
+	"context"
+	"html/template"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkalist"
+)
+
+// Target is what a [Server] shows. The zero value shows nothing.
+type Target struct {
+	Title   string
+	Note    string  // one line below the title
+	Source  Source  // nil: no brokers are sampled
+	Banner  Section // above the brokers; may be nil
+	Section Section // below the brokers; may be nil
+}
+
+// Section is a part of the page. Render is called once per sample, on the sampler's goroutine. An error is shown in its place.
+type Section interface {
+	Render(ctx context.Context, s *Sample) (template.HTML, error)
+}
+
+// Source reads brokers. One goroutine calls Sample, while others call Table and Detail.
+type Source interface {
+	// Sample reads every broker. A broker that fails needs only its Name, ID and Err.
+	Sample(ctx context.Context) *Sample
+	// Table selects and sorts the rows of the connection table. The query's keys are flags of connections list. A nil table is not shown.
+	Table(s *Sample, query url.Values) (*Table, error)
+	// Detail describes the connection that a [Row.Detail] names.
+	Detail(ctx context.Context, s *Sample, query url.Values) (*Detail, error)
+}
+
+// Sample is one reading of a source. It does not change after it is published.
+type Sample struct {
+	Time    time.Time // set by the server
+	Brokers []*Broker
+	Err     error // why no broker is known
+	Notes   []string
+}
+
+// Fields says how much is known about each connection of a broker.
+type Fields int
+
+// Each level includes the one before it.
+const (
+	NotListed    Fields = iota // the connections are unknown
+	SocketFields               // addresses and the kernel's counters
+	AgentFields                // also the principal, listener, protocol and software
+	BrokerFields               // also the client ID, connect time and history
+)
+
+// Broker is one broker's part of a sample.
+type Broker struct {
+	Name string // unique; in a lab, the node's name
+	ID   int32
+	// Err is why the broker is stale. The server then restores the other fields from its last good sample.
+	Err  error
+	Time time.Time // of the values; zero if there are none. For a broker without Err, zero stands for the sample's time.
+
+	Totals      []Listener // sums over the listeners that share a limit
+	Listeners   []Listener
+	Sources     []string // where the numbers come from, and why some are unknown
+	Warnings    []string // shown at the top of the page
+	Fields      Fields
+	Connections []kafkalist.Row // Local and Remote are always set
+	Own         []int           // indexes of the page's own connections
+	Closed      *protocol.DescribeClosedConnectionsResponse
+}
+
+// Listener is the usage of one listener, or of several together.
+type Listener struct {
+	Name, Protocol string
+	Limit          Limit
+	Full           string // the limit for which a new connection would wait; "" if there is room or that is unknown
+
+	Broker, Kernel Count // open connections
+	TLS, Plaintext Count // of Kernel, by their first bytes
+	Waiting        Count
+	Refused        Count // in the last minute
+}
+
+// Limit is a limit on open connections. The zero value is unknown.
+type Limit struct {
+	Name  string
+	Value int64 // or [protocol.NoLimit]
+}
+
+func (l Limit) set() bool { return l.Name != "" && l.Value != protocol.NoLimit }
+
+// Count is a number of connections. The zero value is unknown.
+type Count struct {
+	N     int64
+	Known bool
+	Lower bool // N is a lower bound
+}
+
+// Exactly returns a known count.
+func Exactly(n int64) Count { return Count{N: n, Known: true} }
+
+// Plus returns the sum, which is unknown if either count is.
+func (c Count) Plus(d Count) Count {
+	if !c.Known || !d.Known {
+		return Count{}
+	}
+	return Count{N: c.N + d.N, Known: true, Lower: c.Lower || d.Lower}
+}
+
+// String formats the count as the commands do.
+func (c Count) String() string {
+	switch {
+	case !c.Known:
+		return "-"
+	case c.Lower:
+		return "≥" + strconv.FormatInt(c.N, 10)
+	}
+	return strconv.FormatInt(c.N, 10)
+}
+
+// Table is the connection table before paging.
+type Table struct {
+	Unit    string // what a row is, in the singular
+	Columns []Column
+	Total   int
+	Row     func(i int) Row
+	Notes   []string
+}
+
+// Column is a column of a table.
+type Column struct {
+	Title  string
+	Sort   string // its name in the query's sort key; "" if it cannot be sorted
+	Number bool
+}
+
+// Row is a row of the connection table.
+type Row struct {
+	Cells  []string
+	Detail url.Values // the query for [Source.Detail]; nil for none
+	Filter url.Values // the filter that lists a group's connections; nil for none
+	Stale  bool
+	Own    bool
+}
+
+// Detail is the page of one connection.
+type Detail struct {
+	Title string
+	Parts []Part
+}
+
+// Part is a titled table of a [Detail].
+type Part struct {
+	ID, Title string
+	Notes     []string
+	Columns   []string // nil for rows of a name and a value
+	Rows      [][]string
+	Spans     []Span // a bar for each row; may be nil
+}
+
+// Span is a bar, in percent of its column.
+type Span struct{ Start, Width float64 }

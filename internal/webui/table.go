@@ -1,0 +1,157 @@
+package webui
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const pageSize = 50
+
+// tableView is one page of the connection table, with its form.
+type tableView struct {
+	query url.Values // without the page and empty values
+
+	Err            error
+	Range          string
+	Previous, Next string
+	Headers        []header
+	Rows           []rowView
+	Notes          []string
+	Linked         bool // some row has links to its details
+}
+
+type header struct {
+	Column
+
+	Link  string
+	Order string // the value of aria-sort; "" if the table is not sorted by it
+}
+
+type rowView struct {
+	Row
+
+	DetailLink, FilterLink string
+}
+
+type field struct {
+	Name, Label, Example, Value string
+	Options                     []string
+}
+
+// newTableView returns nil if the source has no table.
+func newTableView(source Source, sample *Sample, query url.Values) *tableView {
+	v := &tableView{query: url.Values{}}
+	for key, values := range query {
+		if values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" }); len(values) > 0 && key != "page" {
+			v.query[key] = values
+		}
+	}
+	number := 1
+	if text := query.Get("page"); text != "" {
+		var err error
+		if number, err = strconv.Atoi(text); err != nil || number < 1 {
+			v.Err = fmt.Errorf("invalid page %q: use a number from 1", text)
+			return v
+		}
+	}
+	t, err := source.Table(sample, v.query)
+	switch {
+	case err != nil:
+		v.Err = err
+	case t == nil:
+		return nil
+	default:
+		v.fill(t, number)
+	}
+	return v
+}
+
+// fill shows a page of t, or the last one if the table has become shorter.
+func (v *tableView) fill(t *Table, number int) {
+	pages := max((t.Total+pageSize-1)/pageSize, 1)
+	number = min(number, pages)
+	from, to := (number-1)*pageSize, min(number*pageSize, t.Total)
+	v.Notes, v.Range = t.Notes, fmt.Sprintf("%d %s", t.Total, t.Unit)
+	if t.Total != 1 {
+		v.Range += "s"
+	}
+	if pages > 1 {
+		v.Range = fmt.Sprintf("%d–%d of %s", from+1, to, v.Range)
+	}
+	if number > 1 {
+		v.Previous = v.with(url.Values{"page": {strconv.Itoa(number - 1)}})
+	}
+	if number < pages {
+		v.Next = v.with(url.Values{"page": {strconv.Itoa(number + 1)}})
+	}
+	for _, c := range t.Columns {
+		v.Headers = append(v.Headers, v.header(c))
+	}
+	for i := from; i < to; i++ {
+		row := rowView{Row: t.Row(i)}
+		if row.Detail != nil {
+			row.DetailLink, v.Linked = "connection?"+row.Detail.Encode(), true
+		}
+		if row.Filter != nil {
+			row.FilterLink = v.with(row.Filter, "group-by", "subnet-prefix", "sort")
+		}
+		v.Rows = append(v.Rows, row)
+	}
+}
+
+func (v *tableView) header(c Column) header {
+	h, next := header{Column: c}, c.Sort
+	if c.Sort == "" {
+		return h
+	}
+	switch first, _, _ := strings.Cut(v.query.Get("sort"), ","); first {
+	case c.Sort, c.Sort + ":asc":
+		h.Order, next = "ascending", c.Sort+":desc"
+	case c.Sort + ":desc":
+		h.Order = "descending"
+	}
+	h.Link = v.with(url.Values{"sort": {next}})
+	return h
+}
+
+// with returns a link to the table with some keys of the query changed, and others removed.
+func (v *tableView) with(changed url.Values, removed ...string) string {
+	query := maps.Clone(v.query)
+	maps.Copy(query, changed)
+	for _, key := range removed {
+		delete(query, key)
+	}
+	return link(query)
+}
+
+func link(query url.Values) string { return "./?" + query.Encode() + "#connections" }
+
+// Form returns the fields of the form with their current values.
+func (v *tableView) Form() []field {
+	fields := []field{
+		{Name: "principal", Label: "Principal", Example: "User:alice"},
+		{Name: "client-address", Label: "Client address", Example: "10.0.0.0/8"},
+		{Name: "listener", Label: "Listener", Example: "name"},
+		{Name: "protocol", Label: "Protocol", Options: []string{"", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}},
+		{Name: "software", Label: "Software", Example: "name"},
+		{Name: "node", Label: "Node", Example: "ID"},
+		{Name: "closed", Label: "Closed", Options: []string{"", "true"}},
+		{Name: "group-by", Label: "Group by", Options: []string{"", "principal", "subnet", "address", "client-id", "software", "listener", "reason", "cause"}},
+	}
+	for _, key := range []string{"reason", "subnet-prefix", "sort"} { // only links and the URL set these
+		if v.query.Has(key) {
+			fields = append(fields, field{Name: key, Label: strings.ToUpper(key[:1]) + strings.ReplaceAll(key[1:], "-", " ")})
+		}
+	}
+	for i := range fields {
+		f := &fields[i]
+		if f.Value = strings.Join(v.query[f.Name], ","); f.Options != nil && !slices.Contains(f.Options, f.Value) {
+			f.Options = append(f.Options, f.Value)
+		}
+	}
+	return fields
+}
