@@ -1,0 +1,306 @@
+package bench
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// CPU time of the load generator per connection: connect, TLS 1.3 handshake (ECDSA P-256, X25519, certificate verified), ApiVersions
+// and reset. Three clients take turns at one broker process, with 1,000 connections each: a fleet-worker process, a population as
+// scenario files use it, and a bare crypto/tls client. The last two run in the benchmark's process.
+func BenchmarkGeneratorCPU(b *testing.B) {
+	const rounds = 4
+	for _, name := range []string{"TLS", "mTLS", "mTLS-resumed"} {
+		b.Run(name, func(b *testing.B) {
+			group := generatorGroup(b, name != "TLS", turn)
+			group.TLS.Resume = name == "mTLS-resumed"
+			turns := []func() time.Duration{workerTurn(b, group), populationTurn(b, group), bareTurn(b, group)}
+			for _, take := range turns {
+				take()
+			}
+			for b.Loop() {
+				var spent [3]time.Duration
+				for i := range rounds * len(turns) {
+					spent[i%len(turns)] += turns[i%len(turns)]()
+				}
+				b.ReportMetric(micros(spent[0], rounds*turn), "worker-cpu-us/conn")
+				b.ReportMetric(micros(spent[1], rounds*turn), "scenario-cpu-us/conn")
+				b.ReportMetric(micros(spent[2], rounds*turn), "bare-cpu-us/conn")
+				b.ReportMetric(float64(spent[0])/float64(spent[2]), "worker-ratio")
+				b.ReportMetric(float64(spent[1])/float64(spent[2]), "scenario-ratio")
+			}
+		})
+	}
+}
+
+// generatorGroup starts a broker and describes count clients of it.
+func generatorGroup(b *testing.B, mutual bool, count int) *fleet.Group {
+	b.Helper()
+	g := &fleet.Group{Name: "generator", Count: count, Protocol: fleet.SSL, From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")}}
+	lines := []string{"socket.listen.backlog.size=4096"}
+	if mutual {
+		user := &server{dir: b.TempDir()}
+		pair, err := os.ReadFile(user.makeCertificate(b))
+		trusted := filepath.Join(user.dir, "trusted.pem")
+		if err = errors.Join(err, os.WriteFile(trusted, []byte(user.ca), 0o600)); err != nil {
+			b.Fatal(err)
+		}
+		g.TLS.Certificate, g.TLS.Key = string(pair), string(pair)
+		lines = append(lines, "ssl.client.auth=required", "ssl.truststore.type=PEM", "ssl.truststore.location="+trusted)
+	}
+	s := startBroker(b, "SSL", lines...)
+	g.Target, g.TLS.CA, g.Source = s.addr, s.ca, fleet.Loopback(g.From.Prefix)
+	return g
+}
+
+// startGenerator starts a fleet-worker process without clients.
+func startGenerator(b *testing.B) (*fleet.Workers, *server) {
+	b.Helper()
+	process := &server{cmd: exec.Command(brokerBinary(b), "fleet-worker")}
+	w, err := fleet.StartWorkers(b.Context(), 1, func(context.Context) *exec.Cmd { return process.cmd })
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = w.Close() })
+	return w, process
+}
+
+func addClients(b *testing.B, w *fleet.Workers, g *fleet.Group) {
+	b.Helper()
+	if err := w.Add(b.Context(), []fleet.Plan{{Groups: []fleet.Group{*g}}}, nil); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// closeClients also checks that want clients were still up.
+func closeClients(b *testing.B, w *fleet.Workers, want int) {
+	b.Helper()
+	if n, err := w.CloseAll(fleet.RST); n != want || err != nil {
+		failed, _ := w.Failures(1)
+		b.Fatalf("CloseAll() = %d, %v, want %d; first failure: %+v", n, err, want, failed)
+	}
+}
+
+// checkResumed fails unless each client did one handshake, and sessions were resumed only if g asks for it.
+func checkResumed(b *testing.B, g *fleet.Group, handshakes []fleet.Handshakes) {
+	b.Helper()
+	if len(handshakes) != 1 || handshakes[0].Count != g.Count || (handshakes[0].Resumed > 0) != g.TLS.Resume {
+		b.Fatalf("handshakes = %+v, want %d of one kind, resumed: %t", handshakes, g.Count, g.TLS.Resume)
+	}
+}
+
+// workerTurn returns a function that opens and closes g's clients, and returns the CPU time for it. So do the next two.
+func workerTurn(b *testing.B, g *fleet.Group) func() time.Duration {
+	b.Helper()
+	w, process := startGenerator(b)
+	return func() time.Duration {
+		before := process.cpu(b)
+		addClients(b, w, g)
+		closeClients(b, w, g.Count)
+		spent := process.cpu(b) - before
+		handshakes, err := w.Handshakes()
+		if err != nil {
+			b.Fatal(err)
+		}
+		checkResumed(b, g, handshakes)
+		return spent
+	}
+}
+
+func thisProcess() *server { return &server{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}} }
+
+func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
+	b.Helper()
+	f, err := fleet.New(0)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = f.Close() })
+	p := fleet.NewPopulation(f, 1)
+	return func() time.Duration {
+		before := thisProcess().cpu(b)
+		if err := p.Connect(fleet.Cohort{Group: *g, Targets: []fleet.Target{{Address: g.Target}}, Reconnect: fleet.Preset("java")}); err != nil {
+			b.Fatal(err)
+		}
+		tick := time.NewTicker(50 * time.Millisecond)
+		defer tick.Stop()
+		for deadline := time.Now().Add(time.Minute); f.UpCount() < g.Count; <-tick.C {
+			if time.Now().After(deadline) {
+				b.Fatalf("%d of %d clients are up: %v", f.UpCount(), g.Count, f.FirstError())
+			}
+		}
+		if err := p.Disconnect(g.Name, fleet.RST); err != nil {
+			b.Fatal(err)
+		}
+		spent := thisProcess().cpu(b) - before
+		checkResumed(b, g, f.TakeHandshakes())
+		return spent
+	}
+}
+
+func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
+	b.Helper()
+	config := bareConfig(b, g)
+	hello := kmsg.NewPtrApiVersionsRequest()
+	hello.Version, hello.ClientSoftwareName, hello.ClientSoftwareVersion = 3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion
+	request := kmsg.NewRequestFormatter().AppendRequest(nil, hello, 1)
+	return func() time.Duration {
+		before := thisProcess().cpu(b)
+		conns := make([]*tls.Conn, g.Count)
+		var all errgroup.Group
+		all.SetLimit(256) // as a fleet does
+		for i := range conns {
+			all.Go(func() (err error) {
+				conns[i], err = bareClient(g.Target, config, request)
+				return err
+			})
+		}
+		if err := all.Wait(); err != nil {
+			b.Fatal(err)
+		}
+		for _, c := range conns {
+			raw := c.NetConn().(*net.TCPConn)
+			if err := errors.Join(raw.SetLinger(0), raw.Close()); err != nil {
+				b.Fatal(err)
+			}
+		}
+		spent := thisProcess().cpu(b) - before
+		if resumed := conns[len(conns)-1].ConnectionState().DidResume; resumed != g.TLS.Resume {
+			b.Fatalf("the last bare client resumed: %t, want %t", resumed, g.TLS.Resume)
+		}
+		return spent
+	}
+}
+
+func bareConfig(b *testing.B, g *fleet.Group) *tls.Config {
+	b.Helper()
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: g.Target.Addr().String(), CurvePreferences: g.TLS.KeyExchanges()}
+	config.RootCAs.AppendCertsFromPEM([]byte(g.TLS.CA))
+	if g.TLS.Resume {
+		config.ClientSessionCache = tls.NewLRUClientSessionCache(0)
+	}
+	if g.TLS.Certificate != "" {
+		pair, err := tls.X509KeyPair([]byte(g.TLS.Certificate), []byte(g.TLS.Key))
+		if err != nil {
+			b.Fatal(err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config
+}
+
+// bareClient connects, sends an encoded request and reads the response, without decoding it.
+func bareClient(to netip.AddrPort, config *tls.Config, request []byte) (*tls.Conn, error) {
+	dialer := net.Dialer{KeepAlive: -1}
+	raw, err := dialer.Dial("tcp", to.String())
+	if err != nil {
+		return nil, err
+	}
+	c := tls.Client(raw, config)
+	var size [4]byte
+	if err = c.SetDeadline(time.Now().Add(time.Minute)); err == nil {
+		_, err = c.Write(request)
+	}
+	if err == nil {
+		_, err = io.ReadFull(c, size[:])
+	}
+	if err == nil {
+		_, err = io.ReadFull(c, make([]byte, binary.BigEndian.Uint32(size[:])))
+	}
+	return c, err
+}
+
+// Growth of the generator's resident memory per idle TLS client, at 10,000 clients. The benchmark forces no garbage collection.
+// "worker" is a fleet-worker process. "scenario" is brokerlab run with a scenario file whose clients reconnect as Java's do.
+func BenchmarkGeneratorMemory(b *testing.B) {
+	testenv.NeedFiles(b, held+warmUp+500)
+	for _, name := range []string{"TLS", "mTLS"} {
+		b.Run("worker/"+name, func(b *testing.B) {
+			for b.Loop() {
+				group := generatorGroup(b, name == "mTLS", warmUp)
+				w, process := startGenerator(b)
+				addClients(b, w, group)
+				before := process.settled(b)
+				group.Count = held
+				addClients(b, w, group)
+				b.ReportMetric(float64(process.settled(b)-before)/held, "B/client")
+				closeClients(b, w, warmUp+held)
+			}
+		})
+	}
+	for _, arrival := range [][2]string{{"paced", ", rate: 1000"}, {"at-once", ""}} {
+		b.Run("scenario/mTLS-"+arrival[0], func(b *testing.B) {
+			if os.Geteuid() != 0 {
+				b.Skip("a lab needs root")
+			}
+			for b.Loop() {
+				b.ReportMetric(scenarioGrowth(b, arrival[1])/held, "B/client")
+			}
+		})
+	}
+}
+
+const generatorScenario = `name: gen-%d
+nodes:
+  broker1: {kind: broker, config: {socket.listen.backlog.size: 4096, listener.name.ssl.ssl.client.auth: required}}
+subnets:
+  dc: {cidr: 10.1.0.0/22}
+clients:
+  few: {count: %[2]d, from: dc, listener: SSL, user: alice, reconnect: java%[5]s}
+  many: {count: %[3]d, from: dc, listener: SSL, user: alice, reconnect: java%[5]s}
+steps:
+  - {connect: [few], until: {connected: %[2]d}, timeout: 2m}
+  - {name: read-memory, for: 3s}
+  - {connect: [many], until: {connected: %[4]d}, timeout: 5m}
+  - {name: read-memory, for: 3s, assert: {connected: %[4]d}}
+  - {for: 1s}
+`
+
+// scenarioGrowth runs generatorScenario, and returns how much the runner grew between the two steps named read-memory.
+func scenarioGrowth(b *testing.B, rate string) float64 {
+	b.Helper()
+	dir := b.TempDir()
+	file := filepath.Join(dir, "generator.yaml")
+	if err := os.WriteFile(file, fmt.Appendf(nil, generatorScenario, os.Getpid(), warmUp, held, warmUp+held, rate), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	runner := &server{cmd: exec.Command(brokerBinary(b), "run", file)}
+	runner.cmd.Dir = dir
+	out, err := runner.cmd.StdoutPipe()
+	runner.cmd.Stderr = runner.cmd.Stdout
+	if err = errors.Join(err, runner.cmd.Start()); err != nil {
+		b.Fatal(err)
+	}
+	var sizes []int64
+	var said strings.Builder
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		fmt.Fprintln(&said, lines.Text())
+		if strings.Contains(lines.Text(), "read-memory") {
+			sizes = append(sizes, runner.memory(b))
+		}
+	}
+	if err := runner.cmd.Wait(); err != nil || len(sizes) != 2 {
+		b.Fatalf("brokerlab run: %v, with %d of 2 readings:\n%s", err, len(sizes), &said)
+	}
+	return float64(sizes[1] - sizes[0])
+}
