@@ -25,6 +25,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
+// generatorTurn is how many connections one client opens before it is the next one's turn.
+const generatorTurn = 1000
+
 // CPU time of the load generator per connection: connect, TLS 1.3 handshake (ECDSA P-256, X25519, certificate verified), ApiVersions
 // and reset. Three clients take turns at one broker process, with 1,000 connections each: a fleet-worker process, a population as
 // scenario files use it, and a bare crypto/tls client. The last two run in the benchmark's process.
@@ -32,7 +35,7 @@ func BenchmarkGeneratorCPU(b *testing.B) {
 	const rounds = 4
 	for _, name := range []string{"TLS", "mTLS", "mTLS-resumed"} {
 		b.Run(name, func(b *testing.B) {
-			group := generatorGroup(b, name != "TLS", turn)
+			group := generatorGroup(b, name != "TLS", generatorTurn)
 			group.TLS.Resume = name == "mTLS-resumed"
 			turns := []func() time.Duration{workerTurn(b, group), populationTurn(b, group), bareTurn(b, group)}
 			for _, take := range turns {
@@ -43,9 +46,9 @@ func BenchmarkGeneratorCPU(b *testing.B) {
 				for i := range rounds * len(turns) {
 					spent[i%len(turns)] += turns[i%len(turns)]()
 				}
-				b.ReportMetric(micros(spent[0], rounds*turn), "worker-cpu-us/conn")
-				b.ReportMetric(micros(spent[1], rounds*turn), "scenario-cpu-us/conn")
-				b.ReportMetric(micros(spent[2], rounds*turn), "bare-cpu-us/conn")
+				b.ReportMetric(micros(spent[0], rounds*generatorTurn), "worker-cpu-us/conn")
+				b.ReportMetric(micros(spent[1], rounds*generatorTurn), "scenario-cpu-us/conn")
+				b.ReportMetric(micros(spent[2], rounds*generatorTurn), "bare-cpu-us/conn")
 				b.ReportMetric(float64(spent[0])/float64(spent[2]), "worker-ratio")
 				b.ReportMetric(float64(spent[1])/float64(spent[2]), "scenario-ratio")
 			}

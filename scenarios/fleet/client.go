@@ -32,8 +32,8 @@ type client struct {
 	timeout time.Duration // of each step
 	cursor  *cursor
 	// Only a population's clients have these.
-	setupBy time.Time     // replaces timeout until the client is up
-	ended   chan struct{} // closed with the socket
+	setupBy time.Time // replaces timeout until the client is up
+	ended   func()    // called when the socket is closed; it must not block
 
 	mu  sync.Mutex
 	rec Record
@@ -362,6 +362,6 @@ func (c *client) shut() {
 	closeFD(c.sock.fd)
 	c.tls = nil
 	if c.ended != nil {
-		close(c.ended)
+		c.ended()
 	}
 }

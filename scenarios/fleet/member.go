@@ -4,20 +4,30 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// member is one client of a population, over all its connections. Its goroutine is the only one that sends requests.
+// member is one client of a population, over all its connections. It has a goroutine only while it has something to do, and never
+// more than one: see [member.wake]. That goroutine owns the fields from id to timer, and is the only one that sends requests.
 type member struct {
 	population *Population
 	cohort     *cohort
 	index      int
-	id         int32 // its place in the fleet, which each connection takes over; -1 before the first
-	backoff    backoff
-	cursor     cursor
-	probe      chan struct{}
+	wakes      atomic.Int32 // calls of wake since the member last rested
+	probe      atomic.Bool  // a probe is to be sent
+
+	id      int32 // its place in the fleet, which each connection takes over; -1 before the first
+	backoff backoff
+	cursor  cursor
+	held    *client   // the connection, once it is set up
+	next    Target    // of the next attempt
+	turn    int       // the position in the cohort's targets
+	hops    int       // consecutive moves to a leader
+	due     time.Time // of the next request if held is set, or else of the next attempt
+	timer   *time.Timer
 
 	// Guarded by the population's lock.
 	state     memberState
@@ -48,57 +58,57 @@ func (m *member) update(change func(*Tally)) {
 	change(m.cohort.tally)
 }
 
-// run connects, again and again if the group reconnects, until ctx ends.
-func (m *member) run(ctx context.Context) {
-	defer m.update(m.leave)
-	targets, turn := m.cohort.Targets, m.index
-	target, due, hops := targets[turn%len(targets)], m.since, 0
-	for sleepUntil(ctx, due) {
-		c, err := m.newClient(target)
-		if err != nil {
-			return // the fleet is closed
-		}
-		leader, wasConnected := m.live(ctx, c)
-		r := c.record()
-		m.update(func(t *Tally) { m.ended(t, &r) })
-		switch {
-		case leader != nil:
-			const metadataBackoff = 100 * time.Millisecond // while brokers disagree about the leader
-			target, due = *leader, time.Now().Add(time.Duration(min(hops, 1))*metadataBackoff)
-			hops++
-			continue
-		case m.cohort.Reconnect.Backoff == 0:
-			return
-		case !wasConnected:
-			turn++
-			target = targets[turn%len(targets)]
-		}
-		due, hops = m.backoff.next(&r, wasConnected), 0
+// wake has the member look for something to do. It never blocks, and anyone may call it at any time.
+func (m *member) wake() {
+	if m.wakes.Add(1) == 1 {
+		go m.run(m.cohort.life)
 	}
 }
 
-// sleepUntil reports whether the time came before ctx ended.
-func sleepUntil(ctx context.Context, due time.Time) bool {
-	timer := time.NewTimer(time.Until(due))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+// run returns when the member rests or has ended. An ended member keeps its count of wakes, so it never runs again.
+func (m *member) run(ctx context.Context) {
+	for seen := m.wakes.Load(); m.advance(ctx); seen = m.wakes.Load() {
+		if m.wakes.CompareAndSwap(seen, 0) {
+			return
+		}
 	}
-	return ctx.Err() == nil
+	m.timer.Stop()
+	m.update(m.leave)
+	m.cohort.running.Done()
+}
+
+// advance does all that is due. It returns false if the member has ended: with ctx, or because its group does not reconnect.
+func (m *member) advance(ctx context.Context) bool {
+	for alive := true; alive; {
+		switch c := m.held; {
+		case c != nil && (ctx.Err() != nil || c.record().Outcome != Up):
+			alive = m.finish(c, nil, c.group.behaviour().authenticates())
+		case ctx.Err() != nil:
+			alive = false
+		case c != nil && m.probe.Swap(false):
+			m.sendProbe(ctx, c)
+		case c != nil && !c.group.behaviour().repeats():
+			return true
+		case time.Until(m.due) > 0:
+			m.timer.Reset(time.Until(m.due))
+			return true
+		case c == nil:
+			alive = m.attempt(ctx)
+		default:
+			alive = m.repeat(ctx, c)
+		}
+	}
+	return false
 }
 
 // newClient begins an attempt. The caller owns the client.
-func (m *member) newClient(target Target) (*client, error) {
-	g := *m.cohort.ready
-	g.Target, g.config = target.Address, g.config.Clone()
-	g.config.ServerName = cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String())
-	c, err := m.population.fleet.placeClient(&g, m.index, m.id)
+func (m *member) newClient(ctx context.Context, target Target) (*client, error) {
+	c, err := m.population.fleet.placeClient(m.cohort.groupAt(target), m.index, m.id)
 	if err != nil {
 		return nil, err
 	}
 	m.id, m.cursor.located = c.id, false
-	c.cursor, c.ended = &m.cursor, make(chan struct{})
+	c.cursor, c.ended = &m.cursor, m.wake
 	c.timeout = cmp.Or(m.cohort.Reconnect.Request, c.timeout)
 	c.setupBy = time.Now().Add(cmp.Or(m.backoff.setup(), m.population.fleet.timeout))
 	m.update(func(t *Tally) {
@@ -106,71 +116,91 @@ func (m *member) newClient(target Target) (*client, error) {
 		m.client, m.target, m.doubted, m.sampled, m.counted = c, target, time.Time{}, "", false
 		m.disturbed = time.Time{}
 	})
+	if ctx.Err() != nil {
+		c.sock.interrupt() // member.interrupt may have come before m.client was set
+	}
 	return c, nil
 }
 
-// live takes a connection from socket() to its end. leader is set if the client has left for its partition's leader.
-func (m *member) live(ctx context.Context, c *client) (leader *Target, wasConnected bool) {
-	defer context.AfterFunc(ctx, c.sock.interrupt)()
+// interrupt makes the member notice that its cohort's life has ended, even while it waits for the broker.
+func (m *member) interrupt() {
+	m.update(func(*Tally) {
+		if m.client != nil {
+			m.client.sock.interrupt()
+		}
+	})
+	m.wake()
+}
+
+// attempt sets up a connection. Like repeat and finish, it reports whether the member goes on.
+func (m *member) attempt(ctx context.Context) bool {
+	c, err := m.newClient(ctx, m.next)
+	if err != nil {
+		return false // the fleet is closed
+	}
 	c.open(ctx)
 	c.setupBy = time.Time{}
 	up, renew := !c.over, c.renew
 	c.release()
 	if !up {
-		return nil, false
+		return m.finish(c, nil, false)
 	}
 	if !renew.IsZero() {
 		c.fleet.agenda.add(renew, func() { c.fleet.reauthenticate(c) })
 	}
-	b, r := c.group.behaviour(), c.record()
-	m.update(func(t *Tally) { m.opened(t, &r) })
+	m.update(func(t *Tally) { m.opened(t, new(c.record())) })
+	b := c.group.behaviour()
 	if b.followsLeader() {
-		leader, _, up = m.request(ctx, c)
+		if leader, _, ok := m.request(ctx, c); leader != nil || !ok {
+			return m.finish(c, leader, false)
+		}
 	}
-	if wasConnected = up && leader == nil && b.authenticates(); wasConnected {
+	if b.authenticates() {
 		m.update(m.admit)
 	}
-	if up && leader == nil {
-		leader = m.hold(ctx, c)
+	m.held, m.due = c, time.Now().Add(time.Duration(float64(c.group.Every)*fraction(m.index)))
+	return true
+}
+
+// repeat sends the request that is due, and plans the next.
+func (m *member) repeat(ctx context.Context, c *client) bool {
+	leader, throttle, up := m.request(ctx, c)
+	if leader != nil || !up {
+		return m.finish(c, leader, true)
 	}
+	if m.due = m.due.Add(c.group.Every); time.Until(m.due) < throttle {
+		m.due = time.Now().Add(throttle)
+	}
+	return true
+}
+
+// finish closes a connection unless it has ended, and plans the next attempt. leader is set if the client leaves for its partition's leader.
+func (m *member) finish(c *client, leader *Target, wasConnected bool) bool {
+	m.held = nil
 	how := FIN
 	if leader == nil {
 		m.update(func(*Tally) { how = m.cohort.how })
 	}
-	if _, err := c.close(how); err != nil {
-		m.update(func(*Tally) { m.population.err = cmp.Or(m.population.err, err) })
+	_, err := c.close(how)
+	r := c.record()
+	m.update(func(t *Tally) {
+		m.population.err = cmp.Or(m.population.err, err)
+		m.ended(t, &r)
+	})
+	switch {
+	case leader != nil:
+		const metadataBackoff = 100 * time.Millisecond // while brokers disagree about the leader
+		m.next, m.due = *leader, time.Now().Add(time.Duration(min(m.hops, 1))*metadataBackoff)
+		m.hops++
+		return true
+	case m.cohort.Reconnect.Backoff == 0:
+		return false
+	case !wasConnected:
+		m.turn++
+		m.next = m.cohort.Targets[m.turn%len(m.cohort.Targets)]
 	}
-	return leader, wasConnected
-}
-
-// hold sends the behaviour's requests until the connection or ctx ends, or until it finds that another broker is the leader.
-func (m *member) hold(ctx context.Context, c *client) *Target {
-	every := c.group.Every
-	due := time.Now().Add(time.Duration(float64(every) * fraction(m.index)))
-	timer := time.NewTimer(time.Until(due))
-	defer timer.Stop()
-	if !c.group.behaviour().repeats() {
-		timer.Stop()
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-c.ended:
-			return nil
-		case <-m.probe:
-			m.sendProbe(ctx, c)
-		case <-timer.C:
-			leader, throttle, up := m.request(ctx, c)
-			if leader != nil || !up {
-				return leader
-			}
-			if due = due.Add(every); time.Until(due) < throttle {
-				due = time.Now().Add(throttle)
-			}
-			timer.Reset(time.Until(due))
-		}
-	}
+	m.due, m.hops = m.backoff.next(&r, wasConnected), 0
+	return true
 }
 
 func (m *member) sendProbe(ctx context.Context, c *client) {

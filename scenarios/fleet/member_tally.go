@@ -60,10 +60,8 @@ func (m *member) admit(t *Tally) {
 }
 
 func (m *member) requestProbe() {
-	select {
-	case m.probe <- struct{}{}:
-	default:
-	}
+	m.probe.Store(true)
+	m.wake()
 }
 
 // confirm ends the doubt about a connection that has responded to a later request.

@@ -1,10 +1,12 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
@@ -31,8 +33,8 @@ type Target struct {
 }
 
 // Population is groups of clients that behave like applications: they reconnect, and follow the leader of their partition. It
-// counts what they see by group. Unlike other clients of a fleet, each has a goroutine, so none waits for another's turn.
-// Safe for concurrent use.
+// counts what they see by group. Unlike other clients of a fleet, any number of them may be busy at once, so none waits for another's
+// turn. Safe for concurrent use.
 type Population struct {
 	fleet *Fleet
 	seed  int64
@@ -47,12 +49,26 @@ type Population struct {
 type cohort struct {
 	Cohort
 	ready   *group
+	at      sync.Map        // ready for each Target that a member has used
+	life    context.Context //nolint:containedctx // its members have no goroutine to hold it
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
 	members []*member // nil once it is disconnected
 	how     How
 	tally   *Tally
+}
+
+// groupAt returns the group of the clients that connect to target.
+func (c *cohort) groupAt(target Target) *group {
+	known, ok := c.at.Load(target)
+	if !ok {
+		g := *c.ready
+		g.Target, g.config = target.Address, g.config.Clone()
+		g.config.ServerName = cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String())
+		known, _ = c.at.LoadOrStore(target, &g)
+	}
+	return known.(*group) //nolint:forcetypeassert // nothing else is stored
 }
 
 // NewPopulation returns a population without clients, which ends with the fleet. The seed decides all jitter.
@@ -96,24 +112,29 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 }
 
 func (p *Population) start(c *cohort, now time.Time) {
-	var ctx context.Context
-	ctx, c.stop = context.WithCancel(p.fleet.life)
+	c.life, c.stop = context.WithCancel(p.fleet.life)
 	name := fnv.New64a()
 	_, _ = name.Write([]byte(c.Name)) // a hash never fails
-	c.members = make([]*member, c.Count)
-	for i := range c.members {
-		m := &member{population: p, cohort: c, index: i, id: -1, since: now, state: waiting, probe: make(chan struct{}, 1)}
+	members := make([]*member, c.Count)
+	c.members = members
+	c.running.Add(c.Count)
+	for i := range members {
+		m := &member{population: p, cohort: c, index: i, id: -1, since: now, state: waiting, turn: i, next: c.Targets[i%len(c.Targets)]}
 		if c.Rate > 0 {
 			m.since = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
 		}
 		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), name.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
-		c.members[i] = m
-		c.running.Add(1)
-		p.fleet.done.Go(func() {
-			defer c.running.Done()
-			m.run(ctx)
-		})
+		members[i], m.due = m, m.since
+		m.timer = time.AfterFunc(math.MaxInt64, m.wake) // it must be assigned before it fires
+		m.timer.Reset(time.Until(m.due))
 	}
+	p.fleet.done.Go(func() {
+		<-c.life.Done()
+		for _, m := range members {
+			m.interrupt()
+		}
+		c.running.Wait()
+	})
 }
 
 // Disconnect ends the clients of a group, and returns when their sockets are closed.

@@ -115,6 +115,35 @@ func TestAClientThatTimesOutKeepsItsWait(t *testing.T) {
 	))
 }
 
+func TestIdleClientsOfAPopulationHoldNoGoroutinesAndReturnWhenTheBrokerClosesThem(t *testing.T) {
+	g := NewWithT(t)
+	const clients = 100
+	accepted := make(chan *net.TCPConn, 2*clients)
+	before := goroutinesIn(t, "scenarios/fleet.")
+	_, tally := populate(t, &fleet.Cohort{
+		Group:     fleet.Group{Count: clients, HelloVersion: -1},
+		Targets:   []fleet.Target{{Address: accept(t, func(c *net.TCPConn) { accepted <- c })}},
+		Reconnect: fleet.Reconnect{Backoff: time.Millisecond, Max: time.Millisecond},
+	})
+	g.Eventually(tally, time.Minute).Should(HaveField("Connected", clients))
+	g.Eventually(func() int { return goroutinesIn(t, "scenarios/fleet.") - before }, time.Minute).Should(BeNumerically("<=", 4))
+	g.Eventually(accepted, time.Minute).Should(HaveLen(clients))
+	for range clients {
+		g.Expect((<-accepted).Close()).To(Succeed())
+	}
+	g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountAttempts, 2*clients), HaveField("Connected", clients)))
+}
+
+func TestDisconnectEndsClientsThatWaitForTheBrokerOrForTheirTurn(t *testing.T) {
+	g := NewWithT(t)
+	p, tally := populate(t, &fleet.Cohort{
+		Group: fleet.Group{Count: 3}, Targets: []fleet.Target{{Address: deaf(t)}}, Rate: 0.001, Reconnect: fleet.Reconnect{Setup: time.Hour},
+	})
+	g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountAttempts, 1), HaveField("NotDue", 2)))
+	g.Expect(p.Disconnect("c", fleet.FIN)).To(Succeed())
+	g.Expect(tally()).To(HaveField("Counts", Equal(map[fleet.Counter]int{fleet.CountAttempts: 1})))
+}
+
 type exhausted struct{ fleet.Source }
 
 func (exhausted) Socket(int) (int, error) { return -1, unix.EMFILE }
