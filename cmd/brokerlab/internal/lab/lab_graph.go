@@ -53,10 +53,13 @@ func newLabGraph(env cli.Env) *cobra.Command {
 		Use:   "graph FILE|NAME",
 		Short: "Draw a lab as a Mermaid or Graphviz diagram",
 		Long: `Print a diagram of a lab in Mermaid, which many Markdown viewers render, or in Graphviz's dot language. With a lab file,
-the lab need not be up and root is not needed.`,
+the lab need not be up and root is not needed.
+
+For a picture, install Graphviz (Debian: apt install graphviz) and give the dot output to its dot command, as in the
+last example. A browser opens the SVG file; -Tpng writes a PNG instead. brokerlab ui shows a running lab.`,
 		Example: `  brokerlab lab init --example quickstart
   brokerlab lab graph quickstart.yaml
-  brokerlab lab graph quickstart.yaml --format dot`,
+  brokerlab lab graph quickstart.yaml --format dot | dot -Tsvg -o quickstart.svg`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			lab, err := topologyOf(args[0])
