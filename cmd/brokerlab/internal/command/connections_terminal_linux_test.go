@@ -2,9 +2,12 @@ package command
 
 import (
 	"fmt"
+	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // terminal is a pseudo-terminal: what is written to tty is read from screen.
@@ -38,72 +42,102 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 	return screen, tty
 }
 
-func TestWatchRefreshesATerminalInPlace(t *testing.T) {
+// watchOnScreen runs a watch command in a terminal of 100x30 until a screen has all of want, presses q, and returns that screen's lines.
+// Every screen must fit.
+func watchOnScreen(t *testing.T, args string, want ...string) []string {
+	t.Helper()
+	const width, height = 100, 30
+	screen, tty := terminal(t)
+	fd := int(tty.Fd())
+	before, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	if err != nil || unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: height, Col: width}) != nil {
+		t.Fatal("set up the terminal:", err)
+	}
+	var drawn lineBuffer
+	go func() { _, _ = io.Copy(&drawn, screen) }()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		Run(t.Context(), strings.Fields("brokerlab "+args+" --interval 20ms"), cli.Env{Stdin: tty, Stdout: tty, Stderr: io.Discard})
+	}()
+	var last string
+	defer func() { t.Logf("%s:\n%s", args, last) }()
+	testenv.Eventually(t, fmt.Sprintf("a screen with %q", want), func() bool {
+		screens := strings.Split(strings.ReplaceAll(strings.Join(drawn.lines(), "\n"), "\r", ""), cli.Refresh)
+		if len(screens) < 3 {
+			return false
+		}
+		last = screens[len(screens)-2]
+		return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(strings.Join(strings.Fields(last), " "), s) })
+	})
+	if _, err = screen.WriteString("xq"); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-ended:
+	case <-time.After(testenv.Timeout):
+		t.Fatal("q did not end the watch")
+	}
+	if after, _ := unix.IoctlGetTermios(fd, unix.TCGETS); *after != *before {
+		t.Errorf("the terminal's mode = %+v, want %+v again", after, before)
+	}
+	lines := strings.Split(strings.TrimSuffix(last, "\n"), "\n")
+	if len(lines) >= height || !strings.HasPrefix(lines[len(lines)-1], "q quits") {
+		t.Errorf("%d lines, want fewer than %d that end with the key", len(lines), height)
+	}
+	for _, line := range lines {
+		if strings.ContainsAny(line, "\x1b\u009b") || utf8.RuneCountInString(line) > width {
+			t.Errorf("line = %q", line)
+		}
+	}
+	return lines
+}
+
+func TestWatchScreensShowClientTextAsText(t *testing.T) {
 	t.Parallel()
 	evil := "User:\x1b[31m\u009b2J" + strings.Repeat("x", 300)
 	l := &listing{rows: []protocol.ListClientConnectionsResponseConnection{
 		row("a", evil, "10.0.0.1", 1, "x/1", 1), row("b", "User:bob", "10.0.0.1", 1, "x/1", 1), row("c", "User:bob", "10.0.0.1", 1, "x/1", 1),
 	}}
 	c := admintest.Start(t, l.broker(1))
-	screen, tty := terminal(t)
-	var errout strings.Builder
-	code := Run(t.Context(), []string{
-		"brokerlab", "connections", "watch", "--bootstrap-server", c.Addr(0), "--group-by", "principal", "--limit", "2", "--count", "2", "--interval", "1ms",
-	}, cli.Env{Stdin: strings.NewReader(""), Stdout: tty, Stderr: &errout})
-	if code != 0 {
-		t.Fatalf("watch = %d, %s", code, errout.String())
+	watchOnScreen(t, "connections watch --group-by principal --bootstrap-server "+c.Addr(0), "3 connections", "limits not known", `User:bob 2 User:\x1b[31m`)
+}
+
+func TestWatchScreensShowAFullListenerAndWhoWaits(t *testing.T) {
+	t.Parallel()
+	b := admintest.Real(t, []string{
+		"listeners=A://127.0.0.1:0,B://127.0.0.1:0,CLIENTS://127.0.0.1:0,INSIDE://127.0.0.1:0", "inter.broker.listener.name=INSIDE",
+		"listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,CLIENTS:PLAINTEXT,INSIDE:PLAINTEXT",
+		"max.connections=100", "listener.name.clients.max.connections=2", "max.connections.per.ip=90",
+	})
+	hold(t, b.Addr("CLIENTS").String(), 50)
+	for _, command := range []string{"limits", "connections"} {
+		watchOnScreen(t, command+" watch --bootstrap-server "+b.Addr("INSIDE").String(),
+			"TREND 1 CLIENTS 2 2/2 listener 48 ", " FULL ██", "1 A 0 3/100 broker 0 ")
 	}
-	var drawn strings.Builder
-	for b := make([]byte, 1<<12); strings.Count(drawn.String(), "\n") < 2*5; {
-		n, err := screen.Read(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		drawn.Write(b[:n])
+}
+
+func TestWatchScreensOfALargeClusterKeepTheirHeadingAndNameMissingBrokers(t *testing.T) {
+	t.Parallel()
+	limits, counts := []*admintest.Broker{}, []*admintest.Broker{}
+	for node := int32(1); node <= 30; node++ {
+		limits = append(limits, answering(node, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(node) }))
+		counts = append(counts, exactly(10, 10).broker(node))
 	}
-	pictures := strings.Split(drawn.String(), cli.Refresh)
-	if len(pictures) != 3 || pictures[0] != "" {
-		t.Fatalf("watch drew %d pictures, want 2: %q", len(pictures)-1, pictures)
-	}
-	for _, p := range pictures[1:] {
-		lines := strings.Split(strings.TrimRight(p, "\r\n"), "\r\n")
-		if len(lines) != 5 || !strings.Contains(lines[0], "3 connections") || !strings.HasPrefix(lines[3], "User:bob ") || !strings.HasPrefix(lines[4], `User:\x1b[31m`) {
-			t.Errorf("picture = %q", lines)
-		}
-		for _, line := range lines {
-			if strings.ContainsAny(line, "\x1b\u009b") || utf8.RuneCountInString(line) > cli.TableWidth {
-				t.Errorf("line = %q", line)
-			}
+	for command, brokers := range map[string][]*admintest.Broker{"limits": limits, "kernel": counts} {
+		c := admintest.Start(t, append(brokers, &admintest.Broker{NodeID: 31, Down: true})...)
+		lines := watchOnScreen(t, command+" watch --bootstrap-server "+c.Addr(0), "1 broker did not respond broker 31", "NODE LISTENER", "more lines")
+		if !strings.Contains(strings.Join(lines[:3], " "), "counted") {
+			t.Errorf("%s watch begins with %q, want the source of its numbers", command, lines[:3])
 		}
 	}
 }
 
-func TestWatchingLimitsRefreshesATerminalInPlaceWithoutWhatIsOff(t *testing.T) {
+func TestWatchingLimitsLeavesOutThoseThatAreNotSet(t *testing.T) {
 	t.Parallel()
 	c := admintest.Start(t, answering(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(1) }))
-	screen, tty := terminal(t)
-	var errout strings.Builder
-	code := Run(t.Context(), []string{"brokerlab", "limits", "watch", "--bootstrap-server", c.Addr(0), "--count", "2", "--interval", "1ms"},
-		cli.Env{Stdin: strings.NewReader(""), Stdout: tty, Stderr: &errout})
-	if code != 0 {
-		t.Fatalf("watch = %d, %s", code, errout.String())
-	}
-	var drawn strings.Builder
-	for b := make([]byte, 1<<12); strings.Count(drawn.String(), "addresses are shown") < 2; {
-		n, err := screen.Read(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		drawn.Write(b[:n])
-	}
-	pictures := strings.Split(drawn.String(), cli.Refresh)
-	if len(pictures) != 3 || pictures[0] != "" {
-		t.Fatalf("watch drew %d pictures, want 2: %q", len(pictures)-1, pictures)
-	}
-	for _, p := range pictures[1:] {
-		const rows = 24
-		if !strings.Contains(p, "127.0.0.5     1.5s") || strings.Contains(p, "max.connection.creation.rate  broker") || strings.Count(p, "\n") > rows {
-			t.Errorf("picture = %s", p)
-		}
+	lines := watchOnScreen(t, "limits watch --bootstrap-server "+c.Addr(0), "127.0.0.5 1.5s", "SSL 2 2/2 listener 4 7 FULL", "INSIDE 11 11/10 listener - -")
+	if strings.Contains(strings.Join(lines, "\n"), "max.connection.creation.rate") {
+		t.Error("the screen shows a limit that is not set")
 	}
 }

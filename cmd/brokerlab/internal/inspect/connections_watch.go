@@ -3,10 +3,8 @@ package inspect
 import (
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,8 +23,10 @@ func newConnectionsWatch(env cli.Env) *cobra.Command {
 		Use:   "watch (--bootstrap-server host:port | --lab LAB | --pid PID)",
 		Short: "Watch connection counts and the rates of opens and closes",
 		Long: `Count client connections repeatedly, until interrupted or --count times, with the opens and closes per second since the
-previous sample. A terminal shows the largest groups and is refreshed in place. Other output gets one line of key=value
-pairs per sample, or one JSON document with --format json. The filters are those of connections list.
+previous sample. The filters are those of connections list.
+
+` + listenersHelp + ` Of the filters, only --node and --listener apply to that table. Below it are the
+largest groups. Other output gets one line of key=value pairs per sample, or one JSON document with --format json.
 
 Connections that open and close between two samples are counted too, from the brokers' history of closed connections. If
 that history is incomplete or missing, the numbers are lower bounds (≥).
@@ -211,13 +211,14 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	if err != nil {
 		return err
 	}
-	src := o.source(env)
+	src, screen := o.source(env), &connectionsScreen{w: w}
 	if src.brokers != nil { // one client for all samples
 		cl, err := o.Open(env, w)
 		if err != nil {
 			return err
 		}
 		defer cl.Kgo.Close()
+		screen.cluster = cl
 		src.brokers = func(ctx context.Context, ask askBrokers) error {
 			return cl.Call(ctx, func(ctx context.Context) error { return ask(ctx, cl.Admin) })
 		}
@@ -226,15 +227,22 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	since := closedFilter(f)
 	var open []member
 	var closed []*protocol.DescribeClosedConnectionsResponse
+	onScreen := o.format != cli.FormatJSON && cli.IsTerminal(env.Stdout)
 	ask := func(ctx context.Context) (_ bool, err error) {
 		since.After = t.after()
 		open, closed, err = src.openAndClosed(ctx, f, since)
+		if onScreen && !cli.Nobody(err) {
+			screen.readLimits(ctx, src, f, err)
+		}
 		return len(open)+len(closed)+len(src.kafkaNodes()) > 0, err
 	}
 	return w.Run(c.Context(), ask, func(asked error) error {
 		ch := t.look(time.Now(), open, closed, src.kafkaNodes()...)
 		all := groups(name, open, historyOf(nil))
 		total := len(all)
+		if onScreen {
+			return screen.draw(o, &ch, order(all), total)
+		}
 		return o.printChange(env, &ch, order(all), total, asked)
 	})
 }
@@ -261,8 +269,7 @@ type jsonGroupCount struct {
 
 func (o *connectionsOptions) printChange(env cli.Env, ch *change, all []group, total int, asked error) error {
 	at := time.Now().UTC()
-	switch {
-	case o.format == cli.FormatJSON:
+	if o.format == cli.FormatJSON {
 		doc := JSONChange{
 			Time: at, Connections: ch.open, Exactness: tallied{ch.known, ch.lower}.exactness(), GroupBy: o.groupBy,
 			Groups: make([]jsonGroupCount, len(all)), Total: cutTotal(len(all), total), Errors: cli.JSONErrors(asked),
@@ -275,30 +282,9 @@ func (o *connectionsOptions) printChange(env cli.Env, ch *change, all []group, t
 			doc.Groups[i] = jsonGroupCount{orNull(all[i].name), all[i].connections}
 		}
 		return cli.PrintJSONLine(env.Stdout, doc)
-	case cli.IsTerminal(env.Stdout):
-		return o.printPicture(env.Stdout, at, ch, all, total)
 	}
 	count := tallied{ch.known, ch.lower}
 	_, err := fmt.Fprintf(env.Stdout, "time=%s connections=%d opened=%s closed=%s opened_per_s=%s closed_per_s=%s exactness=%q\n",
 		at.Format(time.RFC3339), ch.open, count.number(ch.opened), count.number(ch.closed), ch.rate(ch.opened), ch.rate(ch.closed), count.exactness())
-	return err
-}
-
-// printPicture draws what a terminal shows until the next look.
-func (o *connectionsOptions) printPicture(w io.Writer, at time.Time, ch *change, all []group, total int) error {
-	var text strings.Builder
-	fmt.Fprintf(&text, "%s%s  %d connections  opened %s/s  closed %s/s\n\n",
-		cli.Refresh, at.Format(time.RFC3339), ch.open, ch.rate(ch.opened), ch.rate(ch.closed))
-	rows := [][]string{{strings.ToUpper(o.groupBy), "CONNECTIONS"}}
-	for i := range all {
-		rows = append(rows, []string{shownName(all[i].name), strconv.Itoa(all[i].connections)})
-	}
-	if err := o.printGroupTable(&text, rows); err != nil {
-		return err
-	}
-	if len(all) < total {
-		fmt.Fprintf(&text, "… %d of %d groups are shown (--limit)\n", len(all), total)
-	}
-	_, err := io.WriteString(w, text.String())
 	return err
 }

@@ -190,7 +190,7 @@ func (o *limitsOptions) printLimits(env cli.Env, answers []*protocol.DescribeLim
 		return cli.PrintJSON(env.Stdout, jsonOfAnswers(answers, err))
 	}
 	var text strings.Builder
-	if failed := writeLimits(&text, answers, false); failed != nil {
+	if failed := writeLimits(&text, answers); failed != nil {
 		return failed
 	}
 	if _, failed := io.WriteString(env.Stdout, text.String()); failed != nil {
@@ -228,8 +228,8 @@ func noteUncounted(env cli.Env, answers []*protocol.DescribeLimitsResponse) erro
 	return nil
 }
 
-// writeLimits writes the tables of each broker. Those without rows are left out; terse also leaves out limits that are off.
-func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsResponse, terse bool) error {
+// writeLimits writes the tables of each broker. Those without rows are left out.
+func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsResponse) error {
 	for i, a := range answers {
 		if i > 0 {
 			text.WriteByte('\n')
@@ -239,7 +239,7 @@ func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsRespon
 			rows     [][]string
 			flexible []int
 		}{
-			{limitRows(a, terse), []int{1, 5}}, {listenerRows(a), []int{0}}, {heldRows(a), []int{0, 1}}, {nextRows(a), []int{0, 1}}, {addressRows(a), []int{0, 5}},
+			{limitRows(a), []int{1, 5}}, {listenerRows(a), []int{0}}, {heldRows(a), []int{0, 1}}, {nextRows(a), []int{0, 1}}, {addressRows(a), []int{0, 5}},
 		} {
 			if len(table.rows) == 1 {
 				continue
@@ -259,13 +259,10 @@ func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsRespon
 	return nil
 }
 
-func limitRows(a *protocol.DescribeLimitsResponse, terse bool) [][]string {
+func limitRows(a *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LIMIT", "OF", "VALUE", "IN USE", "LEFT", "SET BY"}}
 	for i := range a.Limits {
 		l := &a.Limits[i]
-		if terse && l.Value == protocol.NoLimit {
-			continue
-		}
 		of := l.ListenerName
 		switch l.Scope {
 		case protocol.ScopeAddress:

@@ -2,10 +2,13 @@ package inspect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,9 +22,12 @@ func newLimitsWatch(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
 		Short: "Watch limits, their usage and waiting connections",
-		Long: `Show limits, their usage and waiting connections repeatedly, until interrupted or --count times. A terminal shows the
-tables of limits show without the unset limits, and is refreshed in place. Other output gets one line of key=value pairs
-per listener and sample, or one JSON document per sample with --format json. An unknown value or an unset limit is "-".
+		Long: `Show limits, their usage and waiting connections repeatedly, until interrupted or --count times.
+
+` + listenersHelp + ` Below are the limits that are set, the busiest addresses and the quotas, as in limits show.
+
+Other output gets one line of key=value pairs per listener and sample, or one JSON document per sample with --format
+json. An unknown value or an unset limit is "-".
 
 A broker is named on standard error when it stops responding and when it responds again.
 
@@ -63,26 +69,72 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching)
 		})
 		return len(answers) > 0, err
 	}
-	return w.Run(c.Context(), ask, func(asked error) error { return o.printAgain(env, answers, asked) })
-}
-
-func (o *limitsOptions) printAgain(env cli.Env, answers []*protocol.DescribeLimitsResponse, err error) error {
-	if o.format == cli.FormatJSON {
-		return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(answers, err))
-	}
-	var text strings.Builder
-	if cli.IsTerminal(env.Stdout) {
-		text.WriteString(cli.Refresh)
-		if failed := writeLimits(&text, answers, true); failed != nil {
-			return failed
+	var screen listenerScreen
+	return w.Run(c.Context(), ask, func(asked error) error {
+		switch {
+		case o.format == cli.FormatJSON:
+			return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(answers, asked))
+		case cli.IsTerminal(env.Stdout):
+			return drawLimits(w, &screen, answers)
 		}
-	} else {
+		var text strings.Builder
 		for _, a := range answers {
 			writeLimitLines(&text, a)
 		}
+		_, err := io.WriteString(env.Stdout, text.String())
+		return err
+	})
+}
+
+// drawLimits shows all brokers on one screen.
+func drawLimits(w *cli.Watching, screen *listenerScreen, answers []*protocol.DescribeLimitsResponse) error {
+	var text strings.Builder
+	var sources []string
+	for _, a := range answers {
+		sources = append(sources, limitSources(a))
 	}
-	_, failed := io.WriteString(env.Stdout, text.String())
-	return failed
+	slices.Sort(sources)
+	fmt.Fprintf(&text, "%s  %s\n", time.Now().UTC().Format(time.RFC3339), strings.Join(slices.Compact(sources), "\n"))
+	err := errors.Join(
+		screen.write(&text, answers),
+		writeScreenTable(&text, rowsByNode(answers, heldRows), 1, 2),
+		writeScreenTable(&text, rowsByNode(answers, setLimitRows), 2, 6),
+		writeScreenTable(&text, rowsByNode(answers, addressRows), 1, 6),
+	)
+	for _, a := range answers {
+		var quotas strings.Builder
+		err = errors.Join(err, writeQuotas(&quotas, a.ClientQuotas))
+		if quotas.Len() > 0 {
+			fmt.Fprintf(&text, "\nbroker %d:%s", a.NodeID, quotas.String())
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return w.Draw(text.String())
+}
+
+// setLimitRows is the table of limits without those that are not set, and without the listeners' copies of the broker's.
+func setLimitRows(a *protocol.DescribeLimitsResponse) [][]string {
+	set := *a
+	set.Limits = slices.DeleteFunc(slices.Clone(a.Limits), func(l protocol.DescribeLimitsResponseLimit) bool {
+		return l.Value == protocol.NoLimit || l.ListenerName != "" && l.SetBy == l.Name
+	})
+	return limitRows(&set)
+}
+
+// rowsByNode joins the tables of brokers into one, whose first column is the broker.
+func rowsByNode(answers []*protocol.DescribeLimitsResponse, table func(*protocol.DescribeLimitsResponse) [][]string) (rows [][]string) {
+	for _, a := range answers {
+		own := table(a)
+		if rows == nil {
+			rows = append(rows, slices.Concat([]string{"NODE"}, own[0]))
+		}
+		for _, row := range own[1:] {
+			rows = append(rows, slices.Concat([]string{strconv.Itoa(int(a.NodeID))}, row))
+		}
+	}
+	return rows
 }
 
 // writeLimitLines writes a line for each listener of a broker.

@@ -115,8 +115,11 @@ func newKernelWatch(env cli.Env) *cobra.Command {
 		Use:   "watch (--port N | --pid PID | --bootstrap-server HOST:PORT | --lab LAB)",
 		Short: "Watch the connection counts of a port, a cluster or a lab",
 		Long: `Count the connections of a port, a cluster or a lab repeatedly, until interrupted or --count times. A terminal is
-refreshed in place. Other output gets one line of key=value pairs per listener and sample, or one JSON document per
-sample with --format json. A broker is named on standard error when it stops responding and when it responds again.`,
+refreshed in place, and q quits; several brokers share one table. QUEUE counts the clients that wait in the accept
+queue. The kernel does not know a broker's limits: limits watch shows them.
+
+Other output gets one line of key=value pairs per listener and sample, or one JSON document per sample with --format
+json. A broker is named on standard error when it stops responding and when it responds again.`,
 		Example: `  brokerlab kernel watch --port 9092
   brokerlab kernel watch --bootstrap-server broker1:9092 --interval 5s --format json`,
 		Args: cobra.NoArgs,
@@ -332,6 +335,6 @@ func watchCounts(ctx context.Context, w *cli.Watching, o *kernelOptions, c *coun
 	}
 	return w.Run(ctx, ask, func(asked error) error {
 		o.prepare(counts)
-		return o.printAgain(w.Env, counts, asked)
+		return o.printAgain(w, counts, asked)
 	})
 }

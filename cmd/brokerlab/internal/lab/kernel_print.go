@@ -53,15 +53,13 @@ func prefixes(ports []broker.KernelPort) []prefixCount {
 	return sums
 }
 
-func (o *kernelOptions) printAgain(env cli.Env, counts []KernelCounts, asked error) error {
+func (o *kernelOptions) printAgain(w *cli.Watching, counts []KernelCounts, asked error) error {
+	env := w.Env
 	switch {
 	case o.format == cli.FormatJSON:
 		return json.NewEncoder(env.Stdout).Encode(withMissing(counts, asked))
 	case cli.IsTerminal(env.Stdout):
-		if _, err := io.WriteString(env.Stdout, cli.Refresh); err != nil {
-			return err
-		}
-		return printCounts(env.Stdout, counts, o.sources)
+		return drawCounts(w, counts, o.sources)
 	}
 	return printLines(env.Stdout, counts)
 }

@@ -1,0 +1,61 @@
+//go:build linux
+
+package lab
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// drawCounts shows one sample in a terminal. The tables of kernel show fit for one broker; several brokers share a shorter table,
+// which begins with the listeners that have waiting clients.
+func drawCounts(w *cli.Watching, counts []KernelCounts, sources int) error {
+	var text strings.Builder
+	if len(counts) == 1 {
+		if err := printCounts(&text, counts, sources); err != nil {
+			return err
+		}
+		return w.Draw(text.String())
+	}
+	notes := map[string][]string{} // the nodes that each applies to
+	var queued, others [][]string
+	header := [][]string{{"NODE", "LISTENER", "TOTAL", "TLS", "PLAINTEXT", "SERVED", "MOST SERVED", "QUEUE", "BACKLOG", "OVERFLOWS"}}
+	for i := range counts {
+		c := &counts[i]
+		node, n := c.Name, cellsOf(&c.Report)
+		if c.Node != nil {
+			node = cmp.Or(node, strconv.Itoa(int(*c.Node)))
+		}
+		notes[sourceLine(c)] = append(notes[sourceLine(c)], node)
+		for what, lost := range c.Report.Lost {
+			note := fmt.Sprintf("lost: %d %s", lost, what)
+			notes[note] = append(notes[note], node)
+		}
+		for j := range c.Report.Ports {
+			p := &c.Report.Ports[j]
+			row := []string{
+				node, cli.Shown(listenerName(p)), n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Served), n.full(p.ServedMax),
+				n.plain(p.AcceptQueue), n.plain(p.Backlog), n.plain(p.Overflows),
+			}
+			if p.AcceptQueue > 0 {
+				queued = append(queued, row)
+			} else {
+				others = append(others, row)
+			}
+		}
+	}
+	for _, note := range slices.Sorted(maps.Keys(notes)) {
+		text.WriteString(cli.Fold(strings.Join(notes[note], ", ")+": "+note, cli.HelpWidth) + "\n")
+	}
+	text.WriteByte('\n')
+	if err := cli.PrintTable(&text, slices.Concat(header, queued, others), 0, 1); err != nil {
+		return err
+	}
+	return w.Draw(text.String())
+}
