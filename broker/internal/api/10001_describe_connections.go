@@ -19,6 +19,9 @@ const (
 	longestPage = 10_000
 )
 
+// usualDescribedRow is the size of most rows of a page, in bytes.
+const usualDescribedRow = 320
+
 // describeConnections returns details of open connections, one page at a time.
 //
 // Versions: 0.
@@ -53,7 +56,7 @@ func describeConnections(ctx context.Context, q *call, req *protocol.DescribeCon
 		size = usualPage
 	}
 	size = min(size, longestPage)
-	now := time.Now()
+	var page []*network.Conn
 	for c := range q.server.o.Connections() {
 		if !f.passes(c) {
 			continue
@@ -63,14 +66,20 @@ func describeConnections(ctx context.Context, q *call, req *protocol.DescribeCon
 		if slot < from {
 			continue
 		}
-		if len(resp.Connections) == size {
+		if len(page) == size {
 			if resp.NextCursor == nil {
 				resp.NextCursor = protocol.Cursor{Incarnation: q.server.incarnation, Slot: slot}.AppendTo(nil)
 			}
 			continue
 		}
-		resp.Connections = append(resp.Connections, described(c, now))
+		page = append(page, c)
 	}
+	now := time.Now()
+	resp.Connections = make([]protocol.DescribeConnectionsResponseConnection, len(page))
+	for i, c := range page {
+		resp.Connections[i] = described(c, now)
+	}
+	q.size = len(page) * usualDescribedRow
 	q.describeSockets(ctx, req, resp)
 	q.audit("DescribeConnections", len(resp.Connections))
 	return resp, nil

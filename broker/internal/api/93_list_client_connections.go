@@ -4,6 +4,9 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
@@ -47,30 +50,41 @@ type listing struct {
 // AppendTo writes the response's body.
 func (l *listing) AppendTo(dst []byte) []byte {
 	return l.AppendRows(dst, len(l.connections), func(yield func(*protocol.ListClientConnectionsResponseConnection) bool) {
-		var row protocol.ListClientConnectionsResponseConnection
+		var r listedRow
 		for _, c := range l.connections {
-			row = listed(c)
-			if !yield(&row) {
+			r.set(c)
+			if !yield(&r.row) {
 				return
 			}
 		}
 	})
 }
 
-func listed(c *network.Conn) protocol.ListClientConnectionsResponseConnection {
-	row := protocol.ListClientConnectionsResponseConnection{
-		ConnectionID:     c.ID(),
-		ClientAddress:    network.JavaAddr(c.Remote().Addr()),
-		ClientPort:       int32(c.Remote().Port()),
-		ListenerName:     c.Listener().Name,
-		SecurityProtocol: c.Listener().Protocol.String(),
-		ConnectedSince:   c.Since().UnixMilli(),
+// listedRow is the memory that all rows of a listing use in turn, so that none allocates.
+type listedRow struct {
+	row  protocol.ListClientConnectionsResponseConnection
+	text []byte // the bytes of row's ConnectionID, ClientAddress and Principal
+}
+
+// set makes r the row of c. It overwrites the strings of the previous row: they must be encoded by then, and not be kept.
+func (r *listedRow) set(c *network.Conn) {
+	row, id := &r.row, c.Identity()
+	kind, name := principalParts(c, id)
+	r.text = c.AppendID(r.text[:0])
+	addressAt := len(r.text)
+	r.text = acl.AppendHostText(r.text, c.Remote().Addr())
+	principalAt := len(r.text)
+	if kind != "" {
+		r.text = append(append(append(r.text, kind...), ':'), name...)
 	}
-	row.Principal, row.PrincipalType = who(c)
-	if id := c.Identity(); id != nil {
-		row.SoftwareName, row.SoftwareVersion = id.Software, id.SoftwareVersion
-	}
-	return row
+	text := kbin.UnsafeString(r.text)
+
+	row.ConnectionID, row.ClientAddress, row.Principal = text[:addressAt], text[addressAt:principalAt], text[principalAt:]
+	row.PrincipalType = kind
+	row.ClientPort = int32(c.Remote().Port())
+	row.ListenerName, row.SecurityProtocol = c.Listener().Name, c.Listener().Protocol.String()
+	row.SoftwareName, row.SoftwareVersion = id.Software, id.SoftwareVersion
+	row.ConnectedSince = c.Since().UnixMilli()
 }
 
 // audit notes who looked at the connections of others.

@@ -10,10 +10,12 @@ import (
 // who is the principal that a listing shows for a connection: that of the last completed
 // authentication, ANONYMOUS on a listener without SASL, also while TLS is not done yet, and nothing
 // where there is none yet or no rule maps the certificate's name.
-func who(c *network.Conn) (full, kind string) {
-	id := c.Identity()
-	if id != nil && id.Type != "" {
-		return id.Type + ":" + id.Name, id.Type
+func who(c *network.Conn) (full, kind string) { return joinPrincipal(principalParts(c, c.Identity())) }
+
+// principalParts is [who] as type and name, for a connection with the identity id.
+func principalParts(c *network.Conn, id *network.Identity) (kind, name string) {
+	if id.Type != "" {
+		return id.Type, id.Name
 	}
 	return nobodyYet(c.Listener(), c.State() != nil)
 }
@@ -22,22 +24,39 @@ func who(c *network.Conn) (full, kind string) {
 func whoWas(c *network.Closed) (full, kind string) {
 	switch {
 	case c.Type != "":
-		return c.Type + ":" + c.Name, c.Type
+		return joinPrincipal(c.Type, c.Name)
 	case c.Refused:
 		return "", ""
 	}
-	return nobodyYet(c.Listener, c.Opened)
+	return joinPrincipal(nobodyYet(c.Listener, c.Opened))
 }
 
 // nobodyYet is the principal of a connection that has no identity; opened is whether it is through its TLS handshake.
-func nobodyYet(l *network.Listener, opened bool) (full, kind string) {
+func nobodyYet(l *network.Listener, opened bool) (kind, name string) {
 	if l.Protocol.SASL() || opened {
 		return "", ""
 	}
-	return userType + ":" + anonymous, userType
+	return userType, anonymous
 }
 
-// filter lets connections pass; a nil part lets all. It looks only at what costs nothing to look at.
+// joinPrincipal returns Type:name and the type. Without a type there is no principal.
+func joinPrincipal(kind, name string) (full, _ string) {
+	if kind == "" {
+		return "", ""
+	}
+	return kind + ":" + name, kind
+}
+
+// isPrincipal reports whether full is the text of [joinPrincipal], without making that.
+func isPrincipal(full, kind, name string) bool {
+	if kind == "" {
+		return full == ""
+	}
+	rest, ok := strings.CutPrefix(full, kind)
+	return ok && strings.HasPrefix(rest, ":") && rest[1:] == name
+}
+
+// filter lets connections pass; a nil part lets all. It allocates nothing per connection.
 type filter struct {
 	principal *string
 	address   *netip.Prefix
@@ -56,12 +75,11 @@ func (f *filter) passes(c *network.Conn) bool {
 			return false
 		}
 	}
-	if f.principal != nil {
-		if full, _ := who(c); full != *f.principal {
-			return false
-		}
+	if f.principal == nil {
+		return true
 	}
-	return true
+	kind, name := principalParts(c, c.Identity())
+	return isPrincipal(*f.principal, kind, name)
 }
 
 // passesAt is the part of passes that is about the place of a connection.
