@@ -13,6 +13,7 @@ type codec struct {
 	reading bool
 	dst     []byte
 	src     kbin.Reader
+	recent  *[recentStrings]string // see [codec.repeated]; nil until it is needed
 }
 
 func appendTo(dst []byte, fields func(*codec)) []byte {
@@ -93,6 +94,34 @@ func (c *codec) string(v *string) {
 	} else {
 		c.dst = kbin.AppendCompactString(c.dst, *v)
 	}
+}
+
+// recentStrings is how many values [codec.repeated] remembers.
+const recentStrings = 256
+
+// repeated is a string that many rows have in common, such as a listener's name. A value that was read recently is not allocated
+// again. The rows' strings are not cut from one copy of the message: a caller that kept one of them would keep it all.
+func (c *codec) repeated(v *string) {
+	if !c.reading {
+		c.dst = kbin.AppendCompactString(c.dst, *v)
+		return
+	}
+	text := c.src.Span(int(c.src.Uvarint()) - 1)
+	n := len(text)
+	if n == 0 {
+		*v = ""
+		return
+	}
+	if c.recent == nil {
+		c.recent = new([recentStrings]string)
+	}
+	// A weak hash is enough: a collision costs one allocation.
+	const spread = 31
+	known := &c.recent[(((uint(n)*spread+uint(text[0]))*spread+uint(text[n/2]))*spread+uint(text[n-1]))%recentStrings]
+	if *known != string(text) {
+		*known = string(text)
+	}
+	*v = *known
 }
 
 func (c *codec) nullableString(v **string) {

@@ -146,18 +146,18 @@ func (v *DescribeConnectionsResponse) fields(c *codec) {
 
 func (v *DescribeConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.ConnectionID)
-	c.string(&v.Principal)
-	c.string(&v.PrincipalType)
+	c.repeated(&v.Principal)
+	c.repeated(&v.PrincipalType)
 	c.string(&v.ClientAddress)
 	c.int32(&v.ClientPort)
-	c.string(&v.LocalAddress)
+	c.repeated(&v.LocalAddress)
 	c.int32(&v.LocalPort)
-	c.string(&v.ListenerName)
-	c.string(&v.SecurityProtocol)
-	c.string(&v.SoftwareName)
-	c.string(&v.SoftwareVersion)
+	c.repeated(&v.ListenerName)
+	c.repeated(&v.SecurityProtocol)
+	c.repeated(&v.SoftwareName)
+	c.repeated(&v.SoftwareVersion)
 	c.nullableString(&v.ClientID)
-	c.string(&v.State)
+	c.repeated(&v.State)
 	c.int64(&v.ConnectedSince)
 	c.int64(&v.LastActive)
 	c.int64(&v.IdleMillis)
@@ -171,24 +171,24 @@ func (v *DescribeConnectionsResponseConnection) fields(c *codec) {
 }
 
 func (v *DescribeConnectionsResponseTLS) fields(c *codec) {
-	c.string(&v.ProtocolVersion)
-	c.string(&v.CipherSuite)
-	c.string(&v.ServerName)
-	c.string(&v.PeerSubject)
+	c.repeated(&v.ProtocolVersion)
+	c.repeated(&v.CipherSuite)
+	c.repeated(&v.ServerName)
+	c.repeated(&v.PeerSubject)
 	c.string(&v.PeerSerial)
 	c.int64(&v.PeerNotAfter)
 	c.tags(&v.UnknownTags)
 }
 
 func (v *DescribeConnectionsResponseSASL) fields(c *codec) {
-	c.string(&v.Mechanism)
+	c.repeated(&v.Mechanism)
 	c.int64(&v.AuthenticatedSince)
 	c.tags(&v.UnknownTags)
 }
 
 func (v *DescribeConnectionsResponseKernel) fields(c *codec) {
-	c.string(&v.State)
-	c.string(&v.Protocol)
+	c.repeated(&v.State)
+	c.repeated(&v.Protocol)
 	c.int64(&v.RTTMicros)
 	c.uint64(&v.BytesIn)
 	c.uint64(&v.BytesOut)

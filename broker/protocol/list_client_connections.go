@@ -66,14 +66,14 @@ func (v *ListClientConnectionsResponse) fields(c *codec) {
 
 func (v *ListClientConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.ConnectionID)
-	c.string(&v.Principal)
-	c.string(&v.PrincipalType)
+	c.repeated(&v.Principal)
+	c.repeated(&v.PrincipalType)
 	c.string(&v.ClientAddress)
 	c.int32(&v.ClientPort)
-	c.string(&v.ListenerName)
-	c.string(&v.SecurityProtocol)
-	c.string(&v.SoftwareName)
-	c.string(&v.SoftwareVersion)
+	c.repeated(&v.ListenerName)
+	c.repeated(&v.SecurityProtocol)
+	c.repeated(&v.SoftwareName)
+	c.repeated(&v.SoftwareVersion)
 	c.int64(&v.ConnectedSince)
 	c.tags(&v.UnknownTags)
 }

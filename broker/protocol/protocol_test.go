@@ -383,6 +383,11 @@ func FuzzReadFrom(f *testing.F) {
 		fill(reflect.ValueOf(m).Elem(), new(int))
 		f.Add(uint8(i), m.AppendTo(nil))
 	}
+	const listing = 1 // in kinds
+	rows := similarRows(3).AppendTo(nil)
+	for n := range len(rows) + 1 {
+		f.Add(uint8(listing), rows[:n])
+	}
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
 		m := kinds[int(kind)%len(kinds)]()
 		if err := m.ReadFrom(b); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // AppendRows appends the response's body to dst with count rows in the place of Connections, so that a listing of many
-// connections need not exist twice. A row may be the same memory as the one before.
+// connections need not exist twice. Neither a row nor its strings are used once the next row is asked for.
 func (v *ListClientConnectionsResponse) AppendRows(dst []byte, count int, rows iter.Seq[*ListClientConnectionsResponseConnection]) []byte {
 	c := codec{dst: dst}
 	c.int32(&v.ThrottleMillis)

@@ -1,0 +1,38 @@
+package protocol
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+)
+
+// similarRows is a listing whose principals differ only where [codec.repeated] does not look for its hash.
+func similarRows(n int) *ListClientConnectionsResponse {
+	resp := NewPtrListClientConnectionsResponse()
+	for i := range n {
+		resp.Connections = append(resp.Connections, ListClientConnectionsResponseConnection{
+			ConnectionID: fmt.Sprint("id-", i), Principal: fmt.Sprintf("U%d:similar", i%3), PrincipalType: "User", ListenerName: "SSL",
+		})
+	}
+	return resp
+}
+
+func TestRepeatedValuesAreReadExactlyAndCopied(t *testing.T) {
+	t.Parallel()
+	want := similarRows(10)
+	body := want.AppendTo(nil)
+	got := NewPtrListClientConnectionsResponse()
+	err := got.ReadFrom(body)
+	clear(body)
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("ReadFrom() = %+v, %v, want %+v", got, err, want)
+	}
+}
+
+func TestANullInThePlaceOfARepeatedValueIsAnError(t *testing.T) {
+	t.Parallel()
+	var value string
+	if err := readFrom([]byte{0}, func(c *codec) { c.repeated(&value) }); err == nil {
+		t.Errorf("read of null = %q, want an error", value)
+	}
+}
