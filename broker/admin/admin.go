@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,10 +90,9 @@ func (c *Client) ListClientConnections(ctx context.Context, f ListFilter) ([]Cli
 			return nil, err
 		}
 		rows := make([]ClientConnection, len(resp.Connections))
-		for i := range resp.Connections {
-			rows[i] = ClientConnection{NodeID: node, ListClientConnectionsResponseConnection: resp.Connections[i]}
+		for i, row := range sortedByID(resp.Connections, func(r *protocol.ListClientConnectionsResponseConnection) string { return r.ConnectionID }) {
+			rows[i].NodeID, rows[i].ListClientConnectionsResponseConnection = node, *row
 		}
-		slices.SortStableFunc(rows, func(a, b ClientConnection) int { return cmp.Compare(a.ConnectionID, b.ConnectionID) })
 		return rows, nil
 	})
 }
@@ -124,39 +122,49 @@ type DescribeFilter struct {
 // of a broker that failed between two pages are kept beside its error.
 func (c *Client) DescribeConnections(ctx context.Context, f DescribeFilter) ([]Connection, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]Connection, error) {
-		rows, err := c.describe(ctx, b, node, f)
-		slices.SortStableFunc(rows, func(a, b Connection) int { return cmp.Compare(a.ConnectionID, b.ConnectionID) })
+		pages, err := c.describe(ctx, b, f)
+		var all []pageRow
+		for _, page := range pages {
+			for i := range page.Connections {
+				all = append(all, pageRow{page, &page.Connections[i]})
+			}
+		}
+		rows := make([]Connection, len(all))
+		for i, r := range sortedByID(all, func(r *pageRow) string { return r.row.ConnectionID }) {
+			rows[i] = Connection{NodeID: node, KernelSource: r.page.KernelSource, KernelWhy: r.page.KernelWhy, DescribeConnectionsResponseConnection: *r.row}
+		}
 		return rows, err
 	})
 }
 
-// describe reads one broker's pages.
-func (c *Client) describe(ctx context.Context, b *kgo.Broker, node int32, f DescribeFilter) ([]Connection, error) {
+// pageRow is a row and the page that has it.
+type pageRow struct {
+	page *protocol.DescribeConnectionsResponse
+	row  *protocol.DescribeConnectionsResponseConnection
+}
+
+// describe reads one broker's pages. Those before an error are returned with it.
+func (c *Client) describe(ctx context.Context, b *kgo.Broker, f DescribeFilter) ([]*protocol.DescribeConnectionsResponse, error) {
 	req := protocol.NewPtrDescribeConnectionsRequest()
 	req.SetKey(c.keys.DescribeConnections)
 	req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
 	req.ProtocolFilter, req.SoftwareFilter = f.Protocol, f.Software
 	req.Kernel, req.PageSize = f.Kernel, f.PageSize
-	var rows []Connection
+	var pages []*protocol.DescribeConnectionsResponse
 	for {
 		resp, err := ask[*protocol.DescribeConnectionsResponse](ctx, c, b, req)
 		if err != nil {
-			return rows, err
+			return pages, err
 		}
 		if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
-			return rows, err
+			return pages, err
 		}
-		for i := range resp.Connections {
-			rows = append(rows, Connection{
-				NodeID: node, KernelSource: resp.KernelSource, KernelWhy: resp.KernelWhy,
-				DescribeConnectionsResponseConnection: resp.Connections[i],
-			})
-		}
+		pages = append(pages, resp)
 		if resp.NextCursor == nil {
-			return rows, nil
+			return pages, nil
 		}
 		if slices.Equal(resp.NextCursor, req.Cursor) {
-			return rows, errors.New("invalid DescribeConnections response: the next cursor equals the current one")
+			return pages, errors.New("invalid DescribeConnections response: the next cursor equals the current one")
 		}
 		req.Cursor = resp.NextCursor
 	}

@@ -58,6 +58,9 @@ func fanOut[T any](
 	for i := range failed {
 		all[i] = failed[i]
 	}
+	if len(rows) == 1 && len(rows[0]) > 0 {
+		return rows[0], errors.Join(all...) // saves a copy
+	}
 	return slices.Concat(rows...), errors.Join(all...)
 }
 
