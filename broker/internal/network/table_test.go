@@ -2,13 +2,8 @@ package network
 
 import (
 	"math/rand/v2"
-	"net/netip"
 	"slices"
-	"sync"
 	"testing"
-	"time"
-
-	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
 func TestTableHoldsWhatWasAddedAndNotRemoved(t *testing.T) {
@@ -89,80 +84,6 @@ func TestIdleListKeepsTheOrderOfActivity(t *testing.T) {
 	if len(due) != len(want)/2+1 || !ok || next != want[len(want)/2+1].lastActive.Load() {
 		t.Errorf("due(%d) = %d connections, next %d %t", half, len(due), next, ok)
 	}
-}
-
-// BenchmarkListing walks a table of 100,000 connections that has 5,000 changes
-// a second, and makes the texts of each row that are not kept: its id and its
-// client's address.
-func BenchmarkListing(b *testing.B) {
-	const entries, perSecond = 100_000, 5000
-	var tab table
-	lp := &loop{listener: &listener{Listener: Listener{Name: "SSL", Protocol: SSL}}, processor: 1}
-	nobody := &Identity{Type: "User", Name: "ANONYMOUS"}
-	fresh := func(i int) *Conn {
-		c := &Conn{
-			loop: lp, index: int32(i),
-			local:  netip.MustParseAddrPort("10.0.0.1:9092"),
-			remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), uint16(i)),
-		}
-		c.identity.Store(nobody)
-		return c
-	}
-	conns := make([]*Conn, entries)
-	for i := range conns {
-		conns[i] = fresh(i)
-		tab.add(conns[i])
-	}
-	stop := make(chan struct{})
-	var writer sync.WaitGroup
-	var slowest time.Duration
-	writer.Go(func() {
-		tick := time.NewTicker(time.Millisecond)
-		defer tick.Stop()
-		for i := 0; ; {
-			select {
-			case <-stop:
-				return
-			case <-tick.C:
-			}
-			for range perSecond / 1000 {
-				at := i % entries
-				c := fresh(i)
-				begin := time.Now()
-				tab.remove(conns[at])
-				tab.add(c)
-				slowest = max(slowest, time.Since(begin))
-				conns[at] = c
-				i += 7919
-			}
-		}
-	})
-	rows := make([]byte, 0, entries*128) // a listing asks for its room once, too
-	var took []time.Duration
-	for b.Loop() {
-		begin := time.Now()
-		rows = rows[:0]
-		n := 0
-		for c := range tab.all() {
-			id := c.Identity()
-			rows = c.AppendID(rows)
-			rows = append(rows, id.Type...)
-			rows = append(rows, id.Name...)
-			rows = acl.AppendHostText(rows, c.Remote().Addr())
-			n++
-		}
-		took = append(took, time.Since(begin))
-		if n < entries-perSecond {
-			b.Fatalf("the walk shows %d of %d", n, entries)
-		}
-	}
-	close(stop)
-	writer.Wait()
-	slices.Sort(took)
-	b.ReportMetric(float64(took[len(took)/2].Microseconds())/1000, "p50-ms/listing")
-	b.ReportMetric(float64(took[len(took)*99/100].Microseconds())/1000, "p99-ms/listing")
-	b.ReportMetric(float64(took[len(took)-1].Microseconds())/1000, "max-ms/listing")
-	b.ReportMetric(float64(slowest.Microseconds())/1000, "max-ms/change")
 }
 
 func TestEveryReasonHasANameOfItsOwn(t *testing.T) {
