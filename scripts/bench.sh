@@ -1,23 +1,116 @@
 #!/usr/bin/env bash
-# Runs the Go benchmarks of docs/benchmarks.md and prints the hardware. Takes minutes and needs an idle machine.
-set -euo pipefail
-export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab}
-bench() { # package, benchmarks, how long each
-	go test "$1" -run '^$' -bench "$2" -benchtime "$3" -timeout 10m
+# Measures the figures of docs/benchmarks.md and writes them into its tables. All parts take about 28 minutes and need an idle machine.
+# A part that fails does not stop the others. Each part's output is kept in build/bench/PART.txt.
+# usage: bench.sh [PART …]     without a part, it runs all
+#        bench.sh --list       prints the parts
+#        bench.sh --compile    only compiles the benchmarks
+#        bench.sh --tables     only writes the tables again from build/bench
+# BENCH_DOCS=no leaves the page alone. BENCH_SMOKE=1 runs each part once, at a small size if it has one, into build/bench-smoke.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit 2
+export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab} BROKERLAB_KAFKA_DIR=${BROKERLAB_KAFKA_DIR:-$PWD/build/kafka}
+go=${GO:-go} out=build/bench page=docs/benchmarks.md
+[ -z "${BENCH_SMOKE:-}" ] || out=build/bench-smoke
+
+# part, package, benchmarks, -benchtime, -count, time limit in minutes
+plan='
+connections  scenarios/bench                  Connections               1x     1  8
+memory       scenarios/bench                  IdleMemory                1x     1  9
+proxy        scenarios/bench                  FrontDoor                 1x     1  12
+startup      scenarios/bench                  Startup                   1x     1  3
+limits       scenarios/bench                  FreedSlot                 1x     1  3
+limits       broker/quota                     Acquire                   200ms  5  2
+limits       broker/internal/network          Accept                    500ms  5  2
+acls         scenarios/bench                  KafkaAuthorizer           1x     1  3
+acls         broker/acl                       Authorize                 200ms  5  3
+acls         broker                           AuthorizedRequest         5000x  3  3
+metadata     broker/internal/metadata         CreateRules|LoadRules     1x     3  3
+metadata     broker/internal/metadata         Join/snapshot             1x     3  3
+metadata     broker/internal/metadata         Propagation               1000x  5  2
+engine       broker/internal/engine           Do                        200ms  5  2
+engine       broker/internal/engine/batch     GuardProduce              200ms  5  2
+pushes       broker/configpush/store          Process/file              2560x  3  2
+kernel       bpf/sockacct                     Connection                20x    3  3
+links        netlab                           LinkRTT                   1x     3  2
+quotas       scenarios/bench                  QuotasBesideKafka         1x     1  5
+list-kafka   cmd/brokerlab/internal/command   ListKafka                 5x     3  5
+reproduce    scenarios/reproduce              InitAndCheck/^5000ACLs    1x     3  3
+'
+column() { awk -v n="$1" 'NF && !seen[$n]++ { print $n }' <<<"$plan"; }
+
+machine() {
+	local nginx
+	nginx=$(PATH=$PATH:/usr/sbin nginx -V 2>&1 | awk -F'[/ ]' '/^nginx version/ { v = $4 } /OpenSSL/ && !s { n = split($0, w, "OpenSSL "); split(w[n], s2, " "); s = s2[1] }
+		END { print v ? "nginx " v " with OpenSSL " s : "no nginx" }')
+	echo "$(date -u +%F): $(nproc) cores ($(awk -F': ' '/model name/ { print $2; exit }' /proc/cpuinfo))," \
+		"$(awk '/MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), Linux $(uname -r | cut -d- -f1)" \
+		"with $(cat /proc/sys/net/ipv4/tcp_congestion_control), $("$go" env GOVERSION)," \
+		"$("${JAVA_HOME:+$JAVA_HOME/bin/}java" -version 2>&1 | awk -F'"' 'NF > 1 && !v { v = $2 } END { print v ? "Java " v : "no Java" }'), $nginx."
 }
 
-bench ./scenarios/bench . 1x
-bench ./broker/internal/network . 3s
-bench ./broker/internal/engine/... . 1s
-bench ./broker/acl . 1s
-bench ./broker/quota . 1s
-bench ./broker AuthorizedRequest 5000x
-bench ./broker/internal/metadata Rules 1x
-bench ./broker/internal/metadata Join 3x
-bench ./broker/internal/metadata Propagation 1000x
-[ "$(id -u)" != 0 ] || bench ./scenarios/reproduce . 1x
-[ "$(id -u)" != 0 ] || bench ./cmd/brokerlab/internal/command ListKafka 20x
-[ "$(id -u)" != 0 ] || bench ./bpf/sockacct . 40x
+# bench runs one line of the plan and appends its output to the part's file.
+bench() {
+	local part=$1 package=$2 names=$3 time=$4 count=$5 limit=$6 pattern flags=() status
+	pattern="^Benchmark(${names%%/*})\$"
+	[[ $names != */* ]] || pattern+=/${names#*/}
+	[ -z "${BENCH_SMOKE:-}" ] || { count=1 limit=$((limit * 5)) flags=(-short); }
+	local command=("$go" test "./$package" -run '^$' -bench "$pattern" -benchtime "$time" -count "$count" -timeout 0 -v "${flags[@]}")
+	echo "== $((SECONDS / 60)) min, $part: ${command[*]}" | tee -a "$out/$part.txt"
+	# timeout signals its whole process group, and so also the servers that the benchmark started.
+	timeout -k 10 "${limit}m" "${command[@]}" </dev/null >>"$out/$part.txt" 2>&1 &
+	running=$!
+	tail -n 0 -s 0.5 -f --pid "$running" "$out/$part.txt" | grep --line-buffered -v -e '^Benchmark' -e '^\(goos\|goarch\|pkg\|cpu\):' &
+	wait "$running"
+	status=$?
+	wait
+	running=
+	[ "$status" = 0 ] || echo "failed: $names, $([ "$status" = 124 ] && echo "stopped after $limit minutes" || echo "exit status $status")" >>"$out/$part.txt"
+}
 
+# tables writes each table whose parts have an output file. It prints the cells that have no result.
+tables() {
+	[ "${BENCH_DOCS:-}" != no ] || return 0
+	awk -v dir="$out" -v procs="${GOMAXPROCS:-$(nproc)}" -f scripts/bench-tables.awk scripts/bench-tables.txt "$page" >"$out/benchmarks.md" || return
+	[ -z "${BENCH_SMOKE:-}" ] || { echo "the page with these results is $out/benchmarks.md"; return; }
+	cp "$out/benchmarks.md" "$page" && echo "wrote $page"
+}
+
+case "${1:-}" in
+--list) column 1; exit ;;
+--compile) mapfile -t packages < <(column 2); exec "$go" test -run '^$' "${packages[@]/#/./}" ;;
+--tables) tables; exit ;;
+esac
+parts=("$@")
+for part in "${parts[@]}"; do
+	grep -qxF -e "$part" <<<"$(column 1)" || { echo "bench: unknown part $part; the parts are: $(column 1 | xargs)" >&2; exit 2; }
+done
+[ -x "$BROKERLAB_BINARY" ] || { echo "bench: $BROKERLAB_BINARY does not exist: run make build" >&2; exit 2; }
+mkdir -p "$out" || exit 2
+machine=$(machine) running=
+if [ $# = 0 ]; then
+	mapfile -t parts < <(column 1)
+	rm -f "$out"/*.txt
+	echo "$machine" >"$out/machine.txt"
+fi
+echo "$machine"
+echo "load average: $(cut -d' ' -f1-3 /proc/loadavg)"
+trap '[ -z "$running" ] || kill "$running"; rm -f "$out/$part.txt"; echo "bench: interrupted; scripts/bench.sh --tables writes the finished parts"; exit 130' INT TERM
+
+summary=() status=0
+for part in "${parts[@]}"; do
+	began=$SECONDS
+	echo "machine: $machine" >"$out/$part.txt"
+	while read -r -a line; do
+		[ "${line[0]:-}" != "$part" ] || bench "${line[@]}"
+	done <<<"$plan"
+	problems=$(awk '/^ *--- SKIP/ { sub(/^ *[a-z_]+\.go:[0-9]+: /, "", last); sub(/#[0-9]+$/, "", $3); text = "  skipped: " $3 ": " last; if (!seen[text]++) print text }
+		/^failed: / { print "  " $0 } { last = $0 }' "$out/$part.txt")
+	[[ $problems != *"  failed: "* ]] || status=1
+	summary+=("$(printf '%-12s %4d s' "$part" $((SECONDS - began)))" ${problems:+"$problems"})
+done
+trap - INT TERM
 echo
-echo "$(date -u +%Y-%m-%d), $(nproc) cores ($(awk -F': ' '/model name/{print $2; exit}' /proc/cpuinfo)), $(awk '/MemTotal/{printf "%.0f GiB", $2/1048576}' /proc/meminfo), Linux $(uname -r), $(go version | cut -d' ' -f3)"
+printf '%s\n' "${summary[@]}"
+echo "the output of each part is in $out"
+tables || status=1
+exit $status

@@ -110,36 +110,27 @@ func loads() []load {
 
 const million = 1_000_000
 
-// BenchmarkAuthorize decides among a million rules: cold over 32,768 questions, hot over 1,000; linear is how long it takes to
-// look at every rule instead.
+// BenchmarkAuthorize decides among a million ACLs: cold over 32,768 requests, hot over 1,000. The ranges also run at the smaller sizes
+// at which scenarios/bench times Kafka's authorizer.
 func BenchmarkAuthorize(b *testing.B) {
 	for _, l := range loads() {
-		rules := l.rules(million)
-		a := &Authorizer{Index: NewIndex()}
-		a.Index.Add(rules...)
-		queries := questions(l, million)
-		var each float64
-		for _, size := range []int{len(queries), 1000} {
-			temperature := "hot"
-			if size == len(queries) {
-				temperature = "cold"
-			}
-			b.Run(l.name+"/"+temperature, func(b *testing.B) {
-				b.ReportAllocs()
-				for i := 0; b.Loop(); i++ {
-					a.Authorize(queries[i%size])
-				}
-				each = float64(b.Elapsed().Nanoseconds()) / float64(b.N)
-				if temperature == "cold" {
-					b.ReportMetric(scan(rules, queries[:20])/each, "x-linear")
-				}
-			})
+		sizes := []int{million}
+		if l.name == "ranges" {
+			sizes = []int{100, 10_000, million}
 		}
-		b.Run(l.name+"/reason", func(b *testing.B) {
-			for i := 0; b.Loop(); i++ {
-				a.Reason(queries[i%len(queries)])
+		for _, n := range sizes {
+			a := &Authorizer{Index: NewIndex()}
+			a.Index.Add(l.rules(n)...)
+			all := questions(l, n)
+			for name, queries := range map[string][]Query{"cold": all, "hot": all[:1000]} {
+				b.Run(fmt.Sprintf("%s/%d/%s", l.name, n, name), func(b *testing.B) {
+					b.ReportAllocs()
+					for i := 0; b.Loop(); i++ {
+						a.Authorize(queries[i%len(queries)])
+					}
+				})
 			}
-		})
+		}
 	}
 }
 
@@ -150,32 +141,6 @@ func questions(l load, n int) []Query {
 		queries[i] = l.query(r, n)
 	}
 	return queries
-}
-
-// scan decides by looking at every rule, whose hosts have been read before, and returns the nanoseconds of one decision.
-func scan(rules []Binding, queries []Query) float64 {
-	hosts := make([]host, len(rules))
-	for i, b := range rules {
-		hosts[i] = readHost(b.Host)
-	}
-	began := time.Now()
-	for _, q := range queries {
-		allows, denies, client := allowedBy(q.Operation), deniedBy(q.Operation), plain(q.Client)
-		denied := false
-		for i := range rules {
-			b := &rules[i]
-			if b.Type != q.Type || !b.Covers(q.Name) || (b.Principal != q.Principal && b.Principal != Everybody) {
-				continue
-			}
-			if hosts[i].kind != anyHost && !hosts[i].prefix.Contains(client) {
-				continue
-			}
-			m := b.Permission.mask(b.Operation)
-			denied = denied || m.deny&denies != 0 || m.allow&allows == 0
-		}
-		runtime.KeepAlive(denied)
-	}
-	return float64(time.Since(began).Nanoseconds()) / float64(len(queries))
 }
 
 // BenchmarkIndex builds an index of a million rules.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -321,4 +322,30 @@ func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 	if wide := cost("10.0.0.0/9", "10.0.0.0/8", "0.0.0.0/0"); wide > 50*narrow {
 		t.Errorf("%.0f ns to add and remove a wide range, %.0f ns for a narrow one", wide, narrow)
 	}
+}
+
+// scan decides by looking at every rule, whose hosts have been read before, and returns the nanoseconds of one decision.
+func scan(rules []Binding, queries []Query) float64 {
+	hosts := make([]host, len(rules))
+	for i, b := range rules {
+		hosts[i] = readHost(b.Host)
+	}
+	began := time.Now()
+	for _, q := range queries {
+		allows, denies, client := allowedBy(q.Operation), deniedBy(q.Operation), plain(q.Client)
+		denied := false
+		for i := range rules {
+			b := &rules[i]
+			if b.Type != q.Type || !b.Covers(q.Name) || (b.Principal != q.Principal && b.Principal != Everybody) {
+				continue
+			}
+			if hosts[i].kind != anyHost && !hosts[i].prefix.Contains(client) {
+				continue
+			}
+			m := b.Permission.mask(b.Operation)
+			denied = denied || m.deny&denies != 0 || m.allow&allows == 0
+		}
+		runtime.KeepAlive(denied)
+	}
+	return float64(time.Since(began).Nanoseconds()) / float64(len(queries))
 }

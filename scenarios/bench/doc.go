@@ -1,6 +1,6 @@
-// Package bench measures what connections cost a broker, from outside: a broker process, a fleet of real clients, and what
-// the kernel says of the process's memory. A figure that is a ratio has both sides measured in one run.
+// Package bench measures a broker process from outside, beside Apache Kafka and nginx: real clients, and the CPU time and memory that
+// the kernel reports. Both sides of a ratio are measured in the same run.
 //
-// Its benchmarks run by `make bench`, with -benchtime 1x: one iteration is one whole run. The figures that were kept are in
-// docs/benchmarks.md.
+// scripts/bench.sh runs the benchmarks with -benchtime 1x and writes their results into docs/benchmarks.md. With -short they run at a
+// size that only shows that they work.
 package bench

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"math"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -20,67 +19,41 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// frontDoorEnv, when set, lets [BenchmarkFrontDoor] run: it takes minutes. Its value is the file for the table.
-const frontDoorEnv = "BROKERLAB_BENCH_FRONT_DOOR"
-
 const (
-	frontDoorRounds = 31      // of each load
 	frontDoorRecord = 1 << 10 // bytes of a value
-	frontDoorMany   = 400_000 // records written and read by a turn
-	frontDoorRate   = 500     // records a second where latencies are measured
-	frontDoorPaced  = 5 * time.Second
+	frontDoorRate   = 500     // records per second while latency is measured
 )
 
-// BenchmarkFrontDoor measures what a front door costs those who have an Apache Kafka behind it: the same clients write to and read from the
-// same Kafka, directly and through brokerlab, in turns, in one run.
+// frontDoorMany is how many records one turn writes and reads.
+func frontDoorMany() int { return sized(400_000, 4000) }
+
+// BenchmarkFrontDoor measures the cost of proxy mode: the same clients write to and read from the same Kafka, directly and through
+// brokerlab in turns.
 func BenchmarkFrontDoor(b *testing.B) {
-	file, wanted := os.LookupEnv(frontDoorEnv)
-	if !wanted {
-		b.Skipf("%s is not set: make bench-front-door runs it", frontDoorEnv)
-	}
-	home, err := kafkahome.Find(kafkahome.Default)
-	if err == nil {
-		err = kafkahome.CheckJava()
-	}
-	if err != nil {
-		b.Skip(err)
-	}
-	for b.Loop() {
-		f := &frontDoor{besideKafka: besideKafka{home: home, began: time.Now()}}
-		f.start(b)
-		f.idle(b)
-		f.throughput(b, "plaintext", f.plain())
-		// As librdkafka's producers are by default.
-		f.throughput(b, "not idempotent", f.plain(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)))
-		// As keyed records of a Java producer with its default batch.size.
-		f.throughput(b, "16 KB batches", f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
-		f.throughput(b, "TLS", f.encrypted())
-		f.paced(b)
-		f.encryptToKafka(b)
-		f.throughput(b, "TLS on both hops", f.encrypted())
-		text := f.table()
-		b.Log("\n" + text)
-		if file != "" {
-			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-				b.Fatal(err)
-			}
-		}
-	}
+	f := &frontDoor{}
+	f.start(b)
+	b.Run("idle", f.idle)
+	f.throughput(b, "plaintext", f.plain())
+	// The default of librdkafka's producers.
+	f.throughput(b, "not-idempotent", f.plain(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)))
+	// Like keyed records from a Java producer with the default batch.size.
+	f.throughput(b, "small-batches", f.plain(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
+	f.throughput(b, "tls", f.encrypted())
+	b.Run("latency", f.paced)
+	f.encryptToKafka(b)
+	f.throughput(b, "tls-both-hops", f.encrypted())
 }
 
 // frontDoor is one run: a Kafka, and a broker in front of it.
 type frontDoor struct {
-	besideKafka
-
 	kafka  *peer
 	door   *server
 	tls    netip.AddrPort // of the door
 	topics int
-	flows  []string // rows of the table of throughput
 }
 
 // route is how a client gets to Kafka, and what it is set to.
@@ -105,8 +78,8 @@ func (f *frontDoor) encrypted() [2]route {
 func (f *frontDoor) start(b *testing.B) {
 	b.Helper()
 	// What is deleted takes no time from a later turn.
-	f.kafka = f.peers(b, fleet.SSL, "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")[1]
-	f.doing("start Apache Kafka, and a broker in front of it")
+	f.kafka = kafkaPeer(b, fleet.SSL, newCertificate(b, tlsparams.DefaultKeyType), "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")
+	doing("start Apache Kafka, and a broker in front of it")
 	f.kafka.run(b)
 	f.open(b, "engine.bootstrap.servers="+f.kafka.internal.String())
 }
@@ -209,60 +182,52 @@ func inTurn(round int) [2]int {
 	return [2]int{0, 1}
 }
 
-// flow is what one way has carried.
+// flow is the throughput and the CPU time of writing or reading all records once.
 type flow struct {
-	perSecond []float64 // MB/s of each round
-	megabytes float64
-	kafka     time.Duration
-	door      time.Duration
+	perSecond   float64 // MB/s
+	kafka, door float64 // CPU ms per MB
 }
 
-// throughput writes and reads many records, in turns: each round has one of either way, now this first and now that.
+// throughput reports each round of a load. A round writes and reads a new topic on both paths.
 func (f *frontDoor) throughput(b *testing.B, load string, ways [2]route) {
 	b.Helper()
-	const warm = 4
-	var wrote, read [2]flow
-	for round := range warm + frontDoorRounds { // Java compiles what it has run often
-		f.doing("throughput, %s, round %d of %d", load, round+1, warm+frontDoorRounds)
-		for _, i := range inTurn(round) {
-			way, topic := ways[i], f.topic(b)
-			for _, half := range []struct {
-				into *flow
-				do   func(*testing.B, route, string)
-			}{{&wrote[i], writeAll}, {&read[i], readAll}} {
-				before, begun := f.spent(b), time.Now()
-				half.do(b, way, topic)
-				took, after := time.Since(begun), f.spent(b)
-				if round < warm {
-					continue
-				}
-				const megabytes = float64(frontDoorMany) * frontDoorRecord / 1e6
-				half.into.perSecond = append(half.into.perSecond, megabytes/took.Seconds())
-				half.into.megabytes += megabytes
-				half.into.kafka += after[0] - before[0]
-				half.into.door += after[1] - before[1]
+	b.Run(load, func(b *testing.B) {
+		warm, rounds := sized(3, 0), sized(11, 1) // the warm-up is for Kafka's JIT compiler
+		for round := range warm + rounds {
+			doing("%s: round %d of %d", b.Name(), round+1, warm+rounds)
+			var wrote, read [2]flow
+			for _, i := range inTurn(round) {
+				topic := f.topic(b)
+				wrote[i] = f.measure(b, func() { writeAll(b, ways[i], topic) })
+				read[i] = f.measure(b, func() { readAll(b, ways[i], topic) })
+				f.end(b, topic)
 			}
-			f.end(b, topic)
+			if round >= warm {
+				reportFlows(b, "write", wrote[0], wrote[1])
+				reportFlows(b, "read", read[0], read[1])
+			}
 		}
-	}
-	f.flow(load+", written", &wrote[0], &wrote[1])
-	f.flow(load+", read", &read[0], &read[1])
+	})
 }
 
-// flow adds the row of what was written, or read, and how far the rounds are apart.
-func (f *frontDoor) flow(what string, direct, through *flow) {
-	parts := make([]float64, len(through.perSecond))
-	for i := range parts {
-		parts[i] = through.perSecond[i] / direct.perSecond[i]
-	}
-	slices.Sort(parts)
-	quarter := len(parts) / 4
-	f.flows = append(f.flows, fmt.Sprintf("| %s | %d | %.0f / %.0f | **%.2f** | %.2f to %.2f | %.2f | %.2f / %.2f |",
-		what, len(parts), median(through.perSecond), median(direct.perSecond), median(parts), parts[quarter], parts[len(parts)-1-quarter],
-		millis(through.door)/through.megabytes, millis(through.kafka)/through.megabytes, millis(direct.kafka)/direct.megabytes))
+func (f *frontDoor) measure(b *testing.B, do func()) flow {
+	b.Helper()
+	megabytes := float64(frontDoorMany()) * frontDoorRecord / 1e6
+	before, begun := f.spent(b), time.Now()
+	do()
+	took, after := time.Since(begun), f.spent(b)
+	return flow{megabytes / took.Seconds(), millis(after[0]-before[0]) / megabytes, millis(after[1]-before[1]) / megabytes}
 }
 
-func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+func reportFlows(b *testing.B, name string, direct, proxied flow) {
+	b.Helper()
+	report(b, name, proxied.perSecond, "MB/s")
+	report(b, name, direct.perSecond, "direct-MB/s")
+	report(b, name, proxied.perSecond/direct.perSecond, "ratio")
+	report(b, name, proxied.door, "cpu-ms/MB")
+	report(b, name, proxied.kafka, "kafka-cpu-ms/MB")
+	report(b, name, direct.kafka, "direct-kafka-cpu-ms/MB")
+}
 
 // writeAll writes the records, acknowledged by all replicas, in batches as they come.
 func writeAll(b *testing.B, way route, topic string) {
@@ -270,7 +235,7 @@ func writeAll(b *testing.B, way route, topic string) {
 	c := clientOf(b, way, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value := make([]byte, frontDoorRecord)
 	first := kgo.AbortingFirstErrPromise(c)
-	for range frontDoorMany {
+	for range frontDoorMany() {
 		c.Produce(b.Context(), &kgo.Record{Value: value}, first.Promise())
 	}
 	if err := first.Err(); err != nil {
@@ -285,38 +250,27 @@ func readAll(b *testing.B, way route, topic string) {
 	c := clientOf(b, way, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
-	for n := 0; n < frontDoorMany; {
+	for n := 0; n < frontDoorMany(); {
 		fetches := c.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			b.Fatalf("read %d of %d records: %v", n, frontDoorMany, err)
+			b.Fatalf("read %d of %d records: %v", n, frontDoorMany(), err)
 		}
 		n += fetches.NumRecords()
 	}
 	c.Close()
 }
 
-// paced writes single records at a fixed rate, in turns, and looks at how long each took to be acknowledged. Of all turns the middle one
-// counts: another guest of the same host spoils some.
+// paced writes single records at a fixed rate, on both paths in turns, and reports the time until they are acknowledged.
 func (f *frontDoor) paced(b *testing.B) {
 	b.Helper()
-	const turns = 11
-	quantiles := []float64{50, 99}
-	var took [2][][]float64 // ms of each quantile, of each turn
-	for i := range took {
-		took[i] = make([][]float64, len(quantiles))
-	}
-	for round := range turns {
-		f.doing("latency at %d records per second, round %d of %d", frontDoorRate, round+1, turns)
+	for round := range sized(5, 1) {
 		for _, i := range inTurn(round) {
-			turn := fleet.NewHistogram()
-			pace(b, f.plain()[i], f.topic(b), turn)
-			for k, q := range quantiles {
-				took[i][k] = append(took[i][k], float64(turn.ValueAtQuantile(q))/1000)
+			took := fleet.NewHistogram()
+			pace(b, f.plain()[i], f.topic(b), took)
+			for _, q := range []float64{50, 99} {
+				report(b, [2]string{"direct", "proxied"}[i], float64(took.ValueAtQuantile(q))/1000, fmt.Sprintf("p%.0f-ms", q))
 			}
 		}
-	}
-	for k, q := range quantiles {
-		f.row(fmt.Sprintf("produce latency at %d records per second, ms, p%.0f", frontDoorRate, q), median(took[1][k]), median(took[0][k]))
 	}
 }
 
@@ -328,7 +282,7 @@ func pace(b *testing.B, way route, topic string, took *hdrhistogram.Histogram) {
 	tick := time.NewTicker(time.Second / frontDoorRate)
 	defer tick.Stop()
 	const warm = frontDoorRate // the first second is not counted
-	for n := range frontDoorRate * int(frontDoorPaced/time.Second) {
+	for n := range warm + frontDoorRate*sized(3, 1) {
 		due := <-tick.C // what waits for its turn waits in the figure, too
 		c.Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 			if err != nil {
@@ -349,16 +303,15 @@ func pace(b *testing.B, way route, topic string, took *hdrhistogram.Histogram) {
 func (f *frontDoor) idle(b *testing.B) {
 	b.Helper()
 	testenv.NeedFiles(b, held+500)
-	before := f.connections(b)
-	f.doing("%d idle TLS clients", held)
-	group := fleet.Group{Name: "idle", Count: held, Target: f.tls, Protocol: fleet.SSL, TLS: fleet.TLS{Pin: f.door.ca}, Source: fleet.Loopback(netip.MustParsePrefix("127.1.0.0/24"))}
-	clients := openAll(b, group)
-	if clients.UpCount() != held {
-		b.Fatalf("%d of %d clients are up", clients.UpCount(), held)
+	before, n := f.connections(b), sized(held, 100)
+	doing("%d idle TLS clients", n)
+	clients := openAll(b, fleet.Group{Name: "idle", Count: n, Target: f.tls, Protocol: fleet.SSL, TLS: fleet.TLS{Pin: f.door.ca}, Source: loopbackSources()})
+	if clients.UpCount() != n {
+		b.Fatalf("%d of %d clients are up", clients.UpCount(), n)
 	}
 	settled := 0
-	testenv.Eventually(b, "links that clients have used are given back", func() bool { settled = f.connections(b); return settled <= before+1 })
-	f.row(fmt.Sprintf("connections to Kafka for %d idle TLS clients", held), float64(max(0, settled-before)), math.NaN())
+	testenv.Eventually(b, "the proxy releases its connections to Kafka", func() bool { settled = f.connections(b); return settled <= before+1 })
+	report(b, "kafka", float64(max(0, settled-before)), "connections")
 	if err := clients.Close(); err != nil {
 		b.Fatal(err)
 	}
@@ -381,16 +334,4 @@ func (f *frontDoor) connections(b *testing.B) int {
 		}
 	}
 	return n
-}
-
-// table is Markdown.
-func (f *frontDoor) table() string {
-	f.notes = append(f.notes, "| load | rounds | MB/s, proxied / direct | ratio | interquartile range | brokerlab CPU, ms/MB | Kafka CPU, ms/MB, proxied / direct |\n"+
-		"|---|---|---|---|---|---|---|\n"+strings.Join(f.flows, "\n"))
-	if control, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control"); err == nil {
-		f.notes = append(f.notes, "TCP congestion control: "+strings.TrimSpace(string(control))+".")
-	}
-	text := f.besideKafka.table()
-	text = strings.Replace(text, "; the authorizer alone: "+authorizerHeap, "", 1)
-	return strings.Replace(text, "| | brokerlab | Apache Kafka | Kafka/brokerlab |", "| | proxied | direct | direct/proxied |", 1)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -12,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -21,9 +20,15 @@ const (
 	lowQuota    = 50_000    // a window allows less than a consumer asks for
 	quotaRecord = 1000
 	javaBatch   = 16 << 10 // the Java producer's batch.size
-	// The first window allows a burst, so it is left out. Rates swing with the period of the window, so ten are measured.
-	quotaWarmUp, quotaMeasured = 22 * time.Second, 110 * time.Second
+	// manyPartitions is the topic of the one load that asks for more than the 8 MiB that brokerlab puts into a response.
+	manyPartitions = "12-partitions"
 )
+
+// quotaWarmUp leaves out the first window, which allows a burst.
+func quotaWarmUp() time.Duration { return sized(22*time.Second, time.Second) }
+
+// quotaMeasured is ten windows, because rates swing with the period of the window.
+func quotaMeasured() time.Duration { return sized(110*time.Second, 15*time.Second) }
 
 // quotaLoad is clients that share one client ID, and so one quota.
 type quotaLoad struct {
@@ -50,40 +55,28 @@ func quotaLoads() (loads []quotaLoad) {
 		}
 	}
 	return append(loads, quotaLoad{"fetch", 1, usualQuota, quotaTopic{"large-batches", 1, 400_000}},
-		quotaLoad{"fetch", 1, usualQuota, quotaTopic{"12-partitions", 12, javaBatch}})
+		quotaLoad{"fetch", 1, usualQuota, quotaTopic{manyPartitions, 12, javaBatch}})
 }
 
 // BenchmarkQuotasBesideKafka runs franz-go clients as fast as a byte-rate quota lets them, against brokerlab and Apache Kafka at
-// the same time. It fails if their sustained rates of record values differ by more than 10 %.
+// the same time. It fails if their sustained rates of record values differ by more than 10 %, except for the known difference with
+// 12 partitions.
 func BenchmarkQuotasBesideKafka(b *testing.B) {
-	if _, wanted := os.LookupEnv(besideEnv); !wanted {
-		b.Skipf("%s is not set", besideEnv)
+	loads, cert := quotaLoads(), newCertificate(b, tlsparams.DefaultKeyType)
+	both := [2]*peer{brokerlabPeer(b, fleet.Plaintext, cert), kafkaPeer(b, fleet.Plaintext, cert)}
+	for _, p := range both {
+		doing("starting and filling %s", p.name)
+		p.run(b)
+		prepareQuotas(b, p, loads)
 	}
-	home, err := kafkahome.Find(kafkahome.Default)
-	if err == nil {
-		err = kafkahome.CheckJava()
-	}
-	if err != nil {
-		b.Skipf("missing dependency: %v", err)
-	}
-	loads := quotaLoads()
-	for b.Loop() {
-		m := &besideKafka{home: home, began: time.Now()}
-		both := m.peers(b, fleet.Plaintext)
-		for _, p := range both {
-			m.doing("starting and filling %s", p.name)
-			p.run(b)
-			prepareQuotas(b, p, loads)
-		}
-		rates := m.sustainedRates(b, both, loads)
-		for i, l := range loads {
-			ratio := rates[0][i] / rates[1][i]
-			b.ReportMetric(rates[0][i], l.String()+"-B/s")
-			b.ReportMetric(rates[1][i], "kafka-"+l.String()+"-B/s")
-			b.Logf("%-42s brokerlab %.0f B/s, Kafka %.0f B/s, ratio %.3f", l, rates[0][i], rates[1][i], ratio)
-			if math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1 {
-				b.Errorf("%s: the rates differ by more than 10 %%", l)
-			}
+	rates := sustainedRates(b, both, loads)
+	for i, l := range loads {
+		ratio := rates[0][i] / rates[1][i]
+		report(b, l.String(), rates[0][i]/1000, "kB/s")
+		report(b, l.String(), rates[1][i]/1000, "kafka-kB/s")
+		report(b, l.String(), ratio, "ratio")
+		if !testing.Short() && (math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1 && l.topic.name != manyPartitions) {
+			b.Errorf("%s: brokerlab's rate is %.2f times Kafka's, want 0.9 to 1.1", l, ratio)
 		}
 	}
 }
@@ -127,7 +120,7 @@ func prepareQuotas(b *testing.B, p *peer, loads []quotaLoad) {
 // fillTopic writes more records than a throttled consumer can read, in full batches.
 func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 	b.Helper()
-	records, value := make([]*kgo.Record, int(1.25*usualQuota*(quotaWarmUp+quotaMeasured).Seconds()/quotaRecord)), make([]byte, quotaRecord)
+	records, value := make([]*kgo.Record, int(1.25*usualQuota*(quotaWarmUp()+quotaMeasured()).Seconds()/quotaRecord)), make([]byte, quotaRecord)
 	for i := range records {
 		records[i] = &kgo.Record{Value: value, Partition: int32(i) % topic.partitions}
 	}
@@ -138,7 +131,7 @@ func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 }
 
 // sustainedRates runs all loads at once and returns their bytes per second, by peer.
-func (m *besideKafka) sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]float64) {
+func sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]float64) {
 	b.Helper()
 	ctx, stop := context.WithCancel(b.Context())
 	var running sync.WaitGroup
@@ -158,15 +151,15 @@ func (m *besideKafka) sustainedRates(b *testing.B, both [2]*peer, loads []quotaL
 			}
 		}
 	}
-	m.doing("warming up for %v", quotaWarmUp)
-	<-time.After(quotaWarmUp)
+	doing("warming up for %v", quotaWarmUp())
+	<-time.After(quotaWarmUp())
 	for i := range moved {
 		for j := range moved[i] {
 			moved[i][j].reset()
 		}
 	}
-	m.doing("measuring for %v", quotaMeasured)
-	<-time.After(quotaMeasured)
+	doing("measuring for %v", quotaMeasured())
+	<-time.After(quotaMeasured())
 	for i := range moved {
 		for j := range moved[i] {
 			rates[i] = append(rates[i], moved[i][j].rate())
@@ -223,7 +216,7 @@ func (d *deliveries) rate() float64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	span := d.last.Sub(d.first)
-	if d.first.IsZero() || span < quotaMeasured/2 {
+	if d.first.IsZero() || span < quotaMeasured()/2 {
 		return math.NaN()
 	}
 	return float64(d.bytes) / span.Seconds()

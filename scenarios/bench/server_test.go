@@ -1,11 +1,8 @@
 package bench
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -19,12 +16,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
 // server is a process under measurement with one listener.
@@ -33,6 +31,8 @@ type server struct {
 	addr netip.AddrPort
 	dir  string
 	ca   string // PEM
+	// workers are child processes, whose CPU time and memory count as the server's.
+	workers []int
 }
 
 // brokerBinary builds brokerlab unless BROKERLAB_BINARY names one.
@@ -80,18 +80,6 @@ func startBroker(b *testing.B, protocol string, lines ...string) *server {
 func brokerCommand(b *testing.B, config string) *exec.Cmd {
 	b.Helper()
 	return exec.Command(brokerBinary(b), "broker", "--config", config)
-}
-
-// startPlainGo starts a server to compare with: crypto/tls with a goroutine a connection, see serveGoroutines.
-func startPlainGo(b *testing.B, comparison string) *server {
-	b.Helper()
-	s := &server{dir: b.TempDir()}
-	store := s.makeCertificate(b)
-	s.addr = freeAddr(b)
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), comparisonEnv+"="+s.addr.String()+" "+store+" "+comparison)
-	s.start(b, cmd)
-	return s
 }
 
 // start runs cmd, waits until it accepts connections and ends it with the benchmark.
@@ -158,56 +146,77 @@ func (s *server) memory(b *testing.B) int64 {
 	return s.status(b, "RssAnon:")
 }
 
-// status is a size in bytes of /proc/PID/status.
-func (s *server) status(b *testing.B, field string) int64 {
+func (s *server) pids() []int { return append([]int{s.cmd.Process.Pid}, s.workers...) }
+
+// status is a size in bytes from /proc/PID/status.
+func (s *server) status(b *testing.B, field string) (sum int64) {
 	b.Helper()
-	f, err := os.Open("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/status")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		if rest, ok := strings.CutPrefix(lines.Text(), field); ok {
-			kb, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
-			if err != nil {
-				b.Fatal(err)
-			}
-			return kb << 10
+	for _, pid := range s.pids() {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		if err != nil {
+			b.Fatal(err)
 		}
+		_, rest, _ := strings.Cut(string(text), field)
+		var kb int64
+		if _, err := fmt.Sscan(rest, &kb); err != nil {
+			b.Fatalf("read %s of process %d: %v", field, pid, err)
+		}
+		sum += kb << 10
 	}
-	b.Fatalf("no %s in /proc/PID/status", field)
-	return 0
+	return sum
 }
 
-// cpu is the processor time that all threads of the process have had, to the nanosecond.
-func (s *server) cpu(b *testing.B) time.Duration {
+// cpu is the CPU time of all threads, to the nanosecond.
+func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	b.Helper()
-	const ofProcess = 2 // CPUCLOCK_SCHED of linux/posix-timers.h: what the scheduler gave it
-	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^s.cmd.Process.Pid<<3|ofProcess), &t); err != nil {
-		b.Fatal(err)
+	const ofProcess = 2 // CPUCLOCK_SCHED of linux/posix-timers.h
+	for _, pid := range s.pids() {
+		var t unix.Timespec
+		if err := unix.ClockGettime(int32(^pid<<3|ofProcess), &t); err != nil {
+			b.Fatal(err)
+		}
+		sum += time.Duration(t.Nano())
 	}
-	return time.Duration(t.Nano())
+	return sum
 }
 
-// settled is the memory once it has not fallen for three seconds: a server gives pages back some time after a burst.
+// settled is the memory once it has not fallen for three seconds.
 func (s *server) settled(b *testing.B) int64 {
 	b.Helper()
-	low, since := s.memory(b), time.Now()
-	for tick := time.NewTicker(100 * time.Millisecond); ; <-tick.C {
-		if now := s.memory(b); now < low-64<<10 {
-			low, since = now, time.Now()
-		}
-		if time.Since(since) > 3*time.Second {
-			tick.Stop()
-			return low
-		}
-	}
+	return settledTogether(b, s)[0]
 }
 
-func (s *server) makeCertificate(b *testing.B) (store string) {
+// settledTogether returns the memory of each server once none has fallen for three seconds. A server returns pages some time after a
+// burst.
+func settledTogether(b *testing.B, servers ...*server) []int64 {
 	b.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	const noise, steady = 64 << 10, 3 * time.Second
+	high, now := make([]int64, len(servers)), make([]int64, len(servers))
+	for since := time.Now(); time.Since(since) < steady; <-time.After(100 * time.Millisecond) {
+		for i, s := range servers {
+			if now[i] = s.memory(b); now[i] < high[i]-noise {
+				high[i], since = now[i], time.Now()
+			}
+			high[i] = max(high[i], now[i])
+		}
+	}
+	return now
+}
+
+// certificate is a self-signed certificate for 127.0.0.1.
+type certificate struct {
+	keyType string
+	store   string // the path of a PEM file with the key and the certificate
+	ca      string // the certificate in PEM
+}
+
+func certificatePEM(der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
+func newCertificate(b *testing.B, keyType string) certificate {
+	b.Helper()
+	key, err := tlsparams.GenerateKey(keyType)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -224,13 +233,20 @@ func (s *server) makeCertificate(b *testing.B) (store string) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s.ca = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	store = filepath.Join(s.dir, "server.pem")
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}), s.ca...)
-	if err := os.WriteFile(store, text, 0o600); err != nil {
+	c := certificate{keyType: keyType, store: filepath.Join(b.TempDir(), "server.pem"), ca: certificatePEM(der)}
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}), c.ca...)
+	if err := os.WriteFile(c.store, text, 0o600); err != nil {
 		b.Fatal(err)
 	}
-	return store
+	return c
+}
+
+// makeCertificate gives the server a new ECDSA certificate and returns the path of its key store.
+func (s *server) makeCertificate(b *testing.B) (store string) {
+	b.Helper()
+	c := newCertificate(b, tlsparams.DefaultKeyType)
+	s.ca = c.ca
+	return c.store
 }
 
 func freeAddr(b *testing.B) netip.AddrPort {

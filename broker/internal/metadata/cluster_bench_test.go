@@ -62,8 +62,12 @@ func joinChild(servers []string, stdout io.Writer) {
 	joined := time.Since(began)
 	var used unix.Rusage
 	_ = unix.Getrusage(unix.RUSAGE_SELF, &used) // cannot fail for this process
+	// Maxrss would be at least the parent's, because it is kept across exec.
+	status, _ := os.ReadFile("/proc/self/status") // without it the parent fails on the missing figure
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	peakKB, _, _ := strings.Cut(peak, "kB")
 	say(stdout, s.ACLs().Len(), fmt.Sprintf("%x", s.Image().rules), opened.Milliseconds(), joined.Milliseconds(),
-		time.Duration(used.Utime.Nano()+used.Stime.Nano()).Milliseconds(), used.Maxrss>>10)
+		time.Duration(used.Utime.Nano()+used.Stime.Nano()).Milliseconds(), strings.TrimSpace(peakKB))
 	_ = s.Leave(ctx) // the parent has its figures
 	_ = s.Close()
 }
@@ -105,7 +109,7 @@ func BenchmarkJoin(b *testing.B) {
 			b.ReportMetric(opened/float64(b.N), "ms/open")
 			b.ReportMetric(joined/float64(b.N), "ms/join")
 			b.ReportMetric(used/float64(b.N), "cpu-ms")
-			b.ReportMetric(memory, "rss-MB")
+			b.ReportMetric(memory*1024/1e6, "rss-MB")
 		})
 	}
 }

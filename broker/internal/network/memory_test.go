@@ -63,12 +63,10 @@ func memoryServer(kind string) error {
 		return err
 	}
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
-		if in.Text() == "settled" {
-			for range 4 {
-				runtime.GC()
-			}
-			debug.FreeOSMemory()
+		for range 4 {
+			runtime.GC()
 		}
+		debug.FreeOSMemory()
 		used, usedErr := ownUsage()
 		if usedErr != nil {
 			return usedErr
@@ -232,13 +230,8 @@ func role(ctx context.Context, tb testing.TB, name string, args ...string) (in i
 	return stdin, json.NewDecoder(stdout)
 }
 
-// costs are those of one connection: bytes right after the last one has
-// connected, bytes when the collector has settled, and microseconds of the
-// server's processor until then.
-type costs struct{ storm, settled, micros int64 }
-
-// costsPerConnection measures a server with n idle connections.
-func costsPerConnection(tb testing.TB, kind string, n int) costs {
+// bytesPerConnection is the growth of a server's resident memory per idle connection, after garbage collection.
+func bytesPerConnection(tb testing.TB, kind string, n int) int64 {
 	tb.Helper()
 	receive := func(from *json.Decoder, v any) {
 		tb.Helper()
@@ -249,9 +242,9 @@ func costsPerConnection(tb testing.TB, kind string, n int) costs {
 	in, out := role(tb.Context(), tb, kind)
 	var addr string
 	receive(out, &addr)
-	measure := func(how string) usage {
+	measure := func() usage {
 		tb.Helper()
-		if _, err := fmt.Fprintln(in, how); err != nil {
+		if _, err := fmt.Fprintln(in); err != nil {
 			tb.Fatal(err)
 		}
 		var used usage
@@ -265,29 +258,9 @@ func costsPerConnection(tb testing.TB, kind string, n int) costs {
 		receive(out, &ready)
 	}
 	connect(160) // so that what is paid once is paid
-	before := measure("settled")
+	before := measure()
 	connect(n)
-	after := measure("at once")
-	per := int64(n)
-	return costs{
-		storm:   (after.RSS - before.RSS) / per,
-		micros:  (after.CPU - before.CPU) / per / 1000,
-		settled: (measure("settled").RSS - before.RSS) / per,
-	}
-}
-
-func BenchmarkIdleConnectionMemory(b *testing.B) {
-	const connections = 8000
-	for _, kind := range memoryServers {
-		b.Run(kind, func(b *testing.B) {
-			for b.Loop() {
-				cost := costsPerConnection(b, kind, connections)
-				b.ReportMetric(float64(cost.storm), "storm-B/conn")
-				b.ReportMetric(float64(cost.settled), "settled-B/conn")
-				b.ReportMetric(float64(cost.micros), "cpu-us/conn")
-			}
-		})
-	}
+	return (measure().RSS - before.RSS) / int64(n)
 }
 
 func TestIdleConnectionsCostLittleMemory(t *testing.T) {
@@ -300,7 +273,7 @@ func TestIdleConnectionsCostLittleMemory(t *testing.T) {
 	const connections = 2000
 	settled := map[string]int64{}
 	for _, kind := range memoryServers {
-		settled[kind] = costsPerConnection(t, kind, connections).settled
+		settled[kind] = bytesPerConnection(t, kind, connections)
 	}
 	t.Logf("bytes of resident set per idle connection: %v", settled)
 	if got := settled["plaintext"]; got > 1500 {

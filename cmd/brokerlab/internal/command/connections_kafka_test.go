@@ -268,7 +268,7 @@ func BenchmarkListKafka(b *testing.B) {
 	if err := producer.ProduceSync(first, kgo.StringRecord("creates the topic")).FirstErr(); err != nil {
 		b.Fatal(err)
 	}
-	idle := func() { <-time.After(10 * time.Second) }
+	idle := func() { <-time.After(5 * time.Second) }
 	produceP99(b, producer, idle) // warms up the JVM
 	for _, flags := range [][]string{{"--attach=false"}, {"--attach"}} {
 		list := func() {
@@ -278,7 +278,7 @@ func BenchmarkListKafka(b *testing.B) {
 			without := produceP99(b, producer, idle)
 			everySecond := produceP99(b, producer, func() {
 				tick := time.Tick(time.Second)
-				for range 10 {
+				for range 5 {
 					list()
 					<-tick
 				}

@@ -1,0 +1,185 @@
+package bench
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+const (
+	callersAtOnce = 16
+	callTimeout   = time.Minute
+	largeRequest  = 16 << 10
+)
+
+// caller is the one client that all compared servers get. It fails if a server negotiates other TLS parameters than the others.
+type caller struct {
+	peer    *peer
+	config  *tls.Config // nil: plaintext
+	tickets *ticketCounter
+}
+
+// ticketCounter counts the session tickets that arrive. It offers the latest one if resume is set.
+type ticketCounter struct {
+	resume bool
+	latest atomic.Pointer[tls.ClientSessionState]
+	count  atomic.Int64
+}
+
+func (t *ticketCounter) Get(string) (*tls.ClientSessionState, bool) {
+	latest := t.latest.Load()
+	return latest, t.resume && latest != nil
+}
+
+func (t *ticketCounter) Put(_ string, session *tls.ClientSessionState) {
+	t.latest.Store(session)
+	t.count.Add(1)
+}
+
+func newCaller(p *peer, protocol fleet.Protocol) *caller {
+	c := &caller{peer: p, tickets: &ticketCounter{}}
+	if protocol.TLS() {
+		c.config = &tls.Config{
+			InsecureSkipVerify: true, // verify compares the certificate instead, which leaves more CPU time to the server
+			MinVersion:         tls.VersionTLS13, CurvePreferences: []tls.CurveID{tls.X25519}, ClientSessionCache: c.tickets,
+		}
+	}
+	return c
+}
+
+// open connects, sends one small request and reads the response.
+func (c *caller) open() (conn net.Conn, err error) {
+	raw, err := net.DialTimeout("tcp", c.peer.addr.String(), callTimeout)
+	if err != nil {
+		return nil, err
+	}
+	// Close resets the connection: sockets in TIME_WAIT would use up the ports.
+	err = errors.Join(raw.SetDeadline(time.Now().Add(callTimeout)), raw.(*net.TCPConn).SetLinger(0))
+	conn = raw
+	if err == nil && c.config != nil {
+		resumes := c.tickets.resume && c.tickets.latest.Load() != nil
+		secure := tls.Client(raw, c.config)
+		if conn, err = secure, secure.Handshake(); err == nil {
+			err = c.verify(secure.ConnectionState(), resumes)
+		}
+	}
+	if err == nil {
+		err = c.request(conn, false)
+	}
+	if err != nil {
+		return nil, errors.Join(err, raw.Close())
+	}
+	return conn, nil
+}
+
+func (c *caller) verify(s tls.ConnectionState, resumes bool) error {
+	if s.CipherSuite != tls.TLS_AES_128_GCM_SHA256 || s.CurveID != c.config.CurvePreferences[0] || s.HelloRetryRequest || s.DidResume != resumes {
+		return fmt.Errorf("negotiated %s and %v, retried %v, resumed %v; want TLS_AES_128_GCM_SHA256 and %v, no retry, resumed %v",
+			tls.CipherSuiteName(s.CipherSuite), s.CurveID, s.HelloRetryRequest, s.DidResume, c.config.CurvePreferences[0], resumes)
+	}
+	if len(s.PeerCertificates) != 1 || certificatePEM(s.PeerCertificates[0].Raw) != c.peer.ca {
+		return errors.New("the server did not send exactly the benchmark's certificate")
+	}
+	return nil
+}
+
+// visit opens a connection and closes it in order. It returns when the server has closed its end.
+func (c *caller) visit() error {
+	conn, err := c.open()
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
+		return err
+	}
+	if n, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read after closing = %d bytes, %w, want EOF", n, err)
+	}
+	return nil
+}
+
+// repeat calls do n times, several at once, and checks that each TLS connection got one session ticket.
+func (c *caller) repeat(b *testing.B, n int, do func(i int) error) {
+	b.Helper()
+	before := c.tickets.count.Load()
+	all, ctx := errgroup.WithContext(b.Context())
+	all.SetLimit(callersAtOnce)
+	for i := 0; i < n && ctx.Err() == nil; i++ {
+		all.Go(func() error { return do(i) })
+	}
+	if err := all.Wait(); err != nil {
+		b.Fatalf("%s: %v", c.peer.name, err)
+	}
+	if got := c.tickets.count.Load() - before; c.config != nil && got != int64(n) {
+		b.Fatalf("%s sent %d session tickets on %d connections, want one each", c.peer.name, got, n)
+	}
+}
+
+// request makes one round trip in the peer's protocol: ApiVersions or GET, or if large, Metadata or POST with 16 KB.
+func (c *caller) request(conn net.Conn, large bool) error {
+	switch {
+	case c.peer.name == nginxName && large:
+		return httpCall(conn, fmt.Sprintf("POST / HTTP/1.1\r\nHost: bench\r\nContent-Length: %d\r\n\r\n%s", largeRequest, strings.Repeat("x", largeRequest)))
+	case c.peer.name == nginxName:
+		return httpCall(conn, "GET / HTTP/1.1\r\nHost: bench\r\n\r\n")
+	case large:
+		return kafkaCall(conn, largeMetadata())
+	}
+	return kafkaCall(conn, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "bench", ClientSoftwareVersion: "1.0"})
+}
+
+func httpCall(conn net.Conn, request string) error {
+	if _, err := io.WriteString(conn, request); err != nil {
+		return err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK || resp.Close {
+		return fmt.Errorf("response = %s, closing %v, want 200 on a connection that stays open", resp.Status, resp.Close)
+	}
+	_, err = io.Copy(io.Discard, resp.Body)
+	return err
+}
+
+func kafkaCall(conn net.Conn, req kmsg.Request) error {
+	const correlationID = 7
+	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, req, correlationID)); err != nil {
+		return err
+	}
+	var head [10]byte // size, correlation ID, and the error code if the request is ApiVersions
+	if _, err := io.ReadFull(conn, head[:]); err != nil {
+		return err
+	}
+	if binary.BigEndian.Uint32(head[4:]) != correlationID || req.Key() == kmsg.ApiVersions.Int16() && binary.BigEndian.Uint16(head[8:]) != 0 {
+		return fmt.Errorf("response starts with %x, want correlation ID %d and no error", head, correlationID)
+	}
+	_, err := io.CopyN(io.Discard, conn, int64(binary.BigEndian.Uint32(head[:]))+4-int64(len(head)))
+	return err
+}
+
+// largeMetadata asks for topics that do not exist.
+func largeMetadata() *kmsg.MetadataRequest {
+	req := &kmsg.MetadataRequest{Version: 9}
+	for i := range largeRequest / 100 {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("absent-%090d", i))})
+	}
+	return req
+}

@@ -1,0 +1,113 @@
+package bench
+
+import (
+	"crypto/tls"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// eachListener runs a sub-benchmark for TLS with each key type, and one for plaintext.
+func eachListener(b *testing.B, run func(*testing.B, fleet.Protocol, certificate)) {
+	b.Helper()
+	for _, keyType := range []string{tlsparams.DefaultKeyType, "rsa-2048"} {
+		b.Run(keyType, func(b *testing.B) { run(b, fleet.SSL, newCertificate(b, keyType)) })
+	}
+	b.Run("plaintext", func(b *testing.B) { run(b, fleet.Plaintext, newCertificate(b, tlsparams.DefaultKeyType)) })
+}
+
+// contender is a caller whose results have a name.
+type contender struct {
+	*caller
+
+	name string
+}
+
+// BenchmarkConnections measures the server's CPU time for a whole connection (accept, handshake, one small request, close) and the
+// connections per second. The servers take turns in batches, so that a change in the machine's speed affects all of them.
+func BenchmarkConnections(b *testing.B) {
+	eachListener(b, func(b *testing.B, protocol fleet.Protocol, cert certificate) {
+		b.Helper()
+		all := contenders(b, protocol, cert)
+		for _, c := range all {
+			doing("%s: warming up %s", b.Name(), c.name)
+			c.repeat(b, 1, func(int) error { return c.visit() }) // gets a ticket to resume with
+			warm := sized(300, 20)
+			if c.name == kafkaName {
+				warm = sized(4000, 20) // for the JIT compiler
+			}
+			c.batch(b, warm)
+		}
+		rounds := sized(7, 1)
+		for round := range rounds {
+			doing("%s: round %d of %d", b.Name(), round+1, rounds)
+			cpu := map[string]float64{}
+			for i := range all {
+				c := all[(i+round)%len(all)]
+				n := sized(1000, 50)
+				spent, took := c.batch(b, n)
+				cpu[c.name] = micros(spent, n)
+				report(b, c.name, cpu[c.name], "cpu-us")
+				report(b, c.name, float64(n)/took.Seconds(), "conn/s")
+			}
+			if nginx, ok := cpu[nginxName]; ok {
+				report(b, brokerlabName, cpu[brokerlabName]/nginx, "x-nginx")
+			}
+		}
+	})
+}
+
+// contenders starts the servers. With TLS they include a plain Go server, and brokerlab with other TLS parameters.
+func contenders(b *testing.B, protocol fleet.Protocol, cert certificate) (all []contender) {
+	b.Helper()
+	add := func(name string, p *peer) *caller {
+		if p.cmd == nil {
+			p.run(b)
+		}
+		all = append(all, contender{newCaller(p, protocol), name})
+		return all[len(all)-1].caller
+	}
+	peers := comparedPeers(b, protocol, cert, callersAtOnce)
+	for _, p := range peers {
+		add(p.name, p)
+	}
+	if !protocol.TLS() {
+		return all
+	}
+	add(plainGoName, plainGoPeer(b, cert))
+	add("resumed", peers[0]).tickets.resume = true
+	if cert.keyType != tlsparams.DefaultKeyType {
+		return all
+	}
+	for _, name := range []string{"secp256r1", "x25519mlkem768", "secp384r1"} {
+		add(name, peers[0]).config.CurvePreferences = []tls.CurveID{tlsparams.Group(name)}
+	}
+	client := newCertificate(b, cert.keyType)
+	pair, err := tls.LoadX509KeyPair(client.store, client.store)
+	if err != nil {
+		b.Fatal(err)
+	}
+	mutual := brokerlabPeer(b, protocol, cert, "ssl.client.auth=required", "ssl.truststore.type=PEM",
+		"ssl.truststore.location="+peers[0].write(b, "client.pem", client.ca))
+	add("mutual", mutual).config.Certificates = []tls.Certificate{pair}
+	return all
+}
+
+// batch makes n connections. The CPU time includes what the server does afterwards, such as collecting garbage or compiling, which
+// would otherwise also slow down the next server's batch.
+func (c contender) batch(b *testing.B, n int) (spent, took time.Duration) {
+	b.Helper()
+	const window, quiet = 30 * time.Millisecond, 2 * time.Millisecond
+	before, begun := c.peer.cpu(b), time.Now()
+	c.repeat(b, n, func(int) error { return c.visit() })
+	took = time.Since(begun)
+	testenv.Eventually(b, c.name+" is idle", func() bool {
+		last := c.peer.cpu(b)
+		<-time.After(window)
+		return c.peer.cpu(b)-last < quiet
+	})
+	return c.peer.cpu(b) - before, took
+}

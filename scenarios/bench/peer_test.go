@@ -1,0 +1,279 @@
+package bench
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// The names of peers, as they appear in results.
+const (
+	brokerlabName = "brokerlab"
+	kafkaName     = "kafka"
+	nginxName     = "nginx"
+	plainGoName   = "go"
+)
+
+// kafkaOptions are those of Kafka's scripts, except for a smaller initial heap and -XX:+ExplicitGCInvokesConcurrent, with which jcmd
+// GC.run would not shrink the heap.
+func kafkaOptions() []string {
+	return strings.Fields(cmp.Or(os.Getenv("KAFKA_HEAP_OPTS"), "-Xms256m -Xmx1g") +
+		" -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -Djava.awt.headless=true")
+}
+
+// peer is one of the servers that are compared, configured and ready to run.
+type peer struct {
+	*server
+
+	name     string
+	line     []string
+	env      []string
+	internal netip.AddrPort // a broker's second listener, in plaintext
+	ended    chan struct{}
+}
+
+// lowPorts counts the ports that were handed out.
+var lowPorts atomic.Int32
+
+// lowAddr returns a free address below the ephemeral ports, which stays free while Kafka starts.
+func lowAddr(b *testing.B) netip.AddrPort {
+	b.Helper()
+	const first, count, tries = 12000, 6000, 100
+	for range tries {
+		port := first + (int(lowPorts.Add(1))+os.Getpid())%count // no two of a run are the same
+		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port))
+		if l, err := net.Listen("tcp", addr.String()); err == nil {
+			_ = l.Close()
+			return addr
+		}
+	}
+	b.Fatalf("no free port in %d tries from %d on", tries, first)
+	return netip.AddrPort{}
+}
+
+func newPeer(b *testing.B, name string, cert certificate) *peer {
+	b.Helper()
+	return &peer{server: &server{dir: b.TempDir(), addr: lowAddr(b), ca: cert.ca}, name: name}
+}
+
+// write creates a file in the peer's directory and returns its path.
+func (p *peer) write(b *testing.B, name string, lines ...string) string {
+	b.Helper()
+	path := filepath.Join(p.dir, name)
+	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return path
+}
+
+// properties are those that brokerlab and Kafka share.
+func (p *peer) properties(b *testing.B, protocol fleet.Protocol, cert certificate, moreListeners string) []string {
+	b.Helper()
+	p.internal = lowAddr(b)
+	return []string{
+		"node.id=1",
+		"listeners=BENCH://" + p.addr.String() + ",INTERNAL://" + p.internal.String() + moreListeners,
+		"listener.security.protocol.map=INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,BENCH:" + string(protocol),
+		"inter.broker.listener.name=INTERNAL",
+		"listener.name.bench.ssl.keystore.type=PEM",
+		"listener.name.bench.ssl.keystore.location=" + cert.store,
+		"log.dirs=" + filepath.Join(p.dir, "data"),
+		"socket.listen.backlog.size=1024",
+		"offsets.topic.replication.factor=1",
+	}
+}
+
+func brokerlabPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more ...string) *peer {
+	b.Helper()
+	p := newPeer(b, brokerlabName, cert)
+	lines := slices.Concat(p.properties(b, protocol, cert, ""), []string{"kernel.accounting=off"}, more)
+	p.line = []string{brokerBinary(b), "broker", "--config", p.write(b, "server.properties", lines...)}
+	return p
+}
+
+// needKafka skips b without Apache Kafka or Java.
+func needKafka(b *testing.B) kafkahome.Home {
+	b.Helper()
+	home, err := kafkahome.Find(kafkahome.Default)
+	if err == nil {
+		err = kafkahome.CheckJava()
+	}
+	if err != nil {
+		b.Skip(err)
+	}
+	return home
+}
+
+// kafkaPeer formats the data directory of a broker that is its own controller. It has the cipher that brokerlab chooses.
+func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more ...string) *peer {
+	b.Helper()
+	home, p, controller := needKafka(b), newPeer(b, kafkaName, cert), lowAddr(b).String()
+	config := p.write(b, "server.properties", slices.Concat(p.properties(b, protocol, cert, ",CONTROLLER://"+controller), []string{
+		"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "controller.quorum.voters=1@" + controller,
+		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256",
+	}, more)...)
+	p.line = home.JavaWith(append(kafkaOptions(), "-Dlog4j2.configurationFile="+quietLog(b, p.dir)), kafkahome.Server, config)
+	if err := home.Format(b.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+		b.Fatal(err)
+	}
+	return p
+}
+
+// quietLog writes a Log4j configuration that logs only warnings and errors.
+func quietLog(b *testing.B, dir string) string {
+	b.Helper()
+	path := filepath.Join(dir, "log4j2.properties")
+	text := "status = error\nappender.stdout.type = Console\nappender.stdout.name = stdout\nappender.stdout.layout.type = PatternLayout\n" +
+		"appender.stdout.layout.pattern = [%d] %p %m (%c)%n\nrootLogger.level = warn\nrootLogger.appenderRef.stdout.ref = stdout\n"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	return path
+}
+
+// nginxWorkers is Debian's default on the two cores of docs/benchmarks.md.
+const nginxWorkers = 2
+
+// nginxConfig takes the workers, the address and the key store. Like brokerlab, it sends one stateless session ticket.
+const nginxConfig = `daemon off;
+pid nginx.pid;
+worker_processes %d;
+events { worker_connections %d; }
+http {
+	access_log off;
+	client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
+	keepalive_timeout 1h;
+	server {
+		listen %s ssl backlog=1024;
+		ssl_certificate %[4]q;
+		ssl_certificate_key %[4]q;
+		ssl_protocols TLSv1.3;
+		ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
+		ssl_conf_command NumTickets 1;
+		return 200 ok;
+	}
+}`
+
+func findNginx() (string, error) {
+	if path, err := exec.LookPath("nginx"); err == nil {
+		return path, nil
+	}
+	return exec.LookPath("/usr/sbin/nginx")
+}
+
+// nginxPeer has its own prefix and configuration. One worker can hold all connections without closing idle ones.
+func nginxPeer(b *testing.B, path string, cert certificate, connections int) *peer {
+	b.Helper()
+	p := newPeer(b, nginxName, cert)
+	const spare = 500
+	config := p.write(b, "nginx.conf", fmt.Sprintf(nginxConfig, nginxWorkers, connections+connections/8+spare, p.addr, cert.store))
+	p.line = []string{path, "-p", p.dir, "-c", config, "-e", "stderr"}
+	return p
+}
+
+// plainGoPeer is this binary running [serveGoroutines].
+func plainGoPeer(b *testing.B, cert certificate) *peer {
+	b.Helper()
+	p := newPeer(b, plainGoName, cert)
+	p.line, p.env = []string{os.Args[0]}, []string{comparisonEnv + "=" + p.addr.String() + " " + cert.store}
+	return p
+}
+
+// comparedPeers returns brokerlab first, then nginx (for TLS) and Kafka. A peer that is not installed is reported as skipped.
+func comparedPeers(b *testing.B, protocol fleet.Protocol, cert certificate, connections int) []*peer {
+	b.Helper()
+	peers := []*peer{brokerlabPeer(b, protocol, cert)}
+	if path, err := findNginx(); protocol.TLS() && err != nil {
+		b.Run(nginxName, func(b *testing.B) { b.Skip("nginx is not installed (Debian's package: nginx)") })
+	} else if protocol.TLS() {
+		peers = append(peers, nginxPeer(b, path, cert, connections))
+	}
+	if _, err := kafkahome.Find(kafkahome.Default); err != nil || kafkahome.CheckJava() != nil {
+		b.Run(kafkaName, func(b *testing.B) { needKafka(b) })
+		return peers
+	}
+	return append(peers, kafkaPeer(b, protocol, cert))
+}
+
+// run starts the peer and returns the time until a broker's first response, or until another peer accepts connections.
+func (p *peer) run(b *testing.B) time.Duration {
+	b.Helper()
+	log := &bytes.Buffer{}
+	cmd := exec.Command(p.line[0], p.line[1:]...)
+	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(os.Environ(), p.env...)
+	begun := time.Now()
+	if err := cmd.Start(); err != nil {
+		b.Fatalf("start %s: %v", p.name, err)
+	}
+	ctx, cancel := context.WithTimeout(b.Context(), 3*time.Minute)
+	defer cancel()
+	p.cmd, p.ended = cmd, make(chan struct{})
+	go func() {
+		_ = cmd.Wait() // the log says how it ended
+		close(p.ended)
+		cancel()
+	}()
+	b.Cleanup(func() {
+		p.end()
+		if b.Failed() {
+			b.Logf("%s said:\n%s", p.name, tail(log.String(), 4000))
+		}
+	})
+	wait, addr := waitAnswering, p.internal
+	if !addr.IsValid() {
+		wait, addr = waitAccepting, p.addr
+	}
+	if err := wait(ctx, addr); err != nil {
+		b.Fatalf("%s does not respond: %v", p.name, err)
+	}
+	took := time.Since(begun)
+	if p.name == nginxName {
+		testenv.Eventually(b, "nginx has its workers", func() bool {
+			p.workers = childrenOf(b, cmd.Process.Pid)
+			return len(p.workers) == nginxWorkers
+		})
+	}
+	return took
+}
+
+func childrenOf(b *testing.B, pid int) (children []int) {
+	b.Helper()
+	all, err := procfs.AllProcs()
+	if err != nil {
+		b.Fatal(err)
+	}
+	for _, process := range all {
+		if stat, err := process.Stat(); err == nil && stat.PPID == pid {
+			children = append(children, process.PID)
+		}
+	}
+	return children
+}
+
+// end stops the peer. It may be called again.
+func (p *peer) end() {
+	signal := syscall.SIGKILL
+	if p.name == nginxName {
+		signal = syscall.SIGTERM // so that it stops its workers
+	}
+	_ = p.cmd.Process.Signal(signal)
+	<-p.ended
+}

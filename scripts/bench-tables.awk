@@ -1,0 +1,80 @@
+# Prints a page with the tables between its marks <!-- bench: NAME --> and <!-- end --> filled from benchmark results.
+# usage: awk -v dir=RESULTS -v procs=GOMAXPROCS -f bench-tables.awk bench-tables.txt PAGE
+
+# load reads the result lines of a part once, and returns whether the part has run.
+function load(part,    file, line, f, n, i, name) {
+	if (part in loaded) return loaded[part]
+	file = dir "/" part ".txt"
+	loaded[part] = 0
+	while ((getline line < file) > 0) {
+		loaded[part] = 1
+		if (line ~ /^machine: /) machineOf[part] = substr(line, 10)
+		if (line ~ /^failed: /) failed[part] = 1
+		n = split(line, f, /[ \t]+/)
+		if (f[1] !~ /^Benchmark/ || f[2] !~ /^[0-9]+$/) continue
+		name = substr(f[1], 10)
+		sub("-" procs "$", "", name)
+		gsub(/#[0-9]+/, "", name)
+		for (i = 3; i < n; i += 2) if (f[i] ~ /^-?[0-9]/) add(name " " f[i + 1], f[i] + 0)
+	}
+	return loaded[part]
+}
+
+# add keeps the samples of a key sorted.
+function add(key, value,    i) {
+	for (i = ++count[key]; i > 1 && sample[key, i - 1] > value; i--) sample[key, i] = sample[key, i - 1]
+	sample[key, i] = value
+}
+
+# number has three significant digits, or all digits before the point.
+function number(v,    size, text) {
+	size = v < 0 ? -v : v
+	text = sprintf(size >= 100 || v == int(v) ? "%.0f" : size >= 10 ? "%.1f" : size >= 0.1 ? "%.2f" : "%.3f", v)
+	while (match(text, /[0-9][0-9][0-9][0-9](,|$)/)) text = substr(text, 1, RSTART) "," substr(text, RSTART + 1)
+	return text
+}
+
+# cell is the median and range for "BENCHMARK UNIT [DIVISOR]".
+function cell(spec,    f, key, by, n, text) {
+	by = split(spec, f, " ") > 2 ? f[3] : 1
+	key = f[1] " " f[2]
+	if (!(n = count[key])) {
+		print "not measured: " key | "cat >&2"
+		return "not measured"
+	}
+	text = number((sample[key, int((n + 1) / 2)] + sample[key, int(n / 2) + 1]) / 2 / by)
+	return n == 1 ? text : text " (" number(sample[key, 1] / by) " to " number(sample[key, n] / by) ")"
+}
+
+# table is the filled template, or "" if one of its parts has not run.
+function table(name,    part, n, i, text, rest, notes) {
+	n = split(parts[name], part, " ")
+	for (i = 1; i <= n; i++) {
+		if (!load(part[i])) return ""
+		if (machineOf[part[i]] != machine) notes = notes "\nPart `" part[i] "` was measured on " machineOf[part[i]] "\n"
+		if (part[i] in failed) notes = notes "\n**Part `" part[i] "` failed in this run**, so rounds may be missing.\n"
+	}
+	for (rest = template[name]; (i = index(rest, "{")) > 0; rest = substr(rest, n + 1)) {
+		n = index(rest, "}")
+		text = text substr(rest, 1, i - 1) cell(substr(rest, i + 1, n - i - 1))
+	}
+	return text rest notes
+}
+
+NR == FNR {
+	if ($1 == "@") {
+		name = $2
+		for (i = 3; i <= NF; i++) parts[name] = parts[name] " " $i
+	} else if (/^\|/) template[name] = template[name] $0 "\n"
+	next
+}
+
+/^<!-- end -->/ { name = replacing = "" }
+name == "machine" && NF && !replacing { machine = $0 }
+!replacing
+/^<!-- bench: / {
+	name = $3
+	if (name != "machine") replacing = table(name)
+	else if ((getline machine < (dir "/machine.txt")) > 0) replacing = machine "\n"
+	if (replacing) print "\n" replacing
+}
