@@ -43,7 +43,17 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 		}
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(withAliases(registry), promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}))
+	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
+	counts := prometheus.NewRegistry()
+	counts.MustRegister(&collector{broker: b, onlyCounts: true})
+	all, few := promhttp.HandlerFor(withAliases(registry), options), promhttp.HandlerFor(counts, options)
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("only") == "connection_count" {
+			few.ServeHTTP(w, r)
+			return
+		}
+		all.ServeHTTP(w, r)
+	})
 	mux.HandleFunc("GET /healthz", b.healthz)
 	m := &metricsServer{socket: socket, log: b.log}
 	if a, ok := socket.Addr().(*net.TCPAddr); ok {
@@ -105,7 +115,10 @@ func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 }
 
 // collector reads the broker's own counters when it is scraped.
-type collector struct{ broker *Broker }
+type collector struct {
+	broker     *Broker
+	onlyCounts bool // see [Broker.connectionCounts]
+}
 
 // Describe sends nothing: what there is depends on the listeners.
 func (*collector) Describe(chan<- *prometheus.Desc) {}
@@ -113,6 +126,10 @@ func (*collector) Describe(chan<- *prometheus.Desc) {}
 // Collect sends everything at one moment.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	b := c.broker
+	if c.onlyCounts {
+		b.connectionCounts(out)
+		return
+	}
 	counts := b.network.Counts()
 	for i := range counts {
 		listenerMetrics(out, &counts[i])
@@ -159,12 +176,24 @@ func send(out chan<- prometheus.Metric, kind prometheus.ValueType, name, help st
 	out <- m
 }
 
+// connectionCounts sends only the size of each listener's connection table. Unlike a full scrape, it visits no connection.
+func (b *Broker) connectionCounts(out chan<- prometheus.Metric) {
+	counts := b.network.Counts()
+	for i := range counts {
+		connectionCount(out, &counts[i])
+	}
+}
+
+func connectionCount(out chan<- prometheus.Metric, n *network.ListenerCounts) {
+	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(n.Established), "listener", n.Listener.Name)
+}
+
 func listenerMetrics(out chan<- prometheus.Metric, n *network.ListenerCounts) {
 	l := []string{"listener", n.Listener.Name}
 	for _, reason := range network.Reasons() {
 		counter(out, "brokerlab_connections_closed_total", "Closed connections, by reason.", float64(n.Closed[reason]), append(l, "reason", reason.String())...)
 	}
-	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(n.Established), l...)
+	connectionCount(out, n)
 	counter(out, "kafka_server_socket_server_metrics_connection_creation_total", "Admitted connections.", float64(n.Admitted), l...)
 	counter(out, "kafka_server_socket_server_metrics_connection_close_total", "Admitted connections that have closed.", float64(n.Ended), l...)
 	counter(out, "kafka_server_socket_server_metrics_incoming_byte_total", "Bytes read from clients, ciphertext over TLS.", float64(n.BytesIn), l...)
