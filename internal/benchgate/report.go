@@ -123,20 +123,28 @@ func (r *Report) JUnit() ([]byte, error) {
 	return slices.Concat([]byte(xml.Header), text, []byte("\n")), nil
 }
 
-// AddTo puts the outcome in the title of p, the checks that did not pass below its key figures, and the others at its end.
+// AddTo makes the outcome the verdict of p, with the checks that did not pass below it. The others are collapsed at its end.
 func (r *Report) AddTo(p *report.Page) {
 	p.Title += " (checks " + string(r.Outcome) + ")"
-	top := report.Section{Name: "Checks", Text: []string{r.Summary() + "."}}
-	top.Tables = slices.Concat(r.table(condition.Failed, report.Failed), r.table(condition.NotMeasured, report.Skipped))
-	p.Sections = slices.Insert(p.Sections, 1, top)
+	states := map[condition.Outcome]report.State{condition.Passed: report.Passed, condition.Failed: report.Failed, condition.NotMeasured: report.Skipped}
+	verdict := &report.Verdict{State: states[r.Outcome], Text: "Checks: " + r.Summary() + "."}
+	if ramp := p.Verdict; ramp != nil {
+		if verdict.Details = ramp.Details; len(ramp.Details) == 0 {
+			verdict.Details = []string{ramp.Text}
+		}
+	}
+	p.Verdict = verdict
+	if unmet := slices.Concat(r.table(condition.Failed, report.Failed), r.table(condition.NotMeasured, report.Skipped)); unmet != nil {
+		p.Sections = slices.Insert(p.Sections, 0, report.Section{Name: "Checks that did not pass", Tables: unmet})
+	}
 	if passed := r.table(condition.Passed, report.Passed); passed != nil {
-		p.Sections = append(p.Sections, report.Section{Name: "Other checks", Tables: passed})
+		p.Sections = append(p.Sections, report.Section{Name: "Checks that passed", Collapsed: true, Tables: passed})
 	}
 }
 
 // table lists the checks with an outcome in the colour of a state. It is nil if there are none.
 func (r *Report) table(outcome condition.Outcome, colour report.State) []report.Table {
-	t := report.Table{Name: string(outcome), Columns: []string{"run", "check", "observed"}}
+	t := report.Table{Name: string(outcome), Columns: []string{"run", "expected", "observed (source)"}}
 	for i := range r.Checks {
 		if c := &r.Checks[i]; c.Outcome == outcome {
 			t.Rows, t.States = append(t.Rows, []string{c.Run, c.Name, c.Detail()}), append(t.States, colour)

@@ -23,8 +23,21 @@ func Page(runs []Named) *report.Page {
 	}
 	r := runs[0].Result
 	p := &report.Page{Title: "Connections: " + cmp.Or(r.Target.Product, strings.Join(r.Target.Servers, ", ")), Lead: r.lead(), Sections: r.sections()}
+	p.Verdict = &report.Verdict{State: r.Verdict.state(), Text: r.Verdict.Text}
 	p.Sections[0].Headlines = headlines(runs)
 	return p
+}
+
+// state is the colour of a verdict. A run without checks neither passes nor fails, but it may not have found what it looked for.
+func (v *Verdict) state() report.State {
+	switch v.Kind {
+	case EndMax, EndLimit, EndLatency:
+		return ""
+	case EndGone, EndMemory, EndFiles:
+		return report.Failed
+	default:
+		return report.Skipped
+	}
 }
 
 // lead says what was measured, when and where.
@@ -33,10 +46,10 @@ func (r *Result) lead() []string {
 		r.Started.UTC().Format("2006-01-02 15:04:05 UTC"), r.Seconds, r.Host.Kernel, r.Host.Arch, r.Host.CPUs))
 }
 
-// sections are the verdict and the details of one run.
+// sections are what explains the verdict of one run, and its details, which are collapsed.
 func (r *Result) sections() []report.Section {
 	rows := r.Table()
-	verdict := report.Section{Name: "Verdict", Text: []string{r.Verdict.Text}}
+	verdict := report.Section{Name: "Result"}
 	if len(r.Verdict.Candidates) > 0 {
 		t := report.Table{Name: "candidates", Columns: []string{"cause", "evidence"}}
 		for _, c := range r.Verdict.Candidates {
@@ -54,8 +67,9 @@ func (r *Result) sections() []report.Section {
 		}
 		verdict.Tables = append(verdict.Tables, t)
 	}
-	steps := report.Section{
-		Name: "Steps", Text: bottlenecks(r.Steps), Plots: r.plots(), Timelines: r.timelines(),
+	steps := report.Section{Name: "Steps", Collapsed: true, Text: bottlenecks(r.Steps), Plots: r.plots()}
+	if all := r.timelines(); len(all) > 0 {
+		verdict.Chart, steps.Timelines = &all[0], all[1:]
 	}
 	if len(rows) > 0 {
 		steps.Tables = []report.Table{{Name: "per step", Columns: rows[0], Rows: rows[1:]}}
@@ -67,7 +81,7 @@ func (r *Result) sections() []report.Section {
 	if a := r.AtLimit; a != nil {
 		sections = append(sections, a.section())
 	}
-	return append(sections, report.Section{Name: "Notes", Text: r.Findings()})
+	return append(sections, report.Section{Name: "Notes", Collapsed: true, Text: r.Findings()})
 }
 
 // drawnLimits are the lines for charts of connections and of connections per second. A limit far above the run is left out, because
@@ -193,7 +207,7 @@ func empty(l report.Line) bool {
 
 // timelines are how the run went on.
 func (r *Result) timelines() []report.Timeline {
-	connections := report.Timeline{Name: "connections", Series: []report.Series{{Name: "up", Source: "clients"}}}
+	connections := report.Timeline{Name: "Connections over time", Series: []report.Series{{Name: "connected", Source: "clients"}}}
 	connections.Limits, _ = r.drawnLimits()
 	cores := report.Timeline{Name: "CPU usage", Unit: "% of one core", Series: []report.Series{{Name: "clients", Source: "kernel"}}}
 	resident := report.Timeline{Name: "resident memory of the target", Unit: "MiB", Series: []report.Series{{Name: "rss", Source: "kernel"}}}
@@ -223,7 +237,7 @@ func (r *Result) timelines() []report.Timeline {
 }
 
 func (a *AtLimit) section() report.Section {
-	s := report.Section{Name: "At the limit", Text: a.findings()}
+	s := report.Section{Name: "At the limit", Collapsed: true, Text: a.findings()}
 	before, during := a.Before, a.During
 	before.Name, during.Name = "requests of connected clients, before the first step", "requests of connected clients, after the last step"
 	for _, l := range []report.Latency{before, during} {

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,17 +11,19 @@ import (
 func comparisonPage(runs []Named) *report.Page {
 	c := NewComparison(runs)
 	overview := report.Section{Name: "Comparison", Headlines: headlines(runs)}
-	verdicts := report.Table{Name: "verdicts", Columns: []string{"run", "verdict"}}
+	verdict := &report.Verdict{Text: "How each run ended"}
 	parameters := report.Table{Name: "TLS parameters", Columns: []string{"run", "negotiated"}}
 	var names []string
 	for _, r := range runs {
 		names = append(names, r.Name)
-		verdicts.Rows = append(verdicts.Rows, []string{r.Name, r.Result.Verdict.Text})
+		verdict.Details = append(verdict.Details, r.Name+": "+r.Result.Verdict.Text)
+		if verdict.State != report.Failed {
+			verdict.State = cmp.Or(r.Result.Verdict.state(), verdict.State)
+		}
 		if text := r.Result.TLSText(); text != "" {
 			parameters.Rows = append(parameters.Rows, []string{r.Name, text})
 		}
 	}
-	overview.Tables = append(overview.Tables, verdicts)
 	if len(parameters.Rows) > 0 {
 		overview.Tables = append(overview.Tables, parameters)
 	}
@@ -31,12 +34,16 @@ func comparisonPage(runs []Named) *report.Page {
 		}
 		overview.Tables = append(overview.Tables, t)
 	}
-	p := &report.Page{Title: "Connections: " + strings.Join(names, " vs. "), Sections: []report.Section{overview, overlaid(runs, c)}}
+	sideBySide, overTime := overlaid(runs, c)
+	if len(overTime.Series) > 0 {
+		overview.Chart = &overTime
+	}
+	p := &report.Page{Title: "Connections: " + strings.Join(names, " vs. "), Verdict: verdict, Sections: []report.Section{overview, sideBySide}}
 	for _, r := range runs {
 		sections := r.Result.sections()
-		sections[0].Text = append(sections[0].Text, r.Result.lead()...)
+		sections[0].Text = r.Result.lead()
 		for i := range sections {
-			sections[i].Name = r.Name + ": " + strings.ToLower(sections[i].Name)
+			sections[i].Name, sections[i].Collapsed = r.Name+": "+strings.ToLower(sections[i].Name), true
 		}
 		p.Sections = append(p.Sections, sections...)
 	}
@@ -71,10 +78,10 @@ func headlines(runs []Named) []report.Headline {
 	return all
 }
 
-// overlaid has the charts with a line for each run, and the table of all figures.
-func overlaid(runs []Named, c *Comparison) report.Section {
-	s := report.Section{Name: "Side by side", Text: []string{"Each point is a step of the ramp, labelled with its requested connection count."}}
-	overTime := report.Timeline{Name: "connections over time"}
+// overlaid returns the plots with a line for each run and the table of all figures, and the runs' connections over time.
+func overlaid(runs []Named, c *Comparison) (report.Section, report.Timeline) {
+	s := report.Section{Name: "Side by side", Collapsed: true, Text: []string{"Each point is a step of the ramp, labelled with its requested connection count."}}
+	overTime := report.Timeline{Name: "Connections over time"}
 	var rates []report.Limit
 	for _, r := range runs {
 		connections, perSecond := r.Result.drawnLimits()
@@ -82,9 +89,6 @@ func overlaid(runs []Named, c *Comparison) report.Section {
 		if lines := r.Result.timelines(); len(lines) > 0 {
 			overTime.Series = append(overTime.Series, report.Series{Name: r.Name, Source: "clients", Points: lines[0].Series[0].Points})
 		}
-	}
-	if len(overTime.Series) > 0 {
-		s.Timelines = []report.Timeline{overTime}
 	}
 	limits := map[string][]report.Limit{"connected": overTime.Limits, "rate": rates}
 	plotted := []string{"connected", "rate", "response.p50", "response.p99", "handshake.p99", "sasl.p99", "broker.cpu", "broker.rss", "bytes.idle"}
@@ -99,7 +103,7 @@ func overlaid(runs []Named, c *Comparison) report.Section {
 	rows := c.Rows()
 	rows[0][0], rows[0][1] = "connections", "figure"
 	s.Tables = []report.Table{{Name: "all figures", Columns: rows[0], Rows: rows[1:]}}
-	return s
+	return s, overTime
 }
 
 // overlay is one figure of each run over the steps.

@@ -1,124 +1,126 @@
 package report_test
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/log"
-	"github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/chromedp"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/browsertest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// look opens all that is folded and measures the page.
-const look = `(() => {
-	document.querySelectorAll('details').forEach(d => d.open = true);
-	const box = e => e.getBoundingClientRect();
-	const name = e => e.tagName + ' ' + (e.textContent || '').trim().slice(0, 40) + ' ' + Math.round(box(e).right);
-	return {
-		width: document.documentElement.scrollWidth,
-		plots: [...document.querySelectorAll('svg')].map(s => ({
-			width: box(s).width, height: box(s).height, marks: s.querySelectorAll('path, polyline, rect').length,
-			texts: s.querySelectorAll('text').length, smallest: Math.min(...[...s.querySelectorAll('text')].map(t => box(t).height)),
-		})),
-		tooWide: [...document.querySelectorAll('body *')].filter(e => !e.closest('svg') || e.tagName === 'svg')
-			.filter(e => box(e).width > 0 && (box(e).right > innerWidth + 1 || box(e).left < -1)).map(name),
-		scrolled: [...document.querySelectorAll('.scroll')].filter(e => e.scrollWidth > e.clientWidth + 1).map(name),
-	};
-})()`
-
-// sight is what look returns.
-type sight struct {
-	Width    int64    `json:"width"`
-	Plots    []plot   `json:"plots"`
-	TooWide  []string `json:"tooWide"`  // elements that stick out of the window
-	Scrolled []string `json:"scrolled"` // boxes that have to be scrolled sideways to be read
-}
-
-// plot is one chart as the browser drew it, in pixels; Marks are its lines and bars, Smallest is its smallest text.
-type plot struct {
-	Width    float64 `json:"width"`
-	Height   float64 `json:"height"`
-	Marks    int     `json:"marks"`
-	Texts    int     `json:"texts"`
-	Smallest float64 `json:"smallest"`
-}
-
-// browser starts headless Chromium, or skips the test where there is none.
-func browser(t *testing.T) context.Context {
+// save writes a page to a file and returns its URL.
+func save(t *testing.T, page interface{ HTML() ([]byte, error) }) string {
 	t.Helper()
-	var path string
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if found, err := exec.LookPath(name); err == nil {
-			path = found
-			break
-		}
+	html, err := page.HTML()
+	path := filepath.Join(t.TempDir(), "page.html")
+	if err == nil {
+		err = os.WriteFile(path, html, 0o600)
 	}
-	if path == "" {
-		t.Skip("no Chromium is installed (Debian: apt-get install chromium)")
+	if err != nil {
+		t.Fatal(err)
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.UserDataDir(t.TempDir()), chromedp.WSURLReadTimeout(time.Minute))
-	allocator, stop := chromedp.NewExecAllocator(t.Context(), options...)
-	t.Cleanup(stop)
-	ctx, leave := chromedp.NewContext(allocator)
-	t.Cleanup(leave)
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
+	return "file://" + path
 }
 
-func TestTheReportOpensInABrowserWithEveryPlotDrawnAndNothingWiderThanTheWindow(t *testing.T) {
-	g := NewWithT(t)
-	folder := t.TempDir()
-	g.Expect(report.New("brokerlab", run()).Write(folder)).To(Succeed())
-	ctx := browser(t)
-	var mu sync.Mutex
-	var complaints []string
-	g.Expect(chromedp.Listen(ctx, func(event any) {
-		mu.Lock()
-		defer mu.Unlock()
-		switch e := event.(type) {
-		case *runtime.EventConsoleAPICalled:
-			complaints = append(complaints, fmt.Sprintf("console.%v", e.Type))
-		case *runtime.EventExceptionThrown:
-			complaints = append(complaints, e.ExceptionDetails.Text)
-		case *log.EventEntryAdded:
-			complaints = append(complaints, e.Entry.Text)
+// helpers defines all(selector), box(element), middle(element), and at(path, fraction): a point of a path in the window.
+const helpers = `var all = s => [...document.querySelectorAll(s)], box = e => e.getBoundingClientRect(),
+	middle = e => ({x: box(e).x + box(e).width / 2, y: box(e).y + box(e).height / 2}),
+	at = (p, f) => { const q = p.getPointAtLength(f * p.getTotalLength()); return new DOMPoint(q.x, q.y).matrixTransform(p.getScreenCTM()) },
+	text = s => all('svg text').find(e => e.textContent === s);`
+
+func eval[T any](b *browsertest.Browser, expression string) T {
+	return browsertest.Eval[T](b, helpers+expression)
+}
+
+func TestReportsInABrowser(t *testing.T) {
+	b := browsertest.Start(t)
+	for _, width := range browsertest.Widths() {
+		for name, check := range map[string]func(*testing.T, *browsertest.Browser, int64){
+			"the failure and its chart come first, and a link opens its detail": checkLinks,
+			"text stays text, is legible, and nothing is loaded":                checkText,
+			"each bar of a histogram is beside its label":                       checkHistogram,
+			"equal lines differ, and points are where the axes say":             checkTimeline,
+		} {
+			t.Run(fmt.Sprintf("%s at %d", name, width), func(t *testing.T) { check(t, b, width) })
 		}
-	})).To(Succeed())
-	page := "file://" + filepath.Join(folder, report.HTMLFile)
-	for _, width := range []int64{400, 1400} {
-		const windowHeight = 900
-		g.Expect(chromedp.Do(ctx, chromedp.EmulateViewport(width, windowHeight), chromedp.Navigate(page))).To(Succeed())
-		seen, err := chromedp.Run(ctx, chromedp.Evaluate[sight](look))
-		g.Expect(err).NotTo(HaveOccurred())
-		if path := os.Getenv("BROKERLAB_KEEP_REPORT"); path != "" {
-			picture, photoErr := chromedp.Run(ctx, chromedp.FullScreenshot(100))
-			g.Expect(photoErr).NotTo(HaveOccurred())
-			g.Expect(os.WriteFile(fmt.Sprintf("%s.%d.png", path, width), picture, 0o600)).To(Succeed())
-		}
-		g.Expect(seen.Plots).To(HaveLen(2), "one timeline, one histogram")
-		for _, p := range seen.Plots {
-			g.Expect(p.Width).To(BeNumerically(">", 300), "at %d pixels: %+v", width, p)
-			g.Expect(p.Height).To(BeNumerically(">", 150), "at %d pixels: %+v", width, p)
-			g.Expect(p.Marks).To(BeNumerically(">", 2), "at %d pixels: %+v", width, p)
-			g.Expect(p.Texts).To(BeNumerically(">", 4), "at %d pixels: %+v", width, p)
-			g.Expect(p.Smallest).To(BeNumerically(">", 7), "text that can be read, at %d pixels: %+v", width, p)
-		}
-		g.Expect(seen.TooWide).To(BeEmpty(), "at %d pixels", width)
-		g.Expect(seen.Scrolled).To(BeEmpty(), "at %d pixels", width)
-		g.Expect(seen.Width).To(BeNumerically("<=", width))
 	}
-	mu.Lock()
-	defer mu.Unlock()
-	g.Expect(complaints).To(BeEmpty())
+}
+
+func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
+	t.Helper()
+	g, r := NewWithT(t), report.New("brokerlab", run())
+	r.Specs[1].Timelines, r.Specs[1].Rerun = r.Specs[0].Timelines, "brokerlab run again"
+	for range 40 { // so many that the suite is collapsed
+		r.Specs = append(r.Specs, report.Spec{Suite: "listing", Name: "passes", State: report.Passed})
+	}
+	b.Open(save(t, r), width)
+	b.CheckFits("report")
+	g.Expect(eval[[]string](b, `all('main > *').slice(0, 3).map(e => e.className)`)).To(Equal([]string{"verdict failed", "failure failed", "card lead"}))
+	g.Expect(eval[int](b, `all('.timeline, .histogram').filter(e => e.checkVisibility()).length`)).To(Equal(1))
+	g.Expect(eval[[]string](b, `all('a').map(a => a.getAttribute('href')).filter(h => !document.getElementById(h.slice(1)))`)).To(BeEmpty())
+	g.Expect(eval[string](b, `document.body.innerText`)).NotTo(ContainSubstring("brokerlab run again"))
+	eval[bool](b, `all('.failure a')[0].click(), true`)
+	b.Wait(`document.body.innerText.includes("brokerlab run again")`)
+	g.Expect(eval[int](b, `all('.spec[open]').length`)).To(Equal(1))
+}
+
+func checkText(t *testing.T, b *browsertest.Browser, width int64) {
+	t.Helper()
+	g := NewWithT(t)
+	b.Open(save(t, report.New("brokerlab", run())), width)
+	eval[bool](b, `all('details').every(d => d.open = true)`)
+	b.CheckFits("report-open")
+	g.Expect(eval[int](b, `all('script, img, link, iframe').length + performance.getEntriesByType('resource').length`)).To(BeZero())
+	for _, selector := range []string{".failure pre", ".legend", ".checks", ".histogram h4"} {
+		g.Expect(eval[string](b, `all('`+selector+`').map(e => e.innerText).join()`)).To(ContainSubstring("<script>alert('x')</script>"), selector)
+	}
+	g.Expect(eval[[]float64](b, `all('svg text').map(e => box(e).height)`)).To(HaveEach(BeNumerically("~", 14, 5)))
+	g.Expect(eval[[]string](b, `all('thead th').filter(e => {
+		const r = document.createRange(); r.selectNodeContents(e); return !e.textContent.includes(' ') && r.getClientRects().length > 1
+	}).map(e => e.textContent)`)).To(BeEmpty(), "headings that break inside a word")
+}
+
+func checkHistogram(t *testing.T, b *browsertest.Browser, width int64) {
+	t.Helper()
+	counts := map[string]float64{"≤ 200 ms": 100, "≤ 500 ms": 20, "≤ 1 s": 40, "≤ 2 s": 80, "≤ 5 s": 10}
+	l := report.Latency{Name: "known", Count: 250, Buckets: []report.Bar{
+		{UpTo: 200e3, Count: 100}, {UpTo: 500e3, Count: 20}, {UpTo: 1e6, Count: 40}, {UpTo: 2e6, Count: 80}, {UpTo: 5e6, Count: 10},
+	}}
+	b.Open(save(t, &report.Page{Sections: []report.Section{{Latencies: []report.Latency{l}}}}), width)
+	beside := func(label string) float64 { // the length of the bar at the label's height
+		return eval[float64](b, `all('.histogram path').filter(p => getComputedStyle(p).fill !== 'none' && box(p).height < 30).map(box)
+			.find(r => r.top < middle(text('`+label+`')).y && middle(text('`+label+`')).y < r.bottom).width`)
+	}
+	for label, count := range counts {
+		NewWithT(t).Expect(100*beside(label)/beside("≤ 200 ms")).To(BeNumerically("~", count, 1.5), label)
+	}
+}
+
+func checkTimeline(t *testing.T, b *browsertest.Browser, width int64) {
+	t.Helper()
+	g := NewWithT(t)
+	points := []report.Point{{At: 2 * time.Second, Value: 20}, {At: 8 * time.Second, Value: 60}, {At: 9300 * time.Millisecond, Unknown: true}}
+	b.Open(save(t, &report.Page{Sections: []report.Section{{Chart: &report.Timeline{
+		Series: []report.Series{{Name: "clients", Points: points}, {Name: "broker", Points: points}, {Name: "kernel", Points: points}},
+		Limits: []report.Limit{{Name: "max.connections", Value: 80, Until: 4 * time.Second}, {Name: "max.connections", Value: 40, From: 4 * time.Second}},
+		Steps:  []report.Step{{Number: 1, Name: "connect"}, {Number: 2, Name: "lower", At: 4 * time.Second, Until: 6 * time.Second, Failed: true}},
+	}}}}), width)
+	b.CheckFits("timeline")
+	g.Expect(eval[[]string](b, `all('text.time').map(e => e.textContent)`)).To(Equal([]string{"0 s", "2 s", "4 s", "6 s", "8 s"}))
+	widths := eval[[]float64](b, `all('path.series').map(p => parseFloat(getComputedStyle(p).strokeWidth))`)
+	g.Expect(widths).To(HaveLen(3))
+	g.Expect([]float64{widths[0] - widths[1], widths[1] - widths[2]}).To(HaveEach(BeNumerically(">=", 2)), "each line shows beside the next")
+	for _, distance := range []string{
+		`at(all('path.series')[2], 0).x - middle(text('2 s')).x`, `at(all('path.series')[2], 0).y - middle(text('20')).y`,
+		`at(all('path.series')[2], 1).x - middle(text('8 s')).x`, `at(all('path.series')[2], 1).y - middle(text('60')).y`,
+		`at(all('path.limit')[0], 0).y - middle(text('80')).y`, `at(all('path.limit')[0], 1).y - middle(text('40')).y`,
+		`middle(text('✗ 2')).x - middle(text('4 s')).x`, `box(all('rect.failure')[0]).right - middle(text('6 s')).x`,
+	} {
+		g.Expect(eval[float64](b, distance)).To(BeNumerically("~", 0, 2), distance)
+	}
 }

@@ -6,57 +6,18 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/go-analyze/charts"
 )
 
-// Charts are drawn for about the width of a phone and scale to the width that they get.
+// Plots and histograms are drawn for about the width of a phone. They shrink to fit, and never grow.
 const (
 	chartWidth  = 480
 	chartHeight = 260
-	fontSize    = 13
-	// timelinePoints is how many points a line is reduced to.
-	timelinePoints = 96
+	fontSize    = 12
 	// barHeight is the room of one bar of a histogram and its label.
 	barHeight = 24
 )
-
-// Chart draws t as an SVG image for a page that uses [Style]. It is empty if there is nothing to draw.
-func (t Timeline) Chart() (template.HTML, error) {
-	var end time.Duration
-	for _, s := range t.Series {
-		for _, p := range s.Points {
-			end = max(end, p.At)
-		}
-	}
-	n := timelinePoints
-	values := make([][]float64, len(t.Series))
-	names := make([]string, len(t.Series))
-	for i, s := range t.Series {
-		values[i] = resample(s.Points, end, n)
-		names[i] = s.Name
-	}
-	if len(values) == 0 || end == 0 {
-		return "", nil
-	}
-	labels := make([]string, n)
-	for i := range labels {
-		labels[i] = fmt.Sprintf("%.1f s", end.Seconds()*float64(i)/float64(n-1))
-	}
-	opt := charts.NewLineChartOptionWithData(values)
-	opt.XAxis.Labels = labels
-	opt.XAxis.LabelCount = 5
-	opt.XAxis.BoundaryGap = new(bool)
-	opt.Symbol.Shape = charts.SymbolNone
-	opt.Legend.SeriesNames = names
-	opt.Legend.FontStyle.FontSize = fontSize
-	opt.XAxis.LabelFontStyle.FontSize = fontSize
-	counting(opt.YAxis)
-	opt.Padding, opt.ValueFormatter = room(), number
-	addLimits(&opt, t.Limits)
-	return draw(chartHeight, func(p *charts.Painter) error { return p.LineChart(opt) })
-}
 
 // addLimits draws each limit as the mark line of a series with one point. The series gives it a colour and a legend entry, and extends
 // the axis to it.
@@ -79,26 +40,6 @@ func addLimits(opt *charts.LineChartOption, limits []Limit) {
 	opt.Theme = opt.Theme.WithSeriesColors(colors)
 }
 
-// resample reads points at n even times; a line holds its value until
-// the next point, begins with its first and ends with its last.
-func resample(points []Point, end time.Duration, n int) []float64 {
-	out := make([]float64, n)
-	sorted := slices.SortedFunc(slices.Values(points), func(a, b Point) int { return int(a.At - b.At) })
-	k := 0
-	for i := range out {
-		at := time.Duration(float64(end) * float64(i) / float64(n-1))
-		for k+1 < len(sorted) && sorted[k+1].At <= at {
-			k++
-		}
-		if len(sorted) == 0 || sorted[k].At > at || at > sorted[len(sorted)-1].At {
-			out[i] = charts.GetNullValue()
-			continue
-		}
-		out[i] = sorted[k].Value
-	}
-	return out
-}
-
 // plotChart draws p as lines over its labels.
 func plotChart(p Plot) (template.HTML, error) {
 	if len(p.Labels) == 0 || len(p.Lines) == 0 {
@@ -116,6 +57,10 @@ func plotChart(p Plot) (template.HTML, error) {
 		}
 	}
 	opt := charts.NewLineChartOptionWithData(values)
+	shapes := []charts.SymbolShape{charts.SymbolSquare, charts.SymbolDiamond, charts.SymbolCircle, charts.SymbolDot}
+	for i := range opt.SeriesList {
+		opt.SeriesList[i].Symbol = charts.Symbol{Shape: shapes[i%len(shapes)], Size: float64(max(6-i, 3))}
+	}
 	opt.XAxis.Labels = p.Labels
 	opt.Legend.SeriesNames = names
 	opt.Legend.FontStyle.FontSize = fontSize
@@ -145,7 +90,7 @@ func latencyChart(l Latency) (template.HTML, error) {
 	opt.ValueAxis[0].Show, opt.ValueAxis[0].Min, opt.ValueAxis[0].Max = new(false), new(0.0), new(roomForCounts*slices.Max(values))
 	opt.SeriesList[0].Label = charts.SeriesLabel{Show: new(true), FontStyle: charts.FontStyle{FontSize: fontSize}, ValueFormatter: number}
 	opt.Padding, opt.ValueFormatter = room(), number
-	return draw(max(chartHeight, barHeight*(len(labels)+2)), func(p *charts.Painter) error { return p.BarChart(opt) })
+	return draw(barHeight*(len(labels)+1), func(p *charts.Painter) error { return p.BarChart(opt) })
 }
 
 // counting makes axes of numbers of connections or clients: from zero, in round steps.

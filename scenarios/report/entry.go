@@ -1,8 +1,6 @@
 package report
 
 import (
-	"time"
-
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/onsi/ginkgo/v2"
 )
@@ -84,33 +82,26 @@ func steps() (next func() int64) {
 	}
 }
 
-// Timeline is how several numbers of one kind went on during a spec.
-type Timeline struct {
-	Name   string   `json:"name"`
-	Unit   string   `json:"unit,omitempty"`
-	Series []Series `json:"series"`
-	Limits []Limit  `json:"limits,omitempty"`
+// Check is one condition of a spec, with what was observed. One without a Name only shows that its step ran.
+type Check struct {
+	Step     string `json:"step,omitempty"`
+	Name     string `json:"name,omitempty"`
+	Expected string `json:"expected,omitempty"`
+	Observed string `json:"observed,omitempty"` // "" if nothing was measured
+	Source   string `json:"source,omitempty"`   // of the value, or why there is none
+	State    State  `json:"state"`              // skipped if it could not be decided, or did not run
 }
 
-// Series is one line of a timeline.
-type Series struct {
-	Name   string  `json:"name"`
-	Source string  `json:"source,omitempty"` // who says so: clients, broker, kernel (exact) …
-	Points []Point `json:"points"`
-}
-
-// Point is a value at a time since the timeline's beginning.
-type Point struct {
-	At    time.Duration `json:"atNanos"`
-	Value float64       `json:"value"`
-}
+// Checks is all conditions of a spec, in their order.
+type Checks []Check
 
 // Table is rows of text.
 type Table struct {
-	Name    string     `json:"name"`
-	Columns []string   `json:"columns"`
-	Rows    [][]string `json:"rows"`
-	States  []State    `json:"-"` // colour the rows of a page; may be shorter than Rows
+	Name     string     `json:"name"`
+	Columns  []string   `json:"columns"`
+	Rows     [][]string `json:"rows"`
+	States   []State    `json:"-"` // colour the rows of a page; may be shorter than Rows
+	OnlyJSON bool       `json:"-"` // a report's page leaves it out, because it shows the same in another way
 }
 
 // StateOf is the state of a row, or "".
@@ -141,13 +132,14 @@ const (
 // Unchecked names a part of a spec that could not be checked, and why. The rest of the spec may still pass.
 type Unchecked string
 
-// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Evidence], [Lack] or [Unchecked].
+// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Checks], [Evidence], [Lack] or [Unchecked].
 type Entry interface{ entryName() string }
 
 func (f Figure) entryName() string   { return f.Name }
 func (l Latency) entryName() string  { return l.Name }
 func (t Timeline) entryName() string { return t.Name }
 func (t Table) entryName() string    { return t.Name }
+func (Checks) entryName() string     { return "checks" }
 func (Evidence) entryName() string   { return "evidence" }
 func (Unchecked) entryName() string  { return "unchecked" }
 func (Lack) entryName() string       { return "lack" }

@@ -8,14 +8,24 @@ import (
 // Page is a report of something else than suites, as one HTML file: figures, charts and tables under headings.
 type Page struct {
 	Title    string
+	Verdict  *Verdict // may be nil
 	Lead     []string // lines below the title
 	Sections []Section
 }
 
+// Verdict is the answer with which a [Page] opens.
+type Verdict struct {
+	State    State // gives the colour: [Skipped] for an answer with gaps, "" for one that neither passes nor fails
+	Text     string
+	Failures []string
+	Details  []string
+}
+
 // Section is a part of a [Page].
 type Section struct {
-	Name string
-	Text []string // paragraphs
+	Name      string
+	Text      []string // paragraphs
+	Collapsed bool     // only the name shows until it is opened
 
 	Headlines []Headline
 	Figures   []Figure
@@ -23,8 +33,9 @@ type Section struct {
 	Timelines []Timeline
 	Latencies []Latency
 	Tables    []Table
-	Search    *Search // nil for no search field
-	Grid      *Grid   // shown after Text; may be nil
+	Chart     *Timeline // shown last, in full width; may be nil
+	Search    *Search   // nil for no search field
+	Grid      *Grid     // shown after Text; may be nil
 }
 
 // Headline is a key figure, shown in large type at the top of its section.
@@ -32,12 +43,6 @@ type Headline struct {
 	Name  string
 	Value string
 	Note  string
-}
-
-// Limit is a dashed horizontal line in a chart.
-type Limit struct {
-	Name  string  `json:"name"`
-	Value float64 `json:"value"`
 }
 
 // Plot is lines over something else than time.
@@ -65,5 +70,5 @@ func (p *Page) HTML() ([]byte, error) {
 	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Grid != nil }) {
 		script += gridScript
 	}
-	return fill("page.gohtml", p, script, nil)
+	return fill("page.gohtml", p, script)
 }

@@ -25,7 +25,7 @@ func TestAPageEscapesWhatOthersWroteAndLeavesOutWhatIsNotKnown(t *testing.T) {
 	if strings.Contains(page, "<script") {
 		t.Error("a name is a script in the page")
 	}
-	if n := strings.Count(page, "<svg"); n != 2 {
+	if n := strings.Count(page, "</h4><svg") + strings.Count(page, "<figure"); n != 2 {
 		t.Errorf("the page has %d charts, want the plot and the timeline", n)
 	}
 	if n := strings.Count(page, "&lt;script&gt;"); n < 8 {

@@ -36,9 +36,18 @@ type Report struct {
 	Host      Host      `json:"host"`
 	Totals    Totals    `json:"totals"`
 	Specs     []Spec    `json:"specs"`
-	Grid      *Grid     `json:"-"` // shown after the failures; may be nil
+	Page      *Page     `json:"-"` // if not nil, it is report.html
+	// Comparisons are shown after the failures. Their data is in the specs.
+	Comparisons []Comparison `json:"-"`
 
 	ginkgo types.Report
+}
+
+// Comparison is several runs of one scenario, overlaid in one chart and side by side in a table.
+type Comparison struct {
+	Specs    []string // their names
+	Timeline Timeline
+	Table    Table
 }
 
 // Host is where the suites ran.
@@ -55,6 +64,18 @@ type Totals struct {
 	Passed  int `json:"passed"`
 	Failed  int `json:"failed"`
 	Skipped int `json:"skipped"`
+}
+
+func (t *Totals) add(s State) {
+	t.Specs++
+	switch s {
+	case Passed:
+		t.Passed++
+	case Failed:
+		t.Failed++
+	case Skipped:
+		t.Skipped++
+	}
 }
 
 // State is how a spec ended.
@@ -89,6 +110,9 @@ type Spec struct {
 	Timelines []Timeline `json:"timelines,omitempty"`
 	Tables    []Table    `json:"tables,omitempty"`
 	Plots     []Plot     `json:"-"` // suites attach none
+	Checks    Checks     `json:"checks,omitempty"`
+	// Inconclusive says that a failed spec could not run or could not be measured.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
 // SuiteOf is the suite that a spec belongs to: the first label of its outermost container, which is how `brokerlab run
@@ -120,15 +144,7 @@ func New(title string, run types.Report) *Report {
 		}
 		spec := newSpec(s)
 		r.Specs = append(r.Specs, spec)
-		r.Totals.Specs++
-		switch spec.State {
-		case Passed:
-			r.Totals.Passed++
-		case Failed:
-			r.Totals.Failed++
-		case Skipped:
-			r.Totals.Skipped++
-		}
+		r.Totals.add(spec.State)
 	}
 	return r
 }
@@ -208,11 +224,12 @@ func (s *Spec) add(entry any) {
 		v.Name = Clean(v.Name)
 		s.Latencies = append(s.Latencies, v)
 	case Timeline:
-		v.Name, v.Series = Clean(v.Name), slices.Clone(v.Series)
-		for i := range v.Series {
-			v.Series[i].Name, v.Series[i].Source = Clean(v.Series[i].Name), Clean(v.Series[i].Source)
+		s.Timelines = append(s.Timelines, v.cleaned())
+	case Checks:
+		s.Checks = nil
+		for _, c := range v {
+			s.Checks = append(s.Checks, Check{Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State})
 		}
-		s.Timelines = append(s.Timelines, v)
 	case Table:
 		v.Name, v.Columns, v.Rows = Clean(v.Name), cleanAll(v.Columns), slices.Clone(v.Rows)
 		for i := range v.Rows {

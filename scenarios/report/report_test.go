@@ -51,6 +51,7 @@ func run() types.Report {
 				entry(report.Unchecked("kernel counts")), entry(report.Unchecked("kernel counts")),
 				entry(report.Figure{Name: "clients", Value: 3000}),
 				entry(report.NewLatency(hostile, h)),
+				entry(report.Checks{{Step: hostile, Name: "connected", Expected: "= 1", Observed: "1", Source: "clients", State: report.Passed}}),
 				entry(report.Timeline{Name: hostile, Series: []report.Series{{Name: hostile, Source: "broker", Points: line}, {Name: "kernel", Source: "exact", Points: line[:200]}}}),
 			),
 			failed, skipped, it(types.SpecStateSkipped, "was left out by the filter"),
@@ -138,18 +139,18 @@ func TestThePageIsOneSafeFile(t *testing.T) {
 			continue
 		}
 		g.Expect(n.Data).NotTo(BeElementOf("script", "link", "iframe", "object", "embed", "img"))
-		if n.Data == "svg" {
+		if n.Data == "svg" && n.Parent.Data == "div" {
 			svgs++
 		}
 		for _, a := range n.Attr {
 			g.Expect(a.Key).NotTo(HavePrefix("on"))
-			g.Expect(a.Key).NotTo(BeElementOf("src", "href"))
+			g.Expect(a.Key).NotTo(Equal("src"))
+			if a.Key == "href" {
+				g.Expect(a.Val).To(HavePrefix("#"))
+			}
 		}
 	}
 	g.Expect(svgs).To(Equal(2))
-	if path := os.Getenv("BROKERLAB_KEEP_REPORT"); path != "" {
-		g.Expect(os.WriteFile(path, page, 0o600)).To(Succeed())
-	}
 }
 
 func TestAnEmptyRunStillMakesAReport(t *testing.T) {

@@ -1,0 +1,98 @@
+package report
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestTheTimeAxisHasRoundLabels(t *testing.T) {
+	for end, want := range map[time.Duration]string{
+		430 * time.Millisecond:  "0 s,0.1 s,0.2 s,0.3 s,0.4 s",
+		2400 * time.Millisecond: "0 s,0.5 s,1 s,1.5 s,2 s",
+		37 * time.Second:        "0 s,10 s,20 s,30 s",
+		11 * time.Minute:        "0 min,5 min,10 min",
+		26 * time.Hour:          "0 h,10 h,20 h",
+	} {
+		var labels []string
+		for _, tick := range timeTicks(end) {
+			labels = append(labels, tick.Label)
+		}
+		if got := strings.Join(labels, ","); got != want {
+			t.Errorf("timeTicks(%v) = %s, want %s", end, got, want)
+		}
+	}
+}
+
+func TestALongLineKeepsASinglePeakAndItsGap(t *testing.T) {
+	var s Series
+	for i := range 100_000 {
+		s.Points = append(s.Points, Point{At: time.Duration(i) * time.Second, Value: float64(50 + i%7)})
+	}
+	s.Points[33_333].Value, s.Points[70_001] = 100, Point{At: 70_001 * time.Second, Unknown: true}
+	d := drawing{end: 100_000 * time.Second, top: 125}
+	path := d.path(s)
+	if !strings.Contains(path, "L33.33 20L") || strings.Count(path, "M") != 2 || strings.Contains(path, " 100L") || len(path) > 30_000 {
+		t.Errorf("path() = %d bytes, %.200s…, want a short one with the peak, one gap and no zero", len(path), path)
+	}
+}
+
+func TestAnUnknownPointIsNoValueInJSON(t *testing.T) {
+	got, err := json.Marshal(Series{Name: "broker", Points: []Point{{At: 1, Value: 5}, {At: 2, Unknown: true}}})
+	if want := `{"name":"broker","points":[{"atNanos":1,"value":5}],"unknownAtNanos":[2]}`; err != nil || string(got) != want {
+		t.Errorf("Marshal() = %s, %v, want %s", got, err, want)
+	}
+}
+
+func TestTheLegendNamesWhatIsNotDrawn(t *testing.T) {
+	chart, err := Timeline{
+		Series: []Series{
+			{Name: "clients", Points: []Point{{}, {At: time.Second, Value: 10}}}, {Name: "kernel", Points: []Point{{Unknown: true}}},
+			{Name: "waiting", Secondary: true, Points: []Point{{}, {At: time.Second}}},
+		},
+		Limits: []Limit{{Name: "max.connections", Value: 1e6}},
+	}.Chart()
+	for text, want := range map[string]bool{"kernel: not measured": true, "max.connections = 1000000": true, "waiting": false, `class="limit"`: false} {
+		if err != nil || strings.Contains(string(chart), text) != want {
+			t.Errorf("Chart() = %s, %v, want %q in it: %v", chart, err, text, want)
+		}
+	}
+}
+
+func TestOnlyACompletePassIsAPlainPass(t *testing.T) {
+	passed := Spec{State: Passed}
+	for _, c := range []struct {
+		specs    []Spec
+		problems []string
+		want     string
+	}{
+		{[]Spec{passed}, nil, "passed"},
+		{nil, nil, "nothing was checked"},
+		{[]Spec{{State: Skipped}}, nil, "nothing was checked"},
+		{[]Spec{passed, {State: Skipped}}, nil, "passed, but not everything was checked"},
+		{[]Spec{{State: Passed, Unchecked: []string{"kernel counts"}}}, nil, "passed, but not everything was checked"},
+		{[]Spec{passed, {State: Failed, Inconclusive: true}}, nil, "inconclusive"},
+		{[]Spec{{State: Failed}, {State: Failed, Inconclusive: true}}, nil, "failed"},
+		{[]Spec{passed}, []string{"Interrupted by User"}, "interrupted"},
+		{[]Spec{passed}, []string{"AfterSuite: leak"}, "failed"},
+	} {
+		r := Report{Specs: c.specs, Problems: c.problems}
+		for i := range c.specs {
+			r.Totals.add(c.specs[i].State)
+		}
+		r.Succeeded = r.Totals.Failed == 0 && c.problems == nil
+		if got := r.verdict(); got.Text != c.want || got.State == Passed != (c.want == "passed") {
+			t.Errorf("verdict() of %+v = %+v, want %s", c, got, c.want)
+		}
+	}
+}
+
+func TestAFlatTimelineIsDrawnOnlyForAFailure(t *testing.T) {
+	flat := []Timeline{{Series: []Series{{Points: []Point{{Value: 2}, {At: time.Second, Value: 2}}}}}}
+	for state, want := range map[State]int{Passed: 0, Failed: 1} {
+		if got := newRow(&Spec{State: state, Timelines: flat}, 0).Charts; len(got) != want {
+			t.Errorf("a spec that %s has %d charts, want %d", state, len(got), want)
+		}
+	}
+}
