@@ -61,7 +61,7 @@ func addAccess(lab *topology.Lab) (access, error) {
 		if limit, set := n.Config["max.connections"]; set {
 			n.Config["max.connections"] = a.adjust("max.connections", limit)
 		}
-		if n.Config[metricsKey] == "" && uses(lab, "broker.connections") && n.Kind == topology.Broker {
+		if n.Config[metricsKey] == "" && n.Kind == topology.Broker {
 			n.Config[metricsKey] = fmt.Sprintf(":%d", freePort(n))
 		}
 	}

@@ -39,6 +39,11 @@ func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.
 			return fmt.Errorf("%s refused the config change: %w", node, err)
 		}
 	}
+	for _, c := range changes {
+		if c.Node == node {
+			r.sampler.Configure(node, c.Key, c.Value)
+		}
+	}
 	return a.applied(ctx, func() (bool, error) { return a.hasConfigs(ctx, &resource) })
 }
 

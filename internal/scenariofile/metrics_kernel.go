@@ -25,26 +25,35 @@ func (r *run) countInKernel(ctx context.Context) error {
 	}
 	r.kernels = map[string]*kernelCount{}
 	return each(r.lab.ClientBrokers(), func(name string) error {
-		node, errNode := r.live.Node(name)
-		pid, err := r.pid(ctx, name)
-		err = errors.Join(errNode, err)
+		observer, err := r.observe(ctx, name)
 		if err != nil {
 			return err
 		}
-		target := kernelsource.Target{PID: pid}
-		for _, l := range node.AllListeners() {
-			if l.Name != runnerListener {
-				target.Ports = append(target.Ports, l.Port)
-			}
-		}
-		observer, err := kernelsource.Observe(target, kernelsource.Options{})
-		if err != nil {
-			return fmt.Errorf("count the connections of %s in the kernel: %w", name, err)
-		}
-		ginkgo.DeferCleanup(observer.Close)
 		r.kernels[name] = &kernelCount{observer: observer}
 		return nil
 	})
+}
+
+// observe counts the connections of a broker's client listeners until the spec ends.
+func (r *run) observe(ctx context.Context, name string) (*kernelsource.Observer, error) {
+	node, errNode := r.live.Node(name)
+	pid, err := r.pid(ctx, name)
+	err = errors.Join(errNode, err)
+	if err != nil {
+		return nil, err
+	}
+	target := kernelsource.Target{PID: pid}
+	for _, l := range node.AllListeners() {
+		if l.Name != runnerListener {
+			target.Ports = append(target.Ports, l.Port)
+		}
+	}
+	observer, err := kernelsource.Observe(target, kernelsource.Options{})
+	if err != nil {
+		return nil, fmt.Errorf("count the connections of %s in the kernel: %w", name, err)
+	}
+	ginkgo.DeferCleanup(observer.Close)
+	return observer, nil
 }
 
 // resetKernel begins a step's high-water marks and overflows.

@@ -82,38 +82,47 @@ func (r *run) rss(ctx context.Context, n *topology.Node) (float64, error) {
 	return float64(status.VmRSS), err
 }
 
-// connections reads the size of the broker's connection table from its metrics, which takes no Kafka connection.
-func (r *run) connections(ctx context.Context, n *topology.Node) (float64, error) {
+func (r *run) connections(ctx context.Context, n *topology.Node) (total float64, err error) {
+	counts, err := r.listenerCounts(ctx, n)
+	for _, count := range counts {
+		total += float64(count)
+	}
+	return total, err
+}
+
+// listenerCounts reads the size of the broker's connection table by listener from its metrics, which takes no Kafka connection.
+func (r *run) listenerCounts(ctx context.Context, n *topology.Node) (map[string]int64, error) {
 	subnet, err := r.live.Subnet(runnerName)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	_, port, err := net.SplitHostPort(n.Config[metricsKey])
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	from, to := r.own.route(n)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics?only=connection_count", http.NoBody)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: subnet.Dialer(from), DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // only read
-	const series = "kafka_server_socket_server_metrics_connection_count{"
-	total, found := 0.0, false
+	const series = `kafka_server_socket_server_metrics_connection_count{listener="`
+	counts := map[string]int64{}
 	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
-		labels, value, _ := strings.Cut(lines.Text(), "} ")
-		if v, notNumber := strconv.ParseFloat(value, 64); notNumber == nil && strings.HasPrefix(labels, series) && !strings.Contains(labels, `"`+runnerListener+`"`) {
-			total, found = total+v, true
+		labels, value, _ := strings.Cut(lines.Text(), `"} `)
+		listener, isCount := strings.CutPrefix(labels, series)
+		if v, notNumber := strconv.ParseFloat(value, 64); notNumber == nil && isCount && listener != runnerListener {
+			counts[listener] = int64(v)
 		}
 	}
-	if !found {
-		return 0, cmp.Or(lines.Err(), errors.New("its metrics have no connection count"))
+	if len(counts) == 0 {
+		return nil, cmp.Or(lines.Err(), errors.New("its metrics have no connection count"))
 	}
-	return total, lines.Err()
+	return counts, lines.Err()
 }

@@ -2,9 +2,10 @@ package scenariofile
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
-	"time"
 
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -12,8 +13,9 @@ import (
 // table is the step as a report entry.
 func (s *StepResult) table() report.Table {
 	t := report.Table{
-		Name:    fmt.Sprintf("Step %d: %s (%s, %.1f s)", s.Number, s.Name, s.Outcome, s.Seconds),
-		Columns: []string{"line", "condition", "expected", "observed", "result", "source"},
+		Name:     fmt.Sprintf("Step %d: %s (%s, %.1f s)", s.Number, s.Name, s.Outcome, s.Seconds),
+		Columns:  []string{"line", "condition", "expected", "observed", "result", "source"},
+		OnlyJSON: true,
 	}
 	for i := range s.Checks {
 		c, state := &s.Checks[i], report.Failed
@@ -46,21 +48,33 @@ func (r *run) attachStep(s *StepResult) {
 	}
 }
 
-// sample adds the clients' gauges to the report's timeline.
-func (r *run) sample(t *fleet.Tally) {
-	const every = 200 * time.Millisecond
-	at := time.Since(r.began)
-	if n := len(r.connected.Points); n > 0 && at-r.connected.Points[n-1].At < every {
-		return
+// attachChecks adds the conditions of all steps as one table, with the steps that did not run.
+func (r *run) attachChecks() {
+	states := map[Outcome]report.State{Passed: report.Passed, Failed: report.Failed, Inconclusive: report.Skipped}
+	var all report.Checks
+	for i := range r.Result.Steps {
+		s := &r.Result.Steps[i]
+		step := fmt.Sprintf("%d. %s (%.1f s)", s.Number, s.Name, s.Seconds)
+		for k := range s.Checks {
+			c := &s.Checks[k]
+			all = append(all, report.Check{
+				Step: step, Name: c.Kind + " " + c.Metric, Expected: c.Expected, Observed: c.Observed, Source: c.Note, State: states[c.Outcome],
+			})
+		}
+		switch {
+		case s.Outcome != worstOf(s.Checks):
+			all = append(all, report.Check{Step: step, Name: "step " + string(s.Outcome), State: states[s.Outcome]})
+		case len(s.Checks) == 0:
+			all = append(all, report.Check{Step: step, State: report.Passed})
+		}
 	}
-	r.connected.Points = append(r.connected.Points, report.Point{At: at, Value: float64(t.Connected)})
-	r.waiting.Points = append(r.waiting.Points, report.Point{At: at, Value: float64(t.Waiting)})
-}
-
-func (r *run) attachTimeline() {
-	if len(r.connected.Points) > 1 && len(r.lab.Scenario.Clients) > 0 {
-		r.connected.Name, r.connected.Source, r.waiting.Name, r.waiting.Source = "connected", "clients", "waiting", "clients"
-		report.Attach(report.Timeline{Name: "Clients over time", Series: []report.Series{r.connected, r.waiting}})
+	for i := len(r.Result.Steps); i < len(r.lab.Scenario.Steps); i++ {
+		all = append(all, report.Check{Step: fmt.Sprintf("%d. %s", i+1, r.lab.Scenario.Steps[i].Name), Name: "did not run", State: report.Skipped})
+	}
+	report.Attach(all)
+	runsProgram := slices.ContainsFunc(r.lab.Scenario.Steps, func(s topology.Step) bool { return s.Action == topology.ActionExec })
+	if len(checksOf(r.lab)) == 0 && !runsProgram {
+		report.Attach(report.Unchecked("the clients and brokers: no step has until or assert"))
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -62,10 +61,10 @@ type run struct {
 	programs   []*program // in the background
 	stopped    map[string]bool
 
-	step               *StepResult
-	tallies            tallies // of the step
-	inspected          time.Time
-	connected, waiting report.Series
+	step      *StepResult
+	tallies   tallies // of the step
+	inspected time.Time
+	sampler   *sampler
 }
 
 // all builds the lab and runs the steps until one does not pass.
@@ -73,10 +72,14 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 	if err := r.setUp(ctx); err != nil {
 		return Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
 	}
+	r.startSampling(ctx)
 	defer r.attachTimeline()
+	defer r.attachChecks()
 	defer r.attachLinks()
 	for i := range r.lab.Scenario.Steps {
+		began := time.Now()
 		result := r.runStep(ctx, i)
+		r.markStep(ctx, result, began)
 		r.Result.Steps = append(r.Result.Steps, *result)
 		r.attachStep(result)
 		r.watcher.StepEnded(result)

@@ -160,7 +160,7 @@ func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.C
 func (r *run) take() error {
 	later, err := r.population.Take()
 	r.tallies.extend(later)
-	r.sample(tallies(later).sum(""))
+	r.sampleClients(later, false)
 	return err
 }
 

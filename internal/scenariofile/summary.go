@@ -37,8 +37,10 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 		runs := slices.DeleteFunc(slices.Clone(s.Scenarios), func(other *Result) bool { return other.File != result.File })
 		last := len(s.Scenarios) == len(scenarios) || scenarios[len(s.Scenarios)].Result.File != result.File
 		if last && len(runs) > 1 {
-			s.Comparisons = append(s.Comparisons, compare(runs))
-			spec.Tables = append(spec.Tables, s.Comparisons[len(s.Comparisons)-1])
+			table := compare(runs)
+			s.Comparisons, r.Comparisons = append(s.Comparisons, table), append(r.Comparisons, overlay(runs, r.Specs, table))
+			table.OnlyJSON = true
+			spec.Tables = append(spec.Tables, table)
 		}
 	}
 	r.Target = strings.Join(targets, "; ")
@@ -50,6 +52,7 @@ func (r *Result) join(spec *report.Spec, dir string) {
 	if spec.State != report.Passed && (r.Outcome == Passed || r.Message == "") { // as when the lab could not be removed
 		r.Outcome, r.Message = Inconclusive, cmp.Or(spec.Message, "it did not run")
 	}
+	spec.Inconclusive = spec.State == report.Failed && r.Outcome == Inconclusive
 	if r.Lab = spec.Lab; spec.Folder != "" {
 		r.Evidence = filepath.Join(dir, spec.Folder)
 	}
@@ -88,4 +91,37 @@ func compare(runs []*Result) report.Table {
 	}
 	t.Rows = append(t.Rows, outcomes)
 	return t
+}
+
+// overlay puts the connected clients of each run in one chart, with the runs' limits and the steps that did not pass.
+func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Comparison {
+	c := report.Comparison{Table: table, Timeline: report.Timeline{Name: "Connected clients in each run of " + report.Clean(runs[0].File)}}
+	var timelines []report.Timeline
+	for _, r := range runs {
+		one := report.Timeline{Name: report.Clean(r.Set)}
+		i := slices.IndexFunc(specs, func(s report.Spec) bool { return s.Name == report.Clean(r.Title()) })
+		line := report.Series{Name: one.Name, Source: string(r.Outcome)}
+		if i >= 0 && len(specs[i].Timelines) > 0 && specs[i].Timelines[0].Series[0].Name == connectedSeries {
+			t := &specs[i].Timelines[0]
+			c.Specs, line.Points, one.Limits, one.Steps = append(c.Specs, specs[i].Name), t.Series[0].Points, t.Limits, t.Steps
+		}
+		c.Timeline.Series, timelines = append(c.Timeline.Series, line), append(timelines, one)
+	}
+	for i, t := range timelines {
+		for _, l := range t.Limits {
+			switch shared := !slices.ContainsFunc(timelines, func(other report.Timeline) bool { return !slices.Contains(other.Limits, l) }); {
+			case !shared:
+				l.Name = fmt.Sprintf("run %d: %s", i+1, l.Name)
+			case i > 0:
+				continue
+			}
+			c.Timeline.Limits = append(c.Timeline.Limits, l)
+		}
+		c.Timeline.Series[i].Name = fmt.Sprintf("run %d: %s", i+1, t.Name)
+		if n := len(t.Steps); n > 0 && t.Steps[n-1].Failed {
+			s := t.Steps[n-1] // marked where the run ended, because its span would cover the other runs
+			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name), At: s.Until, Failed: true})
+		}
+	}
+	return c
 }

@@ -59,6 +59,9 @@ func (s *Stage) alter(ctx context.Context, changes []kmsg.IncrementalAlterConfig
 	Expect(err).NotTo(HaveOccurred())
 	Expect(resp.Resources).To(HaveLen(1))
 	if resp.Resources[0].ErrorCode == 0 {
+		for i := range changes {
+			s.timeline.Configure(s.node.Name, changes[i].Name, textOf(changes[i].Value))
+		}
 		s.settle(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
 		for i := range changes {
 			labfeed.SetConfig(s.lab.Name(), s.node.Name, changes[i].Name, changes[i].Value)

@@ -2,97 +2,140 @@ package stage
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// sampleEvery is the time between two samples of the timeline.
-const sampleEvery = 200 * time.Millisecond
+const (
+	// sampleEvery is the time between two samples of the timeline.
+	sampleEvery = 200 * time.Millisecond
+	// silence is how much later than that a sample may come before the timeline has a gap.
+	silence = time.Second
+)
 
-// timeline is the three counts of connections over a spec's time. Owned by the sampling goroutine until that has ended.
-type timeline struct {
-	begin                   time.Time
-	clients, broker, kernel report.Series
-}
-
-// sample takes the three counts, over and over, until the spec ends, and attaches them to the report. A sample that
-// cannot be had, as while a broker is down, is left out.
+// sample takes the three counts, over and over, until the spec ends, and attaches them to the report.
 func (s *Stage) sample() {
-	ctx, stop := context.WithCancel(context.Background())
-	t := &timeline{
-		begin:   time.Now(),
-		clients: report.Series{Name: "clients", Source: "client records"},
-		broker:  report.Series{Name: "broker", Source: "connection table"},
-		kernel:  report.Series{Name: "kernel"},
+	var brokers []*topology.Node
+	for _, b := range s.brokers {
+		brokers = append(brokers, &b.node.Node)
 	}
-	every := sampleEvery
+	s.timeline = conntimeline.New(brokers)
+	every, source := sampleEvery, "connection table"
 	if s.outside != nil {
-		t.broker.Source, every = "file descriptors of the process", 3*sampleEvery // which take longer to read
+		source, every = "file descriptors of the process", 3*sampleEvery // which take longer to read
 	}
+	clients := report.Series{Name: "clients", Source: "client records"}
+	ctx, stop := context.WithCancel(context.Background())
 	var sampling sync.WaitGroup
+	// The clients have their own goroutine, because a request to a broker that is down takes long to fail.
 	sampling.Go(func() {
-		tick := time.NewTicker(every)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-				t.take(ctx, s)
+		repeat(ctx, every, func() {
+			clients.Points = append(clients.Points, report.Point{At: s.timeline.At(time.Now()), Value: float64(s.up())})
+		})
+	})
+	sampling.Go(func() {
+		repeat(ctx, every, func() {
+			if counts := s.counts(ctx); ctx.Err() == nil {
+				s.timeline.Add(counts)
 			}
-		}
+		})
 	})
 	DeferCleanup(func() {
 		stop()
 		sampling.Wait()
-		if len(t.broker.Points) > 1 {
-			report.Attach(report.Timeline{Name: "Connections over time", Series: []report.Series{t.clients, t.broker, t.kernel}})
+		if len(clients.Points) > 1 {
+			t := s.timeline.Timeline("Connections over time", source, every+silence, clients)
+			t.Note += " The broker and the kernel also count the spec's admin connections."
+			t.Steps = s.steps(CurrentSpecReport())
+			report.Attach(t)
 		}
 	})
 }
 
-func (t *timeline) take(ctx context.Context, s *Stage) {
-	listed, established, answered := int64(0), int64(0), false
-	counts := true
-	for _, b := range s.brokers {
-		if b.frozen.Load() {
-			continue
+func repeat(ctx context.Context, every time.Duration, do func()) {
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			do()
 		}
+	}
+}
+
+// steps returns a marker for each By of the spec's latest attempt, and marks where it failed.
+func (s *Stage) steps(spec SpecReport) []report.Step {
+	var steps []report.Step
+	for i := range spec.SpecEvents {
+		e := &spec.SpecEvents[i]
+		if at := s.timeline.At(e.TimelineLocation.Time); e.SpecEventType == types.SpecEventByStart && at > 0 {
+			steps = append(steps, report.Step{Number: len(steps) + 1, Name: e.Message, At: at})
+		}
+	}
+	if report.StateOf(&spec) != report.Failed {
+		return steps
+	}
+	at := s.timeline.At(spec.Failure.TimelineLocation.Time)
+	if n := len(steps); n > 0 && steps[n-1].At <= at {
+		steps[n-1].Failed, steps[n-1].Until = true, at
+		return steps
+	}
+	return append(steps, report.Step{Name: "the spec failed", At: at, Failed: true})
+}
+
+// counts sums the brokers' and the kernel's counts. A broker without a process has no connections. Nothing is known if none runs, or if
+// one that runs does not answer.
+func (s *Stage) counts(ctx context.Context) conntimeline.Sample {
+	var sum conntimeline.Sample
+	counted := true
+	for _, b := range s.brokers {
 		k, err := b.sampleKernel(ctx)
 		if err != nil {
-			continue
+			if _, stopped := b.running(ctx); errors.Is(stopped, errNoAnswer) {
+				continue
+			}
+			return conntimeline.Sample{}
 		}
-		answered = true
+		if b.outside == nil {
+			labfeed.SetCounts(s.lab.Name(), b.node.Name, k)
+		}
+		if sum.Listeners == nil {
+			sum.Listeners, sum.Kernel = map[string]int64{}, new(int64)
+		}
 		for i := range k.Ports {
-			if b := k.Ports[i].Broker; b != nil {
-				listed += b.Listed
+			if p := &k.Ports[i]; p.Broker != nil {
+				sum.Listeners[p.ListenerName] += p.Broker.Listed
 			}
 		}
-		established += k.Group.Established
-		if counts = counts && k.Exactness != "unavailable"; counts {
-			t.kernel.Source = k.Mode + ", " + k.Exactness
+		*sum.Kernel += k.Group.Established
+		if counted = counted && k.Exactness != "unavailable"; sum.KernelSource == "" || k.Exactness != "exact" {
+			sum.KernelSource = k.Mode + ", " + k.Exactness
 		}
 	}
-	if !answered {
-		return
+	if !counted {
+		sum.Kernel = nil
 	}
-	at := time.Since(t.begin)
-	point := func(v int64) report.Point { return report.Point{At: at, Value: float64(v)} }
-	t.clients.Points = append(t.clients.Points, point(s.up()))
-	t.broker.Points = append(t.broker.Points, point(listed))
-	if counts {
-		t.kernel.Points = append(t.kernel.Points, point(established))
-	}
+	return sum
 }
 
 // sampleKernel is [Stage.TryKernel] without the agent.
 func (s *Stage) sampleKernel(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
-	if s.outside != nil {
+	switch {
+	case s.frozen.Load():
+		return nil, errNoAnswer
+	case s.outside != nil:
 		return s.kernelFromOutside(ctx, &s.outside.sockets)
 	}
 	return s.TryKernel(ctx)

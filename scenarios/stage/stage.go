@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -92,6 +93,8 @@ type scene struct {
 	admin   *admin.Client
 	kadm    *kadm.Client
 	capture *capture // nil unless packets are recorded
+
+	timeline *conntimeline.Recorder
 
 	saved  sync.Once // what is known of a failed spec
 	folder string    // where that is, below the report's folder

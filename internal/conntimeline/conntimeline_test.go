@@ -1,0 +1,55 @@
+package conntimeline
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+func broker(name string, config map[string]string) *topology.Node {
+	return &topology.Node{Name: name, Config: config, Listeners: []topology.Listener{{Name: "A", Protocol: "PLAINTEXT"}, {Name: "B", Protocol: "SASL_SSL"}}}
+}
+
+func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, config := gomega.NewWithT(t), map[string]string{"max.connections": "100", "max.connection.creation.rate": "5"}
+		r := New([]*topology.Node{broker("one", config), broker("two", config)})
+		<-time.After(2 * time.Second)
+		r.Configure("one", "max.connections", "10")
+		r.Configure("two", "max.connections", "10")
+		r.Configure("two", "max.ssl.connections", "3")
+		<-time.After(2 * time.Second)
+		r.Configure("one", "max.connections", "")
+		const name = "max.connections, sum of 2 brokers"
+		got := r.Timeline("", "", time.Minute)
+		g.Expect(got.Limits).To(gomega.Equal([]report.Limit{
+			{Name: name, Value: 200, Until: 2 * time.Second},
+			{Name: name, Value: 20, From: 2 * time.Second, Until: 4 * time.Second},
+			{Name: name, Value: 110, From: 4 * time.Second},
+		}))
+		g.Expect(got.Note).To(gomega.And(gomega.ContainSubstring("10/s from 0.0 s"), gomega.ContainSubstring("max.ssl.connections is not drawn")))
+	})
+}
+
+func TestMissingCountsAreGapsAndALimitOfSomeListenersHasTheirLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, r := gomega.NewWithT(t), New([]*topology.Node{broker("one", map[string]string{"max.ssl.connections": "4"})})
+		known := Sample{Listeners: map[string]int64{"A": 7, "B": 4}, Kernel: new(int64(12)), KernelSource: "exact"}
+		r.Add(known)
+		r.Add(Sample{})
+		<-time.After(4 * time.Second)
+		r.Add(known)
+		got := r.Timeline("", "", time.Second)
+		g.Expect(got.Series).To(gomega.HaveLen(3))
+		for i, value := range []float64{11, 12, 4} {
+			g.Expect(got.Series[i].Points).To(gomega.Equal([]report.Point{
+				{Value: value}, {Unknown: true}, {At: 2 * time.Second, Unknown: true}, {At: 4 * time.Second, Value: value},
+			}), got.Series[i].Name)
+		}
+	})
+}

@@ -1,0 +1,154 @@
+package conntimeline
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+const (
+	maxConnections = "max.connections"
+	maxSSL         = "max.ssl.connections"
+	maxPerIP       = "max.connections.per.ip"
+	creationRate   = "max.connection.creation.rate"
+	// valuesNamed is how many values of a rate a note has.
+	valuesNamed = 6
+)
+
+type change struct {
+	at               time.Duration
+	node, key, value string
+}
+
+// Configure records that a broker's dynamic config has changed. The value "" restores that of its file.
+func (r *Recorder) Configure(node, key, value string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.changes = append(r.changes, change{time.Since(r.began), node, key, value})
+}
+
+// split returns the listener of a config, or "", and its name without the listener's prefix.
+func split(key string) (listener, name string) {
+	rest, ok := strings.CutPrefix(key, "listener.name.")
+	if !ok {
+		return "", key
+	}
+	listener, name, _ = strings.Cut(rest, ".")
+	return listener, name
+}
+
+// keys returns the limits that any broker had at any time.
+func (r *Recorder) keys() []string {
+	var keys []string
+	for _, n := range r.brokers {
+		for key := range n.Config {
+			keys = append(keys, key)
+		}
+	}
+	for _, c := range r.changes {
+		keys = append(keys, c.key)
+	}
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		_, name := split(key)
+		return !slices.Contains([]string{maxConnections, maxSSL, maxPerIP, creationRate}, name)
+	})
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// limits returns the lines of a limit, or a sentence about one that has no line among counts.
+func (r *Recorder) limits(key string) (lines []report.Limit, note []string) {
+	name := key
+	if key == maxPerIP {
+		name += " (for each address)"
+	}
+	if len(r.brokers) > 1 {
+		name += fmt.Sprintf(", sum of %d brokers", len(r.brokers))
+	}
+	lines, partial := r.periods(key, name)
+	if partial {
+		note = append(note, key+" is not drawn while only some brokers have it.")
+	}
+	if _, config := split(key); config != creationRate || len(lines) == 0 {
+		return lines, note
+	}
+	var values []string
+	for _, l := range lines[:min(len(lines), valuesNamed)] {
+		values = append(values, fmt.Sprintf("%.0f/s from %.1f s", l.Value, l.From.Seconds()))
+	}
+	if len(lines) > valuesNamed {
+		values = append(values, "…")
+	}
+	return nil, append(note, name+": "+strings.Join(values, ", ")+".")
+}
+
+// periods returns the sum of a limit for each period in which all brokers had it. partial says that only some had it at the end of
+// a change.
+func (r *Recorder) periods(key, name string) (all []report.Limit, partial bool) {
+	const oneStep = time.Second // changes of several brokers that are this close are one
+	dynamic := map[string]string{}
+	apply := func(at time.Duration) {
+		sum, having := r.sum(key, dynamic)
+		partial = partial || having > 0 && having < len(r.brokers)
+		if n := len(all); n > 0 && all[n-1].Until == 0 {
+			if having == len(r.brokers) && all[n-1].Value == sum {
+				return
+			}
+			all[n-1].Until = at
+		}
+		if having == len(r.brokers) {
+			all = append(all, report.Limit{Name: name, Value: sum, From: at})
+		}
+	}
+	apply(0)
+	changes := slices.DeleteFunc(slices.Clone(r.changes), func(c change) bool { return c.key != key })
+	for i, c := range changes {
+		dynamic[c.node] = c.value
+		if i+1 == len(changes) || changes[i+1].node == c.node || changes[i+1].at-c.at > oneStep {
+			apply(c.at)
+		}
+	}
+	return all, partial
+}
+
+// sum adds a limit over the brokers that have it. dynamic has the values that replace those of their files.
+func (r *Recorder) sum(key string, dynamic map[string]string) (sum float64, having int) {
+	for _, n := range r.brokers {
+		text := dynamic[n.Name]
+		if text == "" {
+			text = n.Config[key]
+		}
+		if v, err := strconv.Atoi(strings.TrimSpace(text)); err == nil && v < math.MaxInt32 {
+			sum, having = sum+float64(v), having+1
+		}
+	}
+	return sum, having
+}
+
+// part returns the brokers' count of the listeners that a limit is about. ok is false for a limit of all listeners.
+func (r *Recorder) part(key string) (series report.Series, ok bool) {
+	switch listener, _ := split(key); {
+	case listener != "":
+		series = r.brokerSeries("broker, listener "+strings.ToUpper(listener), func(name string) bool { return strings.EqualFold(name, listener) })
+	case key == maxSSL:
+		series = r.brokerSeries("broker, TLS listeners", r.isTLS)
+	default:
+		return series, false
+	}
+	series.Secondary = true
+	return series, true
+}
+
+func (r *Recorder) isTLS(listener string) bool {
+	return slices.ContainsFunc(r.brokers, func(n *topology.Node) bool {
+		return slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool {
+			return strings.EqualFold(l.Name, listener) && strings.HasSuffix(l.Protocol, "SSL")
+		})
+	})
+}
