@@ -19,22 +19,32 @@ func (r *Result) Filter(f admin.DescribeFilter) ([]Row, error) {
 	if !r.Agent && (f.Principal != nil || f.Listener != nil || f.Protocol != nil || f.Software != nil) {
 		return nil, ErrNeedsAgent
 	}
+	matches, err := Matcher(f)
+	if err != nil {
+		return nil, err
+	}
+	var rows []Row
+	for i := range r.Rows {
+		if matches(&r.Rows[i]) {
+			rows = append(rows, r.Rows[i])
+		}
+	}
+	return rows, nil
+}
+
+// Matcher returns the test that [Result.Filter] applies to each row.
+func Matcher(f admin.DescribeFilter) (func(*Row) bool, error) {
 	within, err := addressFilter(f.Address)
 	if err != nil {
 		return nil, err
 	}
 	exact := func(want *string, got string) bool { return want == nil || *want == got }
 	anyCase := func(want *string, got string) bool { return want == nil || strings.EqualFold(*want, got) }
-	var rows []Row
-	for i := range r.Rows {
-		row := &r.Rows[i]
-		if within(row.Remote.Addr()) && exact(f.Principal, row.Principal) && exact(f.Software, row.SoftwareName) &&
+	return func(row *Row) bool {
+		return within(row.Remote.Addr()) && exact(f.Principal, row.Principal) && exact(f.Software, row.SoftwareName) &&
 			anyCase(f.Listener, row.ListenerName) && anyCase(f.Protocol, row.SecurityProtocol) &&
-			(len(f.Nodes) == 0 || slices.Contains(f.Nodes, row.NodeID)) {
-			rows = append(rows, *row)
-		}
-	}
-	return rows, nil
+			(len(f.Nodes) == 0 || slices.Contains(f.Nodes, row.NodeID))
+	}, nil
 }
 
 func addressFilter(text *string) (func(netip.Addr) bool, error) {

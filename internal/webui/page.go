@@ -79,7 +79,7 @@ func (p *page) addBroker(b *Broker) {
 	for i := range rows {
 		row := listenerView{Listener: rows[i], Total: i >= len(b.Listeners), Chart: p.state.charts()[chartKey{b.Name, rows[i].Name}]}
 		if !row.Total && b.Fields >= AgentFields {
-			row.Link = link(url.Values{"listener": {row.Name}, "node": {strconv.Itoa(int(b.ID))}})
+			row.Link = link(url.Values{"listener": {row.Name}, "node": {b.Node()}})
 		}
 		v.Rows = append(v.Rows, row)
 	}

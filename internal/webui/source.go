@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
@@ -56,7 +57,7 @@ const (
 
 // Broker is one broker's part of a sample.
 type Broker struct {
-	Name string // unique; in a lab, the node's name
+	Name string // unique: a lab's node name, or "broker ID"
 	ID   int32
 	// Err is why the broker is stale. The server then restores the other fields from its last good sample.
 	Err  error
@@ -71,6 +72,9 @@ type Broker struct {
 	Own         []int           // indexes of the page's own connections
 	Closed      *protocol.DescribeClosedConnectionsResponse
 }
+
+// Node returns what selects the broker in a query: its name in a lab, otherwise its ID.
+func (b *Broker) Node() string { return strings.TrimPrefix(b.Name, "broker ") }
 
 // Listener is the usage of one listener, or of several together.
 type Listener struct {

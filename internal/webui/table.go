@@ -138,7 +138,7 @@ func (v *tableView) Form() []field {
 		{Name: "listener", Label: "Listener", Example: "name"},
 		{Name: "protocol", Label: "Protocol", Options: []string{"", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}},
 		{Name: "software", Label: "Software", Example: "name"},
-		{Name: "node", Label: "Node", Example: "ID"},
+		{Name: "node", Label: "Node", Example: "ID or name"},
 		{Name: "closed", Label: "Closed", Options: []string{"", "true"}},
 		{Name: "group-by", Label: "Group by", Options: []string{"", "principal", "subnet", "address", "client-id", "software", "listener", "reason", "cause"}},
 	}

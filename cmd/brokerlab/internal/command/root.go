@@ -90,7 +90,10 @@ func finish(c *cobra.Command, env cli.Env) *cobra.Command {
 
 // commands lists the subcommands: those that only talk to brokers, and those of this system.
 func commands() []func(cli.Env) *cobra.Command {
-	return append([]func(cli.Env) *cobra.Command{acls.New, inspect.NewClients, inspect.NewCluster, kafkatools.NewConfigs, inspect.NewConnections, kafkatools.NewFeatures, lab.NewKafka, inspect.NewLimits, newVersion}, systemCommands()...)
+	return append([]func(cli.Env) *cobra.Command{
+		acls.New, inspect.NewClients, inspect.NewCluster, kafkatools.NewConfigs, inspect.NewConnections, kafkatools.NewFeatures,
+		lab.NewKafka, inspect.NewLimits, inspect.NewUI, newVersion,
+	}, systemCommands()...)
 }
 
 // scripts maps the name of one of Kafka's scripts to the command that a link of that name is.

@@ -30,6 +30,10 @@ func linkConfigs(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, 
 		})
 		return err
 	})
+	return linksOf(answers)
+}
+
+func linksOf(answers []*protocol.DescribeClientConfigsResponse) configLinks {
 	links := configLinks{}
 	for _, a := range answers {
 		for i := range a.Clients {

@@ -59,6 +59,7 @@ type labConnection struct {
 	name        string
 	listener    string
 	credentials string // as a phrase, such as "as User:admin"
+	advertised  map[string]string // by node: its address on the listener
 	close       func() error
 }
 

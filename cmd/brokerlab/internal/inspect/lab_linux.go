@@ -66,7 +66,11 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.
 	} else {
 		o.noteKafka(stderr, plan)
 	}
-	return &labConnection{name: plan.Name, listener: access.listener, credentials: credentials, close: opened.Close}, nil
+	advertised := map[string]string{}
+	for _, r := range access.routes {
+		advertised[r.node] = r.advertised
+	}
+	return &labConnection{name: plan.Name, listener: access.listener, credentials: credentials, advertised: advertised, close: opened.Close}, nil
 }
 
 // kindToQuery is Kafka for a command that works on it, if --node names a Kafka node or the lab has no brokerlab broker.

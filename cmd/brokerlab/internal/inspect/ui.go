@@ -1,0 +1,131 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/webui"
+)
+
+// The range of --interval. The client closes a connection that is idle for much longer.
+const (
+	shortestInterval = 100 * time.Millisecond
+	longestInterval  = 10 * time.Second
+)
+
+// uiOptions are the flags of brokerlab ui.
+type uiOptions struct {
+	cli.BootstrapOptions
+
+	lab      string
+	nodes    []string
+	pid      int
+	attach   bool
+	listen   string
+	interval time.Duration
+}
+
+// NewUI returns the command brokerlab ui.
+func NewUI(env cli.Env) *cobra.Command {
+	var o uiOptions
+	c := &cobra.Command{
+		Use:   "ui (--bootstrap-server host:port | --lab LAB | --pid PID)",
+		Short: "Serve a live web page of connections and limits",
+		Long: `Serve a read-only web page until interrupted, and print its URL. The page shows each listener's connections against
+its limit over time, and the table of connections list. A row links to its timeline and its pushed configuration.
+A broker that stops responding keeps its last values, marked as stale.
+
+The page is served only on loopback, and needs the random token in the URL. To see it from another machine, forward the
+port with ssh -L. Anyone who has the URL and can reach the port sees what your credentials allow.
+
+For Apache Kafka, --bootstrap-server gives the limits and --pid gives the connections; use both on the broker's host.
+--attach adds principals, listeners and software, with a Java agent that stays until the JVM ends. --lab does all
+this for a lab's Kafka nodes, and needs root.
+
+The command holds one connection to each broker, which counts toward the broker's limits. On a full listener it waits
+like any client. On the inter-broker listener, which --lab prefers, it is admitted even at max.connections, and the
+broker then closes a client's connection. --pid alone opens no connection.
+
+Needs DESCRIBE on the cluster, and DESCRIBE_CONFIGS for Kafka. Exit status: 0 when interrupted, 1 if every broker
+fails at the start, 2 for an invalid command line.`,
+		Example: `  brokerlab ui --bootstrap-server localhost:9092
+  brokerlab ui --bootstrap-server localhost:9092 --listen 127.0.0.1:8080
+  sudo brokerlab ui --lab quickstart`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := o.validate(c); err != nil {
+				return cli.Misused(c, err)
+			}
+			return o.run(c.Context(), env)
+		},
+	}
+	cli.AddBootstrap(c, &o.BootstrapOptions)
+	f := c.Flags()
+	delete(f.Lookup("bootstrap-server").Annotations, cobra.BashCompOneRequiredFlag)
+	f.StringVar(&o.lab, "lab", "", "show the brokers and the network of this `lab` (name or file)")
+	f.StringSliceVar(&o.nodes, "node", nil, "show only the broker with this `id`, or with --lab this node name; repeatable")
+	f.IntVar(&o.pid, "pid", 0, "show the connections of the Apache Kafka process with this `ID` on this machine")
+	f.BoolVar(&o.attach, "attach", false, "with --pid, load a Java agent into Kafka to get principals, listeners and software")
+	f.StringVar(&o.listen, "listen", webui.DefaultAddress, "loopback `address:port` of the page; port 0 is any free port")
+	f.DurationVar(&o.interval, "interval", webui.DefaultInterval, "`time` between samples, from 100ms to 10s")
+	return c
+}
+
+func (o *uiOptions) validate(c *cobra.Command) error {
+	has := c.Flags().Changed
+	switch {
+	case o.lab == "" && !has("bootstrap-server") && !has("pid"):
+		return errors.New("--bootstrap-server, --lab or --pid is required")
+	case has("lab") && (has("bootstrap-server") || has("pid")):
+		return errors.New("--lab cannot be used with --bootstrap-server or --pid")
+	case has("pid") && o.pid < 1:
+		return fmt.Errorf("--pid must be at least 1, not %d", o.pid)
+	case o.attach && !has("pid"):
+		return errors.New("--attach needs --pid; --lab always uses the agent")
+	case has("pid") && !has("bootstrap-server") && (has("command-config") || has("node")):
+		return errors.New("--command-config and --node need --bootstrap-server or --lab")
+	case o.interval < shortestInterval || o.interval > longestInterval:
+		return fmt.Errorf("--interval must be from %v to %v, not %v", shortestInterval, longestInterval, o.interval)
+	case has("bootstrap-server"):
+		for _, node := range o.nodes {
+			if _, err := strconv.ParseInt(node, 10, 32); err != nil {
+				return fmt.Errorf("--node: invalid broker ID %q: node names need --lab", node)
+			}
+		}
+		_, err := cli.ParseBootstrap(o.Servers)
+		return err
+	}
+	return nil
+}
+
+func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
+	server, err := webui.Listen(o.listen, o.interval)
+	if errors.Is(err, webui.ErrAddress) {
+		return cli.Usage("--listen: " + err.Error())
+	} else if err != nil {
+		return err
+	}
+	source := newUISource(ctx, env, o)
+	defer source.close()
+	defer server.Close() //nolint:errcheck // nothing is lost
+	target, err := source.open(ctx)
+	if err != nil {
+		return err
+	}
+	if err := source.check(ctx); err != nil {
+		return err
+	}
+	server.Show(target) //nolint:contextcheck // the sampler ends with the server
+	if _, err := fmt.Fprintln(env.Stdout, server.URL()); err != nil {
+		return err
+	}
+	fmt.Fprintln(env.Stderr, "brokerlab: open that URL in a browser; Ctrl-C stops the page")
+	<-ctx.Done()
+	return nil
+}
