@@ -111,6 +111,8 @@ func (c *client) drain() {
 		if _, err := c.stream().Read(scratch[:]); err != nil {
 			if !errors.Is(err, errWouldBlock) {
 				c.fail(err)
+			} else if c.tls != nil {
+				c.fleet.tlsFields.Trim(c.tls)
 			}
 			return
 		}

@@ -20,6 +20,8 @@ import (
 	"github.com/xdg-go/scram"
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
 )
 
 // Latency names what a histogram of [Fleet.Latencies] measures.
@@ -44,6 +46,8 @@ type Fleet struct {
 	stop    context.CancelFunc
 	life    context.Context //nolint:containedctx // the fleet's own: background work ends with Close
 	done    sync.WaitGroup
+
+	tlsFields tlsstate.Fields
 
 	mu      sync.RWMutex // guards clients, closed
 	clients []*client
@@ -89,6 +93,7 @@ func New(timeout time.Duration) (*Fleet, error) {
 	f := &Fleet{timeout: plan.timeout()}
 	f.life, f.stop = context.WithCancel(context.Background())
 	f.latencies.by = map[Latency]*hdrhistogram.Histogram{}
+	f.tlsFields, _ = tlsstate.Find() // without them clients only use more memory
 	f.agenda.kick = make(chan struct{}, 1)
 	poll, err := newPoller(f.event)
 	if err != nil {

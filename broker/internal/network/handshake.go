@@ -81,8 +81,8 @@ func (l *loop) handshaken(c *Conn, err error) {
 	state := s.tls.ConnectionState()
 	c.tlsInfo.Store(l.server.describe(&state))
 	l.open(c, &state)
-	l.server.fields.forgetHandshake(s.tls)
-	if err := l.server.fields.dropBuffers(s.tls); err != nil {
+	l.server.fields.ForgetHandshake(s.tls)
+	if err := l.server.fields.DropBuffers(s.tls); err != nil {
 		l.close(c, ReasonTLSFailed, err)
 		return
 	}

@@ -247,11 +247,11 @@ func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 		if !whole {
 			return ReasonNone, nil
 		}
-		if fields.lendRecord(s.tls, s.raw[:size:size]) {
+		if fields.LendRecord(s.tls, s.raw[:size:size]) {
 			s.raw = s.raw[size:]
 		}
 		err := l.readRecord(c)
-		dropErr := fields.dropBuffers(s.tls)
+		dropErr := fields.DropBuffers(s.tls)
 		switch {
 		case err == nil || errors.As(err, new(wouldBlockError)):
 			if dropErr != nil {

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
 )
 
 // Server holds the listeners and connections of one broker. Its methods are
@@ -30,7 +32,7 @@ type Server struct {
 	buffers   bufferPool
 	credit    atomic.Int64 // bytes of memory that frames hold which are not whole
 	turnstile turnstile
-	fields    tlsFields
+	fields    tlsstate.Fields
 	nobody    *Identity
 
 	unsent atomic.Int64 // bytes of the answers that have not left
@@ -74,8 +76,8 @@ func New(options Options) *Server {
 		s.options.MaxFiles = maxFiles()
 	}
 	var err error
-	if s.fields, err = findTLSFields(); s.options.renamedTLSFields {
-		s.fields = tlsFields{}
+	if s.fields, err = tlsstate.Find(); s.options.renamedTLSFields {
+		s.fields = tlsstate.Fields{}
 	}
 	if err != nil {
 		s.log.Warn("cannot free TLS handshake state: idle TLS connections use more memory", slog.String("error", err.Error()))

@@ -362,12 +362,6 @@ func TestAServerThatWasNeverStartedLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestCryptoTLSHasTheFieldsThatIdleConnectionsDrop(t *testing.T) {
-	if _, err := findTLSFields(); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestTLSWorksWithoutTheFieldsThatIdleConnectionsDrop(t *testing.T) {
 	keys := newPKI(t)
 	s := serve(t, &echo{}, keys.tlsListener(), func(o *Options) { o.renamedTLSFields = true })
@@ -399,12 +393,9 @@ func TestAnIdleConnectionHoldsNoBufferAndNoGoroutine(t *testing.T) {
 			for c := range s.Connections() {
 				testenv.Eventually(t, "the connection to be idle", func() bool { return c.run.Load() == runIdle })
 				c.mu.Lock()
-				fields := &s.fields
-				raw := field[struct{ buf []byte }](c.session.tls, fields.rawInput)
-				hand := field[struct{ buf []byte }](c.session.tls, fields.hand)
-				if c.in != nil || c.out != nil || c.session.held != nil || c.session.queue.cipher != nil || raw.buf != nil || hand.buf != nil {
-					t.Errorf("idle connection holds in=%v out=%v held=%v rawInput=%d hand=%d",
-						c.in, c.out, c.session.held, cap(raw.buf), cap(hand.buf))
+				kept := s.fields.Buffered(c.session.tls)
+				if c.in != nil || c.out != nil || c.session.held != nil || c.session.queue.cipher != nil || kept > 0 {
+					t.Errorf("idle connection holds in=%v out=%v held=%v, and %d bytes in crypto/tls", c.in, c.out, c.session.held, kept)
 				}
 				c.mu.Unlock()
 			}

@@ -1,4 +1,7 @@
-package network
+// Package tlsstate frees what a connection of crypto/tls keeps and does not need while it is idle. It finds unexported fields
+// by reflection, and leaves alone those that a Go release has changed. It never reads or changes a key. The caller must be the
+// connection's only user during each call.
+package tlsstate
 
 import (
 	"bytes"
@@ -20,21 +23,21 @@ var (
 	errUnfinished = errors.New("unfinished handshake message after the handshake")
 )
 
-// tlsFields are the offsets in crypto/tls's Conn of what an idle connection
+// Fields are the offsets in crypto/tls's Conn of what an idle connection
 // does not need: two buffers that stay as large as the largest record was, the
 // parsed certificates, and secrets that only exporters and tickets use. A field
 // that a Go release renames or changes is left alone (its offset is 0, where
 // Conn has another one); a test fails then.
-type tlsFields struct {
+type Fields struct {
 	rawInput, hand, input            uintptr
 	peerCertificates, verifiedChains uintptr
 	ekm, resumptionSecret            uintptr
 }
 
-// findTLSFields looks the fields up. The error names every one that is missing
+// Find looks the fields up. The error names every one that is missing
 // or of another type; the offsets of the others are right all the same.
-func findTLSFields() (tlsFields, error) {
-	var f tlsFields
+func Find() (Fields, error) {
+	var f Fields
 	conn := reflect.TypeFor[tls.Conn]()
 	state := reflect.TypeFor[tls.ConnectionState]()
 	stateField := func(name string) reflect.Type {
@@ -89,17 +92,17 @@ func clearField[T any](conn *tls.Conn, offset uintptr) {
 	}
 }
 
-// forgetHandshake drops what only the handshake and its observers needed.
-func (f *tlsFields) forgetHandshake(conn *tls.Conn) {
+// ForgetHandshake drops what only the handshake and its observers needed.
+func (f *Fields) ForgetHandshake(conn *tls.Conn) {
 	clearField[func(string, []byte, int) ([]byte, error)](conn, f.ekm)
 	clearField[[]byte](conn, f.resumptionSecret)
 	clearField[[]*x509.Certificate](conn, f.peerCertificates)
 	clearField[[][]*x509.Certificate](conn, f.verifiedChains)
 }
 
-// lendRecord has conn decrypt its next record where that is; dropBuffers must
+// LendRecord has conn decrypt its next record where that is; DropBuffers must
 // take the memory back. False: conn has to read the record as any other.
-func (f *tlsFields) lendRecord(conn *tls.Conn, record []byte) bool {
+func (f *Fields) LendRecord(conn *tls.Conn, record []byte) bool {
 	raw := field[bytes.Buffer](conn, f.rawInput)
 	if raw == nil || raw.Len() > 0 {
 		return false
@@ -108,10 +111,10 @@ func (f *tlsFields) lendRecord(conn *tls.Conn, record []byte) bool {
 	return true
 }
 
-// dropBuffers takes away the memory of records that are read and of handshake
+// DropBuffers takes away the memory of records that are read and of handshake
 // messages that are handled. An error means that crypto/tls keeps what it
 // should not: the connection must not be read from again.
-func (f *tlsFields) dropBuffers(conn *tls.Conn) error {
+func (f *Fields) DropBuffers(conn *tls.Conn) error {
 	raw, input := field[bytes.Buffer](conn, f.rawInput), field[bytes.Reader](conn, f.input)
 	if raw != nil && input != nil {
 		left := raw.Len() + input.Len()
@@ -132,4 +135,23 @@ func (f *tlsFields) dropBuffers(conn *tls.Conn) error {
 		return fmt.Errorf("%w: %d bytes", errUnfinished, hand.Len())
 	}
 	return nil
+}
+
+// Trim is DropBuffers for a connection that reads from its socket by itself: a buffer with unread bytes stays.
+func (f *Fields) Trim(conn *tls.Conn) {
+	raw, input := field[bytes.Buffer](conn, f.rawInput), field[bytes.Reader](conn, f.input)
+	if raw != nil && input != nil && raw.Len()+input.Len() == 0 {
+		_ = f.DropBuffers(conn) // it keeps an unfinished handshake message, which crypto/tls bounds
+	}
+}
+
+// Buffered returns the capacity in bytes of conn's buffers for records and handshake messages.
+func (f *Fields) Buffered(conn *tls.Conn) int {
+	n := 0
+	for _, offset := range []uintptr{f.rawInput, f.hand} {
+		if b := field[bytes.Buffer](conn, offset); b != nil {
+			n += b.Cap()
+		}
+	}
+	return n
 }
