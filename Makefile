@@ -126,14 +126,14 @@ e2e: build ## black-box tests of the binary, the guides and the examples, with k
 clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (20 minutes)
 	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update
 
-bench: build ## the benchmarks behind docs/benchmarks.md (minutes)
-	@scripts/bench.sh
+bench: build ## measure every figure of docs/benchmarks.md and write its tables (root, an idle machine, half an hour); PARTS="memory proxy" selects parts
+	@scripts/bench.sh $(PARTS)
 
-bench-kafka: build ## compare brokerlab with Apache Kafka in one run, into docs/benchmarks.md (minutes; make kafka comes first)
-	@scripts/bench-table.sh bench-kafka BROKERLAB_BENCH_KAFKA BenchmarkBesideKafka
+bench-kafka: build ## only the comparisons with Apache Kafka and nginx (make kafka comes first)
+	@scripts/bench.sh connections memory startup limits acls
 
-bench-front-door: build ## measure the cost of proxy mode in one run, into docs/benchmarks.md (15 minutes; make kafka comes first)
-	@scripts/bench-table.sh bench-front-door BROKERLAB_BENCH_FRONT_DOOR BenchmarkFrontDoor
+bench-front-door: build ## only the cost of proxy mode (make kafka comes first)
+	@scripts/bench.sh proxy
 
 fuzz: ## run every fuzz target for FUZZTIME (10s) each, or those that match FUZZ
 	@scripts/fuzz.sh "$${FUZZTIME:-10s}" "$${FUZZ:-}"
