@@ -50,7 +50,8 @@ type Result struct {
 	Started time.Time     `json:"-"`
 	Took    time.Duration `json:"-"`
 
-	query acl.Query
+	query  acl.Query
+	policy *policy // that Rule comes from
 }
 
 // String is the cell in one line.
@@ -206,7 +207,8 @@ func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Re
 		reason := b.reason(q)
 		r := Result{
 			Principal: row.Principal, From: row.From, Listener: row.Listener, Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
-			Expected: verdict(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(), query: q,
+			Expected: verdict(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(),
+			query: q, policy: b.policy,
 		}
 		seen, err := b.ask(ctx, p, s, q, cell.Allow, &r.Request)
 		r.Took = time.Since(r.Started)

@@ -61,7 +61,11 @@ func asExpected(b *Book) []Result {
 	var all []Result
 	for i := range b.Rows {
 		for _, c := range b.Rows[i].Cells {
-			all = append(all, Result{Principal: b.Rows[i].Principal, Expected: verdict(c.Allow), Seen: verdict(c.Allow), Outcome: Kept, query: b.Rows[i].query(c.Operation)})
+			q := b.Rows[i].query(c.Operation)
+			all = append(all, Result{
+				Principal: q.Principal, From: q.Client, Resource: resourceText(q.Type, q.Name), Operation: q.Operation.String(),
+				Expected: verdict(c.Allow), Seen: verdict(c.Allow), Outcome: Kept, query: q, policy: b.policy,
+			})
 		}
 	}
 	return all
@@ -233,7 +237,11 @@ func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
 	}
 	for _, name := range []string{report.HTMLFile, report.JSONFile, report.JUnitFile} {
 		text := string(must(os.ReadFile(filepath.Join(dir, name)))(t))
-		if !strings.Contains(text, "1 of 2 ACLs exercised") || !strings.Contains(text, "not exercised: 2: ALLOW Group:developers") {
+		gap := "not exercised: 2: ALLOW Group:developers"
+		if name == report.HTMLFile {
+			gap = `not exercised: 1 of 2</h3></summary><ul><li id="acl-2">#2 ALLOW Group:developers`
+		}
+		if !strings.Contains(text, "1 of 2 ACLs exercised") || !strings.Contains(text, gap) {
 			t.Errorf("%s lacks the coverage", name)
 		}
 	}

@@ -21,7 +21,7 @@ func Report(title, file string, results []Result, started time.Time) *report.Rep
 }
 
 // Report is [Report] with a first suite for the coverage: one spec for the count, and a skipped one for each ACL that was not
-// exercised.
+// exercised. If the results come from a check, the HTML is a grid of the decisions instead of a list of specs.
 func (r *Run) Report(title string) *report.Report {
 	at := types.CodeLocation{FileName: r.File}
 	total := spec(coverageSuite, r.Coverage.String(), at, types.SpecStatePassed, "")
@@ -45,6 +45,7 @@ func (r *Run) Report(title string) *report.Report {
 	made.Specs[0].Figures = []report.Figure{
 		{Name: "ACLs exercised", Value: float64(r.Coverage.Exercised)}, {Name: "ACLs", Value: float64(r.Coverage.ACLs)},
 	}
+	made.Page = r.page(made)
 	return made
 }
 

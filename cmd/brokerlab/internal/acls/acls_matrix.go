@@ -33,9 +33,12 @@ func newACLsMatrix(env cli.Env) *cobra.Command {
 		Long: `Show which operations each principal may perform on which resources, and from which addresses. The ACLs are those of
 a cluster or of files. The matrix holds for every client address.
 
-The text and the page (--html) list what is allowed; everything else is denied. Resources with the same permissions share an
+The text lists what is allowed; everything else is denied. Resources with the same permissions share an
 entry. A prefix (orders-*) or * is listed once, and a name under it only if its permissions differ. Of a principal's entries,
 the most specific one applies.
+
+--html prints one offline page: a grid of resources and networks for each principal, with filters. A cell shows its deciding
+ACLs, and the page names the ACLs that decide no cell.
 
 --format json is not grouped. It has a row for each principal, resource and set of allowed operations, also an empty set.
 A row with "standsFor" covers the names under that prefix that no ACL names.
@@ -43,7 +46,7 @@ A row with "standsFor" covers the names under that prefix that no ACL names.
 CIDR hosts match nobody before Kafka 4.4. If the version is not known, 4.4 is assumed, and each entry that differs also shows
 the permissions before 4.4.
 
-The limit is 1,000,000 rows. Beyond it, select a principal or a resource.
+The limit is 1,000,000 rows, or cells of the page. Beyond it, select a principal or a resource.
 
 Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit.`,
 		Example: `  brokerlab acls matrix --acls examples/acls/acls.txt --principal User:billing
@@ -60,7 +63,7 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit.`,
 	f.StringVar(&o.group, "group", "", "only the group of this `name`")
 	f.StringVar(&o.transactionalID, "transactional-id", "", "only this transactional `id`")
 	f.BoolVar(&o.cluster, "cluster", false, "only the cluster")
-	f.BoolVar(&o.html, "html", false, "print an HTML page with a search field instead of text")
+	f.BoolVar(&o.html, "html", false, "print an HTML page with a filterable grid instead of text")
 	addACLSource(c, &o.aclSource)
 	cli.AddFormat(c, &o.format)
 	return c
@@ -105,14 +108,18 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	asJSON := o.format == cli.FormatJSON && !o.html
+	asJSON := o.format == cli.FormatJSON
 	var cells []audit.Cell
 	var summary *audit.Summary
+	var page []byte
 	err = withProgress(ctx, env, "resources evaluated", func(tell func(done, of int)) (err error) {
 		options := audit.MatrixOptions{Want: want, Before44: !s.Version.Known, Progress: tell}
-		if asJSON {
+		switch {
+		case o.html:
+			page, err = matrixPage(s, options)
+		case asJSON:
 			cells, err = audit.MatrixWith(s.Policy(), options)
-		} else {
+		default:
 			summary, err = audit.Summarize(s.Policy(), options)
 		}
 		return err
@@ -123,15 +130,16 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
+	if o.html {
+		_, err = env.Stdout.Write(page)
+		return err
+	}
 	if asJSON {
 		return printMatrixJSON(env.Stdout, cells, s)
 	}
 	report := &matrixReport{Summary: summary, Want: want}
 	if s.Version.Known && acl.CountCIDR(s.ACLs) > 0 || slices.ContainsFunc(summary.Entries, func(e audit.Entry) bool { return e.Differs }) {
 		report.Version = cidrNote(s.Version)
-	}
-	if o.html {
-		return printMatrixPage(env.Stdout, report, s.From, s.Warnings)
 	}
 	return printMatrix(env.Stdout, report)
 }

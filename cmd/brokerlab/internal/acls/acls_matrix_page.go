@@ -1,57 +1,72 @@
 package acls
 
 import (
-	"io"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/aclsource"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// printMatrixPage writes the matrix as an HTML page. An entry is one row, so that a search never shows only a part of it.
-func printMatrixPage(out io.Writer, m *matrixReport, from string, warnings []string) error {
-	table := report.Table{Columns: []string{"Principal", "Resource", "Allowed"}}
-	versions := slices.ContainsFunc(m.Entries, func(e audit.Entry) bool { return e.Differs })
-	if versions {
-		table.Columns = append(table.Columns, "Allowed before Kafka 4.4")
+// matrixPage returns the matrix as an HTML page.
+func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
+	policy := s.Policy()
+	sheets, err := audit.Sheets(policy, o)
+	if err != nil {
+		return nil, err
 	}
-	for i := range m.Entries {
-		e := &m.Entries[i]
-		row := []string{principalText(e.Principal), resourcesText(e.Resources), grantLines(e.Grants)}
-		if e.Differs {
-			row = append(row, grantLines(e.Before44))
-		} else if versions {
-			row = append(row, "the same")
-		}
-		table.Rows = append(table.Rows, row)
+	m := newMatrixGrid(policy, o.Before44)
+	grid := m.grid(sheets, o.Want)
+	page := report.Page{
+		Title: "ACL matrix" + selectionText(o.Want), Verdict: matrixVerdict(grid.ACLs),
+		Lead: []string{"ACLs of " + s.From, "Computed from the ACLs. No request was sent to test a decision; brokerlab check does that."},
 	}
-	page := report.Page{Title: "ACL matrix", Lead: []string{"ACLs of " + from}}
-	if len(warnings) > 0 {
-		page.Sections = append(page.Sections, report.Section{Name: "Warnings", Text: warnings})
+	if len(s.Warnings) > 0 {
+		page.Sections = append(page.Sections, report.Section{Name: "Warnings", Text: s.Warnings})
 	}
-	page.Sections = append(page.Sections, report.Section{
-		Name: "Permissions", Text: m.Notes(), Tables: []report.Table{table},
-		Search: &report.Search{
-			Label: "Show entries that contain",
-			Note:  `Hidden entries still apply: a prefix, an exception to it, or "anybody else" may cover the name that you look for.`,
-		},
-	})
-	html, err := page.HTML()
-	if err == nil {
-		_, err = out.Write(html)
+	help := []string{"Of a principal's rows, the most specific one applies. An operation that a cell does not list is denied."}
+	if m.differing > 0 || s.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
+		help = append(help, cidrNote(s.Version))
 	}
-	return err
+	notes := []string{"Two requests can succeed although their own cell denies them: CREATE on the cluster is enough to create any " +
+		"topic, and WRITE on a topic is enough for an idempotent producer."}
+	if supers := slices.Sorted(maps.Keys(s.SuperUsers)); len(supers) > 0 {
+		notes = append(notes, "Super users may do everything from every address: "+cli.Shown(strings.Join(supers, "; "))+".")
+	}
+	page.Sections = append(page.Sections, report.Section{Name: "Permissions", Text: help, Grid: grid}, report.Section{Name: "Notes", Text: notes})
+	return page.HTML()
 }
 
-// grantLines has a line for each set of operations, with all of its addresses.
-func grantLines(grants []audit.Grant) string {
-	if len(grants) == 0 {
-		return "nothing"
+// selectionText names what the flags select, for the title.
+func selectionText(want audit.Want) string {
+	text := ""
+	if want.Principal != "" {
+		text = " of " + cli.Shown(want.Principal)
 	}
-	lines := make([]string, len(grants))
-	for i, g := range grants {
-		lines[i] = strings.Join(operationNames(g.Allowed), ", ") + " from " + strings.Join(rangeTexts(g.Ranges), ", ")
+	if want.Name != "" {
+		text += " on " + want.Type.String() + " " + listedName(audit.Resource{Name: want.Name})
 	}
-	return strings.Join(lines, "\n")
+	return text
+}
+
+// matrixVerdict counts the ACLs without effect. A matrix tests no expectation, so it neither passes nor fails.
+func matrixVerdict(acls []report.GridACL) *report.Verdict {
+	idle := 0
+	for _, one := range acls {
+		if one.Gap != "" {
+			idle++
+		}
+	}
+	switch {
+	case len(acls) == 0:
+		return &report.Verdict{Text: "No ACL applies here."}
+	case idle == 0:
+		return &report.Verdict{Text: cli.Plural(len(acls), "ACL") + ": each decides at least one cell."}
+	}
+	return &report.Verdict{State: report.Skipped, Text: fmt.Sprintf("%s, %d of them without effect in this matrix.", cli.Plural(len(acls), "ACL"), idle)}
 }

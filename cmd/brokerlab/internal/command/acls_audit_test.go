@@ -53,7 +53,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 		{"expand --acls " + folded + " --to jsonl", 0, `"host":"10.0.0.3"`},
 		{"expand --acls " + folded + " --to jsonl --limit 3", 2, ""},
 		{"matrix --acls " + folded, 0, "READ, DESCRIBE"},
-		{"matrix --acls " + folded + " --html", 0, "<td>READ, DESCRIBE from 10.0.0.0/30"},
+		{"matrix --acls " + folded + " --html", 0, ">10.0.0.0/30</th>"},
 		{"matrix --acls " + folded + " --topic t --group g", 2, ""},
 	} {
 		got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(test.line)...)...)

@@ -60,8 +60,8 @@ func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	expectACLs(t, matrix+" --principal User:mirror", 0, "on TOPIC * READ, DESCRIBE", "on TOPIC t7 DESCRIBE", "most specific", "!t8")
 	expectACLs(t, matrix+" --principal User:x --topic t1", 0, "User:x may do nothing on TOPIC t1.")
 	expectACLs(t, matrix+" --principal User:x --super-users User:x", 0, "User:x is a super user", "!denied", "!nothing")
-	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tr><td>"); n != 102 {
-		t.Errorf("the page has %d entries, want 102", n)
+	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tr data-name="); n != 208 {
+		t.Errorf("the page has %d rows, want one for each of 202 ACLs and 6 for anybody else", n)
 	}
 	var rows []struct{ Allowed []string }
 	if err := json.Unmarshal([]byte(expectACLs(t, matrix+" --principal User:u5 --format json", 0).out), &rows); err != nil || len(rows) != 206 {
@@ -73,7 +73,7 @@ func TestNamesStayTextInTheMatrix(t *testing.T) {
 	t.Parallel()
 	matrix := "matrix --acls " + readACLsFile(t, "ALLOW User:<b> <img> *", "ALLOW User:<b> a* *", "ALLOW User:<b> c,d *")
 	expectACLs(t, matrix, 0, `TOPIC <img>, "a*", "c,d"`)
-	expectACLs(t, matrix+" --html", 0, "&lt;img&gt;", "!<img>", "!<b>")
+	expectACLs(t, matrix+" --html", 0, "&lt;img&gt;", "!<img>", "!User:<b>")
 }
 
 func TestADiffGroupsWhatOneACLDecides(t *testing.T) {
@@ -100,7 +100,7 @@ func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
 	matrix := "matrix --allow-everyone --topic t --acls " + readACLsFile(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
 	expectACLs(t, matrix, 0, "from 10.0.0.0/8 before Kafka 4.4: nothing User:b", "Kafka 4.4 is assumed")
-	expectACLs(t, matrix+" --html", 0, "from 10.0.0.0/8</td><td>nothing</td>", "<td>the same</td>", "Kafka 4.4 is assumed")
+	expectACLs(t, matrix+" --html", 0, "DESCRIBE (#1)</i><small>allowed before Kafka 4.4: nothing", "DESCRIBE (#2)</i></button>", "Kafka 4.4 is assumed")
 	expectACLs(t, matrix+" --format json", 0, `"known": false`, `"before44": [ { "from": [ "10.0.0.0/8" ], "allowed": [] } ]`)
 	expectACLs(t, matrix+" --principal User:b", 0, "!4.4")
 	expectACLs(t, matrix+" --kafka-version 4.4", 0, "from 10.0.0.0/8", "Kafka 4.4 (from --kafka-version)", "!before")

@@ -51,7 +51,8 @@ default in a pipe or file, adds a line for every decision.
 With --bootstrap-server a running cluster is checked instead of a lab, as one principal and from this machine. Only requests
 that change nothing are sent, and the decisions that they do not show are unproven.
 
-With --report-dir the directory gets report.html, report.json and junit.xml, as from brokerlab run.
+With --report-dir the directory gets report.html, report.json and junit.xml. The page has the verdict, the failures, the
+coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, a decision could not be
 checked, no decision was proven, or --require-coverage is set and an ACL was not exercised.`,

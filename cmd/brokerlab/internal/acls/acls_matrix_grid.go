@@ -1,0 +1,163 @@
+package acls
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// The results of a matrix, in the order of its legend.
+const (
+	cellAllowed = iota
+	cellDenied
+	cellUnmatched
+)
+
+// matrixGrid evaluates the cells of a matrix, and records which ACLs decide them.
+type matrixGrid struct {
+	policy     *audit.Policy
+	authorizer *acl.Authorizer
+	before44   *acl.Authorizer     // nil unless it is wanted and can differ
+	numbers    map[acl.Binding]int // from 1; that of the first of equal ACLs
+
+	deciding   map[int]bool
+	overridden map[int]int // for an ALLOW, a DENY that decides a cell that it matches
+	differing  int         // cells that Kafka before 4.4 decides otherwise
+}
+
+func newMatrixGrid(p *audit.Policy, before44 bool) *matrixGrid {
+	m := &matrixGrid{policy: p, authorizer: p.Authorizer(), numbers: map[acl.Binding]int{}, deciding: map[int]bool{}, overridden: map[int]int{}}
+	for i, b := range slices.Backward(p.Rules) {
+		m.numbers[b] = i + 1
+	}
+	if before44 && acl.CountCIDR(p.Rules) > 0 {
+		earlier := *p
+		earlier.Rules = acl.WithoutCIDRMatching(p.Rules)
+		m.before44 = earlier.Authorizer()
+	}
+	return m
+}
+
+func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
+	slices.SortStableFunc(sheets, func(a, b audit.Sheet) int { return m.rank(a.Principal) - m.rank(b.Principal) })
+	g := &report.Grid{
+		Sheets: sheets, Covered: "ACLs that decide a cell", Uncovered: "ACLs that decide no cell",
+		Results: []report.GridResult{
+			cellAllowed:   {Label: "allowed", Symbol: "✓", Colour: "green"},
+			cellDenied:    {Label: "denied by an ACL", Symbol: "✗", Colour: "red"},
+			cellUnmatched: {Label: "denied: no ACL matches", Symbol: "–", Colour: "grey"},
+		},
+		Others: audit.SomebodyElse,
+		FilterNote: `Besides the names that contain your text, this shows the prefix or * that covers exactly that text, and the rows of ` +
+			`"anybody else" that can apply. Type a whole name to see all that applies to it.`,
+	}
+	for _, s := range sheets {
+		rows := make([][]report.GridCell, len(s.Resources))
+		for i, r := range s.Resources {
+			for _, n := range s.Networks {
+				rows[i] = append(rows[i], m.cell(s.Principal, r, n.Client))
+			}
+		}
+		g.Cells = append(g.Cells, rows)
+	}
+	for i, b := range m.policy.Rules {
+		if m.numbers[b] == i+1 && selects(want, b) {
+			g.ACLs = append(g.ACLs, report.GridACL{Number: i + 1, Text: ruleText(b.AsStored()), Gap: m.gap(b)})
+		}
+	}
+	return g
+}
+
+// rank puts the super users last, because their cells are all alike.
+func (m *matrixGrid) rank(who string) int {
+	if _, super := m.policy.SuperUsers[who]; super {
+		return 1
+	}
+	return 0
+}
+
+// selects reports whether an ACL is about the selected principal and resource.
+func selects(want audit.Want, b acl.Binding) bool {
+	return (want.Principal == "" || b.Principal == want.Principal || b.Principal == acl.Everybody) &&
+		(want.Name == "" || b.Type == want.Type && b.Covers(want.Name))
+}
+
+func (m *matrixGrid) cell(who string, r audit.Resource, client netip.Addr) report.GridCell {
+	var c report.GridCell
+	var earlier []acl.Operation
+	differs := false
+	for _, op := range acl.Operations(r.Type) {
+		q := acl.Query{Principal: who, Client: client, Operation: op, Type: r.Type, Name: r.Name}
+		d := m.decision(q)
+		c.Decisions = append(c.Decisions, d)
+		if m.before44 == nil {
+			continue
+		}
+		allowed := m.before44.Authorize(q)
+		differs = differs || allowed != (d.Result == cellAllowed)
+		if allowed {
+			earlier = append(earlier, op)
+		}
+	}
+	if differs {
+		c.Note = "allowed before Kafka 4.4: " + cmp.Or(operationsText(earlier), "nothing")
+		m.differing++
+	}
+	return c
+}
+
+func (m *matrixGrid) decision(q acl.Query) report.GridDecision {
+	reason, d := report.ExplainDecision(m.authorizer, m.numbers, q)
+	for _, number := range d.ACLs {
+		m.deciding[number] = true
+	}
+	switch {
+	case reason.Rule == acl.SuperUser:
+		d.Result, d.Text = cellAllowed, "super user"
+	case reason.Rule == acl.DefaultAllow:
+		d.Result, d.Text = cellAllowed, "allowed, no ACLs"
+	case reason.Allowed:
+		d.Result = cellAllowed
+	case reason.Rule == acl.MatchingRule:
+		d.Result, d.Text = cellDenied, "denied"
+		for _, b := range m.authorizer.Index.Matching(q) {
+			m.overridden[m.numbers[b]] = d.ACLs[0]
+		}
+	default:
+		d.Result = cellUnmatched
+	}
+	return d
+}
+
+// gap says why an ACL decides no cell, or returns "" if it decides one.
+func (m *matrixGrid) gap(b acl.Binding) string {
+	number := m.numbers[b]
+	_, super := m.policy.SuperUsers[b.Principal]
+	switch {
+	case m.deciding[number]:
+		return ""
+	case super:
+		return "the principal is a super user"
+	case m.overridden[number] != 0:
+		return fmt.Sprintf("a DENY, such as #%d, overrides it in every cell that it matches", m.overridden[number])
+	case b.Operation != acl.All && !slices.Contains(acl.Operations(b.Type), b.Operation):
+		return fmt.Sprintf("no request needs %s on a resource of type %s", b.Operation, b.Type)
+	}
+	client, err := netip.ParseAddr(b.Host)
+	if err != nil {
+		client = netip.IPv4Unspecified()
+	}
+	why := acl.WhyNot(b, acl.Query{Principal: b.Principal, Client: client.Unmap(), Operation: b.Operation, Type: b.Type, Name: b.Name})
+	switch {
+	case why == acl.HostSpelling:
+		return "its host matches no client: Kafka prints that address as " + acl.HostText(client)
+	case why == acl.HostName || why == acl.UnparsableRange || why == acl.RangeUnsupported:
+		return "its host matches no client (" + why.String() + ")"
+	}
+	return "it applies to no request of this matrix"
+}

@@ -1,0 +1,280 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+)
+
+const (
+	openCells   = 200 // how many cells may be unfolded at first: the browser lays out only those
+	openGaps    = 10  // up to this many uncovered ACLs are unfolded
+	mostColumns = 5   // the cells of a wider sheet wrap, and each names its network
+	longSheet   = 100 // the rows of a longer sheet are laid out when they come into view
+	mostNamed   = 2   // how many ACLs a cell names, and how many narrower networks a column
+)
+
+// gridView is a [Grid] as grid.gohtml and grid.js read it.
+type gridView struct {
+	*Grid
+
+	Principals []*principalView
+	Operations []acl.Operation
+	Decisions  [][]any // each distinct decision: operation, result, text, why and ACLs
+	Total      int     // of cells
+	OpenCells  int
+	Gaps, Rest []GridACL
+	OpenGaps   bool
+
+	known      map[string]int // the index in Decisions
+	operations map[acl.Operation]bool
+}
+
+type principalView struct {
+	Name, Label string
+	Others      bool
+	Open        bool
+	Sheets      []sheetView
+	Counts      []lineView
+
+	cells  int
+	counts []int // of decisions, by result
+}
+
+type sheetView struct {
+	Wide, Long bool
+	Columns    []columnView
+	Rows       []rowView
+}
+
+type columnView struct{ Label, Except, Bits string }
+
+type rowView struct {
+	Type        acl.ResourceType
+	Name, Label string
+	Prefix      bool
+	Cells       []cellView
+}
+
+type cellView struct {
+	Network, Decisions, Note string
+	Lines                    []lineView
+}
+
+type lineView struct{ Colour, Text string }
+
+func newGridView(g *Grid) *gridView {
+	v := &gridView{Grid: g, OpenCells: openCells, known: map[string]int{}, operations: map[acl.Operation]bool{}}
+	for i := range g.Sheets {
+		if who := g.Sheets[i].Principal; i == 0 || who != g.Sheets[i-1].Principal {
+			p := &principalView{Name: who, Label: gridName(who), Others: who == g.Others, counts: make([]int, len(g.Results))}
+			if p.Others {
+				p.Label = "anybody else"
+			}
+			v.Principals = append(v.Principals, p)
+		}
+		v.addSheet(v.Principals[len(v.Principals)-1], &g.Sheets[i], g.Cells[i])
+	}
+	v.Operations = slices.Sorted(maps.Keys(v.operations))
+	v.summarize()
+	for _, one := range g.ACLs {
+		one.Text, one.Gap = Clean(one.Text), Clean(one.Gap)
+		if one.Gap != "" {
+			v.Gaps = append(v.Gaps, one)
+		} else {
+			v.Rest = append(v.Rest, one)
+		}
+	}
+	v.OpenGaps = len(v.Gaps) <= openGaps
+	return v
+}
+
+// summarize counts each principal's results, orders the principals, and chooses those that start unfolded.
+func (v *gridView) summarize() {
+	var first, rest []*principalView
+	for _, p := range v.Principals {
+		urgent := false
+		for i, n := range p.counts[:len(p.counts)-1] {
+			if r := v.Results[i]; n > 0 {
+				p.Counts = append(p.Counts, lineView{r.Colour, fmt.Sprintf("%s %d %s", r.Symbol, n, r.Label)})
+				urgent = urgent || r.First
+			}
+		}
+		if urgent {
+			first = append(first, p)
+		} else {
+			rest = append(rest, p)
+		}
+	}
+	v.Principals = slices.Concat(first, rest)
+	opened := 0
+	for i, p := range v.Principals {
+		p.Open = opened < openCells && (i < len(first) || v.Total <= openCells || len(v.Principals) == 1)
+		opened += p.cells
+	}
+}
+
+func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell) {
+	sheet := sheetView{Wide: len(s.Networks) > mostColumns, Long: len(s.Resources) > longSheet, Columns: columns(s.Networks)}
+	for i, r := range s.Resources {
+		row := rowView{Type: r.Type, Name: r.Name, Label: gridName(r.Name), Prefix: r.Others != ""}
+		if row.Prefix {
+			row.Name = strings.TrimSuffix(r.Others, acl.AnyName)
+			row.Label = gridName(row.Name) + acl.AnyName
+		}
+		for k, c := range cells[i] {
+			column := sheet.Columns[k]
+			row.Cells = append(row.Cells, cellView{
+				Network: strings.TrimSpace(column.Label + " " + column.Except), Decisions: v.intern(c.Decisions), Note: Clean(c.Note), Lines: v.lines(c.Decisions),
+			})
+			for _, d := range c.Decisions {
+				p.counts[d.Result]++
+			}
+		}
+		p.cells += len(row.Cells)
+		v.Total += len(row.Cells)
+		sheet.Rows = append(sheet.Rows, row)
+	}
+	p.Sheets = append(p.Sheets, sheet)
+}
+
+// intern returns the indexes of decisions in the list that the script reads.
+func (v *gridView) intern(decisions []GridDecision) string {
+	indexes := make([]string, len(decisions))
+	for i, d := range decisions {
+		key := fmt.Sprint(int(d.Operation), d.Result, d.ACLs, len(d.Text), d.Text, d.Why)
+		index, ok := v.known[key]
+		if !ok {
+			index, v.known[key], v.operations[d.Operation] = len(v.Decisions), len(v.Decisions), true
+			v.Decisions = append(v.Decisions, []any{d.Operation.String(), d.Result, v.text(d), Clean(d.Why), append([]int{}, d.ACLs...)})
+		}
+		indexes[i] = strconv.Itoa(index)
+	}
+	return strings.Join(indexes, " ")
+}
+
+func (v *gridView) text(d GridDecision) string {
+	r := v.Results[d.Result]
+	return r.Symbol + " " + cmp.Or(d.Text, r.Label)
+}
+
+// lines has a line for each result of a cell, with its operations and its deciding ACLs.
+func (v *gridView) lines(decisions []GridDecision) []lineView {
+	quiet := len(v.Results) - 1
+	rest := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == quiet })
+	if len(rest) == 0 {
+		return []lineView{{v.Results[quiet].Colour, v.text(GridDecision{Result: quiet})}}
+	}
+	slices.SortStableFunc(rest, func(a, b GridDecision) int { return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text)) })
+	var lines []lineView
+	for len(rest) > 0 {
+		n := 1
+		for n < len(rest) && rest[n].Result == rest[0].Result && rest[n].Text == rest[0].Text {
+			n++
+		}
+		lines = append(lines, lineView{v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + operationsAndACLs(rest[:n], len(decisions))})
+		rest = rest[n:]
+	}
+	return lines
+}
+
+// operationsAndACLs describes some of a cell's decisions, which has this many in all.
+func operationsAndACLs(decisions []GridDecision, all int) string {
+	var operations, acls []string
+	for _, d := range decisions {
+		if name := d.Operation.String(); !slices.Contains(operations, name) {
+			operations = append(operations, name)
+		}
+		for _, number := range d.ACLs {
+			if name := "#" + strconv.Itoa(number); !slices.Contains(acls, name) {
+				acls = append(acls, name)
+			}
+		}
+	}
+	text := strings.Join(operations, ", ")
+	if len(decisions) == all && len(operations) > mostNamed {
+		text = "all operations"
+	}
+	if len(acls) > 0 {
+		text += " (" + firstNames(acls) + ")"
+	}
+	return text
+}
+
+func firstNames(names []string) string {
+	if len(names) > mostNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostNamed], ", "), len(names)-mostNamed)
+	}
+	return strings.Join(names, ", ")
+}
+
+// columns names networks. Each is followed by the narrower ones inside it.
+func columns(networks []audit.Network) []columnView {
+	all := make([]columnView, len(networks))
+	for i, n := range networks {
+		all[i] = columnView{Label: networkLabel(n, len(networks)), Bits: networkBits(n)}
+		var inside []string
+		var last netip.Prefix
+		for _, other := range networks[i+1:] {
+			if n.Exact || !n.Prefix.Overlaps(other.Prefix) {
+				break
+			}
+			if !last.Overlaps(other.Prefix) {
+				inside, last = append(inside, networkLabel(other, len(networks))), other.Prefix
+			}
+		}
+		if len(inside) > 0 {
+			all[i].Except = "except " + firstNames(inside)
+		}
+	}
+	return all
+}
+
+func networkLabel(n audit.Network, of int) string {
+	switch {
+	case n.Exact:
+		return Clean(n.Client.String())
+	case n.Prefix.IsValid():
+		return n.Prefix.String()
+	case of == 1:
+		return "everywhere"
+	}
+	return "everywhere else"
+}
+
+// networkBits is the address family and the bits of a network's prefix, so that one network contains another if it is a prefix
+// of it as text. An address whose clients differ by zone gets a suffix: it then contains no typed address, and lies inside it.
+func networkBits(n audit.Network) string {
+	if !n.Prefix.IsValid() {
+		return ""
+	}
+	var bits strings.Builder
+	for _, b := range n.Prefix.Addr().AsSlice() {
+		fmt.Fprintf(&bits, "%08b", b)
+	}
+	text := bits.String()[:n.Prefix.Bits()]
+	switch {
+	case n.Client.Is4():
+		return "4" + text
+	case n.Exact && strings.HasPrefix(text, "111111101"): // link-local and site-local
+		return "6" + text + "z"
+	}
+	return "6" + text
+}
+
+// gridName quotes a name that could be mistaken for a prefix or for another name.
+func gridName(name string) string {
+	odd := func(r rune) bool { return r == '*' || r == '"' || r == unicode.ReplacementChar || !unicode.IsPrint(r) }
+	if strings.ContainsFunc(name, odd) || strings.Join(strings.Fields(name), " ") != name {
+		return strconv.Quote(name)
+	}
+	return name
+}

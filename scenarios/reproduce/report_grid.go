@@ -1,0 +1,148 @@
+package reproduce
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// The results of the grid, in the order of its legend.
+const (
+	cellMismatch = iota
+	cellFailed
+	cellUnproven
+	cellAllowed
+	cellDenied
+	cellUnchecked
+)
+
+// gridRow is a principal and a resource.
+type gridRow struct {
+	principal string
+	resource  audit.Resource
+}
+
+// grid places each result in the cell of its principal, resource and network.
+func (r *Run) grid(p *policy) (*report.Grid, error) {
+	rows, results := map[string][]audit.Resource{}, map[gridRow][]*Result{}
+	for i := range r.Results {
+		one := &r.Results[i]
+		row := gridRow{one.Principal, audit.Resource{Type: one.query.Type, Name: one.query.Name}}
+		rows[row.principal], results[row] = append(rows[row.principal], row.resource), append(results[row], one)
+	}
+	sheets, err := audit.SheetsOf(&audit.Policy{Rules: p.acls}, rows)
+	if err != nil {
+		return nil, err
+	}
+	g := &report.Grid{
+		Sheets: sheets, ACLs: r.gridACLs(p), Covered: "ACLs exercised", Uncovered: "ACLs not exercised",
+		Results: []report.GridResult{
+			cellMismatch:  {Label: "not as expected", Symbol: "✗", Colour: "red", First: true},
+			cellFailed:    {Label: "could not be checked", Symbol: "!", Colour: "amber", First: true},
+			cellUnproven:  {Label: "unproven", Symbol: "?", Colour: "amber"},
+			cellAllowed:   {Label: "allowed as expected", Symbol: "✓", Colour: "green"},
+			cellDenied:    {Label: "denied as expected", Symbol: "✓", Colour: "blue"},
+			cellUnchecked: {Label: "not checked", Symbol: "–", Colour: "grey"},
+		},
+		FilterNote: "Only the names that were checked have rows. An ACL with a prefix, * or User:* is checked with sample names, and also " +
+			"applies to names that are not shown. brokerlab acls matrix --html covers every name.",
+	}
+	for i := range sheets {
+		s := &sheets[i]
+		cells := make([][]report.GridCell, len(s.Resources))
+		for k, resource := range s.Resources {
+			byNetwork := make([][]*Result, len(s.Networks))
+			for _, one := range results[gridRow{s.Principal, resource}] {
+				n := s.NetworkOf(one.From)
+				byNetwork[n] = append(byNetwork[n], one)
+			}
+			for _, same := range byNetwork {
+				cells[k] = append(cells[k], gridCell(resource.Type, same))
+			}
+		}
+		g.Cells = append(g.Cells, cells)
+	}
+	return g, nil
+}
+
+func (r *Run) gridACLs(p *policy) []report.GridACL {
+	all := make([]report.GridACL, len(p.acls))
+	for i, b := range p.acls {
+		all[i] = report.GridACL{Number: i + 1, Text: short(b)}
+	}
+	for _, g := range r.Coverage.NotExercised {
+		if g.Number == 0 {
+			all = append(all, report.GridACL{Text: g.Title(), Gap: g.Reason})
+		} else {
+			all[g.Number-1].Gap = g.Reason
+		}
+	}
+	return all
+}
+
+// gridCell has the results, and says of every other operation that it was not checked.
+func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
+	const listed = 2
+	var c report.GridCell
+	var addresses []string
+	for _, one := range results {
+		c.Decisions = append(c.Decisions, one.gridDecision())
+		if one.Seen != "" && !slices.Contains(addresses, one.From.String()) {
+			addresses = append(addresses, one.From.String())
+		}
+	}
+	for _, op := range acl.Operations(t) {
+		if !slices.ContainsFunc(results, func(one *Result) bool { return one.query.Operation == op }) {
+			c.Decisions = append(c.Decisions, report.GridDecision{Operation: op, Result: cellUnchecked, Why: "the lab file expects no decision"})
+		}
+	}
+	switch {
+	case len(addresses) > listed:
+		c.Note = fmt.Sprintf("from %d addresses", len(addresses))
+	case len(addresses) > 0:
+		c.Note = "from " + strings.Join(addresses, ", ")
+	}
+	return c
+}
+
+func (r *Result) gridDecision() report.GridDecision {
+	d := report.GridDecision{Operation: r.query.Operation, Why: "the broker has no authorizer"}
+	if r.policy.authorizer != nil {
+		_, d = report.ExplainDecision(r.policy.authorizer, r.policy.number, r.query)
+	}
+	switch {
+	case r.Outcome == Mismatch:
+		d.Result, d.Text = cellMismatch, r.headline()
+	case r.Outcome == Unproven:
+		d.Result = cellUnproven
+	case r.Outcome != Kept:
+		d.Result = cellFailed
+	case r.Seen == verdict(true):
+		d.Result, d.Text = cellAllowed, "allowed"
+	default:
+		d.Result, d.Text = cellDenied, "denied"
+	}
+	request := fmt.Sprintf("expected %s from %s", r.Expected, r.From)
+	if r.Listener != "" {
+		request += " on listener " + r.Listener
+	}
+	if r.Request != "" {
+		request += "; request: " + r.Request
+	}
+	d.Why = strings.Join(slices.DeleteFunc([]string{d.Why, r.Why, request}, func(line string) bool { return line == "" }), "\n")
+	return d
+}
+
+// headline says in a few words how a result differs from its expectation.
+func (r *Result) headline() string {
+	text := fmt.Sprintf("expected %s, seen %s", r.Expected, cmp.Or(r.Seen, "nothing"))
+	if r.Seen == r.Expected {
+		text += ", but not by the expected ACL"
+	}
+	return text
+}

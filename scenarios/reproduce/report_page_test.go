@@ -1,0 +1,100 @@
+package reproduce
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/browsertest"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+func TestEveryResultIsInOneCellAndNothingElseLooksChecked(t *testing.T) {
+	_, book := opened(t, productionProperties, company(500)...)
+	r := &Run{Results: asExpected(book)}
+	g := r.Report("check").Page.Sections[0].Grid
+	checked := 0
+	for _, rows := range g.Cells {
+		for _, c := range slices.Concat(rows...) {
+			checked += len(slices.DeleteFunc(slices.Clone(c.Decisions), func(d report.GridDecision) bool { return d.Result == cellUnchecked }))
+		}
+	}
+	if checked != len(r.Results) {
+		t.Errorf("the grid has %d checked decisions, want %d", checked, len(r.Results))
+	}
+	for i, s := range g.Sheets {
+		for k, resource := range s.Resources {
+			for n, c := range g.Cells[i][k] {
+				for _, d := range c.Decisions {
+					want := book.reason(acl.Query{Principal: s.Principal, Client: s.Networks[n].Client, Operation: d.Operation, Type: resource.Type, Name: resource.Name})
+					if d.Result != cellUnchecked && ((d.Result == cellAllowed) != want.Allowed || want.Deciding != nil && d.ACLs[0] != book.number[*want.Deciding]) {
+						t.Fatalf("%s on %s from %s = %+v, want %s", s.Principal, resource, s.Networks[n].Client, d, want)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestOnlyACheckWithoutGapsHasAGreenVerdict(t *testing.T) {
+	_, book := opened(t, productionProperties, rule("User:ann", "*", "orders"))
+	for outcome, want := range map[Outcome]string{
+		Kept: "passed Passed:", Unproven: "skipped Passed with gaps:", Failed: "failed Inconclusive:", Mismatch: "failed Failed:",
+	} {
+		r := &Run{Results: asExpected(book)}
+		r.Results[0].Outcome, r.Coverage = outcome, book.Coverage(r.Results)
+		if v := r.Report("check").Page.Verdict; !strings.HasPrefix(string(v.State)+" "+v.Text, want) {
+			t.Errorf("with a result that is %s, the verdict = %+v, want %q", outcome, v, want)
+		}
+	}
+}
+
+func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing.T) {
+	_, book := opened(t, productionProperties, rule("User:ann", "10.1.0.0/16", "orders"), rule("User:bob", "*", "orders"), rule("Group:dev", "*", "a"))
+	r := &Run{File: "x.yaml", Results: asExpected(book)}
+	find := func(who string) *Result {
+		return &r.Results[slices.IndexFunc(r.Results, func(one Result) bool { return one.Principal == who && one.Operation == "READ" && one.Seen == "allow" })]
+	}
+	ann, bob := find("User:ann"), find("User:bob")
+	ann.Expected, ann.Outcome, ann.Rule, ann.Why = "deny", Mismatch, book.reasonText(book.reason(ann.query)), "they disagree"
+	bob.Seen, bob.Outcome, bob.Why = "", Unproven, "<b>no request</b>"
+	r.Coverage = book.Coverage(r.Results)
+	path := filepath.Join(t.TempDir(), report.HTMLFile)
+	if err := os.WriteFile(path, must(r.Report("check").HTML())(t), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b := browsertest.Start(t)
+	for _, width := range browsertest.Widths() {
+		b.Open("file://"+path, width)
+		b.CheckFits("check")
+	}
+	top, _, _ := strings.Cut(browsertest.Eval[string](b, "document.body.innerText"), "Principal\n")
+	for _, want := range []string{
+		"expected deny, seen allow\nUser:ann READ on Topic:orders from " + ann.From.String(), "#1: ALLOW User:ann READ on Topic:orders from 10.1.0.0/16",
+		"Failed: ", "1 not as expected, 1 unproven", "<b>no request</b>", "ACLs not exercised: 1 of 3", "#3 ALLOW Group:dev",
+	} {
+		if !strings.Contains(top, want) {
+			t.Errorf("the page begins with\n%s\nwant %q", top, want)
+		}
+	}
+	const unchecked = "grey – not checked: DESCRIBE" // the second row is a name near orders
+	for filters, want := range map[string]string{
+		`{result: "0", operation: "READ"}`:                                                    "red ✗ expected deny, seen allow: READ (#1)",
+		`{principal: "bob", resource: "orders", operation: "READ", result: "2"}`:              "amber ? unproven: READ (#2)",
+		`{principal: "ann", network: "10.1.2.3", operation: "DELETE", result: "3"}`:           "",
+		`{principal: "ann", network: "10.1.2.3", resource: "orders", operation: "DESCRIBE"}`:  "green ✓ allowed: DESCRIBE (#1)\n" + unchecked,
+		`{principal: "ann", network: "192.0.2.1", resource: "orders", operation: "DESCRIBE"}`: unchecked + "\n" + unchecked,
+	} {
+		got := browsertest.Eval[string](b, fmt.Sprintf(`{
+			for (const field of document.querySelectorAll(".filters [name]")) field.value = (%s)[field.name] ?? "";
+			document.querySelector("input").dispatchEvent(new Event("input", {bubbles: true}));
+			[...document.querySelectorAll(".sheet i")].filter(i => i.checkVisibility()).map(i => i.className + " " + i.textContent).join("\n")}`, filters))
+		if got != want {
+			t.Errorf("%s shows %q, want %q", filters, got, want)
+		}
+	}
+}
