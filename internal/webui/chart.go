@@ -2,7 +2,6 @@ package webui
 
 import (
 	"html/template"
-	"slices"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -13,7 +12,7 @@ func drawCharts(sample *Sample, history []moment) map[chartKey]template.HTML {
 		rows := b.rows()
 		for i := range rows {
 			key := chartKey{b.Name, rows[i].Name}
-			chart, err := timeline(history, key, rows[i].Limit).Chart()
+			chart, err := timeline(history, key).Chart()
 			if err != nil {
 				chart = errorHTML(err)
 			}
@@ -24,39 +23,44 @@ func drawCharts(sample *Sample, history []moment) map[chartKey]template.HTML {
 }
 
 // timeline is the history of one listener. A moment without a value is a gap.
-func timeline(history []moment, key chartKey, limit Limit) report.Timeline {
-	t := report.Timeline{Name: key.listener, Unit: "connections"}
-	add := func(name string, always bool, count func(*Listener) Count) {
-		s, shown, lower := report.Series{Name: name, Points: make([]report.Point, len(history))}, false, false
+func timeline(history []moment, key chartKey) report.Timeline {
+	t := report.Timeline{Name: key.listener, Limits: limitLines(history, key)}
+	add := func(name string, secondary bool, count func(*Listener) Count) {
+		s := report.Series{Name: name, Secondary: secondary, Points: make([]report.Point, len(history))}
+		known := false
 		for i, m := range history {
 			l := m.listeners[key]
 			c := count(&l)
-			s.Points[i] = report.Point{At: m.at.Sub(history[0].at), Value: float64(c.N)}
-			shown, lower = shown || c.Known && (always || c.N > 0), lower || c.Lower
+			s.Points[i], known = report.Point{At: m.at.Sub(history[0].at), Value: float64(c.N), Unknown: !c.Known}, known || c.Known
+			if c.Lower {
+				s.Source = "lower bound"
+			}
 		}
-		if lower {
-			s.Name += " (lower bound)"
-		}
-		if shown {
+		if known {
 			t.Series = append(t.Series, s)
 		}
 	}
-	add("broker", true, func(l *Listener) Count { return l.Broker })
-	add("kernel", true, func(l *Listener) Count { return l.Kernel })
-	add("waiting", false, func(l *Listener) Count { return l.Waiting })
-	add("refused/min", false, func(l *Listener) Count { return l.Refused })
-	changed := slices.ContainsFunc(history, func(m moment) bool { l := m.listeners[key].Limit; return l.Name != "" && l != limit })
-	if changed { // one straight line would put past counts against today's limit
-		add("limit", true, func(l *Listener) Count { return l.Limit.count() })
-	} else if limit.set() {
-		t.Limits = []report.Limit{{Name: limit.Name, Value: float64(limit.Value)}}
-	}
+	add("broker", false, func(l *Listener) Count { return l.Broker })
+	add("kernel", false, func(l *Listener) Count { return l.Kernel })
+	add("waiting", true, func(l *Listener) Count { return l.Waiting })
+	add("refused/min", true, func(l *Listener) Count { return l.Refused })
 	return t
 }
 
-func (l Limit) count() Count {
-	if !l.set() {
-		return Count{}
+// limitLines returns a line for each period in which the limit had one value.
+func limitLines(history []moment, key chartKey) (lines []report.Limit) {
+	var before Limit
+	for _, m := range history {
+		limit, at := m.listeners[key].Limit, m.at.Sub(history[0].at)
+		if limit == before {
+			continue
+		}
+		if before.set() {
+			lines[len(lines)-1].Until = at
+		}
+		if before = limit; limit.set() {
+			lines = append(lines, report.Limit{Name: limit.Name, Value: float64(limit.Value), From: at})
+		}
 	}
-	return Exactly(l.Value)
+	return lines
 }

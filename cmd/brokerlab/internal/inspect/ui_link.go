@@ -132,7 +132,7 @@ func (l *brokerLink) read(ctx context.Context, o *uiOptions, processes []kafkali
 		s.check.stderr = &notes
 		_ = s.Call(ctx, func(ctx context.Context) error { s.check.noteEvictions(ctx, s.Cluster, r.limits); return nil })
 		for line := range strings.Lines(notes.String()) {
-			s.evictions = append(s.evictions, strings.TrimSpace(strings.TrimPrefix(line, "brokerlab: ")))
+			s.evictions = append(s.evictions, "At "+since(r.limits.Time)+", "+strings.TrimSpace(strings.TrimPrefix(line, "brokerlab:"))+".")
 		}
 		l.mu.Lock()
 		s.checked = true

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	"github.com/brokerlab/brokerlab/internal/webui"
+	"github.com/brokerlab/brokerlab/internal/webui/labview"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -42,12 +43,8 @@ func (s *uiSource) openLab() (t webui.Target, _ error) {
 		}
 		s.probes = append(s.probes, p)
 	}
-	section, release, err := labSection(plan.Name)
-	if err != nil {
-		return t, err
-	}
-	s.release = append(s.release, release)
-	if t = (webui.Target{Title: "Lab " + plan.Name, Section: section}); len(nodes) > 0 {
+	t.Title, t.Section = "Lab "+plan.Name, labview.NewSection(plan.Name)
+	if len(nodes) > 0 {
 		t.Source = s
 	}
 	return t, nil

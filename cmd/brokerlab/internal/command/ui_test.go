@@ -1,0 +1,409 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/browsertest"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// startUI runs brokerlab ui until the test ends or stop is called, and returns its URL.
+func startUI(tb testing.TB, args ...string) (url string, stop func()) {
+	tb.Helper()
+	ctx, cancel := context.WithCancel(tb.Context())
+	var out, problems lineBuffer
+	code := make(chan int, 1)
+	go func() {
+		code <- Run(ctx, append([]string{"brokerlab", "ui", "--interval", "250ms"}, args...), cli.Env{Stdout: &out, Stderr: &problems})
+	}()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		if got := <-code; got != 0 {
+			tb.Errorf("ui %v = exit %d %q, want 0", args, got, problems.lines())
+		}
+	})
+	tb.Cleanup(stop)
+	testenv.Eventually(tb, "ui prints its URL", func() bool { return out.lines()[0] != "" || len(code) > 0 })
+	if len(code) > 0 {
+		tb.FailNow()
+	}
+	return out.lines()[0], stop
+}
+
+func fetchPage(tb testing.TB, url string) string {
+	tb.Helper()
+	resp := checked(http.DefaultClient.Do(checked(http.NewRequestWithContext(tb.Context(), http.MethodGet, url, http.NoBody))))
+	defer resp.Body.Close()
+	return string(checked(io.ReadAll(resp.Body)))
+}
+
+func freeAddress(tb testing.TB) string {
+	tb.Helper()
+	l := checked(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+	defer l.Close()
+	return l.Addr().String()
+}
+
+// brokerProcess runs a broker until the test ends or kill is called. It returns when address responds.
+func brokerProcess(tb testing.TB, address string, properties ...string) (kill func()) {
+	tb.Helper()
+	args := []string{"broker", "-o", "node.id=1"}
+	for _, p := range properties {
+		args = append(args, "-o", p)
+	}
+	cmd := exec.CommandContext(tb.Context(), "/proc/self/exe", args...)
+	if err := cmd.Start(); err != nil {
+		tb.Fatal(err)
+	}
+	kill = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	tb.Cleanup(kill)
+	testenv.Eventually(tb, "the broker responds", func() bool {
+		return Run(tb.Context(), []string{"brokerlab", "limits", "show", "--bootstrap-server", address}, cli.Env{Stdout: io.Discard, Stderr: io.Discard}) == 0
+	})
+	return kill
+}
+
+// livePage is the page of brokerlab ui in Chromium.
+type livePage struct {
+	*browsertest.Browser
+
+	t *testing.T
+}
+
+func openPage(t *testing.T, url string) livePage {
+	t.Helper()
+	p := livePage{browsertest.Start(t), t}
+	p.Open(url, 1400)
+	return p
+}
+
+func (p livePage) do(script string) { p.t.Helper(); browsertest.Eval[bool](p.Browser, "{"+script+"}; true") }
+
+// shows waits until the element has the text.
+func (p livePage) shows(selector, text string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text))
+}
+
+// counts waits for the first cells of a listener's row: its limit, the broker's count, and so on.
+func (p livePage) counts(broker, listener, pattern string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf(`new RegExp(%q).test([...document.querySelectorAll('[id="broker-%s"] [data-listener="%s"] .n')].map(c => c.innerText).join(" "))`,
+		"^"+pattern+"( |$)", broker, listener))
+}
+
+// follow runs a script that leaves the page, and waits for the next page.
+func (p livePage) follow(script string) {
+	p.t.Helper()
+	p.do("window.left = true; " + script)
+	p.Wait(`!window.left && document.readyState == "complete"`)
+}
+
+func (p livePage) click(selector string) {
+	p.t.Helper()
+	p.follow(fmt.Sprintf("document.querySelector(%q).click()", selector))
+}
+
+// filter clears the form, fills in names and values, and submits it.
+func (p livePage) filter(pairs ...string) {
+	p.t.Helper()
+	var script strings.Builder
+	script.WriteString(`const f = document.forms.filters; for (const e of f.elements) e.value = "";`)
+	for pair := range slices.Chunk(pairs, 2) {
+		fmt.Fprintf(&script, "f.elements[%q].value = %q;", pair[0], pair[1])
+	}
+	p.follow(script.String() + `f.querySelector("button").click()`)
+}
+
+func (p livePage) column(title string) []string {
+	p.t.Helper()
+	return browsertest.Eval[[]string](p.Browser, fmt.Sprintf(`{ const t = document.querySelector(".rows"),
+		i = [...t.rows[0].cells].findIndex(c => c.innerText == %q); [...t.tBodies[0].rows].map(r => r.cells[i].innerText) }`, title))
+}
+
+// refreshed waits until the page has shown a later sample.
+func (p livePage) refreshed() {
+	p.t.Helper()
+	p.do(`window.before = document.getElementById("top").innerText`)
+	p.Wait(`document.getElementById("top").innerText != window.before`)
+}
+
+func (p livePage) fits(name string) {
+	p.t.Helper()
+	url := browsertest.Eval[string](p.Browser, `location.href.split("#")[0]`)
+	for _, width := range browsertest.Widths() {
+		p.Open(url, width)
+		p.CheckFits(name)
+	}
+}
+
+func TestThePageFiltersSortsPagesAndFollowsARealBroker(t *testing.T) {
+	t.Parallel()
+	const hostile = `<img src=x onerror="window.injected=1"><script>window.injected=1</script>`
+	clients, inside := freeAddress(t), freeAddress(t)
+	properties := []string{
+		"listeners=CLIENTS://" + clients + ",INSIDE://" + inside, "listener.security.protocol.map=CLIENTS:PLAINTEXT,INSIDE:PLAINTEXT",
+		"inter.broker.listener.name=INSIDE", "listener.name.clients.max.connections=62", "max.connections=100",
+		"max.connections.per.ip.overrides=127.0.0.9:0", "client.config.policy.class.name=store",
+	}
+	kill := brokerProcess(t, inside, properties...)
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(protocol.DefaultPushConfigKey, 0)
+	cl := checked(kgo.NewClient(kgo.SeedBrokers(clients), kgo.ClientID(hostile+"\u202e"), kgo.SoftwareNameAndVersion("orders", "1.2"),
+		kgo.MaxVersions(versions), kgo.ConnIdleTimeout(10*testenv.Timeout)))
+	defer cl.Close()
+	push := protocol.NewPtrPushConfigRequest()
+	push.Configs = []protocol.PushConfigRequestConfig{{Key: "acks", Value: "all", IsDefault: true}, {Key: "client.rack", Value: hostile}}
+	checked(cl.SeedBrokers()[0].Request(t.Context(), push))
+	hold(t, clients, 59)
+	url, stop := startUI(t, "--bootstrap-server", inside)
+	p := openPage(t, url)
+	p.counts("broker 1", "CLIENTS", "62 60")
+	p.counts("broker 1", "All listeners", "100 61")
+	p.filter("listener", "inside")
+	p.shows(".rows", "this page")
+	own := p.column("Port")
+
+	checkSortingAndPaging(p)
+	checkFilters(p)
+
+	p.filter("software", "orders")
+	if got := p.column("Client ID"); !slices.Equal(got, []string{hostile + `\u202e`}) {
+		t.Errorf("the client IDs are %q, want the client's as text", got)
+	}
+	p.click(".rows a[href$=timeline]")
+	p.shows("#timeline", "first request")
+	p.shows("#config", "client.rack"+hostile)
+	p.Wait("!window.injected && !document.images.length")
+	p.fits("ui-connection")
+
+	p.Open(url, 1400)
+	checkLiveChange(p, clients)
+	p.filter("listener", "INSIDE")
+	if got := p.column("Port"); len(own) != 1 || !slices.Equal(got, own) {
+		t.Errorf("the page's own connections were from %v and are from %v, want the same one", own, got)
+	}
+
+	p.Open(url, 1400)
+	kill()
+	p.shows("#alerts", "broker 1 is stale")
+	p.counts("broker 1", "CLIENTS", "62 62")
+	p.shows("#range", "of 63 connections")
+	p.fits("ui-stale")
+	brokerProcess(t, inside, properties...)
+	p.counts("broker 1", "CLIENTS", "62 0")
+	p.Wait(`!document.querySelector(".stale, .alert")`)
+	p.fits("ui-recovered")
+
+	stop()
+	p.shows("#notice", "brokerlab does not respond")
+	p.CheckFits("ui-lost")
+	p.Open("about:blank", 1400)
+	for _, text := range p.TakeErrors() {
+		if !strings.Contains(text, "net::ERR_") {
+			t.Errorf("the page reported: %s", text)
+		}
+	}
+}
+
+func checkSortingAndPaging(p livePage) {
+	p.filter("listener", "CLIENTS")
+	p.click(`th a[href*="sort=port"]`)
+	p.click(`th a[href*="sort=port%3Adesc"]`)
+	p.shows("#range", "1–50 of 60 connections")
+	listed := p.column("Port")
+	p.click("#next")
+	p.shows("#range", "51–60 of 60 connections")
+	var ports []int
+	for _, port := range append(listed, p.column("Port")...) {
+		ports = append(ports, -checked(strconv.Atoi(port)))
+	}
+	if !slices.IsSorted(ports) || len(slices.Compact(ports)) != 60 {
+		p.t.Errorf("the two pages have the ports %v (negated), want 60 in descending order", ports)
+	}
+}
+
+func checkFilters(p livePage) {
+	p.filter("principal", "alice")
+	p.shows("#problem", `--principal: "alice" has no type: did you mean User:alice?`)
+	p.fits("ui-bad-filter")
+	p.filter("listener", "nope")
+	p.shows("#problem", "the listeners are CLIENTS, INSIDE")
+	p.filter("client-address", "10.0.0.0/8")
+	p.Wait(`document.getElementById("range").innerText == "0 connections"`)
+	p.filter("client-address", "127.0.0.0/8", "group-by", "listener")
+	if names, counts := p.column("Listener"), p.column("Connections"); fmt.Sprint(names, counts) != "[CLIENTS INSIDE] [60 1]" {
+		p.t.Errorf("the groups are %v with %v connections, want CLIENTS with 60 and INSIDE with 1", names, counts)
+	}
+	p.fits("ui-groups")
+	p.click(".rows td a")
+	p.shows("#range", "of 60 connections")
+}
+
+// checkLiveChange fills the listener while the user types and has text selected.
+func checkLiveChange(p livePage, clients string) {
+	p.do(`const input = document.forms.filters.principal; input.focus(); input.value = "User:al"; scrollTo(0, 300)`)
+	refused := checked((&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}).DialContext(p.t.Context(), "tcp", clients))
+	defer refused.Close()
+	p.shows("#alerts", "CLIENTS on broker 1 refused connections")
+	hold(p.t, clients, 5)
+	p.shows("#alerts .full", "CLIENTS on broker 1 is full")
+	p.shows("#alerts .full", "max.connections=62 of the listener")
+	p.counts("broker 1", "CLIENTS", `62 62 (-|≥?65) 3 1`) // the kernel's count needs privileges
+	p.Wait(`document.activeElement.value == "User:al" && scrollY >= 300`)
+	p.do(`getSelection().selectAllChildren(document.querySelector(".rows tbody tr")); window.selected = getSelection().toString()`)
+	p.shows("#notice", "paused")
+	p.refreshed()
+	p.Wait(`selected && getSelection().toString() == selected`)
+	p.fits("ui-full")
+	p.filter("closed", "true", "client-address", "127.0.0.9")
+	p.shows("#range", "1 closed connection")
+	p.fits("ui-closed")
+	p.click(".rows a[href$=config]")
+	p.shows("#timeline", "per_ip_limit")
+	p.shows("#config", "no configuration from this client")
+	p.click("main a")
+}
+
+func TestThePageShowsTheBrokersThatRespondBesideThoseThatDoNot(t *testing.T) {
+	t.Parallel()
+	_, face := lone(t, 1)
+	cluster := admintest.Start(t, face, &admintest.Broker{NodeID: 2, Down: true}, hanging(t, 3))
+	url, _ := startUI(t, "--bootstrap-server", cluster.Addr(0))
+	testenv.Eventually(t, "the page has broker 1, and names the others", func() bool {
+		page := fetchPage(t, url)
+		return strings.Contains(page, `data-listener="PLAINTEXT"`) && strings.Contains(page, "Kernel: unavailable (kernel accounting is off)") &&
+			strings.Contains(page, "broker 2 has not responded") && strings.Contains(page, "broker 3 has not responded")
+	})
+}
+
+func TestThePageOfAProcessSaysWhatTheKernelDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	pid, client, err := holdingProcess(t, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	url, _ := startUI(t, "--pid", pid)
+	port := strconv.Itoa(client.LocalAddr().(*net.TCPAddr).Port)
+	for query, want := range map[string]string{
+		"":                  "<span>" + port + "</span>",
+		"?group-by=subnet":  "127.0.0.0/24",
+		"?sort=idle":        "add --bootstrap-server",
+		"?principal=User:a": "add --attach",
+		"?closed=true":      "keeps no history",
+		"?nosuch=1":         "unknown filter",
+		"?page=0":           "invalid page",
+		"connection?id=x":   "names no connection",
+	} {
+		testenv.Eventually(t, query+" shows "+want, func() bool { return strings.Contains(fetchPage(t, url+query), want) })
+	}
+	if err := syscall.Kill(checked(strconv.Atoi(pid)), syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the process is stale", func() bool {
+		page := fetchPage(t, url)
+		return strings.Contains(page, "is stale") && strings.Contains(page, "<span>"+port+"</span>")
+	})
+}
+
+func TestUIRefusesWhatItCannotServeAndItsExampleWorks(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"":                                     "2 --bootstrap-server, --lab or --pid is required",
+		"--lab a --pid 1":                      "2 cannot be used with",
+		"--pid 1 --interval 1m":                "2 --interval must be",
+		"--pid 1 --listen 192.0.2.1:80":        "2 ssh -L",
+		"--lab a --attach":                     "2 --attach needs --pid",
+		"--bootstrap-server " + freeAddress(t): "1 connection refused",
+	} {
+		got := run(t, append([]string{"brokerlab", "ui"}, strings.Fields(line)...)...)
+		if code, text, _ := strings.Cut(want, " "); strconv.Itoa(got.code) != code || !strings.Contains(got.errout, text) || got.out != "" {
+			t.Errorf("ui %s = %+v, want exit status %s", line, got, want)
+		}
+	}
+	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"})
+	_, examples, _ := strings.Cut(run(t, "brokerlab", "ui", "--help").out, "Examples:\n")
+	examples, _, _ = strings.Cut(examples, "  sudo")
+	here := strings.NewReplacer(":9092", ":"+strconv.Itoa(int(b.Addr("PLAINTEXT").Port())), "127.0.0.1:8080", freeAddress(t))
+	for line := range strings.Lines(here.Replace(examples)) {
+		url, stop := startUI(t, strings.Fields(line)[2:]...)
+		testenv.Eventually(t, line+" lists only its own connection", func() bool { return strings.Contains(fetchPage(t, url), ">1 connection<") })
+		stop()
+	}
+}
+
+func TestOneBrokerOfALabHangsAndTheOthersStayCurrent(t *testing.T) {
+	testenv.Long(t, "it stops and restarts brokers of a lab")
+	testenv.NeedRoot(t)
+	file, name := labFile(t, "brokers: 3\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
+	lab := &kafkaLab{tb: t}
+	lab.command("lab", "up", file)
+	opened := checked(netlab.Open(name, netlab.Options{}))
+	defer opened.Close()
+	url, _ := startUI(t, "--lab", name)
+	p := openPage(t, url)
+	const current = `document.querySelectorAll(".broker:not(.stale)").length == `
+	p.Wait(current + "3")
+	p.shows("#range", "connections")
+	hung := checked(os.FindProcess(checked(checked(opened.Node("broker1")).Status(t.Context())).PID))
+	defer hung.Signal(syscall.SIGCONT) //nolint:errcheck // it may have ended
+	if err := hung.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	p.shows("#alerts", "broker1 is stale")
+	p.refreshed()
+	p.Wait(current + "2")
+	p.counts("broker1", "All listeners", "none [1-9][0-9]*")
+	p.fits("ui-lab-hung")
+	lab.command("lab", "kill", name, "broker1")
+	lab.command("lab", "start", name, "broker1")
+	p.Wait(current + "3")
+	lab.command("lab", "down", name)
+	p.Wait(current + "0")
+	lab.command("lab", "up", file)
+	p.Wait(current + "3")
+}
+
+func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
+	testenv.Long(t, "it starts Apache Kafka")
+	k := startKafkaLab(t, "listener.name.ssl.max.connections: 4", "", "")
+	k.connect(k.mix()...)
+	url, stop := startUI(t, "--pid", k.pid, "--attach")
+	p := openPage(t, url)
+	p.counts("broker 1", "SSL", "- 4 4 0 -")
+	p.filter("principal", "User:bob")
+	p.shows("#range", "2 connections")
+	p.fits("ui-kafka-pid")
+	p.click(".rows a[href$=timeline]")
+	p.shows("#facts", "User:bob")
+	p.shows("#timeline", "Apache Kafka keeps no timeline")
+	p.fits("ui-kafka-connection")
+	stop()
+
+	url, _ = startUI(t, "--lab", k.Name())
+	p.Open(url, 1400)
+	p.shows("#alerts .full", "SSL on kafka1 is full")
+	k.connect(k.group(fleet.SSL, "", false, 3))
+	p.counts("kafka1", "SSL", "4 4 [45] 3 -")
+	p.fits("ui-kafka-lab")
+}
