@@ -32,7 +32,7 @@ const generatorTurn = 1000
 // and reset. Three clients take turns at one broker process, with 1,000 connections each: a fleet-worker process, a population as
 // scenario files use it, and a bare crypto/tls client. The last two run in the benchmark's process.
 func BenchmarkGeneratorCPU(b *testing.B) {
-	const rounds = 4
+	rounds := sized(4, 1)
 	for _, name := range []string{"TLS", "mTLS", "mTLS-resumed"} {
 		b.Run(name, func(b *testing.B) {
 			group := generatorGroup(b, name != "TLS", generatorTurn)
@@ -140,9 +140,11 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	}
 	b.Cleanup(func() { _ = f.Close() })
 	p := fleet.NewPopulation(f, 1)
+	cohort := fleet.Cohort{Group: *g, Targets: []fleet.Target{{Address: g.Target}}, Reconnect: fleet.Preset("java")}
+	cohort.Reconnect.Setup, cohort.Reconnect.SetupMax = time.Minute, 0 // a busy machine must not add attempts
 	return func() time.Duration {
 		before := thisProcess().cpu(b)
-		if err := p.Connect(fleet.Cohort{Group: *g, Targets: []fleet.Target{{Address: g.Target}}, Reconnect: fleet.Preset("java")}); err != nil {
+		if err := p.Connect(cohort); err != nil {
 			b.Fatal(err)
 		}
 		tick := time.NewTicker(50 * time.Millisecond)
@@ -233,21 +235,23 @@ func bareClient(to netip.AddrPort, config *tls.Config, request []byte) (*tls.Con
 	return c, err
 }
 
-// Growth of the generator's resident memory per idle TLS client, at 10,000 clients. The benchmark forces no garbage collection.
-// "worker" is a fleet-worker process. "scenario" is brokerlab run with a scenario file whose clients reconnect as Java's do.
+// Growth of the generator's resident memory per idle TLS client, from no clients to 10,000. "worker" is a fleet-worker process, and
+// "scenario" is brokerlab run with clients that reconnect as Java's do. The benchmark forces no garbage collection, but both commands
+// run one by themselves after a storm, so the peak is reported too.
 func BenchmarkGeneratorMemory(b *testing.B) {
-	testenv.NeedFiles(b, held+warmUp+500)
+	clients := sized(held, 3000)
+	testenv.NeedFiles(b, held+500)
 	for _, name := range []string{"TLS", "mTLS"} {
 		b.Run("worker/"+name, func(b *testing.B) {
 			for b.Loop() {
-				group := generatorGroup(b, name == "mTLS", warmUp)
+				group := generatorGroup(b, name == "mTLS", clients)
 				w, process := startGenerator(b)
+				process.settled(b)
+				measure := watchGrowth(b, process, clients)
 				addClients(b, w, group)
-				before := process.settled(b)
-				group.Count = held
-				addClients(b, w, group)
-				b.ReportMetric(float64(process.settled(b)-before)/held, "B/client")
-				closeClients(b, w, warmUp+held)
+				process.settled(b)
+				measure()
+				closeClients(b, w, clients)
 			}
 		})
 	}
@@ -257,34 +261,43 @@ func BenchmarkGeneratorMemory(b *testing.B) {
 				b.Skip("a lab needs root")
 			}
 			for b.Loop() {
-				b.ReportMetric(scenarioGrowth(b, arrival[1])/held, "B/client")
+				measureScenario(b, clients, arrival[1])
 			}
 		})
 	}
 }
 
-const generatorScenario = `name: gen-%d
+// watchGrowth returns a function that reports how much the process has grown from now on.
+func watchGrowth(b *testing.B, process *server, clients int) func() {
+	b.Helper()
+	anonymous, all := process.memory(b), process.status(b, "VmRSS:")
+	return func() {
+		b.ReportMetric(float64(process.memory(b)-anonymous)/float64(clients), "B/client")
+		b.ReportMetric(float64(process.status(b, "VmHWM:")-all)/float64(clients), "peak-B/client")
+	}
+}
+
+const generatorScenario = `name: generator
 nodes:
   broker1: {kind: broker, config: {socket.listen.backlog.size: 4096, listener.name.ssl.ssl.client.auth: required}}
 subnets:
   dc: {cidr: 10.1.0.0/22}
 clients:
-  few: {count: %[2]d, from: dc, listener: SSL, user: alice, reconnect: java%[5]s}
-  many: {count: %[3]d, from: dc, listener: SSL, user: alice, reconnect: java%[5]s}
+  idle: {count: %[1]d, from: dc, listener: SSL, user: alice, reconnect: java, setup-timeout: 5m%[2]s}
 steps:
-  - {connect: [few], until: {connected: %[2]d}, timeout: 2m}
-  - {name: read-memory, for: 3s}
-  - {connect: [many], until: {connected: %[4]d}, timeout: 5m}
-  - {name: read-memory, for: 3s, assert: {connected: %[4]d}}
-  - {for: 1s}
+  - {name: without-clients, for: 2s}
+  - {for: 500ms}
+  - {connect: [idle], until: {connected: %[1]d}, timeout: 5m}
+  - {name: with-clients, for: 4s, assert: {connected: %[1]d}}
+  - {for: 500ms}
 `
 
-// scenarioGrowth runs generatorScenario, and returns how much the runner grew between the two steps named read-memory.
-func scenarioGrowth(b *testing.B, rate string) float64 {
+// measureScenario runs generatorScenario, and reads the runner's memory when it prints the end of the two named steps.
+func measureScenario(b *testing.B, clients int, rate string) {
 	b.Helper()
 	dir := b.TempDir()
 	file := filepath.Join(dir, "generator.yaml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, generatorScenario, os.Getpid(), warmUp, held, warmUp+held, rate), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, generatorScenario, clients, rate), 0o600); err != nil {
 		b.Fatal(err)
 	}
 	runner := &server{cmd: exec.Command(brokerBinary(b), "run", file)}
@@ -294,16 +307,21 @@ func scenarioGrowth(b *testing.B, rate string) float64 {
 	if err = errors.Join(err, runner.cmd.Start()); err != nil {
 		b.Fatal(err)
 	}
-	var sizes []int64
+	var measure func()
 	var said strings.Builder
+	measured := false
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		fmt.Fprintln(&said, lines.Text())
-		if strings.Contains(lines.Text(), "read-memory") {
-			sizes = append(sizes, runner.memory(b))
+		switch {
+		case strings.Contains(lines.Text(), ". without-clients"):
+			measure = watchGrowth(b, runner, clients)
+		case strings.Contains(lines.Text(), ". with-clients") && measure != nil:
+			measure()
+			measured = true
 		}
 	}
-	if err := runner.cmd.Wait(); err != nil || len(sizes) != 2 {
-		b.Fatalf("brokerlab run: %v, with %d of 2 readings:\n%s", err, len(sizes), &said)
+	// Clients in worker processes would not show in the runner's memory.
+	if err := runner.cmd.Wait(); err != nil || !measured || strings.Contains(said.String(), "worker processes") {
+		b.Fatalf("brokerlab run = %v, want both named steps to pass in one process:\n%s", err, &said)
 	}
-	return float64(sizes[1] - sizes[0])
 }

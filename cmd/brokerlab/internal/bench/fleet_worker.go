@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
@@ -26,6 +27,7 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			var places namespaces
 			defer places.close()
+			defer memory.Watch(c.Context(), memory.Clients)()
 			return fleet.Serve(c.Context(), env.Stdin, env.Stdout, places.resolve)
 		},
 	}
@@ -60,6 +62,7 @@ Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startu
 			}
 			var places namespaces
 			defer places.close()
+			defer memory.Watch(c.Context(), memory.Clients)()
 			return crew.Work(c.Context(), options, places.resolve)
 		},
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 	"github.com/brokerlab/brokerlab/kernelcount"
 )
 
@@ -75,7 +76,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: listed("broker cannot start", err)}
 	}
-	go returnMemory(ctx)
+	defer memory.Watch(ctx, memory.Server)()
 	return b.Serve(ctx)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 )
 
 // engineOptions are the flags of brokerlab engine.
@@ -87,7 +88,7 @@ func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 			fmt.Fprintf(env.Stdout, "metadata.bootstrap.servers=%s\n", metadata)
 		}
 	}
-	go returnMemory(ctx)
+	defer memory.Watch(ctx, memory.Server)()
 	return broker.ServeEngine(ctx, o.cfg)
 }
 

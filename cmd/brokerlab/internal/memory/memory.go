@@ -1,6 +1,7 @@
-//go:build linux
-
-package serve
+// Package memory returns the garbage of a burst of connections to the system once the burst is over. Thousands of handshakes leave
+// garbage that Go would keep for minutes when nothing more is allocated, and that would look like the cost of idle connections.
+// It is for commands, never for libraries, because it collects for the whole process.
+package memory
 
 import (
 	"context"
@@ -12,18 +13,31 @@ import (
 // How a process tells that a burst is over: nothing much was allocated for a while after much was.
 const (
 	memoryTick  = time.Second
-	memoryQuiet = 1 << 20  // bytes allocated in a tick that is quiet
-	memoryBurst = 16 << 20 // bytes allocated since memory was last given back
+	memoryQuiet = 1 << 20 // bytes allocated in a tick that is quiet
 	// memoryKept is how often large buffers alone are given back at most. Records in bulk pass through a few of them and allocate
 	// nothing else, so their ticks are quiet, and what is given back is asked for again at once.
 	memoryKept = 30 * time.Second
 )
 
-// returnMemory gives the memory that a burst of connections has used back to the system once the burst is over, until ctx
-// ends. Handshakes of thousands of clients leave garbage that Go would keep for minutes when nothing more is allocated:
-// operators would see it as the cost of idle connections. Starting is such a burst too: the kernel's types alone, which BPF
-// programs are fitted to, are megabytes. It is for processes, not libraries: it collects for the whole.
-func returnMemory(ctx context.Context) {
+// Burst is how many bytes must have been allocated before memory is returned again.
+type Burst uint64
+
+const (
+	// Server is the burst of a broker or an engine.
+	Server Burst = 16 << 20
+	// Clients is the burst of a load generator, about 2,500 TLS handshakes. It is larger so that steady requests, whose latency
+	// the generator measures, rarely cause a collection.
+	Clients Burst = 128 << 20
+)
+
+// Watch returns memory after the start of the process and after each burst, until ctx ends or stop is called.
+func Watch(ctx context.Context, burst Burst) (stop func()) {
+	ctx, stop = context.WithCancel(ctx)
+	go watch(ctx, burst)
+	return stop
+}
+
+func watch(ctx context.Context, burst Burst) {
 	tick := time.NewTicker(memoryTick)
 	defer tick.Stop()
 	last, returned := allocated(), allocation{}
@@ -34,7 +48,7 @@ func returnMemory(ctx context.Context) {
 		case <-tick.C:
 		}
 		now := allocated()
-		if now.endsBurst(last, returned) {
+		if now.endsBurst(last, returned, burst) {
 			// A second collection frees what the first only moved to the victims of sync.Pool.
 			debug.FreeOSMemory()
 			debug.FreeOSMemory()
@@ -52,12 +66,12 @@ type allocation struct {
 }
 
 // endsBurst tells whether memory is to be given back, a tick after last. returned is zero if it never was.
-func (a allocation) endsBurst(last, returned allocation) bool {
+func (a allocation) endsBurst(last, returned allocation, least Burst) bool {
 	burst := a.small - returned.small
 	if a.at.Sub(returned.at) >= memoryKept {
 		burst = a.all - returned.all
 	}
-	return a.all-last.all < memoryQuiet && (returned.at.IsZero() || burst > memoryBurst)
+	return a.all-last.all < memoryQuiet && (returned.at.IsZero() || Burst(burst) > least)
 }
 
 func allocated() allocation {

@@ -1,6 +1,4 @@
-//go:build linux
-
-package serve
+package memory
 
 import (
 	"runtime"
@@ -10,19 +8,19 @@ import (
 func TestGarbageIsGivenBackAtOnceAndLargeBuffersAfterAWhile(t *testing.T) {
 	for size, atOnce := range map[int]bool{1 << 10: true, 8 << 20: false} {
 		returned := allocated()
-		for range 2 * memoryBurst / size {
+		for range 2 * int(Server) / size {
 			runtime.KeepAlive(make([]byte, size))
 		}
 		busy := allocated()
-		if busy.endsBurst(returned, returned) {
+		if busy.endsBurst(returned, returned, Server) {
 			t.Errorf("objects of %d bytes are given back in the middle of their burst", size)
 		}
 		quiet := busy
 		quiet.at = returned.at.Add(2 * memoryTick)
-		if got := quiet.endsBurst(busy, returned); got != atOnce {
+		if got := quiet.endsBurst(busy, returned, Server); got != atOnce {
 			t.Errorf("objects of %d bytes are given back after a quiet tick: %t, want %t", size, got, atOnce)
 		}
-		if quiet.at = returned.at.Add(memoryKept); !quiet.endsBurst(busy, returned) {
+		if quiet.at = returned.at.Add(memoryKept); !quiet.endsBurst(busy, returned, Server) {
 			t.Errorf("objects of %d bytes are kept for more than %s", size, memoryKept)
 		}
 	}
