@@ -359,6 +359,10 @@ func TestMetricsAreServedAndNothingElse(t *testing.T) {
 			t.Errorf("/metrics lacks %s", line)
 		}
 	}
+	_, body = get("/metrics?only=connection_count")
+	if !strings.HasSuffix(body, "\nkafka_server_socket_server_metrics_connection_count{listener=\"PLAINTEXT\"} 1\n") || strings.Count(body, "# TYPE") != 1 {
+		t.Errorf("/metrics?only=connection_count = %s, want only that series", body)
+	}
 	cfg2 := plainConfig()
 	cfg2.MetricsListener = b.MetricsAddr().String()
 	if second, err := broker.New(cfg2); err == nil || !strings.Contains(err.Error(), "metrics.listener") {

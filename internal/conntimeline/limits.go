@@ -43,6 +43,14 @@ func split(key string) (listener, name string) {
 	return listener, name
 }
 
+// scope says which connections a limit counts, or is "" for all.
+func scope(key string) string {
+	if listener, _ := split(key); listener != "" {
+		return "listener " + strings.ToUpper(listener)
+	}
+	return map[string]string{maxSSL: "TLS listeners", maxPerIP: "each address"}[key]
+}
+
 // keys returns the limits that any broker had at any time.
 func (r *Recorder) keys() []string {
 	var keys []string
@@ -65,9 +73,6 @@ func (r *Recorder) keys() []string {
 // limits returns the lines of a limit, or a sentence about one that has no line among counts.
 func (r *Recorder) limits(key string) (lines []report.Limit, note []string) {
 	name := key
-	if key == maxPerIP {
-		name += " (for each address)"
-	}
 	if len(r.brokers) > 1 {
 		name += fmt.Sprintf(", sum of %d brokers", len(r.brokers))
 	}
@@ -103,7 +108,7 @@ func (r *Recorder) periods(key, name string) (all []report.Limit, partial bool) 
 			all[n-1].Until = at
 		}
 		if having == len(r.brokers) {
-			all = append(all, report.Limit{Name: name, Value: sum, From: at})
+			all = append(all, report.Limit{Name: name, Scope: scope(key), Value: sum, From: at})
 		}
 	}
 	apply(0)
@@ -135,9 +140,9 @@ func (r *Recorder) sum(key string, dynamic map[string]string) (sum float64, havi
 func (r *Recorder) part(key string) (series report.Series, ok bool) {
 	switch listener, _ := split(key); {
 	case listener != "":
-		series = r.brokerSeries("broker, listener "+strings.ToUpper(listener), func(name string) bool { return strings.EqualFold(name, listener) })
+		series = r.brokerSeries("broker, "+scope(key), func(name string) bool { return strings.EqualFold(name, listener) })
 	case key == maxSSL:
-		series = r.brokerSeries("broker, TLS listeners", r.isTLS)
+		series = r.brokerSeries("broker, "+scope(key), r.isTLS)
 	default:
 		return series, false
 	}

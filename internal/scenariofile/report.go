@@ -54,7 +54,7 @@ func (r *run) attachChecks() {
 	var all report.Checks
 	for i := range r.Result.Steps {
 		s := &r.Result.Steps[i]
-		step := fmt.Sprintf("%d. %s (%.1f s)", s.Number, s.Name, s.Seconds)
+		step := fmt.Sprintf("%d. %s (%.1f\u00a0s)", s.Number, s.Name, s.Seconds)
 		for k := range s.Checks {
 			c := &s.Checks[k]
 			all = append(all, report.Check{

@@ -58,6 +58,9 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	if err := r.resetKernel(ctx); err != nil {
 		return err
 	}
+	if s.Action == topology.ActionRestart || s.Action == topology.ActionStart || s.Action == topology.ActionStop {
+		r.sampler.skipClients()
+	}
 	if err := r.act(ctx, s); err != nil {
 		return err
 	}

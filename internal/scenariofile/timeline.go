@@ -90,8 +90,8 @@ func (r *run) observer(ctx context.Context, name string) (*kernelsource.Observer
 
 func (r *run) sampleBrokers(ctx context.Context) {
 	var s conntimeline.Sample
+	s.Listeners = r.brokerCounts(ctx) // first, because it may take long
 	s.Kernel, s.KernelSource = r.sampler.kernelCount(ctx)
-	s.Listeners = r.brokerCounts(ctx)
 	if ctx.Err() == nil {
 		r.sampler.Add(s)
 	}
@@ -169,6 +169,12 @@ func (r *run) sampleClients(groups tallies, now bool) {
 		connected.Value, waiting.Value = connected.Value+float64(t.Connected), waiting.Value+float64(t.Waiting)
 	}
 	s.connected.Points, s.waiting.Points = append(s.connected.Points, connected), append(s.waiting.Points, waiting)
+}
+
+// skipClients begins a gap in the clients' lines, which are not sampled while a node stops or starts.
+func (s *sampler) skipClients() {
+	gap := report.Point{At: s.connected.Points[len(s.connected.Points)-1].At, Unknown: true}
+	s.connected.Points, s.waiting.Points = append(s.connected.Points, gap), append(s.waiting.Points, gap)
 }
 
 // markStep adds a step that has just ended, and the counts at its end.

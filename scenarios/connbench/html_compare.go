@@ -82,15 +82,15 @@ func headlines(runs []Named) []report.Headline {
 func overlaid(runs []Named, c *Comparison) (report.Section, report.Timeline) {
 	s := report.Section{Name: "Side by side", Collapsed: true, Text: []string{"Each point is a step of the ramp, labelled with its requested connection count."}}
 	overTime := report.Timeline{Name: "Connections over time"}
-	var rates []report.Limit
-	for _, r := range runs {
-		connections, perSecond := r.Result.drawnLimits()
-		overTime.Limits, rates = addLimits(overTime.Limits, connections...), addLimits(rates, perSecond...)
+	connections, perSecond := make([][]report.Limit, len(runs)), make([][]report.Limit, len(runs))
+	for i, r := range runs {
+		connections[i], perSecond[i] = r.Result.drawnLimits()
 		if lines := r.Result.timelines(); len(lines) > 0 {
 			overTime.Series = append(overTime.Series, report.Series{Name: r.Name, Source: "clients", Points: lines[0].Series[0].Points})
 		}
 	}
-	limits := map[string][]report.Limit{"connected": overTime.Limits, "rate": rates}
+	overTime.Limits = sharedLimits(runs, connections)
+	limits := map[string][]report.Limit{"connected": overTime.Limits, "rate": sharedLimits(runs, perSecond)}
 	plotted := []string{"connected", "rate", "response.p50", "response.p99", "handshake.p99", "sasl.p99", "broker.cpu", "broker.rss", "bytes.idle"}
 	all := figures()
 	for _, name := range plotted {
@@ -104,6 +104,23 @@ func overlaid(runs []Named, c *Comparison) (report.Section, report.Timeline) {
 	rows[0][0], rows[0][1] = "connections", "figure"
 	s.Tables = []report.Table{{Name: "all figures", Columns: rows[0], Rows: rows[1:]}}
 	return s, overTime
+}
+
+// sharedLimits joins the limits of each run. One that not all runs have has its runs as its scope.
+func sharedLimits(runs []Named, limits [][]report.Limit) []report.Limit {
+	all := addLimits(nil, slices.Concat(limits...)...)
+	for i := range all {
+		var having []string
+		for k := range runs {
+			if slices.Contains(limits[k], all[i]) {
+				having = append(having, runs[k].Name)
+			}
+		}
+		if len(having) < len(runs) {
+			all[i].Scope = "only " + strings.Join(having, ", ")
+		}
+	}
+	return all
 }
 
 // overlay is one figure of each run over the steps.

@@ -7,7 +7,7 @@ import (
 )
 
 // mostIntervals is how many intervals an axis has at most. Their labels fit a phone.
-const mostIntervals = 5
+const mostIntervals = 6
 
 // tick is a label of an axis.
 type tick struct {
@@ -58,7 +58,7 @@ func roundStep(span float64) float64 {
 
 // valueTicks labels the values from 0 to top, which is round and above peak.
 func valueTicks(peak float64) (ticks []tick, top float64) {
-	const headroom = 1.04
+	const headroom = 1.1
 	step := roundStep(peak)
 	top = max(peak*headroom, 1)
 	if next := math.Ceil(top/step) * step; next-top < step*0.75 {

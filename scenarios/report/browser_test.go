@@ -79,7 +79,7 @@ func checkText(t *testing.T, b *browsertest.Browser, width int64) {
 	for _, selector := range []string{".failure pre", ".legend", ".checks", ".histogram h4"} {
 		g.Expect(eval[string](b, `all('`+selector+`').map(e => e.innerText).join()`)).To(ContainSubstring("<script>alert('x')</script>"), selector)
 	}
-	g.Expect(eval[[]float64](b, `all('svg text').map(e => box(e).height)`)).To(HaveEach(BeNumerically("~", 14, 5)))
+	g.Expect(eval[[]float64](b, `all('svg text').map(e => box(e).height).filter(h => h > 0)`)).To(HaveEach(BeNumerically("~", 14, 5)))
 	g.Expect(eval[[]string](b, `all('thead th').filter(e => {
 		const r = document.createRange(); r.selectNodeContents(e); return !e.textContent.includes(' ') && r.getClientRects().length > 1
 	}).map(e => e.textContent)`)).To(BeEmpty(), "headings that break inside a word")

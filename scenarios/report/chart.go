@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/go-analyze/charts"
 )
@@ -14,9 +15,10 @@ import (
 const (
 	chartWidth  = 480
 	chartHeight = 260
-	fontSize    = 12
+	// fontSize only decides the room of a text. The style sheet makes it smaller, because a browser's font may be wider.
+	fontSize = 14
 	// barHeight is the room of one bar of a histogram and its label.
-	barHeight = 24
+	barHeight = 28
 )
 
 // addLimits draws each limit as the mark line of a series with one point. The series gives it a colour and a legend entry, and extends
@@ -35,7 +37,7 @@ func addLimits(opt *charts.LineChartOption, limits []Limit) {
 		values := slices.Repeat([]float64{charts.GetNullValue()}, len(opt.XAxis.Labels))
 		values[0] = l.Value
 		opt.SeriesList = append(opt.SeriesList, charts.LineSeries{Values: values, MarkLine: charts.NewMarkLine(charts.SeriesMarkTypeMax)})
-		opt.Legend.SeriesNames = append(opt.Legend.SeriesNames, l.Name)
+		opt.Legend.SeriesNames = append(opt.Legend.SeriesNames, strings.TrimSuffix(l.Name+", "+l.Scope, ", "))
 	}
 	opt.Theme = opt.Theme.WithSeriesColors(colors)
 }
@@ -57,6 +59,11 @@ func plotChart(p Plot) (template.HTML, error) {
 		}
 	}
 	opt := charts.NewLineChartOptionWithData(values)
+	var colors []charts.Color
+	for _, hex := range []string{"#0b62a4", "#e08a00", "#111111", "#00845f", "#7b3fa0", "#9ccbee"} {
+		colors = append(colors, charts.ColorFromHex(hex))
+	}
+	opt.Theme = opt.Theme.WithSeriesColors(colors)
 	shapes := []charts.SymbolShape{charts.SymbolSquare, charts.SymbolDiamond, charts.SymbolCircle, charts.SymbolDot}
 	for i := range opt.SeriesList {
 		opt.SeriesList[i].Symbol = charts.Symbol{Shape: shapes[i%len(shapes)], Size: float64(max(6-i, 3))}

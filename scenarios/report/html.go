@@ -9,6 +9,7 @@ import (
 	"html/template"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -38,6 +39,7 @@ func fill(name string, data any, script template.JS) ([]byte, error) {
 		"timeline":   Timeline.Chart,
 		"latency":    latencyChart,
 		"plot":       plotChart,
+		"breakable":  breakable,
 		"micros":     Micros,
 		"value":      figureValue,
 		"seconds":    seconds,
@@ -60,6 +62,11 @@ func scriptHash(script template.JS) string {
 	}
 	sum := sha256.Sum256([]byte(script))
 	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// breakable lets a line break after each slash, so that a long path does not break inside a word.
+func breakable(text string) template.HTML {
+	return template.HTML(strings.ReplaceAll(template.HTMLEscapeString(text), "/", "/<wbr>")) //nolint:gosec // it is escaped
 }
 
 func seconds(s float64) string {

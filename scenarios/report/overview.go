@@ -123,6 +123,14 @@ func (o *overview) compared(s *Spec) bool {
 // LeadChart is the chart at the top.
 func (o *overview) LeadChart() Timeline { return newRow(o.Lead.Spec, 0).Charts[0] }
 
+// Noun is what the report counts.
+func (o *overview) Noun() string {
+	if len(o.Suites) == 1 && o.Suites[0].Name == "scenario" {
+		return "scenario"
+	}
+	return "spec"
+}
+
 // MoreFailures is how many failures are not at the top.
 func (o *overview) MoreFailures() int { return o.Totals.Failed - len(o.Failures) }
 

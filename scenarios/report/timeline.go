@@ -39,6 +39,7 @@ type Point struct {
 type Limit struct {
 	Name  string        `json:"name"`
 	Value float64       `json:"value"`
+	Scope string        `json:"scope,omitempty"` // what it counts, if not all that the lines show
 	From  time.Duration `json:"fromNanos,omitempty"`
 	Until time.Duration `json:"untilNanos,omitempty"` // 0: to the end
 }
@@ -139,7 +140,7 @@ func (t Timeline) cleaned() Timeline {
 		t.Series[i].Name, t.Series[i].Source = Clean(t.Series[i].Name), Clean(t.Series[i].Source)
 	}
 	for i := range t.Limits {
-		t.Limits[i].Name = Clean(t.Limits[i].Name)
+		t.Limits[i].Name, t.Limits[i].Scope = Clean(t.Limits[i].Name), Clean(t.Limits[i].Scope)
 	}
 	for i := range t.Steps {
 		t.Steps[i].Name = Clean(t.Steps[i].Name)

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"math"
@@ -20,8 +21,8 @@ const (
 	limitHeadroom = 4
 	// valuesNamed is how many values of a limit the legend has.
 	valuesNamed = 6
-	// labelWidth and labelHeight are the room of a label on a phone, in hundredths of the chart.
-	labelWidth, labelHeight = 10, 7
+	// The room of a limit's label on a phone, and of a step's in a narrow and a wide chart, in hundredths of the chart.
+	letterWidth, labelHeight, narrowBadge, wideBadge = 2.2, 9, 10, 3.5
 )
 
 // drawing is a timeline as timeline.gohtml needs it.
@@ -33,7 +34,7 @@ type drawing struct {
 	LimitLines    []drawnLine
 	LimitLabels   []label
 	Markers       []marker
-	Badges        []label
+	Badges        map[string][]label // by the class of the windows that show them
 
 	end time.Duration
 	top float64
@@ -98,7 +99,10 @@ func (t Timeline) Chart() (template.HTML, error) {
 	d.Gutter = len(d.Values[len(d.Values)-1].Label)
 	d.addLines()
 	d.addLimits()
-	d.addMarkers()
+	for _, s := range t.Steps {
+		d.Markers = append(d.Markers, marker{Step: s, X: d.x(s.At), Width: d.x(s.Until - s.At)})
+	}
+	d.Badges = map[string][]label{"narrow": d.badges(narrowBadge), "wide": d.badges(wideBadge)}
 	page, err := template.New("timeline.gohtml").Funcs(template.FuncMap{
 		"since": func(at time.Duration) string { return fmt.Sprintf("%.1f s", at.Seconds()) },
 	}).ParseFS(pages, "timeline.gohtml")
@@ -151,27 +155,21 @@ func (d *drawing) path(s Series) string {
 	return path.String()
 }
 
-// addLimits makes one line of all limits with the same name.
+// addLimits makes one line of all limits with the same name and scope.
 func (d *drawing) addLimits() {
-	var names []string
-	for _, l := range d.Limits {
-		if !slices.Contains(names, l.Name) {
-			names = append(names, l.Name)
-		}
-	}
-	for i, name := range names {
-		line := drawnLine{Stroke: limitStroke(i)}
+	for rest := slices.Clone(d.Limits); len(rest) > 0; {
+		i, name, scope := len(d.LimitLines), rest[0].Name, rest[0].Scope
+		same := func(l Limit) bool { return l.Name == name && l.Scope == scope }
+		all := slices.DeleteFunc(slices.Clone(rest), func(l Limit) bool { return !same(l) })
+		rest = slices.DeleteFunc(rest, same)
+		line := drawnLine{Stroke: limitStroke(i), Note: scope}
 		var values []string
-		for _, l := range d.Limits {
-			if l.Name != name {
-				continue
+		for _, l := range all {
+			if values = append(values, measure(l.Value)); l.Value <= d.top {
+				line.Path += d.addLimit(l)
+			} else {
+				line.Note = strings.TrimPrefix(l.Scope+"; not drawn where it is above the chart", "; ")
 			}
-			values = append(values, measure(l.Value))
-			if l.Value > d.top {
-				line.Note = "not drawn where it is above the chart"
-				continue
-			}
-			line.Path += d.addLimit(l)
 		}
 		if n := len(values); n > valuesNamed {
 			values = append(values[:valuesNamed-1], fmt.Sprintf("%d more changes", n-valuesNamed+1))
@@ -181,33 +179,31 @@ func (d *drawing) addLimits() {
 	}
 }
 
-// addLimit labels l where there is room, and returns its path.
+// addLimit returns the path of l. It labels l, unless the label would not fit or could be taken for another limit's.
 func (d *drawing) addLimit(l Limit) string {
-	at := label{X: d.x(d.end), Y: d.y(l.Value), Text: "limit " + measure(l.Value)}
-	if l.Until > 0 {
-		at.X = d.x(l.Until)
+	at := label{X: d.x(cmp.Or(l.Until, d.end)), Y: d.y(l.Value), Text: strings.TrimSuffix("limit "+measure(l.Value)+", "+l.Scope, ", ")}
+	left := at.X - float64(len(at.Text))*letterWidth
+	near := func(other Limit) bool {
+		return other != l && math.Abs(d.y(other.Value)-at.Y) < labelHeight && d.x(other.From) < at.X && d.x(cmp.Or(other.Until, d.end)) > left
 	}
-	near := func(other label) bool {
-		return math.Abs(other.Y-at.Y) < labelHeight && math.Abs(other.X-at.X) < 2*labelWidth
-	}
-	if at.X >= 2*labelWidth && !slices.ContainsFunc(d.LimitLabels, near) {
+	if left >= 0 && len(d.Limits) <= valuesNamed && !slices.ContainsFunc(d.Limits, near) {
 		d.LimitLabels = append(d.LimitLabels, at)
 	}
 	return fmt.Sprintf("M%g %gH%g", d.x(l.From), at.Y, at.X)
 }
 
-// addMarkers gives steps that are too close for their own numbers one label, such as "2–4". A failed step has a label of its own.
-func (d *drawing) addMarkers() {
+// badges numbers the steps that did not fail. Those closer than room share a label, such as "2–4".
+func (d *drawing) badges(room float64) []label {
+	var all []label
 	first := 0
-	for _, s := range d.Steps {
-		m := marker{Step: s, X: d.x(s.At), Width: percent(float64(max(s.Until-s.At, 0)), float64(d.end))}
-		d.Markers = append(d.Markers, m)
-		switch n := len(d.Badges); {
-		case s.Failed:
-		case n > 0 && m.X-d.Badges[n-1].X < labelWidth:
-			d.Badges[n-1].Text = fmt.Sprintf("%d–%d", first, s.Number)
+	for _, m := range d.Markers {
+		switch n := len(all); {
+		case m.Failed:
+		case n > 0 && m.X-all[n-1].X < room:
+			all[n-1].Text = fmt.Sprintf("%d–%d", first, m.Number)
 		default:
-			first, d.Badges = s.Number, append(d.Badges, label{X: m.X, Text: strconv.Itoa(s.Number)})
+			first, all = m.Number, append(all, label{X: m.X, Text: strconv.Itoa(m.Number)})
 		}
 	}
+	return all
 }

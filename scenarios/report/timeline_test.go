@@ -12,8 +12,8 @@ func TestTheTimeAxisHasRoundLabels(t *testing.T) {
 		430 * time.Millisecond:  "0 s,0.1 s,0.2 s,0.3 s,0.4 s",
 		2400 * time.Millisecond: "0 s,0.5 s,1 s,1.5 s,2 s",
 		37 * time.Second:        "0 s,10 s,20 s,30 s",
-		11 * time.Minute:        "0 min,5 min,10 min",
-		26 * time.Hour:          "0 h,10 h,20 h",
+		11 * time.Minute:        "0 min,2 min,4 min,6 min,8 min,10 min",
+		26 * time.Hour:          "0 h,5 h,10 h,15 h,20 h,25 h",
 	} {
 		var labels []string
 		for _, tick := range timeTicks(end) {

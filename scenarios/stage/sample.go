@@ -40,7 +40,10 @@ func (s *Stage) sample() {
 	// The clients have their own goroutine, because a request to a broker that is down takes long to fail.
 	sampling.Go(func() {
 		repeat(ctx, every, func() {
-			clients.Points = append(clients.Points, report.Point{At: s.timeline.At(time.Now()), Value: float64(s.up())})
+			p := report.Point{At: s.timeline.At(time.Now()), Value: float64(s.up()), Unknown: s.unsampled.Load() > 0}
+			if clients.Points = append(clients.Points, p); p.Unknown {
+				clients.Source = "client records; not sampled while worker processes run"
+			}
 		})
 	})
 	sampling.Go(func() {

@@ -94,7 +94,8 @@ type scene struct {
 	kadm    *kadm.Client
 	capture *capture // nil unless packets are recorded
 
-	timeline *conntimeline.Recorder
+	timeline  *conntimeline.Recorder
+	unsampled atomic.Int32 // sets of workers, whose clients the timeline cannot count
 
 	saved  sync.Once // what is known of a failed spec
 	folder string    // where that is, below the report's folder

@@ -38,6 +38,8 @@ func ParseWorkers(text string) (topic string, seeds []string, err error) {
 // wait at a topic; they must be able to enter this machine's network namespaces.
 func (s *Stage) Workers(ctx context.Context, plans ...fleet.Plan) *fleet.Workers {
 	GinkgoHelper()
+	s.unsampled.Add(1)
+	DeferCleanup(func() { s.unsampled.Add(-1) })
 	w, err := openWorkers(ctx, plans)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(w.Close)

@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+)
+
+type (
+	reportPoint struct{ AtNanos, Value float64 }
+	reportStep  struct {
+		AtNanos, UntilNanos float64
+		Failed              bool
+	}
+	reportTimeline struct {
+		Series []struct {
+			Name           string
+			Points         []reportPoint
+			UnknownAtNanos []float64
+		}
+		Limits []struct{ Value float64 }
+		Steps  []reportStep
+	}
+)
+
+func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
+	g, dir := gomega.NewWithT(t), t.TempDir()
+	file := writeFile(t, dir, "a.yaml", scenarioHead+connectApps+`  - config: {broker1: {max.connections: 9}}
+  - {kill: broker1, until: {connected: 0}}
+  - {name: fails, for: 300ms, assert: {connected: 5}}
+  - start: broker1
+`)
+	code, _ := runScenarios(t, file, "--set", "max.connections=7", "--set", "max.connections=8", "--report-dir", dir)
+	g.Expect(code).To(gomega.Equal(1))
+	var r struct {
+		Specs []struct{ Timelines []reportTimeline }
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	g.Expect(json.Unmarshal(text, &r)).To(gomega.Succeed())
+	g.Expect(r.Specs[0].Timelines).To(gomega.HaveLen(1))
+	timeline := r.Specs[0].Timelines[0]
+	g.Expect(timeline.Limits).To(gomega.Equal([]struct{ Value float64 }{{7}, {9}}))
+	g.Expect(timeline.Steps).To(gomega.HaveLen(4))
+	g.Expect(slices.IndexFunc(timeline.Steps, func(s reportStep) bool { return s.Failed })).To(gomega.Equal(3))
+	g.Expect(timeline.Series).To(gomega.HaveLen(4))
+	for _, s := range timeline.Series {
+		if s.Name != "waiting" {
+			g.Expect(s.Points).To(gomega.ContainElement(gomega.HaveField("Value", 5.0)), s.Name)
+		}
+	}
+	broker := timeline.Series[2]
+	g.Expect(broker.Points).To(gomega.HaveEach(gomega.HaveField("AtNanos", gomega.BeNumerically("<", timeline.Steps[3].AtNanos))))
+	g.Expect(broker.UnknownAtNanos).To(gomega.ContainElement(gomega.BeNumerically(">", timeline.Steps[3].AtNanos)))
+
+	text, err = os.ReadFile(filepath.Join(dir, "report.html"))
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	top, details, _ := strings.Cut(string(text), "<h2>Details")
+	g.Expect(strings.Count(top, "<figure")).To(gomega.Equal(1))
+	for _, want := range []string{"<td>= 5</td><td>0</td><td>clients</td>", "run 1: max.connections=7", "run 2: max.connections = 8, then 9"} {
+		g.Expect(top).To(gomega.ContainSubstring(want))
+	}
+	g.Expect(details).To(gomega.ContainSubstring("did not run"))
+}
