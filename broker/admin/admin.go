@@ -82,18 +82,15 @@ func (c *Client) ListClientConnections(ctx context.Context, f ListFilter) ([]Cli
 		req := protocol.NewPtrListClientConnectionsRequest()
 		req.SetKey(c.keys.ListClientConnections)
 		req.PrincipalFilter, req.ClientAddressFilter, req.ListenerFilter = f.Principal, f.ClientAddress, f.Listener
-		resp, err := ask[*protocol.ListClientConnectionsResponse](ctx, c, b, req)
+		resp, err := ask[*listResponse](ctx, c, b, listRequest{req, node})
 		if err != nil {
 			return nil, err
 		}
 		if err := errorOf(resp.ErrorCode, nil); err != nil {
 			return nil, err
 		}
-		rows := make([]ClientConnection, len(resp.Connections))
-		for i, row := range sortedByID(resp.Connections, func(r *protocol.ListClientConnectionsResponseConnection) string { return r.ConnectionID }) {
-			rows[i].NodeID, rows[i].ListClientConnectionsResponseConnection = node, *row
-		}
-		return rows, nil
+		sortByID(resp.rows, func(r *ClientConnection) string { return r.ConnectionID })
+		return resp.rows, nil
 	})
 }
 
@@ -123,24 +120,22 @@ type DescribeFilter struct {
 func (c *Client) DescribeConnections(ctx context.Context, f DescribeFilter) ([]Connection, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]Connection, error) {
 		pages, err := c.describe(ctx, b, f)
-		var all []pageRow
+		total := 0
+		for _, page := range pages {
+			total += len(page.Connections)
+		}
+		rows := make([]Connection, 0, total)
 		for _, page := range pages {
 			for i := range page.Connections {
-				all = append(all, pageRow{page, &page.Connections[i]})
+				rows = append(rows, Connection{
+					NodeID: node, KernelSource: page.KernelSource, KernelWhy: page.KernelWhy,
+					DescribeConnectionsResponseConnection: page.Connections[i],
+				})
 			}
 		}
-		rows := make([]Connection, len(all))
-		for i, r := range sortedByID(all, func(r *pageRow) string { return r.row.ConnectionID }) {
-			rows[i] = Connection{NodeID: node, KernelSource: r.page.KernelSource, KernelWhy: r.page.KernelWhy, DescribeConnectionsResponseConnection: *r.row}
-		}
+		sortByID(rows, func(r *Connection) string { return r.ConnectionID })
 		return rows, err
 	})
-}
-
-// pageRow is a row and the page that has it.
-type pageRow struct {
-	page *protocol.DescribeConnectionsResponse
-	row  *protocol.DescribeConnectionsResponseConnection
 }
 
 // describe reads one broker's pages. Those before an error are returned with it.

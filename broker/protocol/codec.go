@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -122,6 +123,19 @@ func (c *codec) repeated(v *string) {
 		*known = string(text)
 	}
 	*v = *known
+}
+
+// clientAddress is a string that is usually also in the connection ID, after the first hyphen. It then shares the ID's memory.
+func (c *codec) clientAddress(v *string, connectionID string) {
+	if !c.reading {
+		c.dst = kbin.AppendCompactString(c.dst, *v)
+		return
+	}
+	text := c.src.Span(int(c.src.Uvarint()) - 1)
+	remote := connectionID[strings.IndexByte(connectionID, '-')+1:]
+	if *v = remote[:min(len(text), len(remote))]; *v != string(text) {
+		*v = string(text)
+	}
 }
 
 func (c *codec) nullableString(v **string) {

@@ -6,12 +6,14 @@ import (
 	"testing"
 )
 
-// similarRows is a listing whose principals differ only where [codec.repeated] does not look for its hash.
+// similarRows is a listing whose principals differ only where [codec.repeated] does not look for its hash. Some of its addresses are
+// part of the connection ID.
 func similarRows(n int) *ListClientConnectionsResponse {
 	resp := NewPtrListClientConnectionsResponse()
 	for i := range n {
 		resp.Connections = append(resp.Connections, ListClientConnectionsResponseConnection{
-			ConnectionID: fmt.Sprint("id-", i), Principal: fmt.Sprintf("U%d:similar", i%3), PrincipalType: "User", ListenerName: "SSL",
+			ConnectionID: fmt.Sprint("id-", i), ClientAddress: []string{"0", "", "3", "30"}[i%4],
+			Principal: fmt.Sprintf("U%d:similar", i%3), PrincipalType: "User", ListenerName: "SSL",
 		})
 	}
 	return resp

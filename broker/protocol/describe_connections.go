@@ -148,7 +148,7 @@ func (v *DescribeConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.ConnectionID)
 	c.repeated(&v.Principal)
 	c.repeated(&v.PrincipalType)
-	c.string(&v.ClientAddress)
+	c.clientAddress(&v.ClientAddress, v.ConnectionID)
 	c.int32(&v.ClientPort)
 	c.repeated(&v.LocalAddress)
 	c.int32(&v.LocalPort)

@@ -68,7 +68,7 @@ func (v *ListClientConnectionsResponseConnection) fields(c *codec) {
 	c.string(&v.ConnectionID)
 	c.repeated(&v.Principal)
 	c.repeated(&v.PrincipalType)
-	c.string(&v.ClientAddress)
+	c.clientAddress(&v.ClientAddress, v.ConnectionID)
 	c.int32(&v.ClientPort)
 	c.repeated(&v.ListenerName)
 	c.repeated(&v.SecurityProtocol)

@@ -19,3 +19,16 @@ func (v *ListClientConnectionsResponse) AppendRows(dst []byte, count int, rows i
 	c.tags(&v.UnknownTags)
 	return c.dst
 }
+
+// ReadRows is v.ReadFrom for a caller with a row type of its own, which saves a copy of the listing. It returns the rows and leaves
+// v.Connections alone. connection returns the part of a row to decode into.
+func ReadRows[T any](v *ListClientConnectionsResponse, src []byte, connection func(*T) *ListClientConnectionsResponseConnection) ([]T, error) {
+	var rows []T
+	err := readFrom(src, func(c *codec) {
+		c.int32(&v.ThrottleMillis)
+		c.int16(&v.ErrorCode)
+		array(c, &rows, leastListedConnection, func(row *T, c *codec) { connection(row).fields(c) })
+		c.tags(&v.UnknownTags)
+	})
+	return rows, err
+}

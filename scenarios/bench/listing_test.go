@@ -29,7 +29,10 @@ const (
 // from the first request to the sorted rows; table and json time the whole command connections list. With BROKERLAB_BASELINE_SOURCE,
 // that tree's broker and client take turns with this one's, and ratio is that of the medians. CPU times are means per listing.
 func BenchmarkListing(b *testing.B) {
-	const calls, commands = 101, 11
+	calls, commands := 51, 7
+	if testing.Short() {
+		calls, commands = 3, 1
+	}
 	testenv.NeedFiles(b, listedRows+1000)
 	binary := brokerBinary(b)
 	sides := []*listingSide{startListingSide(b, "", ".", binary, binary)}

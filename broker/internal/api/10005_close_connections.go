@@ -95,9 +95,7 @@ func (q *call) choose(req *protocol.CloseConnectionsRequest, resp *protocol.Clos
 }
 
 func closing(c *network.Conn, now time.Time) protocol.CloseConnectionsResponseConnection {
-	var r listedRow // set once, so its strings can be kept
-	r.set(c)
-	listed := &r.row
+	listed := new(listedRow).set(c)
 	row := protocol.CloseConnectionsResponseConnection{
 		ConnectionID: listed.ConnectionID, Principal: listed.Principal, PrincipalType: listed.PrincipalType,
 		ClientAddress: listed.ClientAddress, ClientPort: listed.ClientPort, ListenerName: listed.ListenerName, SecurityProtocol: listed.SecurityProtocol,

@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// usualRow is the size of most rows of a listing, in bytes.
-const usualRow = 128
+// usualRow is a size that few rows of a listing exceed, in bytes.
+const usualRow = 256
 
 // manyRows is how long a listing is worth a warning: nothing bounds a response of version 0.
 const manyRows = 50_000
@@ -52,8 +52,7 @@ func (l *listing) AppendTo(dst []byte) []byte {
 	return l.AppendRows(dst, len(l.connections), func(yield func(*protocol.ListClientConnectionsResponseConnection) bool) {
 		var r listedRow
 		for _, c := range l.connections {
-			r.set(c)
-			if !yield(&r.row) {
+			if !yield(r.set(c)) {
 				return
 			}
 		}
@@ -66,25 +65,27 @@ type listedRow struct {
 	text []byte // the bytes of row's ConnectionID, ClientAddress and Principal
 }
 
-// set makes r the row of c. It overwrites the strings of the previous row: they must be encoded by then, and not be kept.
-func (r *listedRow) set(c *network.Conn) {
-	row, id := &r.row, c.Identity()
+// set returns the row of c. The row and its strings are valid only until the next call.
+func (r *listedRow) set(c *network.Conn) *protocol.ListClientConnectionsResponseConnection {
+	id := c.Identity()
 	kind, name := principalParts(c, id)
-	r.text = c.AppendID(r.text[:0])
-	addressAt := len(r.text)
-	r.text = acl.AppendHostText(r.text, c.Remote().Addr())
-	principalAt := len(r.text)
+	text := c.AppendID(r.text[:0])
+	addressAt := len(text)
+	text = acl.AppendHostText(text, c.Remote().Addr())
+	principalAt := len(text)
 	if kind != "" {
-		r.text = append(append(append(r.text, kind...), ':'), name...)
+		text = append(append(append(text, kind...), ':'), name...)
 	}
-	text := kbin.UnsafeString(r.text)
+	r.text = text
 
-	row.ConnectionID, row.ClientAddress, row.Principal = text[:addressAt], text[addressAt:principalAt], text[principalAt:]
+	row, all := &r.row, kbin.UnsafeString(text)
+	row.ConnectionID, row.ClientAddress, row.Principal = all[:addressAt], all[addressAt:principalAt], all[principalAt:]
 	row.PrincipalType = kind
 	row.ClientPort = int32(c.Remote().Port())
 	row.ListenerName, row.SecurityProtocol = c.Listener().Name, c.Listener().Protocol.String()
 	row.SoftwareName, row.SoftwareVersion = id.Software, id.SoftwareVersion
 	row.ConnectedSince = c.Since().UnixMilli()
+	return row
 }
 
 // audit notes who looked at the connections of others.
