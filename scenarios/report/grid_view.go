@@ -75,7 +75,7 @@ func newGridView(g *Grid) *gridView {
 	v := &gridView{Grid: g, OpenCells: openCells, known: map[string]int{}, operations: map[acl.Operation]bool{}}
 	for i := range g.Sheets {
 		if who := g.Sheets[i].Principal; i == 0 || who != g.Sheets[i-1].Principal {
-			p := &principalView{Name: who, Label: gridName(who), Others: who == g.Others, counts: make([]int, len(g.Results))}
+			p := &principalView{Name: Clean(who), Label: gridName(who), Others: who == g.Others, counts: make([]int, len(g.Results))}
 			if p.Others {
 				p.Label = "anybody else"
 			}
@@ -125,15 +125,16 @@ func (v *gridView) summarize() {
 func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell) {
 	sheet := sheetView{Wide: len(s.Networks) > mostColumns, Long: len(s.Resources) > longSheet, Columns: columns(s.Networks)}
 	for i, r := range s.Resources {
-		row := rowView{Type: r.Type, Name: r.Name, Label: gridName(r.Name), Prefix: r.Others != ""}
+		row := rowView{Type: r.Type, Name: Clean(r.Name), Label: gridName(r.Name), Prefix: r.Others != ""}
 		if row.Prefix {
-			row.Name = strings.TrimSuffix(r.Others, acl.AnyName)
-			row.Label = gridName(row.Name) + acl.AnyName
+			prefix := strings.TrimSuffix(r.Others, acl.AnyName)
+			row.Name, row.Label = Clean(prefix), gridName(prefix)+acl.AnyName
 		}
 		for k, c := range cells[i] {
 			column := sheet.Columns[k]
 			row.Cells = append(row.Cells, cellView{
-				Network: strings.TrimSpace(column.Label + " " + column.Except), Decisions: v.intern(c.Decisions), Note: Clean(c.Note), Lines: v.lines(c.Decisions),
+				Network: strings.TrimSpace(column.Label + " " + column.Except), Note: Clean(c.Note),
+				Decisions: v.intern(c.Decisions), Lines: v.lines(c.Decisions),
 			})
 			for _, d := range c.Decisions {
 				p.counts[d.Result]++
@@ -173,7 +174,9 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 	if len(rest) == 0 {
 		return []lineView{{v.Results[quiet].Colour, v.text(GridDecision{Result: quiet})}}
 	}
-	slices.SortStableFunc(rest, func(a, b GridDecision) int { return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text)) })
+	slices.SortStableFunc(rest, func(a, b GridDecision) int {
+		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), cmp.Compare(a.Operation, b.Operation))
+	})
 	var lines []lineView
 	for len(rest) > 0 {
 		n := 1

@@ -140,9 +140,8 @@ func (r *Result) gridDecision() report.GridDecision {
 
 // headline says in a few words how a result differs from its expectation.
 func (r *Result) headline() string {
-	text := fmt.Sprintf("expected %s, seen %s", r.Expected, cmp.Or(r.Seen, "nothing"))
 	if r.Seen == r.Expected {
-		text += ", but not by the expected ACL"
+		return r.Seen + ", but not by the expected ACL"
 	}
-	return text
+	return fmt.Sprintf("expected %s, seen %s", r.Expected, cmp.Or(r.Seen, "nothing"))
 }

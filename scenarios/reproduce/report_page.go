@@ -26,7 +26,7 @@ func (r *Run) page(made *report.Report) *report.Page {
 	if reasons := r.Unproven(); len(reasons) > 0 {
 		section := report.Section{Name: "Unproven decisions"}
 		for _, one := range reasons {
-			section.Text = append(section.Text, report.Clean(fmt.Sprintf("%d × %s", one.Count, one.Text)))
+			section.Text = append(section.Text, report.Clean(fmt.Sprintf("%d of %d: %s", one.Count, len(r.Results), one.Text)))
 		}
 		page.Sections = append(page.Sections, section)
 	}
@@ -85,9 +85,9 @@ func (r *Run) failures(all int) []string {
 
 // failure describes a result that is not as expected or could not be checked.
 func (r *Result) failure(labFile string) string {
-	rule := "#" + r.Rule
+	rule := "decided by ACL #" + r.Rule
 	if d := r.gridDecision(); len(d.ACLs) == 0 {
 		rule, _, _ = strings.Cut(d.Why, "\n")
 	}
-	return fmt.Sprintf("%s\n%s\ndecided by: %s\n%s:%d: %s", r.headline(), r, rule, cmp.Or(r.File, labFile), r.Line, r.Why)
+	return fmt.Sprintf("%s\n%s\nin the lab file: %s\n%s:%d: %s", r.headline(), r, rule, cmp.Or(r.File, labFile), r.Line, r.Why)
 }

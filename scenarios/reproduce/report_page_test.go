@@ -30,7 +30,8 @@ func TestEveryResultIsInOneCellAndNothingElseLooksChecked(t *testing.T) {
 		for k, resource := range s.Resources {
 			for n, c := range g.Cells[i][k] {
 				for _, d := range c.Decisions {
-					want := book.reason(acl.Query{Principal: s.Principal, Client: s.Networks[n].Client, Operation: d.Operation, Type: resource.Type, Name: resource.Name})
+					row := Row{Principal: s.Principal, From: s.Networks[n].Client, Type: resource.Type, Name: resource.Name}
+					want := book.reason(row.query(d.Operation))
 					if d.Result != cellUnchecked && ((d.Result == cellAllowed) != want.Allowed || want.Deciding != nil && d.ACLs[0] != book.number[*want.Deciding]) {
 						t.Fatalf("%s on %s from %s = %+v, want %s", s.Principal, resource, s.Networks[n].Client, d, want)
 					}
@@ -57,7 +58,8 @@ func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing
 	_, book := opened(t, productionProperties, rule("User:ann", "10.1.0.0/16", "orders"), rule("User:bob", "*", "orders"), rule("Group:dev", "*", "a"))
 	r := &Run{File: "x.yaml", Results: asExpected(book)}
 	find := func(who string) *Result {
-		return &r.Results[slices.IndexFunc(r.Results, func(one Result) bool { return one.Principal == who && one.Operation == "READ" && one.Seen == "allow" })]
+		reads := func(one Result) bool { return one.Principal == who && one.Operation == "READ" && one.Seen == "allow" }
+		return &r.Results[slices.IndexFunc(r.Results, reads)]
 	}
 	ann, bob := find("User:ann"), find("User:bob")
 	ann.Expected, ann.Outcome, ann.Rule, ann.Why = "deny", Mismatch, book.reasonText(book.reason(ann.query)), "they disagree"

@@ -50,7 +50,7 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
 		Results: []report.GridResult{
 			cellAllowed:   {Label: "allowed", Symbol: "✓", Colour: "green"},
 			cellDenied:    {Label: "denied by an ACL", Symbol: "✗", Colour: "red"},
-			cellUnmatched: {Label: "denied: no ACL matches", Symbol: "–", Colour: "grey"},
+			cellUnmatched: {Label: "denied (no ACL matches)", Symbol: "–", Colour: "grey"},
 		},
 		Others: audit.SomebodyElse,
 		FilterNote: `Besides the names that contain your text, this shows the prefix or * that covers exactly that text, and the rows of ` +

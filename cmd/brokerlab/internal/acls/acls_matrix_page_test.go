@@ -42,10 +42,11 @@ func randomClient(r *rand.Rand) netip.Addr {
 func randomSetup(r *rand.Rand) *aclsource.Setup {
 	s := &aclsource.Setup{AllowEveryone: r.IntN(3) == 0, SuperUsers: map[string]struct{}{oneOf(r, "User:root", "User:root", "User:b"): {}}}
 	for range 5 + r.IntN(40) {
-		a := randomClient(r)
+		a, name := randomClient(r), oneOf(r, "a", "ab", "abc", "b", "*")
+		cidr := netip.PrefixFrom(a, a.BitLen()-r.IntN(5)).Masked()
 		s.ACLs = append(s.ACLs, acl.Binding{
-			Pattern:   acl.Pattern{Type: oneOf(r, acl.Topic, acl.Topic, acl.Group), Name: oneOf(r, "a", "ab", "abc", "b", "*"), Kind: oneOf(r, acl.Literal, acl.Prefixed)},
-			Principal: oneOf(r, "User:a", "User:b", "User:*"), Host: oneOf(r, "*", acl.HostText(a), netip.PrefixFrom(a, a.BitLen()-r.IntN(5)).Masked().String()),
+			Pattern:   acl.Pattern{Type: oneOf(r, acl.Topic, acl.Topic, acl.Group), Name: name, Kind: oneOf(r, acl.Literal, acl.Prefixed)},
+			Principal: oneOf(r, "User:a", "User:b", "User:*"), Host: oneOf(r, "*", acl.HostText(a), cidr.String()),
 			Operation: oneOf(r, acl.All, acl.Read, acl.Write, acl.Describe, acl.AlterConfigs), Permission: oneOf(r, acl.Allow, acl.Allow, acl.Deny),
 		})
 	}
@@ -60,7 +61,8 @@ const lookUp = `(%s).map(([name, ...values]) => {
 	const rank = ({dataset}) => "prefix" in dataset ? name.startsWith(dataset.name) ? dataset.name.length : -1 : dataset.name === name ? 99 : -1;
 	const rows = [...document.querySelectorAll(".principal:not([hidden]) .sheet tbody tr:not([hidden])")].filter(tr => rank(tr) >= 0);
 	const shown = rows.filter(tr => !rows.some(other => other.closest("details") === tr.closest("details") && rank(other) > rank(tr)));
-	return shown.flatMap(tr => [...tr.querySelectorAll("td:not([hidden], .off) i")]).map(i => i.className + " " + (/#\d+/.exec(i.textContent) ?? "")).join();
+	return shown.flatMap(tr => [...tr.querySelectorAll("td:not([hidden], .off) i")])
+		.map(i => i.className + " " + (/#\d+/.exec(i.textContent) ?? "")).join();
 })`
 
 func TestTheFilteredGridAgreesWithTheAuthorizer(t *testing.T) {
@@ -104,7 +106,8 @@ func TestTheFilteredGridAgreesWithTheAuthorizer(t *testing.T) {
 func TestAMatrixPageFiltersAndExplainsACellByKeyboard(t *testing.T) {
 	const hostile = `</script><img src=x onerror='alert(1)'>`
 	read := func(permission acl.Permission, who, topic, host string) acl.Binding {
-		return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: topic, Kind: acl.Literal}, Principal: who, Host: host, Operation: acl.Read, Permission: permission}
+		pattern := acl.Pattern{Type: acl.Topic, Name: topic, Kind: acl.Literal}
+		return acl.Binding{Pattern: pattern, Principal: who, Host: host, Operation: acl.Read, Permission: permission}
 	}
 	s := &aclsource.Setup{ACLs: []acl.Binding{
 		read(acl.Allow, "User:ann", "*", "10.20.0.0/16"), read(acl.Deny, "User:ann", "orders", "10.20.99.0/24"),
