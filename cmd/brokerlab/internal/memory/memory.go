@@ -38,14 +38,12 @@ func Watch(ctx context.Context, burst Burst) (stop func()) {
 }
 
 func watch(ctx context.Context, burst Burst) {
-	tick := time.NewTicker(memoryTick)
-	defer tick.Stop()
 	last, returned := allocated(), allocation{}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(memoryTick): // a ticker would follow a late tick with a short one, which looks quiet
 		}
 		now := allocated()
 		if now.endsBurst(last, returned, burst) {
