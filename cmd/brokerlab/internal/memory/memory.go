@@ -12,8 +12,9 @@ import (
 
 // How a process tells that a burst is over: nothing much was allocated for a while after much was.
 const (
-	memoryTick  = time.Second
-	memoryQuiet = 1 << 20 // bytes allocated in a tick that is quiet
+	memoryTick = time.Second
+	// A tick is quiet if less than this part of a burst is allocated in it. A scenario's sampling alone allocates megabytes a second.
+	quietPart = 16
 	// memoryKept is how often large buffers alone are given back at most. Records in bulk pass through a few of them and allocate
 	// nothing else, so their ticks are quiet, and what is given back is asked for again at once.
 	memoryKept = 30 * time.Second
@@ -69,7 +70,7 @@ func (a allocation) endsBurst(last, returned allocation, least Burst) bool {
 	if a.at.Sub(returned.at) >= memoryKept {
 		burst = a.all - returned.all
 	}
-	return a.all-last.all < memoryQuiet && (returned.at.IsZero() || Burst(burst) > least)
+	return Burst(a.all-last.all) < least/quietPart && (returned.at.IsZero() || Burst(burst) > least)
 }
 
 func allocated() allocation {

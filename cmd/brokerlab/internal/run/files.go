@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -72,6 +73,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if o.format == cli.FormatJSON {
 		p.out = env.Stderr
 	}
+	defer memory.Watch(ctx, memory.Clients)()
 	scenariofile.Register(scenarios, p) //nolint:contextcheck // a spec has its own
 	r, err := runner.Run(options)
 	p.pause()
