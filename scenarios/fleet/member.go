@@ -15,6 +15,7 @@ import (
 type member struct {
 	population *Population
 	cohort     *cohort
+	route      *route
 	index      int
 	wakes      atomic.Int32 // calls of wake since the member last rested
 	probe      atomic.Bool  // a probe is to be sent
@@ -22,11 +23,12 @@ type member struct {
 	id      int32 // its place in the fleet, which each connection takes over; -1 before the first
 	backoff backoff
 	cursor  cursor
-	held    *client   // the connection, once it is set up
-	next    Target    // of the next attempt
-	turn    int       // the position in the cohort's targets
-	hops    int       // consecutive moves to a leader
-	due     time.Time // of the next request if held is set, or else of the next attempt
+	held    *client       // the connection, once it is set up
+	next    Target        // of the next attempt
+	turn    int           // the position in the cohort's targets
+	slot    chan struct{} // it holds one place in this during its first attempt, if the cohort has Parallel
+	hops    int           // consecutive moves to a leader
+	due     time.Time     // of the next request if held is set, or else of the next attempt
 	timer   *time.Timer
 
 	// Guarded by the population's lock.
@@ -103,7 +105,7 @@ func (m *member) advance(ctx context.Context) bool {
 
 // newClient begins an attempt. The caller owns the client.
 func (m *member) newClient(ctx context.Context, target Target) (*client, error) {
-	c, err := m.population.fleet.placeClient(m.cohort.groupAt(target), m.index, m.id)
+	c, err := m.population.fleet.placeClient(m.route.groupAt(target), m.index, m.id)
 	if err != nil {
 		return nil, err
 	}
@@ -139,6 +141,7 @@ func (m *member) attempt(ctx context.Context) bool {
 		return false // the fleet is closed
 	}
 	c.open(ctx)
+	m.releaseSlot()
 	c.setupBy = time.Time{}
 	up, renew := !c.over, c.renew
 	c.release()
@@ -197,7 +200,7 @@ func (m *member) finish(c *client, leader *Target, wasConnected bool) bool {
 		return false
 	case !wasConnected:
 		m.turn++
-		m.next = m.cohort.Targets[m.turn%len(m.cohort.Targets)]
+		m.next = m.route.targets[m.turn%len(m.route.targets)]
 	}
 	m.due, m.hops = m.backoff.next(&r, wasConnected), 0
 	return true
@@ -223,10 +226,10 @@ func (m *member) request(ctx context.Context, c *client) (leader *Target, thrott
 	}
 	m.update(func(t *Tally) { m.responded(t, &r) })
 	c.poke() // an end may have come with the response
-	if r.leader == nil || m.cohort.Resolve == nil {
+	if r.leader == nil || !m.cohort.followsLeaders() {
 		return nil, r.throttle, true
 	}
-	target, ok := m.cohort.Resolve(r.leader.Host, uint16(r.leader.Port))
+	target, ok := m.cohort.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
 	if !ok {
 		err := fmt.Errorf("group %s: the leader of topic %s advertises %s:%d, which the clients cannot resolve",
 			c.group.Name, c.group.Topic, r.leader.Host, r.leader.Port)

@@ -164,6 +164,9 @@ func (m *member) addState(t *Tally, now time.Time) {
 	if m.throttled {
 		t.Throttled++
 	}
+	if m.state == connected && m.sent.IsZero() {
+		return // nothing is under way
+	}
 	r := m.client.record()
 	m.sample(t, &r)
 	if r.Ended.IsZero() {

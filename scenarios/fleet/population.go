@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +18,18 @@ type Cohort struct {
 	Group
 	// Targets are the listeners to connect to. Clients are spread evenly over them, and try the next one after a failed attempt.
 	Targets []Target
-	// Resolve finds a partition's leader by its advertised address. If it is nil, clients stay at their target.
-	Resolve func(host string, port uint16) (Target, bool)
+	// Resolve finds a partition's leader by its advertised address. If it is nil, Hosts does. Without either, clients stay at their target.
+	Resolve func(host string, port uint16) (Target, bool) `json:"-"`
 	// Rate is how many clients per second make their first attempt; 0: all at once.
 	Rate      float64
 	Reconnect Reconnect
+	// Parallel is the most clients that are in their first attempt at one time, but at least one per worker process; 0: no limit.
+	Parallel int
+	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
+	Origins []Origin
+	Hosts   []Host
+
+	share share
 }
 
 // Target is a listener, and the name that its certificate must have.
@@ -49,7 +55,6 @@ type Population struct {
 type cohort struct {
 	Cohort
 	ready   *group
-	at      sync.Map        // ready for each Target that a member has used
 	life    context.Context //nolint:containedctx // its members have no goroutine to hold it
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -57,18 +62,6 @@ type cohort struct {
 	members []*member // nil once it is disconnected
 	how     How
 	tally   *Tally
-}
-
-// groupAt returns the group of the clients that connect to target.
-func (c *cohort) groupAt(target Target) *group {
-	known, ok := c.at.Load(target)
-	if !ok {
-		g := *c.ready
-		g.Target, g.config = target.Address, g.config.Clone()
-		g.config.ServerName = cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String())
-		known, _ = c.at.LoadOrStore(target, &g)
-	}
-	return known.(*group) //nolint:forcetypeassert // nothing else is stored
 }
 
 // NewPopulation returns a population without clients, which ends with the fleet. The seed decides all jitter.
@@ -81,9 +74,7 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 	var plan Plan
 	for i := range cohorts {
 		g := cohorts[i].Group
-		if len(cohorts[i].Targets) > 0 {
-			g.Target = cohorts[i].Targets[0].Address
-		}
+		g.Target, g.Count = cohorts[i].firstTarget(), cohorts[i].share.part(g.Count)
 		plan.Groups = append(plan.Groups, g)
 	}
 	if err := errors.Join(plan.Validate(), CheckCapacity(plan.Connections())); err != nil {
@@ -115,19 +106,21 @@ func (p *Population) start(c *cohort, now time.Time) {
 	c.life, c.stop = context.WithCancel(p.fleet.life)
 	name := fnv.New64a()
 	_, _ = name.Write([]byte(c.Name)) // a hash never fails
-	members := make([]*member, c.Count)
+	members, routes := make([]*member, c.share.part(c.Count)), c.routes()
 	c.members = members
-	c.running.Add(c.Count)
-	for i := range members {
-		m := &member{population: p, cohort: c, index: i, id: -1, since: now, state: waiting, turn: i, next: c.Targets[i%len(c.Targets)]}
+	c.running.Add(len(members))
+	for k := range members {
+		i := c.share.number(k)
+		r := &routes[i*len(routes)/c.Count]
+		m := &member{population: p, cohort: c, route: r, index: i, id: -1, since: now, state: waiting, turn: i, next: r.targets[i%len(r.targets)]}
 		if c.Rate > 0 {
 			m.since = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
 		}
 		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), name.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
-		members[i], m.due = m, m.since
+		members[k], m.due = m, m.since
 		m.timer = time.AfterFunc(math.MaxInt64, m.wake) // it must be assigned before it fires
-		m.timer.Reset(time.Until(m.due))
 	}
+	p.launch(c)
 	p.fleet.done.Go(func() {
 		<-c.life.Done()
 		for _, m := range members {

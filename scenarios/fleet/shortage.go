@@ -38,10 +38,10 @@ func check(plan *Plan) error {
 }
 
 // CheckCapacity returns a [ShortageError] if this process lacks the file descriptors or the memory for n more clients.
-func CheckCapacity(n int) error { return errors.Join(checkFDs(n), checkMemory(n)) }
+func CheckCapacity(n int) error { return errors.Join(checkFDs(n), CheckMemory(n)) }
 
 func checkFDs(n int) error {
-	free, err := freeFDs()
+	free, err := FreeDescriptors()
 	if err != nil {
 		return err
 	}
@@ -54,9 +54,9 @@ func checkFDs(n int) error {
 	return nil
 }
 
-// freeFDs is how many more file descriptors the process may open, less what is left to the rest of it. The soft limit is the
-// hard one already: Go raises it when a program starts.
-func freeFDs() (int64, error) {
+// FreeDescriptors is how many more file descriptors the process may open, less what is left to the rest of it. The soft limit
+// is the hard one already: Go raises it when a program starts.
+func FreeDescriptors() (int64, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, fmt.Errorf("read the file descriptor limit: %w", err)
@@ -72,7 +72,8 @@ func freeFDs() (int64, error) {
 	return int64(min(limit.Cur, 1<<31)) - int64(open) - spareFDs, nil
 }
 
-func checkMemory(n int) error {
+// CheckMemory returns a [ShortageError] if this machine lacks the memory for n more clients.
+func CheckMemory(n int) error {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return fmt.Errorf("read available memory: %w", err)

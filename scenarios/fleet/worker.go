@@ -19,7 +19,7 @@ import (
 // command a line as JSON, the plan first, and answers each with one line. It ends, with its clients, when its input does.
 
 type command struct {
-	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call
+	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
 	// Churn and how long it lasts.
@@ -29,6 +29,8 @@ type command struct {
 	Count int `json:"count,omitempty"`
 	// Call is the request to send.
 	Call *call `json:"call,omitempty"`
+	// Population is the method to call.
+	Population *populationCall `json:"population,omitempty"`
 }
 
 type answer struct {
@@ -43,6 +45,9 @@ type answer struct {
 
 	Handshakes []Handshakes `json:"handshakes,omitempty"`
 	Response   *rawMessage  `json:"response,omitempty"` // nil: the worker has no client to send the request
+
+	Tallies     map[string]*Tally `json:"tallies,omitempty"`
+	Connections []Connection      `json:"connections,omitempty"`
 }
 
 // progressEvery is how often a worker tells how far it is.
@@ -81,6 +86,8 @@ type server struct {
 	fleet   *Fleet // nil until the first plan
 	resolve func(SourceSpec) (Source, error)
 	answers *json.Encoder
+
+	population *Population // nil until its first group is connected
 }
 
 // order is a command and the context in which it is obeyed, or why there is none.
@@ -123,6 +130,9 @@ func listen(ctx context.Context, lines *json.Decoder, orders chan<- order) {
 func (s *server) obey(cmd *order, a *answer) error {
 	if cmd.Op == "open" {
 		return s.open(cmd.ctx, cmd.Plan, a)
+	}
+	if cmd.Op == opPopulation {
+		return s.callPopulation(cmd.Population, a)
 	}
 	if s.fleet == nil {
 		return errors.New("no plan was opened")
