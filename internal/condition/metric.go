@@ -71,7 +71,7 @@ func ScenarioMetrics() []Metric {
 	for _, name := range []string{"timeouts", "responses", "errors", "records"} {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}
-	return all
+	return append(all, Metric{Name: "mismatches", Prefix: NodePrefix})
 }
 
 // quantity is a number that is not negative, and its unit.

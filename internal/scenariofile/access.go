@@ -29,8 +29,8 @@ const (
 type access struct {
 	v4, v6   netip.Addr
 	password string
-	// connected is set if steps change configs, ACLs or quotas. The runner then holds one connection to each broker from the start,
-	// because a full broker would admit none later, or close a client for it.
+	// connected is set if steps change configs, ACLs or quotas, or list connections. The runner then holds one connection to each broker
+	// from the start, because a full broker would admit none later, or close a client for it.
 	connected bool
 }
 
@@ -43,7 +43,7 @@ func addAccess(lab *topology.Lab) (access, error) {
 	a := access{
 		v4:       freeAddress(lab, "192.0.2.254", "198.51.100.254", "203.0.113.254", "100.127.255.254"),
 		v6:       freeAddress(lab, "fd00:6c61:62:ffff::1", "2001:db8:ffff:ffff::1"),
-		password: rand.Text(),
+		password: rand.Text(), connected: uses(lab, mismatchesMetric),
 	}
 	if !a.v4.IsValid() || !a.v6.IsValid() {
 		return a, errors.New("the subnets leave no address for the runner: keep 192.0.2.254 and fd00:6c61:62:ffff::1 free")

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
@@ -43,6 +44,9 @@ func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.
 		if c.Node == node {
 			r.sampler.Configure(node, c.Key, c.Value)
 		}
+	}
+	for _, c := range resource.Configs {
+		labfeed.SetConfig(r.live.Name(), node, c.Name, c.Value)
 	}
 	return a.applied(ctx, func() (bool, error) { return a.hasConfigs(ctx, &resource) })
 }

@@ -2,20 +2,46 @@ package scenariofile
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
+// population is the clients of a scenario, in this process or in worker processes.
+type population interface {
+	Connect(cohorts ...fleet.Cohort) error
+	Disconnect(name string, how fleet.How) error
+	Doubt(match func(fleet.Target) bool, probe bool)
+	Disturb(name string)
+	ForgetResponses()
+	Take() (map[string]*fleet.Tally, error)
+	Connections() ([]fleet.Connection, error)
+}
+
+// startClients creates the population, without clients.
+func (r *run) startClients(ctx context.Context, s *stage.Stage, seed int64) error {
+	if r.workers == 0 {
+		r.population = fleet.NewPopulation(s.NewFleet(), seed)
+		return nil
+	}
+	workers, err := s.StartWorkers(ctx, r.workers)
+	r.population = fleet.NewWorkerPopulation(workers, seed)
+	return err
+}
+
 func (r *run) connect(groups []string) error {
+	if r.workers > 0 {
+		r.step.Notes = append(r.step.Notes, r.whyWorkers)
+	}
 	cohorts := make([]fleet.Cohort, len(groups))
 	for i, name := range groups {
 		var err error
@@ -34,51 +60,58 @@ type source struct {
 
 func (s source) Addr(i int) netip.Addr { return fleet.Nth(s.prefix, i) }
 
-// listedSource makes sockets in a subnet, from a list of addresses.
-type listedSource struct {
-	*netlab.Subnet
-	addresses []netip.Addr
+// origins returns the sources of a group's clients.
+func (r *run) origins(c *topology.Clients) ([]fleet.Origin, error) {
+	taken := map[netip.Prefix]int{} // groups share addresses only where there are too few
+	for i := range r.lab.Scenario.Clients {
+		if other := &r.lab.Scenario.Clients[i]; other.Name < c.Name && len(c.Addresses) == 0 {
+			theirs := other.Origins()
+			for _, o := range theirs {
+				taken[o.From] += divideUp(other.Count, len(theirs))
+			}
+		}
+	}
+	var all []fleet.Origin
+	for _, o := range c.Origins() {
+		subnet, err := r.live.Subnet(o.Subnet)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(subnet.Prefixes, o.From.Overlaps) {
+			return nil, fmt.Errorf("%s needs IPv6, which this machine does not have", o.From)
+		}
+		ns, err := subnet.Netns()
+		if err != nil {
+			return nil, err
+		}
+		origin := fleet.Origin{
+			Source: source{subnet, o.From}, From: &fleet.SourceSpec{Namespace: ns.Path(), Prefix: o.From},
+			Addresses: c.Addresses, FirstAddress: taken[o.From],
+		}
+		for _, to := range o.To {
+			origin.Targets = append(origin.Targets, fleet.Target{Name: to.Node, Address: to.Address})
+		}
+		all = append(all, origin)
+	}
+	return all, nil
 }
 
-func (s listedSource) Addr(i int) netip.Addr { return s.addresses[i%len(s.addresses)] }
-
 func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
-	subnet, err := r.live.Subnet(c.Subnet)
+	origins, err := r.origins(c)
 	if err != nil {
 		return fleet.Cohort{}, err
 	}
-	if !slices.ContainsFunc(subnet.Prefixes, c.From.Overlaps) {
-		return fleet.Cohort{}, fmt.Errorf("%s needs IPv6, which this machine does not have", c.From)
-	}
-	cohort := fleet.Cohort{Rate: c.Rate, Reconnect: reconnect(c), Group: fleet.Group{
-		Name: c.Name, Count: c.Count, Source: source{subnet, c.From}, Protocol: fleet.Protocol(c.Listener.Protocol), Listener: c.Listener.Name,
+	cohort := fleet.Cohort{Origins: origins, Rate: c.Rate, Parallel: c.Parallel, Reconnect: reconnect(c), Group: fleet.Group{
+		Name: c.Name, Count: c.Count, Protocol: fleet.Protocol(c.Listener.Protocol), Listener: c.Listener.Name,
 		Username: c.User.SASLName(), Password: c.User.Password, Mechanism: netlab.Mechanism(r.lab.NodeNamed(c.Broker), c.Listener),
 		ClientID: c.ClientID, Software: c.Software, SoftwareVersion: c.SoftwareVersion,
 		Behaviour: fleet.Behaviour(c.Behaviour), Every: c.Every, Topic: c.Topic, RecordSize: c.RecordSize,
 	}}
-	for i := range r.lab.Scenario.Clients { // groups share addresses only where there are too few
-		if other := &r.lab.Scenario.Clients[i]; other.From == c.From && other.Name < c.Name {
-			cohort.FirstAddress += other.Count
-		}
-	}
-	if len(c.Addresses) > 0 {
-		cohort.Source, cohort.FirstAddress = listedSource{subnet, c.Addresses}, 0
-	}
 	for _, key := range slices.Sorted(maps.Keys(c.Push)) {
 		cohort.Push = append(cohort.Push, fleet.Config{Key: key, Value: c.Push[key]})
 	}
-	for _, to := range c.To {
-		cohort.Targets = append(cohort.Targets, fleet.Target{Name: to.Node, Address: to.Address})
-	}
-	cohort.Resolve = func(host string, port uint16) (fleet.Target, bool) {
-		for i := range r.lab.Nodes {
-			n := &r.lab.Nodes[i]
-			if strings.EqualFold(n.Name, host) || slices.ContainsFunc(n.Addresses, func(a netip.Addr) bool { return a.String() == host }) {
-				to := n.Addr(c.From.Addr().Is6())
-				return fleet.Target{Name: n.Name, Address: netip.AddrPortFrom(to, port)}, to.IsValid()
-			}
-		}
-		return fleet.Target{}, false
+	for i := range r.lab.Nodes {
+		cohort.Hosts = append(cohort.Hosts, fleet.Host{Name: r.lab.Nodes[i].Name, Addresses: r.lab.Nodes[i].Addresses})
 	}
 	cohort.TLS, err = r.tls(c)
 	return cohort, err

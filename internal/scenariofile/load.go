@@ -27,6 +27,9 @@ type Scenario struct {
 
 	lab *topology.Lab // with the runner's own subnet and listener
 	own access
+
+	workers    int // processes for the clients; 0: they run in this one
+	whyWorkers string
 }
 
 // Load reads a scenario file. Its error has one line for each problem, with the place in the file.

@@ -39,6 +39,17 @@ func (all tallies) sum(group string) *fleet.Tally {
 	return total
 }
 
+// withoutSamples returns the tallies without their latencies, which are costly to sum.
+func (all tallies) withoutSamples() tallies {
+	light := tallies{}
+	for name, t := range all {
+		short := *t
+		short.Finished, short.Pending, short.GivenUp = nil, nil, nil
+		light[name] = &short
+	}
+	return light
+}
+
 // figures returns the gauges and counters by group.
 func (all tallies) figures() map[string]map[string]int {
 	groups := map[string]map[string]int{}
@@ -86,7 +97,11 @@ func (r *run) absent() []string {
 	for _, name := range slices.Sorted(maps.Keys(r.tallies)) {
 		t, count := r.tallies[name], r.group(name).Count
 		if t.NotDue > 0 {
-			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have not started yet, because of their rate", name, t.NotDue, count))
+			pace := "rate"
+			if r.group(name).Parallel > 0 {
+				pace = "rate or parallel"
+			}
+			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have not started yet, because of their %s", name, t.NotDue, count, pace))
 		}
 		if t.GaveUp > 0 && t.LastError != "" {
 			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have given up: %s", name, t.GaveUp, count, report.Clean(t.LastError)))
@@ -97,6 +112,9 @@ func (r *run) absent() []string {
 
 // check judges a condition on a client metric.
 func (all tallies) check(kind string, c *topology.Check) CheckResult {
+	if c.Metric.Latency == "" {
+		all = all.withoutSamples()
+	}
 	o, doubt := observeClients(all.sum(c.Prefix), &c.Metric, kind == "until")
 	result := judge(kind, c, o, doubt)
 	if result.Outcome == Failed || !ofResponses(&c.Metric) && c.Metric.Latency != "request" {

@@ -20,6 +20,9 @@ import (
 
 // observeNodes reads a broker or kernel metric, summed over the brokers that the condition is about.
 func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Observation {
+	if c.Metric.Name == mismatchesMetric {
+		return r.observeMismatches(ctx, c)
+	}
 	sum, running := condition.Exactly(0, ""), false
 	for _, n := range selected(r.lab, c) {
 		o := r.observeNode(ctx, n, c.Metric.Name)

@@ -8,33 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
-
-// checkCapacity refuses more clients at one time than this machine can hold.
-func (s *Scenario) checkCapacity() error {
-	total := 0
-	for i := range s.lab.Scenario.Steps {
-		step := &s.lab.Scenario.Steps[i]
-		sign := map[topology.Action]int{topology.ActionConnect: 1, topology.ActionDisconnect: -1}[step.Action]
-		if sign == 0 {
-			continue
-		}
-		largest := s.group(step.Names[0])
-		for _, name := range step.Names {
-			c := s.group(name)
-			total += sign * c.Count
-			if c.Count > largest.Count {
-				largest = c
-			}
-		}
-		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckCapacity(total)); ok {
-			return fmt.Errorf("%s: %d clients need %d %s, and this process can have %d: use fewer clients, or raise the limit",
-				largest.At, total, short.Need, short.What, short.Have)
-		}
-	}
-	return nil
-}
 
 func (s *Scenario) checkPush() error {
 	for i := range s.lab.Scenario.Clients {
@@ -57,6 +31,9 @@ func (s *Scenario) checkSteps() error {
 		}
 	}
 	for _, c := range checksOf(s.lab) {
+		if c.Metric.Name == mismatchesMetric {
+			problems = append(problems, s.checkMismatches(c))
+		}
 		for _, n := range selected(s.lab, c) {
 			if c.Metric.Name == "broker.connections" && n.Kind == topology.Kafka {
 				problems = append(problems, fmt.Errorf("%s: broker.connections cannot be measured: %s is Apache Kafka, which does not list "+

@@ -10,7 +10,6 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -55,7 +54,7 @@ type run struct {
 	began   time.Time
 
 	live       *netlab.Lab
-	population *fleet.Population
+	population population
 	admins     map[string]*adminConn // by node
 	kernels    map[string]*kernelCount
 	programs   []*program // in the background
@@ -107,7 +106,5 @@ func (r *run) setUp(ctx context.Context) error {
 		}
 	}
 	seed := ginkgo.GinkgoRandomSeed()
-	err = errors.Join(r.live.SeedLinks(ctx, seed), r.connectAdmins(ctx), r.countInKernel(ctx))
-	r.population = fleet.NewPopulation(s.NewFleet(), seed)
-	return err
+	return errors.Join(r.live.SeedLinks(ctx, seed), r.connectAdmins(ctx), r.countInKernel(ctx), r.startClients(ctx, s, seed))
 }

@@ -72,6 +72,7 @@ type resolver struct {
 	names   map[string]string // node and subnet names in use, and what uses them
 	taken   table
 	exposed map[Port]string
+	sets    map[string][]Subnet // the subnets that a key has created with count
 }
 
 // natural gives the keys of m ordered by name, numbers in names compared as numbers: broker2 before broker10.
@@ -213,6 +214,7 @@ func reserved() []claim {
 
 func (r *resolver) subnets(f *File) []Subnet {
 	var all []Subnet
+	r.sets = map[string][]Subnet{}
 	for _, name := range natural(f.Subnets) {
 		path, s := "subnets."+name, f.Subnets[name]
 		r.name(path, name)
@@ -232,7 +234,8 @@ func (r *resolver) subnets(f *File) []Subnet {
 		case s.Count == 0 && len(s.From) == 0:
 			r.at(path, "subnet %q needs cidr, or count and from", name)
 		default:
-			all = append(all, r.generated(path, name, s)...)
+			r.sets[name] = r.generated(path, name, s)
+			all = append(all, r.sets[name]...)
 		}
 		r.setLinks(path, s.Link, all[first:])
 		if len(all) > maxSubnets {

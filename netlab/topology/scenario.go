@@ -27,7 +27,7 @@ type Position struct {
 // String returns file:line:column.
 func (p Position) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
 
-// Clients is a group of clients.
+// Clients is a group of clients. If it has several [Clients.Origins], Subnet, From and To are those of the first.
 type Clients struct {
 	At     Position
 	Name   string
@@ -42,6 +42,7 @@ type Clients struct {
 	Listener Listener
 	User     User    // the zero value: anonymous
 	Rate     float64 // first attempts per second; 0: all at once
+	Parallel int     // the most first attempts under way; 0: no limit
 
 	Behaviour                 string
 	Every                     time.Duration
@@ -53,6 +54,8 @@ type Clients struct {
 
 	Reconnect                    Reconnect
 	SetupTimeout, RequestTimeout time.Duration // 0: that of Reconnect
+
+	others []Origin // after the first
 }
 
 // Endpoint is a port of a node.

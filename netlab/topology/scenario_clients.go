@@ -38,20 +38,19 @@ func (r *resolver) clients(name string, f *FileClients, lab *Lab) Clients {
 			r.at(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)", f.Rate, maxClients)
 		}
 	}
+	if c.Parallel = f.Parallel; (f.Parallel != 0 || r.written(path+".parallel")) && (f.Parallel < 1 || f.Parallel > maxClients) {
+		r.at(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
+	}
 	r.clientOrigin(path, f, &c, lab)
 	r.clientTargets(path, f, &c, lab)
+	r.otherTargets(path, &c, lab)
 	r.clientUser(path, f, &c, lab)
 	r.clientBehaviour(path, f, &c, lab)
 	r.clientSoftware(path, f.Software, &c)
 	c.Reconnect = r.reconnect(path+".reconnect", f.Reconnect)
 	c.SetupTimeout = r.duration(path, "setup-timeout", f.SetupTimeout, 0)
 	c.RequestTimeout = r.duration(path, "request-timeout", f.RequestTimeout, 0)
-	if len(c.To) > 0 && len(c.Addresses) == 0 { // the fleet checks the ports of listed addresses
-		addresses := 1 << min(c.From.Addr().BitLen()-c.From.Bits(), 10)
-		if most := addresses * len(c.To) * ephemeralPorts; c.Count > most && c.Count <= maxClients {
-			r.at(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses", c.Count, printPrefix(c.From), most)
-		}
-	}
+	r.checkPorts(path, &c)
 	return c
 }
 
@@ -89,7 +88,9 @@ func (r *resolver) clientSource(path, from string, c *Clients, lab *Lab) {
 		r.at(path+".from", "%s is not inside a subnet of the lab", from)
 		return
 	}
-	r.among(path+".from", "subnet", from, lab.subnetNames())
+	if r.among(path+".from", "subnet", from, append(natural(r.sets), lab.subnetNames()...)) {
+		c.spreadOver(r.sets[from])
+	}
 }
 
 // clientTargets resolves the keys to, listener and port.

@@ -4,7 +4,8 @@ package topology
 type FileClients struct {
 	// The number of clients. Each has one connection.
 	Count int `json:"count" jsonschema:"minimum=1,maximum=1000000"`
-	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses. Default: the lab's only subnet.
+	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses.
+	// The name of subnets with a count spreads them over all of those, in both families. Default: the lab's only subnet.
 	From string `json:"from,omitempty"`
 	// Instead of from: the clients' addresses, used in turn. ADDRESS*N is an address N times. All are in one subnet and of one family.
 	Addresses Strings `json:"addresses,omitempty"`
@@ -20,6 +21,8 @@ type FileClients struct {
 	Password string `json:"password,omitempty"`
 	// First connection attempts per second, such as 200. Default: all at once.
 	Rate Text `json:"rate,omitempty"`
+	// The most clients that are in their first connection attempt at one time. The others start as these finish. Default: no limit.
+	Parallel int `json:"parallel,omitempty" jsonschema:"minimum=1,maximum=1000000"`
 	// What a client does with its connection. Default: idle.
 	Behaviour string `json:"behaviour,omitempty" jsonschema:"enum=idle,enum=metadata,enum=produce,enum=consume,enum=silent,enum=half-hello,enum=half-sasl"`
 	// The time between two requests of a metadata, produce or consume client. Default: 1s.

@@ -154,7 +154,7 @@ func (s *Step) Disturbs(c *Clients, lab *Lab) bool {
 		return false
 	}
 	betweenNodes := !slices.ContainsFunc(lab.Subnets, func(n Subnet) bool { return slices.Contains(s.Names, n.Name) })
-	return betweenNodes || slices.Contains(s.Names, c.Subnet)
+	return betweenNodes || c.comesFrom(s.Names)
 }
 
 // countsOnlySilentClients reports whether c is a client gauge, and none of the disturbed groups in it sends requests.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/HdrHistogram/hdrhistogram-go"
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -176,12 +177,15 @@ func newFleet(label string, timeout time.Duration) *fleet.Fleet {
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(func() {
 		Expect(f.Close()).To(Succeed())
-		all := f.Latencies()
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			report.Attach(report.NewLatency(label+": "+string(name), all[name]))
-		}
+		attachLatencies(label, f.Latencies())
 	})
 	return f
+}
+
+func attachLatencies(label string, all map[fleet.Latency]*hdrhistogram.Histogram) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		report.Attach(report.NewLatency(label+": "+string(name), all[name]))
+	}
 }
 
 // AllUp fails the spec unless f has clients and every one of them is up.

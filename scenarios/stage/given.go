@@ -2,18 +2,23 @@ package stage
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"os"
+	"path/filepath"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // FromLab builds a stage from a lab file's lab, under a name of its own, and removes it when the spec ends. It connects no admin
-// client, so use only [Stage.Lab] and [Stage.NewFleet]. Unlike [New], it returns an error where the lab cannot be built.
+// client, so use only [Stage.Lab], [Stage.NewFleet] and [Stage.StartWorkers]. Unlike [New], it returns an error where the lab
+// cannot be built.
 func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*Stage, error) {
 	binary, err := Binary(ctx)
 	if err != nil {
@@ -27,6 +32,7 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 		return nil, err
 	}
 	DeferCleanup(s.takeDown, o, NodeTimeout(downTime))
+	s.announce()
 	for _, name := range given.ClientBrokers() {
 		b := s
 		if len(s.brokers) > 0 {
@@ -41,6 +47,43 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 		s.record()
 	}
 	return s, nil
+}
+
+// StartWorkers starts n worker processes without clients, in place of a fleet, and ends them with the spec. What they measured goes
+// into the report, and their records into the evidence of a failure.
+func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error) {
+	binary, err := Binary(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w, err := fleet.StartWorkers(ctx, n, workerCommand(binary))
+	if err != nil {
+		return nil, err
+	}
+	DeferCleanup(func() {
+		s.saveRecords(w)
+		latencies, _ := w.Latencies() // a worker without clients has none, and a lost one has ended the spec
+		attachLatencies("clients", latencies)
+		lost := len(w.Lost()) > 0
+		if err := w.Close(); !lost {
+			Expect(err).NotTo(HaveOccurred())
+		}
+	})
+	return w, nil
+}
+
+// saveRecords saves the evidence of a failed spec, with the records of the workers as those of its clients.
+func (s *Stage) saveRecords(w *fleet.Workers) {
+	if s.evidence(); s.folder == "" {
+		return
+	}
+	records, missing := w.Records()
+	text, err := json.MarshalIndent(records, "", "  ")
+	folder := filepath.Join(os.Getenv(ReportVariable), s.folder)
+	err = errors.Join(err, os.WriteFile(filepath.Join(folder, clientsFile), append(text, '\n'), 0o644)) //nolint:gosec // a report is for everyone to read
+	if err = errors.Join(missing, err); err != nil {
+		GinkgoWriter.Printf("%s is incomplete: %v\n", clientsFile, err)
+	}
 }
 
 // takeDown saves the evidence of a failed spec, and removes the lab unless it is to be kept.

@@ -55,11 +55,15 @@ func openWorkers(ctx context.Context, plans []fleet.Plan) (*fleet.Workers, error
 	if err != nil {
 		return nil, err
 	}
-	return fleet.OpenWorkers(ctx, plans, func(ctx context.Context) *exec.Cmd {
+	return fleet.OpenWorkers(ctx, plans, workerCommand(binary))
+}
+
+func workerCommand(binary string) func(context.Context) *exec.Cmd {
+	return func(ctx context.Context) *exec.Cmd {
 		cmd := exec.CommandContext(context.WithoutCancel(ctx), binary, "fleet-worker")
 		cmd.Stderr = GinkgoWriter
 		return cmd
-	})
+	}
 }
 
 // FindWorkers has an error unless workers wait at a place, TOPIC@HOST:PORT[,HOST:PORT], now; config is the client.properties for its

@@ -1,0 +1,167 @@
+package scenariofile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+const (
+	// A broker stops accepting 1/64 below its descriptor limit, and at least 64 below it. It also has files of its own.
+	brokerMargin = 64
+	brokerFiles  = 100
+	// maxWorkers is the most worker processes that a run starts.
+	maxWorkers = 256
+)
+
+// demand is the clients that run after a step.
+type demand struct {
+	total    int
+	byBroker map[string]int    // without the clients of exec nodes, whose brokers are not known
+	largest  *topology.Clients // of the groups that the step connects
+}
+
+// demands returns the demand after each step that connects clients.
+func (s *Scenario) demands() []demand {
+	var all []demand
+	running := map[string]bool{}
+	for i := range s.lab.Scenario.Steps {
+		step := &s.lab.Scenario.Steps[i]
+		if step.Action != topology.ActionConnect && step.Action != topology.ActionDisconnect {
+			continue
+		}
+		d := demand{byBroker: map[string]int{}, largest: s.group(step.Names[0])}
+		for _, name := range step.Names {
+			running[name] = step.Action == topology.ActionConnect
+			if c := s.group(name); c.Count > d.largest.Count {
+				d.largest = c
+			}
+		}
+		for k := range s.lab.Scenario.Clients {
+			if c := &s.lab.Scenario.Clients[k]; running[c.Name] {
+				d.add(c, s.lab)
+			}
+		}
+		if step.Action == topology.ActionConnect {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
+	d.total += c.Count
+	for i, to := range c.To {
+		if lab.NodeNamed(to.Node).Kind != topology.Exec {
+			d.byBroker[to.Node] += divideUp(c.Count-i, len(c.To)) // clients take the targets in turn
+		}
+	}
+}
+
+func divideUp(n, by int) int { return (n + by - 1) / by }
+
+// checkCapacity works out the worker processes, and refuses more clients at one time than this machine or the brokers can hold.
+func (s *Scenario) checkCapacity() error {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		return fmt.Errorf("read the file descriptor limit: %w", err)
+	}
+	free, err := fleet.FreeDescriptors()
+	if err != nil {
+		return err
+	}
+	const unlimited = 1 << 30
+	return s.plan(int(min(limit.Max, unlimited)), int(min(free, unlimited)))
+}
+
+// plan is checkCapacity for a descriptor limit that every process inherits, of which this one has free left for clients.
+func (s *Scenario) plan(limit, free int) error {
+	// A process holds one descriptor for each subnet, and may get one client more than its share of each group.
+	room := free - len(s.lab.Subnets) - len(s.lab.Scenario.Clients)
+	for _, d := range s.demands() {
+		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckMemory(d.total)); ok {
+			return fmt.Errorf("%s: %d clients need %d MiB of memory, and %d MiB are available: use fewer clients",
+				d.largest.At, d.total, short.Need>>20, short.Have>>20)
+		}
+		if d.total > free { // a smaller scenario may fill a broker's last descriptors, as it always could
+			if err := s.checkBrokers(&d, limit); err != nil {
+				return err
+			}
+		}
+		switch {
+		case d.total <= room || d.total <= free && room*maxWorkers < d.total:
+		case room*maxWorkers < d.total:
+			return fmt.Errorf("%s: %d clients need more than %d worker processes, because the descriptor limit of %d leaves room for %d in each: "+
+				"use fewer clients, or raise the limit (ulimit -n)", d.largest.At, d.total, maxWorkers, limit, max(room, 0))
+		case divideUp(d.total, room) > s.workers:
+			s.workers = divideUp(d.total, room)
+			s.whyWorkers = fmt.Sprintf("worker processes: %d, for up to %d clients; the descriptor limit of %d leaves room for %d in each",
+				s.workers, d.total, limit, room)
+		}
+	}
+	return nil
+}
+
+// brokerRoom returns how many clients a broker can hold under a descriptor limit.
+func brokerRoom(limit int) int {
+	return max(limit-max(brokerMargin, limit/brokerMargin)-brokerFiles, 1)
+}
+
+// limitFor returns the lowest descriptor limit under which a broker can hold n clients.
+func limitFor(n int) int {
+	limit := n
+	for brokerRoom(limit) < n {
+		limit += n - brokerRoom(limit)
+	}
+	return limit
+}
+
+// checkBrokers refuses a demand that would run the fullest broker out of descriptors.
+func (s *Scenario) checkBrokers(d *demand, limit int) error {
+	room, fullest, direct := brokerRoom(limit), "", 0
+	for _, name := range s.lab.ClientBrokers() {
+		direct += d.byBroker[name]
+		if d.byBroker[name] > max(room, d.byBroker[fullest]) && !s.limitsClients(name, room) {
+			fullest = name
+		}
+	}
+	if fullest == "" {
+		return nil
+	}
+	need := max(divideUp(direct, room), 2)
+	remedy := fmt.Sprintf("spread the clients evenly over at least %d brokers", need)
+	if need > len(s.lab.ClientBrokers()) {
+		remedy += fmt.Sprintf(" (brokers: %d)", need)
+	}
+	return fmt.Errorf("%s: %d clients need more file descriptors than the brokers have.\n"+
+		"  %s would get %d clients, and the limit of %d per process leaves it room for %d.\n"+
+		"  Either %s,\n  or raise the limit: ulimit -n %d",
+		d.largest.At, d.total, fullest, d.byBroker[fullest], limit, room, remedy, limitFor(d.byBroker[fullest]))
+}
+
+// limitsClients reports whether a config or a step may keep a broker below room clients, so that the others are meant to wait.
+func (s *Scenario) limitsClients(broker string, room int) bool {
+	limits := func(key, value string) bool {
+		if strings.HasSuffix(key, "max.connection.creation.rate") || key == overridesKey {
+			return value != ""
+		}
+		n, err := strconv.Atoi(strings.TrimSpace(value))
+		return err == nil && n <= room && (strings.Contains(key, "max.connections") || strings.HasSuffix(key, "max.ssl.connections"))
+	}
+	for key, value := range s.lab.NodeNamed(broker).Config {
+		if limits(key, value) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(s.lab.Scenario.Steps, func(step topology.Step) bool {
+		return step.Quota.Set["connection_creation_rate"] > 0 ||
+			slices.ContainsFunc(step.Configs, func(c topology.ConfigChange) bool { return c.Node == broker && limits(c.Key, c.Value) })
+	})
+}

@@ -1,0 +1,176 @@
+package scenariofile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// mismatchesMetric counts the connections on which the clients, the brokers' lists and the kernel do not agree.
+const mismatchesMetric = "mismatches"
+
+// connection identifies a TCP connection at a broker.
+type connection struct {
+	broker string
+	port   uint16
+	client netip.AddrPort
+}
+
+// sightings is how often each source has a connection.
+type sightings struct{ clients, list, kernel int }
+
+// observeMismatches compares the connections of the brokers that the condition is about, one by one.
+func (r *run) observeMismatches(ctx context.Context, c *topology.Check) condition.Observation {
+	brokers := selected(r.lab, c)
+	r.progress("comparing the connections of clients, brokers and kernel")
+	open, err := r.openConnections(brokers)
+	if err != nil {
+		return condition.Unavailable(err.Error())
+	}
+	var listed, held []connection
+	for _, n := range brokers {
+		if r.stopped[n.Name] {
+			return condition.Unavailable(n.Name + ": the broker is stopped; a node prefix selects one that runs")
+		}
+		list, errList := r.listedConnections(ctx, n)
+		sockets, errSockets := r.heldConnections(ctx, n)
+		if err = errors.Join(errList, errSockets); err != nil {
+			return condition.Unavailable(n.Name + ": " + err.Error())
+		}
+		listed, held = append(listed, list...), append(held, sockets...)
+	}
+	n, note := countMismatches(open, listed, held)
+	if n > 0 { // the three were not read at one instant
+		later, err := r.openConnections(brokers)
+		if changed, _ := countMismatches(open, later, later); err != nil || changed > 0 {
+			return condition.Unavailable("clients connected or disconnected during the comparison")
+		}
+	}
+	return condition.Exactly(float64(n), note)
+}
+
+// countMismatches counts the connections that are not exactly once in each source. The note has the totals and the first of them.
+func countMismatches(clients, list, kernel []connection) (mismatches int, note string) {
+	seen := make(map[connection]sightings, len(clients))
+	count := func(source []connection, one sightings) {
+		for _, c := range source {
+			s := seen[c]
+			seen[c] = sightings{s.clients + one.clients, s.list + one.list, s.kernel + one.kernel}
+		}
+	}
+	count(clients, sightings{clients: 1})
+	count(list, sightings{list: 1})
+	count(kernel, sightings{kernel: 1})
+	maps.DeleteFunc(seen, func(_ connection, s sightings) bool { return s == sightings{1, 1, 1} })
+	note = fmt.Sprintf("by address and port: clients %d, ListClientConnections %d, socket table %d", len(clients), len(list), len(kernel))
+	if len(seen) > 0 {
+		c := slices.MinFunc(slices.Collect(maps.Keys(seen)), func(a, b connection) int {
+			return cmp.Or(cmp.Compare(a.broker, b.broker), a.client.Compare(b.client), cmp.Compare(a.port, b.port))
+		})
+		note += fmt.Sprintf("; first mismatch, %s to %s:%d: clients %d, list %d, socket table %d",
+			c.client, c.broker, c.port, seen[c].clients, seen[c].list, seen[c].kernel)
+	}
+	return len(seen), note
+}
+
+// openConnections returns what the clients have open to these brokers.
+func (r *run) openConnections(brokers []*topology.Node) ([]connection, error) {
+	open, err := r.population.Connections()
+	all := make([]connection, 0, len(open))
+	for _, c := range open {
+		if slices.ContainsFunc(brokers, func(n *topology.Node) bool { return n.Name == c.Target.Name }) {
+			all = append(all, connection{c.Target.Name, c.Target.Address.Port(), c.Local})
+		}
+	}
+	return all, err
+}
+
+// clientPorts returns the ports of a broker's listeners by their names in upper case, without the runner's.
+func clientPorts(n *topology.Node) map[string]uint16 {
+	ports := map[string]uint16{}
+	for _, l := range n.Listeners {
+		if l.Name != runnerListener {
+			ports[strings.ToUpper(l.Name)] = l.Port
+		}
+	}
+	return ports
+}
+
+// listedConnections returns the broker's ListClientConnections response for the clients' listeners.
+func (r *run) listedConnections(ctx context.Context, n *topology.Node) ([]connection, error) {
+	resp, err := r.admins[n.Name].Request(ctx, protocol.NewPtrListClientConnectionsRequest())
+	if err != nil {
+		return nil, err
+	}
+	list := resp.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the request's response kind
+	if err := refusal(list.ErrorCode, nil); err != nil {
+		return nil, fmt.Errorf("list the connections: %w", err)
+	}
+	ports := clientPorts(n)
+	all := make([]connection, 0, len(list.Connections))
+	for i := range list.Connections {
+		row := &list.Connections[i]
+		a, err := netip.ParseAddr(row.ClientAddress)
+		if err != nil {
+			return nil, fmt.Errorf("read the list of connections: %w", err)
+		}
+		if port, ok := ports[row.ListenerName]; ok {
+			all = append(all, connection{n.Name, port, netip.AddrPortFrom(a, uint16(row.ClientPort))})
+		}
+	}
+	return all, nil
+}
+
+// heldConnections returns the sockets that the broker's process has accepted on the clients' listeners, from the kernel.
+func (r *run) heldConnections(ctx context.Context, n *topology.Node) ([]connection, error) {
+	pid, err := r.pid(ctx, n.Name)
+	if err != nil {
+		return nil, err
+	}
+	sockets, err := kernelsource.OpenSockets(pid)
+	if err != nil {
+		return nil, fmt.Errorf("open the socket table: %w", err)
+	}
+	defer sockets.Close() //nolint:errcheck // only read
+	accepted, err := sockets.Read()
+	if err != nil {
+		return nil, fmt.Errorf("read the socket table: %w", err)
+	}
+	ports := slices.Collect(maps.Values(clientPorts(n)))
+	all := make([]connection, 0, len(accepted.Connections))
+	for i := range accepted.Connections {
+		if s := &accepted.Connections[i]; slices.Contains(ports, s.Local.Port()) {
+			all = append(all, connection{n.Name, s.Local.Port(), s.Remote})
+		}
+	}
+	return all, nil
+}
+
+// checkMismatches refuses the metric where one of its sources cannot be read.
+func (s *Scenario) checkMismatches(c *topology.Check) error {
+	for _, n := range selected(s.lab, c) {
+		if n.Kind == topology.Kafka {
+			return fmt.Errorf("%s: mismatches cannot be measured: %s is Apache Kafka, which does not list its connections", c.At, n.Name)
+		}
+	}
+	for i := range s.lab.Scenario.Clients {
+		g := &s.lab.Scenario.Clients[i]
+		for _, to := range g.To {
+			if s.lab.NodeNamed(to.Node).Kind == topology.Exec {
+				return fmt.Errorf("%s: mismatches cannot be measured: group %s connects through %s, so the brokers do not see its addresses",
+					c.At, g.Name, to.Node)
+			}
+		}
+	}
+	return nil
+}
