@@ -23,9 +23,9 @@ clients:
 
 steps:
   - connect: apps
-    until: {waiting: 0}
+    until: {attempts: 100000, waiting: 0} # every client has connected or given up
     timeout: 30m
-    assert: {connected: 100000, attempts: 100000, refused: 0, failed: 0, dropped: 0}
+    assert: {connected: 100000, refused: 0, failed: 0, dropped: 0}
 
   - name: clients, brokers and kernel agree
     assert: {connected: 100000, broker.connections: 100000, kernel.tls: 100000, mismatches: 0}

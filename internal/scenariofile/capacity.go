@@ -19,6 +19,8 @@ const (
 	brokerFiles  = 100
 	// maxWorkers is the most worker processes that a run starts.
 	maxWorkers = 256
+	// maxBrokers is the highest value of the key brokers.
+	maxBrokers = 100
 )
 
 // demand is the clients that run after a step.
@@ -136,13 +138,16 @@ func (s *Scenario) checkBrokers(d *demand, limit int) error {
 		return nil
 	}
 	need := max(divideUp(direct, room), 2)
-	remedy := fmt.Sprintf("spread the clients evenly over at least %d brokers", need)
-	if need > len(s.lab.ClientBrokers()) {
+	remedy := fmt.Sprintf("Spread the clients evenly over at least %d brokers", need)
+	switch {
+	case need > maxBrokers:
+		remedy = fmt.Sprintf("They would need %d brokers. Use fewer clients", need)
+	case need > len(s.lab.ClientBrokers()):
 		remedy += fmt.Sprintf(" (brokers: %d)", need)
 	}
 	return fmt.Errorf("%s: %d clients need more file descriptors than the brokers have.\n"+
 		"  %s would get %d clients, and the limit of %d per process leaves it room for %d.\n"+
-		"  Either %s,\n  or raise the limit: ulimit -n %d",
+		"  %s,\n  or raise the limit: ulimit -n %d",
 		d.largest.At, d.total, fullest, d.byBroker[fullest], limit, room, remedy, limitFor(d.byBroker[fullest]))
 }
 

@@ -72,15 +72,14 @@ func countMismatches(clients, list, kernel []connection) (mismatches int, note s
 	count(list, sightings{list: 1})
 	count(kernel, sightings{kernel: 1})
 	maps.DeleteFunc(seen, func(_ connection, s sightings) bool { return s == sightings{1, 1, 1} })
-	note = fmt.Sprintf("by address and port: clients %d, ListClientConnections %d, socket table %d", len(clients), len(list), len(kernel))
-	if len(seen) > 0 {
-		c := slices.MinFunc(slices.Collect(maps.Keys(seen)), func(a, b connection) int {
-			return cmp.Or(cmp.Compare(a.broker, b.broker), a.client.Compare(b.client), cmp.Compare(a.port, b.port))
-		})
-		note += fmt.Sprintf("; first mismatch, %s to %s:%d: clients %d, list %d, socket table %d",
-			c.client, c.broker, c.port, seen[c].clients, seen[c].list, seen[c].kernel)
+	if len(seen) == 0 {
+		return 0, fmt.Sprintf("%d in clients, list and socket table", len(clients))
 	}
-	return len(seen), note
+	c := slices.MinFunc(slices.Collect(maps.Keys(seen)), func(a, b connection) int {
+		return cmp.Or(cmp.Compare(a.broker, b.broker), a.client.Compare(b.client), cmp.Compare(a.port, b.port))
+	})
+	return len(seen), fmt.Sprintf("first %s to %s:%d, with clients %d, list %d, socket table %d; in total clients %d, list %d, socket table %d",
+		c.client, c.broker, c.port, seen[c].clients, seen[c].list, seen[c].kernel, len(clients), len(list), len(kernel))
 }
 
 // openConnections returns what the clients have open to these brokers.

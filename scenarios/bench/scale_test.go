@@ -1,0 +1,163 @@
+package bench
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
+)
+
+// BenchmarkAdmissionAtScale runs the example 100k-clients with the real binary, and watches it from outside. It compares the
+// connections from the 1,000th to the 10,000th (early) with those from the 90,000th to the 99,000th (late). Connections are counted
+// in the brokers' network namespaces, and CPU time is that of all processes of the run. With -short there are a tenth as many.
+func BenchmarkAdmissionAtScale(b *testing.B) {
+	if os.Geteuid() != 0 {
+		b.Skip("needs root: it builds a lab")
+	}
+	testenv.NeedFiles(b, 18000)
+	clients := 100000
+	if testing.Short() {
+		clients /= 10
+	}
+	text, err := os.ReadFile("../../examples/scale/100k-clients.yaml")
+	file := filepath.Join(b.TempDir(), "scale.yaml")
+	if err == nil {
+		err = os.WriteFile(file, bytes.ReplaceAll(text, []byte(": 100000"), []byte(": "+strconv.Itoa(clients))), 0o600)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	binary := brokerBinary(b)
+	for b.Loop() {
+		began, percent := time.Now(), clients/100
+		at := watchScenario(b, exec.Command(binary, "run", file), percent, 10*percent, 90*percent, 99*percent)
+		earlyRate, earlyCPU := at[1].reportSince(b, &at[0], "early")
+		lateRate, lateCPU := at[3].reportSince(b, &at[2], "late")
+		b.ReportMetric(lateRate/earlyRate, "late/early-rate")
+		b.ReportMetric(lateCPU/earlyCPU, "late/early-cpu")
+		b.ReportMetric(at[3].rss/(1<<20), "MiB-rss")
+		b.ReportMetric(time.Since(began).Seconds(), "s-run")
+	}
+}
+
+// scaleReading is the state of a scenario's processes at one time.
+type scaleReading struct {
+	at          time.Time
+	connections float64
+	rss         float64            // bytes
+	cpu         map[string]float64 // seconds, by role
+}
+
+// reportSince reports and returns the rate and the CPU time per connection since an earlier reading.
+func (r *scaleReading) reportSince(b *testing.B, earlier *scaleReading, name string) (rate, cpu float64) {
+	b.Helper()
+	n := r.connections - earlier.connections
+	if n <= 0 {
+		b.Fatalf("the %s readings are too close together", name)
+	}
+	for role, seconds := range r.cpu {
+		each := (seconds - earlier.cpu[role]) / n * 1e6
+		b.ReportMetric(each, fmt.Sprintf("%s-%s-us/conn", name, role))
+		cpu += each
+	}
+	rate = n / r.at.Sub(earlier.at).Seconds()
+	b.ReportMetric(rate, name+"-conn/s")
+	b.ReportMetric(cpu, name+"-us/conn")
+	return rate, cpu
+}
+
+// watchScenario runs a scenario that must pass, and returns a reading for each number of connections, taken when it was reached.
+func watchScenario(b *testing.B, cmd *exec.Cmd, marks ...int) []scaleReading {
+	b.Helper()
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		b.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	var readings []scaleReading
+	var roles map[string][]procfs.Proc
+	for {
+		select {
+		case err := <-ended:
+			if err != nil || len(readings) < len(marks) {
+				b.Fatalf("the run ended with %v after %d of %d readings:\n%s", err, len(readings), len(marks), &out)
+			}
+			return readings
+		case <-time.After(50 * time.Millisecond):
+		}
+		if len(readings) == 0 { // by the first mark, all processes have started
+			roles = processRoles(cmd.Process.Pid)
+		}
+		if n := established(roles["brokers"]); len(readings) < len(marks) && n >= float64(marks[len(readings)]) {
+			readings = append(readings, readProcesses(roles, n))
+		}
+	}
+}
+
+// processRoles sorts a process and its descendants into brokers, workers, and the others: runner, lab owner and engine.
+func processRoles(root int) map[string][]procfs.Proc {
+	all, _ := procfs.AllProcs() // without them no mark is reached
+	family, roles := []int{root}, map[string][]procfs.Proc{}
+	parents := map[int]int{}
+	for _, p := range all {
+		if stat, err := p.Stat(); err == nil {
+			parents[p.PID] = stat.PPID
+		}
+	}
+	for i := 0; i < len(family); i++ {
+		for pid, parent := range parents {
+			if parent == family[i] {
+				family = append(family, pid)
+			}
+		}
+	}
+	for _, p := range all {
+		if !slices.Contains(family, p.PID) {
+			continue
+		}
+		switch args, _ := p.CmdLine(); {
+		case slices.Contains(args, "broker"):
+			roles["brokers"] = append(roles["brokers"], p)
+		case slices.Contains(args, "fleet-worker"):
+			roles["workers"] = append(roles["workers"], p)
+		default:
+			roles["others"] = append(roles["others"], p)
+		}
+	}
+	return roles
+}
+
+// established sums the TCP connections of the processes' network namespaces.
+func established(processes []procfs.Proc) (n float64) {
+	for _, p := range processes {
+		if snmp, err := p.Snmp(); err == nil && snmp.CurrEstab != nil {
+			n += *snmp.CurrEstab
+		}
+	}
+	return n
+}
+
+func readProcesses(roles map[string][]procfs.Proc, connections float64) scaleReading {
+	r := scaleReading{at: time.Now(), connections: connections, cpu: map[string]float64{}}
+	for role, processes := range roles {
+		for _, p := range processes {
+			if stat, err := p.Stat(); err == nil {
+				r.cpu[role] += stat.CPUTime()
+				r.rss += float64(stat.ResidentMemory())
+			}
+		}
+	}
+	return r
+}
