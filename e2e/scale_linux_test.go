@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// lowLimit is a descriptor limit under which a broker has room for roomAtLowLimit clients.
+const lowLimit, roomAtLowLimit = 512, 348
+
+// smallExample writes the example 100k-clients with three brokers, four subnets and so many clients, followed by more steps.
+func smallExample(t *testing.T, clients int, steps string) string {
+	t.Helper()
+	smaller := strings.NewReplacer(": 100000", ": "+strconv.Itoa(clients), "brokers: 6", "brokers: 3", "count: 200", "count: 4")
+	return writeFile(t, t.TempDir(), "small.yaml", smaller.Replace(read(t, "../examples/scale/100k-clients.yaml"))+steps)
+}
+
+// startWithLowLimit starts a scenario under lowLimit, in a process group of its own as a shell does.
+func startWithLowLimit(t *testing.T, args ...string) *process {
+	t.Helper()
+	needRoot(t)
+	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
+	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, lowLimit), "sh", path(t), "run"}, args...)
+	p := &process{cmd: exec.Command("sh", args...), log: &kit.Log{}, done: make(chan struct{})}
+	p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = p.log, p.log, &syscall.SysProcAttr{Setpgid: true}
+	if err := p.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_ = p.cmd.Wait()
+		close(p.done)
+	}()
+	t.Cleanup(func() { p.stop(t, syscall.SIGTERM) })
+	return p
+}
+
+// expectEnd waits for the end of a run, and checks its exit status, its output and that its lab is gone.
+func expectEnd(t *testing.T, p *process, code int, texts ...string) {
+	t.Helper()
+	select {
+	case <-p.done:
+	case <-time.After(45 * time.Minute):
+		t.Fatalf("the run has not ended:\n%s", p.said())
+	}
+	if got := p.cmd.ProcessState.ExitCode(); got != code {
+		t.Fatalf("run = exit %d, want %d:\n%s", got, code, p.said())
+	}
+	for _, text := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(p.log.String()), " "), text) {
+			t.Errorf("the output lacks %q:\n%s", text, p.said())
+		}
+	}
+	if left, _ := filepath.Glob(fmt.Sprintf("/run/brokerlab/spec-%d-*", p.cmd.Process.Pid)); len(left) > 0 {
+		t.Errorf("the run left %v", left)
+	}
+}
+
+// awaitWorkers waits until the example's first step has passed, and returns the process IDs of the run's workers.
+func awaitWorkers(t *testing.T, p *process) []int {
+	t.Helper()
+	for !strings.Contains(p.log.String(), "✓ 1.") {
+		select {
+		case <-p.done:
+			t.Fatalf("the run ended early:\n%s", p.said())
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+	var workers []int
+	all, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range all {
+		stat, _ := os.ReadFile(file) // a process may have ended
+		var state string
+		var parent int
+		_, _ = fmt.Sscan(string(stat[strings.LastIndexByte(string(stat), ')')+1:]), &state, &parent)
+		if parent != p.cmd.Process.Pid {
+			continue
+		}
+		if args, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "cmdline")); strings.Contains(string(args), "fleet-worker") {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+			workers = append(workers, pid)
+		}
+	}
+	if len(workers) < 2 {
+		t.Fatalf("the run has the workers %v, want several", workers)
+	}
+	return workers
+}
+
+func TestTheExampleWith100000ClientsPasses(t *testing.T) {
+	kit.Long(t, "it connects 100,000 TLS clients")
+	needRoot(t)
+	needEveryFeature(t)
+	t.Chdir(t.TempDir())
+	mustRun(t, "", path(t), "lab", "init", "--example", "100k-clients")
+	expectEnd(t, start(t, "run", "100k-clients.yaml"), 0, "100000 in clients, list and socket table")
+}
+
+func TestWorkersFillTheBrokersToTheRoomThatTheRunnerStates(t *testing.T) {
+	needRoot(t)
+	needEveryFeature(t)
+	needProgram(t, "ss")
+	const all = 3 * roomAtLowLimit
+	file := smallExample(t, all, fmt.Sprintf(`
+  - exec: {in: broker2, cmd: "ss -Htn state established 'sport = :9093' >sockets"}
+  - {kill: broker1, until: {dropped: %d}, assert: {connected: %d, broker2.mismatches: 0}}
+  - {start: broker1}
+  - {disconnect: apps, until: {broker.connections: 0}, assert: {connected: 0}}
+`, roomAtLowLimit, all-roomAtLowLimit))
+	expectEnd(t, startWithLowLimit(t, file), 0, "worker processes: 4,", fmt.Sprintf("%d in clients, list and socket table", all))
+	sockets := read(t, filepath.Join(filepath.Dir(file), "sockets"))
+	for _, prefix := range []string{"10.8.0.", "10.8.1.", "10.8.2.", "10.8.3.", "[fd00:8::", "[fd00:8:0:1:", "[fd00:8:0:2:", "[fd00:8:0:3:"} {
+		if n := strings.Count(sockets, prefix); n != roomAtLowLimit/8 && n != roomAtLowLimit/8+1 {
+			t.Errorf("broker2 has %d clients from %s, want an eighth of %d", n, prefix, roomAtLowLimit)
+		}
+	}
+}
+
+func TestMoreClientsThanTheBrokersHaveDescriptorsForAreRefusedBeforeTheStart(t *testing.T) {
+	p := startWithLowLimit(t, smallExample(t, 3*roomAtLowLimit+1, ""))
+	expectEnd(t, p, 2, "the scenario cannot run", "broker1 would get 349 clients", "room for 348", "(brokers: 4)", "ulimit -n 513")
+}
+
+func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
+	p := startWithLowLimit(t, smallExample(t, 400, "  - for: 10m\n"))
+	workers := awaitWorkers(t, p)
+	if err := syscall.Kill(-p.cmd.Process.Pid, syscall.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	expectEnd(t, p, 2, "interrupted")
+	for _, pid := range workers {
+		if _, err := os.Stat("/proc/" + strconv.Itoa(pid)); err == nil {
+			t.Errorf("worker %d is left", pid)
+		}
+	}
+}
+
+func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
+	dir := t.TempDir()
+	text, _, _ := strings.Cut(read(t, smallExample(t, 400, "")), "  - name: clients, brokers")
+	p := startWithLowLimit(t, "--report-dir", dir, writeFile(t, dir, "lost.yaml", text+"  - {for: 10m, assert: {dropped: 0}}\n"))
+	if err := syscall.Kill(awaitWorkers(t, p)[0], syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	expectEnd(t, p, 2, "INCONCLUSIVE", "is lost, with its 200 clients")
+	saved, _ := filepath.Glob(filepath.Join(dir, "failed", "*", "clients.json"))
+	if len(saved) != 1 || strings.Count(read(t, saved[0]), `"group": "apps"`) != 200 {
+		t.Errorf("the evidence %v lacks the 200 records of the other worker", saved)
+	}
+}
+
+// The broker still lists five clients that have vanished, and five others wait in its accept queue.
+func TestMismatchesFailsWhereTheTotalsAgree(t *testing.T) {
+	code, r := runScenarios(t, writeFile(t, t.TempDir(), "ghosts.yaml", `name: test
+nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {old: {count: 5, listener: SSL}, new: {count: 5, listener: SSL}}
+steps:
+  - {connect: old, until: {connected: 5}, assert: {mismatches: 0}}
+  - {disconnect: old, how: vanish}
+  - {connect: new, until: {mismatches: 10}, assert: {broker.connections: 5, mismatches: 0}}
+`))
+	if code != 1 || len(r.Scenarios) != 1 {
+		t.Fatalf("run = exit %d, want 1: %+v", code, r)
+	}
+	for _, want := range []string{"assert mismatches: expected = 0, observed 10", "first 10.1.0.1:", "in total clients 5, list 5, socket table 5"} {
+		if got := r.Scenarios[0].Message; !strings.Contains(got, want) {
+			t.Errorf("message = %q, want %q in it", got, want)
+		}
+	}
+}

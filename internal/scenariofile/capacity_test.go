@@ -1,0 +1,78 @@
+package scenariofile
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+func TestWorkersAndRefusalsFollowFromTheDescriptorLimit(t *testing.T) {
+	const limit, free = 1024, 810 // a broker has room for 860, and a worker for 807 with one subnet and two groups
+	const both = "{connect: [a, b], until: {connected: 1}}"
+	for name, c := range map[string]struct{ config, a, steps, want string }{
+		"one process":       {a: "count: 800", want: "workers: 0"},
+		"two workers":       {a: "count: 1613", want: "workers: 2"},
+		"three workers":     {a: "count: 1614", want: "workers: 3"},
+		"full brokers":      {a: "count: 1720", steps: "{connect: a, until: {connected: 1}}", want: "workers: 3"},
+		"one too many":      {a: "count: 1720", want: "broker1 would get 861 clients"},
+		"more brokers":      {a: "count: 5000", want: "at least 6 brokers (brokers: 6),\n  or raise the limit: ulimit -n 2665"},
+		"uneven":            {a: "count: 900, to: broker2", want: "at least 2 brokers,"},
+		"one after another": {a: "count: 1720", steps: "{connect: a, until: {connected: 1}}, {disconnect: a}, {connect: b}", want: "workers: 3"},
+		"configured limit":  {config: "max.connections: 100", a: "count: 5000", want: "workers: 7"},
+		"TLS limit":         {config: "max.ssl.connections: 100", a: "count: 5000", want: "workers: 7"},
+		"limit per address": {config: "max.connections.per.ip: 1", a: "count: 5000", want: "workers: 7"},
+		"unreachable limit": {config: "max.connections: 2000", a: "count: 5000", want: "room for 860"},
+		"limit of a step":   {a: "count: 900, to: broker2", steps: "{config: {broker2: {max.connections: 5}}}, " + both, want: "workers: 2"},
+		"load balancer":     {a: "count: 5000, to: lb", want: "workers: 7"},
+	} {
+		if c.steps == "" {
+			c.steps = both
+		}
+		lab, err := topology.Parse("s.yaml", fmt.Appendf(nil, `name: s
+brokers: 2
+defaults: {broker: {config: {%s}}}
+nodes: {lb: {kind: exec, cmd: [proxy]}}
+subnets: {dc: {cidr: 10.1.0.0/16}}
+clients: {a: {%s}, b: {count: 1}}
+steps: [%s]
+`, c.config, c.a, c.steps))
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		s := &Scenario{lab: lab}
+		err = s.plan(limit, free)
+		got := fmt.Sprint("workers: ", s.workers)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: plan = %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAMismatchIsAConnectionThatIsNotOnceInEachSource(t *testing.T) {
+	a := connection{"b1", 9093, netip.MustParseAddrPort("10.1.0.1:40000")}
+	otherPort, otherBroker := a, a
+	otherPort.client, otherBroker.broker = netip.MustParseAddrPort("10.1.0.1:40001"), "b2"
+	one := []connection{a}
+	for name, c := range map[string]struct {
+		clients, list, kernel []connection
+		want                  int
+	}{
+		"agreement":         {one, one, one, 0},
+		"not listed":        {one, nil, one, 1},
+		"not in the kernel": {one, one, nil, 1},
+		"no client":         {nil, one, one, 1},
+		"listed twice":      {one, []connection{a, a}, one, 1},
+		"another port":      {one, []connection{otherPort}, one, 2},
+		"another broker":    {one, one, []connection{otherBroker}, 2},
+	} {
+		if got, note := countMismatches(c.clients, c.list, c.kernel); got != c.want {
+			t.Errorf("%s: countMismatches = %d (%s), want %d", name, got, note, c.want)
+		}
+	}
+}
