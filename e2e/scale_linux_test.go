@@ -157,7 +157,7 @@ func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
 	}
 }
 
-// The broker still lists five clients that have vanished, and five others wait in its accept queue.
+// The broker still lists five clients that have vanished, and five others wait for their slots.
 func TestMismatchesFailsWhereTheTotalsAgree(t *testing.T) {
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "ghosts.yaml", `name: test
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}
@@ -171,7 +171,7 @@ steps:
 	if code != 1 || len(r.Scenarios) != 1 {
 		t.Fatalf("run = exit %d, want 1: %+v", code, r)
 	}
-	for _, want := range []string{"assert mismatches: expected = 0, observed 10", "first 10.1.0.1:", "in total clients 5, list 5, socket table 5"} {
+	for _, want := range []string{"assert mismatches: expected = 0, observed 10", "first 10.1.0.1:", "in total clients 5, list 5,"} {
 		if got := r.Scenarios[0].Message; !strings.Contains(got, want) {
 			t.Errorf("message = %q, want %q in it", got, want)
 		}

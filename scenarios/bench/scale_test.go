@@ -25,10 +25,7 @@ func BenchmarkAdmissionAtScale(b *testing.B) {
 		b.Skip("needs root: it builds a lab")
 	}
 	testenv.NeedFiles(b, 18000)
-	clients := 100000
-	if testing.Short() {
-		clients /= 10
-	}
+	clients := sized(100000, 10000)
 	text, err := os.ReadFile("../../examples/scale/100k-clients.yaml")
 	file := filepath.Join(b.TempDir(), "scale.yaml")
 	if err == nil {
