@@ -17,6 +17,8 @@ const (
 	// A broker stops accepting 1/64 below its descriptor limit, and at least 64 below it. It also has files of its own.
 	brokerMargin = 64
 	brokerFiles  = 100
+	// observerFiles is what the runner opens for each broker, mostly eBPF programs and maps.
+	observerFiles = 32
 	// maxWorkers is the most worker processes that a run starts.
 	maxWorkers = 256
 	// maxBrokers is the highest value of the key brokers.
@@ -98,7 +100,8 @@ func (s *Scenario) plan(limit, free int) error {
 			}
 		}
 		switch {
-		case d.total <= room || d.total <= free && room*maxWorkers < d.total:
+		case d.total <= room-observerFiles*len(s.lab.ClientBrokers()): // the runner holds them itself
+		case d.total <= free && room*maxWorkers < d.total: // it may still, and workers would not help
 		case room*maxWorkers < d.total:
 			return fmt.Errorf("%s: %d clients need more than %d worker processes, because the descriptor limit of %d leaves room for %d in each: "+
 				"use fewer clients, or raise the limit (ulimit -n)", d.largest.At, d.total, maxWorkers, limit, max(room, 0))

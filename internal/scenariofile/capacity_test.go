@@ -13,7 +13,8 @@ func TestWorkersAndRefusalsFollowFromTheDescriptorLimit(t *testing.T) {
 	const limit, free = 1024, 810 // a broker has room for 860, and a worker for 807 with one subnet and two groups
 	const both = "{connect: [a, b], until: {connected: 1}}"
 	for name, c := range map[string]struct{ config, a, steps, want string }{
-		"one process":       {a: "count: 800", want: "workers: 0"},
+		"one process":       {a: "count: 700", want: "workers: 0"},
+		"one worker":        {a: "count: 800", want: "workers: 1"},
 		"two workers":       {a: "count: 1613", want: "workers: 2"},
 		"three workers":     {a: "count: 1614", want: "workers: 3"},
 		"full brokers":      {a: "count: 1720", steps: "{connect: a, until: {connected: 1}}", want: "workers: 3"},
