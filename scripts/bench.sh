@@ -1,40 +1,46 @@
 #!/usr/bin/env bash
-# Measures the figures of docs/benchmarks.md and writes them into its tables. All parts take about 28 minutes and need an idle machine.
+# Measures the figures of docs/benchmarks.md and writes them into its tables. All parts take about half an hour and need an idle machine.
 # A part that fails does not stop the others. Each part's output is kept in build/bench/PART.txt.
 # usage: bench.sh [PART …]     without a part, it runs all
 #        bench.sh --list       prints the parts
 #        bench.sh --compile    only compiles the benchmarks
 #        bench.sh --tables     only writes the tables again from build/bench
-# BENCH_DOCS=no leaves the page alone. BENCH_SMOKE=1 runs each part once, at a small size if it has one, into build/bench-smoke.
+# BENCH_MINUTES=N starts no part after N minutes. BENCH_DOCS=no leaves the page alone.
+# BENCH_SMOKE=1 runs each part once, at a small size if it has one, into build/bench-smoke.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 2
 export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab} BROKERLAB_KAFKA_DIR=${BROKERLAB_KAFKA_DIR:-$PWD/build/kafka}
 go=${GO:-go} out=build/bench page=docs/benchmarks.md
+baseline=a2757bf # the release that the listing is compared with
 [ -z "${BENCH_SMOKE:-}" ] || out=build/bench-smoke
 
 # part, package, benchmarks, -benchtime, -count, time limit in minutes
 plan='
-connections  scenarios/bench                  Connections               1x     1  8
-memory       scenarios/bench                  IdleMemory                1x     1  9
-proxy        scenarios/bench                  FrontDoor                 1x     1  12
+connections  scenarios/bench                  Connections               1x     1  6
+memory       scenarios/bench                  IdleMemory                1x     1  8
+listing      scenarios/bench                  Listing/^(list|json)$     1x     3  5
+generator    scenarios/bench                  GeneratorCPU              1x     3  3
+generator    scenarios/bench                  GeneratorMemory/./mTLS    1x     1  3
+scale        scenarios/bench                  AdmissionAtScale          1x     1  8
+proxy        scenarios/bench                  FrontDoor                 1x     1  10
+quotas       scenarios/bench                  QuotasBesideKafka         1x     1  5
+list-kafka   cmd/brokerlab/internal/command   ListKafka                 3x     3  5
+acls         scenarios/bench                  KafkaAuthorizer           1x     1  3
+acls         broker/acl                       Authorize                 200ms  5  3
+acls         broker                           AuthorizedRequest         5000x  3  3
 startup      scenarios/bench                  Startup                   1x     1  3
 limits       scenarios/bench                  FreedSlot                 1x     1  3
 limits       broker/quota                     Acquire                   200ms  5  2
 limits       broker/internal/network          Accept                    500ms  5  2
-acls         scenarios/bench                  KafkaAuthorizer           1x     1  3
-acls         broker/acl                       Authorize                 200ms  5  3
-acls         broker                           AuthorizedRequest         5000x  3  3
-metadata     broker/internal/metadata         CreateRules|LoadRules     1x     3  3
-metadata     broker/internal/metadata         Join/snapshot             1x     3  3
-metadata     broker/internal/metadata         Propagation               1000x  5  2
+kernel       bpf/sockacct                     Connection                20x    3  3
+links        netlab                           LinkRTT                   1x     3  2
+reproduce    scenarios/reproduce              InitAndCheck/^5000ACLs    1x     3  3
 engine       broker/internal/engine           Do                        200ms  5  2
 engine       broker/internal/engine/batch     GuardProduce              200ms  5  2
 pushes       broker/configpush/store          Process/file              2560x  3  2
-kernel       bpf/sockacct                     Connection                20x    3  3
-links        netlab                           LinkRTT                   1x     3  2
-quotas       scenarios/bench                  QuotasBesideKafka         1x     1  5
-list-kafka   cmd/brokerlab/internal/command   ListKafka                 5x     3  5
-reproduce    scenarios/reproduce              InitAndCheck/^5000ACLs    1x     3  3
+metadata     broker/internal/metadata         CreateRules|LoadRules     1x     3  3
+metadata     broker/internal/metadata         Join/snapshot             1x     3  3
+metadata     broker/internal/metadata         Propagation               1000x  5  2
 '
 column() { awk -v n="$1" 'NF && !seen[$n]++ { print $n }' <<<"$plan"; }
 
@@ -48,14 +54,22 @@ machine() {
 		"$("${JAVA_HOME:+$JAVA_HOME/bin/}java" -version 2>&1 | awk -F'"' 'NF > 1 && !v { v = $2 } END { print v ? "Java " v : "no Java" }'), $nginx."
 }
 
+# checkout_baseline points BROKERLAB_BASELINE_SOURCE at the source of the baseline, unless it is set.
+checkout_baseline() {
+	[ -z "${BROKERLAB_BASELINE_SOURCE:-}" ] || return 0
+	checkout=$(mktemp -d) || return
+	trap 'rm -rf "$checkout"' EXIT
+	git archive "$baseline" | tar -x -C "$checkout" && export BROKERLAB_BASELINE_SOURCE=$checkout
+}
+
 # bench runs one line of the plan and appends its output to the part's file.
 bench() {
 	local part=$1 package=$2 names=$3 time=$4 count=$5 limit=$6 pattern flags=() status
 	pattern="^Benchmark(${names%%/*})\$"
 	[[ $names != */* ]] || pattern+=/${names#*/}
 	[ -z "${BENCH_SMOKE:-}" ] || { count=1 limit=$((limit * 5)) flags=(-short); }
-	local command=("$go" test "./$package" -run '^$' -bench "$pattern" -benchtime "$time" -count "$count" -timeout 0 -v "${flags[@]}")
-	echo "== $((SECONDS / 60)) min, $part: ${command[*]}" | tee -a "$out/$part.txt"
+	local command=("$go" test "./$package" -run '^$' -bench "$pattern" -benchtime "$time" -count "$count" -timeout 1h -v "${flags[@]}")
+	echo "== $((SECONDS / 60)) min, $part: $(sed -E "s/[^ ]*[\$][^ ]*/'&'/g" <<<"${command[*]}")" | tee -a "$out/$part.txt"
 	# timeout signals its whole process group, and so also the servers that the benchmark started.
 	timeout -k 10 "${limit}m" "${command[@]}" </dev/null >>"$out/$part.txt" 2>&1 &
 	running=$!
@@ -99,7 +113,13 @@ trap '[ -z "$running" ] || kill "$running"; rm -f "$out/$part.txt"; echo "bench:
 summary=() status=0
 for part in "${parts[@]}"; do
 	began=$SECONDS
+	if [ -n "${BENCH_MINUTES:-}" ] && [ "$SECONDS" -ge $((BENCH_MINUTES * 60)) ]; then
+		summary+=("$(printf '%-12s' "$part") skipped: BENCH_MINUTES had passed; run scripts/bench.sh $part")
+		[ $# != 0 ] || echo "machine: $machine" >"$out/$part.txt" # no older figure stays under this run's date
+		continue
+	fi
 	echo "machine: $machine" >"$out/$part.txt"
+	[ "$part" != listing ] || checkout_baseline || summary+=("skipped: the listing's comparison with $baseline, which git could not check out")
 	while read -r -a line; do
 		[ "${line[0]:-}" != "$part" ] || bench "${line[@]}"
 	done <<<"$plan"

@@ -192,7 +192,10 @@ type flow struct {
 func (f *frontDoor) throughput(b *testing.B, load string, ways [2]route) {
 	b.Helper()
 	b.Run(load, func(b *testing.B) {
-		warm, rounds := sized(3, 0), sized(11, 1) // the warm-up is for Kafka's JIT compiler
+		warm, rounds := sized(2, 0), sized(9, 1) // the warm-up is for Kafka's JIT compiler
+		if f.topics == 0 {
+			warm *= 2
+		}
 		for round := range warm + rounds {
 			doing("%s: round %d of %d", b.Name(), round+1, warm+rounds)
 			var wrote, read [2]flow

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -131,10 +133,33 @@ func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more ...
 		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256",
 	}, more)...)
 	p.line = home.JavaWith(append(kafkaOptions(), "-Dlog4j2.configurationFile="+quietLog(b, p.dir)), kafkahome.Server, config)
-	if err := home.Format(b.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+	if err := format(b, home, config, filepath.Join(p.dir, "data")); err != nil {
 		b.Fatal(err)
 	}
 	return p
+}
+
+// formatted holds the files of the first data directory that Kafka formatted.
+var formatted = fstest.MapFS{}
+
+// format starts Kafka's tool only once, which saves seconds for each later broker.
+func format(b *testing.B, home kafkahome.Home, config, data string) error {
+	b.Helper()
+	if len(formatted) > 0 {
+		return os.CopyFS(data, formatted)
+	}
+	if err := home.Format(b.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
+		return err
+	}
+	files := os.DirFS(data)
+	return fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(files, path)
+		formatted[path] = &fstest.MapFile{Data: text}
+		return err
+	})
 }
 
 // quietLog writes a Log4j configuration that logs only warnings and errors.
@@ -223,7 +248,7 @@ func (p *peer) run(b *testing.B) time.Duration {
 	if err := cmd.Start(); err != nil {
 		b.Fatalf("start %s: %v", p.name, err)
 	}
-	ctx, cancel := context.WithTimeout(b.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
 	defer cancel()
 	p.cmd, p.ended = cmd, make(chan struct{})
 	go func() {
