@@ -177,9 +177,10 @@ func kafkaCall(conn net.Conn, req kmsg.Request) error {
 
 // largeMetadata asks for topics that do not exist.
 func largeMetadata() *kmsg.MetadataRequest {
+	const nameLength = 249 // the longest, so that the request is cheap to serve
 	req := &kmsg.MetadataRequest{Version: 9}
-	for i := range largeRequest / 100 {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("absent-%090d", i))})
+	for i := range largeRequest / nameLength {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("%0*d", nameLength, i))})
 	}
 	return req
 }
