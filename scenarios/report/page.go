@@ -34,7 +34,6 @@ type Section struct {
 	Latencies []Latency
 	Tables    []Table
 	Chart     *Timeline // shown last, in full width; may be nil
-	Search    *Search   // nil for no search field
 	Grid      *Grid     // shown after Text; may be nil
 }
 
@@ -64,11 +63,8 @@ type Line struct {
 // HTML is the page.
 func (p *Page) HTML() ([]byte, error) {
 	var script template.JS
-	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Search != nil }) {
-		script += searchScript
-	}
 	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Grid != nil }) {
-		script += gridScript
+		script = gridScript
 	}
 	return fill("page.gohtml", p, script)
 }
