@@ -23,6 +23,7 @@ type Recorder struct {
 	samples []sample
 	source  string // of the kernel's counts
 	changes []change
+	stopped map[string]bool // by broker
 }
 
 // Sample is the counts at one time.
@@ -41,7 +42,9 @@ type sample struct {
 }
 
 // New begins a timeline. The brokers' configs have the limits that apply at first; they must not change.
-func New(brokers []*topology.Node) *Recorder { return &Recorder{began: time.Now(), brokers: brokers} }
+func New(brokers []*topology.Node) *Recorder {
+	return &Recorder{began: time.Now(), brokers: brokers, stopped: map[string]bool{}}
+}
 
 // At is a time's place in the timeline.
 func (r *Recorder) At(t time.Time) time.Duration { return max(t.Sub(r.began), 0) }

@@ -25,12 +25,15 @@ func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {
 		r.Configure("two", "max.ssl.connections", "3")
 		<-time.After(2 * time.Second)
 		r.Configure("one", "max.connections", "")
-		const name = "max.connections, sum of 2 brokers"
+		<-time.After(2 * time.Second)
+		r.SetStopped("two", true)
+		const name = "max.connections, sum of the running brokers"
 		got := r.Timeline("", "", time.Minute)
 		g.Expect(got.Limits).To(gomega.Equal([]report.Limit{
 			{Name: name, Value: 200, Until: 2 * time.Second},
 			{Name: name, Value: 20, From: 2 * time.Second, Until: 4 * time.Second},
-			{Name: name, Value: 110, From: 4 * time.Second},
+			{Name: name, Value: 110, From: 4 * time.Second, Until: 6 * time.Second},
+			{Name: name, Value: 100, From: 6 * time.Second},
 		}))
 		g.Expect(got.Note).To(gomega.And(gomega.ContainSubstring("10/s from 0.0 s"), gomega.ContainSubstring("max.ssl.connections is not drawn")))
 	})

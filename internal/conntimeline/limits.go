@@ -1,6 +1,7 @@
 package conntimeline
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -17,6 +18,8 @@ const (
 	maxSSL         = "max.ssl.connections"
 	maxPerIP       = "max.connections.per.ip"
 	creationRate   = "max.connection.creation.rate"
+	// stoppedKey is the key of a change that says whether a broker is stopped.
+	stoppedKey = "(stopped)"
 	// valuesNamed is how many values of a rate a note has.
 	valuesNamed = 6
 )
@@ -31,6 +34,15 @@ func (r *Recorder) Configure(node, key, value string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.changes = append(r.changes, change{time.Since(r.began), node, key, value})
+}
+
+// SetStopped records whether a broker is stopped. Its limits then do not count, unless all brokers are.
+func (r *Recorder) SetStopped(node string, stopped bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopped[node] != stopped {
+		r.stopped[node], r.changes = stopped, append(r.changes, change{time.Since(r.began), node, stoppedKey, strconv.FormatBool(stopped)})
+	}
 }
 
 // split returns the listener of a config, or "", and its name without the listener's prefix.
@@ -74,7 +86,7 @@ func (r *Recorder) keys() []string {
 func (r *Recorder) limits(key string) (lines []report.Limit, note []string) {
 	name := key
 	if len(r.brokers) > 1 {
-		name += fmt.Sprintf(", sum of %d brokers", len(r.brokers))
+		name += ", sum of the running brokers"
 	}
 	lines, partial := r.periods(key, name)
 	if partial {
@@ -97,24 +109,22 @@ func (r *Recorder) limits(key string) (lines []report.Limit, note []string) {
 // a change.
 func (r *Recorder) periods(key, name string) (all []report.Limit, partial bool) {
 	const oneStep = time.Second // changes of several brokers that are this close are one
-	dynamic := map[string]string{}
+	dynamic, running := map[string]string{}, r.brokers
+	stopped := map[string]bool{}
 	apply := func(at time.Duration) {
-		sum, having := r.sum(key, dynamic)
-		partial = partial || having > 0 && having < len(r.brokers)
-		if n := len(all); n > 0 && all[n-1].Until == 0 {
-			if having == len(r.brokers) && all[n-1].Value == sum {
-				return
-			}
-			all[n-1].Until = at
-		}
-		if having == len(r.brokers) {
-			all = append(all, report.Limit{Name: name, Scope: scope(key), Value: sum, From: at})
-		}
+		sum, having := sumOf(running, key, dynamic)
+		partial = partial || having > 0 && having < len(running)
+		all = follow(all, report.Limit{Name: name, Scope: scope(key), Value: sum, From: at}, having == len(running))
 	}
 	apply(0)
-	changes := slices.DeleteFunc(slices.Clone(r.changes), func(c change) bool { return c.key != key })
+	changes := slices.DeleteFunc(slices.Clone(r.changes), func(c change) bool { return c.key != key && c.key != stoppedKey })
 	for i, c := range changes {
-		dynamic[c.node] = c.value
+		if c.key == key {
+			dynamic[c.node] = c.value
+		} else {
+			stopped[c.node] = c.value == "true"
+			running = r.running(stopped)
+		}
 		if i+1 == len(changes) || changes[i+1].node == c.node || changes[i+1].at-c.at > oneStep {
 			apply(c.at)
 		}
@@ -122,14 +132,32 @@ func (r *Recorder) periods(key, name string) (all []report.Limit, partial bool) 
 	return all, partial
 }
 
-// sum adds a limit over the brokers that have it. dynamic has the values that replace those of their files.
-func (r *Recorder) sum(key string, dynamic map[string]string) (sum float64, having int) {
-	for _, n := range r.brokers {
-		text := dynamic[n.Name]
-		if text == "" {
-			text = n.Config[key]
+// follow ends the last period where next begins, unless they have one value. next is added only if it applies.
+func follow(all []report.Limit, next report.Limit, applies bool) []report.Limit {
+	if n := len(all); n > 0 && all[n-1].Until == 0 {
+		if applies && all[n-1].Value == next.Value {
+			return all
 		}
-		if v, err := strconv.Atoi(strings.TrimSpace(text)); err == nil && v < math.MaxInt32 {
+		all[n-1].Until = next.From
+	}
+	if applies {
+		return append(all, next)
+	}
+	return all
+}
+
+// running returns the brokers that are not stopped, or all if none runs.
+func (r *Recorder) running(stopped map[string]bool) []*topology.Node {
+	if some := slices.DeleteFunc(slices.Clone(r.brokers), func(n *topology.Node) bool { return stopped[n.Name] }); len(some) > 0 {
+		return some
+	}
+	return r.brokers
+}
+
+// sumOf adds a limit over the brokers that have it. dynamic has the values that replace those of their files.
+func sumOf(brokers []*topology.Node, key string, dynamic map[string]string) (sum float64, having int) {
+	for _, n := range brokers {
+		if v, err := strconv.Atoi(strings.TrimSpace(cmp.Or(dynamic[n.Name], n.Config[key]))); err == nil && v < math.MaxInt32 {
 			sum, having = sum+float64(v), having+1
 		}
 	}

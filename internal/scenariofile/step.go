@@ -64,6 +64,9 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	if err := r.act(ctx, s); err != nil {
 		return err
 	}
+	for node, stopped := range r.stopped {
+		r.sampler.SetStopped(node, stopped)
+	}
 	until, err := r.wait(ctx, s)
 	if err != nil {
 		return err

@@ -182,6 +182,9 @@ func (d *drawing) addLimits() {
 // addLimit returns the path of l. It labels l, unless the label would not fit or could be taken for another limit's.
 func (d *drawing) addLimit(l Limit) string {
 	at := label{X: d.x(cmp.Or(l.Until, d.end)), Y: d.y(l.Value), Text: strings.TrimSuffix("limit "+measure(l.Value)+", "+l.Scope, ", ")}
+	if slices.ContainsFunc(d.LimitLabels, func(other label) bool { return strings.HasSuffix(other.Text, ", "+l.Scope) }) && l.From > 0 {
+		at.Text = measure(l.Value)
+	}
 	left := at.X - float64(len(at.Text))*letterWidth
 	near := func(other Limit) bool {
 		return other != l && math.Abs(d.y(other.Value)-at.Y) < labelHeight && d.x(other.From) < at.X && d.x(cmp.Or(other.Until, d.end)) > left

@@ -107,10 +107,12 @@ func (s *Stage) counts(ctx context.Context) conntimeline.Sample {
 		k, err := b.sampleKernel(ctx)
 		if err != nil {
 			if _, stopped := b.running(ctx); errors.Is(stopped, errNoAnswer) {
+				s.timeline.SetStopped(b.node.Name, true)
 				continue
 			}
 			return conntimeline.Sample{}
 		}
+		s.timeline.SetStopped(b.node.Name, false)
 		if b.outside == nil {
 			labfeed.SetCounts(s.lab.Name(), b.node.Name, k)
 		}
