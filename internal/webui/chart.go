@@ -52,7 +52,7 @@ func limitLines(history []moment, key chartKey) (lines []report.Limit) {
 	var before Limit
 	for _, m := range history {
 		limit, at := m.listeners[key].Limit, m.at.Sub(history[0].at)
-		if limit == before {
+		if limit == before || limit.Name == "" { // a gap is not a change
 			continue
 		}
 		if before.set() {

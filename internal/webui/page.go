@@ -33,7 +33,7 @@ type page struct {
 	Err               error // of Detail
 }
 
-type alert struct{ Class, Title, Text string }
+type alert struct{ Class, Title, Text, Link string }
 
 type brokerView struct {
 	*Broker
@@ -58,10 +58,10 @@ func newPage(t Target, s *state, interval time.Duration, query url.Values) *page
 
 func (p *page) overview(templates *template.Template) ([]byte, error) {
 	if age := time.Since(p.Sample.Time); !p.Sample.Time.IsZero() && age > p.Interval+overdue {
-		p.Alerts = append(p.Alerts, alert{"warn", "All values are stale", "The last sample is " + seconds(age) + " old."})
+		p.warn("All values are stale", "The last sample is "+seconds(age)+" old.")
 	}
 	if p.Sample.Err != nil {
-		p.Alerts = append(p.Alerts, alert{"warn", "The cluster does not respond", p.Sample.Err.Error()})
+		p.warn("The cluster does not respond", p.Sample.Err.Error())
 	}
 	for _, b := range p.Sample.Brokers {
 		p.addBroker(b)
@@ -71,6 +71,10 @@ func (p *page) overview(templates *template.Template) ([]byte, error) {
 		p.Table = newTableView(p.Source, p.Sample, p.query)
 	}
 	return p.fill(templates, "overview")
+}
+
+func (p *page) warn(title, text string) {
+	p.Alerts = append(p.Alerts, alert{Class: "warn", Title: title, Text: text})
 }
 
 func (p *page) addBroker(b *Broker) {
@@ -87,10 +91,10 @@ func (p *page) addBroker(b *Broker) {
 	case b.Err == nil:
 		p.addAlerts(b)
 	case b.Time.IsZero():
-		p.Alerts = append(p.Alerts, alert{"warn", b.Name + " has not responded yet", b.Err.Error()})
+		p.warn(b.Name+" has not responded yet", b.Err.Error())
 	default:
 		v.Stale = seconds(time.Since(b.Time))
-		p.Alerts = append(p.Alerts, alert{"warn", b.Name + " is stale: its values are " + v.Stale + " old", b.Err.Error()})
+		p.warn(b.Name+" is stale: its values are "+v.Stale+" old", b.Err.Error())
 	}
 	p.Brokers = append(p.Brokers, v)
 }
@@ -103,14 +107,15 @@ func (p *page) addAlerts(b *Broker) {
 			if l.Waiting.N > 0 {
 				text += " Waiting now: " + l.Waiting.String() + "."
 			}
-			p.Alerts = append(p.Alerts, alert{"full", l.Name + " on " + b.Name + " is full", text})
+			p.Alerts = append(p.Alerts, alert{Class: "full", Title: l.Name + " on " + b.Name + " is full", Text: text})
 		}
 		if l.Refused.N > 0 {
-			p.Alerts = append(p.Alerts, alert{"warn", l.Name + " on " + b.Name + " refused connections", l.Refused.String() + " in the last minute."})
+			p.warn(l.Name+" on "+b.Name+" refused connections", l.Refused.String()+" in the last minute.")
+			p.Alerts[len(p.Alerts)-1].Link = link(url.Values{"closed": {"true"}, "listener": {l.Name}, "node": {b.Node()}})
 		}
 	}
 	for _, text := range b.Warnings {
-		p.Alerts = append(p.Alerts, alert{"warn", b.Name, text})
+		p.warn(b.Name, text)
 	}
 }
 

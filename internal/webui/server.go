@@ -29,7 +29,7 @@ const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 30 * time.Second
 	idleTimeout    = time.Minute
-	detailTimeout  = 10 * time.Second
+	detailTimeout  = 20 * time.Second
 	maxHeaderBytes = 64 << 10
 
 	// Charts need style attributes.

@@ -123,8 +123,8 @@ func TestAFailedOrMissingBrokerKeepsItsValuesAndLeavesAGap(t *testing.T) {
 		t.Errorf("the stale broker = %+v, want an error and the values of %+v", b, last)
 	}
 	chart := timeline(got.history, chartKey{"b", "L"})
-	if want := []float64{5, -1, 7, -1, -1}; len(chart.Series) != 1 || !slices.Equal(values(chart.Series[0]), want) {
-		t.Errorf("timeline = %+v, want one line %v", chart, want)
+	if want := []float64{5, -1, 7, -1, -1}; len(chart.Series) != 1 || !slices.Equal(values(chart.Series[0]), want) || len(chart.Limits) != 1 {
+		t.Errorf("timeline = %+v, want one line %v and one limit", chart, want)
 	}
 }
 

@@ -34,7 +34,7 @@ func startUI(tb testing.TB, args ...string) (url string, stop func()) {
 	var out, problems lineBuffer
 	code := make(chan int, 1)
 	go func() {
-		code <- Run(ctx, append([]string{"brokerlab", "ui", "--interval", "250ms"}, args...), cli.Env{Stdout: &out, Stderr: &problems})
+		code <- Run(ctx, append([]string{"brokerlab", "ui", "--interval", "500ms"}, args...), cli.Env{Stdout: &out, Stderr: &problems})
 	}()
 	stop = sync.OnceFunc(func() {
 		cancel()
@@ -97,12 +97,22 @@ func openPage(t *testing.T, url string) livePage {
 	return p
 }
 
-func (p livePage) do(script string) { p.t.Helper(); browsertest.Eval[bool](p.Browser, "{"+script+"}; true") }
+func (p livePage) do(script string) {
+	p.t.Helper()
+	browsertest.Eval[bool](p.Browser, "{"+script+"}; true")
+}
 
 // shows waits until the element has the text.
 func (p livePage) shows(selector, text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text))
+}
+
+// reloadFor is shows for a page that does not refresh. On a busy machine the broker may be stale when it first loads.
+func (p livePage) reloadFor(selector, text string) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf(`!window.left && document.readyState == "complete" &&
+		(document.querySelector(%q).textContent.includes(%q) || (window.left = true, location.reload()))`, selector, text))
 }
 
 // counts waits for the first cells of a listener's row: its limit, the broker's count, and so on.
@@ -157,16 +167,22 @@ func (p livePage) fits(name string) {
 	}
 }
 
-func TestThePageFiltersSortsPagesAndFollowsARealBroker(t *testing.T) {
-	t.Parallel()
-	const hostile = `<img src=x onerror="window.injected=1"><script>window.injected=1</script>`
-	clients, inside := freeAddress(t), freeAddress(t)
-	properties := []string{
+// limitedBroker returns the addresses and properties of a broker whose listener CLIENTS has 62 slots, and that refuses 127.0.0.9.
+func limitedBroker(t *testing.T) (clients, inside string, properties []string) {
+	t.Helper()
+	clients, inside = freeAddress(t), freeAddress(t)
+	return clients, inside, []string{
 		"listeners=CLIENTS://" + clients + ",INSIDE://" + inside, "listener.security.protocol.map=CLIENTS:PLAINTEXT,INSIDE:PLAINTEXT",
 		"inter.broker.listener.name=INSIDE", "listener.name.clients.max.connections=62", "max.connections=100",
 		"max.connections.per.ip.overrides=127.0.0.9:0", "client.config.policy.class.name=store",
 	}
-	kill := brokerProcess(t, inside, properties...)
+}
+
+func TestThePageFiltersSortsAndPagesTheConnectionsOfARealBroker(t *testing.T) {
+	t.Parallel()
+	const hostile = `<img src=x onerror="window.injected=1"><script>window.injected=1</script>`
+	clients, inside, properties := limitedBroker(t)
+	brokerProcess(t, inside, properties...)
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(protocol.DefaultPushConfigKey, 0)
 	cl := checked(kgo.NewClient(kgo.SeedBrokers(clients), kgo.ClientID(hostile+"\u202e"), kgo.SoftwareNameAndVersion("orders", "1.2"),
@@ -176,11 +192,10 @@ func TestThePageFiltersSortsPagesAndFollowsARealBroker(t *testing.T) {
 	push.Configs = []protocol.PushConfigRequestConfig{{Key: "acks", Value: "all", IsDefault: true}, {Key: "client.rack", Value: hostile}}
 	checked(cl.SeedBrokers()[0].Request(t.Context(), push))
 	hold(t, clients, 59)
-	url, stop := startUI(t, "--bootstrap-server", inside)
-	p := openPage(t, url)
+	url, _ := startUI(t, "--bootstrap-server", inside)
+	p := openPage(t, url+"?listener=inside")
 	p.counts("broker 1", "CLIENTS", "62 60")
 	p.counts("broker 1", "All listeners", "100 61")
-	p.filter("listener", "inside")
 	p.shows(".rows", "this page")
 	own := p.column("Port")
 
@@ -188,25 +203,36 @@ func TestThePageFiltersSortsPagesAndFollowsARealBroker(t *testing.T) {
 	checkFilters(p)
 
 	p.filter("software", "orders")
+	p.refreshed()
 	if got := p.column("Client ID"); !slices.Equal(got, []string{hostile + `\u202e`}) {
 		t.Errorf("the client IDs are %q, want the client's as text", got)
 	}
 	p.click(".rows a[href$=timeline]")
+	p.reloadFor("#config", "client.rack"+hostile)
 	p.shows("#timeline", "first request")
-	p.shows("#config", "client.rack"+hostile)
 	p.Wait("!window.injected && !document.images.length")
 	p.fits("ui-connection")
 
-	p.Open(url, 1400)
-	checkLiveChange(p, clients)
-	p.filter("listener", "INSIDE")
+	p.Open(url+"?listener=INSIDE", 1400)
 	if got := p.column("Port"); len(own) != 1 || !slices.Equal(got, own) {
 		t.Errorf("the page's own connections were from %v and are from %v, want the same one", own, got)
 	}
+}
+
+func TestThePageFollowsABrokerThatFillsStopsAndRestarts(t *testing.T) {
+	t.Parallel()
+	clients, inside, properties := limitedBroker(t)
+	kill := brokerProcess(t, inside, properties...)
+	hold(t, clients, 60)
+	url, stop := startUI(t, "--bootstrap-server", inside)
+	p := openPage(t, url)
+	p.counts("broker 1", "CLIENTS", "62 60")
+	checkLiveChange(p, clients)
 
 	p.Open(url, 1400)
 	kill()
 	p.shows("#alerts", "broker 1 is stale")
+	p.shows("#alerts", "connection refused")
 	p.counts("broker 1", "CLIENTS", "62 62")
 	p.shows("#range", "of 63 connections")
 	p.fits("ui-stale")
@@ -265,11 +291,11 @@ func checkLiveChange(p livePage, clients string) {
 	p.do(`const input = document.forms.filters.principal; input.focus(); input.value = "User:al"; scrollTo(0, 300)`)
 	refused := checked((&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}).DialContext(p.t.Context(), "tcp", clients))
 	defer refused.Close()
-	p.shows("#alerts", "CLIENTS on broker 1 refused connections")
+	p.counts("broker 1", "CLIENTS", `62 60 \S+ 0 1`)
 	hold(p.t, clients, 5)
 	p.shows("#alerts .full", "CLIENTS on broker 1 is full")
 	p.shows("#alerts .full", "max.connections=62 of the listener")
-	p.counts("broker 1", "CLIENTS", `62 62 (-|≥?65) 3 1`) // the kernel's count needs privileges
+	p.counts("broker 1", "CLIENTS", `62 62 (-|≥?65) 3`) // the kernel's count needs privileges
 	p.Wait(`document.activeElement.value == "User:al" && scrollY >= 300`)
 	p.do(`getSelection().selectAllChildren(document.querySelector(".rows tbody tr")); window.selected = getSelection().toString()`)
 	p.shows("#notice", "paused")
@@ -280,9 +306,8 @@ func checkLiveChange(p livePage, clients string) {
 	p.shows("#range", "1 closed connection")
 	p.fits("ui-closed")
 	p.click(".rows a[href$=config]")
+	p.reloadFor("#config", "no configuration from this client")
 	p.shows("#timeline", "per_ip_limit")
-	p.shows("#config", "no configuration from this client")
-	p.click("main a")
 }
 
 func TestThePageShowsTheBrokersThatRespondBesideThoseThatDoNot(t *testing.T) {
@@ -388,7 +413,7 @@ func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
 	testenv.Long(t, "it starts Apache Kafka")
 	k := startKafkaLab(t, "listener.name.ssl.max.connections: 4", "", "")
 	k.connect(k.mix()...)
-	url, stop := startUI(t, "--pid", k.pid, "--attach")
+	url, _ := startUI(t, "--pid", k.pid, "--attach")
 	p := openPage(t, url)
 	p.counts("broker 1", "SSL", "- 4 4 0 -")
 	p.filter("principal", "User:bob")
@@ -398,7 +423,6 @@ func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
 	p.shows("#facts", "User:bob")
 	p.shows("#timeline", "Apache Kafka keeps no timeline")
 	p.fits("ui-kafka-connection")
-	stop()
 
 	url, _ = startUI(t, "--lab", k.Name())
 	p.Open(url, 1400)

@@ -309,7 +309,9 @@ func (q *tableQuery) history() (*history, map[*protocol.DescribeClosedConnection
 func (q *tableQuery) closedTable() (*webui.Table, error) {
 	h, of := q.history()
 	broker := func(e *ended) *webui.Broker { return of[e.DescribeClosedConnectionsResponseConnection] }
-	slices.SortStableFunc(h.rows, func(a, b ended) int { return cmp.Or(cmp.Compare(b.ClosedAt, a.ClosedAt), cmp.Compare(b.Sequence, a.Sequence)) })
+	slices.SortStableFunc(h.rows, func(a, b ended) int {
+		return cmp.Or(cmp.Compare(b.ClosedAt, a.ClosedAt), cmp.Compare(b.Sequence, a.Sequence))
+	})
 	cells := []uiCell[ended]{
 		textCell("Node", "node", func(e *ended) string { return broker(e).Node() }),
 		textCell("Client address", "client-address", func(e *ended) string { return cli.Shown(shortAddress(e.ClientAddress)) }),

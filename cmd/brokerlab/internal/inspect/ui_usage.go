@@ -66,7 +66,8 @@ func kernelSource(r *reading) string {
 	text := "Kernel: " + r.kernel.Exactness
 	switch r.kernel.Mode {
 	case kernelFull:
-		text = "Kernel: established connections, including waiting ones; TLS or plaintext by their first bytes. Counted by eBPF, " + r.kernel.Exactness
+		text = "Kernel: established connections, including waiting ones. Those that have sent data are TLS or plaintext. Counted by eBPF, " +
+			r.kernel.Exactness
 	case kernelSockDiag:
 		text = "Kernel: established connections, including waiting ones. Polled from the socket table, " + r.kernel.Exactness
 	}
