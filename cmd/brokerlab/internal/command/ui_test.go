@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -34,7 +35,7 @@ func startUI(tb testing.TB, args ...string) (url string, stop func()) {
 	var out, problems lineBuffer
 	code := make(chan int, 1)
 	go func() {
-		code <- Run(ctx, append([]string{"brokerlab", "ui", "--interval", "500ms"}, args...), cli.Env{Stdout: &out, Stderr: &problems})
+		code <- Run(ctx, append([]string{"brokerlab", "ui", "--interval", "1s"}, args...), cli.Env{Stdout: &out, Stderr: &problems})
 	}()
 	stop = sync.OnceFunc(func() {
 		cancel()
@@ -160,9 +161,11 @@ func (p livePage) refreshed() {
 
 func (p livePage) fits(name string) {
 	p.t.Helper()
-	url := browsertest.Eval[string](p.Browser, `location.href.split("#")[0]`)
+	const height = 900
 	for _, width := range browsertest.Widths() {
-		p.Open(url, width)
+		if err := chromedp.Do(p.Context(), chromedp.EmulateViewport(width, height)); err != nil {
+			p.t.Fatal(err)
+		}
 		p.CheckFits(name)
 	}
 }
@@ -301,6 +304,8 @@ func checkLiveChange(p livePage, clients string) {
 	p.shows("#notice", "paused")
 	p.refreshed()
 	p.Wait(`selected && getSelection().toString() == selected`)
+	p.do(`getSelection().removeAllRanges(); document.activeElement.value = ""`)
+	p.Wait(`document.getElementById("notice").hidden`)
 	p.fits("ui-full")
 	p.filter("closed", "true", "client-address", "127.0.0.9")
 	p.shows("#range", "1 closed connection")
