@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/browsertest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
