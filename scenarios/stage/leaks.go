@@ -55,7 +55,7 @@ func ours() map[string]string {
 	}
 	found := map[string]string{}
 	for stack := range strings.SplitSeq(string(b), "\n\n") {
-		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") {
+		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") || strings.Contains(stack, "webui/labrun.") {
 			continue // the spec itself, and what watches it
 		}
 		for _, path := range []string{"brokerlab/brokerlab/", "twmb/franz-go/", "cilium/ebpf"} {

@@ -60,7 +60,9 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	err = netlab.Privileges()
+	if err = netlab.Privileges(); err == nil {
+		err = o.ui.start(ctx, env)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -74,7 +76,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 		p.out = env.Stderr
 	}
 	defer memory.Watch(ctx, memory.Clients)()
-	scenariofile.Register(scenarios, p) //nolint:contextcheck // a spec has its own
+	scenariofile.Register(scenarios, o.ui.page.Watch(p)) //nolint:contextcheck // a spec has its own
 	r, err := runner.Run(options)
 	p.pause()
 	if err != nil {

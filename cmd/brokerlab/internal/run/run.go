@@ -48,6 +48,8 @@ type runOptions struct {
 	set    []string
 
 	workers, workersConfig string
+
+	ui uiOptions
 }
 
 // New returns the command brokerlab run.
@@ -70,6 +72,9 @@ a failed spec running: examine it with lab exec and remove it with lab down.
 skipped if they need a feature that the version lacks (such as configuration push, max.ssl.connections or CIDR ranges in ACLs)
 or if they start no broker. --list shows which, and why.
 
+--ui serves a read-only web page that follows the run: the current spec or step, its lab and the lab's connections. The page never
+connects to a broker, so it takes no connection slot, and it cannot show principals or client IDs. It ends with the run.
+
 Large fleets are split over local processes. With --workers they are split over running "brokerlab fleet worker" processes
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
 the run starts. If a worker dies, the spec fails and names it.
@@ -83,10 +88,17 @@ failed; 2 one is invalid, could not run or could not be measured.`,
   sudo brokerlab run --shard 1/4 --report-dir report --pcap
   sudo brokerlab run limits --target kafka --scale 0.5
   brokerlab lab init --example reconnect-storm
-  sudo brokerlab run reconnect-storm.yaml
+  sudo brokerlab run reconnect-storm.yaml --ui
   sudo brokerlab run reconnect-storm.yaml --set num.network.threads=1 --set num.network.threads=4
   brokerlab run --list`,
-		RunE: func(c *cobra.Command, suites []string) error {
+		RunE: func(c *cobra.Command, suites []string) (err error) {
+			if o.ui.serve {
+				return o.ui.servePage(c.Context(), env)
+			}
+			if err = o.ui.check(c.Flags()); err != nil {
+				return err
+			}
+			defer func() { o.ui.end(env, err) }()
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
@@ -115,6 +127,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
+	o.ui.addFlags(f)
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "output format of --list and of scenario files"
 	return c
@@ -182,6 +195,9 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		return &cli.ExitError{Code: 2, Err: fmt.Errorf("no spec matches the label filter %q", o.filter)}
 	}
 	if err = o.check(ctx, options.Target); err != nil {
+		return &cli.ExitError{Code: 2, Err: err}
+	}
+	if err = o.ui.start(ctx, env); err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
 	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stdout, "waiting for another run on this machine to finish") })

@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// watchedRun is brokerlab run --ui in the background.
+type watchedRun struct {
+	cmd            *exec.Cmd
+	stdout, stderr kit.Log
+	url            string
+}
+
+func startWatchedRun(t *testing.T, args ...string) *watchedRun {
+	t.Helper()
+	needRoot(t)
+	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
+	r := &watchedRun{cmd: exec.CommandContext(t.Context(), path(t), append([]string{"run", "--ui"}, args...)...)}
+	r.cmd.Stdout, r.cmd.Stderr = &r.stdout, &r.stderr
+	r.cmd.Cancel = func() error { return r.cmd.Process.Signal(syscall.SIGTERM) }
+	must(t, r.cmd.Start())
+	t.Cleanup(func() {
+		if _ = r.cmd.Wait(); t.Failed() {
+			t.Logf("brokerlab run printed:\n%s%s", r.stdout.String(), r.stderr.String())
+		}
+	})
+	kit.Eventually(t, "the run prints a line", func() bool { return strings.Contains(r.stderr.String(), "\n") })
+	if r.url = regexp.MustCompile(`http://127\.0\.0\.1:\d+/\w+/`).FindString(r.stderr.String()); r.url == "" {
+		t.Fatal("the run did not begin with its URL")
+	}
+	return r
+}
+
+// page returns the page's text without its tags, or "" if it is not served.
+func (r *watchedRun) page(t *testing.T) string {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, r.url, http.NoBody)
+	must(t, err)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	html, _ := io.ReadAll(resp.Body) // the server may end meanwhile
+	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(html), " ")), " ")
+}
+
+func (r *watchedRun) shows(t *testing.T, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		var page string
+		if !kit.Within(2*time.Minute, func() bool { page = r.page(t); return page == "" || strings.Contains(page, text) }) || page == "" {
+			t.Fatalf("page = %q, want %q in it", page, text)
+		}
+	}
+}
+
+// ends expects the page to show the verdict, and the server to end with the run.
+func (r *watchedRun) ends(t *testing.T, verdict string, code int) {
+	t.Helper()
+	r.shows(t, "The run has ended: "+verdict)
+	_ = r.cmd.Wait()
+	if got := r.cmd.ProcessState.ExitCode(); got != code || r.page(t) != "" || strings.Count(r.stderr.String(), r.url) != 1 {
+		t.Errorf("run --ui = exit %d, page %q, want exit %d, no page, and the URL printed once", got, r.page(t), code)
+	}
+}
+
+func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
+	dir := t.TempDir()
+	r := startWatchedRun(t, "--format", "json", writeFile(t, dir, "full.yaml", scenarioHead+`
+  - {config: {broker1: {max.ssl.connections: 5}}}
+  - {connect: [apps, pollers], until: {connected: 6}}
+  - link: {dc: {rtt: 2ms}}
+  - name: hold <b>every</b> slot
+    exec: {in: dc, cmd: 'until [ -e seen ]; do sleep 0.1; done'}
+    timeout: 5m
+    assert: {dropped: 0, broker.connections: 6, kernel.established: 6, kernel.served.max: 6}
+  - assert: {connected: 7}
+`))
+	r.shows(t, "Running: test (", "step 4 of 5: hold &lt;b&gt;every&lt;/b&gt; slot", "this page does not connect to the brokers",
+		"TLS listeners full max.ssl.connections 5 5 5 ", "6 dc 10.1.0.0/24 rtt 2ms", "7 connections")
+	writeFile(t, dir, "seen", "")
+	r.ends(t, "a scenario failed", 1)
+	var result scenarioRun
+	must(t, json.Unmarshal([]byte(r.stdout.String()), &result))
+	if got := result.Scenarios[0].Message; !strings.Contains(got, "assert connected: expected = 7, observed 6") {
+		t.Errorf("the scenario's message = %q, want only its last step to fail", got)
+	}
+}
+
+func TestAWatchedSpecPassesItsLeakChecks(t *testing.T) {
+	r := startWatchedRun(t, "limits", "--focus", "Clients behind one address share its limit")
+	r.ends(t, "passed", 0)
+}
+
+func TestRunRefusesAPageThatItCannotServe(t *testing.T) {
+	for args, want := range map[string]string{
+		"--listen 127.0.0.1:0":    "--listen needs --ui",
+		"--ui --list":             "cannot be used with --ui",
+		"--ui --listen 0.0.0.0:0": "use a loopback address",
+	} {
+		got := brokerlab(t, append([]string{"run", "limits"}, strings.Fields(args)...)...)
+		if got.code != 2 || !strings.Contains(got.stderr, want) {
+			t.Errorf("run limits %s = exit %d, %q, want exit 2 and %q", args, got.code, got.stderr, want)
+		}
+	}
+}

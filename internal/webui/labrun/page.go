@@ -1,0 +1,188 @@
+//go:build linux
+
+// Package labrun is the web page of a run: brokerlab run --ui.
+//
+// Watching must not change a verdict. The page is therefore served by a child process, whose goroutines and file descriptors the
+// specs' leak checks do not count: [Start] starts it and sends it what the run is doing, and [Serve] is its life. It never connects
+// to a broker. It reads the kernel, the lab's owner process, and the counts that the run takes anyway.
+package labrun
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/types"
+
+	"github.com/brokerlab/brokerlab/internal/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
+)
+
+const (
+	sendEvery = 250 * time.Millisecond
+	// childTime bounds the start and the end of the child process.
+	childTime = 30 * time.Second
+)
+
+// greeting is the child's only message.
+type greeting struct {
+	URL   string `json:"url"`
+	Error string `json:"error"`
+}
+
+// update is a message to the child.
+type update struct {
+	labfeed.State
+
+	Note  string `json:"note"` // the spec, or how the run has ended
+	Step  string `json:"step"`
+	Ended bool   `json:"ended"`
+}
+
+// Page is the run's end of the page. Safe for concurrent use.
+type Page struct {
+	url     string
+	child   *exec.Cmd
+	pipe    *os.File
+	stop    chan struct{}
+	sending sync.WaitGroup
+
+	mu           sync.Mutex // guards what follows
+	begun        bool       // a spec has been seen; before that, the runner replaces Ginkgo's suite without a lock
+	step, detail string     // of a scenario file
+}
+
+// Start starts a program that calls [Serve]. Call it before the runner runs the specs.
+func Start(program string, args ...string) (*Page, error) {
+	p := &Page{stop: make(chan struct{})}
+	p.child = exec.Command(program, args...)                  //nolint:gosec,noctx // this program; it ends with its standard input
+	p.child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for the run, whose end the page still shows
+	p.child.Stderr = os.Stderr
+	if err := p.launch(); err != nil {
+		return nil, err
+	}
+	p.sending.Go(p.send)
+	return p, nil
+}
+
+// launch starts the child and reads its greeting.
+func (p *Page) launch() error {
+	in, pipe, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	p.pipe, p.child.Stdin = pipe, in
+	out, err := p.child.StdoutPipe()
+	if err == nil {
+		err = p.child.Start()
+	}
+	if _ = in.Close(); err != nil {
+		return errors.Join(fmt.Errorf("start the server: %w", err), pipe.Close())
+	}
+	var hello greeting
+	kill := time.AfterFunc(childTime, p.kill)
+	err = json.NewDecoder(out).Decode(&hello)
+	kill.Stop()
+	switch {
+	case err != nil:
+		return errors.Join(fmt.Errorf("start the server: %w", err), p.wait())
+	case hello.Error != "":
+		return errors.Join(errors.New(hello.Error), p.wait())
+	}
+	p.url = hello.URL
+	return nil
+}
+
+func (p *Page) kill() { _ = p.child.Process.Kill() } // it may have ended
+
+// wait ends the child's input and waits until the child has ended.
+func (p *Page) wait() error {
+	_ = p.pipe.Close() // the child's exit status tells more
+	kill := time.AfterFunc(childTime, p.kill)
+	defer kill.Stop()
+	if err := p.child.Wait(); err != nil {
+		return fmt.Errorf("the server has failed: %w", err)
+	}
+	return nil
+}
+
+// URL is the address of the page, with its token.
+func (p *Page) URL() string { return p.url }
+
+// Close shows the verdict for a moment, and ends the server.
+func (p *Page) Close(verdict string) error {
+	_ = p.pipe.SetWriteDeadline(time.Now().Add(childTime)) // a pipe has deadlines
+	close(p.stop)
+	p.sending.Wait()
+	_ = json.NewEncoder(p.pipe).Encode(update{Note: "The run has ended: " + verdict, Ended: true}) //nolint:errchkjson // wait reports a dead child
+	return p.wait()
+}
+
+// send is the only goroutine that may wait for the child.
+func (p *Page) send() {
+	tick := time.NewTicker(sendEvery)
+	defer tick.Stop()
+	for out := json.NewEncoder(p.pipe); out.Encode(p.update()) == nil; {
+		select {
+		case <-tick.C:
+		case <-p.stop:
+			return
+		}
+	}
+}
+
+// update says what the run is doing.
+func (p *Page) update() update {
+	u := update{State: labfeed.Current(), Note: "The run is starting."}
+	p.mu.Lock()
+	u.Step = p.step + p.detail
+	p.begun = p.begun || u.Lab != "" || u.Step != ""
+	begun := p.begun
+	p.mu.Unlock()
+	if !begun {
+		return u
+	}
+	spec := ginkgo.CurrentSpecReport()
+	u.Note = "Running"
+	if name := strings.TrimSpace(spec.FullText()); name != "" && !spec.State.Is(types.SpecStateSkipped) {
+		u.Note += ": " + name
+	}
+	if steps := spec.SpecEvents.WithType(types.SpecEventByStart); u.Step == "" && len(steps) > 0 {
+		u.Step = steps[len(steps)-1].Message
+	}
+	return u
+}
+
+// Watch returns a watcher of scenario files that tells both w and the page. For a nil page it returns w.
+func (p *Page) Watch(w scenariofile.Watcher) scenariofile.Watcher {
+	if p == nil {
+		return w
+	}
+	return watcher{w, p}
+}
+
+type watcher struct {
+	scenariofile.Watcher
+
+	page *Page
+}
+
+// Progress keeps the first text of a step, which is its name, beside the latest one.
+func (w watcher) Progress(text string) {
+	w.Watcher.Progress(text)
+	p := w.page
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if number, detail, _ := strings.Cut(text, ": "); strings.HasPrefix(number, "step ") && strings.HasPrefix(p.step, number+": ") {
+		p.detail = " (" + detail + ")"
+		return
+	}
+	p.step, p.detail = text, ""
+}

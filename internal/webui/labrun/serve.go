@@ -1,0 +1,75 @@
+//go:build linux
+
+package labrun
+
+import (
+	"context"
+	"encoding/json"
+	"html/template"
+	"io"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/webui"
+	"github.com/brokerlab/brokerlab/internal/webui/labview"
+)
+
+// lingerTime is how long the end of a run is served: long enough for an open page to fetch it.
+const lingerTime = webui.DefaultInterval + time.Second
+
+// Tables makes the connection table and a connection's page from a sample, as the methods of [webui.Source] do.
+type Tables struct {
+	Table  func(*webui.Sample, url.Values) (*webui.Table, error)
+	Detail func(*webui.Sample, url.Values) (*webui.Detail, error)
+}
+
+// Serve serves the page of the run that called [Start], until its input ends. The run prints an error of the address.
+func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tables Tables) error {
+	server, err := webui.Listen(address, webui.DefaultInterval)
+	if err != nil {
+		return json.NewEncoder(out).Encode(greeting{Error: err.Error()})
+	}
+	defer server.Close() //nolint:errcheck // the process ends
+	if err := json.NewEncoder(out).Encode(greeting{URL: server.URL()}); err != nil {
+		return err
+	}
+	var latest atomic.Pointer[update]
+	for updates := json.NewDecoder(in); ; {
+		u := &update{}
+		if updates.Decode(u) != nil {
+			return nil //nolint:nilerr // the run was killed
+		}
+		if u.Ended {
+			server.Show(webui.Target{Title: "brokerlab run", Note: u.Note})
+			select {
+			case <-time.After(lingerTime):
+			case <-ctx.Done():
+			}
+			return nil
+		}
+		if before := latest.Swap(u); before == nil || before.Lab != u.Lab {
+			server.Show(target(u.Lab, &latest, tables))
+		}
+	}
+}
+
+func target(lab string, latest *atomic.Pointer[update], tables Tables) webui.Target {
+	t := webui.Target{Title: "brokerlab run", Note: "No lab is up.", Banner: banner{latest}}
+	if lab != "" {
+		t.Note = "Lab " + lab + ". To leave the run undisturbed, this page does not connect to the brokers. " +
+			"It cannot show principals, client IDs, refused connections, timelines or pushed configurations."
+		t.Source, t.Section = &source{lab: lab, latest: latest, tables: tables}, labview.NewSection(lab)
+	}
+	return t
+}
+
+// banner says what the run is doing.
+type banner struct{ latest *atomic.Pointer[update] }
+
+// Render implements [webui.Section].
+func (b banner) Render(context.Context, *webui.Sample) (template.HTML, error) {
+	u := b.latest.Load()
+	text := `<p id="run" class="lab-run"><b>` + template.HTMLEscapeString(u.Note) + `</b> <span>` + template.HTMLEscapeString(u.Step) + `</span></p>`
+	return template.HTML(text), nil //nolint:gosec // escaped here
+}
