@@ -76,7 +76,7 @@ func (r *Recorder) Timeline(name, brokerSource string, silence time.Duration, cl
 	broker := r.brokerSeries("broker", func(string) bool { return true })
 	broker.Source = brokerSource
 	t.Series = append(t.Series, broker, kernel)
-	notes := []string{"Counts are samples. The kernel also counts connections that wait to be admitted, so its line may be above a limit."}
+	notes := []string{"Counts are samples; in a gap they are unknown. The kernel also counts waiting connections, so it may be above a limit."}
 	for _, key := range r.keys() {
 		limits, note := r.limits(key)
 		t.Limits, notes = append(t.Limits, limits...), append(notes, note...)
