@@ -114,7 +114,7 @@ func (f *frontDoor) open(b *testing.B, engine ...string) {
 		b.Fatal(err)
 	}
 	f.door.start(b, brokerCommand(b, config))
-	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(b.Context(), startTimeout)
 	defer cancel()
 	if err := waitAnswering(ctx, f.door.addr); err != nil {
 		b.Fatal(err)

@@ -248,7 +248,7 @@ func (p *peer) run(b *testing.B) time.Duration {
 	if err := cmd.Start(); err != nil {
 		b.Fatalf("start %s: %v", p.name, err)
 	}
-	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(b.Context(), startTimeout)
 	defer cancel()
 	p.cmd, p.ended = cmd, make(chan struct{})
 	go func() {

@@ -124,7 +124,8 @@ func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 	for i := range records {
 		records[i] = &kgo.Record{Value: value, Partition: int32(i) % topic.partitions}
 	}
-	cl := quotaClient(b, p, "setup", topic, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Second), kgo.MaxBufferedRecords(len(records)))
+	cl := quotaClient(b, p, "setup", topic, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(time.Second), kgo.MaxBufferedRecords(len(records)),
+		kgo.UnknownTopicRetries(-1)) // Kafka serves a new topic some time after it has created it
 	if err := cl.ProduceSync(b.Context(), records...).FirstErr(); err != nil {
 		b.Fatal(err)
 	}

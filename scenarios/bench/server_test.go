@@ -82,6 +82,9 @@ func brokerCommand(b *testing.B, config string) *exec.Cmd {
 	return exec.Command(brokerBinary(b), "broker", "--config", config)
 }
 
+// startTimeout is long, because it only ends a benchmark that has already failed.
+const startTimeout = 10 * time.Minute
+
 // start runs cmd, waits until it accepts connections and ends it with the benchmark.
 func (s *server) start(b *testing.B, cmd *exec.Cmd) {
 	b.Helper()
@@ -98,7 +101,7 @@ func (s *server) start(b *testing.B, cmd *exec.Cmd) {
 			b.Logf("%s said:\n%s", cmd.Path, tail(log.String(), 4000))
 		}
 	})
-	ctx, cancel := context.WithTimeout(b.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(b.Context(), startTimeout)
 	defer cancel()
 	if err := waitAccepting(ctx, s.addr); err != nil {
 		b.Fatalf("%s: %v", cmd.Path, err)
