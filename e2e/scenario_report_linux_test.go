@@ -67,3 +67,19 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 	}
 	g.Expect(details).To(gomega.ContainSubstring("did not run"))
 }
+
+func TestEachFailedScenarioHasTheCommandOfItsOwnFile(t *testing.T) {
+	g, dir := gomega.NewWithT(t), t.TempDir()
+	const fails = scenarioHead + "  - {connect: apps, for: 100ms, assert: {attempts: 99}}\n"
+	runScenarios(t, writeFile(t, dir, "b.yaml", fails), writeFile(t, dir, "a.yaml", fails), "--report-dir", dir)
+	var r struct {
+		Specs []struct{ Name, Rerun string }
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	g.Expect(json.Unmarshal(text, &r)).To(gomega.Succeed())
+	g.Expect(r.Specs).To(gomega.HaveLen(2))
+	for _, s := range r.Specs {
+		g.Expect(s.Rerun).To(gomega.ContainSubstring(strings.TrimSuffix(filepath.Base(s.Name), ")")))
+	}
+}

@@ -12,7 +12,8 @@ import (
 )
 
 func broker(name string, config map[string]string) *topology.Node {
-	return &topology.Node{Name: name, Config: config, Listeners: []topology.Listener{{Name: "A", Protocol: "PLAINTEXT"}, {Name: "B", Protocol: "SASL_SSL"}}}
+	listeners := []topology.Listener{{Name: "A", Protocol: "PLAINTEXT"}, {Name: "B", Protocol: "SASL_SSL"}}
+	return &topology.Node{Name: name, Config: config, Listeners: listeners}
 }
 
 func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {

@@ -25,10 +25,7 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 	var targets []string
 	for _, scenario := range scenarios {
 		result := &scenario.Result
-		spec := &report.Spec{Message: "it did not run"}
-		if i := slices.IndexFunc(r.Specs, func(spec report.Spec) bool { return spec.Name == report.Clean(result.Title()) }); i >= 0 {
-			spec = &r.Specs[i]
-		}
+		spec := cmp.Or(result.SpecIn(r.Specs), &report.Spec{Message: "it did not run"})
 		result.join(spec, dir)
 		s.Scenarios, s.Outcome = append(s.Scenarios, result), Worst(s.Outcome, result.Outcome)
 		if !slices.Contains(targets, result.Target) {
@@ -45,6 +42,14 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 	}
 	r.Target = strings.Join(targets, "; ")
 	return s
+}
+
+// SpecIn returns the scenario's spec, or nil if it did not run. Specs are in the order in which they ran, not in that of the files.
+func (r *Result) SpecIn(specs []report.Spec) *report.Spec {
+	if i := slices.IndexFunc(specs, func(s report.Spec) bool { return s.Name == report.Clean(r.Title()) }); i >= 0 {
+		return &specs[i]
+	}
+	return nil
 }
 
 // join takes from a spec what happened outside the steps, and gives it the place in the file.
@@ -99,11 +104,10 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 	var timelines []report.Timeline
 	for _, r := range runs {
 		one := report.Timeline{Name: report.Clean(r.Set)}
-		i := slices.IndexFunc(specs, func(s report.Spec) bool { return s.Name == report.Clean(r.Title()) })
 		line := report.Series{Name: one.Name, Source: string(r.Outcome)}
-		if i >= 0 && len(specs[i].Timelines) > 0 && specs[i].Timelines[0].Series[0].Name == connectedSeries {
-			t := &specs[i].Timelines[0]
-			c.Specs, line.Points, one.Limits, one.Steps = append(c.Specs, specs[i].Name), t.Series[0].Points, t.Limits, t.Steps
+		if spec := r.SpecIn(specs); spec != nil && len(spec.Timelines) > 0 && spec.Timelines[0].Series[0].Name == connectedSeries {
+			t := &spec.Timelines[0]
+			c.Specs, line.Points, one.Limits, one.Steps = append(c.Specs, spec.Name), t.Series[0].Points, t.Limits, t.Steps
 		}
 		c.Timeline.Series, timelines = append(c.Timeline.Series, line), append(timelines, one)
 	}
@@ -120,7 +124,8 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 		c.Timeline.Series[i].Name = fmt.Sprintf("run %d: %s", i+1, t.Name)
 		if n := len(t.Steps); n > 0 && t.Steps[n-1].Failed {
 			s := t.Steps[n-1] // marked where the run ended, because its span would cover the other runs
-			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name), At: s.Until, Failed: true})
+			name := fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name)
+			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: name, At: s.Until, Failed: true})
 		}
 	}
 	return c

@@ -83,9 +83,9 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 		return "", err
 	}
 	summary := scenariofile.Summarize(scenarios, r, o.folder)
-	for i := range min(len(r.Specs), len(scenarios)) {
-		if result := &scenarios[i].Result; result.Outcome != scenariofile.Passed {
-			r.Specs[i].Rerun = o.rerunFile(result, r, flags)
+	for _, result := range summary.Scenarios {
+		if spec := result.SpecIn(r.Specs); spec != nil && result.Outcome != scenariofile.Passed {
+			spec.Rerun = o.rerunFile(result, r, flags)
 		}
 	}
 	err = o.printResults(env.Stdout, summary, r)

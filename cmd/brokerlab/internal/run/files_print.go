@@ -72,7 +72,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		_ = cli.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
 	}
 	counts := map[scenariofile.Outcome]int{}
-	for i, result := range summary.Scenarios {
+	for _, result := range summary.Scenarios {
 		counts[result.Outcome]++
 		if result.Outcome == scenariofile.Passed {
 			continue
@@ -82,8 +82,8 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			text.WriteString("  " + strings.TrimRight(line, "\n") + "\n")
 		}
 		addPointers(&text, result)
-		if i < len(r.Specs) {
-			text.WriteString("  run it again: " + r.Specs[i].Rerun + "\n")
+		if spec := result.SpecIn(r.Specs); spec != nil {
+			text.WriteString("  run it again: " + spec.Rerun + "\n")
 		}
 	}
 	parts := []string{fmt.Sprintf("%d passed", counts[scenariofile.Passed])}
