@@ -38,7 +38,7 @@ func parts() map[string][]string {
 		"internal/testenv":      {},
 		"internal/browsertest":  {},
 		"internal/webui":        {"*"},
-		"internal/connview":     {"*"},
+		"internal/conntimeline": {"*"},
 		"internal/reference":    {"broker"},
 		"internal/javaprops":    {},
 		"internal/kafkaconfig":  {"internal/javafmt"},
