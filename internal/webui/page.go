@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -145,6 +146,11 @@ func (p *page) Status() string {
 		return "Waiting for the first sample"
 	}
 	return ""
+}
+
+// Counted reports whether a listener has a count to draw.
+func (v brokerView) Counted() bool {
+	return slices.ContainsFunc(v.Listeners, func(l Listener) bool { return l.Broker.Known || l.Kernel.Known })
 }
 
 // LimitText is the limit's value.

@@ -148,3 +148,18 @@ func TestTheHistoryKeepsOnlyTheLatestSamples(t *testing.T) {
 		t.Errorf("the history has %d samples from number %d, want %d from 5", len(history), first, historyLength)
 	}
 }
+
+func TestChartsAreLeftOutForABrokerWithoutCounts(t *testing.T) {
+	s, err := Listen(DefaultAddress, DefaultInterval)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	limitsOnly := &Broker{Name: "b", Listeners: []Listener{{Name: "L", Limit: Limit{"max.connections", 10}}}}
+	for b, want := range map[*Broker]bool{using(0, 10): true, limitsOnly: false} {
+		page, err := newPage(Target{Source: &scripted{}}, sampleEach(t, b), DefaultInterval, nil).overview(s.templates)
+		if got := strings.Contains(string(page), "Connections over time"); err != nil || got != want {
+			t.Errorf("the page of %+v has charts = %v, %v, want %v", b, got, err, want)
+		}
+	}
+}

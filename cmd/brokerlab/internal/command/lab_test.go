@@ -22,7 +22,7 @@ import (
 
 // The test binary is brokerlab itself where a lab starts it as its owner or as a broker.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && slices.Contains([]string{"lab", "broker", "connections"}, os.Args[1]) {
+	if len(os.Args) > 1 && slices.Contains([]string{"lab", "broker", "connections", "engine"}, os.Args[1]) {
 		os.Exit(Run(context.Background(), os.Args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}))
 	}
 	os.Exit(m.Run())

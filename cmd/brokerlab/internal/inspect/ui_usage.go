@@ -191,6 +191,9 @@ func describeKafka(b *webui.Broker, listing *kafkalist.Result, r *reading) {
 		addTotals(b, r.limits)
 		markFull(b, r.limits)
 		markOwn(b, r)
+		if len(rest) > 0 && len(b.Totals) > 0 {
+			b.Sources = append(b.Sources, "The sums leave out other ports of the process, such as the controller's.")
+		}
 	}
 	for i := range rest {
 		if !listing.Agent || rest[i].Name != "" {
