@@ -2,6 +2,7 @@ package webui
 
 import (
 	"html/template"
+	"slices"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -24,7 +25,10 @@ func drawCharts(sample *Sample, history []moment) map[chartKey]template.HTML {
 
 // timeline is the history of one listener. A moment without a value is a gap.
 func timeline(history []moment, key chartKey) report.Timeline {
-	t := report.Timeline{Name: key.listener, Limits: limitLines(history, key)}
+	t := report.Timeline{Name: key.listener, Limits: slices.Concat(
+		limitLines(history, func(m moment) Limit { return m.listeners[key].Limit }),
+		limitLines(history, func(m moment) Limit { return m.tlsLimits[key] }),
+	)}
 	add := func(name string, secondary bool, count func(*Listener) Count) {
 		s := report.Series{Name: name, Secondary: secondary, Points: make([]report.Point, len(history))}
 		known := false
@@ -48,10 +52,10 @@ func timeline(history []moment, key chartKey) report.Timeline {
 }
 
 // limitLines returns a line for each period in which the limit had one value.
-func limitLines(history []moment, key chartKey) (lines []report.Limit) {
+func limitLines(history []moment, of func(moment) Limit) (lines []report.Limit) {
 	var before Limit
 	for _, m := range history {
-		limit, at := m.listeners[key].Limit, m.at.Sub(history[0].at)
+		limit, at := of(m), m.at.Sub(history[0].at)
 		if limit == before || limit.Name == "" { // a gap is not a change
 			continue
 		}

@@ -50,6 +50,8 @@ type listenerView struct {
 	Total bool
 	Link  string // to its connections; "" if they cannot be selected
 	Chart template.HTML
+
+	tightest *Listener
 }
 
 func newPage(t Target, s *state, interval time.Duration, query url.Values) *page {
@@ -83,6 +85,9 @@ func (p *page) addBroker(b *Broker) {
 	rows := b.rows()
 	for i := range rows {
 		row := listenerView{Listener: rows[i], Total: i >= len(b.Listeners), Chart: p.state.charts()[chartKey{b.Name, rows[i].Name}]}
+		if row.tightest = &rows[i]; !row.Total {
+			row.tightest = tightest(&rows[i], b.Totals)
+		}
 		if !row.Total && b.Fields >= AgentFields {
 			row.Link = link(url.Values{"listener": {row.Name}, "node": {b.Node()}})
 		}
@@ -153,31 +158,48 @@ func (v brokerView) Counted() bool {
 	return slices.ContainsFunc(v.Listeners, func(l Listener) bool { return l.Broker.Known || l.Kernel.Known })
 }
 
-// LimitText is the limit's value.
+// tightest returns the row whose limit leaves the least room for l: its own, or a total that it shares.
+func tightest(l *Listener, totals []Listener) *Listener {
+	room := func(l *Listener) int64 { return l.Limit.Value - l.open().N }
+	best := l
+	for i := range totals {
+		if total := &totals[i]; l.shares(total) && (!best.Limit.set() || room(total) < room(best)) {
+			best = total
+		}
+	}
+	return best
+}
+
+// Shared names the tightest limit if that is not the row's own.
+func (l listenerView) Shared() string {
+	if l.tightest.Name == l.Name {
+		return ""
+	}
+	return l.tightest.Limit.Name
+}
+
+// LimitText is the value of the tightest limit.
 func (l listenerView) LimitText() string {
-	switch {
-	case l.Limit.set():
-		return strconv.FormatInt(l.Limit.Value, 10)
-	case l.Limit.Name == "":
+	switch limit := l.tightest.Limit; {
+	case limit.set():
+		return strconv.FormatInt(limit.Value, 10)
+	case limit.Name == "":
 		return Count{}.String()
 	}
 	return "none"
 }
 
-// Used is the percentage of the limit in use, or "" if either is unknown.
+// Used is the percentage of the tightest limit in use, or "" if that is unknown.
 func (l listenerView) Used() string {
 	const percent = 100
-	open := l.Broker
-	if !open.Known {
-		open = l.Kernel
-	}
+	open, limit := l.tightest.open(), l.tightest.Limit
 	switch {
-	case !open.Known || !l.Limit.set():
+	case !open.Known || !limit.set():
 		return ""
-	case open.N >= l.Limit.Value:
+	case open.N >= limit.Value:
 		return strconv.Itoa(percent)
 	}
-	return strconv.FormatInt(open.N*percent/l.Limit.Value, 10)
+	return strconv.FormatInt(open.N*percent/limit.Value, 10)
 }
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05 UTC") }

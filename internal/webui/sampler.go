@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // historyLength is how many samples the charts cover: 10 minutes at the default interval.
@@ -32,6 +34,7 @@ type state struct {
 type moment struct {
 	at        time.Time
 	listeners map[chartKey]Listener
+	tlsLimits map[chartKey]Limit // of the listeners that share one
 }
 
 type chartKey struct{ broker, listener string }
@@ -98,14 +101,20 @@ func keepStale(sample, before *Sample) {
 }
 
 func momentOf(sample *Sample) moment {
-	m := moment{at: sample.Time, listeners: map[chartKey]Listener{}}
+	m := moment{at: sample.Time, listeners: map[chartKey]Listener{}, tlsLimits: map[chartKey]Limit{}}
 	for _, b := range sample.Brokers {
 		if b.Err != nil {
 			continue
 		}
 		rows := b.rows()
 		for i := range rows {
-			m.listeners[chartKey{b.Name, rows[i].Name}] = rows[i]
+			key := chartKey{b.Name, rows[i].Name}
+			m.listeners[key], m.tlsLimits[key] = rows[i], Limit{tlsLimit, protocol.NoLimit}
+			for k := range b.Totals {
+				if total := &b.Totals[k]; total.Limit.Name == tlsLimit && rows[i].shares(total) {
+					m.tlsLimits[key] = total.Limit
+				}
+			}
 		}
 	}
 	return m

@@ -3,6 +3,7 @@ package webui
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -160,6 +161,27 @@ func TestChartsAreLeftOutForABrokerWithoutCounts(t *testing.T) {
 		page, err := newPage(Target{Source: &scripted{}}, sampleEach(t, b), DefaultInterval, nil).overview(s.templates)
 		if got := strings.Contains(string(page), "Connections over time"); err != nil || got != want {
 			t.Errorf("the page of %+v has charts = %v, %v, want %v", b, got, err, want)
+		}
+	}
+}
+
+func TestAListenerShowsTheLimitWithTheLeastRoom(t *testing.T) {
+	own := Limit{"max.connections", 600}
+	got := sampleEach(t, &Broker{
+		Name: "b", Totals: []Listener{{Name: "TLS listeners", Limit: Limit{tlsLimit, 400}, Broker: Exactly(400)}},
+		Listeners: []Listener{
+			{Name: "SSL", Protocol: "SSL", Limit: own, Broker: Exactly(394)},
+			{Name: "INSIDE", Protocol: "SSL", Limit: own, Broker: Exactly(6), Exempt: true},
+			{Name: "PLAIN", Protocol: "PLAINTEXT", Limit: own, Broker: Exactly(60)},
+		},
+	})
+	p := newPage(Target{Source: &scripted{}}, got, DefaultInterval, nil)
+	p.addBroker(got.sample.Brokers[0])
+	for i, want := range []string{"400 100 max.ssl.connections 2", "600 1  1", "600 10  1", "400 100  1"} {
+		row := p.Brokers[0].Rows[i]
+		lines := len(timeline(got.history, chartKey{"b", row.Name}).Limits)
+		if got := fmt.Sprintf("%s %s %s %d", row.LimitText(), row.Used(), row.Shared(), lines); got != want {
+			t.Errorf("%s has the limit, usage, shared limit and number of lines %q, want %q", row.Name, got, want)
 		}
 	}
 }

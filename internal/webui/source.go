@@ -1,6 +1,7 @@
 package webui
 
 import (
+	"cmp"
 	"context"
 	"html/template"
 	"net/url"
@@ -80,12 +81,23 @@ func (b *Broker) Node() string { return strings.TrimPrefix(b.Name, "broker ") }
 type Listener struct {
 	Name, Protocol string
 	Limit          Limit
+	Exempt         bool   // it is the inter-broker listener, which the limits of [Broker.Totals] do not block
 	Full           string // the limit for which a new connection would wait; "" if there is room or that is unknown
 
 	Broker, Kernel Count // open connections
 	TLS, Plaintext Count // of Kernel, by their first bytes
 	Waiting        Count
 	Refused        Count // in the last minute
+}
+
+const tlsLimit = "max.ssl.connections"
+
+// open is the best count of the connections that use the limit.
+func (l *Listener) open() Count { return cmp.Or(l.Broker, l.Kernel) }
+
+// shares reports whether the limit of a total applies to l.
+func (l *Listener) shares(total *Listener) bool {
+	return !l.Exempt && l.Limit.Name != "" && total.Limit.set() && (total.Limit.Name != tlsLimit || strings.HasSuffix(l.Protocol, "SSL"))
 }
 
 // Limit is a limit on open connections. The zero value is unknown.

@@ -58,7 +58,7 @@ func (f *nodeFlag) Set(list string) error {
 type labConnection struct {
 	name        string
 	listener    string
-	credentials string // as a phrase, such as "as User:admin"
+	credentials string            // as a phrase, such as "as User:admin"
 	advertised  map[string]string // by node: its address on the listener
 	close       func() error
 }

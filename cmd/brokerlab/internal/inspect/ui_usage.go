@@ -137,6 +137,9 @@ func fullAt(a *protocol.DescribeLimitsResponse, name, scope, listener string) st
 
 // addTotals sums the listeners for each broker-wide limit. A sum that would only repeat a listener's row is left out.
 func addTotals(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
+	for i := range a.Listeners {
+		b.Listeners[i].Exempt = a.Listeners[i].Protected
+	}
 	for _, total := range []struct{ name, limit string }{{"All listeners", kafkalimits.MaxConnections}, {"TLS listeners", kafkalimits.MaxSSLConnections}} {
 		zero, members := webui.Exactly(0), 0
 		sum := webui.Listener{
