@@ -140,7 +140,9 @@ func (v *tableView) Form() []field {
 		{Name: "software", Label: "Software", Example: "name"},
 		{Name: "node", Label: "Node", Example: "ID or name"},
 		{Name: "closed", Label: "Closed", Options: []string{"", "true"}},
-		{Name: "group-by", Label: "Group by", Options: []string{"", "principal", "subnet", "address", "client-id", "software", "listener", "reason", "cause"}},
+		{Name: "group-by", Label: "Group by", Options: []string{
+			"", "principal", "subnet", "address", "client-id", "software", "listener", "reason", "cause",
+		}},
 	}
 	for _, key := range []string{"reason", "subnet-prefix", "sort"} { // only links and the URL set these
 		if v.query.Has(key) {

@@ -79,7 +79,8 @@ func brokerProcess(tb testing.TB, address string, properties ...string) (kill fu
 	kill = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	tb.Cleanup(kill)
 	testenv.Eventually(tb, "the broker responds", func() bool {
-		return Run(tb.Context(), []string{"brokerlab", "limits", "show", "--bootstrap-server", address}, cli.Env{Stdout: io.Discard, Stderr: io.Discard}) == 0
+		show := []string{"brokerlab", "limits", "show", "--bootstrap-server", address}
+		return Run(tb.Context(), show, cli.Env{Stdout: io.Discard, Stderr: io.Discard}) == 0
 	})
 	return kill
 }

@@ -109,7 +109,8 @@ func factsOf(r *kafkalist.Row) [][]string {
 		{"Connected since", since(r.ConnectedSince)}, {"Idle", counters[0]}, {"In", counters[1]}, {"Out", counters[2]}, {"RTT", counters[3]},
 	}
 	if t := r.TLS; t != nil {
-		facts = append(facts, []string{"TLS", cli.Shown(t.ProtocolVersion) + " " + cli.Shown(t.CipherSuite)}, []string{"Server name", cli.Shown(t.ServerName)},
+		facts = append(facts, []string{"TLS", cli.Shown(t.ProtocolVersion) + " " + cli.Shown(t.CipherSuite)},
+			[]string{"Server name", cli.Shown(t.ServerName)},
 			[]string{"Certificate", cli.Shown(t.PeerSubject)}, []string{"Certificate until", since(t.PeerNotAfter)})
 	}
 	if r.SASL != nil {
@@ -170,7 +171,8 @@ func (d *detail) addTimeline(a *protocol.DescribeConnectionTimelineResponse, c *
 	p := &d.Parts[timelinePart]
 	first, last := c.Events[0].At, c.Events[len(c.Events)-1].At
 	scale := percent / float64(max(last-first, 1))
-	p.Columns, p.Notes = []string{"After", "Event", "Source", "Detail"}, []string{"From " + time.UnixMicro(first).UTC().Format("2006-01-02T15:04:05.000Z") + "."}
+	p.Columns = []string{"After", "Event", "Source", "Detail"}
+	p.Notes = []string{"From " + time.UnixMicro(first).UTC().Format("2006-01-02T15:04:05.000Z") + "."}
 	before := first
 	for i := range c.Events {
 		e := &c.Events[i]

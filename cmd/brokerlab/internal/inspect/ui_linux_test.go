@@ -38,7 +38,8 @@ func (s stepped) Sample(ctx context.Context) *webui.Sample {
 // another process, whose CPU time is not included.
 func BenchmarkUIRefresh(b *testing.B) {
 	const connections = 15_000
-	source := newUISource(b.Context(), cli.Env{Stderr: io.Discard}, &uiOptions{BootstrapOptions: cli.BootstrapOptions{Servers: crowdedBroker(b, connections)}})
+	source := newUISource(b.Context(), cli.Env{Stderr: io.Discard},
+		&uiOptions{BootstrapOptions: cli.BootstrapOptions{Servers: crowdedBroker(b, connections)}})
 	defer source.close()
 	server, err := webui.Listen(webui.DefaultAddress, time.Millisecond)
 	if err != nil {
@@ -67,7 +68,9 @@ func BenchmarkUIRefresh(b *testing.B) {
 		return string(page)
 	}
 	testenv.Eventually(b, "all connections are listed", func() bool { return strings.Contains(refresh(b, ""), "of 15001 connections") })
-	for query, want := range map[string]string{"page=2": "of 15001 connections", "sort=client-address,port:desc": "of 15001 connections", "group-by=subnet": ">15001<"} {
+	for query, want := range map[string]string{
+		"page=2": "of 15001 connections", "sort=client-address,port:desc": "of 15001 connections", "group-by=subnet": ">15001<",
+	} {
 		b.Run(query, func(b *testing.B) {
 			b.ReportAllocs()
 			before := cpuTime()
@@ -96,7 +99,8 @@ func crowdedBroker(b *testing.B, connections int) string {
 	}
 	address := l.Addr().String()
 	_ = l.Close() // it only chose the port
-	broker := exec.CommandContext(b.Context(), binary, "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://"+address, "-o", "socket.listen.backlog.size=4096")
+	broker := exec.CommandContext(b.Context(), binary, "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://"+address,
+		"-o", "socket.listen.backlog.size=4096")
 	if err := broker.Start(); err != nil {
 		b.Fatal(err)
 	}

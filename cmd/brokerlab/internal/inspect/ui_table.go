@@ -227,7 +227,8 @@ func (q *tableQuery) openTable() (*webui.Table, error) {
 	}
 	return sortedTable(q, "connection", q.open(), order, q.openCells(), func(s *sampled) webui.Row {
 		r := s.row()
-		return webui.Row{Detail: detailQuery(s.of, r.ConnectionID, r.ClientAddress, r.ClientPort), Stale: s.of.Err != nil, Own: slices.Contains(s.of.Own, s.i)}
+		detail := detailQuery(s.of, r.ConnectionID, r.ClientAddress, r.ClientPort)
+		return webui.Row{Detail: detail, Stale: s.of.Err != nil, Own: slices.Contains(s.of.Own, s.i)}
 	})
 }
 

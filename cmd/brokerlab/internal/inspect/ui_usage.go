@@ -140,7 +140,9 @@ func addTotals(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
 	for i := range a.Listeners {
 		b.Listeners[i].Exempt = a.Listeners[i].Protected
 	}
-	for _, total := range []struct{ name, limit string }{{"All listeners", kafkalimits.MaxConnections}, {"TLS listeners", kafkalimits.MaxSSLConnections}} {
+	for _, total := range []struct{ name, limit string }{
+		{"All listeners", kafkalimits.MaxConnections}, {"TLS listeners", kafkalimits.MaxSSLConnections},
+	} {
 		zero, members := webui.Exactly(0), 0
 		sum := webui.Listener{
 			Name: total.name, Limit: uiLimit(a, total.limit, ""), Broker: zero, Kernel: zero, TLS: zero, Plaintext: zero, Waiting: zero, Refused: zero,
