@@ -65,8 +65,12 @@ type marker struct {
 // seriesStroke is the stroke of line i of n. Each is narrower than those below it or dashed, so equal lines show without their colours.
 func seriesStroke(i, n int) stroke {
 	all := []stroke{
-		{"#9ccbee", 10, "none"}, {"#e08a00", 4.5, "none"}, {"#111111", 1.6, "5 6"},
-		{"#00845f", 3.2, "0.1 6"}, {"#7b3fa0", 2, "12 5 1 5"}, {"#0b62a4", 1.8, "none"},
+		{"#9ccbee", 10, "none"},
+		{"#e08a00", 4.5, "none"},
+		{"#111111", 1.6, "5 6"},
+		{"#00845f", 3.2, "0.1 6"},
+		{"#7b3fa0", 2, "12 5 1 5"},
+		{"#0b62a4", 1.8, "none"},
 	}
 	if n == 1 {
 		return all[len(all)-1]

@@ -48,7 +48,8 @@ func TestAnUnknownPointIsNoValueInJSON(t *testing.T) {
 func TestTheLegendNamesWhatIsNotDrawn(t *testing.T) {
 	chart, err := Timeline{
 		Series: []Series{
-			{Name: "clients", Points: []Point{{}, {At: time.Second, Value: 10}}}, {Name: "kernel", Points: []Point{{Unknown: true}}},
+			{Name: "clients", Points: []Point{{}, {At: time.Second, Value: 10}}},
+			{Name: "kernel", Points: []Point{{Unknown: true}}},
 			{Name: "waiting", Secondary: true, Points: []Point{{}, {At: time.Second}}},
 		},
 		Limits: []Limit{{Name: "max.connections", Value: 1e6}},

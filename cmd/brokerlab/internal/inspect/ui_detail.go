@@ -103,10 +103,19 @@ func (d *detail) note(part int, text string) { d.Parts[part].Notes = append(d.Pa
 func factsOf(r *kafkalist.Row) [][]string {
 	counters := countersOf(r)
 	facts := [][]string{
-		{"Connection ID", cli.Shown(r.ConnectionID)}, {"State", cli.Shown(r.State)}, {"Principal", cli.Shown(r.Principal)},
-		{"Listener", cli.Shown(r.ListenerName)}, {"Protocol", cli.Shown(r.SecurityProtocol)}, {"Local address", r.Local.String()},
-		{"Software", software(r.SoftwareName, r.SoftwareVersion)}, {"Client ID", shownClientID(r.ClientID)},
-		{"Connected since", since(r.ConnectedSince)}, {"Idle", counters[0]}, {"In", counters[1]}, {"Out", counters[2]}, {"RTT", counters[3]},
+		{"Connection ID", cli.Shown(r.ConnectionID)},
+		{"State", cli.Shown(r.State)},
+		{"Principal", cli.Shown(r.Principal)},
+		{"Listener", cli.Shown(r.ListenerName)},
+		{"Protocol", cli.Shown(r.SecurityProtocol)},
+		{"Local address", r.Local.String()},
+		{"Software", software(r.SoftwareName, r.SoftwareVersion)},
+		{"Client ID", shownClientID(r.ClientID)},
+		{"Connected since", since(r.ConnectedSince)},
+		{"Idle", counters[0]},
+		{"In", counters[1]},
+		{"Out", counters[2]},
+		{"RTT", counters[3]},
 	}
 	if t := r.TLS; t != nil {
 		facts = append(facts, []string{"TLS", cli.Shown(t.ProtocolVersion) + " " + cli.Shown(t.CipherSuite)},

@@ -109,7 +109,9 @@ func tightestLimit(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimit
 		}
 	}
 	limits = slices.DeleteFunc(append(limits, limitOf(a, "max.connections", l.ListenerName)),
-		func(limit *protocol.DescribeLimitsResponseLimit) bool { return limit == nil || limit.Value == protocol.NoLimit })
+		func(limit *protocol.DescribeLimitsResponseLimit) bool {
+			return limit == nil || limit.Value == protocol.NoLimit
+		})
 	if len(limits) == 0 {
 		return nil
 	}
