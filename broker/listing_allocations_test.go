@@ -71,7 +71,7 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 }
 
 // allocationsOf counts the allocations from sending req to the last byte of its response, which is not decoded. It returns the least of
-// several runs: timers allocate too, and under the race detector a sync.Pool drops items at random.
+// several runs: timers allocate too, and under the race detector a [sync.Pool] drops items at random.
 func allocationsOf(r *raw, req kmsg.Request) int {
 	r.t.Helper()
 	frame, least := frameOf(req), math.MaxInt

@@ -121,8 +121,10 @@ func Eval[T any](b *Browser, expression string) T {
 func (b *Browser) Wait(expression string) {
 	b.t.Helper()
 	const interval = 50 * time.Millisecond
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
 	var err error
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(interval) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-tick.C {
 		var ok bool
 		if ok, err = chromedp.Run(b.ctx, chromedp.Evaluate[bool]("Boolean("+expression+")")); ok {
 			return
@@ -145,7 +147,7 @@ func (b *Browser) CheckFits(name string) {
 	const png = 100
 	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(png))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.png", name, window)), picture, 0o600)
+		err = os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.png", name, window)), picture, 0o600) //nolint:gosec // the developer names the directory
 	}
 	if err != nil {
 		b.t.Errorf("save a screenshot of %s: %v", name, err)

@@ -45,7 +45,7 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		from, to := r.own.route(a.node)
 		l := a.node.Listeners[0]
 		const retry, keepAlive = 5 * time.Millisecond, 250 * time.Millisecond
-		err = fleet.NewPopulation(a.fleet, 0).Connect(fleet.Cohort{ //nolint:contextcheck // it ends with its fleet
+		err = fleet.NewPopulation(a.fleet, 0).Connect(fleet.Cohort{
 			Targets: []fleet.Target{{Address: netip.AddrPortFrom(to, l.Port)}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
 			Group: fleet.Group{
 				Name: runnerName, Count: 1, Source: source{subnet, netip.PrefixFrom(from, from.BitLen())}, Protocol: fleet.Protocol(l.Protocol),

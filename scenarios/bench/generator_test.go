@@ -246,10 +246,10 @@ func BenchmarkGeneratorMemory(b *testing.B) {
 			for b.Loop() {
 				group := generatorGroup(b, name == "mTLS", clients)
 				w, process := startGenerator(b)
-				process.settled(b)
+				process.settle(b)
 				measure := watchGrowth(b, process, clients)
 				addClients(b, w, group)
-				process.settled(b)
+				process.settle(b)
 				measure()
 				closeClients(b, w, clients)
 			}

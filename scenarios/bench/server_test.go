@@ -183,10 +183,10 @@ func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	return sum
 }
 
-// settled is the memory once it has not fallen for three seconds.
-func (s *server) settled(b *testing.B) int64 {
+// settle waits until the memory has not fallen for three seconds.
+func (s *server) settle(b *testing.B) {
 	b.Helper()
-	return settledTogether(b, s)[0]
+	settledTogether(b, s)
 }
 
 // settledTogether returns the memory of each server once none has fallen for three seconds. A server returns pages some time after a

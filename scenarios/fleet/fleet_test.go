@@ -525,21 +525,21 @@ func TestThousandsOfTLSClientsHoldNoGoroutines(t *testing.T) {
 	g := NewWithT(t)
 	pki := newAuthority(t)
 	target := kafka(t, kfake.TLS(pki.serverConfig))
-	before := goroutinesIn(t, "scenarios/fleet.")
+	before := fleetGoroutines(t)
 	f := open(t, fleet.Plan{Groups: []fleet.Group{{
 		Count: 2000, Target: target, Protocol: fleet.SSL, Source: fleet.Loopback(netip.MustParsePrefix("127.4.0.0/24")),
 	}}})
 	g.Expect(f.FirstError()).NotTo(HaveOccurred())
 	g.Expect(f.Stats().Up).To(Equal(2000))
-	g.Eventually(func() int { return goroutinesIn(t, "scenarios/fleet.") - before }, time.Minute, 10*time.Millisecond).Should(BeNumerically("<=", 4))
+	g.Eventually(func() int { return fleetGoroutines(t) - before }, time.Minute, 10*time.Millisecond).Should(BeNumerically("<=", 4))
 }
 
-func goroutinesIn(t *testing.T, pkg string) int {
+func fleetGoroutines(t *testing.T) int {
 	t.Helper()
 	b := make([]byte, 64<<20)
 	n := 0
 	for stack := range strings.SplitSeq(string(b[:stackOf(b)]), "\n\n") {
-		if strings.Contains(stack, pkg) {
+		if strings.Contains(stack, "scenarios/fleet.") {
 			n++
 		}
 	}

@@ -119,14 +119,14 @@ func TestIdleClientsOfAPopulationHoldNoGoroutinesAndReturnWhenTheBrokerClosesThe
 	g := NewWithT(t)
 	const clients = 100
 	accepted := make(chan *net.TCPConn, 2*clients)
-	before := goroutinesIn(t, "scenarios/fleet.")
+	before := fleetGoroutines(t)
 	_, tally := populate(t, &fleet.Cohort{
 		Group:     fleet.Group{Count: clients, HelloVersion: -1},
 		Targets:   []fleet.Target{{Address: accept(t, func(c *net.TCPConn) { accepted <- c })}},
 		Reconnect: fleet.Reconnect{Backoff: time.Millisecond, Max: time.Millisecond},
 	})
 	g.Eventually(tally, time.Minute).Should(HaveField("Connected", clients))
-	g.Eventually(func() int { return goroutinesIn(t, "scenarios/fleet.") - before }, time.Minute).Should(BeNumerically("<=", 4))
+	g.Eventually(func() int { return fleetGoroutines(t) - before }, time.Minute).Should(BeNumerically("<=", 4))
 	g.Eventually(accepted, time.Minute).Should(HaveLen(clients))
 	for range clients {
 		g.Expect((<-accepted).Close()).To(Succeed())

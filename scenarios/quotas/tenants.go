@@ -59,7 +59,7 @@ func (t *tenants) start(ctx context.Context, l load) {
 	GinkgoHelper()
 	g := t.Group(subnet, "SSL", l.user, l.count)
 	g.Name, g.ClientID, g.Topic, g.Behaviour, g.Every, g.RecordSize = l.name, "app", topic, l.behaviour, l.every, l.recordSize
-	Expect(t.clients.Connect(fleet.Cohort{ //nolint:contextcheck // the clients end with their fleet
+	Expect(t.clients.Connect(fleet.Cohort{
 		Group: g, Targets: []fleet.Target{{Name: t.Name(), Address: g.Target}}, Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
 	})).To(Succeed())
 	Eventually(ctx, func() int { return t.tally(l.name).Connected }).WithTimeout(timeout).WithPolling(poll).Should(Equal(l.count), "connected clients of "+l.name)

@@ -34,9 +34,9 @@ func timeTicks(end time.Duration) []tick {
 
 func timeStep(end time.Duration) time.Duration {
 	for _, unit := range []time.Duration{time.Second, time.Minute} {
-		for _, n := range []time.Duration{1, 2, 5, 10, 15, 30} {
-			if end > time.Second*mostIntervals/2 && end <= mostIntervals*n*unit {
-				return n * unit
+		for _, n := range []int{1, 2, 5, 10, 15, 30} {
+			if step := time.Duration(n) * unit; end > time.Second*mostIntervals/2 && end <= mostIntervals*step {
+				return step
 			}
 		}
 	}

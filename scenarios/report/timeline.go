@@ -71,8 +71,9 @@ func (s Series) MarshalJSON() ([]byte, error) {
 
 func (p Point) unknown() bool { return p.Unknown || math.IsNaN(p.Value) || math.IsInf(p.Value, 0) }
 
-// extremes returns the lowest and the highest value. ok is false if none is known.
-func (s Series) extremes() (low, high float64, ok bool) {
+// extremes returns the lowest and the highest value. Both are 0 if none is known.
+func (s Series) extremes() (low, high float64) {
+	ok := false
 	for _, p := range s.Points {
 		switch {
 		case p.unknown():
@@ -82,7 +83,7 @@ func (s Series) extremes() (low, high float64, ok bool) {
 			low, high, ok = p.Value, p.Value, true
 		}
 	}
-	return low, high, ok
+	return low, high
 }
 
 // stretches returns the runs of known points in the order of time. Of those in each period of the given length it keeps only the first,
@@ -114,7 +115,7 @@ func (t Timeline) extent() (end time.Duration, peak float64) {
 		for _, p := range s.Points {
 			end = max(end, p.At)
 		}
-		_, high, _ := s.extremes()
+		_, high := s.extremes()
 		peak = max(peak, high)
 	}
 	for _, s := range t.Steps {
@@ -127,7 +128,7 @@ func (t Timeline) extent() (end time.Duration, peak float64) {
 func (t Timeline) flat() bool {
 	const few = 3
 	return len(t.Limits) == 0 && !slices.ContainsFunc(t.Series, func(s Series) bool {
-		low, high, _ := s.extremes()
+		low, high := s.extremes()
 		return high-low > few || t.Unit != "" && high > low
 	})
 }

@@ -128,7 +128,7 @@ func (d *drawing) y(value float64) float64 { return percent(d.top-value, d.top) 
 func (d *drawing) addLines() {
 	var first, second []Series
 	for _, s := range d.Series {
-		if _, high, _ := s.extremes(); !s.Secondary {
+		if _, high := s.extremes(); !s.Secondary {
 			first = append(first, s)
 		} else if high > 0 {
 			second = append(second, s)

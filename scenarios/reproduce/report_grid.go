@@ -71,9 +71,9 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 }
 
 func (r *Run) gridACLs(p *policy) []report.GridACL {
-	all := make([]report.GridACL, len(p.acls))
+	all := make([]report.GridACL, 0, len(p.acls))
 	for i, b := range p.acls {
-		all[i] = report.GridACL{Number: i + 1, Text: short(b)}
+		all = append(all, report.GridACL{Number: i + 1, Text: short(b)})
 	}
 	for _, g := range r.Coverage.NotExercised {
 		if g.Number == 0 {

@@ -60,7 +60,7 @@ func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error)
 	if err != nil {
 		return nil, err
 	}
-	DeferCleanup(func() {
+	DeferCleanup(func() { //nolint:contextcheck // evidence is saved after the spec's context has ended
 		s.saveRecords(w)
 		latencies, _ := w.Latencies() // a worker without clients has none, and a lost one has ended the spec
 		attachLatencies("clients", latencies)
@@ -74,7 +74,8 @@ func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error)
 
 // saveRecords saves the evidence of a failed spec, with the records of the workers as those of its clients.
 func (s *Stage) saveRecords(w *fleet.Workers) {
-	if s.evidence(); s.folder == "" {
+	s.evidence()
+	if s.folder == "" {
 		return
 	}
 	records, missing := w.Records()

@@ -54,7 +54,8 @@ func LabUp(name string) (down func()) {
 func SetConfig(lab, node, key string, value *string) {
 	change(lab, func(s *State) {
 		configs := clone(s.Configs[node])
-		if delete(configs, key); value != nil {
+		delete(configs, key)
+		if value != nil {
 			configs[key] = *value
 		}
 		s.Configs = clone(s.Configs)

@@ -129,7 +129,7 @@ func (p *Page) Close(verdict string) error {
 func (p *Page) send() {
 	tick := time.NewTicker(sendEvery)
 	defer tick.Stop()
-	for out := json.NewEncoder(p.pipe); out.Encode(p.update()) == nil; {
+	for out := json.NewEncoder(p.pipe); out.Encode(p.update()) == nil; { //nolint:errchkjson // any error ends the updates
 		select {
 		case <-tick.C:
 		case <-p.stop:

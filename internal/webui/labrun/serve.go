@@ -25,6 +25,8 @@ type Tables struct {
 }
 
 // Serve serves the page of the run that called [Start], until its input ends. The run prints an error of the address.
+//
+//nolint:contextcheck // the samplers end with the server
 func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tables Tables) error {
 	server, err := webui.Listen(address, webui.DefaultInterval)
 	if err != nil {
@@ -38,7 +40,7 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tab
 	for updates := json.NewDecoder(in); ; {
 		u := &update{}
 		if updates.Decode(u) != nil {
-			return nil //nolint:nilerr // the run was killed
+			return nil // the run was killed
 		}
 		if u.Ended {
 			server.Show(webui.Target{Title: "brokerlab run", Note: u.Note})

@@ -153,10 +153,10 @@ func (m *matrixGrid) gap(b acl.Binding) string {
 		client = netip.IPv4Unspecified()
 	}
 	why := acl.WhyNot(b, acl.Query{Principal: b.Principal, Client: client.Unmap(), Operation: b.Operation, Type: b.Type, Name: b.Name})
-	switch {
-	case why == acl.HostSpelling:
+	if why == acl.HostSpelling {
 		return "its host matches no client: Kafka prints that address as " + acl.HostText(client)
-	case why == acl.HostName || why == acl.UnparsableRange || why == acl.RangeUnsupported:
+	}
+	if why == acl.HostName || why == acl.UnparsableRange || why == acl.RangeUnsupported {
 		return "its host matches no client (" + why.String() + ")"
 	}
 	return "it applies to no request of this matrix"

@@ -120,7 +120,7 @@ func (p livePage) reloadFor(selector, text string) {
 // counts waits for the first cells of a listener's row: its limit, the broker's count, and so on.
 func (p livePage) counts(broker, listener, pattern string) {
 	p.t.Helper()
-	p.Wait(fmt.Sprintf(`new RegExp(%q).test([...document.querySelectorAll('[id="broker-%s"] [data-listener="%s"] .n')].map(c => c.innerText).join(" "))`,
+	p.Wait(fmt.Sprintf(`new RegExp(%q).test([...document.querySelectorAll('[id="broker-%s"] [data-listener=%q] .n')].map(c => c.innerText).join(" "))`,
 		"^"+pattern+"( |$)", broker, listener))
 }
 

@@ -105,7 +105,7 @@ func (o *uiOptions) validate(c *cobra.Command) error {
 }
 
 func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
-	server, err := webui.Listen(o.listen, o.interval)
+	server, err := webui.Listen(o.listen, o.interval) //nolint:contextcheck // the sampler ends with the server
 	if errors.Is(err, webui.ErrAddress) {
 		return cli.Usage("--listen: " + err.Error())
 	} else if err != nil {
@@ -113,7 +113,7 @@ func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	source := newUISource(ctx, env, o)
 	defer source.close()
-	defer server.Close() //nolint:errcheck // nothing is lost
+	defer server.Close() //nolint:errcheck,contextcheck // nothing is lost
 	target, err := source.open(ctx)
 	if err != nil {
 		return err

@@ -61,7 +61,7 @@ func (s *uiSource) open(ctx context.Context) (webui.Target, error) {
 		s.notes = []string{"This page holds one connection to each broker. It is listed, and counts toward the broker's limits."}
 	}
 	if s.o.lab != "" {
-		return s.openLab()
+		return s.openLab() //nolint:contextcheck // the dial to the lab's owner has its own timeout
 	}
 	t := webui.Target{Source: s}
 	if s.o.pid != 0 {

@@ -95,8 +95,8 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if o.ui.serve {
 				return o.ui.servePage(c.Context(), env)
 			}
-			if err = o.ui.check(c.Flags()); err != nil {
-				return err
+			if invalid := o.ui.check(c.Flags()); invalid != nil {
+				return invalid
 			}
 			defer func() { o.ui.end(env, err) }()
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
