@@ -167,20 +167,21 @@ func (v *gridView) text(d GridDecision) string {
 	return r.Symbol + " " + cmp.Or(d.Text, r.Label)
 }
 
-// lines has a line for each result of a cell, with its operations and its deciding ACLs.
+// lines has a line for each result of a cell, with its operations and its deciding ACLs. Operations that no ACL decides get their own.
 func (v *gridView) lines(decisions []GridDecision) []lineView {
 	quiet := len(v.Results) - 1
 	rest := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == quiet })
 	if len(rest) == 0 {
 		return []lineView{{v.Results[quiet].Colour, v.text(GridDecision{Result: quiet})}}
 	}
-	slices.SortStableFunc(rest, func(a, b GridDecision) int {
-		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), cmp.Compare(a.Operation, b.Operation))
-	})
+	byLine := func(a, b GridDecision) int {
+		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), min(len(b.ACLs), 1)-min(len(a.ACLs), 1))
+	}
+	slices.SortStableFunc(rest, func(a, b GridDecision) int { return cmp.Or(byLine(a, b), cmp.Compare(a.Operation, b.Operation)) })
 	var lines []lineView
 	for len(rest) > 0 {
 		n := 1
-		for n < len(rest) && rest[n].Result == rest[0].Result && rest[n].Text == rest[0].Text {
+		for n < len(rest) && byLine(rest[n], rest[0]) == 0 {
 			n++
 		}
 		lines = append(lines, lineView{v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + operationsAndACLs(rest[:n], len(decisions))})

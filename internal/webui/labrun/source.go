@@ -3,6 +3,7 @@
 package labrun
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,6 +167,7 @@ func (r *reading) sources() []string {
 
 func (r *reading) listener(l topology.Listener, accepted int) webui.Listener {
 	row := webui.Listener{Name: l.Name, Protocol: l.Protocol, Limit: r.limit(serverconfig.Prefix(l.Name), kafkalimits.MaxConnections)}
+	row.Exempt = r.exempt(l.Name)
 	held := webui.Count{Known: true, Lower: true}
 	switch own, told := r.counts.Listeners[l.Name]; {
 	case r.counts.At.IsZero():
@@ -186,6 +188,16 @@ func (r *reading) listener(l topology.Listener, accepted int) webui.Listener {
 		row.TLS, row.Plaintext = webui.Count{N: p.TLS, Known: true, Lower: lower}, webui.Count{N: p.Plaintext, Known: true, Lower: lower}
 	}
 	return row
+}
+
+// exempt reports whether a listener is the inter-broker listener, which broker-wide limits do not block if there are others.
+func (r *reading) exempt(listener string) bool {
+	name := cmp.Or(r.configs["inter.broker.listener.name"], r.configs["security.inter.broker.protocol"])
+	if r.node.Kind != topology.Broker { // Kafka always has the lab's own listeners too
+		return strings.EqualFold(listener, name)
+	}
+	all := r.node.AllListeners()
+	return len(all) > 1 && strings.EqualFold(listener, cmp.Or(name, all[0].Name))
 }
 
 // limit returns the value of a config, which is unknown if it is not a number.
