@@ -151,7 +151,7 @@ func step(s ast.Stmt) (field, wire, inner string) {
 	types := map[string]string{
 		"bool": "bool", "int8": "int8", "int16": "int16", "int32": "int32", "int64": "int64", "uint64": "uint64", "float64": "float64", "string": "string",
 		"nullableString": "string or null", "nullableBytes": "bytes or null", "tags": "tags", "array": "[]", "nullable": "struct or absent",
-		"tagsWithString": "string, tagged field 0", "tagsWithStruct": "struct, tagged field 0",
+		"tagsWithString": "string, tagged field 0", "tagsWithStruct": "struct, tagged field 0", "repeated": "string", "clientAddress": "string",
 	}
 	if verb == "fields" { // a struct inside
 		if sel, ok := call.Fun.(*ast.SelectorExpr); ok {
