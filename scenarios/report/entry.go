@@ -132,7 +132,10 @@ const (
 // Unchecked names a part of a spec that could not be checked, and why. The rest of the spec may still pass.
 type Unchecked string
 
-// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Checks], [Evidence], [Lack] or [Unchecked].
+// Notes is what a reader must know to interpret a spec's result. It replaces the notes that were attached before.
+type Notes []string
+
+// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Checks], [Notes], [Evidence], [Lack] or [Unchecked].
 type Entry interface{ entryName() string }
 
 func (f Figure) entryName() string   { return f.Name }
@@ -140,6 +143,7 @@ func (l Latency) entryName() string  { return l.Name }
 func (t Timeline) entryName() string { return t.Name }
 func (t Table) entryName() string    { return t.Name }
 func (Checks) entryName() string     { return "checks" }
+func (Notes) entryName() string      { return "notes" }
 func (Evidence) entryName() string   { return "evidence" }
 func (Unchecked) entryName() string  { return "unchecked" }
 func (Lack) entryName() string       { return "lack" }

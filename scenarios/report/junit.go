@@ -27,9 +27,16 @@ func (r *Report) writeJUnit(folder string) error {
 	for i := range suite.TestCases {
 		c := &suite.TestCases[i]
 		c.Classname = cmp.Or(SuiteOf(&run.SpecReports[i]), c.Classname)
-		if i < len(r.Specs) && r.Specs[i].Rerun != "" {
-			c.SystemOut += "Run it again: " + r.Specs[i].Rerun + "\n"
+		if i < len(r.Specs) {
+			r.Specs[i].addTo(c)
 		}
+	}
+	for i := len(suite.TestCases); i < len(r.Specs); i++ { // scenarios that an interrupt kept from running
+		c := reporters.JUnitTestCase{Name: "[It] " + r.Specs[i].Name, Classname: r.Specs[i].Suite, Status: "interrupted"}
+		c.Error = &reporters.JUnitError{Type: c.Status}
+		r.Specs[i].addTo(&c)
+		suite.TestCases = append(suite.TestCases, c)
+		suite.Tests, suite.Errors, all.Tests, all.Errors = suite.Tests+1, suite.Errors+1, all.Tests+1, all.Errors+1
 	}
 	properties := &suite.Properties.Properties
 	if r.Target != "" {
@@ -43,6 +50,22 @@ func (r *Report) writeJUnit(folder string) error {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
 	return writeFile(folder, JUnitFile, slices.Concat([]byte(xml.Header), text, []byte("\n")))
+}
+
+// addTo gives the spec's test case what ginkgo does not know.
+func (s *Spec) addTo(c *reporters.JUnitTestCase) {
+	if s.Inconclusive && c.Error != nil {
+		c.Error.Message = s.Message
+	}
+	for _, note := range s.Notes {
+		c.SystemOut += note + "\n"
+	}
+	for _, what := range s.Unchecked {
+		c.SystemOut += "Not checked: " + what + "\n"
+	}
+	if s.Rerun != "" {
+		c.SystemOut += "Run it again: " + s.Rerun + "\n"
+	}
 }
 
 // ginkgoJUnit returns ginkgo's JUnit form of run: one suite, with a case for each spec. Ginkgo offers it only as a file.

@@ -23,6 +23,7 @@ const (
 type overview struct {
 	*Report
 	Verdict  Verdict
+	Counts   counts
 	Failures []*row // the first failuresShown
 	Gaps     []*gap
 	Lead     *row // whose first timeline is at the top; may be nil
@@ -41,9 +42,21 @@ type row struct {
 // suite is the specs of one suite, in the order in which they ran.
 type suite struct {
 	Name   string
-	Totals Totals
+	Counts counts
 	Rows   []*row
 	Open   bool
+}
+
+// counts is how many specs ended in each way. Unlike in [Totals], the failed ones do not include the inconclusive ones.
+type counts struct {
+	Totals
+	Inconclusive int
+}
+
+func (c *counts) count(s *Spec) {
+	if c.add(s.State); s.Inconclusive {
+		c.Failed, c.Inconclusive = c.Failed-1, c.Inconclusive+1
+	}
 }
 
 // gap is one reason why specs were skipped or not checked in full.
@@ -65,7 +78,8 @@ func (r *Report) overview() *overview {
 			o.Suites = append(o.Suites, suites[s.Suite])
 		}
 		suites[s.Suite].Rows = append(suites[s.Suite].Rows, s)
-		suites[s.Suite].Totals.add(s.State)
+		suites[s.Suite].Counts.count(s.Spec)
+		o.Counts.count(s.Spec)
 		if s.State == Failed && len(o.Failures) < failuresShown {
 			o.Failures = append(o.Failures, s)
 		}
@@ -207,5 +221,5 @@ func (r *row) KeyFigures() []Figure { return r.Figures[:min(len(r.Figures), figu
 
 // Detailed reports whether the row opens.
 func (r *row) Detailed() bool {
-	return r.Lead || r.Message != "" || r.Output != "" || len(r.Checks)+len(r.Figures)+len(r.Latencies)+len(r.Charts)+len(r.Tables) > 0
+	return r.Lead || r.Message != "" || r.Output != "" || len(r.Checks)+len(r.Notes)+len(r.Figures)+len(r.Latencies)+len(r.Charts)+len(r.Tables) > 0
 }

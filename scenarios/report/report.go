@@ -111,6 +111,7 @@ type Spec struct {
 	Tables    []Table    `json:"tables,omitempty"`
 	Plots     []Plot     `json:"-"` // suites attach none
 	Checks    Checks     `json:"checks,omitempty"`
+	Notes     Notes      `json:"notes,omitempty"`
 	// Inconclusive says that a failed spec could not run or could not be measured.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
@@ -230,6 +231,8 @@ func (s *Spec) add(entry any) {
 		for _, c := range v {
 			s.Checks = append(s.Checks, Check{Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State})
 		}
+	case Notes:
+		s.Notes = cleanAll(v)
 	case Table:
 		v.Name, v.Columns, v.Rows = Clean(v.Name), cleanAll(v.Columns), slices.Clone(v.Rows)
 		for i := range v.Rows {

@@ -51,6 +51,8 @@ type Step struct {
 	At     time.Duration `json:"atNanos"`
 	Until  time.Duration `json:"untilNanos,omitempty"` // 0 for a moment
 	Failed bool          `json:"failed,omitempty"`     // or inconclusive
+	// Inconclusive says that a step with Failed could not run or could not be measured.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
 // MarshalJSON writes unknown points as times apart from the others, so that no reader takes them for 0.

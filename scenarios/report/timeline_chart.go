@@ -62,6 +62,22 @@ type marker struct {
 	X, Width float64
 }
 
+// Class is the style of a step that did not pass.
+func (m marker) Class() State {
+	if m.Inconclusive {
+		return Skipped
+	}
+	return Failed
+}
+
+// Mark is the sign of a step that did not pass.
+func (m marker) Mark() string {
+	if m.Inconclusive {
+		return "?"
+	}
+	return "✗"
+}
+
 // seriesStroke is the stroke of line i of n. Each is narrower than those below it or dashed, so equal lines show without their colours.
 func seriesStroke(i, n int) stroke {
 	all := []stroke{

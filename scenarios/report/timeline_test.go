@@ -97,3 +97,16 @@ func TestAFlatTimelineIsDrawnOnlyForAFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInconclusiveStepIsNotMarkedAsAFailure(t *testing.T) {
+	for inconclusive, mark := range map[bool]string{false: ">✗ 3<", true: ">? 3<"} {
+		chart, err := Timeline{
+			Series: []Series{{Points: []Point{{}, {At: time.Second, Value: 10}}}},
+			Steps:  []Step{{Number: 3, Failed: true, Inconclusive: inconclusive}},
+		}.Chart()
+		red := strings.Contains(string(chart), "failed") || strings.Contains(string(chart), "✗")
+		if err != nil || !strings.Contains(string(chart), mark) || red == inconclusive {
+			t.Errorf("Chart() = %s, %v, want %s, in red only for a failure", chart, err, mark)
+		}
+	}
+}
