@@ -54,6 +54,9 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 			g.Expect(s.Points).To(gomega.ContainElement(gomega.HaveField("Value", 5.0)), s.Name)
 		}
 	}
+	kill := timeline.Steps[2]
+	g.Expect(timeline.Series[0].UnknownAtNanos).To(gomega.ContainElement(gomega.And(
+		gomega.BeNumerically(">", timeline.Steps[1].AtNanos), gomega.BeNumerically("<", kill.UntilNanos))), "the clients' gap during kill")
 	broker := timeline.Series[2]
 	g.Expect(broker.Points).To(gomega.HaveEach(gomega.HaveField("AtNanos", gomega.BeNumerically("<", timeline.Steps[3].AtNanos))))
 	g.Expect(broker.UnknownAtNanos).To(gomega.ContainElement(gomega.BeNumerically(">", timeline.Steps[3].AtNanos)))
@@ -68,7 +71,7 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 	g.Expect(details).To(gomega.ContainSubstring("did not run"))
 }
 
-func TestEachFailedScenarioHasTheCommandOfItsOwnFile(t *testing.T) {
+func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T) {
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	const fails = scenarioHead + "  - {connect: apps, for: 100ms, assert: {attempts: 99}}\n"
 	runScenarios(t, writeFile(t, dir, "b.yaml", fails), writeFile(t, dir, "a.yaml", fails), "--report-dir", dir)
@@ -78,8 +81,30 @@ func TestEachFailedScenarioHasTheCommandOfItsOwnFile(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	g.Expect(json.Unmarshal(text, &r)).To(gomega.Succeed())
-	g.Expect(r.Specs).To(gomega.HaveLen(2))
+	g.Expect(r.Specs).To(gomega.HaveExactElements(
+		gomega.HaveField("Name", gomega.HaveSuffix("b.yaml)")), gomega.HaveField("Name", gomega.HaveSuffix("a.yaml)"))))
 	for _, s := range r.Specs {
 		g.Expect(s.Rerun).To(gomega.ContainSubstring(strings.TrimSuffix(filepath.Base(s.Name), ")")))
 	}
+}
+
+func TestReportsHaveTheNotesOfStepsAndTheClientsThatNeverStarted(t *testing.T) {
+	g, dir := gomega.NewWithT(t), t.TempDir()
+	code, _ := runScenarios(t, "--report-dir", dir, writeFile(t, dir, "a.yaml", `name: test
+nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 2}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {held: {count: 9, listener: SSL, parallel: 1}, all: {count: 3, listener: PLAINTEXT}}
+steps:
+  - {connect: [held, all], until: {held.connected: 2, all.connected: 3}}
+  - {for: 300ms, assert: {held.waiting: 1}}
+  - disconnect: [held, all]
+`))
+	g.Expect(code).To(gomega.Equal(0))
+	for _, name := range []string{"report.html", "report.json", "junit.xml"} {
+		g.Expect(read(t, filepath.Join(dir, name))).To(gomega.And(
+			gomega.ContainSubstring("Step 2: held: 6 of 9 clients have not started yet"),
+			gomega.ContainSubstring("6 of 9 clients of group held, not started by the end"),
+			gomega.Not(gomega.ContainSubstring("of group all"))), name)
+	}
+	g.Expect(read(t, filepath.Join(dir, "report.html"))).To(gomega.ContainSubstring("<span>passed, but not everything was checked</span>"))
 }

@@ -78,6 +78,37 @@ func (r *run) attachChecks() {
 	}
 }
 
+// attachNotes adds the notes of the steps that passed. Those of a step that did not are in its message.
+func (r *run) attachNotes() {
+	var all report.Notes
+	for i := range r.Result.Steps {
+		if s := &r.Result.Steps[i]; s.Outcome == Passed {
+			for _, note := range s.Notes {
+				all = append(all, fmt.Sprintf("Step %d: %s", s.Number, note))
+			}
+		}
+	}
+	if len(all) > 0 {
+		report.Attach(all)
+	}
+}
+
+// countStarted records how many clients have started by the end of a step. A later step may disconnect them.
+func (r *run) countStarted() {
+	for name, t := range r.tallies {
+		r.started[name] = max(r.started[name], t.Connected+t.Waiting+t.GaveUp)
+	}
+}
+
+// attachUnstarted names the clients that no step has covered, so that the verdict is no plain pass.
+func (r *run) attachUnstarted() {
+	for i := range r.lab.Scenario.Clients {
+		if c := &r.lab.Scenario.Clients[i]; r.started[c.Name] < c.Count {
+			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d clients of group %s, not started by the end", c.Count-r.started[c.Name], c.Count, c.Name)))
+		}
+	}
+}
+
 func (r *run) attachLinks() {
 	t := report.Table{Name: "Packets on links", Columns: []string{"subnet", "delivered", "configured loss", "idle timeout", "overload", "late"}}
 	for i := range r.Result.Links {

@@ -29,12 +29,12 @@ type Watcher interface {
 
 // Register makes a spec of each scenario, in order. Call it once, before the runner runs [Suite].
 func Register(scenarios []*Scenario, w Watcher) {
-	ginkgo.Describe("", ginkgo.Label(Suite), func() {
+	ginkgo.Describe("", ginkgo.Label(Suite), ginkgo.Ordered, ginkgo.ContinueOnFailure, func() {
 		for _, s := range scenarios {
 			s.Result.StepsInFile = len(s.lab.Scenario.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
 			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
-				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, began: time.Now()}
+				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, started: map[string]int{}, began: time.Now()}
 				s.Result.Outcome, s.Result.Steps = Inconclusive, []StepResult{}
 				w.Began(&s.Result)
 				s.Result.Outcome, s.Result.Message = r.all(ctx)
@@ -59,6 +59,7 @@ type run struct {
 	kernels    map[string]*kernelCount
 	programs   []*program // in the background
 	stopped    map[string]bool
+	started    map[string]int // the most clients of each group that had started at the end of a step
 
 	step      *StepResult
 	tallies   tallies // of the step
@@ -74,6 +75,7 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 	r.startSampling(ctx)
 	defer r.attachTimeline()
 	defer r.attachChecks()
+	defer r.attachNotes()
 	defer r.attachLinks()
 	for i := range r.lab.Scenario.Steps {
 		began := time.Now()
@@ -81,11 +83,13 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 		r.markStep(ctx, result, began)
 		r.Result.Steps = append(r.Result.Steps, *result)
 		r.attachStep(result)
+		r.countStarted()
 		r.watcher.StepEnded(result)
 		if result.Outcome != Passed {
 			return result.Outcome, result.Message
 		}
 	}
+	r.attachUnstarted()
 	return Passed, ""
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,7 +59,7 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	if err := r.resetKernel(ctx); err != nil {
 		return err
 	}
-	if s.Action == topology.ActionRestart || s.Action == topology.ActionStart || s.Action == topology.ActionStop {
+	if slices.Contains([]topology.Action{topology.ActionStop, topology.ActionKill, topology.ActionStart, topology.ActionRestart}, s.Action) {
 		r.sampler.skipClients()
 	}
 	if err := r.act(ctx, s); err != nil {

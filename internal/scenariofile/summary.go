@@ -25,7 +25,10 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 	var targets []string
 	for _, scenario := range scenarios {
 		result := &scenario.Result
-		spec := cmp.Or(result.SpecIn(r.Specs), &report.Spec{Message: "it did not run"})
+		if result.SpecIn(r.Specs) == nil { // after an interrupt
+			r.Specs = append(r.Specs, report.Spec{Suite: Suite, Name: report.Clean(result.Title()), Labels: []string{Suite}, State: report.Skipped})
+		}
+		spec := result.SpecIn(r.Specs)
 		result.join(spec, dir)
 		s.Scenarios, s.Outcome = append(s.Scenarios, result), Worst(s.Outcome, result.Outcome)
 		if !slices.Contains(targets, result.Target) {
@@ -40,11 +43,12 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 			spec.Tables = append(spec.Tables, table)
 		}
 	}
-	r.Target = strings.Join(targets, "; ")
+	r.Target, r.Succeeded = strings.Join(targets, "; "), r.Succeeded && s.Outcome == Passed
+	r.Totals = report.Totals{Specs: len(r.Specs), Passed: r.Totals.Passed, Failed: len(r.Specs) - r.Totals.Passed}
 	return s
 }
 
-// SpecIn returns the scenario's spec, or nil if it did not run. Specs are in the order in which they ran, not in that of the files.
+// SpecIn returns the scenario's spec, or nil if it did not run. After [Summarize], each scenario has one.
 func (r *Result) SpecIn(specs []report.Spec) *report.Spec {
 	if i := slices.IndexFunc(specs, func(s report.Spec) bool { return s.Name == report.Clean(r.Title()) }); i >= 0 {
 		return &specs[i]
@@ -52,10 +56,13 @@ func (r *Result) SpecIn(specs []report.Spec) *report.Spec {
 	return nil
 }
 
-// join takes from a spec what happened outside the steps, and gives it the place in the file.
+// join takes from a spec what happened outside the steps, and gives it the outcome and the place in the file. No spec stays skipped.
 func (r *Result) join(spec *report.Spec, dir string) {
 	if spec.State != report.Passed && (r.Outcome == Passed || r.Message == "") { // as when the lab could not be removed
 		r.Outcome, r.Message = Inconclusive, cmp.Or(spec.Message, "it did not run")
+	}
+	if spec.State == report.Skipped { // as when it was interrupted
+		spec.State, spec.Message = report.Failed, report.Clean(r.Message)
 	}
 	spec.Inconclusive = spec.State == report.Failed && r.Outcome == Inconclusive
 	if r.Lab = spec.Lab; spec.Folder != "" {
@@ -125,7 +132,7 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 		if n := len(t.Steps); n > 0 && t.Steps[n-1].Failed {
 			s := t.Steps[n-1] // marked where the run ended, because its span would cover the other runs
 			name := fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name)
-			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: name, At: s.Until, Failed: true})
+			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: name, At: s.Until, Failed: true, Inconclusive: s.Inconclusive})
 		}
 	}
 	return c

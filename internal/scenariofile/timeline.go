@@ -184,7 +184,10 @@ func (r *run) markStep(ctx context.Context, step *StepResult, began time.Time) {
 		r.sampleClients(r.tallies, true)
 	}
 	r.sampleBrokers(ctx)
-	s.steps = append(s.steps, report.Step{Number: step.Number, Name: step.Name, At: s.At(began), Until: s.At(time.Now()), Failed: step.Outcome != Passed})
+	s.steps = append(s.steps, report.Step{
+		Number: step.Number, Name: step.Name, At: s.At(began), Until: s.At(time.Now()),
+		Failed: step.Outcome != Passed, Inconclusive: step.Outcome == Inconclusive,
+	})
 }
 
 // attachTimeline ends the sampling.
