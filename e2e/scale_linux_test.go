@@ -27,9 +27,14 @@ func smallExample(t *testing.T, clients int, steps string) string {
 // startWithLowLimit starts a scenario under lowLimit, in a process group of its own as a shell does.
 func startWithLowLimit(t *testing.T, args ...string) *process {
 	t.Helper()
+	return startWithLimit(t, lowLimit, args...)
+}
+
+func startWithLimit(t *testing.T, limit int, args ...string) *process {
+	t.Helper()
 	needRoot(t)
 	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
-	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, lowLimit), "sh", path(t), "run"}, args...)
+	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh", path(t), "run"}, args...)
 	p := &process{cmd: exec.Command("sh", args...), log: &kit.Log{}, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = p.log, p.log, &syscall.SysProcAttr{Setpgid: true}
 	if err := p.cmd.Start(); err != nil {
@@ -127,6 +132,68 @@ func TestWorkersFillTheBrokersToTheRoomThatTheRunnerStates(t *testing.T) {
 func TestMoreClientsThanTheBrokersHaveDescriptorsForAreRefusedBeforeTheStart(t *testing.T) {
 	p := startWithLowLimit(t, smallExample(t, 3*roomAtLowLimit+1, ""))
 	expectEnd(t, p, 2, "the scenario cannot run", "broker1 would get 349 clients", "room for 348", "(brokers: 4)", "ulimit -n 513")
+}
+
+func TestAScenarioPassesUnderTheLimitThatItsRefusalAdvises(t *testing.T) {
+	file := writeFile(t, t.TempDir(), "low.yaml", `name: test
+brokers: 3
+subnets: {sites: {count: 4, from: [10.8.0.0/16]}}
+clients: {apps: {count: 100, from: sites, listener: PLAINTEXT, parallel: 20}}
+steps: [{connect: apps, until: {connected: 100}}]
+`)
+	refused := startWithLimit(t, 200, file)
+	expectEnd(t, refused, 2, "the scenario cannot run")
+	_, advice, _ := strings.Cut(refused.log.String(), "ulimit -n ")
+	limit, err := strconv.Atoi(strings.TrimSpace(advice))
+	if err != nil {
+		t.Fatalf("the refusal advises no limit:\n%s", refused.said())
+	}
+	expectEnd(t, startWithLimit(t, limit, file), 0, "1 passed")
+}
+
+// The broker's limit per address lets the file start, and no client reaches it.
+func TestAStepThatDoesNotPassIsInconclusiveOnlyIfABrokerWasOutOfDescriptorsInIt(t *testing.T) {
+	const head = `name: test
+nodes: {broker1: {kind: broker, config: {max.connections.per.ip: 5, socket.listen.backlog.size: 1024}}}
+subnets: {dc: {cidr: 10.1.0.0/16}}
+clients: {apps: {count: 500, listener: PLAINTEXT}}
+steps:
+  - {connect: apps, until: {connected: "> 348"}}
+  - {for: 500ms, assert: {waiting: "> 0"}}
+`
+	const drain = `  - {disconnect: apps, until: {broker.connections: 0}`
+	cause := []string{"INCONCLUSIVE", "broker1 ran out of file descriptors (limit 512)", "ulimit -n 664"}
+	for name, c := range map[string]struct {
+		steps string
+		code  int
+		texts []string
+	}{
+		"at its end":   {"  - {for: 100ms, assert: {connected: 500}}", 2, cause},
+		"at its start": {drain + ", assert: {connected: 500}}", 2, cause},
+		"before it":    {drain + "}\n  - {for: 500ms}\n  - {for: 100ms, assert: {connected: 500}}", 1, []string{"✗ 5."}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			expectEnd(t, startWithLowLimit(t, "--report-dir", dir, writeFile(t, dir, "full.yaml", head+c.steps+"\n")), c.code, c.texts...)
+		})
+	}
+}
+
+// Of the five connections that their clients have closed, the acceptor holds one, and four are in the accept queue.
+func TestMismatchesLeavesOutClosedConnectionsInTheAcceptQueue(t *testing.T) {
+	needEveryFeature(t)
+	code, r := runScenarios(t, writeFile(t, t.TempDir(), "queue.yaml", `name: test
+nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {old: {count: 5, listener: SSL}, new: {count: 5, listener: SSL}}
+steps:
+  - {connect: old, until: {connected: 5}}
+  - {connect: new, until: {kernel.tls: 10, mismatches: 5}, timeout: 10s}
+  - {disconnect: new, until: {mismatches: 1}, timeout: 10s, assert: {kernel.tls: 10}}
+`))
+	if code != 0 {
+		t.Errorf("run = exit %d, want 0: %+v", code, r)
+	}
 }
 
 func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {

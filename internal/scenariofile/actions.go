@@ -97,6 +97,8 @@ func (r *run) end(ctx context.Context, node *netlab.Node, kill bool) error {
 	if err := errors.Join(r.inspect(ctx), k.closeOverflows(ctx)); err != nil {
 		return err
 	}
+	r.readDescriptors(ctx, node.Name)
+	delete(r.files.pauses, node.Name) // the next process counts from 0
 	stop := node.Stop
 	if kill {
 		stop = node.Kill

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -19,16 +20,23 @@ const (
 	brokerFiles  = 100
 	// observerFiles is what the runner opens for each broker, mostly eBPF programs and maps.
 	observerFiles = 32
+	// workerFiles is what the runner opens for each worker: its pipes and its process.
+	workerFiles = 4
+	// workerExtra allows for what a worker has open beyond what the runner has when it plans.
+	workerExtra = 8
 	// maxWorkers is the most worker processes that a run starts.
 	maxWorkers = 256
 	// maxBrokers is the highest value of the key brokers.
 	maxBrokers = 100
+	// unlimited stands for any higher descriptor limit.
+	unlimited = 1 << 30
 )
 
 // demand is the clients that run after a step.
 type demand struct {
 	total    int
 	byBroker map[string]int    // without the clients of exec nodes, whose brokers are not known
+	direct   []int             // the same clients by group
 	largest  *topology.Clients // of the groups that the step connects
 }
 
@@ -62,11 +70,14 @@ func (s *Scenario) demands() []demand {
 
 func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
 	d.total += c.Count
+	direct := 0
 	for i, to := range c.To {
 		if lab.NodeNamed(to.Node).Kind != topology.Exec {
 			d.byBroker[to.Node] += divideUp(c.Count-i, len(c.To)) // clients take the targets in turn
+			direct += divideUp(c.Count-i, len(c.To))
 		}
 	}
+	d.direct = append(d.direct, direct)
 }
 
 func divideUp(n, by int) int { return (n + by - 1) / by }
@@ -81,21 +92,19 @@ func (s *Scenario) checkCapacity() error {
 	if err != nil {
 		return err
 	}
-	const unlimited = 1 << 30
 	return s.plan(int(min(limit.Max, unlimited)), int(min(free, unlimited)))
 }
 
 // plan is checkCapacity for a descriptor limit that every process inherits, of which this one has free left for clients.
 func (s *Scenario) plan(limit, free int) error {
-	// A process holds one descriptor for each subnet, and may get one client more than its share of each group.
-	room := free - len(s.lab.Subnets) - len(s.lab.Scenario.Clients)
+	room := s.workerRoom(free)
 	for _, d := range s.demands() {
 		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckMemory(d.total)); ok {
 			return fmt.Errorf("%s: %d clients need %d MiB of memory, and %d MiB are available: use fewer clients",
 				d.largest.At, d.total, short.Need>>20, short.Have>>20)
 		}
 		if d.total > free { // a smaller scenario may fill a broker's last descriptors, as it always could
-			if err := s.checkBrokers(&d, limit); err != nil {
+			if err := s.checkBrokers(&d, limit, free); err != nil {
 				return err
 			}
 		}
@@ -104,7 +113,7 @@ func (s *Scenario) plan(limit, free int) error {
 		case d.total <= free && room*maxWorkers < d.total: // it may still, and workers would not help
 		case room*maxWorkers < d.total:
 			return fmt.Errorf("%s: %d clients need more than %d worker processes, because the descriptor limit of %d leaves room for %d in each: "+
-				"use fewer clients, or raise the limit (ulimit -n)", d.largest.At, d.total, maxWorkers, limit, max(room, 0))
+				"use fewer clients, or raise the limit: ulimit -n %d", d.largest.At, d.total, maxWorkers, limit, max(room, 0), s.enoughLimit(limit, free))
 		case divideUp(d.total, room) > s.workers:
 			s.workers = divideUp(d.total, room)
 			s.whyWorkers = fmt.Sprintf("worker processes: %d, for up to %d clients; the descriptor limit of %d leaves room for %d in each",
@@ -114,9 +123,18 @@ func (s *Scenario) plan(limit, free int) error {
 	return nil
 }
 
+// workerRoom returns how many clients a process with free descriptors can hold. It holds one descriptor for each subnet, and may get
+// one client more than its share of each group.
+func (s *Scenario) workerRoom(free int) int {
+	return free - workerExtra - len(s.lab.Subnets) - len(s.lab.Scenario.Clients)
+}
+
+// acceptMargin returns how far below its descriptor limit a broker stops accepting.
+func acceptMargin(limit int) int { return max(brokerMargin, limit/brokerMargin) }
+
 // brokerRoom returns how many clients a broker can hold under a descriptor limit.
 func brokerRoom(limit int) int {
-	return max(limit-max(brokerMargin, limit/brokerMargin)-brokerFiles, 1)
+	return max(limit-acceptMargin(limit)-brokerFiles, 1)
 }
 
 // limitFor returns the lowest descriptor limit under which a broker can hold n clients.
@@ -128,30 +146,71 @@ func limitFor(n int) int {
 	return limit
 }
 
-// checkBrokers refuses a demand that would run the fullest broker out of descriptors.
-func (s *Scenario) checkBrokers(d *demand, limit int) error {
-	room, fullest, direct := brokerRoom(limit), "", 0
+// fullest returns the broker with the most clients above room, or "".
+func (s *Scenario) fullest(d *demand, room int) (fullest string) {
 	for _, name := range s.lab.ClientBrokers() {
-		direct += d.byBroker[name]
 		if d.byBroker[name] > max(room, d.byBroker[fullest]) && !s.limitsClients(name, room) {
 			fullest = name
 		}
 	}
+	return fullest
+}
+
+// checkBrokers refuses a demand that would run the fullest broker out of descriptors. Its advice holds for every step.
+func (s *Scenario) checkBrokers(d *demand, limit, free int) error {
+	room := brokerRoom(limit)
+	fullest := s.fullest(d, room)
 	if fullest == "" {
 		return nil
 	}
-	need := max(divideUp(direct, room), 2)
-	remedy := fmt.Sprintf("Spread the clients evenly over at least %d brokers", need)
-	switch {
-	case need > maxBrokers:
-		remedy = fmt.Sprintf("They would need %d brokers. Use fewer clients", need)
+	remedy := "Raise"
+	switch need := s.enoughBrokers(limit, free); {
 	case need > len(s.lab.ClientBrokers()):
-		remedy += fmt.Sprintf(" (brokers: %d)", need)
+		remedy = fmt.Sprintf("Spread the clients evenly over at least %d brokers (brokers: %[1]d),\n  or raise", need)
+	case need > 0:
+		remedy = fmt.Sprintf("Spread the clients evenly over at least %d brokers,\n  or raise", need)
 	}
 	return fmt.Errorf("%s: %d clients need more file descriptors than the brokers have.\n"+
 		"  %s would get %d clients, and the limit of %d per process leaves it room for %d.\n"+
-		"  %s,\n  or raise the limit: ulimit -n %d",
-		d.largest.At, d.total, fullest, d.byBroker[fullest], limit, room, remedy, limitFor(d.byBroker[fullest]))
+		"  %s the limit: ulimit -n %d",
+		d.largest.At, d.total, fullest, d.byBroker[fullest], limit, room, remedy, s.enoughLimit(limit, free))
+}
+
+// clientsFit reports whether the runner has descriptors for a demand's workers, and for watching so many brokers.
+func (s *Scenario) clientsFit(d *demand, free, brokers int) bool {
+	room := s.workerRoom(free)
+	if room <= 0 {
+		return false
+	}
+	workers := divideUp(d.total, room)
+	return workers <= maxWorkers && workers*workerFiles+brokers*observerFiles <= room
+}
+
+// enoughBrokers returns the fewest brokers with which every step fits under the limit, or 0 if no number does.
+func (s *Scenario) enoughBrokers(limit, free int) int {
+	demands := s.demands()
+	for n := 2; n <= maxBrokers; n++ {
+		if !slices.ContainsFunc(demands, func(d demand) bool {
+			first := 0 // each group begins with the first broker
+			for _, count := range d.direct {
+				first += divideUp(count, n)
+			}
+			return first > brokerRoom(limit) || !s.clientsFit(&d, free, max(n, len(s.lab.ClientBrokers())))
+		}) {
+			return n
+		}
+	}
+	return 0
+}
+
+// enoughLimit returns the lowest descriptor limit above the present one under which every step fits.
+func (s *Scenario) enoughLimit(limit, free int) int {
+	demands := s.demands()
+	return limit + sort.Search(unlimited-limit, func(more int) bool {
+		return !slices.ContainsFunc(demands, func(d demand) bool {
+			return s.fullest(&d, brokerRoom(limit+more)) != "" || !s.clientsFit(&d, free+more, len(s.lab.ClientBrokers()))
+		})
+	})
 }
 
 // limitsClients reports whether a config or a step may keep a broker below room clients, so that the others are meant to wait.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestWorkersAndRefusalsFollowFromTheDescriptorLimit(t *testing.T) {
-	const limit, free = 1024, 810 // a broker has room for 860, and a worker for 807 with one subnet and two groups
+	const limit, free = 1024, 818 // a broker has room for 860, and a worker for 807 with one subnet and two groups
 	const both = "{connect: [a, b], until: {connected: 1}}"
 	for name, c := range map[string]struct{ config, a, steps, want string }{
 		"one process":       {a: "count: 700", want: "workers: 0"},
@@ -51,6 +51,49 @@ steps: [%s]
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: plan = %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestTheAdviceOfARefusalIsAcceptedWhenFollowed(t *testing.T) {
+	plan := func(brokers, limit int, clients string) error {
+		const taken = 208 // by the runner
+		lab, err := topology.Parse("s.yaml", fmt.Appendf(nil, `name: s
+brokers: %d
+subnets: {dc: {cidr: 10.1.0.0/16}}
+clients: {%s}
+steps: [{connect: [a, b], until: {connected: 1}}, {connect: c, until: {connected: 1}}]
+`, brokers, clients))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return (&Scenario{lab: lab}).plan(limit, limit-taken)
+	}
+	number := func(err error, after string) (n int) {
+		_, rest, _ := strings.Cut(fmt.Sprint(err), after)
+		_, _ = fmt.Sscanf(rest, "%d", &n) // 0 if there is no such advice
+		return n
+	}
+	for name, c := range map[string]struct{ brokers, limit, a, b, c, wantBrokers int }{
+		"no room in workers":    {2, 200, 98, 1, 1, 0},
+		"only workers are full": {3, 200, 98, 1, 1, 0},
+		"a larger later step":   {2, 1024, 2000, 1, 3000, 6},
+		"groups round up":       {2, 1024, 2578, 1, 1, 4},
+	} {
+		clients := fmt.Sprintf("a: {count: %d}, b: {count: %d}, c: {count: %d}", c.a, c.b, c.c)
+		refusal := plan(c.brokers, c.limit, clients)
+		brokers, limit := number(refusal, "(brokers: "), number(refusal, "ulimit -n ")
+		if brokers != c.wantBrokers || limit == 0 {
+			t.Fatalf("%s: plan = %v, want a limit and %d brokers", name, refusal, c.wantBrokers)
+		}
+		if err := plan(c.brokers, limit, clients); err != nil {
+			t.Errorf("%s: with the advised limit of %d: %v", name, limit, err)
+		}
+		if brokers == 0 {
+			continue
+		}
+		if err := plan(brokers, c.limit, clients); err != nil {
+			t.Errorf("%s: with the advised %d brokers: %v", name, brokers, err)
 		}
 	}
 }

@@ -28,8 +28,10 @@ func (r *run) inspect(ctx context.Context) error {
 	}
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
+		r.countDescriptors(n.Name, n.PID, false)
 		finished := n.Kind == topology.Exec && len(n.Ports) == 0 && n.Reason == cleanExit
 		if n.PID == 0 && !r.stopped[n.Name] && !finished {
+			r.noteEnd(n.Name, n.Log)
 			return failedError{fmt.Errorf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, tail(n.Log))}
 		}
 	}

@@ -95,6 +95,13 @@ func (r *run) connections(ctx context.Context, n *topology.Node) (total float64,
 
 // listenerCounts reads the size of the broker's connection table by listener from its metrics, which takes no Kafka connection.
 func (r *run) listenerCounts(ctx context.Context, n *topology.Node) (map[string]int64, error) {
+	counts, err := r.scrape(ctx, n, "?only=connection_count", "kafka_server_socket_server_metrics_connection_count")
+	delete(counts, runnerListener)
+	return counts, err
+}
+
+// scrape reads one of the broker's metrics by listener.
+func (r *run) scrape(ctx context.Context, n *topology.Node, query, metric string) (map[string]int64, error) {
 	subnet, err := r.live.Subnet(runnerName)
 	if err != nil {
 		return nil, err
@@ -104,7 +111,7 @@ func (r *run) listenerCounts(ctx context.Context, n *topology.Node) (map[string]
 		return nil, err
 	}
 	from, to := r.own.route(n)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics?only=connection_count", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics"+query, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
@@ -114,18 +121,18 @@ func (r *run) listenerCounts(ctx context.Context, n *topology.Node) (map[string]
 		return nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // only read
-	const series = `kafka_server_socket_server_metrics_connection_count{listener="`
+	series := metric + `{listener="`
 	counts := map[string]int64{}
 	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
 		labels, value, _ := strings.Cut(lines.Text(), `"} `)
 		listener, isCount := strings.CutPrefix(labels, series)
-		if v, notNumber := strconv.ParseFloat(value, 64); notNumber == nil && isCount && listener != runnerListener {
+		if v, notNumber := strconv.ParseFloat(value, 64); notNumber == nil && isCount {
 			counts[listener] = int64(v)
 		}
 	}
 	if len(counts) == 0 {
-		return nil, cmp.Or(lines.Err(), errors.New("its metrics have no connection count"))
+		return nil, cmp.Or(lines.Err(), fmt.Errorf("its metrics have no %s", metric))
 	}
 	return counts, lines.Err()
 }

@@ -64,6 +64,7 @@ type run struct {
 	step      *StepResult
 	tallies   tallies // of the step
 	inspected time.Time
+	files     descriptors
 	sampler   *sampler
 }
 

@@ -40,6 +40,11 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 			r.step.Outcome = Failed
 		}
 	}
+	if r.step.Outcome != Passed && ctx.Err() == nil {
+		if short := r.outOfDescriptors(ctx, s); len(short) > 0 {
+			r.step.Outcome, lines = Inconclusive, append(short, lines...)
+		}
+	}
 	for k := range r.step.Checks {
 		if c := &r.step.Checks[k]; c.Outcome != Passed {
 			lines = append(lines, c.problem(r.Result.File))
@@ -56,6 +61,7 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
 func (r *run) perform(ctx context.Context, s *topology.Step) error {
+	r.resetDescriptors(ctx)
 	if err := r.resetKernel(ctx); err != nil {
 		return err
 	}

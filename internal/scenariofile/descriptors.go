@@ -1,0 +1,116 @@
+package scenariofile
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// kafkaMargin allows for the files that Apache Kafka opens and closes while it is at its descriptor limit.
+const kafkaMargin = 8
+
+// descriptors follows which brokers run out of file descriptors. That is a limit of this machine, not a fault of what is under test.
+type descriptors struct {
+	exhausted map[string]int   // the limit of each broker that reached it in this step
+	pauses    map[string]int64 // how often each broker's process had paused accepting, when last read
+}
+
+// resetDescriptors begins a step. A broker that is still out of descriptors counts for this step too.
+func (r *run) resetDescriptors(ctx context.Context) {
+	if r.files.pauses == nil {
+		r.files = descriptors{exhausted: map[string]int{}, pauses: map[string]int64{}}
+	}
+	for _, name := range r.lab.ClientBrokers() {
+		r.readDescriptors(ctx, name)
+		delete(r.files.exhausted, name)
+		if pid, err := r.pid(ctx, name); err == nil {
+			r.countDescriptors(name, pid, false)
+		}
+	}
+}
+
+// readDescriptors notes a broker that is out of descriptors, or has paused accepting since the last call, however briefly.
+func (r *run) readDescriptors(ctx context.Context, name string) {
+	pid, err := r.pid(ctx, name)
+	if err != nil {
+		return // it has no process
+	}
+	before := r.files.pauses[name]
+	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker && n.Config[metricsKey] != "" {
+		limited, cancel := context.WithTimeout(ctx, settleTime)
+		defer cancel()
+		if counts, err := r.scrape(limited, n, "", "brokerlab_accept_pauses_total"); err == nil { // otherwise /proc alone decides
+			r.files.pauses[name] = 0
+			for _, count := range counts {
+				r.files.pauses[name] += count
+			}
+		}
+	}
+	r.countDescriptors(name, pid, r.files.pauses[name] > before)
+}
+
+// countDescriptors notes a broker that has paused, or has too many descriptors open to accept a client. It is cheap.
+func (r *run) countDescriptors(name string, pid int, paused bool) {
+	process, err := procfs.NewProc(pid)
+	if err != nil || !slices.Contains(r.lab.ClientBrokers(), name) {
+		return
+	}
+	open, errOpen := process.FileDescriptorsLen()
+	limits, errLimits := process.Limits()
+	if errOpen != nil || errLimits != nil {
+		return // it has ended, which inspect reports
+	}
+	limit := int(min(limits.OpenFiles, unlimited))
+	margin := acceptMargin(limit)
+	if r.lab.NodeNamed(name).Kind == topology.Kafka {
+		margin = kafkaMargin
+	}
+	if paused || open >= limit-margin {
+		r.files.exhausted[name] = limit
+	}
+}
+
+// noteEnd notes a broker that has ended for lack of descriptors. Apache Kafka can do so before it is seen at its limit.
+func (r *run) noteEnd(name, logFile string) {
+	const last = 64 << 10 // of the log
+	log, err := os.ReadFile(logFile)
+	if err != nil || !slices.Contains(r.lab.ClientBrokers(), name) || !bytes.Contains(log[max(len(log)-last, 0):], []byte("Too many open files")) {
+		return
+	}
+	var limit unix.Rlimit // which the broker inherited
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
+		r.files.exhausted[name] = int(min(limit.Max, unlimited))
+	}
+}
+
+// outOfDescriptors returns a line for each broker that was out of descriptors in this step, and one with the remedy.
+func (r *run) outOfDescriptors(ctx context.Context, s *topology.Step) []string {
+	for _, name := range r.lab.ClientBrokers() {
+		r.readDescriptors(ctx, name)
+	}
+	if len(r.files.exhausted) == 0 {
+		return nil
+	}
+	most := 0
+	for _, d := range r.demands() {
+		most = max(most, d.total)
+	}
+	var lines []string
+	remedy := fmt.Sprintf("raise the limit (with ulimit -n %d, one broker has room for all %d clients)", limitFor(most), most)
+	for _, name := range slices.Sorted(maps.Keys(r.files.exhausted)) {
+		limit := r.files.exhausted[name]
+		lines = append(lines, fmt.Sprintf("%s: not measured: %s ran out of file descriptors (limit %d)", s.At, name, limit))
+		if r.lab.NodeNamed(name).Kind == topology.Kafka || limit >= limitFor(most) { // the number of clients does not tell the need
+			remedy = "raise the limit (ulimit -n)"
+		}
+	}
+	return append(lines, remedy+", or use more brokers or fewer clients")
+}
