@@ -88,7 +88,22 @@ func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
   - assert: {connected: 7}
 `))
 	r.shows(t, "Running: test (", "step 4 of 5: hold &lt;b&gt;every&lt;/b&gt; slot", "this page does not connect to the brokers",
-		"TLS listeners full max.ssl.connections 5 5 5 ", "6 dc 10.1.0.0/24 rtt 2ms", "7 connections")
+		"TLS listeners full max.ssl.connections 5 5 5 ", "6 dc 10.1.0.0/24 rtt 2ms", "7 connections",
+		"SSL on broker1 is full", "PLAINTEXT on broker1 is full New connections wait for max.connections=7.")
+	if page := r.page(t); strings.Contains(page, "LAB_RUNNER on broker1 is full") {
+		t.Errorf("page = %q, want room on the inter-broker listener", page)
+	}
+	const why = ": unknown, because the page of a run does not connect to the brokers"
+	for query, want := range map[string]string{
+		"listener=SSL": " 5 connections", "protocol=SSL": " 5 connections", "group-by=listener&sort=connections:desc": "Connections SSL 5 ",
+		"sort=listener&limit=2": "1–2 of 7 connections", "listener=nope": "the listeners are", "closed=false": " 7 connections",
+		"closed=true": "--closed" + why, "principal=User:alice": "--principal" + why, "group-by=client-id": "--group-by client-id" + why,
+		"sort=software": "--sort software" + why,
+	} {
+		if page := (&watchedRun{url: r.url + "?" + query}).page(t); !strings.Contains(page, want) {
+			t.Errorf("?%s = %q, want %q in it", query, page, want)
+		}
+	}
 	writeFile(t, dir, "seen", "")
 	r.ends(t, "a scenario failed", 1)
 	var result scenarioRun

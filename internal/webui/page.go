@@ -88,7 +88,7 @@ func (p *page) addBroker(b *Broker) {
 		if row.tightest = &rows[i]; !row.Total {
 			row.tightest = tightest(&rows[i], b.Totals)
 		}
-		if !row.Total && b.Fields >= AgentFields {
+		if !row.Total && b.Fields >= RunFields {
 			row.Link = link(url.Values{"listener": {row.Name}, "node": {b.Node()}})
 		}
 		v.Rows = append(v.Rows, row)
@@ -163,7 +163,7 @@ func tightest(l *Listener, totals []Listener) *Listener {
 	room := func(l *Listener) int64 { return l.Limit.Value - l.open().N }
 	best := l
 	for i := range totals {
-		if total := &totals[i]; l.shares(total) && (!best.Limit.set() || room(total) < room(best)) {
+		if total := &totals[i]; l.Shares(total) && (!best.Limit.set() || room(total) < room(best)) {
 			best = total
 		}
 	}

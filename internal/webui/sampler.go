@@ -111,7 +111,7 @@ func momentOf(sample *Sample) moment {
 			key := chartKey{b.Name, rows[i].Name}
 			m.listeners[key], m.tlsLimits[key] = rows[i], Limit{tlsLimit, protocol.NoLimit}
 			for k := range b.Totals {
-				if total := &b.Totals[k]; total.Limit.Name == tlsLimit && rows[i].shares(total) {
+				if total := &b.Totals[k]; total.Limit.Name == tlsLimit && rows[i].Shares(total) {
 					m.tlsLimits[key] = total.Limit
 				}
 			}

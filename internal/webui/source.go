@@ -52,7 +52,8 @@ type Fields int
 const (
 	NotListed    Fields = iota // the connections are unknown
 	SocketFields               // addresses and the kernel's counters
-	AgentFields                // also the principal, listener, protocol and software
+	RunFields                  // also the listener and protocol, which the page of a run knows from the lab
+	AgentFields                // also the principal and software
 	BrokerFields               // also the client ID, connect time and history
 )
 
@@ -95,9 +96,12 @@ const tlsLimit = "max.ssl.connections"
 // open is the best count of the connections that use the limit.
 func (l *Listener) open() Count { return cmp.Or(l.Broker, l.Kernel) }
 
-// shares reports whether the limit of a total applies to l.
-func (l *Listener) shares(total *Listener) bool {
-	return !l.Exempt && l.Limit.Name != "" && total.Limit.set() && (total.Limit.Name != tlsLimit || strings.HasSuffix(l.Protocol, "SSL"))
+// UsesTLS reports whether the listener's protocol is SSL or SASL_SSL.
+func (l *Listener) UsesTLS() bool { return strings.HasSuffix(l.Protocol, "SSL") }
+
+// Shares reports whether the limit of a total applies to l.
+func (l *Listener) Shares(total *Listener) bool {
+	return !l.Exempt && l.Limit.Name != "" && total.Limit.set() && (total.Limit.Name != tlsLimit || l.UsesTLS())
 }
 
 // Limit is a limit on open connections. The zero value is unknown.
@@ -142,6 +146,7 @@ type Table struct {
 	Unit    string // what a row is, in the singular
 	Columns []Column
 	Total   int
+	Omitted int // matching rows beyond the query's limit, which Total does not include
 	Row     func(i int) Row
 	Notes   []string
 }

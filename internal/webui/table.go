@@ -75,11 +75,12 @@ func (v *tableView) fill(t *Table, number int) {
 	pages := max((t.Total+pageSize-1)/pageSize, 1)
 	number = min(number, pages)
 	from, to := (number-1)*pageSize, min(number*pageSize, t.Total)
-	v.Notes, v.Range = t.Notes, fmt.Sprintf("%d %s", t.Total, t.Unit)
-	if t.Total != 1 {
+	matching := t.Total + t.Omitted
+	v.Notes, v.Range = t.Notes, fmt.Sprintf("%d %s", matching, t.Unit)
+	if matching != 1 {
 		v.Range += "s"
 	}
-	if pages > 1 {
+	if pages > 1 || t.Omitted > 0 {
 		v.Range = fmt.Sprintf("%d–%d of %s", from+1, to, v.Range)
 	}
 	if number > 1 {

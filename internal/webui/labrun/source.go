@@ -111,7 +111,7 @@ func (r *reading) add(state labfeed.State) {
 }
 
 func (r *reading) broker() *webui.Broker {
-	b := &webui.Broker{Name: r.node.Name, ID: kafkalist.UnknownNode, Fields: webui.SocketFields, Sources: r.sources()}
+	b := &webui.Broker{Name: r.node.Name, ID: kafkalist.UnknownNode, Fields: webui.RunFields, Sources: r.sources()}
 	if id, err := strconv.ParseInt(r.node.Config["node.id"], 10, 32); err == nil {
 		b.ID = int32(id)
 	}
@@ -123,21 +123,49 @@ func (r *reading) broker() *webui.Broker {
 		b.Connections, b.Listeners = append(b.Connections, rows...), append(b.Listeners, r.listener(l, len(rows)))
 	}
 	b.Totals = []webui.Listener{r.total("All listeners", kafkalimits.MaxConnections, b.Listeners)}
-	tls := slices.DeleteFunc(slices.Clone(b.Listeners), func(l webui.Listener) bool { return !strings.HasSuffix(l.Protocol, "SSL") })
+	tls := slices.DeleteFunc(slices.Clone(b.Listeners), func(l webui.Listener) bool { return !l.UsesTLS() })
 	if len(tls) > 0 && r.node.Kind == topology.Broker {
 		b.Totals = append(b.Totals, r.total("TLS listeners", kafkalimits.MaxSSLConnections, tls))
 	}
-	markFull(b.Listeners)
-	markFull(b.Totals)
+	r.markFull(b)
 	return b
 }
 
-func markFull(rows []webui.Listener) {
-	for i := range rows {
-		if l := &rows[i]; l.Broker.Known && l.Limit.Name != "" && l.Broker.N >= l.Limit.Value {
-			l.Full = fmt.Sprintf("%s=%d", l.Limit.Name, l.Limit.Value)
+// markFull marks the rows that have reached their own limit, and the listeners that share a full total.
+func (r *reading) markFull(b *webui.Broker) {
+	var held, heldTLS, acceptorsTLS int64
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		own := r.mark(l, 0, 1)
+		if held += own; l.UsesTLS() {
+			heldTLS, acceptorsTLS = heldTLS+own, acceptorsTLS+1
 		}
 	}
+	if len(b.Totals) > 1 {
+		held += r.mark(&b.Totals[1], heldTLS, acceptorsTLS-heldTLS)
+	}
+	r.mark(&b.Totals[0], held, 0)
+	for i := range b.Listeners {
+		for k := range b.Totals {
+			if l := &b.Listeners[i]; l.Full == "" && l.Shares(&b.Totals[k]) {
+				l.Full = b.Totals[k].Full
+			}
+		}
+	}
+}
+
+// mark marks a row that has reached its limit without the sockets that are held for a narrower one. It returns how many more are
+// held for this limit: each acceptor may hold one, which has no slot but is among the accepted sockets.
+func (r *reading) mark(l *webui.Listener, held, acceptors int64) int64 {
+	over := l.Broker.N - held - l.Limit.Value
+	if !l.Broker.Known || l.Limit.Name == "" || over < 0 {
+		return 0
+	}
+	l.Full = fmt.Sprintf("%s=%d", l.Limit.Name, l.Limit.Value)
+	if !r.counts.At.IsZero() { // the broker's own counts have no held sockets
+		return 0
+	}
+	return min(over, acceptors)
 }
 
 // onListener reports whether a local address belongs to a listener. An IPv4 and an IPv6 listener may share a port.
@@ -162,7 +190,7 @@ func (r *reading) sources() []string {
 		kernel += " (" + r.kernel.Why + ")"
 	}
 	return []string{own, kernel + ".", "Limits: from the lab's configs and the run's config steps; a change by another program is not seen. " +
-		"The run's own connections are included."}
+		"The run's own connections are included. If the runner of a scenario file holds one, max.connections is one higher than the file says."}
 }
 
 func (r *reading) listener(l topology.Listener, accepted int) webui.Listener {

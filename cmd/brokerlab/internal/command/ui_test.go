@@ -437,3 +437,27 @@ func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
 	p.counts("kafka1", "SSL", "4 4 [45] 3 -")
 	p.fits("ui-kafka-lab")
 }
+
+func TestThePageNamesTheSubnetsOfALabThatWasBuiltAgain(t *testing.T) {
+	testenv.NeedRoot(t)
+	file, name := labFile(t, "brokers: 1\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
+	lab := &kafkaLab{tb: t}
+	lab.command("lab", "up", file)
+	url, _ := startUI(t, "--lab", name)
+	shows := func(text string) {
+		t.Helper()
+		opened := checked(netlab.Open(name, netlab.Options{}))
+		defer opened.Close()
+		office := checked(opened.Subnet("office"))
+		client := checked(office.Dialer(office.Addr(0))(t.Context(), "tcp", "broker1:9092"))
+		defer client.Close()
+		testenv.Eventually(t, "the page has the group "+text, func() bool { return strings.Contains(fetchPage(t, url+"?group-by=subnet"), text) })
+	}
+	shows("10.1.0.0/24 office")
+	lab.command("lab", "down", name)
+	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(checked(os.ReadFile(file))), "10.1.0.0", "10.7.0.0")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lab.command("lab", "up", file)
+	shows("10.7.0.0/24 office")
+}

@@ -30,7 +30,8 @@ func (s *uiSource) openLab() (t webui.Target, _ error) {
 		return t, err
 	}
 	plan, kafka := opened.Topology(), &kafkaSource{stderr: io.Discard, release: []func() error{opened.Close}}
-	s.subnets, s.release = subnetsOf(plan), append(s.release, func() error { kafka.close(); return nil })
+	s.findSubnets = func() []labSubnet { return subnetsOfLab(plan.Name) }
+	s.release = append(s.release, func() error { kafka.close(); return nil })
 	nodes, err := s.selectNodes(plan)
 	if err != nil {
 		return t, err
@@ -48,6 +49,16 @@ func (s *uiSource) openLab() (t webui.Target, _ error) {
 		t.Source = s
 	}
 	return t, nil
+}
+
+// subnetsOfLab returns the subnets that a lab has now, or nil if it is down.
+func subnetsOfLab(name string) []labSubnet {
+	opened, err := netlab.Open(name, netlab.Options{})
+	if err != nil {
+		return nil
+	}
+	defer opened.Close() //nolint:errcheck // only read
+	return subnetsOf(opened.Topology())
 }
 
 // selectNodes leaves out Kafka behind a proxy broker unless --node names it, as connections list does.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
@@ -29,9 +30,11 @@ type uiSource struct {
 
 	probes  []*probe
 	process []kafkalist.Result // of --pid, without rows
-	subnets []labSubnet
 	notes   []string
 	links   sync.Map // from a broker's name to its *brokerLink, for Detail
+
+	findSubnets func() []labSubnet          // may be nil, and returns nil if no lab is up
+	subnets     atomic.Pointer[[]labSubnet] // the last that were found, for Table
 }
 
 // probe reads one broker through requests, through its process, or both.
@@ -47,6 +50,7 @@ type probe struct {
 
 func newUISource(ctx context.Context, env cli.Env, o *uiOptions) *uiSource {
 	s := &uiSource{env: env, o: o}
+	s.subnets.Store(new([]labSubnet))
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
@@ -78,7 +82,7 @@ func (s *uiSource) open(ctx context.Context) (webui.Target, error) {
 		for _, address := range seeds {
 			s.probes = append(s.probes, &probe{link: linkTo(address)})
 		}
-		t.Title, s.subnets = "Cluster at "+strings.Join(seeds, ", "), labSubnets(s.o.Servers)
+		t.Title, s.findSubnets = "Cluster at "+strings.Join(seeds, ", "), func() []labSubnet { return labSubnets(s.o.Servers) }
 	}
 	return t, nil
 }
@@ -161,6 +165,7 @@ func (s *uiSource) Sample(ctx context.Context) *webui.Sample {
 	if s.o.Servers != "" {
 		s.read(ctx, s.discover())
 	}
+	s.readSubnets()
 	sample := &webui.Sample{Notes: s.notes}
 	var unreachable []error
 	for _, p := range s.probes {
@@ -181,6 +186,16 @@ func (s *uiSource) Sample(ctx context.Context) *webui.Sample {
 	}
 	slices.SortStableFunc(sample.Brokers, func(a, b *webui.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return sample
+}
+
+// readSubnets follows a lab that is built again with other subnets.
+func (s *uiSource) readSubnets() {
+	if s.findSubnets == nil {
+		return
+	}
+	if found := s.findSubnets(); found != nil {
+		s.subnets.Store(&found)
+	}
 }
 
 func (s *uiSource) read(ctx context.Context, probes []*probe) {
@@ -279,5 +294,5 @@ func (s *uiSource) noteLimits(b *webui.Broker, p *probe, r *reading, err error) 
 
 // Table implements [webui.Source].
 func (s *uiSource) Table(sample *webui.Sample, query url.Values) (*webui.Table, error) {
-	return tableOf(sample, query, s.subnets)
+	return tableOf(sample, query, *s.subnets.Load())
 }

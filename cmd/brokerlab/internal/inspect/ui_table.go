@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
@@ -130,7 +131,11 @@ func (q *tableQuery) selectBrokers(sample *webui.Sample, lists []string) error {
 func (q *tableQuery) refuseUnknown(c *cobra.Command) error {
 	if q.fields < webui.BrokerFields {
 		q.kafka = &kafkaSource{agent: q.fields == webui.AgentFields, lab: q.any(func(r *kafkalist.Row) bool { return r.ConnectedSince != 0 })}
-		if err := q.refuseUnknownFields(c); err != nil {
+		refuse := q.refuseUnknownFields
+		if q.fields == webui.RunFields {
+			refuse = q.refuseUnknownInRun
+		}
+		if err := refuse(c); err != nil {
 			return err
 		}
 	}
@@ -153,6 +158,31 @@ func (q *tableQuery) refuseUnknown(c *cobra.Command) error {
 		}
 	}
 	return check.checkListener(nil)
+}
+
+// refuseUnknownInRun refuses what neither the socket table nor the lab's listeners tell.
+func (q *tableQuery) refuseUnknownInRun(c *cobra.Command) error {
+	var unknown []string
+	check := func(flag, field string) {
+		if field != groupListener && field != "protocol" && q.kafka.whyUnknown(field) != "" {
+			unknown = append(unknown, flag)
+		}
+	}
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name != "closed" || q.closed {
+			check("--"+f.Name, f.Name)
+		}
+	})
+	check("--group-by "+q.groupBy, q.groupBy)
+	for _, key := range q.sort {
+		name, _ := splitSortKey(key)
+		check("--sort "+key, name)
+	}
+	if len(unknown) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: unknown, because the page of a run does not connect to the brokers: use client-address, listener or protocol",
+		strings.Join(unknown, ", "))
 }
 
 // any reports whether a connection passes the test, whatever the filters are.
@@ -203,7 +233,7 @@ func sortedTable[T any](q *tableQuery, unit string, rows []T, order []column[T],
 	if rows = arranged(rows); len(rows) < total {
 		q.notes = append(q.notes, fmt.Sprintf("%d of %d are shown (limit).", len(rows), total))
 	}
-	t := &webui.Table{Unit: unit, Total: len(rows), Row: func(i int) webui.Row {
+	t := &webui.Table{Unit: unit, Total: len(rows), Omitted: total - len(rows), Row: func(i int) webui.Row {
 		row := links(&rows[i])
 		for _, c := range cells {
 			row.Cells = append(row.Cells, c.text(&rows[i]))
@@ -249,8 +279,8 @@ func (q *tableQuery) openCells() []uiCell[sampled] {
 	add(!named, text, "Local address", "local-address", func(r *row) string { return shortAddress(r.LocalAddress) })
 	add(!named, number, "Local port", "local-port", func(r *row) string { return strconv.Itoa(int(r.LocalPort)) })
 	add(named, text, "Principal", "principal", func(r *row) string { return cli.Shown(r.Principal) })
-	add(named, text, "Listener", "listener", func(r *row) string { return cli.Shown(r.ListenerName) })
-	add(named, text, "Protocol", "protocol", func(r *row) string { return cli.Shown(r.SecurityProtocol) })
+	add(q.fields >= webui.RunFields, text, "Listener", "listener", func(r *row) string { return cli.Shown(r.ListenerName) })
+	add(q.fields >= webui.RunFields, text, "Protocol", "protocol", func(r *row) string { return cli.Shown(r.SecurityProtocol) })
 	add(named, text, "Software", "software", func(r *row) string { return software(r.SoftwareName, r.SoftwareVersion) })
 	add(own, text, "Client ID", "client-id", func(r *row) string { return shownClientID(r.ClientID) })
 	add(named, text, "State", "state", func(r *row) string { return cli.Shown(r.State) })
