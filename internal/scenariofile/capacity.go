@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
+	"sort" //nolint:depguard // slices cannot search a range of numbers
 	"strconv"
 	"strings"
 

@@ -54,7 +54,8 @@ type counts struct {
 }
 
 func (c *counts) count(s *Spec) {
-	if c.add(s.State); s.Inconclusive {
+	c.add(s.State)
+	if s.Inconclusive {
 		c.Failed, c.Inconclusive = c.Failed-1, c.Inconclusive+1
 	}
 }
