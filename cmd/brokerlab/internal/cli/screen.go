@@ -18,7 +18,9 @@ const screenHeight = 30
 
 // Draw replaces the terminal's content with text, shortened so that nothing scrolls. Empty lines divide text into blocks, each with
 // its most important lines first. The first block is the heading; the brokers that did not respond are added below it.
-func (w *Watching) Draw(text string) error {
+func (w *Watching) Draw(text string) error { return w.draw(text, w.missing) }
+
+func (w *Watching) draw(text string, absent map[int32]string) error {
 	width, height := TableWidth, screenHeight
 	if f, ok := w.Env.Stdout.(*os.File); ok {
 		if x, y, err := term.GetSize(int(f.Fd())); err == nil && x > 0 && y > 0 {
@@ -29,10 +31,10 @@ func (w *Watching) Draw(text string) error {
 	for block := range strings.SplitSeq(strings.Trim(text, "\n"), "\n\n") {
 		blocks = append(blocks, strings.Split(block, "\n"))
 	}
-	if len(w.missing) > 0 {
-		missing := []string{"NOT COUNTED: " + Plural(len(w.missing), "broker") + " did not respond"}
-		for _, node := range slices.Sorted(maps.Keys(w.missing)) {
-			missing = append(missing, Shown(w.missing[node]))
+	if len(absent) > 0 {
+		missing := []string{"NOT COUNTED: " + Plural(len(absent), "broker") + " did not respond"}
+		for _, node := range slices.Sorted(maps.Keys(absent)) {
+			missing = append(missing, Shown(absent[node]))
 		}
 		blocks = slices.Insert(blocks, 1, missing)
 	}

@@ -19,7 +19,8 @@ type Watching struct {
 	Interval time.Duration
 	Count    int // looks; 0 until interrupted
 	missing  map[int32]string
-	quitKey  bool // q ends Run
+	quitKey  bool    // q ends Run
+	outage   *outage // nil: Run ends when no broker responds
 }
 
 // AddFlags gives c the flags --interval and --count.
@@ -58,30 +59,39 @@ func (w *Watching) Run(ctx context.Context, ask func(context.Context) (answered 
 		restore, w.quitKey = onQuitKey(w.Env.Stdin, quit)
 		defer restore()
 	}
+	var sampled, silent bool // a sample has succeeded; no broker answered the last one
 	err := again(ctx, w.Interval, w.Count, func() error {
 		answered, err := ask(ctx)
+		failed, wasSilent := err != nil && !answered, silent
 		_, final := errors.AsType[*ExitError](err)
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // interrupted, which is no error
-		case final, err != nil && !answered:
+		case final, failed && (!sampled || w.outage == nil):
 			return BrokerErrors(w.Env, err)
+		case failed:
+			silent = true
+			return w.showOutage(err, !wasSilent)
 		}
-		if failed := w.note(err); failed != nil {
-			return failed
+		sampled, silent = true, false
+		if unwritten := w.note(err, wasSilent); unwritten != nil {
+			return unwritten
 		}
 		return show(err)
 	})
-	if err == nil && len(w.missing) > 0 {
+	if err == nil && (silent || len(w.missing) > 0) {
 		return &ExitError{Code: 1}
 	}
 	return err
 }
 
 // note names brokers on standard error when they begin not to answer, for another reason than before, and when they answer again.
-func (w *Watching) note(err error) error {
+func (w *Watching) note(err error, wasSilent bool) error {
 	missing := map[int32]string{}
 	var lines []string
+	if wasSilent {
+		lines = append(lines, "a broker responds again")
+	}
 	for _, b := range admin.BrokerErrors(err) {
 		missing[b.NodeID] = b.Error()
 		if w.missing[b.NodeID] != b.Error() {

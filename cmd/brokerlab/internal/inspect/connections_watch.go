@@ -223,6 +223,9 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 			return cl.Call(ctx, func(ctx context.Context) error { return ask(ctx, cl.Admin) })
 		}
 	}
+	if src.brokers != nil || o.kafka.lab { // the process of --pid does not come back
+		w.Outlast(o.format, cli.FailedSample)
+	}
 	f, t := o.filter(c), &tally{brokers: map[int32]*seen{}}
 	since := closedFilter(f)
 	var open []member

@@ -69,6 +69,9 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching)
 		})
 		return len(answers) > 0, err
 	}
+	if len(o.pids) == 0 { // a process does not come back
+		w.Outlast(o.format, cli.FailedSample)
+	}
 	var screen listenerScreen
 	return w.Run(c.Context(), ask, func(asked error) error {
 		switch {

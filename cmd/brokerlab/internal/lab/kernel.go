@@ -322,6 +322,9 @@ func runKernelWatch(ctx context.Context, w *cli.Watching, o *kernelOptions) erro
 	if err != nil {
 		return err
 	}
+	if o.cluster.Servers != "" {
+		w.Outlast(o.format, failedCounts)
+	}
 	return errors.Join(watchCounts(ctx, w, o, c), c.close())
 }
 

@@ -64,6 +64,14 @@ func (o *kernelOptions) printAgain(w *cli.Watching, counts []KernelCounts, asked
 	return printLines(env.Stdout, counts)
 }
 
+// failedCounts is the JSON document of a sample that no broker answered.
+func failedCounts(asked error) any {
+	if cli.Nobody(asked) {
+		return []KernelCounts{{Time: time.Now(), Error: asked.Error()}}
+	}
+	return withMissing(nil, asked)
+}
+
 // sourceLine says where numbers are from and how far they may be trusted.
 func sourceLine(c *KernelCounts) string {
 	var text string
@@ -152,12 +160,17 @@ func printCounts(w io.Writer, counts []KernelCounts, most int) error {
 // mostElsewhere is how many listeners of other network namespaces are printed one by one.
 const mostElsewhere = 3
 
+// listens reports whether a socket listens on p. A broker that answers reports only its own listeners.
+func (c *KernelCounts) listens(p *broker.KernelPort) bool {
+	return p.Backlog > 0 || p.Listening > 0 || c.Node != nil
+}
+
 // addListeners names the ports where nobody listens, and the listeners that are not counted.
 func addListeners(text *strings.Builder, c *KernelCounts) {
 	for i := range c.Report.Ports {
 		p := &c.Report.Ports[i]
 		switch {
-		case p.Backlog > 0 || p.Listening > 0 || c.Node != nil:
+		case c.listens(p):
 		case p.Address.IsValid():
 			fmt.Fprintf(text, "nothing listens on %s in this network namespace\n", netip.AddrPortFrom(p.Address, p.Port))
 		default:

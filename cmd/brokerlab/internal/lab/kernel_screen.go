@@ -37,17 +37,26 @@ func drawCounts(w *cli.Watching, counts []KernelCounts, sources int) error {
 			note := fmt.Sprintf("lost: %d %s", lost, what)
 			notes[note] = append(notes[note], node)
 		}
+		var closed []string
 		for j := range c.Report.Ports {
 			p := &c.Report.Ports[j]
 			row := []string{
 				node, cli.Shown(listenerName(p)), n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Served), n.full(p.ServedMax),
 				n.plain(p.AcceptQueue), n.plain(p.Backlog), n.plain(p.Overflows),
 			}
+			if !c.listens(p) {
+				row = append(row[:slices.Index(header[0], "QUEUE")], cli.Unknown, "closed", cli.Unknown)
+				closed = append(closed, strconv.Itoa(int(p.Port)))
+			}
 			if p.AcceptQueue > 0 {
 				queued = append(queued, row)
 			} else {
 				others = append(others, row)
 			}
+		}
+		if len(closed) > 0 {
+			note := "nothing listens on port " + strings.Join(closed, ", ")
+			notes[note] = append(notes[note], node)
 		}
 	}
 	for _, note := range slices.Sorted(maps.Keys(notes)) {

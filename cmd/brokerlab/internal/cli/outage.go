@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// outage is how a watch prints a sample that no broker answered.
+type outage struct {
+	format   Format
+	document func(asked error) any
+}
+
+// Outlast makes Run go on while no broker responds, once a sample has succeeded. document returns the JSON of such a sample.
+func (w *Watching) Outlast(format Format, document func(asked error) any) {
+	w.outage = &outage{format, document}
+}
+
+// FailedSample is the JSON document of a sample that no broker answered. It has no counts, because they are unknown.
+func FailedSample(asked error) any {
+	return struct {
+		Time   time.Time   `json:"time"`
+		Error  string      `json:"error"`
+		Errors []JSONError `json:"errors"`
+	}{time.Now().UTC(), asked.Error(), JSONErrors(asked)}
+}
+
+// showOutage prints a sample that no broker answered. The first of a series is also reported on standard error.
+func (w *Watching) showOutage(asked error, first bool) error {
+	var causes []string
+	for line := range strings.SplitSeq(asked.Error(), "\n") {
+		causes = append(causes, Shown(line))
+	}
+	cause := strings.Join(causes, "; ")
+	if first {
+		if _, err := fmt.Fprintf(w.Env.Stderr, "brokerlab: no broker responds: %s\n", cause); err != nil {
+			return err
+		}
+	}
+	switch {
+	case w.outage.format == FormatJSON:
+		return PrintJSONLine(w.Env.Stdout, w.outage.document(asked))
+	case IsTerminal(w.Env.Stdout):
+		return w.draw(time.Now().UTC().Format(time.RFC3339)+"  no broker responds; still trying\n\n"+Fold(cause, HelpWidth), nil)
+	}
+	return nil
+}
