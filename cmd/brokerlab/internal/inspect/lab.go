@@ -20,7 +20,8 @@ credentials. In a lab with several clusters, --node NAME selects one.
 
 The command's own connection counts toward each broker's limits. On the inter-broker listener, which --lab prefers, it is
 admitted even at max.connections, and the broker then closes a client's connection, as Kafka does. On a full listener
-the command waits like any client.`
+the command waits like any client. On Apache Kafka, --lab uses only the listeners of the lab file, not LAB_BROKERS, so
+by default it waits at max.connections too.`
 
 // labOptions is the flag --lab, and what a command learns from the lab.
 type labOptions struct {
@@ -58,6 +59,7 @@ func (f *nodeFlag) Set(list string) error {
 type labConnection struct {
 	name        string
 	listener    string
+	interBroker bool              // listener is the inter-broker listener
 	credentials string            // as a phrase, such as "as User:admin"
 	advertised  map[string]string // by node: its address on the listener
 	close       func() error

@@ -79,7 +79,11 @@ func chooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string)
 }
 
 func listenerDrawbacks(config *serverconfig.Config, n *topology.Node, l principal.Listener) (drawbacks int) {
-	if !strings.EqualFold(l.Name, cmp.Or(config.Properties["inter.broker.listener.name"], config.Properties["security.inter.broker.protocol"])) {
+	properties := config.Properties
+	if n.Kind == topology.Kafka { // its default is LAB_BROKERS, which takes only the nodes' certificates
+		properties = n.Config
+	}
+	if !strings.EqualFold(l.Name, cmp.Or(properties["inter.broker.listener.name"], properties["security.inter.broker.protocol"])) {
 		drawbacks |= takesSlot
 	}
 	if l.TLS() {

@@ -46,3 +46,17 @@ func TestTheLabFlagRefusesALabOfApacheKafkaAlone(t *testing.T) {
 		t.Errorf("selectCluster = %v, want a pointer to kernel show", err)
 	}
 }
+
+func TestAKafkaListenerIsInterBrokerOnlyIfTheLabFileSaysSo(t *testing.T) {
+	t.Parallel()
+	for config, want := range map[string]bool{"{}": false, "{inter.broker.listener.name: SSL}": true} {
+		plan, err := topology.Parse("lab.yaml", []byte("name: l\nnodes:\n  k: {kind: kafka, version: 4.4.0, config: "+config+"}\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, err := chooseAccess(plan, []*topology.Node{&plan.Nodes[0]}, "")
+		if got := a.drawbacks&takesSlot == 0; err != nil || got != want {
+			t.Errorf("config %s: %s is inter-broker = %v, %v, want %v", config, a.listener, got, err, want)
+		}
+	}
+}

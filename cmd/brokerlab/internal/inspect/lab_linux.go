@@ -70,7 +70,10 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.
 	for _, r := range access.routes {
 		advertised[r.node] = r.advertised
 	}
-	return &labConnection{name: plan.Name, listener: access.listener, credentials: credentials, advertised: advertised, close: opened.Close}, nil
+	return &labConnection{
+		name: plan.Name, listener: access.listener, interBroker: access.drawbacks&takesSlot == 0,
+		credentials: credentials, advertised: advertised, close: opened.Close,
+	}, nil
 }
 
 // kindToQuery is Kafka for a command that works on it, if --node names a Kafka node or the lab has no brokerlab broker.

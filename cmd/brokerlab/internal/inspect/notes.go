@@ -147,6 +147,10 @@ func addressHint(err error) string {
 // hint is the hint for a failure with --lab, or "".
 func (l *labConnection) hint(err error) string {
 	switch {
+	case timedOut(err) && !l.interBroker:
+		return fmt.Sprintf("listener %s did not respond, probably because it or the broker is at a connection limit. "+
+			"It is not the inter-broker listener, so the command waits like any client. Count the connections with "+
+			"brokerlab kernel show --lab %s. Then stop a client, or raise max.connections in the lab file", l.listener, l.name)
 	case timedOut(err):
 		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
 			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+

@@ -15,7 +15,7 @@ import (
 )
 
 func TestALabHintFitsTheFailure(t *testing.T) {
-	lab := &labConnection{name: "demo", listener: "SSL", credentials: "as User:admin"}
+	lab := &labConnection{name: "demo", listener: "SSL", interBroker: true, credentials: "as User:admin"}
 	reported := func(err error) error {
 		return &cli.ExitError{Code: 1, Reported: &admin.BrokerError{NodeID: 1, Err: err}}
 	}
@@ -28,6 +28,10 @@ func TestALabHintFitsTheFailure(t *testing.T) {
 		if got := explain(err, lab); !strings.Contains(got.Error(), want) {
 			t.Errorf("explain(%v) = %v, want %q", err, got, want)
 		}
+	}
+	clients := &labConnection{name: "demo", listener: "PLAINTEXT"}
+	if got := explain(context.DeadlineExceeded, clients); !strings.Contains(got.Error(), "not the inter-broker listener") {
+		t.Errorf("explain on a clients' listener = %v, want it told from the inter-broker listener", got)
 	}
 	for _, err := range []error{syscall.ENOSPC, cli.Usage("invalid"), reported(errors.New("the cluster has no such broker"))} {
 		if got := explain(err, lab); got.Error() != err.Error() {
