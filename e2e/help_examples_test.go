@@ -26,6 +26,7 @@ func notPasted() map[string]string {
 		"brokerlab kernel":               "a lab; guide-kernel.md",
 		"brokerlab lab":                  "a lab; guide-lab.md",
 		"brokerlab run":                  "minutes; guide-suites.md",
+		"brokerlab ui":                   "an interrupt; guide-ui.md",
 		"brokerlab bench":                "minutes; benchmark-limits.md",
 		"brokerlab limits":               "connections that wait; guide-limits.md",
 		"brokerlab connections timeline": "somebody whose connection it is; guide-limits.md",
