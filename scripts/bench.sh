@@ -65,7 +65,8 @@ checkout_baseline() {
 
 # bench runs one line of the plan and appends its output to the part's file.
 bench() {
-	local part=$1 package=$2 names=$3 time=$4 count=$5 limit=$6 pattern flags=() status
+	local part=$1 package=$2 names=$3 time=$4 count=$5 limit=$6 pattern flags=() status from
+	from=$(($(wc -l <"$out/$part.txt") + 1))
 	pattern="^Benchmark(${names%%/*})\$"
 	[[ $names != */* ]] || pattern+=/${names#*/}
 	[ -z "${BENCH_SMOKE:-}" ] || { count=1 limit=$((limit * 5)) flags=(-short); }
@@ -79,6 +80,8 @@ bench() {
 	status=$?
 	wait
 	running=
+	# go test exits 0 if only a later round of -count fails.
+	[ "$status" != 0 ] || ! tail -n "+$from" "$out/$part.txt" | grep -e '--- FAIL' >/dev/null || status=1
 	[ "$status" = 0 ] || echo "failed: $names, $([ "$status" = 124 ] && echo "stopped after $limit minutes" || echo "exit status $status")" >>"$out/$part.txt"
 }
 

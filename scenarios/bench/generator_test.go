@@ -142,6 +142,7 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	p := fleet.NewPopulation(f, 1)
 	cohort := fleet.Cohort{Group: *g, Targets: []fleet.Target{{Address: g.Target}}, Reconnect: fleet.Preset("java")}
 	cohort.Reconnect.Setup, cohort.Reconnect.SetupMax = time.Minute, 0 // a busy machine must not add attempts
+	first := true
 	return func() time.Duration {
 		before := thisProcess().cpu(b)
 		if err := p.Connect(cohort); err != nil {
@@ -158,7 +159,10 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 			b.Fatal(err)
 		}
 		spent := thisProcess().cpu(b) - before
-		checkResumed(b, g, f.TakeHandshakes())
+		if handshakes := f.TakeHandshakes(); !first { // the first clients may all start before any has a ticket
+			checkResumed(b, g, handshakes)
+		}
+		first = false
 		return spent
 	}
 }
