@@ -29,7 +29,8 @@ func TestAWatchOutlastsAnOutageAfterItsFirstSample(t *testing.T) {
 		w.Outlast(tt.format, FailedSample)
 		n := 0
 		err := w.Run(t.Context(), func(context.Context) (bool, error) {
-			if n++; tt.samples[n-1] == '-' {
+			n++
+			if tt.samples[n-1] == '-' {
 				return false, errors.New("refused")
 			}
 			return true, nil

@@ -17,12 +17,19 @@ import (
 // which begins with the listeners that have waiting clients.
 func drawCounts(w *cli.Watching, counts []KernelCounts, sources int) error {
 	var text strings.Builder
+	var err error
 	if len(counts) == 1 {
-		if err := printCounts(&text, counts, sources); err != nil {
-			return err
-		}
-		return w.Draw(text.String())
+		err = printCounts(&text, counts, sources)
+	} else {
+		err = writeSharedTable(&text, counts)
 	}
+	if err != nil {
+		return err
+	}
+	return w.Draw(text.String())
+}
+
+func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 	notes := map[string][]string{} // the nodes that each applies to
 	var queued, others [][]string
 	header := [][]string{{"NODE", "LISTENER", "TOTAL", "TLS", "PLAINTEXT", "SERVED", "MOST SERVED", "QUEUE", "BACKLOG", "OVERFLOWS"}}
@@ -63,8 +70,5 @@ func drawCounts(w *cli.Watching, counts []KernelCounts, sources int) error {
 		text.WriteString(cli.Fold(strings.Join(notes[note], ", ")+": "+note, cli.HelpWidth) + "\n")
 	}
 	text.WriteByte('\n')
-	if err := cli.PrintTable(&text, slices.Concat(header, queued, others), 0, 1); err != nil {
-		return err
-	}
-	return w.Draw(text.String())
+	return cli.PrintTable(text, slices.Concat(header, queued, others), 0, 1)
 }
