@@ -106,13 +106,13 @@ compile: build ## compile all tests, with and without the race detector, and run
 	@$(COMPILE) ./... >/dev/null
 	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh unit) >/dev/null
 
-unit: ## unit tests with the race detector; those that need root run when root runs them
+unit: build ## unit tests with the race detector; those that need root run when root runs them
 	@scripts/gotest.sh -- $$(scripts/packages.sh arithmetic)
 	@scripts/gotest.sh -run "$(WITHOUT_RACE)" -- ./broker/internal/network
-	@CGO_ENABLED=1 scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh unit)
+	@CGO_ENABLED=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh unit)
 
-root: ## the unit tests that need root, if make unit ran without it
-	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)
+root: build ## the unit tests that need root, if make unit ran without it
+	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)
 
 scenarios: build client-libraries ## the scenario suites, each against real brokers in a lab of namespaces (root)
 	@scripts/as-root.sh --or-skip "make scenarios" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh scenarios)
