@@ -91,6 +91,13 @@ type Listener struct {
 	Refused        Count // in the last minute
 }
 
+// Add adds the counts of another listener to l.
+func (l *Listener) Add(other *Listener) {
+	l.Broker, l.Kernel = l.Broker.Plus(other.Broker), l.Kernel.Plus(other.Kernel)
+	l.TLS, l.Plaintext = l.TLS.Plus(other.TLS), l.Plaintext.Plus(other.Plaintext)
+	l.Waiting, l.Refused = l.Waiting.Plus(other.Waiting), l.Refused.Plus(other.Refused)
+}
+
 const tlsLimit = "max.ssl.connections"
 
 // open is the best count of the connections that use the limit.

@@ -245,9 +245,7 @@ func (r *reading) total(name, limit string, listeners []webui.Listener) webui.Li
 	sum := listeners[0]
 	sum.Name, sum.Protocol, sum.Limit = name, "", r.limit("", limit)
 	for i := range listeners[1:] {
-		l := &listeners[i+1]
-		sum.Broker, sum.Kernel, sum.Waiting = sum.Broker.Plus(l.Broker), sum.Kernel.Plus(l.Kernel), sum.Waiting.Plus(l.Waiting)
-		sum.TLS, sum.Plaintext = sum.TLS.Plus(l.TLS), sum.Plaintext.Plus(l.Plaintext)
+		sum.Add(&listeners[i+1])
 	}
 	return sum
 }

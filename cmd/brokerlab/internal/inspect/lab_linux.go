@@ -108,7 +108,7 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 			return nil, cli.Usage(fmt.Sprintf("--node: lab %s has no %s %q (it has %s)", plan.Name, what, name, strings.Join(names, ", ")))
 		}
 		selected = append(selected, all[i])
-		if err := o.nodes.Value.Set(cmp.Or(all[i].Config["node.id"], all[i].Config["broker.id"], "1")); err != nil {
+		if err := o.nodes.Value.Set(configuredID(all[i])); err != nil {
 			return nil, fmt.Errorf("node.id of %s: %w", name, err)
 		}
 	}
@@ -213,4 +213,9 @@ func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config
 		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", node.Name, err), conn.Close())
 	}
 	return secure, nil
+}
+
+// configuredID is a broker's ID as its config has it.
+func configuredID(n *topology.Node) string {
+	return cmp.Or(n.Config["node.id"], n.Config["broker.id"], "1")
 }

@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -89,7 +88,7 @@ func (s *uiSource) selectNodes(plan *topology.Lab) (nodes []*topology.Node, _ er
 }
 
 func brokerID(n *topology.Node) int32 {
-	id, _ := strconv.ParseInt(cmp.Or(n.Config["node.id"], n.Config["broker.id"], "1"), 10, 32) // the lab has validated it
+	id, _ := strconv.ParseInt(configuredID(n), 10, 32) // the lab has validated it
 	return int32(id)
 }
 

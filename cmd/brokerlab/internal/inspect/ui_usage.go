@@ -150,8 +150,7 @@ func addTotals(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
 		for i := range a.Listeners {
 			if l := &b.Listeners[i]; a.Listeners[i].TLS || total.limit == kafkalimits.MaxConnections {
 				members++
-				sum.Broker, sum.Kernel, sum.TLS = sum.Broker.Plus(l.Broker), sum.Kernel.Plus(l.Kernel), sum.TLS.Plus(l.TLS)
-				sum.Plaintext, sum.Waiting, sum.Refused = sum.Plaintext.Plus(l.Plaintext), sum.Waiting.Plus(l.Waiting), sum.Refused.Plus(l.Refused)
+				sum.Add(l)
 			}
 		}
 		if reached(&sum) {

@@ -103,12 +103,12 @@ func sparkline(counts []int64) string {
 func tightestLimit(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) *protocol.DescribeLimitsResponseLimit {
 	var limits []*protocol.DescribeLimitsResponseLimit
 	if !l.Protected {
-		limits = append(limits, limitOf(a, "max.connections", ""))
+		limits = append(limits, limitOf(a, kafkalimits.MaxConnections, ""))
 		if l.TLS {
-			limits = append(limits, limitOf(a, "max.ssl.connections", ""))
+			limits = append(limits, limitOf(a, kafkalimits.MaxSSLConnections, ""))
 		}
 	}
-	limits = slices.DeleteFunc(append(limits, limitOf(a, "max.connections", l.ListenerName)),
+	limits = slices.DeleteFunc(append(limits, limitOf(a, kafkalimits.MaxConnections, l.ListenerName)),
 		func(limit *protocol.DescribeLimitsResponseLimit) bool {
 			return limit == nil || limit.Value == protocol.NoLimit
 		})
@@ -129,7 +129,7 @@ func limitUsage(limit *protocol.DescribeLimitsResponseLimit) string {
 		return "unlimited"
 	}
 	scope := cli.Shown(limit.Scope)
-	if limit.Name == "max.ssl.connections" {
+	if limit.Name == kafkalimits.MaxSSLConnections {
 		scope = "TLS"
 	}
 	return quantity(limit, limit.InUse) + "/" + strconv.FormatInt(limit.Value, 10) + " " + scope
