@@ -71,7 +71,8 @@ func ScenarioMetrics() []Metric {
 	for _, name := range []string{"timeouts", "responses", "errors", "records"} {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}
-	return append(all, Metric{Name: "mismatches", Prefix: NodePrefix})
+	return append(all, Metric{Name: "working", Prefix: GroupPrefix}, Metric{Name: "connections", Prefix: GroupPrefix},
+		Metric{Name: "mismatches", Prefix: NodePrefix})
 }
 
 // quantity is a number that is not negative, and its unit.

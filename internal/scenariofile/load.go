@@ -18,6 +18,8 @@ type Options struct {
 	Target *stage.Product
 	// Set is a broker config as KEY=VALUE, which all brokers get; "": none.
 	Set string
+	// Real runs every app group with its library, as if it had real: true.
+	Real bool
 }
 
 // Scenario is a file that is ready to run.
@@ -51,6 +53,11 @@ func Load(path string, o Options) (*Scenario, error) {
 		err = s.set(o.Set)
 		if err != nil {
 			return nil, err
+		}
+	}
+	for i := range lab.Scenario.Clients {
+		if app := lab.Scenario.Clients[i].App; app != nil && o.Real {
+			app.Real = true
 		}
 	}
 	if s.Warnings, err = labconfig.Check(lab); err != nil {

@@ -162,6 +162,10 @@ func observeClients(t *fleet.Tally, m *condition.Metric, until bool) (o conditio
 		o = percentile(t, m)
 	case m.Counter:
 		o = condition.Exactly(float64(t.Counts[fleet.Counter(m.Name)]), "clients")
+	case m.Name == "connections":
+		o = condition.Exactly(float64(t.Open), "clients")
+	case m.Name == "working":
+		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), "clients")
 	default:
 		o = gauge(t, m.Name, until)
 	}

@@ -62,6 +62,7 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
 func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	r.resetDescriptors(ctx)
+	r.population.ForgetWork()
 	if err := r.resetKernel(ctx); err != nil {
 		return err
 	}
@@ -70,6 +71,9 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	}
 	if err := r.act(ctx, s); err != nil {
 		return err
+	}
+	if s.Action != topology.ActionExec { // applications must work after the action, not during it
+		r.population.ForgetWork()
 	}
 	for node, stopped := range r.stopped {
 		r.sampler.SetStopped(node, stopped)

@@ -52,6 +52,9 @@ type Clients struct {
 	Software, SoftwareVersion string
 	Push                      map[string]string
 
+	// App is nil for clients with one connection each. Otherwise Behaviour is produce or consume, and Reconnect is not used.
+	App *App
+
 	Reconnect                    Reconnect
 	SetupTimeout, RequestTimeout time.Duration // 0: that of Reconnect
 

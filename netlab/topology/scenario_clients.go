@@ -45,6 +45,7 @@ func (r *resolver) clients(name string, f *FileClients, lab *Lab) Clients {
 	r.clientTargets(path, f, &c, lab)
 	r.otherTargets(path, &c, lab)
 	r.clientUser(path, f, &c, lab)
+	r.clientApp(path, f, &c)
 	r.clientBehaviour(path, f, &c, lab)
 	r.clientSoftware(path, f.Software, &c)
 	c.Reconnect = r.reconnect(path+".reconnect", f.Reconnect)
@@ -185,7 +186,11 @@ func (c *Clients) sendsRequests() bool {
 }
 
 func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
-	c.Behaviour, c.Topic = cmp.Or(f.Behaviour, "idle"), f.Topic
+	c.Behaviour, c.Topic = cmp.Or(c.Behaviour, f.Behaviour, "idle"), f.Topic
+	kind, key := "behaviour "+c.Behaviour, ".behaviour"
+	if c.App != nil {
+		kind, key = "app "+c.App.Name, ".app"
+	}
 	if !r.among(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
 		return
 	}
@@ -196,7 +201,7 @@ func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab 
 		"record-size": f.RecordSize != "" && c.Behaviour != "produce", "push": len(f.Push) > 0 && !requests && c.Behaviour != "idle",
 	} {
 		if unused {
-			r.at(path+"."+key, "%s has no effect with behaviour %s", key, c.Behaviour)
+			r.at(path+"."+key, "%s has no effect with %s", key, kind)
 		}
 	}
 	var topics []string
@@ -207,7 +212,7 @@ func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab 
 	case c.Behaviour == "half-sasl" && c.Broker != "" && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
 		r.at(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s", c.Listener.Name, c.Listener.Protocol)
 	case records && f.Topic == "":
-		r.at(path+".behaviour", "behaviour %s needs a topic", c.Behaviour)
+		r.at(path+key, "%s needs a topic", kind)
 	case requests && f.Topic != "" && !slices.Contains(topics, f.Topic):
 		r.at(path+".topic", "topic %.300q is not created: add it to the key topics", f.Topic)
 	}

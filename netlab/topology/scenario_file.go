@@ -2,8 +2,18 @@ package topology
 
 // FileClients is a group of clients in a scenario.
 type FileClients struct {
-	// The number of clients. Each has one connection.
+	// The number of clients. Each has one connection, unless the group has the key app.
 	Count int `json:"count" jsonschema:"minimum=1,maximum=1000000"`
+	// Each client is an application with the connections, routing and backoff of this library. It replaces behaviour and reconnect.
+	App string `json:"app,omitempty" jsonschema:"enum=java-producer,enum=java-consumer,enum=librdkafka-producer,enum=librdkafka-consumer"`
+	// true: run the library of app itself, instead of a model of it. Default: false.
+	Real Text `json:"real,omitempty"`
+	// The release of Apache Kafka whose client a real Java application uses. Default: 4.4.0.
+	Version string `json:"version,omitempty"`
+	// The group.id of a consumer application. Default: the name of this client group.
+	Group string `json:"group,omitempty"`
+	// Client configs of an application, by the library's names. A model takes only those that it implements.
+	Properties map[string]Text `json:"properties,omitempty"`
 	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses.
 	// The name of subnets with a count spreads them over all of those, in both families. Default: the lab's only subnet.
 	From string `json:"from,omitempty"`

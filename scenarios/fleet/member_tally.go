@@ -23,6 +23,7 @@ func (m *member) sample(t *Tally, r *Record) {
 // opened counts a connection whose setup is complete, and the response to its pushed configs.
 func (m *member) opened(t *Tally, r *Record) {
 	m.sample(t, r)
+	t.Counts[CountOpened]++
 	if r.Pushed > 0 {
 		t.Counts[CountResponses]++
 	}
@@ -165,11 +166,19 @@ func (m *member) addState(t *Tally, now time.Time) {
 		t.Throttled++
 	}
 	if m.state == connected && m.sent.IsZero() {
+		t.Open++
 		return // nothing is under way
 	}
 	r := m.client.record()
 	m.sample(t, &r)
-	if r.Ended.IsZero() {
-		m.addUnfinished(t.Pending, &r, now)
+	if !r.Ended.IsZero() {
+		return
+	}
+	m.addUnfinished(t.Pending, &r, now)
+	if r.Connect > 0 {
+		t.Open++
+	}
+	if r.Outcome == Opening {
+		t.Opening++
 	}
 }

@@ -48,6 +48,7 @@ type Population struct {
 	mu      sync.Mutex // guards what follows, and the shared fields of cohorts and members
 	cohorts map[string]*cohort
 	since   time.Time // responses to requests from before are not counted
+	working time.Time // an application's results from before are not counted
 	err     error
 }
 
@@ -190,6 +191,13 @@ func (p *Population) ForgetResponses() {
 	for _, c := range p.cohorts {
 		c.tally.ForgetResponses()
 	}
+}
+
+// ForgetWork makes each application show again that it works: only a produce or fetch that begins later counts in [Tally.Working].
+func (p *Population) ForgetWork() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.working = time.Now()
 }
 
 // Take returns, for each group that has been connected, the events since the last call and the current state. An error means that

@@ -14,6 +14,7 @@ const (
 	CountRefused  Counter = "refused"  // ended before a first response
 	CountDropped  Counter = "dropped"  // ended after it
 	CountFailed   Counter = "failed"   // ended by a TLS or SASL error
+	CountOpened   Counter = "opened"   // set up, with TLS and SASL
 	CountTimeouts Counter = "timeouts" // of refused and dropped, those that the client gave up on
 
 	CountResponses Counter = "responses" // to the requests of a behaviour
@@ -40,6 +41,13 @@ type Tally struct {
 	Throttled int
 	// Requests is true if the clients' behaviour is to send requests.
 	Requests bool
+	// Open is the clients' open TCP connections, whether or not a broker has accepted them.
+	Open int
+	// Opening is the attempts that are under way: they have neither got their connection set up nor ended.
+	Opening int
+	// Working is the applications whose latest produce or fetch since [Population.ForgetWork] succeeded, and that have none overdue.
+	// Undecided is those that have neither a result since then nor anything overdue, and those that are not due.
+	Working, Undecided int
 	// Pending are the waits so far of what is under way.
 	Pending map[Latency][]time.Duration
 
@@ -64,6 +72,7 @@ func (t *Tally) Extend(later *Tally) {
 	t.Started, t.GaveUp, t.Unconfirmed, t.Pending = later.Started, later.GaveUp, later.Unconfirmed, maps.Clone(later.Pending)
 	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
 	t.Throttled, t.Requests = later.Throttled, later.Requests
+	t.Open, t.Opening, t.Working, t.Undecided = later.Open, later.Opening, later.Working, later.Undecided
 	t.addEvents(later)
 }
 
@@ -78,6 +87,10 @@ func (t *Tally) Add(other *Tally) {
 	t.Waiting += other.Waiting
 	t.NotDue += other.NotDue
 	t.Doubted += other.Doubted
+	t.Open += other.Open
+	t.Opening += other.Opening
+	t.Working += other.Working
+	t.Undecided += other.Undecided
 	appendSamples(t.Pending, other.Pending)
 	t.addEvents(other)
 }

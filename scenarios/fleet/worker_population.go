@@ -42,6 +42,7 @@ const (
 	callDoubt       = "doubt"
 	callDisturb     = "disturb"
 	callForget      = "forget"
+	callForgetWork  = "forget-work"
 	callTake        = "take"
 	callConnections = "connections"
 )
@@ -106,6 +107,9 @@ func (p *WorkerPopulation) Disturb(name string) {
 // ForgetResponses is [Population.ForgetResponses].
 func (p *WorkerPopulation) ForgetResponses() { p.tell(&populationCall{Method: callForget}) }
 
+// ForgetWork is [Population.ForgetWork].
+func (p *WorkerPopulation) ForgetWork() { p.tell(&populationCall{Method: callForgetWork}) }
+
 // Take is [Population.Take], summed over the workers.
 func (p *WorkerPopulation) Take() (map[string]*Tally, error) {
 	answers, err := p.call(&populationCall{Method: callTake})
@@ -156,6 +160,8 @@ func (s *server) callPopulation(c *populationCall, a *answer) error {
 		p.Disturb(c.Group)
 	case callForget:
 		p.ForgetResponses()
+	case callForgetWork:
+		p.ForgetWork()
 	case callTake:
 		a.Tallies, err = p.Take()
 	case callConnections:

@@ -137,7 +137,7 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	var warned []string
 	for _, file := range files {
 		for _, set := range sets {
-			s, err := scenariofile.Load(file, scenariofile.Options{Target: target, Set: set})
+			s, err := scenariofile.Load(file, scenariofile.Options{Target: target, Set: set, Real: o.real})
 			if err != nil {
 				problems = append(problems, err)
 				break
@@ -162,6 +162,9 @@ func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, fl
 	command := fmt.Sprintf("%s %s --seed %d", runCommand(), textfmt.ShellQuote(result.File), r.Seed)
 	if result.Set != "" {
 		command += " --set " + textfmt.ShellQuote(result.Set)
+	}
+	if o.real {
+		command += " --real"
 	}
 	if flags.Changed("target") {
 		command += " --target " + textfmt.ShellQuote(o.target)

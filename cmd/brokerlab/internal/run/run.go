@@ -44,6 +44,7 @@ type runOptions struct {
 	repeat int
 	keep   bool
 	pcap   bool
+	real   bool
 	target string
 	set    []string
 
@@ -109,6 +110,9 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if len(o.set) > 0 {
 				return cli.Usage("--set needs a scenario file, such as storm.yaml")
 			}
+			if o.real {
+				return cli.Usage("--real needs a scenario file with app groups, such as storm.yaml")
+			}
 			return runSuites(c.Context(), env, suites, &o)
 		},
 	}
@@ -127,6 +131,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
+	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
 	o.ui.addFlags(f)
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "output format of --list and of scenario files"

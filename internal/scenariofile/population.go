@@ -1,0 +1,46 @@
+package scenariofile
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// population is the clients of a scenario, in this process or in worker processes.
+type population interface {
+	Connect(cohorts ...fleet.Cohort) error
+	Disconnect(name string, how fleet.How) error
+	Doubt(match func(fleet.Target) bool, probe bool)
+	Disturb(name string)
+	ForgetResponses()
+	ForgetWork()
+	Take() (map[string]*fleet.Tally, error)
+	Connections() ([]fleet.Connection, error)
+}
+
+// startClients creates the population, without clients.
+func (r *run) startClients(ctx context.Context, s *stage.Stage, seed int64) error {
+	if r.workers == 0 {
+		r.population = fleet.NewPopulation(s.NewFleet(), seed)
+		return nil
+	}
+	workers, err := s.StartWorkers(ctx, r.workers)
+	r.population = fleet.NewWorkerPopulation(workers, seed)
+	return err
+}
+
+func (r *run) connect(groups []string) error {
+	if r.workers > 0 {
+		r.step.Notes = append(r.step.Notes, r.whyWorkers)
+	}
+	cohorts := make([]fleet.Cohort, len(groups))
+	for i, name := range groups {
+		var err error
+		if cohorts[i], err = r.cohort(r.group(name)); err != nil {
+			return fmt.Errorf("group %s: %w", name, err)
+		}
+	}
+	return r.population.Connect(cohorts...)
+}
