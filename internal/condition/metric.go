@@ -23,11 +23,12 @@ const (
 // Prefix says what may stand in front of a metric.
 type Prefix int
 
-// Client metrics take the name of a client group, broker and kernel metrics that of a node.
+// Client metrics take the name of a client group, broker and kernel metrics that of a node. The metrics of a subnet need its name.
 const (
 	NoPrefix Prefix = iota
 	GroupPrefix
 	NodePrefix
+	SubnetPrefix
 )
 
 // Metric is something that a condition can be about.
@@ -72,7 +73,8 @@ func ScenarioMetrics() []Metric {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}
 	return append(all, Metric{Name: "working", Prefix: GroupPrefix}, Metric{Name: "connections", Prefix: GroupPrefix},
-		Metric{Name: "mismatches", Prefix: NodePrefix})
+		Metric{Name: "mismatches", Prefix: NodePrefix},
+		Metric{Name: "kernel.attempts", Prefix: SubnetPrefix, Counter: true}, Metric{Name: "kernel.established", Prefix: SubnetPrefix})
 }
 
 // quantity is a number that is not negative, and its unit.

@@ -15,6 +15,7 @@ type Scope struct {
 	Metrics []Metric // [Metrics], and the caller's own
 	Groups  []string // of clients
 	Nodes   []string
+	Subnets []string
 }
 
 // operatorChars end the name of a metric.
@@ -77,13 +78,19 @@ func (c *Condition) parseName() error {
 // [Scope.ParsePair] to tell an error in a key from one in its value.
 func (s *Scope) Lookup(name string) (Condition, error) {
 	name = strings.TrimSpace(name)
-	prefixes := map[Prefix][]string{GroupPrefix: s.Groups, NodePrefix: s.Nodes}
+	prefixes := map[Prefix][]string{GroupPrefix: s.Groups, NodePrefix: s.Nodes, SubnetPrefix: s.Subnets}
 	var plain, prefixed []string
 	for _, m := range s.Metrics {
-		if m.Name == name {
+		switch {
+		case m.Name == name && m.Prefix == SubnetPrefix:
+			return Condition{}, s.wrongPrefix(name, "", prefixes)
+		case m.Name == name:
 			return Condition{Metric: m}, nil
+		case m.Prefix == SubnetPrefix:
+			plain = append(plain, "SUBNET."+m.Name)
+		default:
+			plain = append(plain, m.Name)
 		}
-		plain = append(plain, m.Name)
 	}
 	for _, m := range s.Metrics {
 		for _, p := range prefixes[m.Prefix] {
@@ -101,20 +108,31 @@ func (s *Scope) Lookup(name string) (Condition, error) {
 	}
 	for _, m := range s.Metrics {
 		if p, ok := strings.CutSuffix(name, "."+m.Name); ok {
-			return Condition{}, wrongPrefix(&m, p, prefixes[m.Prefix])
+			return Condition{}, s.wrongPrefix(m.Name, p, prefixes)
 		}
 	}
 	return Condition{}, Unknown("metric", name, plain)
 }
 
-func wrongPrefix(m *Metric, prefix string, known []string) error {
-	switch {
-	case len(known) == 0:
-		return fmt.Errorf("%s takes no prefix here: remove %q", m.Name, prefix+".")
-	case m.Prefix == GroupPrefix:
-		return Unknown("client group", prefix, known)
+// wrongPrefix is the error for a prefix, or the lack of one, that no metric of this name takes.
+func (s *Scope) wrongPrefix(metric, prefix string, prefixes map[Prefix][]string) error {
+	var kinds, known []string
+	for _, m := range s.Metrics {
+		if m.Name == metric && len(prefixes[m.Prefix]) > 0 {
+			kinds = append(kinds, map[Prefix]string{GroupPrefix: "client group", NodePrefix: "node", SubnetPrefix: "subnet"}[m.Prefix])
+			known = append(known, prefixes[m.Prefix]...)
+		}
 	}
-	return Unknown("node", prefix, known)
+	ofSubnet := s.Metrics[slices.IndexFunc(s.Metrics, func(m Metric) bool { return m.Name == metric })].Prefix == SubnetPrefix
+	switch {
+	case len(known) == 0 && ofSubnet:
+		return fmt.Errorf("%s is measured in a subnet, and there is none", metric)
+	case len(known) == 0:
+		return fmt.Errorf("%s takes no prefix here: remove %q", metric, prefix+".")
+	case prefix == "":
+		return fmt.Errorf("%s needs the name of a subnet (example: %s.%[1]s)", metric, known[0])
+	}
+	return Unknown(strings.Join(kinds, " or "), prefix, known)
 }
 
 // Unknown is the error for a name that is not among known. It suggests the nearest one, or lists all where none is near.

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // kernelCount counts the connections of one broker's client listeners, over all its restarts. It is nil if no condition needs it.
@@ -20,7 +23,9 @@ type kernelCount struct {
 }
 
 func (r *run) countInKernel(ctx context.Context) error {
-	if !uses(r.lab, "kernel.") {
+	if !slices.ContainsFunc(checksOf(r.lab), func(c *topology.Check) bool {
+		return c.Metric.Prefix == condition.NodePrefix && strings.HasPrefix(c.Metric.Name, "kernel.")
+	}) {
 		return nil
 	}
 	r.kernels = map[string]*kernelCount{}
@@ -56,7 +61,7 @@ func (r *run) observe(ctx context.Context, name string) (*kernelsource.Observer,
 	return observer, nil
 }
 
-// resetKernel begins a step's high-water marks and overflows.
+// resetKernel begins a step's high-water marks, overflows and attempts.
 func (r *run) resetKernel(ctx context.Context) error {
 	for _, k := range r.kernels {
 		counts, err := k.observer.Counts(ctx)
@@ -66,7 +71,7 @@ func (r *run) resetKernel(ctx context.Context) error {
 		}
 		k.overflows = -drops(&counts)
 	}
-	return nil
+	return r.resetAttempts()
 }
 
 func (k *kernelCount) resetMarks() error {

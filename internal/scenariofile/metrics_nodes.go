@@ -20,6 +20,9 @@ import (
 
 // observeNodes reads a broker or kernel metric, summed over the brokers that the condition is about.
 func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Observation {
+	if o, ok := r.observeSubnet(ctx, c); ok {
+		return o
+	}
 	if c.Metric.Name == mismatchesMetric {
 		return r.observeMismatches(ctx, c)
 	}

@@ -57,7 +57,8 @@ type run struct {
 	population population
 	admins     map[string]*adminConn // by node
 	kernels    map[string]*kernelCount
-	programs   []*program // in the background
+	attempts   map[string]int // of each subnet that a condition counts them in, before the step
+	programs   []*program     // in the background
 	stopped    map[string]bool
 	started    map[string]int // the most clients of each group that had started at the end of a step
 

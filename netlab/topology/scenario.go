@@ -143,6 +143,8 @@ type Check struct {
 	condition.Condition
 
 	At Position
+	// Subnets are those that the metric of a subnet sums. Other metrics have none.
+	Subnets []string
 }
 
 // scenario resolves the keys clients and steps. It returns nil if the file has neither.
@@ -159,6 +161,7 @@ func (r *resolver) scenario(clients map[string]FileClients, steps []FileStep, la
 	for i := range steps {
 		s.Steps = append(s.Steps, state.step(fmt.Sprintf("steps[%d]", i), &steps[i]))
 	}
+	state.checkSubnetsAreUsed(s.Steps)
 	return s
 }
 

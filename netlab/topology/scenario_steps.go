@@ -32,7 +32,10 @@ func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
 		names = append(names, groups[i].Name)
 	}
 	return &stepResolver{
-		resolver: r, lab: lab, groups: groups, scope: condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers()},
+		resolver: r, lab: lab, groups: groups,
+		scope: condition.Scope{
+			Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers(), Subnets: append(natural(r.sets), lab.subnetNames()...),
+		},
 		connected: map[string]bool{}, stopped: map[string]bool{}, cut: map[[2]string]bool{}, links: map[string]Link{},
 	}
 }
@@ -111,10 +114,38 @@ func (r *stepResolver) checks(path string, given map[string]Text) []Check {
 		case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
 			r.at(at, "%s needs a node of kind broker or kafka", metric)
 		default:
-			all = append(all, Check{c, r.position(at)})
+			all = append(all, Check{Condition: c, At: r.position(at), Subnets: r.subnetsOf(&c)})
 		}
 	}
 	return all
+}
+
+// subnetsOf returns the subnets that a condition is about.
+func (r *stepResolver) subnetsOf(c *condition.Condition) []string {
+	switch {
+	case c.Metric.Prefix != condition.SubnetPrefix:
+		return nil
+	case slices.Contains(r.lab.subnetNames(), c.Prefix):
+		return []string{c.Prefix}
+	}
+	return (&Lab{Subnets: r.sets[c.Prefix]}).subnetNames()
+}
+
+// checkSubnetsAreUsed refuses conditions on subnets in which nothing connects.
+func (r *stepResolver) checkSubnetsAreUsed(steps []Step) {
+	if len(r.problems) > 0 { // a group or a program may have lost its subnet
+		return
+	}
+	for i := range steps {
+		for _, c := range slices.Concat(steps[i].Until, steps[i].Assert) {
+			clients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
+			programs := slices.ContainsFunc(steps, func(s Step) bool { return s.Action == ActionExec && slices.Contains(c.Subnets, s.Names[0]) })
+			if len(c.Subnets) > 0 && !clients && !programs {
+				r.problems = append(r.problems, Problem{r.file, c.At.Line, c.At.Column,
+					c.Prefix + "." + c.Metric.Name + " is always 0: no client group or program is in subnet " + c.Prefix})
+			}
+		}
+	}
 }
 
 // wait checks that the step waits in one way, and long enough for its conditions to mean something.
