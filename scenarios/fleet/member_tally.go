@@ -107,12 +107,14 @@ func (m *member) ended(t *Tally, r *Record) {
 		t.Counts[CountTimeouts]++
 		m.addUnfinished(t.GivenUp, r, r.Ended)
 	}
+	onPurpose := r.Outcome == ClosedByClient || r.Outcome == Abandoned
+	m.admitted = onPurpose && m.state == connected // a client that loses its connection is due for admission again
 	if m.state == connected {
 		m.state, m.since = waiting, r.Ended
 	}
 	m.client, m.sent, m.throttled = nil, time.Time{}, false
 	switch {
-	case r.Outcome == ClosedByClient || r.Outcome == Abandoned:
+	case onPurpose:
 		return
 	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // no socket could be set up
 		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s", r.Group, r.Error))
@@ -130,7 +132,7 @@ func (m *member) ended(t *Tally, r *Record) {
 	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, during[r.Phase], r.Error)
 }
 
-// leave ends the member. If it was still to be admitted, its wait stays in the tally.
+// leave ends the member. If it was still to be admitted, at first or again, its wait stays in the tally.
 func (m *member) leave(t *Tally) {
 	if wait := time.Since(m.since); wait > 0 && !m.admitted && m.cohort.behaviour().authenticates() {
 		t.GivenUp[AdmissionLatency] = append(t.GivenUp[AdmissionLatency], wait)
