@@ -25,7 +25,10 @@ const connectApps = "  - connect: apps\n    until: {connected: 5}\n"
 
 type scenarioRun struct {
 	Outcome   string
-	Scenarios []struct{ File, Outcome, Message, Lab string }
+	Scenarios []struct {
+		File, Outcome, Message, Lab string
+		Steps                       []struct{ Causes []string }
+	}
 }
 
 // runScenarios runs files, and returns the exit status and the JSON result.
@@ -105,6 +108,12 @@ func TestAConditionThatCannotBeMeasuredExitsWithTwo(t *testing.T) {
 		{"stopped", "  - {stop: broker1, assert: {broker.connections: 0}}\n", "the broker is stopped"},
 		{"no-response", "  - {connect: pollers, until: {connected: 1}}\n  - {cut: [dc, broker1], for: 200ms, assert: {denied: 0}}\n", "got no response"},
 		{"idle", connectApps + "    assert: {denied: 0}\n", "got no response"},
+		{"earlier-group", connectApps + "  - {connect: more, until: {connected: 5}, assert: {more.failed: 0}}\n", "it holds before more has connected"},
+		{"no-attempts", connectApps + "  - {for: 100ms, assert: {refused: 0, failed: 0}}\n", "no evidence: 0 of 0 attempts"},
+		{
+			"never-back", "  - {connect: pollers, until: {connected: 1}}\n  - {connect: apps, until: {connected: 6}}\n" +
+				"  - {restart: broker1, until: {waiting: 0}, assert: {admission.max: \"< 1h\"}}\n", "1 of 6 samples did not finish",
+		},
 		{"no-program", "  - exec: {in: dc, cmd: ./missing}\n", "could not run the program of line 9"},
 	})
 	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
@@ -138,4 +147,96 @@ func TestSetComparesValuesAndKeepsTheLabOfTheOneThatFails(t *testing.T) {
 	if got := brokerlab(t, "lab", "down", r.Scenarios[0].Lab); got.code != 0 {
 		t.Errorf("lab down of the kept lab = exit %d %s", got.code, got.stderr)
 	}
+}
+
+func TestAnUpperBoundWaitsForTheFirstAttemptsOfANewGroup(t *testing.T) {
+	code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", `name: test
+nodes: {broker1: {kind: broker}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {wrong: {count: 1, listener: SASL_SSL, user: bob, password: guess}}
+steps:
+  - {connect: wrong, until: {attempts: 1}, assert: {failed: 0}}
+`))
+	if want := "failed: expected = 0, observed 1 (1 of 1 attempt)"; code != 1 || !strings.Contains(r.Scenarios[0].Message, want) {
+		t.Errorf("run = exit %d %+v, want exit 1 and %q", code, r, want)
+	}
+}
+
+func TestPeaksOfTwoBrokersAreNotTakenForOneInstant(t *testing.T) {
+	kit.Long(t, "it starts a cluster")
+	needEveryFeature(t)
+	code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", `name: test
+nodes: {broker1: {kind: broker}, broker2: {kind: broker}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {a: {count: 3, to: broker1}, b: {count: 2, to: broker2}}
+steps:
+  - {connect: [a, b], until: {connected: 5}, assert: {kernel.served.max: 5}}
+  - {disconnect: a, until: {kernel.served: 2}, assert: {kernel.served.max: "<= 5"}}
+  - {connect: a, until: {connected: 5}}
+  - {disconnect: b, until: {kernel.served: 3}, assert: {kernel.served.max: ">= 5"}}
+`))
+	if want := "a.yaml:9:57: assert kernel.served.max: expected >= 5, observed 3 to 5"; code != 2 || !strings.Contains(r.Scenarios[0].Message, want) {
+		t.Errorf("run = exit %d %+v, want exit 2 and %q", code, r, want)
+	}
+}
+
+// expectCauses runs 20 clients from one address against each limit, and expects the failure to name that limit and no other.
+func expectCauses(t *testing.T, flags ...string) {
+	t.Helper()
+	const connect = "  - {connect: a, until: {connected: 20}, timeout: 1s}\n"
+	for name, c := range map[string]struct{ config, steps, cause string }{
+		"listener": {"listener.name.ssl.max.connections: 5, max.connections: 6", connect, "SSL on broker1 is full: listener.name.ssl.max.connections=5"},
+		"altered": {
+			"max.connections: 50, max.connections.per.ip: 30", "  - config: {broker1: {max.connections: 5}}\n" + connect, "broker1 is full: max.connections=5",
+		},
+		"tls":    {"max.ssl.connections: 5", connect, "the TLS listeners of broker1 are full: max.ssl.connections=5"},
+		"per-ip": {"max.connections.per.ip: 5", connect, "10.1.0.7 is at its limit on broker1: max.connections.per.ip=5"},
+		"override": {
+			`max.connections.per.ip: 5, max.connections.per.ip.overrides: "10.1.0.7:0"`, connect,
+			"10.1.0.7 is at its limit on broker1: max.connections.per.ip.overrides=10.1.0.7:0",
+		},
+		"rate": {"max.connection.creation.rate: 1", connect, "broker1 has reached its connection rate: max.connection.creation.rate=1"},
+		"quota": {
+			"", "  - quota: {ip: 10.1.0.7, connection_creation_rate: 1}\n  - {connect: a, until: {refused: \"> 0\"}, assert: {connected: 20}}\n",
+			"group a has exceeded the quota of ip 10.1.0.7: connection_creation_rate=1",
+		},
+		"queue": {
+			"listener.name.ssl.max.connections: 5, socket.listen.backlog.size: 2", connect,
+			"SSL on broker1 is full: listener.name.ssl.max.connections=5|the accept queue of SSL on broker1 is full: socket.listen.backlog.size=2",
+		},
+		"stopped": {"", "  - stop: broker1\n" + connect, "broker1 is stopped"},
+		"cut":     {"max.connections: 5", "  - cut: [dc, broker1]\n" + connect, "the network between broker1 and dc is cut"},
+	} {
+		if len(flags) > 0 && (name == "tls" || name == "stopped" || name == "cut") {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			if name != "listener" {
+				kit.Long(t, "each case waits for its timeout")
+			}
+			steps := c.steps
+			if len(flags) > 0 {
+				steps = strings.ReplaceAll(steps, "timeout: 1s", "timeout: 6s")
+			}
+			file := writeFile(t, t.TempDir(), "a.yaml", "name: test\nnodes: {broker1: {kind: broker, config: {"+c.config+"}}}\n"+
+				"subnets: {dc: {cidr: 10.1.0.0/24}}\nclients: {a: {count: 20, from: 10.1.0.7, listener: SSL, user: alice}}\nsteps:\n"+steps)
+			code, r := runScenarios(t, append([]string{file}, flags...)...)
+			if s := r.Scenarios[0]; code != 1 || strings.Join(s.Steps[len(s.Steps)-1].Causes, "|") != c.cause ||
+				!strings.Contains(s.Message, strings.ReplaceAll(c.cause, "|", "\n")) {
+				t.Errorf("run = exit %d %+v, want exit 1 and the causes %q", code, s, c.cause)
+			}
+		})
+	}
+}
+
+func TestAFailureNamesItsCause(t *testing.T) {
+	needEveryFeature(t)
+	expectCauses(t)
+}
+
+func TestAFailureOnApacheKafkaNamesItsCause(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka for each limit")
+	needEveryFeature(t)
+	needKafka(t, "4.4.0")
+	expectCauses(t, "--target", "kafka")
 }

@@ -96,7 +96,7 @@ subnets: {dc: {cidr: 10.1.0.0/24}}
 clients: {held: {count: 9, listener: SSL, parallel: 1}, all: {count: 3, listener: PLAINTEXT}}
 steps:
   - {connect: [held, all], until: {held.connected: 2, all.connected: 3}}
-  - {for: 300ms, assert: {held.waiting: 1}}
+  - {for: 300ms, assert: {held.waiting: 1, all.refused: 0}}
   - disconnect: [held, all]
 `))
 	g.Expect(code).To(gomega.Equal(0))
@@ -104,6 +104,7 @@ steps:
 		g.Expect(read(t, filepath.Join(dir, name))).To(gomega.And(
 			gomega.ContainSubstring("Step 2: held: 6 of 9 clients have not started yet"),
 			gomega.ContainSubstring("6 of 9 clients of group held, not started by the end"),
+			gomega.ContainSubstring("all.refused = 0 in step 2 (no evidence: 0 of 0 attempts)"),
 			gomega.Not(gomega.ContainSubstring("of group all"))), name)
 	}
 	g.Expect(read(t, filepath.Join(dir, "report.html"))).To(gomega.ContainSubstring("<span>passed, but not everything was checked</span>"))

@@ -2,6 +2,7 @@ package condition
 
 import (
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -42,6 +43,7 @@ const (
 	Passed      Outcome = "passed"
 	Failed      Outcome = "failed"
 	NotMeasured Outcome = "not measured"
+	NoEvidence  Outcome = "no evidence" // it holds for an [Observation.Empty]
 )
 
 // Result is the outcome of a condition and what it rests on.
@@ -49,19 +51,31 @@ type Result struct {
 	Outcome  Outcome
 	Observed string // for people; "" without an observation
 	Note     string // the source of the value, or why the condition was not measured
+	Gap      *Gap   // that keeps the condition from being measured, if one does
 }
 
 // Check evaluates c.
 func (c *Condition) Check(o Observation) Result {
+	if !o.Measured && len(o.Gaps) > 0 {
+		return Result{Outcome: NotMeasured, Note: o.Gaps[0].Why, Gap: &o.Gaps[0]}
+	}
 	if !o.Measured || math.IsNaN(o.Low) || math.IsNaN(o.High) || c.Name != "" && o.Name == "" {
 		return Result{Outcome: NotMeasured, Note: o.Note}
 	}
 	r := Result{Observed: c.observed(o), Note: o.Note}
+	gap := slices.IndexFunc(o.Gaps, func(g Gap) bool {
+		always, _ := c.holds(Between(min(o.Low, g.Low), max(o.High, g.High), ""))
+		return !always
+	})
 	switch always, never := c.holds(o); {
-	case always:
-		r.Outcome = Passed
 	case never:
 		r.Outcome = Failed
+	case gap >= 0:
+		r.Outcome, r.Note, r.Gap = NotMeasured, o.Gaps[gap].Why, &o.Gaps[gap]
+	case always && o.Empty:
+		r.Outcome = NoEvidence
+	case always:
+		r.Outcome = Passed
 	default:
 		r.Outcome, r.Note = NotMeasured, "only a bound is known, and it does not decide the condition; "+o.Note
 	}

@@ -2,6 +2,7 @@ package condition
 
 import (
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -155,12 +156,12 @@ func TestPercentilesCountWaitingClientsWithTheirWaitSoFar(t *testing.T) {
 	for percent, want := range map[int]Observation{
 		50: Exactly(1, "clients"), 90: Exactly(1, "clients"), 99: AtLeast(3, "clients"), 100: AtLeast(3, "clients"),
 	} {
-		if got := s.Percentile(percent); got != want {
+		if got := s.Percentile(percent); !reflect.DeepEqual(got, want) {
 			t.Errorf("Percentile(%d) = %+v, want %+v", percent, got, want)
 		}
 	}
 	s = Samples{Finished: []time.Duration{4 * time.Second, 2 * time.Second}, Waiting: []time.Duration{time.Second}}
-	if got, want := s.Percentile(50), Between(2, 4, "clients"); got != want {
+	if got, want := s.Percentile(50), Between(2, 4, "clients"); !reflect.DeepEqual(got, want) {
 		t.Errorf("the median beside a client that has just begun = %+v, want %+v", got, want)
 	}
 	if got := (&Samples{}).Percentile(50); got.Measured {

@@ -15,6 +15,17 @@ type Observation struct {
 	Name string
 	// Note is the source of the value, or the reason why there is none.
 	Note string
+	// Gaps are what the observation does not cover.
+	Gaps []Gap
+	// Empty is set for a count of nothing, such as the refusals among no attempts. It can fail a condition, but not pass one.
+	Empty bool
+}
+
+// Gap is missing evidence. A condition passes only if it also holds for every value that the evidence could show.
+type Gap struct {
+	Why       string
+	Low, High float64       // of those values
+	Wait      time.Duration // how long the evidence may still take; 0 if it is not on its way
 }
 
 // Exactly is a value that was measured by source.

@@ -1,10 +1,11 @@
 package scenariofile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
@@ -39,42 +40,50 @@ func (all tallies) sum(group string) *fleet.Tally {
 	return total
 }
 
-// withoutSamples returns the tallies without their latencies, which are costly to sum.
-func (all tallies) withoutSamples() tallies {
-	light := tallies{}
-	for name, t := range all {
-		short := *t
-		short.Finished, short.Pending, short.GivenUp = nil, nil, nil
-		light[name] = &short
-	}
-	return light
-}
-
-// figures returns the gauges and counters by group.
-func (all tallies) figures() map[string]map[string]int {
-	groups := map[string]map[string]int{}
-	for name, t := range all {
-		groups[name] = map[string]int{"connected": t.Connected, "waiting": t.Waiting}
+// figures returns the gauges and counters by group, as far as each measures them.
+func (all groups) figures() map[string]map[string]int {
+	figures := map[string]map[string]int{}
+	for _, g := range all {
+		own := map[string]int{"connected": g.Connected, "waiting": g.Waiting, "connections": g.Open, "working": g.Working}
 		for _, m := range condition.ScenarioMetrics() {
 			if m.Counter && m.Prefix == condition.GroupPrefix {
-				groups[name][m.Name] = t.Counts[fleet.Counter(m.Name)]
+				own[m.Name] = g.Counts[fleet.Counter(m.Name)]
 			}
 		}
+		maps.DeleteFunc(own, func(metric string, _ int) bool { return g.source(metric) == "" })
+		figures[g.spec.Name] = own
 	}
-	return groups
+	return figures
+}
+
+// source returns what measures a metric for the group, or "" if nothing does.
+func (g *group) source(metric string) string {
+	switch {
+	case g.spec.App == nil && metric == "working":
+		return ""
+	case !g.isReal():
+		return "clients"
+	case metric == "connections" || metric == "attempts":
+		return "kernel"
+	case slices.Contains([]string{"working", "responses", "errors", "denied", "records"}, metric):
+		return "library"
+	}
+	return ""
 }
 
 // lastErrors explains a step that did not pass by the groups that met an error. It says so if a group has recovered since.
-func (r *run) lastErrors() []string {
+func (all groups) lastErrors() []string {
 	var lines []string
-	for _, name := range slices.Sorted(maps.Keys(r.tallies)) {
-		t := r.tallies[name]
-		state := fmt.Sprintf("%d connected, %d waiting; last error", t.Connected, t.Waiting)
-		if t.Connected == r.group(name).Count && t.Counts[fleet.CountErrors] == 0 {
-			state = "all connected; recovered from"
+	for _, g := range all {
+		well, word, state := g.Connected, "connected", fmt.Sprintf("%d connected, %d waiting; last error", g.Connected, g.Waiting)
+		if g.spec.App != nil {
+			well, word, state = g.Working, "working", fmt.Sprintf("%d of %d working; last error", g.Working, g.spec.Count)
 		}
-		if t.LastError != "" {
-			lines = append(lines, fmt.Sprintf("%s: %s: %s", name, state, report.Clean(t.LastError)))
+		if well == g.spec.Count && g.Counts[fleet.CountErrors] == 0 {
+			state = "all " + word + "; recovered from"
+		}
+		if g.LastError != "" {
+			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.spec.Name, state, report.Clean(g.LastError)))
 		}
 	}
 	const most = 20
@@ -91,95 +100,82 @@ func latencies() map[string]fleet.Latency {
 	}
 }
 
-// absent names the clients that the step's conditions do not cover, although it passed.
-func (r *run) absent() []string {
+// absent names the clients that the step's conditions may not cover, although it passed.
+func (all groups) absent() []string {
 	var lines []string
-	for _, name := range slices.Sorted(maps.Keys(r.tallies)) {
-		t, count := r.tallies[name], r.group(name).Count
-		if t.NotDue > 0 {
-			pace := "rate"
-			if r.group(name).Parallel > 0 {
-				pace = "rate or parallel"
+	for _, g := range all {
+		say := func(n int, text, lastError string) {
+			if n > 0 {
+				lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %d of %d %s: %s", g.spec.Name, n, g.spec.Count, text, report.Clean(lastError)), ": "))
 			}
-			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have not started yet, because of their %s", name, t.NotDue, count, pace))
 		}
-		if t.GaveUp > 0 && t.LastError != "" {
-			lines = append(lines, fmt.Sprintf("%s: %d of %d clients have given up: %s", name, t.GaveUp, count, report.Clean(t.LastError)))
+		pace := "rate"
+		if g.spec.Parallel > 0 {
+			pace = "rate or parallel"
+		}
+		say(g.NotDue, "clients have not started yet, because of their "+pace, "")
+		switch {
+		case g.spec.App != nil:
+			say(g.running()-g.Working-max(g.Undecided-g.NotDue, 0), "applications are not working", g.LastError)
+		case g.GaveUp > 0 && g.LastError != "":
+			say(g.GaveUp, "clients have given up", g.LastError)
+		case g.fresh && g.Connected == 0 && g.waited:
+			say(g.Waiting, "clients are not connected", g.LastError)
 		}
 	}
 	return lines
 }
 
 // check judges a condition on a client metric.
-func (all tallies) check(kind string, c *topology.Check) CheckResult {
-	if c.Metric.Latency == "" {
-		all = all.withoutSamples()
-	}
-	o, doubt := observeClients(all.sum(c.Prefix), &c.Metric, kind == "until")
-	result := judge(kind, c, o, doubt)
-	if result.Outcome == Failed || !ofResponses(&c.Metric) && c.Metric.Latency != "request" {
-		return result
-	}
-	if unheard := all.unheard(c, o); unheard != "" {
-		result.Outcome, result.Note, result.awaitsResponse = Inconclusive, unheard, true
-	}
-	return result
-}
-
-// unheard names a group whose missing responses could break a condition on responses, or returns "". The responses of other
-// clients say nothing about those that are throttled or get none.
-func (all tallies) unheard(c *topology.Check, o condition.Observation) string {
-	holdsUpTo := func(high float64) bool {
-		return c.Check(condition.Between(o.Low, max(o.High, high), "")).Outcome == condition.Passed
-	}
-	if holdsUpTo(math.MaxInt64) {
-		return ""
-	}
-	throttling := c.Metric.Latency != "" || fleet.Counter(c.Metric.Name) == fleet.CountThrottled && !holdsUpTo(float64(all.sum(c.Prefix).Throttled))
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		t := all[name]
-		silent := t.Requests && t.Connected+t.Waiting > 0 && t.Counts[fleet.CountResponses] == 0
-		switch {
-		case c.Prefix != "" && c.Prefix != name:
-		case t.Throttled > 0 && (throttling || silent):
-			return fmt.Sprintf("group %s is still throttled: %d of its clients had a throttle time in their latest response", name, t.Throttled)
-		case silent && c.Prefix == "" && c.Check(o).Outcome == condition.Passed:
-			return fmt.Sprintf("group %s got no response in this step: wait longer, or check the other groups by name", name)
-		}
-	}
-	return ""
-}
-
-// ofResponses reports whether m counts a part of the responses.
-func ofResponses(m *condition.Metric) bool {
-	return slices.Contains([]fleet.Counter{fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled}, fleet.Counter(m.Name))
-}
-
-// observeClients reads a client metric. A doubt says why the value cannot make a condition pass.
-func observeClients(t *fleet.Tally, m *condition.Metric, until bool) (o condition.Observation, doubt string) {
+func (all groups) check(kind string, c *topology.Check) CheckResult {
+	m, until := &c.Metric, kind == "until"
+	covered := slices.DeleteFunc(slices.Clone(all), func(g *group) bool { return c.Prefix != "" && c.Prefix != g.spec.Name })
+	measured := slices.DeleteFunc(slices.Clone(covered), func(g *group) bool { return g.source(m.Name) == "" })
+	t := measured.sum(m.Latency != "")
+	var o condition.Observation
 	switch {
 	case m.Latency != "":
 		o = percentile(t, m)
 	case m.Counter:
-		o = condition.Exactly(float64(t.Counts[fleet.Counter(m.Name)]), "clients")
+		o = measured.count(fleet.Counter(m.Name))
 	case m.Name == "connections":
-		o = condition.Exactly(float64(t.Open), "clients")
+		o = condition.Exactly(float64(t.Open), measured.sources(m.Name))
 	case m.Name == "working":
-		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), "clients")
+		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), measured.sources(m.Name))
 	default:
 		o = gauge(t, m.Name, until)
 	}
-	switch {
-	case !t.Started:
-		doubt = "no step has connected these clients yet"
-	case m.Latency != "" && until && t.NotDue > 0:
-		doubt = fmt.Sprintf("%d clients are not due yet", t.NotDue)
-	case ofResponses(m) && t.Counts[fleet.CountResponses] == 0:
-		doubt = "the clients got no response in this step (only metadata, produce and consume clients send requests)"
-	case m.Counter && t.GaveUp > 0 && t.Connected+t.Waiting+t.NotDue == 0 && len(t.Counts) == 0:
-		doubt = "all of these clients gave up in an earlier step, and do not reconnect"
+	if i := slices.IndexFunc(covered, func(g *group) bool { return g.isReal() && g.source(m.Name) == "" }); i >= 0 {
+		o = condition.Unavailable(fmt.Sprintf("the library of group %s does not report %s", covered[i].spec.Name, m.Name))
+	} else {
+		o.Gaps = measured.gaps(c, &o, until)
 	}
-	return o, doubt
+	return judge(kind, c, o)
+}
+
+// sum adds the groups' tallies. Latencies are costly to sum, and are left out unless samples is set.
+func (all groups) sum(samples bool) *fleet.Tally {
+	total := fleet.NewTally()
+	for _, g := range all {
+		t := *g.Tally
+		if samples {
+			total.GivenUp[fleet.AdmissionLatency] = append(total.GivenUp[fleet.AdmissionLatency], g.gaveUp...)
+		} else {
+			t.Finished, t.Pending, t.GivenUp = nil, nil, nil
+		}
+		total.Add(&t)
+	}
+	return total
+}
+
+// sources names what measures a metric for the groups.
+func (all groups) sources(metric string) string {
+	var names []string
+	for _, g := range all {
+		names = append(names, g.source(metric))
+	}
+	slices.Sort(names)
+	return cmp.Or(strings.Join(slices.Compact(names), " and "), "clients")
 }
 
 // gauge reads connected or waiting.

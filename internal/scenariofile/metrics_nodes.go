@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
+const servedMaxMetric = "kernel.served.max"
+
 // observeNodes reads a broker or kernel metric, summed over the brokers that the condition is about.
 func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Observation {
 	if o, ok := r.observeSubnet(ctx, c); ok {
@@ -26,21 +29,36 @@ func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Obs
 	if c.Metric.Name == mismatchesMetric {
 		return r.observeMismatches(ctx, c)
 	}
-	sum, running := condition.Exactly(0, ""), false
-	for _, n := range selected(r.lab, c) {
-		o := r.observeNode(ctx, n, c.Metric.Name)
+	brokers := selected(r.lab, c)
+	running := slices.ContainsFunc(brokers, func(n *topology.Node) bool { return !r.stopped[n.Name] })
+	if !running && (c.Metric.Name == servedMaxMetric || c.Metric.Name == "kernel.overflows") {
+		return condition.Unavailable("the broker is stopped")
+	}
+	sum, highest := r.sumNodes(ctx, brokers, c.Metric.Name)
+	if c.Metric.Name == servedMaxMetric && sum.Low > highest { // the brokers may have had their peaks at different times
+		now, _ := r.sumNodes(ctx, brokers, "kernel.served")
+		sum.Low = min(sum.Low, max(highest, now.Low))
+		if sum.Low < sum.High {
+			sum.Note += ", at most the sum of the brokers' peaks; a node prefix selects one"
+		}
+	}
+	return sum
+}
+
+// sumNodes adds a metric over brokers. highest is the largest value that one of them is known to have.
+func (r *run) sumNodes(ctx context.Context, brokers []*topology.Node, metric string) (sum condition.Observation, highest float64) {
+	sum = condition.Exactly(0, "")
+	for _, n := range brokers {
+		o := r.observeNode(ctx, n, metric)
 		if !o.Measured {
-			return condition.Unavailable(n.Name + ": " + o.Note)
+			return condition.Unavailable(n.Name + ": " + o.Note), 0
 		}
 		if sum.Low == sum.High { // the note of a bound stays
 			sum.Note = o.Note
 		}
-		sum.Low, sum.High, running = sum.Low+o.Low, sum.High+o.High, running || !r.stopped[n.Name]
+		sum.Low, sum.High, highest = sum.Low+o.Low, sum.High+o.High, max(highest, o.Low)
 	}
-	if !running && (c.Metric.Name == "kernel.served.max" || c.Metric.Name == "kernel.overflows") {
-		return condition.Unavailable("the broker is stopped")
-	}
-	return sum
+	return sum, highest
 }
 
 func (r *run) observeNode(ctx context.Context, n *topology.Node, metric string) condition.Observation {

@@ -21,6 +21,10 @@ func parseCheck(t *testing.T, text string) *topology.Check {
 	return &topology.Check{Condition: c}
 }
 
+func groupOf(name string, t *fleet.Tally) *group {
+	return &group{Tally: t, spec: &topology.Clients{Name: name, Count: 10, Every: time.Second}}
+}
+
 func TestAKernelCountDecidesOnlyWhatItsBoundsAllow(t *testing.T) {
 	report := func(exactness string, p broker.KernelPort) broker.KernelReport {
 		return broker.KernelReport{Mode: broker.KernelModeFull, Exactness: exactness, Ports: []broker.KernelPort{p}, Group: broker.KernelGauge{ServedMax: 10}}
@@ -46,7 +50,7 @@ func TestAKernelCountDecidesOnlyWhatItsBoundsAllow(t *testing.T) {
 		{mixed, "kernel.tls = 5", Inconclusive},
 	} {
 		check := parseCheck(t, c.condition)
-		if got := judge("assert", check, observeKernel(&c.counts, check.Metric.Name), ""); got.Outcome != c.want {
+		if got := judge("assert", check, observeKernel(&c.counts, check.Metric.Name)); got.Outcome != c.want {
 			t.Errorf("%s on %+v = %s, want %s", c.condition, c.counts, got.Outcome, c.want)
 		}
 	}
@@ -66,9 +70,7 @@ func TestUnfinishedWaitsCountInALatency(t *testing.T) {
 		"admission.max > 4s": Passed, "admission.max < 4s": Failed, "admission.max < 10s": Inconclusive, "admission.p50 < 4s": Passed,
 		"request.max < 3s": Passed, "handshake.max < 3s": Failed, "connect.max < 3s": Inconclusive,
 	} {
-		check := parseCheck(t, text)
-		o, doubt := observeClients(tally, &check.Metric, false)
-		if got := judge("assert", check, o, doubt); got.Outcome != want {
+		if got := (groups{groupOf("busy", tally)}).check("assert", parseCheck(t, text)); got.Outcome != want {
 			t.Errorf("%s = %s (%s), want %s", text, got.Outcome, got.Observed, want)
 		}
 	}
@@ -99,10 +101,8 @@ func TestClientsThatWereNotHeardFromDoNotPassACondition(t *testing.T) {
 		{fleet.Tally{GaveUp: 5}, "failed = 0", Inconclusive},
 		{fleet.Tally{GaveUp: 5, Counts: map[fleet.Counter]int{fleet.CountRefused: 5}}, "failed = 0", Passed},
 	} {
-		check := parseCheck(t, c.condition)
 		c.tally.Started = true
-		o, doubt := observeClients(&c.tally, &check.Metric, true)
-		if got := judge("until", check, o, doubt); got.Outcome != c.want {
+		if got := (groups{groupOf("busy", &c.tally)}).check("until", parseCheck(t, c.condition)); got.Outcome != c.want {
 			t.Errorf("%s on %+v = %s, want %s", c.condition, c.tally, got.Outcome, c.want)
 		}
 	}
@@ -143,7 +143,7 @@ func TestOneGroupsResponsesDoNotPassAConditionForAnother(t *testing.T) {
 		if c.note == "" {
 			want = Passed
 		}
-		got := tallies{"busy": busy, "other": &c.other}.check("assert", parseCheck(t, c.condition))
+		got := groups{groupOf("busy", busy), groupOf("other", &c.other)}.check("assert", parseCheck(t, c.condition))
 		if got.Outcome != want || !strings.Contains(got.Note, c.note) {
 			t.Errorf("%s beside %+v = %s (%s), want %s (%s)", c.condition, c.other, got.Outcome, got.Note, want, c.note)
 		}

@@ -19,8 +19,11 @@ func (s *StepResult) table() report.Table {
 	}
 	for i := range s.Checks {
 		c, state := &s.Checks[i], report.Failed
-		if c.Outcome == Passed {
+		switch {
+		case c.Outcome == Passed:
 			state = report.Passed
+		case c.NoEvidence:
+			state = report.Skipped
 		}
 		t.Rows = append(t.Rows, []string{strconv.Itoa(c.Line), c.Kind + " " + c.Metric, c.Expected, c.Observed, string(c.Outcome), c.Note})
 		t.States = append(t.States, state)
@@ -72,6 +75,9 @@ func (r *run) attachChecks() {
 		all = append(all, report.Check{Step: fmt.Sprintf("%d. %s", i+1, r.lab.Scenario.Steps[i].Name), Name: "did not run", State: report.Skipped})
 	}
 	report.Attach(all)
+	for _, what := range r.Result.Unchecked() {
+		report.Attach(report.Unchecked(what))
+	}
 	runsProgram := slices.ContainsFunc(r.lab.Scenario.Steps, func(s topology.Step) bool { return s.Action == topology.ActionExec })
 	if len(checksOf(r.lab)) == 0 && !runsProgram {
 		report.Attach(report.Unchecked("the clients and brokers: no step has until or assert"))
@@ -96,7 +102,11 @@ func (r *run) attachNotes() {
 // countStarted records how many clients have started by the end of a step. A later step may disconnect them.
 func (r *run) countStarted() {
 	for name, t := range r.tallies {
-		r.started[name] = max(r.started[name], t.Connected+t.Waiting+t.GaveUp)
+		started := t.Connected + t.Waiting + t.GaveUp
+		if c := r.group(name); c.App != nil {
+			started = c.Count - t.NotDue
+		}
+		r.started[name] = max(r.started[name], started)
 	}
 }
 

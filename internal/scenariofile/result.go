@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -58,8 +59,12 @@ type StepResult struct {
 	Seconds float64       `json:"seconds"`
 	Checks  []CheckResult `json:"checks"`
 	Notes   []string      `json:"notes,omitempty"`
+	// Causes are the limits that were reached, the stopped nodes and the cuts, if the step did not pass.
+	Causes []string `json:"causes,omitempty"`
 	// Groups has the gauges and counters of each client group that has been connected.
 	Groups map[string]map[string]int `json:"groups"`
+
+	gaveUp map[string][]time.Duration // by group, the admission waits of clients that gave up earlier in an outage that goes on
 }
 
 // CheckResult is one condition.
@@ -75,12 +80,14 @@ type CheckResult struct {
 	// Value is in seconds, bytes or a count. Unless Exact is set, it is a lower bound.
 	Value *float64 `json:"value,omitempty"`
 	Exact bool     `json:"exact"`
+	// NoEvidence marks an inconclusive condition that holds only because there was nothing to count. Its step can still pass.
+	NoEvidence bool `json:"noEvidence,omitempty"`
 
-	awaitsResponse bool // it is inconclusive until some clients get a response
+	wait time.Duration // how long the evidence that decides it may still take
 }
 
-// judge evaluates a condition. If doubt is set, it cannot pass.
-func judge(kind string, c *topology.Check, o condition.Observation, doubt string) CheckResult {
+// judge evaluates a condition.
+func judge(kind string, c *topology.Check, o condition.Observation) CheckResult {
 	checked := c.Check(o)
 	metric, expected, _ := strings.Cut(c.String(), " ")
 	r := CheckResult{
@@ -93,10 +100,14 @@ func judge(kind string, c *topology.Check, o condition.Observation, doubt string
 	switch {
 	case checked.Outcome == condition.Failed:
 		r.Outcome = Failed
-	case checked.Outcome == condition.Passed && doubt != "":
-		r.Note = doubt
 	case checked.Outcome == condition.Passed:
 		r.Outcome = Passed
+	case checked.Outcome == condition.NoEvidence:
+		r.NoEvidence, r.Note = true, "no evidence: "+r.Note
+	case checked.Gap != nil:
+		r.wait = checked.Gap.Wait
+	case o.Measured: // a bound, which may become exact
+		r.wait = settleTime
 	}
 	return r
 }
@@ -123,10 +134,30 @@ func Worst(outcomes ...Outcome) Outcome {
 	return Passed
 }
 
+// worstOf returns the outcome of conditions. Those without evidence count only if none has evidence.
 func worstOf(checks []CheckResult) Outcome {
-	worst := Passed
+	var outcomes []Outcome
 	for i := range checks {
-		worst = Worst(worst, checks[i].Outcome)
+		if !checks[i].NoEvidence {
+			outcomes = append(outcomes, checks[i].Outcome)
+		}
 	}
-	return worst
+	if len(outcomes) == 0 && len(checks) > 0 {
+		return Inconclusive
+	}
+	return Worst(outcomes...)
+}
+
+// Unchecked describes the conditions without evidence in the steps that passed.
+func (r *Result) Unchecked() []string {
+	var all []string
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		for k := range s.Checks {
+			if c := &s.Checks[k]; c.NoEvidence && s.Outcome == Passed {
+				all = append(all, fmt.Sprintf("%s %s in step %d (%s)", c.Metric, c.Expected, s.Number, c.Note))
+			}
+		}
+	}
+	return all
 }

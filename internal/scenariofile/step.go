@@ -24,12 +24,17 @@ const (
 type failedError struct{ error }
 
 func (r *run) runStep(ctx context.Context, i int) *StepResult {
-	s, began := &r.lab.Scenario.Steps[i], time.Now()
-	r.step = &StepResult{Number: i + 1, Name: s.Name, Line: s.At.Line, Checks: []CheckResult{}}
+	s, began, before := &r.lab.Scenario.Steps[i], time.Now(), r.groups()
+	r.step = &StepResult{Number: i + 1, Name: s.Name, Line: s.At.Line, Checks: []CheckResult{}, gaveUp: before.lostInOutage()}
 	r.tallies = tallies{}
 	r.progress(s.Name)
-	err := r.perform(ctx, s)
-	r.step.Seconds, r.step.Groups, r.step.Outcome = time.Since(began).Seconds(), r.tallies.figures(), worstOf(r.step.Checks)
+	var err error
+	if held := r.heldBefore(ctx, s, before); len(held) > 0 {
+		r.step.Checks = held
+	} else {
+		err = r.perform(ctx, s)
+	}
+	r.step.Seconds, r.step.Groups, r.step.Outcome = time.Since(began).Seconds(), r.groups().figures(), worstOf(r.step.Checks)
 	var lines []string
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
@@ -46,15 +51,16 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 		}
 	}
 	for k := range r.step.Checks {
-		if c := &r.step.Checks[k]; c.Outcome != Passed {
+		if c := &r.step.Checks[k]; c.Outcome != Passed && r.step.Outcome != Passed && (!c.NoEvidence || r.step.Outcome == Inconclusive) {
 			lines = append(lines, c.problem(r.Result.File))
 		}
 	}
 	if len(lines) > 0 {
-		r.step.Notes = append(r.step.Notes, r.lastErrors()...)
-		r.step.Message = strings.Join(append(lines, r.step.Notes...), "\n")
+		r.step.Causes = r.causes(ctx, began)
+		r.step.Notes = append(r.step.Notes, r.groups().lastErrors()...)
+		r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
 	} else {
-		r.step.Notes = append(r.step.Notes, r.absent()...)
+		r.step.Notes = append(r.step.Notes, r.groups().absent()...)
 	}
 	return r.step
 }
@@ -68,6 +74,7 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	}
 	if slices.Contains([]topology.Action{topology.ActionStop, topology.ActionKill, topology.ActionStart, topology.ActionRestart}, s.Action) {
 		r.sampler.skipClients()
+		r.sampler.arrivals.forget(s.Names)
 	}
 	if err := r.act(ctx, s); err != nil {
 		return err
@@ -82,10 +89,12 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 	if err != nil {
 		return err
 	}
+	limit := max(s.Timeout, settleTime)
 	if worstOf(until) != Passed {
+		limit = settleTime
 		r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
 	}
-	asserted, err := r.assert(ctx, s.Assert)
+	asserted, err := r.assert(ctx, s.Assert, limit)
 	if err == nil {
 		err = r.inspect(ctx)
 	}
@@ -109,7 +118,7 @@ func (r *run) wait(ctx context.Context, s *topology.Step) ([]CheckResult, error)
 		checks = r.evaluate(ctx, "until", s.Until)
 		text := fmt.Sprintf("%.0fs of %v", time.Since(began).Seconds(), limit)
 		for i := range checks {
-			if c := &checks[i]; c.Outcome != Passed {
+			if c := &checks[i]; c.Outcome != Passed && !c.NoEvidence {
 				text = fmt.Sprintf("%s is %s, waiting for %s, %s", c.Metric, cmp.Or(c.Observed, "unknown"), c.Expected, text)
 				break
 			}
@@ -120,28 +129,59 @@ func (r *run) wait(ctx context.Context, s *topology.Step) ([]CheckResult, error)
 	return checks, err
 }
 
-// assert checks conditions against the step as it has ended. One that is undecided because something is still under way gets
-// a moment more.
-func (r *run) assert(ctx context.Context, conditions []topology.Check) ([]CheckResult, error) {
-	checks := r.evaluate(ctx, "assert", conditions)
-	undecided := func(c *CheckResult) bool {
-		return c.awaitsResponse || c.Outcome == Inconclusive && c.Value != nil && !c.Exact
+// assert checks conditions against the step as it has ended. One whose evidence is on its way waits for it, up to limit.
+func (r *run) assert(ctx context.Context, conditions []topology.Check, limit time.Duration) ([]CheckResult, error) {
+	checks, began := r.evaluate(ctx, "assert", conditions), time.Now()
+	again := make([]bool, len(checks))
+	long := slices.ContainsFunc(checks, func(c CheckResult) bool { return c.wait > settleTime })
+	for i := range checks { // a counter that is 0 must stay so during a long wait, which no other step covers
+		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != Failed && checks[i].Value != nil && *checks[i].Value == 0
 	}
-	_, err := poll(ctx, settleTime, func() (bool, error) {
+	if !slices.ContainsFunc(checks, func(c CheckResult) bool { return c.wait > 0 }) {
+		return checks, nil
+	}
+	_, err := poll(ctx, limit, func() (bool, error) {
+		if err := r.refresh(ctx); err != nil {
+			return false, err
+		}
 		done := true
 		for i := range checks {
-			if !undecided(&checks[i]) {
-				continue
+			if c := &checks[i]; c.wait > 0 || again[i] {
+				*c = r.evaluate(ctx, "assert", conditions[i:i+1])[0]
+				if c.wait > time.Since(began) {
+					done = false
+					r.progress(c.Metric + " is undecided: " + c.Note)
+				}
 			}
-			if err := r.take(); err != nil {
-				return false, err
-			}
-			checks[i] = r.evaluate(ctx, "assert", conditions[i:i+1])[0]
-			done = done && !undecided(&checks[i])
 		}
 		return done, nil
 	})
 	return checks, err
+}
+
+// heldBefore returns the until of a connect step if it holds before the new clients have done anything, and otherwise nil. Such a
+// step would end at once, and say nothing about them.
+func (r *run) heldBefore(ctx context.Context, s *topology.Step, before groups) []CheckResult {
+	if s.Action != topology.ActionConnect {
+		return nil
+	}
+	start := before.atStart(r.lab, s.Names)
+	var checks []CheckResult
+	for i := range s.Until {
+		var c CheckResult
+		if until := &s.Until[i]; until.Metric.Prefix == condition.GroupPrefix {
+			c = start.check("until", until)
+		} else {
+			c = judge("until", until, r.observeNodes(ctx, until))
+		}
+		if c.Outcome != Passed && !c.NoEvidence {
+			return nil
+		}
+		c.Outcome, c.NoEvidence = Inconclusive, true
+		c.Note = fmt.Sprintf("it holds before %s has connected: use a group prefix or the new total", strings.Join(s.Names, ", "))
+		checks = append(checks, c)
+	}
+	return checks
 }
 
 // poll calls done until it reports true, and a last time when the limit has passed.
@@ -161,13 +201,13 @@ func poll(ctx context.Context, limit time.Duration, done func() (bool, error)) (
 }
 
 func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.Check) []CheckResult {
-	results := make([]CheckResult, len(conditions))
+	results, clients := make([]CheckResult, len(conditions)), r.groups()
 	for i := range conditions {
 		c := &conditions[i]
 		if c.Metric.Prefix == condition.GroupPrefix {
-			results[i] = r.tallies.check(kind, c)
+			results[i] = clients.check(kind, c)
 		} else {
-			results[i] = judge(kind, c, r.observeNodes(ctx, c), "")
+			results[i] = judge(kind, c, r.observeNodes(ctx, c))
 		}
 	}
 	return results

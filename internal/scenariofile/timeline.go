@@ -27,13 +27,14 @@ const (
 )
 
 // sampler makes a run's timeline. It reads totals from the brokers' metrics and the kernel's gauges, and lists no connections. Its
-// goroutine uses only the recorder and what does not change after the start.
+// goroutine uses only the recorder, the arrivals and what does not change after the start.
 type sampler struct {
 	*conntimeline.Recorder
 	every     time.Duration
 	observers map[string]*kernelsource.Observer // by broker
 	uncounted error                             // why there are none
 	stop      func()
+	arrivals  arrivals
 
 	connected, waiting report.Series
 	steps              []report.Step
@@ -101,7 +102,7 @@ func (s *sampler) kernelCount(ctx context.Context) (count *int64, source string)
 	if s.uncounted != nil {
 		return nil, s.uncounted.Error()
 	}
-	for _, observer := range s.observers {
+	for name, observer := range s.observers {
 		counts, err := observer.Gauges(ctx)
 		o := observeKernel(&counts, "kernel.established")
 		if err != nil {
@@ -110,6 +111,7 @@ func (s *sampler) kernelCount(ctx context.Context) (count *int64, source string)
 		if !o.Measured {
 			return nil, o.Note
 		}
+		s.arrivals.add(name, counts.Ports, time.Now())
 		if count == nil {
 			count, source = new(int64), "eBPF, exact"
 		}

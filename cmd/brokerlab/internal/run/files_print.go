@@ -71,9 +71,10 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		text.WriteString("\n" + t.Name + "\n")
 		_ = cli.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
 	}
-	counts := map[scenariofile.Outcome]int{}
+	counts, unchecked := map[scenariofile.Outcome]int{}, 0
 	for _, result := range summary.Scenarios {
 		counts[result.Outcome]++
+		unchecked += len(result.Unchecked())
 		if result.Outcome == scenariofile.Passed {
 			continue
 		}
@@ -93,6 +94,9 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		}
 	}
 	fmt.Fprintf(&text, "\n%s in %.0f s: %s (seed %d)\n", cli.Plural(len(summary.Scenarios), "scenario"), r.Seconds, strings.Join(parts, ", "), r.Seed)
+	if unchecked > 0 {
+		fmt.Fprintf(&text, "not checked: %s without evidence (marked ?)\n", cli.Plural(unchecked, "condition"))
+	}
 	if o.folder != "" {
 		text.WriteString("report: " + filepath.Join(o.folder, report.HTMLFile) + "\n")
 	}

@@ -1,0 +1,254 @@
+package scenariofile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// causes names what keeps clients out at the end of a step: stopped nodes, cuts, and limits that were observed to be reached. What
+// cannot be read is left out.
+func (r *run) causes(ctx context.Context, began time.Time) []string {
+	if ctx.Err() != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, adminTime)
+	defer cancel()
+	r.progress("looking for the cause")
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(r.stopped)) {
+		if r.stopped[name] {
+			lines = append(lines, name+" is stopped")
+		}
+	}
+	if status, err := r.live.Inspect(ctx); err == nil {
+		for _, c := range status.Cuts {
+			lines = append(lines, fmt.Sprintf("the network between %s and %s is cut", min(c.A, c.B), max(c.A, c.B)))
+		}
+	}
+	r.sampleBrokers(ctx)
+	window := time.Duration(0)
+	for _, name := range r.lab.ClientBrokers() {
+		if b, err := r.readLimits(ctx, name); err == nil {
+			full := b.full(r.own.connected)
+			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), b.rates(&r.sampler.arrivals, began, len(full) == 0), b.fullQueues())
+			window = max(window, b.window())
+		}
+	}
+	return append(lines, r.addressRates(max(window, time.Since(began)))...)
+}
+
+// brokerLimits is a running broker's limits and their usage.
+type brokerLimits struct {
+	*protocol.DescribeLimitsResponse
+	name    string
+	configs map[string]string // in effect, with the runner's additions
+}
+
+// readLimits opens no Kafka connection, which a full broker would not admit.
+func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error) {
+	pid, err := r.pid(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	static, err := serverconfig.Load(filepath.Join(r.live.Folder(), "nodes", name, "server.properties"), nil)
+	if err != nil {
+		return nil, err
+	}
+	configs := static.Properties
+	for key, value := range r.sampler.Dynamic(name) {
+		configs[key] = r.own.adjust(key, value)
+	}
+	lister, err := kafkalist.Open(ctx, pid, kafkalist.Options{})
+	if err != nil {
+		return nil, err
+	}
+	defer lister.Close() //nolint:errcheck // only read
+	listing, err := lister.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var slots map[string]int64
+	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker {
+		slots, _ = r.listenerCounts(ctx, n) // without them, the sockets count
+	}
+	return &brokerLimits{kafkalimits.FromProperties(configs, &listing, slots), name, configs}, nil
+}
+
+// full names the limits on open connections that have no free slot. runner says that one slot of max.connections is the runner's.
+func (b *brokerLimits) full(runner bool) []string {
+	var lines []string
+	for i := range b.Limits {
+		l := &b.Limits[i]
+		if reached := l.InUse >= float64(l.Value); !reached { // an unknown usage is NaN
+			continue
+		}
+		switch value := l.Value; {
+		case l.Name == kafkalimits.MaxSSLConnections:
+			lines = append(lines, fmt.Sprintf("the TLS listeners of %s are full: %s=%d", b.name, l.Name, value))
+		case l.Name != kafkalimits.MaxConnections:
+		case l.Scope == protocol.ScopeBroker:
+			if runner {
+				value--
+			}
+			lines = append(lines, fmt.Sprintf("%s is full: %s=%d", b.name, l.Name, value))
+		case l.SetBy != l.Name:
+			lines = append(lines, fmt.Sprintf("%s on %s is full: %s=%d", l.ListenerName, b.name, l.SetBy, value))
+		}
+	}
+	return lines
+}
+
+func (b *brokerLimits) fullQueues() []string {
+	var lines []string
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		if q := &l.AcceptQueue; q.Backlog > 0 && q.Length > q.Backlog { // Linux admits one more than the backlog
+			key := "socket.listen.backlog.size"
+			if b.number(key, q.Backlog) > q.Backlog {
+				key = "net.core.somaxconn"
+			}
+			lines = append(lines, fmt.Sprintf("the accept queue of %s on %s is full: %s=%d", l.ListenerName, b.name, key, q.Backlog))
+		}
+	}
+	return lines
+}
+
+// fullAddresses names the client addresses that are at their limit, unless their groups were not refused.
+func (b *brokerLimits) fullAddresses(clients groups) []string {
+	const most = 3
+	var lines []string
+	named := slices.ContainsFunc(b.Addresses, func(a protocol.DescribeLimitsResponseAddress) bool { return kafkalimits.IsHostName(a.Address) })
+	var own []netip.Addr // with an override
+	for i := range b.Addresses {
+		a := &b.Addresses[i]
+		addr, err := netip.ParseAddr(a.Address)
+		override := a.MaxSetBy == kafkalimits.PerIPOverrides
+		if override {
+			own = append(own, addr)
+		}
+		if err != nil || a.Connections < a.Max || named && !override { // an override for a host name may be that of any address
+			continue
+		}
+		from := slices.DeleteFunc(slices.Clone(clients), func(g *group) bool { return !g.comesFrom(addr) })
+		if !slices.ContainsFunc(from, (*group).refused) && (len(from) > 0 || a.Connections == 0) { // without a group, it is a program's
+			continue
+		}
+		value := strconv.FormatInt(a.Max, 10)
+		if override {
+			value = addr.String() + ":" + value
+		}
+		lines = append(lines, fmt.Sprintf("%s is at its limit on %s: %s=%s", addr, b.name, a.MaxSetBy, value))
+	}
+	if len(lines) > most {
+		lines = append(lines[:most-1], fmt.Sprintf("%d more addresses are at their limit on %s", len(lines)-most+1, b.name))
+	}
+	if b.number(kafkalimits.MaxPerIP, 1) == 0 && slices.ContainsFunc(clients, func(g *group) bool { return g.refused() && !g.onlyFrom(own) }) {
+		lines = append(lines, fmt.Sprintf("%s refuses every address without an override: %s=0", b.name, kafkalimits.MaxPerIP))
+	}
+	return lines
+}
+
+// rates names the creation rates that new connections exceeded during the step. accepting says that no other limit held them in the
+// accept queue, where a rate does not count them.
+func (b *brokerLimits) rates(seen *arrivals, began time.Time, accepting bool) []string {
+	var lines []string
+	for i := range b.Limits {
+		l, subject := &b.Limits[i], b.name
+		if l.Name != kafkalimits.CreationRate || l.Value == protocol.NoLimit || l.Scope == protocol.ScopeListener && l.SetBy == l.Name {
+			continue
+		}
+		var ports []uint16
+		for k := range b.Listeners {
+			switch listener := &b.Listeners[k]; {
+			case listener.ListenerName == l.ListenerName:
+				ports, subject = append(ports, uint16(listener.Port)), l.ListenerName+" on "+b.name
+			case l.Scope == protocol.ScopeBroker && !listener.Protected:
+				ports = append(ports, uint16(listener.Port))
+			}
+		}
+		if float64(seen.most(b.name, ports, began, b.window(), accepting)) > float64(l.Value)*b.window().Seconds() {
+			lines = append(lines, fmt.Sprintf("%s has reached its connection rate: %s=%d", subject, l.SetBy, l.Value))
+		}
+	}
+	return lines
+}
+
+// window is the shortest time over which the broker measures a rate.
+func (b *brokerLimits) window() time.Duration {
+	return time.Duration(max(b.number("quota.window.num", 11)-1, 1)*b.number("quota.window.size.seconds", 1)) * time.Second
+}
+
+func (b *brokerLimits) number(key string, unset int64) int64 {
+	if n, err := strconv.ParseInt(b.configs[key], 10, 64); err == nil {
+		return n
+	}
+	return unset
+}
+
+// addressRates names the connection_creation_rate quotas that refused groups exceeded over a period. The kernel has no rate per
+// address, so this takes the group's attempts as spread evenly over its addresses and the brokers.
+func (r *run) addressRates(period time.Duration) []string {
+	quotas := map[string]float64{}
+	for i := range r.step.Number {
+		q := &r.lab.Scenario.Steps[i].Quota
+		if rate, set := q.Set[kafkalimits.IPCreationRate]; set {
+			quotas[q.Entity["ip"]] = rate
+		} else if slices.Contains(q.Remove, kafkalimits.IPCreationRate) {
+			delete(quotas, q.Entity["ip"])
+		}
+	}
+	var lines []string
+	for _, g := range r.groups() {
+		entity, addresses := topology.DefaultEntity, g.spec.Count
+		if from := g.spec.From.Addr(); g.onlyFrom([]netip.Addr{from}) {
+			addresses = 1
+			if _, own := quotas[from.String()]; own {
+				entity = from.String()
+			}
+		} else if len(quotas) > 1 {
+			continue // some of its addresses may have a quota of their own
+		}
+		rate, set := quotas[entity]
+		reached := g.Counts[fleet.CountAttempts] - g.Counts[fleet.CountTimeouts] - max(g.Opening-g.Open, 0)
+		if set && g.refused() && float64(reached) > rate*period.Seconds()*float64(addresses*len(r.lab.ClientBrokers())) {
+			lines = append(lines, fmt.Sprintf("group %s has exceeded the quota of ip %s: %s=%g", g.spec.Name, entity, kafkalimits.IPCreationRate, rate))
+		}
+	}
+	return lines
+}
+
+// refused reports whether a broker may have closed the group's connections at once. A library does not tell.
+func (g *group) refused() bool {
+	if g.isReal() {
+		return g.Working < g.running()
+	}
+	return cmp.Or(g.Counts[fleet.CountRefused], g.GaveUp) > g.Counts[fleet.CountTimeouts]
+}
+
+func (g *group) comesFrom(addr netip.Addr) bool {
+	if len(g.spec.Addresses) > 0 {
+		return slices.Contains(g.spec.Addresses, addr)
+	}
+	return slices.ContainsFunc(g.spec.Origins(), func(o topology.Origin) bool { return o.From.Contains(addr) })
+}
+
+// onlyFrom reports whether all of the group's addresses are among these.
+func (g *group) onlyFrom(addresses []netip.Addr) bool {
+	other := func(a netip.Addr) bool { return !slices.Contains(addresses, a) }
+	return !slices.ContainsFunc(g.spec.Addresses, other) &&
+		!slices.ContainsFunc(g.spec.Origins(), func(o topology.Origin) bool { return !o.From.IsSingleIP() || other(o.From.Addr()) })
+}
