@@ -112,4 +112,8 @@ func (r *run) end(ctx context.Context, node *netlab.Node, kill bool) error {
 	return k.resetMarks()
 }
 
-func (r *run) isExec(node string) bool { return r.lab.NodeNamed(node).Kind == topology.Exec }
+// isExec reports whether a host that clients connect to is an exec node.
+func (s *Scenario) isExec(host string) bool {
+	n := s.lab.NodeNamed(host)
+	return n != nil && n.Kind == topology.Exec
+}

@@ -32,12 +32,13 @@ const (
 	unlimited = 1 << 30
 )
 
-// demand is the clients that run after a step.
+// demand is the clients that run after a step. An application counts as one client for each of its connections.
 type demand struct {
-	total    int
-	byBroker map[string]int    // without the clients of exec nodes, whose brokers are not known
-	direct   []int             // the same clients by group
-	largest  *topology.Clients // of the groups that the step connects
+	total      int
+	byBroker   map[string]int    // without the clients of exec nodes, whose brokers are not known
+	direct     []int             // the same clients by group
+	everywhere int               // the connections of applications that each broker may get, however many brokers there are
+	largest    *topology.Clients // of the groups that the step connects
 }
 
 // demands returns the demand after each step that connects clients.
@@ -69,6 +70,10 @@ func (s *Scenario) demands() []demand {
 }
 
 func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
+	if c.App != nil {
+		d.addApplications(c, lab)
+		return
+	}
 	d.total += c.Count
 	direct := 0
 	for i, to := range c.To {
@@ -78,6 +83,20 @@ func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
 		}
 	}
 	d.direct = append(d.direct, direct)
+}
+
+// addApplications assumes that every broker leads a partition, and that any broker may be the coordinator. The connections of real
+// libraries are in processes of their own.
+func (d *demand) addApplications(c *topology.Clients, lab *topology.Lab) {
+	brokers := lab.ClientBrokers()
+	all, toOne := modelOf(c).Connections(c.Count, len(brokers))
+	if !c.App.Real {
+		d.total += all
+	}
+	for _, name := range brokers {
+		d.byBroker[name] += toOne
+	}
+	d.everywhere += toOne
 }
 
 func divideUp(n, by int) int { return (n + by - 1) / by }
@@ -126,7 +145,15 @@ func (s *Scenario) plan(limit, free int) error {
 // workerRoom returns how many clients a process with free descriptors can hold. It holds one descriptor for each subnet, and may get
 // one client more than its share of each group.
 func (s *Scenario) workerRoom(free int) int {
-	return free - workerExtra - len(s.lab.Subnets) - len(s.lab.Scenario.Clients)
+	room := free - workerExtra - len(s.lab.Subnets)
+	for i := range s.lab.Scenario.Clients {
+		one := 1
+		if app := modelOf(&s.lab.Scenario.Clients[i]); app != nil {
+			one, _ = app.Connections(1, len(s.lab.ClientBrokers()))
+		}
+		room -= one
+	}
+	return room
 }
 
 // acceptMargin returns how far below its descriptor limit a broker stops accepting.
@@ -191,7 +218,7 @@ func (s *Scenario) enoughBrokers(limit, free int) int {
 	demands := s.demands()
 	for n := 2; n <= maxBrokers; n++ {
 		if !slices.ContainsFunc(demands, func(d demand) bool {
-			first := 0 // each group begins with the first broker
+			first := d.everywhere // each group begins with the first broker
 			for _, count := range d.direct {
 				first += divideUp(count, n)
 			}

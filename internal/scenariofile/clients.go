@@ -75,14 +75,16 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 	for i := range r.lab.Nodes {
 		cohort.Hosts = append(cohort.Hosts, fleet.Host{Name: r.lab.Nodes[i].Name, Addresses: r.lab.Nodes[i].Addresses})
 	}
+	loopback := fleet.Host{Name: "localhost", Addresses: []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}}
+	cohort.Hosts, cohort.App, cohort.Pinned = append(cohort.Hosts, loopback), modelOf(c), r.pinned(c)
 	cohort.TLS, err = r.tls(c)
 	return cohort, err
 }
 
-// tls returns the group's certificates. Through an exec node the clients accept any broker, since they cannot know which one they get.
+// tls returns the group's certificates. Pinned clients accept any broker, since they cannot know which one they get.
 func (r *run) tls(c *topology.Clients) (fleet.TLS, error) {
 	t := fleet.TLS{Resume: r.lab.TLS.SessionResumption, KeyExchange: tlsparams.Group(r.lab.TLS.KeyExchange)}
-	if !slices.ContainsFunc(c.To, func(e topology.Endpoint) bool { return r.isExec(e.Node) }) {
+	if !r.pinned(c) {
 		ca, err := os.ReadFile(r.live.CAFile())
 		if err != nil {
 			return t, err

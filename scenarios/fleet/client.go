@@ -8,6 +8,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // client is one connection. It has one owner at a time, whoever put something into sem: the goroutine that opens it, a request, the
@@ -278,32 +280,42 @@ func (c *client) send(b []byte, segment int) error {
 }
 
 // work sends one request of the client's behaviour and tells whether the client is still up.
-func (c *client) work(ctx context.Context) (reply, bool) {
+func (c *client) work(ctx context.Context) (got reply, up bool) {
+	up = c.exchange(ctx, c.request, func(resp kmsg.Response) int16 {
+		got = c.digest(resp)
+		return got.code
+	})
+	return got, up
+}
+
+// exchange sends a request and tells whether the client is still up. Both functions run while it owns the client. read returns the
+// response's error code.
+func (c *client) exchange(ctx context.Context, request func() kmsg.Request, read func(kmsg.Response) int16) bool {
 	if c.acquire(ctx) != nil {
-		return reply{}, false
+		return false
 	}
 	defer c.release()
 	if !c.renewed() {
-		return reply{}, false
+		return false
 	}
 	c.step()
 	begin := time.Now()
-	resp, err := c.roundTrip(c.request())
+	resp, err := c.roundTrip(request())
 	if errors.Is(err, errAbandoned) {
-		return reply{}, false // whoever interrupted it waits to close it
+		return false // whoever interrupted it waits to close it
 	}
 	if err != nil {
 		c.fail(err)
-		return reply{}, false
+		return false
 	}
 	c.fleet.observe(RequestLatency, time.Since(begin))
-	got := c.digest(resp)
+	code := read(resp)
 	c.answered(func(r *Record) {
-		if got.code != 0 {
+		if code != 0 {
 			r.Failures++
 		}
 	})
-	return got, true
+	return true
 }
 
 // fail ends the client because of err, which says why. The caller owns it.

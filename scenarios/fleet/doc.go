@@ -14,5 +14,6 @@
 //
 // A fleet speaks just enough of the protocol by itself (kmsg for the messages, crypto/tls and xdg-go/scram for the
 // rest). It never retries, reconnects or reads metadata on its own, since each connection is one that a spec counts. Clients that do
-// are a [Population], which scenario files use.
+// are a [Population], which scenario files use. A population's clients may also be models of applications ([App]), each with several
+// connections.
 package fleet

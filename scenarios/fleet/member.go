@@ -17,6 +17,7 @@ type member struct {
 	cohort     *cohort
 	route      *route
 	index      int
+	app        *application // that the member is, or is a connection of; nil for a client with one connection
 	wakes      atomic.Int32 // calls of wake since the member last rested
 	probe      atomic.Bool  // a probe is to be sent
 
@@ -29,6 +30,7 @@ type member struct {
 	slot    chan struct{} // it holds one place in this during its first attempt, if the cohort has Parallel
 	hops    int           // consecutive moves to a leader
 	due     time.Time     // of the next request if held is set, or else of the next attempt
+	planned time.Time     // of the next request, between two connections; zero before the first
 	timer   *time.Timer
 
 	// Guarded by the population's lock.
@@ -62,6 +64,9 @@ func (m *member) update(change func(*Tally)) {
 
 // wake has the member look for something to do. It never blocks, and anyone may call it at any time.
 func (m *member) wake() {
+	if m.app != nil {
+		m = m.app.member
+	}
 	if m.wakes.Add(1) == 1 {
 		go m.run(m.cohort.life)
 	}
@@ -81,6 +86,9 @@ func (m *member) run(ctx context.Context) {
 
 // advance does all that is due. It returns false if the member has ended: with ctx, or because its group does not reconnect.
 func (m *member) advance(ctx context.Context) bool {
+	if m.app != nil {
+		return m.app.advance(ctx)
+	}
 	for alive := true; alive; {
 		switch c := m.held; {
 		case c != nil && (ctx.Err() != nil || c.record().Outcome != Up):
@@ -136,22 +144,18 @@ func (m *member) interrupt() {
 
 // attempt sets up a connection. Like repeat and finish, it reports whether the member goes on.
 func (m *member) attempt(ctx context.Context) bool {
+	if !m.next.Address.IsValid() {
+		return m.retry(m.unresolved(m.next), false)
+	}
 	c, err := m.newClient(ctx, m.next)
 	if err != nil {
 		return false // the fleet is closed
 	}
-	c.open(ctx)
+	up := m.open(ctx, c)
 	m.releaseSlot()
-	c.setupBy = time.Time{}
-	up, renew := !c.over, c.renew
-	c.release()
 	if !up {
 		return m.finish(c, nil, false)
 	}
-	if !renew.IsZero() {
-		c.fleet.agenda.add(renew, func() { c.fleet.reauthenticate(c) })
-	}
-	m.update(func(t *Tally) { m.opened(t, new(c.record())) })
 	b := c.group.behaviour()
 	if b.followsLeader() {
 		if leader, _, ok := m.request(ctx, c); leader != nil || !ok {
@@ -161,8 +165,45 @@ func (m *member) attempt(ctx context.Context) bool {
 	if b.authenticates() {
 		m.update(m.admit)
 	}
-	m.held, m.due = c, time.Now().Add(time.Duration(float64(c.group.Every)*fraction(m.index)))
+	m.held, m.due = c, m.resume()
 	return true
+}
+
+// open sets up the connection of a new client, releases the client, and reports whether it is up.
+func (m *member) open(ctx context.Context, c *client) bool {
+	c.open(ctx)
+	c.setupBy = time.Time{}
+	up, renew := !c.over, c.renew
+	c.release()
+	if !up {
+		return false
+	}
+	if !renew.IsZero() {
+		c.fleet.agenda.add(renew, func() { c.fleet.reauthenticate(c) })
+	}
+	m.update(func(t *Tally) { m.opened(t, new(c.record())) })
+	return true
+}
+
+// resume returns when the first request on a new connection is due. A reconnect keeps the schedule, and makes up for one request at most.
+func (m *member) resume() time.Time {
+	every := m.cohort.Every
+	switch late := time.Since(m.planned); {
+	case m.planned.IsZero():
+		return time.Now().Add(time.Duration(float64(every) * fraction(m.index)))
+	case late > 0:
+		return m.planned.Add(late.Truncate(every))
+	}
+	return m.planned
+}
+
+// unresolved ends an attempt at a target without an address, which sends no packet. It returns when to try again.
+func (m *member) unresolved(target Target) time.Time {
+	m.update(func(t *Tally) {
+		t.LastError = fmt.Sprintf("a broker advertises %s, which has no address that the clients can reach", target.Name)
+	})
+	now := time.Now()
+	return m.backoff.next(&Record{Started: now, Ended: now, Outcome: Unreachable}, false)
 }
 
 // repeat sends the request that is due, and plans the next.
@@ -179,31 +220,41 @@ func (m *member) repeat(ctx context.Context, c *client) bool {
 
 // finish closes a connection unless it has ended, and plans the next attempt. leader is set if the client leaves for its partition's leader.
 func (m *member) finish(c *client, leader *Target, wasConnected bool) bool {
-	m.held = nil
+	if m.held != nil {
+		m.held, m.planned = nil, m.due
+	}
 	how := FIN
 	if leader == nil {
 		m.update(func(*Tally) { how = m.cohort.how })
 	}
+	r := m.closeClient(c, how)
+	if leader == nil {
+		return m.retry(m.backoff.next(&r, wasConnected), wasConnected)
+	}
+	m.next, m.due = *leader, time.Now().Add(time.Duration(min(m.hops, 1))*retryBackoff) // it waits while brokers disagree about the leader
+	m.hops++
+	return true
+}
+
+// closeClient closes a connection unless it has ended, and counts its end.
+func (m *member) closeClient(c *client, how How) Record {
 	_, err := c.close(how)
 	r := c.record()
 	m.update(func(t *Tally) {
 		m.population.err = cmp.Or(m.population.err, err)
 		m.ended(t, &r)
 	})
-	switch {
-	case leader != nil:
-		const metadataBackoff = 100 * time.Millisecond // while brokers disagree about the leader
-		m.next, m.due = *leader, time.Now().Add(time.Duration(min(m.hops, 1))*metadataBackoff)
-		m.hops++
-		return true
-	case m.cohort.Reconnect.Backoff == 0:
-		return false
-	case !wasConnected:
+	return r
+}
+
+// retry plans the next attempt, at the next target if the last one failed. It returns false if the group does not reconnect.
+func (m *member) retry(due time.Time, wasConnected bool) bool {
+	if !wasConnected {
 		m.turn++
 		m.next = m.route.targets[m.turn%len(m.route.targets)]
 	}
-	m.due, m.hops = m.backoff.next(&r, wasConnected), 0
-	return true
+	m.due, m.hops = due, 0
+	return m.cohort.Reconnect.Backoff != 0
 }
 
 func (m *member) sendProbe(ctx context.Context, c *client) {
@@ -226,16 +277,11 @@ func (m *member) request(ctx context.Context, c *client) (leader *Target, thrott
 	}
 	m.update(func(t *Tally) { m.responded(t, &r) })
 	c.poke() // an end may have come with the response
-	if r.leader == nil || !m.cohort.followsLeaders() {
+	if r.leader == nil || !m.cohort.followsLeaders() || r.alone && m.cohort.Pinned {
 		return nil, r.throttle, true
 	}
-	target, ok := m.cohort.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
-	if !ok {
-		err := fmt.Errorf("group %s: the leader of topic %s advertises %s:%d, which the clients cannot resolve",
-			c.group.Name, c.group.Topic, r.leader.Host, r.leader.Port)
-		m.update(func(*Tally) { m.population.err = cmp.Or(m.population.err, err) })
-	}
-	if !ok || target.Address == c.group.Target {
+	target := m.cohort.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
+	if target.Address == c.group.Target {
 		return nil, r.throttle, true
 	}
 	return &target, 0, true

@@ -95,7 +95,7 @@ func (m *member) responded(t *Tally, r *reply) {
 		t.Counts[CountErrors]++
 		t.LastError = kerr.TypedErrorForCode(r.code).Message
 	}
-	if r.code == kerr.TopicAuthorizationFailed.Code || r.code == kerr.ClusterAuthorizationFailed.Code {
+	if r.code == kerr.TopicAuthorizationFailed.Code || r.code == kerr.GroupAuthorizationFailed.Code || r.code == kerr.ClusterAuthorizationFailed.Code {
 		t.Counts[CountDenied]++
 	}
 }
@@ -158,6 +158,13 @@ func (m *member) addState(t *Tally, now time.Time) {
 			t.Pending[AdmissionLatency] = append(t.Pending[AdmissionLatency], now.Sub(m.since))
 		}
 	}
+	if m.app != nil {
+		m.app.addWork(t, now)
+	}
+}
+
+// addConnection adds the member's connection to the gauges of t.
+func (m *member) addConnection(t *Tally, now time.Time) {
 	if m.client == nil {
 		return
 	}

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"iter"
 	"math"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -28,6 +30,10 @@ type Cohort struct {
 	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
 	Origins []Origin
 	Hosts   []Host
+	// Pinned keeps producers and consumers at their target, such as a load balancer, if the cluster has only one broker.
+	Pinned bool
+	// App, unless nil, makes each client an application with several connections. The cohort then needs Hosts or Resolve.
+	App *App
 
 	share share
 }
@@ -56,6 +62,7 @@ type Population struct {
 type cohort struct {
 	Cohort
 	ready   *group
+	library *library        // of App
 	life    context.Context //nolint:containedctx // its members have no goroutine to hold it
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -63,6 +70,21 @@ type cohort struct {
 	members []*member // nil once it is disconnected
 	how     How
 	tally   *Tally
+}
+
+// connections yields the members that may have a connection: the clients, or the peers of the applications. The caller holds the
+// population's lock.
+func (c *cohort) connections() iter.Seq[*member] {
+	return func(yield func(*member) bool) {
+		for _, m := range c.members {
+			if m.app == nil && !yield(m) {
+				return
+			}
+			if m.app != nil && slices.ContainsFunc(m.app.peers, func(p *peer) bool { return !yield(&p.member) }) {
+				return
+			}
+		}
+	}
 }
 
 // NewPopulation returns a population without clients, which ends with the fleet. The seed decides all jitter.
@@ -73,7 +95,12 @@ func NewPopulation(f *Fleet, seed int64) *Population {
 // Connect starts the clients of groups that are not running, and returns at once.
 func (p *Population) Connect(cohorts ...Cohort) error {
 	var plan Plan
+	cohorts, models := slices.Clone(cohorts), make([]*library, len(cohorts))
 	for i := range cohorts {
+		var err error
+		if models[i], err = cohorts[i].applyApp(); err != nil {
+			return fmt.Errorf("group %q: %w", cohorts[i].Name, err)
+		}
 		g := cohorts[i].Group
 		g.Target, g.Count = cohorts[i].firstTarget(), cohorts[i].share.part(g.Count)
 		plan.Groups = append(plan.Groups, g)
@@ -89,7 +116,7 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 	defer p.mu.Unlock()
 	now := time.Now()
 	for i, g := range groups {
-		c := &cohort{Cohort: cohorts[i], ready: g, how: RST, tally: NewTally()}
+		c := &cohort{Cohort: cohorts[i], ready: g, library: models[i], how: RST, tally: NewTally()}
 		if earlier := p.cohorts[g.Name]; earlier != nil {
 			if earlier.members != nil {
 				return fmt.Errorf("group %q is already running", g.Name)
@@ -119,6 +146,9 @@ func (p *Population) start(c *cohort, now time.Time) {
 		}
 		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), name.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
 		members[k], m.due = m, m.since
+		if c.library != nil {
+			newApplication(m)
+		}
 		m.timer = time.AfterFunc(math.MaxInt64, m.wake) // it must be assigned before it fires
 	}
 	p.launch(c)
@@ -157,6 +187,9 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 	now := time.Now()
 	for _, c := range p.cohorts {
 		for _, m := range c.members {
+			if m.app != nil {
+				m.app.doubt(match, now)
+			}
 			if m.client == nil || !match(m.target) {
 				continue
 			}
@@ -213,6 +246,9 @@ func (p *Population) Take() (map[string]*Tally, error) {
 		t.Started, t.Requests = true, c.behaviour().repeats()
 		for _, m := range c.members {
 			m.addState(t, now)
+		}
+		for m := range c.connections() {
+			m.addConnection(t, now)
 		}
 	}
 	return all, p.err

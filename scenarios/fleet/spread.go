@@ -2,8 +2,9 @@ package fleet
 
 import (
 	"cmp"
+	"net"
 	"net/netip"
-	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -108,20 +109,28 @@ func (c *Cohort) firstTarget() netip.AddrPort {
 // followsLeaders reports whether the clients can find a broker by its advertised address.
 func (c *Cohort) followsLeaders() bool { return c.Resolve != nil || len(c.Hosts) > 0 }
 
-// resolve finds a broker by its advertised address, for a client that is now connected to current.
-func (c *Cohort) resolve(host string, port uint16, current netip.Addr) (Target, bool) {
+// resolve finds a broker by its advertised address, for a client in the address family of current. If there is none, the target has only
+// a name.
+func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
+	unknown := Target{Name: net.JoinHostPort(host, strconv.Itoa(int(port)))}
 	if c.Resolve != nil {
-		return c.Resolve(host, port)
+		if target, ok := c.Resolve(host, port); ok {
+			return target
+		}
+		return unknown
 	}
+	literal, _ := netip.ParseAddr(host) // invalid for a name
 	for _, h := range c.Hosts {
-		if !strings.EqualFold(h.Name, host) && !slices.ContainsFunc(h.Addresses, func(a netip.Addr) bool { return a.String() == host }) {
-			continue
-		}
-		if i := slices.IndexFunc(h.Addresses, func(a netip.Addr) bool { return a.Is6() == current.Is6() }); i >= 0 {
-			return Target{Name: h.Name, Address: netip.AddrPortFrom(h.Addresses[i], port)}, true
+		for _, a := range h.Addresses {
+			if (a == literal || strings.EqualFold(h.Name, host)) && a.Is6() == current.Is6() {
+				return Target{Name: h.Name, Address: netip.AddrPortFrom(a, port)}
+			}
 		}
 	}
-	return Target{}, false
+	if literal.IsValid() && literal.Is6() == current.Is6() && literal.Zone() == "" {
+		return Target{Address: netip.AddrPortFrom(literal, port)}
+	}
+	return unknown
 }
 
 // launch has the cohort's members begin when they are due. The caller holds the population's lock.
@@ -172,7 +181,7 @@ func (p *Population) Connections() ([]Connection, error) {
 	defer p.mu.Unlock()
 	var all []Connection
 	for _, c := range p.cohorts {
-		for _, m := range c.members {
+		for m := range c.connections() {
 			if m.client == nil {
 				continue
 			}

@@ -9,17 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Batch returns an encoded batch of one uncompressed record with the current time.
-func Batch(value []byte) []byte {
+// Batch returns an encoded batch with one uncompressed record for each value, with the current time.
+func Batch(values ...[]byte) []byte {
 	now := time.Now()
-	r := kmsg.NewRecord()
-	r.Value = value
-	r.Length = int32(len(r.AppendTo(nil)) - 1) // a zero length takes one byte
 	batch := kmsg.NewRecordBatch()
 	batch.PartitionLeaderEpoch, batch.Magic = -1, 2
 	batch.FirstTimestamp, batch.MaxTimestamp = now.UnixMilli(), now.UnixMilli()
 	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = -1, -1, -1
-	batch.NumRecords, batch.Records = 1, r.AppendTo(nil)
+	batch.NumRecords, batch.LastOffsetDelta = int32(len(values)), int32(len(values)-1)
+	for i, value := range values {
+		r := kmsg.Record{OffsetDelta: int32(i), Value: value}
+		r.Length = int32(len(r.AppendTo(nil)) - 1) // a zero length takes one byte
+		batch.Records = r.AppendTo(batch.Records)
+	}
 	raw := batch.AppendTo(nil)
 	const lengthAt, crcAt = 8, 17
 	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))

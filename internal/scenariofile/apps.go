@@ -1,0 +1,101 @@
+package scenariofile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// modelOf returns the model of a group's application, or nil if the group has none.
+func modelOf(c *topology.Clients) *fleet.App {
+	if c.App == nil {
+		return nil
+	}
+	return &fleet.App{Name: c.App.Name, GroupID: c.App.GroupID, Properties: c.App.Properties}
+}
+
+// pinned reports whether a plain group connects through an exec node.
+func (s *Scenario) pinned(c *topology.Clients) bool {
+	return c.App == nil && slices.ContainsFunc(c.To, func(e topology.Endpoint) bool { return s.isExec(e.Node) })
+}
+
+// checkApps refuses what a model would ignore, and warns of plain groups that do not go where applications would.
+func (s *Scenario) checkApps() error {
+	var problems []error
+	for i := range s.lab.Scenario.Clients {
+		switch c := &s.lab.Scenario.Clients[i]; {
+		case c.App == nil:
+			s.warnOfRoute(c)
+		case !c.App.Real:
+			problems = append(problems, checkModel(c.App))
+		}
+	}
+	for _, check := range checksOf(s.lab) {
+		covered := func(c topology.Clients) bool { return c.App != nil && (check.Prefix == "" || check.Prefix == c.Name) }
+		if check.Metric.Name == "working" && !slices.ContainsFunc(s.lab.Scenario.Clients, covered) {
+			problems = append(problems, fmt.Errorf("%s: working counts applications, and this condition covers no group with the key app: "+
+				"add app, or use connected", check.At))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func checkModel(app *topology.App) error {
+	var problems []error
+	if app.Version != "" {
+		problems = append(problems, fmt.Errorf("%s: version chooses the release of a real library: add real: true, or remove version", app.Places["version"]))
+	}
+	for _, key := range slices.Sorted(maps.Keys(app.Properties)) {
+		one := fleet.App{Name: app.Name, Properties: map[string]string{key: app.Properties[key]}}
+		if err := one.Validate(); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", app.Places["properties."+key], err))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// warnOfRoute warns if a plain group stays at its targets, while a broker advertises another address.
+func (s *Scenario) warnOfRoute(c *topology.Clients) {
+	broker := s.lab.NodeNamed(c.Broker)
+	switch fleet.Behaviour(c.Behaviour) {
+	case fleet.Produce, fleet.Consume:
+		if !s.pinned(c) || len(s.lab.With(broker, broker.Kind)) > 1 {
+			return // they follow their leader
+		}
+	case fleet.Idle, fleet.Metadata:
+	default:
+		return // they stand for no application
+	}
+	for _, to := range c.To {
+		if !s.isExec(to.Node) {
+			broker = s.lab.NodeNamed(to.Node)
+		}
+		host, port := advertisedAt(broker, c.Listener.Name)
+		if !slices.ContainsFunc(c.To, func(e topology.Endpoint) bool {
+			return int(e.Address.Port()) == port && (strings.EqualFold(e.Node, host) || e.Address.Addr().String() == host)
+		}) {
+			s.Warnings = append(s.Warnings, fmt.Sprintf("%s: group %s stays at %s, but real clients would go on to %s, which %s advertises: "+
+				"give the group an app to test that", c.At, c.Name, to.Node, net.JoinHostPort(host, strconv.Itoa(port)), broker.Name))
+			return
+		}
+	}
+}
+
+// advertisedAt returns the address that a broker advertises for a listener.
+func advertisedAt(n *topology.Node, listener string) (host string, port int) {
+	configured, _ := serverconfig.ParseEndpoints(strings.Split(strings.ReplaceAll(n.Config["advertised.listeners"], " ", ""), ","))
+	for _, e := range configured {
+		if strings.EqualFold(e.Name, listener) {
+			return e.Host, e.Port
+		}
+	}
+	return n.Name, int(clientPorts(n)[strings.ToUpper(listener)])
+}
