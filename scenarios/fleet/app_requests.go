@@ -175,12 +175,20 @@ func (a *application) readOffsets(resp kmsg.Response) (code int16) {
 			}
 		}
 	case *kmsg.OffsetFetchResponse:
-		code = resp.ErrorCode
-		for _, topic := range resp.Topics {
-			for _, p := range topic.Partitions {
-				if code = cmp.Or(code, p.ErrorCode); code == 0 && p.Offset >= 0 && int(uint32(p.Partition)) < len(a.partitions) {
-					a.partitions[p.Partition].offset, a.partitions[p.Partition].lost = p.Offset, false
-				}
+		if resp.ErrorCode != kerr.GroupIDNotFound.Code { // a new group has no offsets
+			code = a.seek(resp)
+		}
+	}
+	return code
+}
+
+// seek moves to the committed offsets.
+func (a *application) seek(resp *kmsg.OffsetFetchResponse) (code int16) {
+	code = resp.ErrorCode
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			if code = cmp.Or(code, p.ErrorCode); code == 0 && p.Offset >= 0 && int(uint32(p.Partition)) < len(a.partitions) {
+				a.partitions[p.Partition].offset, a.partitions[p.Partition].lost = p.Offset, false
 			}
 		}
 	}

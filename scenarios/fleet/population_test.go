@@ -91,7 +91,7 @@ func TestAClientTriesTheNextTargetAndItsAdmissionIncludesTheRetry(t *testing.T) 
 	})
 	g.Eventually(tally, time.Minute).Should(HaveField("Connected", 1))
 	g.Expect(tally()).To(And(
-		HaveField("Counts", Equal(map[fleet.Counter]int{fleet.CountAttempts: 2, fleet.CountRefused: 1})),
+		HaveField("Counts", Equal(map[fleet.Counter]int{fleet.CountAttempts: 2, fleet.CountRefused: 1, fleet.CountOpened: 1})),
 		HaveField("Finished", HaveKeyWithValue(fleet.AdmissionLatency, ConsistOf(BeNumerically(">=", backoff)))),
 	))
 }
