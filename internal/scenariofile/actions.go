@@ -21,7 +21,12 @@ func (r *run) act(ctx context.Context, s *topology.Step) error {
 	case topology.ActionDisconnect:
 		return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
 	case topology.ActionStop, topology.ActionStart, topology.ActionKill, topology.ActionRestart:
-		return each(s.Names, func(name string) error { return r.operate(ctx, s.Action, name) })
+		if len(s.Programs) > 0 {
+			return r.endPrograms(ctx, s)
+		}
+		return each(s.Names, func(name string) error { return r.operate(ctx, s, name) })
+	case topology.ActionAwait:
+		return r.endPrograms(ctx, s)
 	case topology.ActionExec:
 		return r.exec(ctx, s)
 	case topology.ActionCut:
@@ -68,15 +73,16 @@ func (r *run) setLink(ctx context.Context, name string, change topology.LinkChan
 }
 
 // operate stops, kills, starts or restarts a node.
-func (r *run) operate(ctx context.Context, action topology.Action, name string) error {
+func (r *run) operate(ctx context.Context, s *topology.Step, name string) error {
+	action := s.Action
 	ctx, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("%s %s took more than %v", action, name, upTime))
 	defer cancel()
 	node, err := r.live.Node(name)
 	if err == nil && !r.stopped[name] {
-		err = r.end(ctx, node, action == topology.ActionKill)
+		err = r.end(ctx, node, s)
 	}
 	if err == nil && (action == topology.ActionStart || action == topology.ActionRestart) {
-		r.stopped[name] = false
+		r.stopped[name], r.logStarts[name] = false, programLog{path: node.LogPath()}.end()
 		if err = node.Start(ctx); err == nil && r.admins[name] != nil {
 			err = r.admins[name].await(ctx)
 		}
@@ -92,7 +98,7 @@ func (r *run) operate(ctx context.Context, action topology.Action, name string) 
 }
 
 // end stops a node, and makes sure that nothing of its process counts any more.
-func (r *run) end(ctx context.Context, node *netlab.Node, kill bool) error {
+func (r *run) end(ctx context.Context, node *netlab.Node, s *topology.Step) error {
 	k := r.kernels[node.Name]
 	if err := errors.Join(r.inspect(ctx), k.closeOverflows(ctx)); err != nil {
 		return err
@@ -100,8 +106,11 @@ func (r *run) end(ctx context.Context, node *netlab.Node, kill bool) error {
 	r.readDescriptors(ctx, node.Name)
 	delete(r.files.pauses, node.Name) // the next process counts from 0
 	stop := node.Stop
-	if kill {
+	switch {
+	case s.Action == topology.ActionKill:
 		stop = node.Kill
+	case node.Kind == topology.Exec:
+		stop = func(ctx context.Context) error { return r.stopExecNode(ctx, node, s) }
 	}
 	if err := stop(ctx); err != nil {
 		return err

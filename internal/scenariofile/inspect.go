@@ -9,9 +9,6 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// cleanExit is how a lab describes a node whose program has exited with status 0.
-const cleanExit = "exit status 0"
-
 // inspect returns an error if a node or a background program has died, or a link has dropped packets that it was not told to.
 func (r *run) inspect(ctx context.Context) error {
 	r.inspected = time.Now()
@@ -32,7 +29,7 @@ func (r *run) inspect(ctx context.Context) error {
 		finished := n.Kind == topology.Exec && len(n.Ports) == 0 && n.Reason == cleanExit
 		if n.PID == 0 && !r.stopped[n.Name] && !finished {
 			r.noteEnd(n.Name, n.Log)
-			return failedError{fmt.Errorf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, tail(n.Log))}
+			return failedError{fmt.Errorf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, programLog{path: n.Log}.tail())}
 		}
 	}
 	return r.checkPrograms()

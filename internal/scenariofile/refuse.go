@@ -24,7 +24,8 @@ func (s *Scenario) checkSteps() error {
 	steps, checks := s.lab.Scenario.Steps, false
 	for i := range steps {
 		step := &steps[i]
-		checks = checks || len(step.Until)+len(step.Assert) > 0 || step.Action == topology.ActionExec && !step.Program.Background
+		checks = checks || len(step.Until)+len(step.Assert) > 0 || step.Exit != nil ||
+			step.Action == topology.ActionExec && (!step.Program.Background || step.Program.Name != "")
 		if err := s.checkAction(step); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", step.At, err))
 		}
@@ -42,7 +43,7 @@ func (s *Scenario) checkSteps() error {
 		}
 	}
 	if !checks {
-		problems = append(problems, fmt.Errorf("%s: the steps check nothing: add until or assert to one of them", steps[0].At))
+		problems = append(problems, fmt.Errorf("%s: the steps check nothing: add until or assert to one of them, or give a program a name", steps[0].At))
 	}
 	return errors.Join(problems...)
 }

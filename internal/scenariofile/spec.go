@@ -34,7 +34,7 @@ func Register(scenarios []*Scenario, w Watcher) {
 			s.Result.StepsInFile = len(s.lab.Scenario.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
 			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
-				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, started: map[string]int{}, began: time.Now()}
+				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, began: time.Now()}
 				s.Result.Outcome, s.Result.Steps = Inconclusive, []StepResult{}
 				w.Began(&s.Result)
 				s.Result.Outcome, s.Result.Message = r.all(ctx)
@@ -57,8 +57,9 @@ type run struct {
 	population population
 	admins     map[string]*adminConn // by node
 	kernels    map[string]*kernelCount
-	attempts   map[string]int // of each subnet that a condition counts them in, before the step
-	programs   []*program     // in the background
+	attempts   map[string]int   // of each subnet that a condition counts them in, before the step
+	programs   []*program       // in the background
+	logStarts  map[string]int64 // by node: where the output of its latest start begins
 	stopped    map[string]bool
 	started    map[string]int // the most clients of each group that had started at the end of a step
 
@@ -82,6 +83,9 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 	for i := range r.lab.Scenario.Steps {
 		began := time.Now()
 		result := r.runStep(ctx, i)
+		if result.Outcome != Passed || i == len(r.lab.Scenario.Steps)-1 {
+			r.closePrograms(ctx)
+		}
 		r.markStep(ctx, result, began)
 		r.Result.Steps = append(r.Result.Steps, *result)
 		r.attachStep(result)

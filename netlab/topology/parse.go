@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -237,20 +236,26 @@ func (d *decoder) object(path string, n ast.Node, to reflect.Value, depth int) {
 		d.bad(path, "is %s: want a mapping", kindOf(n))
 		return
 	}
-	fields := map[string]reflect.Value{}
-	for i := range to.NumField() {
-		key, _, _ := strings.Cut(to.Type().Field(i).Tag.Get("json"), ",")
-		fields[key] = to.Field(i)
-	}
-	delete(fields, "-")
+	fields := fieldsOf(to)
 	for _, e := range entries {
 		field, known := fields[e.key]
 		if !known {
-			d.at(e.path, "unknown key %q%s", e.key, nearest(e.key, slices.Collect(maps.Keys(fields))))
+			d.at(e.path, "unknown key %q%s", e.key, keyHint(e.key, to))
 			continue
 		}
 		d.value(e.path, e.value, field, depth+1)
 	}
+}
+
+// fieldsOf returns the fields of a struct by their keys in the file.
+func fieldsOf(object reflect.Value) map[string]reflect.Value {
+	fields := map[string]reflect.Value{}
+	for i := range object.NumField() {
+		key, _, _ := strings.Cut(object.Type().Field(i).Tag.Get("json"), ",")
+		fields[key] = object.Field(i)
+	}
+	delete(fields, "-")
+	return fields
 }
 
 // mapping decodes a mapping with free keys.
@@ -263,6 +268,11 @@ func (d *decoder) mapping(path string, n ast.Node, to reflect.Value, depth int) 
 	to.Set(reflect.MakeMap(to.Type()))
 	for _, e := range entries {
 		v := reflect.New(to.Type().Elem()).Elem()
+		if owner := missingOwner(e, v); owner != "" {
+			d.bad(e.path, "the %s's name is missing before %.100s: write %s: {%s: {%.100[2]s: ...}}",
+				owner, e.key, path[strings.LastIndex(path, ".")+1:], strings.ToUpper(owner))
+			continue
+		}
 		d.value(e.path, e.value, v, depth+1)
 		to.SetMapIndex(reflect.ValueOf(e.key), v)
 	}

@@ -3,6 +3,7 @@ package topology
 import (
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,6 +94,7 @@ const (
 	ActionACLs       Action = "acls"
 	ActionQuota      Action = "quota"
 	ActionExec       Action = "exec"
+	ActionAwait      Action = "await"
 )
 
 // Step is one step of a scenario.
@@ -102,6 +104,10 @@ type Step struct {
 	Action Action
 	// Names are the groups, nodes or subnets that the action is about.
 	Names []string
+	// Programs are the named programs that stop or await is about. The step then has no Names.
+	Programs []string
+	// Exit is how the step's programs or exec nodes must end. It is nil for nodes and foreground programs without status and output.
+	Exit *Exit
 
 	How                 string                // of disconnect: fin, rst or vanish
 	Links               map[string]LinkChange // by subnet
@@ -133,9 +139,17 @@ const DefaultEntity = "<default>"
 
 // Program is what the action exec runs.
 type Program struct {
+	Name       string // "": it has none
 	Cmd        []string
 	Env        map[string]string
 	Background bool
+}
+
+// Exit is what a step expects of a program that ends.
+type Exit struct {
+	Status             int
+	Output             *regexp.Regexp // that a line must match; nil: any output
+	StatusAt, OutputAt Position
 }
 
 // Check is a condition and its place in the file.

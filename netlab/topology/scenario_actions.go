@@ -4,7 +4,6 @@ import (
 	"math"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -13,8 +12,12 @@ func (r *stepResolver) action(path string, f *FileStep, s *Step) {
 	switch s.Action {
 	case ActionConnect, ActionDisconnect:
 		r.groupAction(path, s)
-	case ActionStop, ActionStart, ActionKill, ActionRestart:
-		r.nodeAction(path, s)
+	case ActionStop, ActionStart, ActionKill, ActionRestart, ActionAwait:
+		if s.Action == ActionAwait || slices.ContainsFunc(s.Names, r.isProgram) {
+			r.programAction(path, s)
+		} else {
+			r.nodeAction(path, s)
+		}
 	case ActionCut, ActionHeal:
 		r.cutAction(path, s)
 	case ActionLink:
@@ -34,7 +37,7 @@ func (r *stepResolver) action(path string, f *FileStep, s *Step) {
 		r.execAction(path, &f.Exec, s)
 	case ActionNone:
 	}
-	if len(s.Names) == 0 {
+	if len(s.Names)+len(s.Programs) == 0 {
 		r.at(path, "%s is empty", s.Action)
 	}
 }
@@ -54,9 +57,13 @@ func (r *stepResolver) groupAction(path string, s *Step) {
 }
 
 func (r *stepResolver) nodeAction(path string, s *Step) {
+	kind, known := "node", r.lab.nodeNames(func(*Node) bool { return true })
+	if s.Action == ActionStop && len(r.programs) > 0 {
+		kind, known = "node or program", append(known, natural(r.programs)...)
+	}
 	for _, name := range s.Names {
 		switch {
-		case !r.among(path, "node", name, r.lab.nodeNames(func(*Node) bool { return true })):
+		case !r.among(path, kind, name, known):
 		case s.Action == ActionStart && !r.stopped[name]:
 			r.at(path, "node %s is already running: stop or kill it first, or use restart", name)
 		case (s.Action == ActionStop || s.Action == ActionKill) && r.stopped[name]:
@@ -174,27 +181,6 @@ func (r *stepResolver) quota(path string, f *FileQuota) Quota {
 		}
 	}
 	return q
-}
-
-func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
-	s.Names, s.Program = []string{f.In}, Program{Cmd: f.Cmd, Env: texts(f.Env)}
-	if f.In == "" {
-		r.at(path, "in is missing: the subnet or node to run the program in")
-	} else {
-		r.among(path+".in", "node or subnet", f.In, r.members())
-	}
-	if len(f.Cmd) == 0 || strings.TrimSpace(f.Cmd[0]) == "" {
-		r.at(path, "cmd is missing: the program to run")
-	}
-	if len(f.Cmd) == 1 {
-		s.Program.Cmd = []string{"sh", "-c", f.Cmd[0]}
-	}
-	if f.Background != "" {
-		var err error
-		if s.Program.Background, err = strconv.ParseBool(string(f.Background)); err != nil {
-			r.at(path+".background", "invalid background %.100q: want true or false", f.Background)
-		}
-	}
 }
 
 // quotaUser refuses a misspelled user. It accepts other unknown names, because mapping rules can make any principal.

@@ -77,8 +77,10 @@ type FileStep struct {
 	Disconnect Strings `json:"disconnect,omitempty"`
 	// How disconnect closes connections. vanish sends no packet. Default: fin.
 	How string `json:"how,omitempty" jsonschema:"enum=fin,enum=rst,enum=vanish"`
-	// Action: stop these nodes gracefully.
+	// Action: stop these nodes gracefully. Or send SIGTERM to these named programs, wait for them, and check status and output.
 	Stop Strings `json:"stop,omitempty"`
+	// Action: wait until these named programs have ended, and check status and output.
+	Await Strings `json:"await,omitempty"`
 	// Action: start these nodes, and wait until they listen.
 	Start Strings `json:"start,omitempty"`
 	// Action: end these nodes with SIGKILL.
@@ -99,13 +101,18 @@ type FileStep struct {
 	Quota FileQuota `json:"quota,omitzero"`
 	// Action: run a program.
 	Exec FileExec `json:"exec,omitzero"`
-	// Wait until all of these conditions hold: METRIC: VALUE, or METRIC: "OP VALUE".
+	// The exit status that stop, await or a foreground exec expects, from 0 to 255. Default: 0.
+	// That of an exec node is checked only if the step has status or output.
+	Status Text `json:"status,omitempty"`
+	// A regular expression that a line of the program's standard output or standard error must match.
+	Output string `json:"output,omitempty"`
+	// Wait until all of these conditions hold: METRIC: VALUE, METRIC: "OP VALUE", or a list such as METRIC: [">= 3", "<= 6"].
 	Until map[string]Text `json:"until,omitempty"`
-	// How long until may wait, and how long a program may run in the foreground. Default: 30s.
+	// How long until may wait, and how long exec, stop and await wait for a program to end. Default: 30s.
 	Timeout Text `json:"timeout,omitempty"`
 	// Wait for this long, such as 10s.
 	For Text `json:"for,omitempty"`
-	// Conditions that must hold after the wait: METRIC: VALUE, or METRIC: "OP VALUE".
+	// Conditions that must hold after the wait, written like those of until.
 	Assert map[string]Text `json:"assert,omitempty"`
 }
 
@@ -139,12 +146,14 @@ type FileQuota struct {
 
 // FileExec is a program that a step runs, in the directory of the scenario file.
 type FileExec struct {
+	// The name by which stop and await refer to the program. It may not be a node's.
+	Name string `json:"name,omitempty"`
 	// The subnet or node to run it in.
 	In string `json:"in"`
 	// The program and its arguments. A single string is run by sh -c.
 	Cmd Strings `json:"cmd"`
 	// Additional environment variables.
 	Env map[string]Text `json:"env,omitempty"`
-	// true: continue while the program runs; it is ended with the scenario. Default: false, the program must exit with status 0.
+	// true: continue while the program runs; it is stopped at the end of the scenario. Default: false, the step waits for its end.
 	Background Text `json:"background,omitempty"`
 }

@@ -22,6 +22,7 @@ type stepResolver struct {
 
 	connected map[string]bool    // by group
 	stopped   map[string]bool    // by node
+	programs  map[string]bool    // by name, once a step has started it: whether it runs
 	cut       map[[2]string]bool // by sorted pair
 	links     map[string]Link    // by subnet, once a step has changed it
 }
@@ -36,7 +37,8 @@ func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
 		scope: condition.Scope{
 			Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers(), Subnets: append(natural(r.sets), lab.subnetNames()...),
 		},
-		connected: map[string]bool{}, stopped: map[string]bool{}, cut: map[[2]string]bool{}, links: map[string]Link{},
+		connected: map[string]bool{}, stopped: map[string]bool{}, programs: map[string]bool{},
+		cut: map[[2]string]bool{}, links: map[string]Link{},
 	}
 }
 
@@ -45,7 +47,7 @@ func (r *stepResolver) step(path string, f *FileStep) Step {
 	actions := map[Action]any{
 		ActionConnect: f.Connect, ActionDisconnect: f.Disconnect, ActionStop: f.Stop, ActionStart: f.Start, ActionKill: f.Kill,
 		ActionRestart: f.Restart, ActionCut: f.Cut, ActionHeal: f.Heal, ActionLink: f.Link, ActionConfig: f.Config,
-		ActionACLs: f.ACLs, ActionQuota: f.Quota, ActionExec: f.Exec,
+		ActionACLs: f.ACLs, ActionQuota: f.Quota, ActionExec: f.Exec, ActionAwait: f.Await,
 	}
 	for _, a := range inFileOrder(r.resolver, path, actions) {
 		at := path + "." + string(a)
@@ -65,6 +67,7 @@ func (r *stepResolver) step(path string, f *FileStep) Step {
 		r.at(path+".how", "how has no effect without disconnect")
 	}
 	r.among(path+".how", "way to disconnect", s.How, []string{"fin", "rst", "vanish"})
+	s.Exit = r.exit(path, f, &s)
 	s.Timeout = r.duration(path, "timeout", f.Timeout, defaultStepTimeout)
 	s.For = r.duration(path, "for", f.For, 0)
 	s.Until, s.Assert = r.checks(path+".until", f.Until), r.checks(path+".assert", f.Assert)
@@ -84,8 +87,10 @@ func inFileOrder[K ~string, V any](r *resolver, path string, m map[K]V) []K {
 
 func (s *Step) defaultName() string {
 	switch {
+	case s.Program.Name != "":
+		return "exec " + s.Program.Name
 	case s.Action != ActionNone:
-		return strings.TrimSpace(string(s.Action) + " " + strings.Join(s.Names, ", "))
+		return strings.TrimSpace(string(s.Action) + " " + strings.Join(slices.Concat(s.Names, s.Programs), ", "))
 	case s.For > 0:
 		return "wait " + s.For.String()
 	case len(s.Until) > 0:
@@ -94,63 +99,9 @@ func (s *Step) defaultName() string {
 	return "assert"
 }
 
-func (r *stepResolver) checks(path string, given map[string]Text) []Check {
-	if len(given) == 0 && r.written(path) {
-		r.at(path, "has no conditions: want METRIC: VALUE, such as connected: 100")
-	}
-	var all []Check
-	for _, metric := range inFileOrder(r.resolver, path, given) {
-		at := path + "." + metric
-		c, err := r.scope.ParsePair(metric, string(given[metric]))
-		switch {
-		case err != nil && strings.TrimSpace(string(given[metric])) == "":
-			r.at(at, "%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\", and numbers without commas", metric)
-		case err != nil:
-			r.at(at, "%v", err)
-		case c.HoldsAlways():
-			r.at(at, "%s is always true", c.String())
-		case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
-			r.at(at, "%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
-		case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
-			r.at(at, "%s needs a node of kind broker or kafka", metric)
-		default:
-			all = append(all, Check{Condition: c, At: r.position(at), Subnets: r.subnetsOf(&c)})
-		}
-	}
-	return all
-}
-
-// subnetsOf returns the subnets that a condition is about.
-func (r *stepResolver) subnetsOf(c *condition.Condition) []string {
-	switch {
-	case c.Metric.Prefix != condition.SubnetPrefix:
-		return nil
-	case slices.Contains(r.lab.subnetNames(), c.Prefix):
-		return []string{c.Prefix}
-	}
-	return (&Lab{Subnets: r.sets[c.Prefix]}).subnetNames()
-}
-
-// checkSubnetsAreUsed refuses conditions on subnets in which nothing connects.
-func (r *stepResolver) checkSubnetsAreUsed(steps []Step) {
-	if len(r.problems) > 0 { // a group or a program may have lost its subnet
-		return
-	}
-	for i := range steps {
-		for _, c := range slices.Concat(steps[i].Until, steps[i].Assert) {
-			clients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
-			programs := slices.ContainsFunc(steps, func(s Step) bool { return s.Action == ActionExec && slices.Contains(c.Subnets, s.Names[0]) })
-			if len(c.Subnets) > 0 && !clients && !programs {
-				r.problems = append(r.problems, Problem{r.file, c.At.Line, c.At.Column,
-					c.Prefix + "." + c.Metric.Name + " is always 0: no client group or program is in subnet " + c.Prefix})
-			}
-		}
-	}
-}
-
 // wait checks that the step waits in one way, and long enough for its conditions to mean something.
 func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
-	program := s.Action == ActionExec && !s.Program.Background
+	program := (s.Action == ActionExec || s.Exit != nil) && !s.Program.Background // the step waits for its end
 	waits := len(f.Until) > 0 || s.For > 0
 	silent := func(c Check) bool { return r.countsOnlySilentClients(s, &c) }
 	switch {

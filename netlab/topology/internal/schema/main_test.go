@@ -92,3 +92,19 @@ func validate(schema *jsonschema.Schema, text []byte) error {
 	}
 	return schema.Validate(value)
 }
+
+func TestSchemaAcceptsRangesAndNamedPrograms(t *testing.T) {
+	t.Chdir(source)
+	const text = `name: x
+subnets: {dc: {cidr: 10.1.0.0/24}}
+steps:
+  - {exec: {name: app, in: dc, cmd: x, background: true}, until: {dc.kernel.established: [">= 3", "<= 6"]}}
+  - {await: app, status: 3, output: done, assert: {dc.kernel.attempts: [">= 3", "<= 6"]}}
+`
+	if err := validate(compiled(t), []byte(text)); err != nil {
+		t.Errorf("validate = %v, want nil", err)
+	}
+	if _, err := topology.Parse("lab.yaml", []byte(text)); err != nil {
+		t.Errorf("Parse = %v, want nil", err)
+	}
+}

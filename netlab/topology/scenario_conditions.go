@@ -1,0 +1,115 @@
+package topology
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+)
+
+const rangeExample = `[">= 3", "<= 6"]`
+
+// checks resolves the conditions of until or assert.
+func (r *stepResolver) checks(path string, given map[string]Text) []Check {
+	if len(given) == 0 && r.written(path) {
+		r.at(path, "has no conditions: want METRIC: VALUE, such as connected: 100")
+	}
+	var all []Check
+	for _, metric := range inFileOrder(r.resolver, path, given) {
+		at := path + "." + metric
+		conditions := r.conditions(at, metric, string(given[metric]))
+		for i := range conditions {
+			switch c := &conditions[i]; {
+			case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
+				r.at(at, "%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
+			case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
+				r.at(at, "%s needs a node of kind broker or kafka", metric)
+			default:
+				all = append(all, Check{Condition: *c, At: r.position(at), Subnets: r.subnetsOf(c)})
+			}
+		}
+	}
+	return all
+}
+
+// conditions parses the value of one metric. The items of a list arrive joined by commas.
+func (r *stepResolver) conditions(path, metric, value string) []condition.Condition {
+	items := strings.Split(value, ",")
+	if slices.ContainsFunc(items, func(item string) bool { return strings.IndexAny(strings.TrimSpace(item), "<>=!") != 0 }) {
+		if r.written(path + "[1]") {
+			r.at(path, "invalid list %.100q: each item needs an operator and a value without commas, as in %s", value, rangeExample)
+			return nil
+		}
+		items = []string{value}
+	}
+	var all []condition.Condition
+	for _, item := range items {
+		c, err := r.scope.ParsePair(metric, item)
+		switch {
+		case err != nil && strings.TrimSpace(item) == "":
+			r.at(path, "%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\", and numbers without commas", metric)
+			return nil
+		case err != nil:
+			r.at(path, "%v", err)
+			return nil
+		}
+		all = append(all, c)
+	}
+	first := all[0].String()
+	switch all = slices.DeleteFunc(all, func(c condition.Condition) bool { return c.HoldsAlways() }); {
+	case len(all) == 0:
+		r.at(path, "%s is always true", first)
+	case len(all) > 1 && !satisfiable(all):
+		r.at(path, "no value of %s is %.100s: all conditions of a list must hold, as in %s", metric, strings.Join(items, " and "), rangeExample)
+	}
+	return all
+}
+
+// satisfiable reports whether some value meets all conditions on one metric. If one does, so does one at or next to a bound.
+func satisfiable(all []condition.Condition) bool {
+	for i := range all {
+		v := all[i].Value
+		near := []float64{math.Nextafter(v, -1), v, math.Nextafter(v, math.Inf(1))}
+		if all[i].Metric.Unit == condition.Count {
+			near = []float64{v - 1, v, v + 1}
+		}
+		for _, n := range near {
+			fails := func(c condition.Condition) bool { return c.Check(condition.Exactly(n, "")).Outcome != condition.Passed }
+			if n >= 0 && !slices.ContainsFunc(all, fails) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// subnetsOf returns the subnets that a condition is about.
+func (r *stepResolver) subnetsOf(c *condition.Condition) []string {
+	switch {
+	case c.Metric.Prefix != condition.SubnetPrefix:
+		return nil
+	case slices.Contains(r.lab.subnetNames(), c.Prefix):
+		return []string{c.Prefix}
+	}
+	return (&Lab{Subnets: r.sets[c.Prefix]}).subnetNames()
+}
+
+// checkSubnetsAreUsed refuses conditions on subnets in which nothing connects.
+func (r *stepResolver) checkSubnetsAreUsed(steps []Step) {
+	if len(r.problems) > 0 { // a group or a program may have lost its subnet
+		return
+	}
+	for i := range steps {
+		checks := slices.Concat(steps[i].Until, steps[i].Assert)
+		for k := range checks {
+			c := &checks[k]
+			clients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
+			programs := slices.ContainsFunc(steps, func(s Step) bool { return s.Action == ActionExec && slices.Contains(c.Subnets, s.Names[0]) })
+			if len(c.Subnets) > 0 && !clients && !programs {
+				text := c.Prefix + "." + c.Metric.Name + " is always 0: no client group or program is in subnet " + c.Prefix
+				r.problems = append(r.problems, Problem{r.file, c.At.Line, c.At.Column, text})
+			}
+		}
+	}
+}

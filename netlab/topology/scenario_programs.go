@@ -1,0 +1,121 @@
+package topology
+
+import (
+	"errors"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
+	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: texts(f.Env)}
+	if f.In == "" {
+		r.at(path, "in is missing: the subnet or node to run the program in")
+	} else {
+		r.among(path+".in", "node or subnet", f.In, r.members())
+	}
+	if len(f.Cmd) == 0 || strings.TrimSpace(f.Cmd[0]) == "" {
+		r.at(path, "cmd is missing: the program to run")
+	}
+	if len(f.Cmd) == 1 {
+		s.Program.Cmd = []string{"sh", "-c", f.Cmd[0]}
+	}
+	if f.Background != "" {
+		var err error
+		if s.Program.Background, err = strconv.ParseBool(string(f.Background)); err != nil {
+			r.at(path+".background", "invalid background %.100q: want true or false", f.Background)
+		}
+	}
+	if f.Name == "" && !r.written(path+".name") {
+		return
+	}
+	r.name(path+".name", f.Name)
+	switch {
+	case r.lab.NodeNamed(f.Name) != nil:
+		r.at(path+".name", "name %q is taken: it is a node", f.Name)
+		return
+	case r.programs[f.Name]:
+		r.at(path+".name", "program %s is already running: stop or await it first, or use another name", f.Name)
+	}
+	r.programs[f.Name] = s.Program.Background
+}
+
+func (r *stepResolver) isProgram(name string) bool {
+	_, started := r.programs[name]
+	return started
+}
+
+// programAction resolves an action on named programs.
+func (r *stepResolver) programAction(path string, s *Step) {
+	s.Programs, s.Names = s.Names, nil
+	if s.Action != ActionStop && s.Action != ActionAwait {
+		r.at(path, "%s is for nodes: end a program with stop or await, and start it with exec", s.Action)
+		return
+	}
+	for _, name := range s.Programs {
+		switch node := r.lab.NodeNamed(name) != nil; {
+		case node && s.Action == ActionAwait:
+			r.at(path, "%s is a node: await is for the named programs of exec steps", name)
+		case node:
+			r.at(path, "%s is a node: stop nodes and programs in separate steps", name)
+		case len(r.programs) == 0:
+			r.at(path, "unknown program %.100q: no earlier exec step has a name", name)
+		case !r.among(path, "program", name, natural(r.programs)):
+		case !r.programs[name]:
+			r.at(path, "program %s has ended in an earlier step: %s needs one that runs with background: true", name, s.Action)
+		default:
+			r.programs[name] = false
+		}
+	}
+}
+
+// exit resolves the keys status and output.
+func (r *stepResolver) exit(path string, f *FileStep, s *Step) *Exit {
+	e := &Exit{StatusAt: r.position(path + "." + string(s.Action))}
+	key := ""
+	if f.Output != "" || r.written(path+".output") {
+		key, e.OutputAt, e.Output = "output", r.position(path+".output"), r.linePattern(path+".output", f.Output)
+	}
+	if f.Status != "" || r.written(path+".status") {
+		n, err := strconv.ParseUint(string(f.Status), 10, 8)
+		if err != nil {
+			r.at(path+".status", "invalid status %.100q: want an exit status from 0 to 255", f.Status)
+		}
+		key, e.StatusAt, e.Status = "status", r.position(path+".status"), int(n)
+	}
+	others := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(s.Names, n.Name) })
+	switch at := path + "." + key; {
+	case key == "" && len(s.Programs) == 0:
+		return nil
+	case key == "":
+	case s.Program.Background:
+		r.at(at, "%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await", key)
+	case !slices.Contains([]Action{ActionStop, ActionAwait, ActionExec}, s.Action):
+		r.at(at, "%s has no effect without stop, await or exec", key)
+	case s.Action == ActionStop && len(others) > 0:
+		r.at(at, "%s is for programs and nodes of kind exec, and %s is not one", key, others[0])
+	}
+	return e
+}
+
+// linePattern compiles a regular expression that some lines of text match, and others do not.
+func (r *resolver) linePattern(path, pattern string) *regexp.Regexp {
+	re, err := regexp.Compile(pattern)
+	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
+		r.at(path, "invalid output %.100q: %s; want a regular expression in RE2 syntax, with \\ before a literal ( [ * + or ?", pattern, invalid.Code)
+		return nil
+	}
+	var printable []byte
+	for c := byte(' '); c <= '~'; c++ {
+		printable = append(printable, c)
+	}
+	switch {
+	case strings.Contains(pattern, "\n") || strings.Contains(strings.ReplaceAll(pattern, `\\`, ""), `\n`):
+		r.at(path, "output %.100q has a line break: it is matched against one line at a time", pattern)
+	case re.MatchString("") && re.Match(printable):
+		r.at(path, "output %.100q matches every line: want text that the program prints, such as 'lost 0 records'", pattern)
+	}
+	return re
+}
