@@ -24,6 +24,9 @@ func (r *run) observeSubnet(ctx context.Context, c *topology.Check) (condition.O
 	read, before, source := outgoingConnections, map[string]int{}, "the subnet's socket table"
 	if c.Metric.Name == attemptsMetric {
 		read, before, source = activeOpens, r.attempts, "the subnet's TCP counters"
+		if before == nil {
+			return condition.Exactly(0, source), true
+		}
 	}
 	sum := 0
 	for _, name := range c.Subnets {

@@ -57,7 +57,7 @@ type run struct {
 	population population
 	admins     map[string]*adminConn // by node
 	kernels    map[string]*kernelCount
-	attempts   map[string]int   // of each subnet that a condition counts them in, before the step
+	attempts   map[string]int   // by subnet, before the step's action; nil until then
 	programs   []*program       // in the background
 	logStarts  map[string]int64 // by node: where the output of its latest start begins
 	stopped    map[string]bool
@@ -82,6 +82,7 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 	defer r.attachLinks()
 	for i := range r.lab.Scenario.Steps {
 		began := time.Now()
+		r.attempts = nil
 		result := r.runStep(ctx, i)
 		if result.Outcome != Passed || i == len(r.lab.Scenario.Steps)-1 {
 			r.closePrograms(ctx)

@@ -8,12 +8,14 @@ clients:
   v6: {count: 2, from: "fd00:1::/64"}
   tills: {count: 4, from: shop}
 steps:
-  - connect: [v4, v6, tills]
-    until: {connected: 9}
+  - connect: [v6, tills]
+    until: {connected: 6}
+    assert: {dc.kernel.attempts: 2, shop.kernel.attempts: 4}
+  - connect: v4
+    until: {dc.kernel.attempts: ">= 2"}
+  - until: {connected: 9}
     assert:
-      dc.kernel.attempts: 5
       dc.kernel.established: 5
-      shop.kernel.attempts: 4
       shop.kernel.established: 4
       shop-2.kernel.established: 2
   - name: refused attempts of a program count, and those of the step before do not
