@@ -178,7 +178,7 @@ func (r *run) heldBefore(ctx context.Context, s *topology.Step, before groups) [
 			return nil
 		}
 		c.Outcome, c.NoEvidence = Inconclusive, true
-		c.Note = fmt.Sprintf("it holds before %s has connected: use a group prefix or the new total", strings.Join(s.Names, ", "))
+		c.Note = fmt.Sprintf("it holds before %s has connected: use a group prefix", strings.Join(s.Names, ", "))
 		checks = append(checks, c)
 	}
 	return checks
