@@ -63,6 +63,9 @@ func TestDirectoriesOfReleasesOpenWhole(t *testing.T) {
 		for _, path := range archives {
 			release := filepath.Base(filepath.Dir(path))
 			t.Run(release+"/"+d.name, func(t *testing.T) {
+				if release != "a2757bf" {
+					kit.Long(t, "only the directories of the oldest release are opened by default")
+				}
 				dir := t.TempDir()
 				if err := extract(path, dir); err != nil {
 					t.Fatal(err)

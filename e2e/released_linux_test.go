@@ -1,0 +1,104 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// eachReleased runs a subtest for each file of a release that matches the pattern. See testdata/releases/README.md.
+func eachReleased(t *testing.T, pattern string, test func(t *testing.T, file string)) {
+	t.Helper()
+	const root = "testdata/releases/"
+	files, err := filepath.Glob(root + "*/" + pattern)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release has %s: %v", pattern, err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimPrefix(file, root), func(t *testing.T) { test(t, file) })
+	}
+}
+
+func TestIncidentsOfReleasesStillPass(t *testing.T) {
+	kit.Long(t, "it runs every incident of every release")
+	needRoot(t)
+	needEveryFeature(t)
+	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
+		t.Helper()
+		i := incident{text: regexp.MustCompile(`(?m)#.*$`).ReplaceAllString(read(t, file), "")}
+		if i.hasKafkaNodes() {
+			needKafka(t, "4.4.0")
+		}
+		if strings.Contains(i.text, "haproxy") {
+			needProgram(t, "haproxy")
+		}
+		if p := finish(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
+			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.said())
+		}
+	})
+}
+
+// Each connection of a snapshot is already one of an application's, so an app group in its place would multiply them.
+func TestSnapshotsOfReleasesBecomeOnePlainClientPerConnection(t *testing.T) {
+	want := []string{
+		`anonymous-1: {count: 1, to: broker1, listener: PLAINTEXT, software: sarama/1.43, reconnect: java, addresses: [10.1.0.9]}`,
+		`alice-1: {count: 2, to: broker1, listener: SSL, user: alice, software: librdkafka/2.6.1, reconnect: librdkafka, ` +
+			`addresses: ["2001:db8:1::1", "2001:db8:1::2"]}`,
+		`bob-1: {count: 3, to: broker1, listener: SASL_SSL, user: bob, software: apache-kafka-java/3.9.1, reconnect: java, addresses: [10.1.0.7*3]}`,
+	}
+	eachReleased(t, "snapshot*.json", func(t *testing.T, file string) {
+		t.Helper()
+		_, clients, _ := strings.Cut(mustRun(t, "", path(t), "lab", "init", "--from-connections", file), "\nclients:\n  ")
+		clients, _, _ = strings.Cut(clients, "\n\n")
+		if diff := cmp.Diff(want, strings.Split(clients, "\n  ")); diff != "" {
+			t.Errorf("the groups of lab init --from-connections (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestSavedBenchmarksOfReleasesKeepTheirFigures(t *testing.T) {
+	eachReleased(t, "bench.json", func(t *testing.T, file string) {
+		t.Helper()
+		compare := []string{"bench", "connections", "--compare", file}
+		now := brokerlab(t, append(compare, "--numbers")...)
+		then, err := os.ReadFile(filepath.Join(filepath.Dir(file), "bench-numbers.json"))
+		must(t, err)
+		var got, want any
+		must(t, json.Unmarshal([]byte(now.stdout), &got))
+		must(t, json.Unmarshal(then, &want))
+		if !includes(got, want) {
+			t.Errorf("--compare --numbers lacks something that the release printed (-release +now):\n%s", cmp.Diff(want, got))
+		}
+		brokerlab(t, append(compare, "--baseline", file, "--junit", "", "--assert", "limit=20", "--assert", "waiting=30")...).want(t, 0)
+	})
+}
+
+// includes reports whether a JSON value has all that another has. It may have more keys and elements.
+func includes(got, want any) bool {
+	switch want := want.(type) {
+	case map[string]any:
+		got, _ := got.(map[string]any)
+		for key, value := range want {
+			if !includes(got[key], value) {
+				return false
+			}
+		}
+		return true
+	case []any:
+		got, _ := got.([]any)
+		for _, element := range got {
+			if len(want) > 0 && includes(element, want[0]) {
+				want = want[1:]
+			}
+		}
+		return len(want) == 0
+	}
+	return got == want
+}
