@@ -45,7 +45,7 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 		f := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 40), s.Group("fd00:1::/64", "SSL", "bob", 40))
 		stage.AllUp(f)
 		Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(f.Up())))
-		if !stage.Has(stage.Listing) {
+		if !stage.Checks("the sockets in the broker's list of connections", stage.Listing) {
 			return
 		}
 		ssl := "SSL"

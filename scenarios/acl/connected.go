@@ -30,7 +30,7 @@ var _ = Describe("An ACL change", Label("acl"), stage.Needs(stage.Ranges), func(
 		Expect(s.Connections(ctx)).To(HaveLen(3), "no connection was closed")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("applies to the next fetch of an existing fetch session", func(ctx SpecContext) {
+	It("applies to the next fetch of an existing fetch session", stage.Needs(stage.FetchSessions), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
@@ -42,12 +42,7 @@ var _ = Describe("An ACL change", Label("acl"), stage.Needs(stage.Ranges), func(
 		Expect(err).NotTo(HaveOccurred())
 		session := resp.(*kmsg.FetchResponse) //nolint:forcetypeassert // the answer to a Fetch
 		Expect(fetchCode(session)).To(BeZero())
-		if session.SessionID == 0 {
-			By("the broker has no fetch sessions, so each fetch names its partitions")
-			s.Revoke(ctx, rule)
-			Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code))
-			return
-		}
+		Expect(session.SessionID).NotTo(BeZero(), "the broker did not create a fetch session")
 		s.Revoke(ctx, rule)
 		next := fetch("orders", 0)
 		next.SessionID, next.SessionEpoch, next.Topics = session.SessionID, 1, nil // nothing named: what the session has

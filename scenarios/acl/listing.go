@@ -16,7 +16,7 @@ import (
 func known(all ...question) []question {
 	return slices.DeleteFunc(all, func(q question) bool {
 		_, list := q.request.(*protocol.ListClientConnectionsRequest)
-		return list && !stage.Has(stage.Listing)
+		return list && !stage.Checks("ListClientConnections", stage.Listing)
 	})
 }
 

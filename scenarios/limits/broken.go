@@ -25,7 +25,7 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 			{"listener.name.sasl_plaintext.max.connections", []string{saslPlain}, []fleet.Group{g.Group(clientNet, saslPlain, "bob", 60)}, 0},
 			{"max.connections", []string{plain, ssl, saslPlain, saslSSL}, []fleet.Group{g.Group(clientNet, plain, "", 30), g.Group(otherNet, saslSSL, "alice", 30)}, int(g.own(ctx))},
 		} {
-			if limit.key == "max.ssl.connections" && !stage.Has(stage.MaxSSL) {
+			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
 				continue
 			}
 			for _, slots := range []int{n, n + 1} {

@@ -35,7 +35,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			{key: "max.connections.per.ip", listener: plain, value: text(n), closes: true},
 			{key: "max.connections.per.ip.overrides", listener: ssl, user: "alice", value: "10.1.0.10:7", closes: true},
 		} {
-			if limit.key == "max.ssl.connections" && !stage.Has(stage.MaxSSL) {
+			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
 				continue
 			}
 			By(limit.key)

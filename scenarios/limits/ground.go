@@ -244,7 +244,7 @@ func (g *ground) closed(ctx context.Context, reason string, want any) {
 // tlsLimit is the key of a limit that all TLS clients of a spec share: max.ssl.connections. Where that is lacking it is the limit of the
 // listener SSL, and [otherTLS] is that listener too.
 func tlsLimit() string {
-	if stage.Has(stage.MaxSSL) {
+	if stage.Checks("max.ssl.connections", stage.MaxSSL) {
 		return "max.ssl.connections"
 	}
 	return "listener.name.ssl.max.connections"

@@ -38,7 +38,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		g := newGround(ctx, "listener.name.internal.max.connections=1000")
 		key, own, listeners := "max.ssl.connections", 0, []string{ssl, saslSSL}
 		groups, timeout := []fleet.Group{g.Group(clientNet, ssl, "", 2), g.Group(otherNet, saslSSL, "alice", 1)}, 2*time.Second
-		if !stage.Has(stage.MaxSSL) {
+		if !stage.Checks("max.ssl.connections", stage.MaxSSL) {
 			key, own, listeners = "max.connections", int(g.own(ctx)), []string{plain, ssl, saslPlain, saslSSL}
 			// It is not about handshakes then.
 			groups, timeout = []fleet.Group{g.Group(clientNet, plain, "", 2), g.Group(otherNet, saslPlain, "alice", 1)}, 10*time.Second

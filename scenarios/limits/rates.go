@@ -108,7 +108,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		waited := time.Since(begin)
 		leave(inside, 1, fleet.FIN)
 		admitted(ctx, next, 1)
-		if !stage.Has(stage.Listing) { // nor does it tell of single connections
+		if !stage.Checks("what the connection waited for", stage.Listing) {
 			leave(inside, 0, fleet.FIN)
 			leave(next, 0, fleet.FIN)
 			g.atRest(ctx)

@@ -31,9 +31,9 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 				Plan: fleet.Plan{Groups: []fleet.Group{silent, half}, Rate: 2000}, How: []fleet.How{fleet.RST},
 			})).To(Succeed())
 		})
-		least := counts{}
+		least, hasMetrics := counts{}, canCheck("the connection count metrics")
 		Eventually(func() int {
-			if stage.Has(stage.Metrics) {
+			if hasMetrics {
 				m := g.Metrics(ctx)
 				least.total, least.ssl = min(least.total, int(m[totalSeries])), min(least.ssl, int(m[sslSeries]))
 			}

@@ -57,6 +57,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 		if crowd > 200 {
 			Expect(overflows[0]).To(BeNumerically(">", 0), "a backlog of 50 overflows")
 			Expect(overflows[1]).To(BeNumerically("<", overflows[0]))
+		} else {
+			report.Attach(report.Unchecked("overflows: too few clients at this scale"))
 		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })

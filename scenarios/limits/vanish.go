@@ -23,7 +23,7 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		gone := g.in(ctx, silent, g.Group(clientNet, ssl, "alice", 10))
 		g.CutOff(ctx, clientNet)
 		g.counts(ctx, counts{crowd, crowd})
-		if stage.Has(stage.Listing) {
+		if stage.Checks("the connect times of vanished clients", stage.Listing) {
 			rows := g.Describe(ctx, admin.DescribeFilter{})
 			Expect(rows).To(HaveLen(crowd))
 			Expect(rows).To(HaveEach(HaveField("ConnectedSince", BeNumerically(">", 0))))

@@ -137,6 +137,8 @@ const (
 	History    Ability = "history"     // connect times and closed connections
 	ClientIDs  Ability = "client-ids"  // the client ID of each connection
 	Faces      Ability = "faces"       // brokers before an engine that is somewhere else
+
+	FetchSessions Ability = "fetch-sessions" // incremental Fetch requests (KIP-227)
 )
 
 // Specs with the label "kafka" are the few that CI asks of Apache Kafka with each change; every spec can be asked by hand.
@@ -160,11 +162,8 @@ func Needs(needs ...Ability) Labels {
 	return labels
 }
 
-// Has tells whether the target has what need is about, for a spec that can do with less:
-//
-//	if stage.Has(stage.Metrics) {
-//		Expect(s.Closed(ctx)).To(HaveKeyWithValue("idle", 30))
-//	}
+// Has tells whether the target has what need is about, for a spec that can check the same thing in another way. To leave a check
+// out, use [Checks].
 func Has(need Ability) bool { return Target().lacks(need) == "" }
 
 // Checks is [Has] for a part of a spec. If the target lacks the ability, the report names that part as not checked.
@@ -197,10 +196,15 @@ func (p Product) Lacks(labels []string) string {
 
 // lacks is what p has not that need is about; "" if it has it.
 func (p Product) lacks(need Ability) string {
-	if !p.IsKafka() {
+	if !p.IsKafka() && need != FetchSessions {
 		return ""
 	}
 	switch need {
+	case FetchSessions:
+		if !p.IsKafka() {
+			return "fetch sessions (KIP-227)"
+		}
+		return ""
 	case Listing:
 		return "request that lists connections (KIP-1329)"
 	case History:

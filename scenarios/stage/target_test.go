@@ -37,6 +37,8 @@ func TestATargetSaysWhatItLacks(t *testing.T) {
 		want    string
 	}{
 		{Product{}, []Ability{Listing, ConfigPush, MaxSSL, Ranges, Metrics}, ""},
+		{Product{}, []Ability{FetchSessions}, "brokerlab's broker has no fetch sessions (KIP-227)"},
+		{kafka("3.9.1"), []Ability{FetchSessions}, ""},
 		{kafka("4.4.0"), nil, ""},
 		{kafka("4.4.0"), []Ability{Ranges}, ""},
 		{kafka("5.0.0"), []Ability{Ranges}, ""},
