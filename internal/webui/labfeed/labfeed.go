@@ -17,6 +17,7 @@ type State struct {
 	Lab     string                       `json:"lab"`     // "" if none is up
 	Configs map[string]map[string]string `json:"configs"` // by node: the dynamic configs that the run has set
 	Counts  map[string]Counts            `json:"counts"`  // by node
+	Waiting string                       `json:"-"`       // the run's wait for another run; "" if there is none
 }
 
 // Counts is what a broker last told the run about its listeners.
@@ -48,6 +49,13 @@ func LabUp(name string) (down func()) {
 		defer current.mu.Unlock()
 		current.state = before
 	}
+}
+
+// SetWaiting describes the run's wait for another run. "" ends it.
+func SetWaiting(text string) {
+	current.mu.Lock()
+	defer current.mu.Unlock()
+	current.state.Waiting = text
 }
 
 // SetConfig records a dynamic config that a node of a lab has accepted. A nil value deletes it.

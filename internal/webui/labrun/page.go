@@ -8,6 +8,7 @@
 package labrun
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -140,7 +141,8 @@ func (p *Page) send() {
 
 // update says what the run is doing.
 func (p *Page) update() update {
-	u := update{State: labfeed.Current(), Note: "The run is starting."}
+	u := update{State: labfeed.Current()}
+	u.Note = cmp.Or(u.Waiting, "The run is starting.")
 	p.mu.Lock()
 	u.Step = p.step + p.detail
 	p.begun = p.begun || u.Lab != "" || u.Step != ""

@@ -66,7 +66,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stderr, "waiting for another run on this machine to finish") })
+	release, err := prepare(ctx, env)
 	if err != nil {
 		return "", err
 	}

@@ -46,6 +46,7 @@ type runOptions struct {
 	pcap   bool
 	real   bool
 	target string
+	wait   string
 	set    []string
 
 	workers, workersConfig string
@@ -76,6 +77,9 @@ or if they start no broker. --list shows which, and why.
 --ui serves a read-only web page that follows the run: the current spec or step, its lab and the lab's connections. The page never
 connects to a broker, so it takes no connection slot, and it cannot show principals or client IDs. It ends with the run.
 
+Runs on one machine wait for each other, because they would measure each other's load. A run that waits names the other process.
+--wait limits or skips the wait.
+
 Large fleets are split over local processes. With --workers they are split over running "brokerlab fleet worker" processes
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
 the run starts. If a worker dies, the spec fails and names it.
@@ -97,6 +101,9 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 				return o.ui.servePage(c.Context(), env)
 			}
 			if invalid := o.ui.check(c.Flags()); invalid != nil {
+				return invalid
+			}
+			if invalid := o.setWait(c.Flags()); invalid != nil {
 				return invalid
 			}
 			defer func() { o.ui.end(env, err) }()
@@ -132,6 +139,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
 	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
+	f.StringVar(&o.wait, "wait", "forever", "wait at most this `TIME` for another run, such as 5m, then exit 2; no: run at the same time")
 	o.ui.addFlags(f)
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "output format of --list and of scenario files"
@@ -205,7 +213,7 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err = o.ui.start(ctx, env); err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
-	release, err := stage.Prepare(ctx, func() { _, _ = fmt.Fprintln(env.Stdout, "waiting for another run on this machine to finish") })
+	release, err := prepare(ctx, env)
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
 	}
