@@ -91,6 +91,13 @@ func (c Config) PerListener() bool {
 	return strings.HasPrefix(c.Name, "ssl.") || strings.HasPrefix(c.Name, "sasl.")
 }
 
+// NeedsRestart reports whether Kafka accepts a dynamic change of the config, but applies it only when it next creates the listener.
+// Of a listener's security settings, it reloads only the key stores and trust stores.
+func (c Config) NeedsRestart() bool {
+	security := strings.HasPrefix(c.Name, "ssl.") || strings.HasPrefix(c.Name, "sasl.") || c.Name == "principal.builder.class"
+	return security && c.Mode != ReadOnly && !c.Security
+}
+
 // PerMechanism tells whether the config may have a SASL mechanism between the
 // listener prefix and its name.
 func (c Config) PerMechanism() bool {

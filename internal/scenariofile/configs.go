@@ -30,11 +30,16 @@ func (s *Scenario) checkConfigs() error {
 	changed := *s.lab
 	changed.Nodes = slices.Clone(s.lab.Nodes)
 	for i := range s.lab.Scenario.Steps {
-		for _, c := range s.lab.Scenario.Steps[i].Configs {
-			if err := alterable(&changed, &c); err != nil {
-				problems = append(problems, err.Error())
+		step := &s.lab.Scenario.Steps[i]
+		if step.Action != topology.ActionConfig {
+			continue
+		}
+		for _, name := range step.Names {
+			if err := s.alterable(&changed, step, name); err != nil {
+				problems = append(problems, strings.Split(err.Error(), "\n")...)
 			}
 		}
+		problems = append(problems, s.checkRestarts(s.lab.Scenario.Steps[i:])...)
 	}
 	if len(problems) == 0 {
 		return nil
@@ -82,43 +87,87 @@ func missingInKafka(n *topology.Node, key string) error {
 	return nil
 }
 
-// alterable applies a config step's change to a copy of the lab, and returns why the broker would refuse or ignore it.
-func alterable(lab *topology.Lab, c *topology.ConfigChange) error {
-	config, known := kafkaconfig.Resolve(c.Key)
-	switch {
-	case known && config.Mode == kafkaconfig.ReadOnly:
-		return fmt.Errorf("%s: %s cannot be changed while a broker runs: set it in the node's config", c.At, c.Key)
-	case known && config.OnlyDynamic:
-		return nil
-	}
-	return setConfig(lab, lab.NodeNamed(c.Node), c.At.String(), c.Key, c.Value)
+// setting is a value for a broker config, and where it was given.
+type setting struct {
+	where, key, value string
+	deleted           bool // value is the node's static one, which applies again
 }
 
-// setConfig sets a key in a copy of the node's config, and returns why the broker would refuse or ignore it.
-func setConfig(lab *topology.Lab, n *topology.Node, where, key, value string) error {
-	if err := missingInKafka(n, key); err != nil {
-		return fmt.Errorf("%s: %w", where, err)
+// settings returns what a config step changes on one node.
+func (s *Scenario) settings(step *topology.Step, node string) []setting {
+	var all []setting
+	for _, c := range step.Configs {
+		if c.Node == node {
+			all = append(all, setting{c.At.String(), c.Key, cmp.Or(c.Value, s.lab.NodeNamed(node).Config[c.Key]), c.Value == ""})
+		}
 	}
+	return all
+}
+
+// withSettings returns a changed copy of a node.
+func withSettings(n *topology.Node, settings []setting) topology.Node {
 	changed := *n
 	source := *cmp.Or(n.ConfigSource, &topology.ConfigSource{Places: map[string]string{}})
 	source.Places = maps.Clone(source.Places)
 	changed.Config, changed.ConfigSource = maps.Clone(n.Config), &source
-	changed.Config[key], source.Places[key] = value, where
+	for _, c := range settings {
+		changed.Config[c.key], source.Places[c.key] = c.value, c.where
+	}
+	return changed
+}
+
+// alterable applies a config step to a node in a copy of the lab, and returns why the broker would refuse or ignore it. The broker
+// gets the step's keys in one request, so only their combined result must be valid.
+func (s *Scenario) alterable(lab *topology.Lab, step *topology.Step, node string) error {
+	var problems []error
+	settings := slices.DeleteFunc(s.settings(step, node), func(c setting) bool {
+		config, known := kafkaconfig.Resolve(c.key)
+		if known && config.Mode == kafkaconfig.ReadOnly {
+			problems = append(problems, fmt.Errorf("%s: %s cannot be changed while a broker runs: set it in the node's config", c.where, c.key))
+		}
+		return known && (config.Mode == kafkaconfig.ReadOnly || config.OnlyDynamic)
+	})
+	return errors.Join(append(problems, setConfigs(lab, lab.NodeNamed(node), step.At.String(), settings))...)
+}
+
+// setConfig is [setConfigs] for one key.
+func setConfig(lab *topology.Lab, n *topology.Node, where, key, value string) error {
+	return setConfigs(lab, n, where, []setting{{where: where, key: key, value: value}})
+}
+
+// setConfigs gives the node a changed copy of its config, or returns why the broker would refuse or ignore the change.
+func setConfigs(lab *topology.Lab, n *topology.Node, where string, settings []setting) error {
+	for _, c := range settings {
+		if err := missingInKafka(n, c.key); err != nil {
+			return fmt.Errorf("%s: %w", c.where, err)
+		}
+	}
 	before := *n
-	*n = changed
+	*n = withSettings(n, settings)
 	warnings, err := labconfig.Check(lab)
-	_, known := kafkaconfig.Resolve(key)
-	switch idle, unused := withoutEffect(warnings, where, key), ignored(lab, n, key); {
-	case err != nil:
-	case len(idle) > 0:
-		err = errors.New(idle[0])
-	case unused != nil:
-		err = fmt.Errorf("%s: %w", where, unused)
-	case !known && (n.Kind == topology.Kafka || value == ""):
-		err = fmt.Errorf("%s: unknown broker config %s", where, key)
+	if err == nil {
+		for _, c := range settings {
+			err = errors.Join(err, c.unused(lab, n, warnings))
+		}
+	} else if !slices.ContainsFunc(settings, func(c setting) bool { return strings.HasPrefix(err.Error(), c.where+": ") }) {
+		err = fmt.Errorf("%s: %w", where, err) // the error is about a key that the change leaves as it is
 	}
 	if err != nil {
 		*n = before
 	}
 	return err
+}
+
+// unused returns why a node that has the setting would not use it.
+func (c setting) unused(lab *topology.Lab, n *topology.Node, warnings []string) error {
+	if idle := withoutEffect(warnings, c.where, c.key); len(idle) > 0 {
+		return errors.New(idle[0])
+	}
+	if err := ignored(lab, n, c.key); err != nil {
+		return fmt.Errorf("%s: %w", c.where, err)
+	}
+	if _, known := kafkaconfig.Resolve(c.key); !known && (n.Kind == topology.Kafka || c.deleted) {
+		return fmt.Errorf("%s: unknown broker config %s", c.where, c.key)
+	}
+	return nil
 }

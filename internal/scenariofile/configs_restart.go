@@ -1,0 +1,81 @@
+package scenariofile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// Kafka applies a listener's security settings when it creates the listener. At a start it does that before it replays the metadata
+// log, with only the dynamic configs of its latest snapshot, and of those only the keys without a listener prefix.
+const snapshotBytesKey = "metadata.log.max.record.bytes.between.snapshots"
+
+// checkRestarts finds the configs of the first step that Kafka would not have applied when something is checked. They are problems on
+// Kafka, and warnings on a brokerlab broker, which applies them at once.
+func (s *Scenario) checkRestarts(steps []topology.Step) (problems []string) {
+	for _, c := range steps[0].Configs {
+		config, known := kafkaconfig.Resolve(c.Key)
+		if !known || !config.NeedsRestart() {
+			continue
+		}
+		n := s.lab.NodeNamed(c.Node)
+		kafka := n.Kind == topology.Kafka
+		text := fmt.Sprintf("%s: Apache Kafka applies %s only after a restart", c.At, c.Key)
+		remedy := fmt.Sprintf(": add a step with restart: %s before anything is checked", c.Node)
+		switch {
+		case c.Key == "ssl.client.auth":
+			problems = append(problems, fmt.Sprintf("%s: ssl.client.auth has no effect, because the lab sets listener.name.NAME.ssl.client.auth", c.At))
+			continue
+		case config.Listener != "" || kafka && kafkahome.Before(n.Version, 4, 4):
+			text, remedy = text+", and only from server.properties", ": set it in the node's config, or compare values with --set"
+		case restartsFirst(steps, c.Node):
+			if kafka {
+				n.Config[snapshotBytesKey] = cmp.Or(n.Config[snapshotBytesKey], "1")
+				s.Warnings = append(s.Warnings, fmt.Sprintf("%s, and only once a metadata snapshot has it: %s runs with %s=%s",
+					text, n.Name, snapshotBytesKey, n.Config[snapshotBytesKey]))
+			}
+			continue
+		}
+		switch {
+		case !kafka:
+			s.Warnings = append(s.Warnings, text+", but brokerlab's broker applies it at once"+remedy)
+		case changesListeners(steps, c.Node):
+			s.Warnings = append(s.Warnings, text+", or to a listener that is added afterwards")
+		default:
+			problems = append(problems, text+remedy)
+		}
+	}
+	return problems
+}
+
+// restartsFirst reports whether a node of the first step starts again before anything is checked. The conditions of steps that stop
+// or start one of that step's nodes do not count: they are those of a rolling restart.
+func restartsFirst(steps []topology.Step, node string) bool {
+	changed := func(name string) bool { return slices.Contains(steps[0].Names, name) }
+	for i := range steps {
+		step := &steps[i]
+		starts := step.Action == topology.ActionStart || step.Action == topology.ActionRestart
+		stops := step.Action == topology.ActionStop || step.Action == topology.ActionKill
+		switch {
+		case starts && slices.Contains(step.Names, node):
+			return true
+		case (starts || stops) && slices.ContainsFunc(step.Names, changed):
+		case len(step.Until)+len(step.Assert) > 0, step.Action == topology.ActionExec && !step.Program.Background:
+			return false
+		}
+	}
+	return false
+}
+
+func changesListeners(steps []topology.Step, node string) bool {
+	for i := range steps {
+		if slices.ContainsFunc(steps[i].Configs, func(c topology.ConfigChange) bool { return c.Node == node && c.Key == "listeners" }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,120 @@
+package scenariofile
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// identity is a client group as the brokers see it.
+type identity struct {
+	*topology.Clients
+
+	principals []string // on any broker, before or after any config step
+	uncertain  bool     // it may have another principal or client ID
+}
+
+// identities returns the identity of each group.
+func (s *Scenario) identities() []identity {
+	configs := s.brokerConfigs()
+	all := make([]identity, len(s.lab.Scenario.Clients))
+	for i := range all {
+		id := &all[i]
+		id.Clients = &s.lab.Scenario.Clients[i]
+		id.uncertain = id.App != nil && len(id.App.Properties) > 0
+		for _, config := range configs {
+			id.authenticate(config)
+		}
+	}
+	return all
+}
+
+// brokerConfigs returns every configuration that a broker has during the scenario. Both products get the same access settings.
+func (s *Scenario) brokerConfigs() []map[string]string {
+	var all []map[string]string
+	for _, name := range s.lab.ClientBrokers() {
+		n := *s.lab.NodeNamed(name)
+		all = append(all, netlab.BrokerProperties(s.lab, &n))
+		for i := range s.lab.Scenario.Steps {
+			if settings := s.settings(&s.lab.Scenario.Steps[i], name); len(settings) > 0 {
+				n = withSettings(&n, settings)
+				all = append(all, netlab.BrokerProperties(s.lab, &n))
+			}
+		}
+	}
+	return all
+}
+
+// authenticate adds the principal that a broker with this configuration gives the group, unless it refuses the group.
+func (id *identity) authenticate(config map[string]string) {
+	l := principal.Listener{Name: id.Listener.Name, Protocol: id.Listener.Protocol}
+	l.ClientAuth = strings.ToLower(strings.TrimSpace(config[serverconfig.ClientAuthKey(config, l.Name, l.Protocol)]))
+	var err error
+	if rules, set := config[serverconfig.ListenerKey(config, l.Name, "ssl.principal.mapping.rules")]; set && l.UsesCertificate() {
+		l.Rules, err = principal.ParseRules(rules)
+	}
+	builder := config[serverconfig.ListenerKey(config, l.Name, "principal.builder.class")]
+	if err != nil || builder != "" && builder != serverconfig.DefaultPrincipalBuilder {
+		id.uncertain = true
+		return
+	}
+	if name, err := l.Principal(credential(&id.User)); err == nil && !slices.Contains(id.principals, name) {
+		id.principals = append(id.principals, name)
+	}
+}
+
+// credential returns what a user authenticates with.
+func credential(u *topology.User) principal.Credential {
+	if u.Name == "" {
+		return principal.Credential{}
+	}
+	subject, _ := principal.Canonical(cmp.Or(u.DN, "CN="+u.Name)) // package topology has checked it
+	return principal.Credential{Subject: subject, User: u.SASLName()}
+}
+
+// comesFrom reports whether a broker can see a client of the group at an address in the range.
+func (s *Scenario) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
+	direct := c.App != nil // an application leaves an exec node for the advertised addresses
+	for _, to := range c.To {
+		n := s.lab.NodeNamed(to.Node)
+		if n.Kind == topology.Exec && slices.ContainsFunc(n.Addresses, hosts.Contains) {
+			return true
+		}
+		direct = direct || n.Kind != topology.Exec
+	}
+	if !direct || len(c.Addresses) > 0 {
+		return direct && slices.ContainsFunc(c.Addresses[:min(c.Count, len(c.Addresses))], hosts.Contains)
+	}
+	origins := c.Origins()
+	for _, o := range origins {
+		if !o.From.Overlaps(hosts) {
+			continue
+		}
+		first := s.firstAddress(c, o.From)
+		for i := range divideUp(c.Count, len(origins)) {
+			if hosts.Contains(fleet.Nth(o.From, first+i)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// firstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.
+func (s *Scenario) firstAddress(c *topology.Clients, from netip.Prefix) (first int) {
+	for i := range s.lab.Scenario.Clients {
+		other := &s.lab.Scenario.Clients[i]
+		origins := other.Origins()
+		if other.Name < c.Name && slices.ContainsFunc(origins, func(o topology.Origin) bool { return o.From == from }) {
+			first += divideUp(other.Count, len(origins))
+		}
+	}
+	return first
+}
