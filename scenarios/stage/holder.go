@@ -30,7 +30,7 @@ func holder(lock *os.File) string {
 			var other unix.Stat_t
 			return unix.Stat(path, &other) == nil && other.Dev == file.Dev && other.Ino == file.Ino
 		})
-		if args, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil && hasFile {
+		if args, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil && hasFile { //nolint:gosec // pid has only digits
 			return fmt.Sprintf("PID %s (%s)", pid, commandWithoutFlags(strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")))
 		}
 	}
