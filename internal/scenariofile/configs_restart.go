@@ -64,7 +64,7 @@ func restartsFirst(steps []topology.Step, node string) bool {
 		case starts && slices.Contains(step.Names, node):
 			return true
 		case (starts || stops) && slices.ContainsFunc(step.Names, changed):
-		case len(step.Until)+len(step.Assert) > 0, step.Action == topology.ActionExec && !step.Program.Background:
+		case len(step.Until)+len(step.Assert) > 0, step.Exit != nil, step.Action == topology.ActionExec && !step.Program.Background:
 			return false
 		}
 	}
