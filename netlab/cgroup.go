@@ -70,6 +70,22 @@ func (c cgroup) makeIn() error {
 	return nil
 }
 
+// makeUnique creates a cgroup below c, with a new name that has this prefix.
+func (c cgroup) makeUnique(prefix string) (cgroup, error) {
+	dir, err := os.MkdirTemp(string(c), prefix)
+	if err != nil {
+		return "", fmt.Errorf("create cgroup: %w", err)
+	}
+	return cgroup(dir), nil
+}
+
+// destroy kills the processes of the cgroup and removes it, even if ctx has ended.
+func (c cgroup) destroy(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	return errors.Join(c.kill(ctx), c.remove(ctx))
+}
+
 // file opens the cgroup for a process to be born in.
 func (c cgroup) file() (*os.File, error) { return os.Open(string(c)) }
 
@@ -107,6 +123,9 @@ func (c cgroup) pids() ([]int, error) {
 		text, err := os.ReadFile(filepath.Join(string(one), "cgroup.procs"))
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
 			continue // removed meanwhile
+		}
+		if errors.Is(err, unix.EOPNOTSUPP) {
+			continue // a threaded cgroup: the one above it lists its processes
 		}
 		if err != nil {
 			return nil, err

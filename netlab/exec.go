@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"os/exec"
 	"slices"
@@ -24,17 +25,35 @@ type Command struct {
 	Stderr io.Writer
 	// Started, unless nil, is told the process once it runs, to be killed by whoever cannot wait for what a context does.
 	Started func(*os.Process)
+	// Cgroup, unless nil, gives the program a cgroup of its own, and is called with that directory before the program starts. When the
+	// program has ended, the cgroup is removed with all processes and cgroups in it.
+	Cgroup func(dir string) error
+	// Family, unless it is the zero value, limits the addresses of the lab's host names to the family of this address.
+	Family netip.Addr
 }
 
 // Exec runs a program in the namespace of a node, a subnet or the router, with the lab's hosts and the namespace's /sys, and
 // waits for its end. A program that ended with a code other than 0 gives an [exec.ExitError]. When ctx ends the program
 // gets SIGTERM, and SIGKILL five seconds later. A program that cannot be found gives [exec.ErrNotFound] or [os.ErrNotExist].
-func (l *Lab) Exec(ctx context.Context, in string, c Command) error {
+func (l *Lab) Exec(ctx context.Context, in string, c Command) (err error) {
 	ns, group, err := l.prepareExec(in, c.Args)
 	if err != nil {
 		return err
 	}
 	defer ns.Close() //nolint:errcheck // entered for this program only
+	if c.Cgroup != nil {
+		if group, err = l.state.Cgroup.makeUnique(execCgroup + "-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, group.destroy(ctx)) }()
+		if err = c.Cgroup(string(group)); err != nil {
+			return err
+		}
+	}
+	view := l.home.view(l.state.Lab, in)
+	if c.Family.IsValid() {
+		view.Files["/etc/hosts"] = l.home.path(hostsFile(c.Family.Is4(), c.Family.Is6()))
+	}
 	into, err := group.file()
 	if err != nil {
 		return err
@@ -46,7 +65,7 @@ func (l *Lab) Exec(ctx context.Context, in string, c Command) error {
 	cmd.Env, cmd.Dir = append(os.Environ(), c.Env...), c.Dir
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(into.Fd())}
-	if err := ns.Start(l.home.view(l.state.Lab, in), cmd.Start); err != nil {
+	if err := ns.Start(view, cmd.Start); err != nil {
 		return err
 	}
 	if c.Started != nil {

@@ -17,7 +17,7 @@ func (r *run) act(ctx context.Context, s *topology.Step) error {
 	case topology.ActionNone:
 		return nil
 	case topology.ActionConnect:
-		return r.connect(s.Names)
+		return r.connect(ctx, s.Names)
 	case topology.ActionDisconnect:
 		return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
 	case topology.ActionStop, topology.ActionStart, topology.ActionKill, topology.ActionRestart:

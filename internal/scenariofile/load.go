@@ -55,15 +55,16 @@ func Load(path string, o Options) (*Scenario, error) {
 			return nil, err
 		}
 	}
-	for i := range lab.Scenario.Clients {
-		if app := lab.Scenario.Clients[i].App; app != nil && o.Real {
-			app.Real = true
+	if o.Real {
+		err = s.makeReal()
+		if err != nil {
+			return nil, err
 		}
 	}
 	if s.Warnings, err = labconfig.Check(lab); err != nil {
 		return nil, err
 	}
-	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkQuotas(), s.checkPush(), s.checkApps(), s.checkCapacity())
+	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkQuotas(), s.checkPush(), s.checkApps(), s.checkReal(), s.checkCapacity())
 	if err == nil && reproduce.Wants(lab) {
 		_, err = reproduce.Open(lab)
 	}

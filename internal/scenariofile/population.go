@@ -2,6 +2,7 @@ package scenariofile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -22,22 +23,27 @@ type population interface {
 
 // startClients creates the population, without clients.
 func (r *run) startClients(ctx context.Context, s *stage.Stage, seed int64) error {
+	var err error
 	if r.workers == 0 {
 		r.population = fleet.NewPopulation(s.NewFleet(), seed)
-		return nil
+	} else {
+		var workers *fleet.Workers
+		workers, err = s.StartWorkers(ctx, r.workers)
+		r.population = fleet.NewWorkerPopulation(workers, seed)
 	}
-	workers, err := s.StartWorkers(ctx, r.workers)
-	r.population = fleet.NewWorkerPopulation(workers, seed)
-	return err
+	return errors.Join(err, r.prepareReal(ctx))
 }
 
-func (r *run) connect(groups []string) error {
+func (r *run) connect(ctx context.Context, groups []string) error {
+	groups, err := r.connectReal(ctx, groups)
+	if err != nil || len(groups) == 0 {
+		return err
+	}
 	if r.workers > 0 {
 		r.step.Notes = append(r.step.Notes, r.whyWorkers)
 	}
 	cohorts := make([]fleet.Cohort, len(groups))
 	for i, name := range groups {
-		var err error
 		if cohorts[i], err = r.cohort(r.group(name)); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}

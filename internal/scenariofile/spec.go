@@ -55,6 +55,7 @@ type run struct {
 
 	live       *netlab.Lab
 	population population
+	real       *withReal             // the same
 	admins     map[string]*adminConn // by node
 	kernels    map[string]*kernelCount
 	attempts   map[string]int   // by subnet, before the step's action; nil until then

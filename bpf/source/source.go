@@ -1,0 +1,117 @@
+//go:build linux
+
+// Package source chooses the source address of programs that cannot bind one, and counts their TCP connections in the kernel.
+//
+// [Attach] takes over an empty cgroup and makes a threaded cgroup below it for each client. A thread that has joined a client, and
+// every thread that it starts later, connects from that client's address. Connections to a loopback address keep the kernel's choice.
+// connect(2) fails with EPERM for the other address family, and in threads that have joined no client. UDP is never touched.
+package source
+
+//go:generate go tool bpf2go -cc clang-14 -strip llvm-strip-14 -target bpfel source source.bpf.c -- -O2 -g -Wall -Werror -mcpu=v3 -I/usr/include/x86_64-linux-gnu
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/link"
+	"github.com/cilium/ebpf/rlimit"
+	"golang.org/x/sys/unix"
+)
+
+// Clients are the clients of one cgroup, numbered from 0. Join and Counts are safe for concurrent use.
+type Clients struct {
+	cgroup  string
+	ids     []uint64
+	objects sourceObjects
+	links   []link.Link
+}
+
+// Count is the TCP connections of a client.
+type Count struct {
+	Attempts int // begun since [Attach]
+	Open     int // in the state ESTABLISHED
+}
+
+// Attach makes one client for each address. The programs stay until Close or the end of this process. The caller removes the cgroups.
+func Attach(cgroup string, addresses []netip.Addr) (*Clients, error) {
+	c := &Clients{cgroup: cgroup}
+	err := c.load(len(addresses))
+	for i := 0; err == nil && i < len(addresses); i++ {
+		err = c.add(i, addresses[i])
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+func (c *Clients) load(clients int) error {
+	_ = rlimit.RemoveMemlock() // only kernels before 5.11 need it
+	spec, err := loadSource()
+	if err == nil {
+		spec.Maps["clients"].MaxEntries = uint32(clients)
+		err = spec.LoadAndAssign(&c.objects, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("load the eBPF programs that set the source address (see brokerlab doctor): %w", err)
+	}
+	for hook, program := range map[ebpf.AttachType]*ebpf.Program{
+		ebpf.AttachCGroupInet4Connect: c.objects.OnConnect4,
+		ebpf.AttachCGroupInet6Connect: c.objects.OnConnect6,
+		ebpf.AttachCGroupSockOps:      c.objects.OnState,
+	} {
+		l, err := link.AttachCgroup(link.CgroupOptions{Path: c.cgroup, Attach: hook, Program: program})
+		if err != nil {
+			return fmt.Errorf("attach an eBPF program to %s: %w", c.cgroup, err)
+		}
+		c.links = append(c.links, l)
+	}
+	return nil
+}
+
+func (c *Clients) add(client int, address netip.Addr) error {
+	dir := filepath.Join(c.cgroup, strconv.Itoa(client))
+	var stat unix.Stat_t
+	err := os.Mkdir(dir, 0o700)
+	if err == nil {
+		err = errors.Join(os.WriteFile(filepath.Join(dir, "cgroup.type"), []byte("threaded"), 0), unix.Stat(dir, &stat))
+	}
+	if err != nil {
+		return fmt.Errorf("create a threaded cgroup: %w", err)
+	}
+	c.ids = append(c.ids, stat.Ino) // a cgroup's ID is its inode number
+	return c.objects.Clients.Put(stat.Ino, sourceClient{Address: address.As16()})
+}
+
+// Join moves a thread to a client. Its process must be in the cgroup of [Attach].
+func (c *Clients) Join(client, thread int) error {
+	return os.WriteFile(filepath.Join(c.cgroup, strconv.Itoa(client), "cgroup.threads"), []byte(strconv.Itoa(thread)), 0)
+}
+
+// Counts returns the count of each client.
+func (c *Clients) Counts() ([]Count, error) {
+	counts := make([]Count, len(c.ids))
+	for i, id := range c.ids {
+		var value sourceClient
+		if err := c.objects.Clients.Lookup(id, &value); err != nil {
+			return nil, fmt.Errorf("read the kernel's count of connections: %w", err)
+		}
+		counts[i] = Count{Attempts: int(value.Attempts), Open: int(value.Open)}
+	}
+	return counts, nil
+}
+
+// Close detaches the programs. It may be called twice.
+func (c *Clients) Close() error {
+	var err error
+	for _, l := range c.links {
+		err = errors.Join(err, l.Close())
+	}
+	c.links = nil
+	return errors.Join(err, c.objects.Close())
+}

@@ -1,0 +1,120 @@
+package scenariofile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+func isReal(c *topology.Clients) bool { return c.App != nil && c.App.Real }
+
+// withReal is a population, and beside it the groups that run real libraries.
+type withReal struct {
+	population
+
+	// waiting has the processes for each group's next connect, which are started early so that no step waits for a JVM.
+	waiting map[string]*realapp.Group
+	groups  map[string][]*realapp.Group // each time that a group was connected; only the last may be running
+}
+
+// prepareReal starts the processes of the real groups that a step connects.
+func (r *run) prepareReal(ctx context.Context) error {
+	p := &withReal{population: r.population, waiting: map[string]*realapp.Group{}, groups: map[string][]*realapp.Group{}}
+	r.population, r.real = p, p
+	var names []string
+	for i := range r.lab.Scenario.Steps {
+		if step := &r.lab.Scenario.Steps[i]; step.Action == topology.ActionConnect {
+			names = append(names, step.Names...)
+		}
+	}
+	return r.launchReal(ctx, names)
+}
+
+// launchReal makes sure that each real one of these groups has processes that are ready.
+func (r *run) launchReal(ctx context.Context, names []string) error {
+	var launched []string
+	for _, name := range names {
+		c := r.group(name)
+		if !isReal(c) || r.real.waiting[name] != nil {
+			continue
+		}
+		origins, err := r.origins(c)
+		if err != nil {
+			return fmt.Errorf("group %s: %w", name, err)
+		}
+		g, err := realapp.Launch(ctx, r.live, &realapp.Spec{Clients: c, Lab: r.lab}, origins)
+		if err != nil {
+			return fmt.Errorf("group %s: %w", name, err)
+		}
+		ginkgo.DeferCleanup(func() { _ = g.Stop() }) // the steps have seen its errors
+		r.real.waiting[name], launched = g, append(launched, name)
+	}
+	return each(launched, func(name string) error {
+		r.watcher.Progress("starting the library of group " + name)
+		return r.real.waiting[name].Ready(ctx)
+	})
+}
+
+// connectReal starts the applications of the real ones of these groups, and returns the others.
+func (r *run) connectReal(ctx context.Context, names []string) ([]string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("not ready within %v", upTime))
+	defer cancel()
+	if err := r.launchReal(ctx, names); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		g := r.real.waiting[name]
+		if g != nil {
+			delete(r.real.waiting, name)
+			r.real.groups[name] = append(r.real.groups[name], g)
+			r.step.Notes = append(r.step.Notes, fmt.Sprintf("%s runs %s", name, g.Library))
+			g.Start()
+		}
+		return g != nil
+	}), nil
+}
+
+func (p *withReal) each(do func(name string, g *realapp.Group)) {
+	for name, runs := range p.groups {
+		for _, g := range runs {
+			do(name, g)
+		}
+	}
+}
+
+func (p *withReal) Disconnect(name string, how fleet.How) error {
+	if runs := p.groups[name]; runs != nil {
+		return runs[len(runs)-1].Stop()
+	}
+	return p.population.Disconnect(name, how)
+}
+
+func (p *withReal) ForgetResponses() {
+	p.population.ForgetResponses()
+	p.each(func(_ string, g *realapp.Group) { g.ForgetResponses() })
+}
+
+func (p *withReal) ForgetWork() {
+	p.population.ForgetWork()
+	p.each(func(_ string, g *realapp.Group) { g.ForgetWork() })
+}
+
+func (p *withReal) Take() (map[string]*fleet.Tally, error) {
+	modelled, err := p.population.Take()
+	all := tallies{}
+	maps.Copy(all, modelled)
+	p.each(func(name string, g *realapp.Group) {
+		t, failed := g.Take()
+		all.extend(tallies{name: t})
+		err = errors.Join(err, failed)
+	})
+	return all, err
+}

@@ -1,0 +1,352 @@
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.lang.reflect.Field;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.lang.reflect.Proxy;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Random;
+import java.util.Set;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.apache.kafka.clients.ClientRequest;
+import org.apache.kafka.clients.ClientResponse;
+import org.apache.kafka.clients.KafkaClient;
+import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerConfig;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.AuthorizationException;
+import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.FetchRequest;
+import org.apache.kafka.common.requests.FetchResponse;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/** Runs applications of Kafka's Java client, one thread each. doc.go describes the input and the events. */
+public class App {
+    static final long PAUSE_MS = 1000;
+    static final long POLL_NS = 100_000_000;
+    static final Map<String, Object> PROPERTIES = new HashMap<>();
+    static boolean consumes;
+    static String topic;
+    static int partitions;
+    static long every;
+    static byte[] value;
+
+    final int id;
+    final int index;
+    final String servers;
+    final long phase;
+    final Semaphore joined = new Semaphore(0);
+    long next; // when the next produce or commit is due
+    long turn;
+    boolean committing;
+
+    App(String[] start) {
+        id = Integer.parseInt(start[1]);
+        turn = index = Integer.parseInt(start[2]);
+        phase = Long.parseLong(start[3]);
+        servers = start[4];
+    }
+
+    public static void main(String[] args) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
+            e.printStackTrace();
+            Runtime.getRuntime().halt(1);
+        });
+        var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+        var apps = new HashMap<String, App>();
+        for (String line; (line = input.readLine()) != null;) {
+            String[] words = line.split(" ", -1);
+            for (int i = 0; i < words.length; i++) {
+                words[i] = URLDecoder.decode(words[i], StandardCharsets.UTF_8);
+            }
+            switch (words[0]) {
+                case "set":
+                    PROPERTIES.put(words[1], words[2]);
+                    break;
+                case "prepare":
+                    prepare(words);
+                    break;
+                case "start":
+                    apps.put(words[1], new App(words));
+                    new Thread(apps.get(words[1])::run, "application-" + words[1]).start();
+                    break;
+                default:
+                    apps.get(words[1]).joined.release();
+            }
+        }
+        Runtime.getRuntime().halt(0);
+    }
+
+    /** Checks the properties with a client that cannot connect, which also loads the library's classes. */
+    static void prepare(String[] words) throws IOException {
+        consumes = words[1].equals("consumer");
+        topic = words[2];
+        partitions = Integer.parseInt(words[3]);
+        every = Long.parseLong(words[4]);
+        value = new byte[Integer.parseInt(words[5])];
+        new Random().nextBytes(value);
+        Set<String> known = consumes ? ConsumerConfig.configNames() : ProducerConfig.configNames();
+        for (String key : PROPERTIES.keySet()) {
+            if (!known.contains(key)) {
+                emit("unknown", key, String.join(",", known));
+                return;
+            }
+        }
+        // The applications share a client.id, and so would their MBeans.
+        if (known.contains("auto.include.jmx.reporter")) {
+            PROPERTIES.putIfAbsent("auto.include.jmx.reporter", "false");
+        }
+        PROPERTIES.putIfAbsent("metric.reporters", "");
+        try {
+            if (consumes) {
+                newConsumer("127.0.0.1:0").close();
+            } else {
+                newProducer("127.0.0.1:0").close(Duration.ZERO);
+            }
+        } catch (KafkaException e) {
+            emit("rejected", describe(e));
+            return;
+        }
+        var release = new Properties();
+        release.load(KafkaClient.class.getResourceAsStream("/kafka/kafka-version.properties"));
+        emit("ready", "Apache Kafka's Java client " + release.getProperty("version"));
+    }
+
+    static Map<String, Object> config(String servers) {
+        var config = new HashMap<>(PROPERTIES);
+        config.put("bootstrap.servers", servers);
+        return config;
+    }
+
+    static KafkaProducer<byte[], byte[]> newProducer(String servers) {
+        return new KafkaProducer<>(config(servers), new ByteArraySerializer(), new ByteArraySerializer());
+    }
+
+    static KafkaConsumer<byte[], byte[]> newConsumer(String servers) {
+        return new KafkaConsumer<>(config(servers), new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    void run() {
+        try {
+            emit("thread", id, Files.readSymbolicLink(Path.of("/proc/thread-self")).getFileName());
+            joined.acquire();
+            if (consumes) {
+                consume();
+            }
+            for (long wait = phase; ; wait = 0) {
+                produce(wait);
+                Thread.sleep(PAUSE_MS);
+            }
+        } catch (Exception e) {
+            throw new IllegalStateException("application " + index + " cannot go on", e);
+        }
+    }
+
+    /** Returns when the producer has had a fatal error. */
+    void produce(long wait) throws InterruptedException {
+        var producer = newProducer(servers);
+        next = System.nanoTime() + wait;
+        emit("up", id, next);
+        while (true) {
+            TimeUnit.NANOSECONDS.sleep(next - System.nanoTime());
+            long began = due();
+            try {
+                producer.send(new ProducerRecord<>(topic, (int) (turn++ % partitions), null, value), (metadata, e) -> {
+                    done(began, began, e);
+                    if (e == null) {
+                        emit("records", id, began, 1);
+                    }
+                });
+            } catch (KafkaException | IllegalStateException e) {
+                done(began, began, e);
+                producer.close(Duration.ZERO);
+                return;
+            }
+        }
+    }
+
+    void consume() throws ReflectiveOperationException, InterruptedException {
+        var consumer = newConsumer(servers);
+        if (!new FetchObserver().install(consumer)) {
+            throw new IllegalStateException("cannot observe the fetches of this consumer");
+        }
+        var all = new ArrayList<TopicPartition>();
+        for (int p = 0; p < partitions; p++) {
+            all.add(new TopicPartition(topic, p));
+        }
+        consumer.assign(all);
+        next = System.nanoTime() + phase;
+        emit("up", id, next);
+        long unsent = 0; // the commit that is due
+        while (true) {
+            long began = System.nanoTime();
+            try {
+                if (!committing && began >= next) {
+                    committing = true;
+                    unsent = due();
+                }
+                if (unsent != 0 && hasPositions(consumer, all)) { // without offsets the library would send nothing
+                    long commit = unsent;
+                    unsent = 0;
+                    consumer.commitAsync((offsets, e) -> {
+                        committing = false;
+                        done(commit, began, e);
+                    });
+                }
+                int records = consumer.poll(Duration.ofNanos(committing ? POLL_NS : Math.max(0, Math.min(POLL_NS, next - began)))).count();
+                if (records > 0) {
+                    emit("records", id, began, records);
+                }
+            } catch (KafkaException e) {
+                emit("failed", id, began, "*");
+                ended(began, e);
+                Thread.sleep(PAUSE_MS);
+            }
+        }
+    }
+
+    static boolean hasPositions(KafkaConsumer<?, ?> consumer, List<TopicPartition> all) {
+        try {
+            all.forEach(partition -> consumer.position(partition, Duration.ZERO));
+            return true;
+        } catch (TimeoutException e) {
+            return false;
+        }
+    }
+
+    /** Announces a produce or commit, and skips the intervals that the application has missed. */
+    long due() {
+        long now = System.nanoTime();
+        next += (Math.max(now - next, 0) / every + 1) * every;
+        emit("due", id, now);
+        return now;
+    }
+
+    void done(long due, long began, Exception e) {
+        emit("done", id, began, due, e == null ? 1 : 0);
+        ended(began, e);
+    }
+
+    void ended(long began, Throwable e) {
+        String outcome = e == null ? "ok" : "error";
+        for (Throwable cause = e; cause != null; cause = cause.getCause()) {
+            outcome = cause instanceof AuthorizationException ? "denied" : outcome;
+        }
+        emit("ended", id, began, outcome, e == null ? "" : describe(e));
+    }
+
+    static String describe(Throwable e) {
+        while (e.getCause() instanceof KafkaException) {
+            e = e.getCause();
+        }
+        String text = e.getClass().getSimpleName() + ": " + e.getMessage() + (e.getCause() == null ? "" : ": " + e.getCause());
+        return text.substring(0, Math.min(text.length(), 500));
+    }
+
+    static void emit(Object... words) {
+        var line = new StringBuilder("@");
+        for (Object word : words) {
+            line.append('\t').append(String.valueOf(word).replaceAll("[\t\r\n]", " "));
+        }
+        System.out.print(line.append('\n'));
+    }
+
+    /**
+     * Reports each fetch response, and changes nothing. poll() does not show an empty response, and the consumer's metrics do not
+     * tell it from one with a retriable error, so this class wraps the consumer's network client.
+     */
+    class FetchObserver implements InvocationHandler {
+        KafkaClient client;
+        /** The broker whose fetch session has each partition. Incremental requests and responses omit unchanged partitions. */
+        final Map<Integer, String> brokers = new HashMap<>();
+
+        boolean install(Object consumer) throws ReflectiveOperationException {
+            Set<Object> seen = Collections.newSetFromMap(new IdentityHashMap<>());
+            for (var queue = new ArrayDeque<>(List.of(consumer)); !queue.isEmpty();) {
+                Object owner = queue.remove();
+                for (Class<?> c = owner.getClass(); c.getName().startsWith("org.apache.kafka.clients.consumer."); c = c.getSuperclass()) {
+                    for (Field field : c.getDeclaredFields()) {
+                        field.setAccessible(true);
+                        Object found = Modifier.isStatic(field.getModifiers()) ? null : field.get(owner);
+                        if (found != null && field.getType() == KafkaClient.class) {
+                            client = (KafkaClient) found;
+                            field.set(owner, Proxy.newProxyInstance(c.getClassLoader(), new Class<?>[] {KafkaClient.class}, this));
+                            return true;
+                        }
+                        if (found != null && seen.add(found)) {
+                            queue.add(found);
+                        }
+                    }
+                }
+            }
+            return false;
+        }
+
+        @Override
+        public Object invoke(Object proxy, Method method, Object[] args) throws Throwable {
+            if (method.getName().equals("send")) {
+                sending((ClientRequest) args[0]);
+            }
+            try {
+                Object result = method.invoke(client, args);
+                if (method.getName().equals("poll")) {
+                    ((List<?>) result).forEach(response -> received((ClientResponse) response));
+                }
+                return result;
+            } catch (InvocationTargetException e) {
+                throw e.getCause();
+            }
+        }
+
+        void sending(ClientRequest request) {
+            if (request.requestBuilder() instanceof FetchRequest.Builder) {
+                var fetch = (FetchRequest.Builder) request.requestBuilder();
+                if (fetch.metadata().isFull()) {
+                    brokers.values().removeIf(request.destination()::equals);
+                }
+                fetch.removed().forEach(p -> brokers.remove(p.partition(), request.destination()));
+                fetch.fetchData().keySet().forEach(p -> brokers.put(p.partition(), request.destination()));
+            }
+        }
+
+        void received(ClientResponse response) {
+            if (!(response.responseBody() instanceof FetchResponse) || ((FetchResponse) response.responseBody()).error() != Errors.NONE) {
+                return; // the library tries again
+            }
+            long began = System.nanoTime() - TimeUnit.MILLISECONDS.toNanos(response.requestLatencyMs());
+            var errors = new HashMap<Integer, Errors>();
+            for (var t : ((FetchResponse) response.responseBody()).data().responses()) {
+                t.partitions().stream().filter(p -> p.errorCode() != 0).forEach(p -> errors.put(p.partitionIndex(), Errors.forCode(p.errorCode())));
+            }
+            emit("fetched", id, began, brokers.keySet().stream().filter(p -> brokers.get(p).equals(response.destination()) && !errors.containsKey(p))
+                .map(String::valueOf).collect(Collectors.joining(",")));
+            errors.keySet().forEach(p -> emit("failed", id, began, p));
+            if (!errors.containsValue(Errors.TOPIC_AUTHORIZATION_FAILED)) { // poll() throws that one
+                ended(began, errors.values().stream().findAny().map(Errors::exception).orElse(null));
+            }
+        }
+    }
+}

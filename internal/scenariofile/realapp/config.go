@@ -1,0 +1,131 @@
+package realapp
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// Spec is a group with the key app, in its lab file.
+type Spec struct {
+	*topology.Clients
+	Lab *topology.Lab
+}
+
+func (s *Spec) sasl() bool { return strings.HasPrefix(s.Listener.Protocol, "SASL") }
+
+func (s *Spec) partitions() int {
+	return s.Lab.Topics[slices.IndexFunc(s.Lab.Topics, func(t topology.Topic) bool { return t.Name == s.Topic })].Partitions
+}
+
+// reserved returns why a group cannot have a property, or "".
+func reserved(key, value string) string {
+	switch strings.TrimPrefix(key, "topic.") { // librdkafka accepts the prefix
+	case "bootstrap.servers", "metadata.broker.list", "test.mock.num.brokers":
+		return "the group's key to chooses the brokers"
+	case "security.protocol":
+		return "the group's key listener chooses the protocol"
+	case "client.id":
+		return "use the group's key client-id"
+	case "group.id":
+		return "use the group's key group"
+	case "sasl.jaas.config", "sasl.username", "sasl.password":
+		return "use the group's keys user and password"
+	case "broker.address.family":
+		return "the group's key from chooses the address family"
+	case "key.serializer", "value.serializer", "key.deserializer", "value.deserializer":
+		return "the records are plain bytes"
+	case "transactional.id":
+		return "the applications use no transactions"
+	case "partitioner", "partitioner.class":
+		return "a producer sends to the partitions in turn"
+	case "debug", "log_level", "log.queue", "log.thread.name", "logger", "delivery.report.only.error":
+		return "brokerlab reads the results from the library's log and delivery reports"
+	case "acks", "request.required.acks":
+		if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil && n == 0 {
+			return "with 0, no response shows whether a produce succeeded"
+		}
+	}
+	return ""
+}
+
+func (s *Spec) checkReserved() error {
+	var problems []error
+	for _, key := range slices.Sorted(maps.Keys(s.App.Properties)) {
+		if why := reserved(key, s.App.Properties[key]); why != "" {
+			problems = append(problems, fmt.Errorf("%s: remove the property %s: %s", s.App.Places["properties."+key], key, why))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// config returns the client configs. Without a lab it has none for security.
+func (s *Spec) config(lab *netlab.Lab) map[string]string {
+	config := map[string]string{"client.id": s.ClientID}
+	if s.App.Consumer() {
+		config["group.id"], config["auto.offset.reset"], config["enable.auto.commit"] = s.App.GroupID, "earliest", "false"
+	}
+	if lab != nil {
+		config["security.protocol"] = s.Listener.Protocol
+		s.addSASL(config)
+		s.addTLS(config, lab)
+	}
+	maps.Copy(config, s.App.Properties)
+	return config
+}
+
+func (s *Spec) addSASL(config map[string]string) {
+	if !s.sasl() {
+		return
+	}
+	mechanism := cmp.Or(s.App.Properties["sasl.mechanism"], s.App.Properties["sasl.mechanisms"], netlab.Mechanism(s.Lab.NodeNamed(s.Broker), s.Listener))
+	config["sasl.mechanism"] = mechanism
+	if !s.App.Java() {
+		config["sasl.username"], config["sasl.password"] = s.User.SASLName(), s.User.Password
+		return
+	}
+	module := "plain.PlainLoginModule"
+	if strings.HasPrefix(mechanism, "SCRAM-") {
+		module = "scram.ScramLoginModule"
+	}
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
+	config["sasl.jaas.config"] = fmt.Sprintf(`org.apache.kafka.common.security.%s required username="%s" password="%s";`,
+		module, escape(s.User.SASLName()), escape(s.User.Password))
+}
+
+func (s *Spec) addTLS(config map[string]string, lab *netlab.Lab) {
+	if !strings.HasSuffix(s.Listener.Protocol, "SSL") {
+		return
+	}
+	if s.App.Java() {
+		config["ssl.truststore.type"], config["ssl.truststore.location"] = "PEM", lab.CAFile()
+	} else {
+		config["ssl.ca.location"] = lab.CAFile()
+	}
+	switch pem := lab.UserPEM(s.User.Name); {
+	case s.User.Name == "":
+	case s.App.Java():
+		config["ssl.keystore.type"], config["ssl.keystore.location"] = "PEM", pem
+	default:
+		config["ssl.certificate.location"], config["ssl.key.location"] = pem, pem
+	}
+}
+
+// patience returns how long an operation may be unfinished. A wait that the properties ask for does not count.
+func (s *Spec) patience() time.Duration {
+	longest := 0.0
+	for _, key := range []string{"linger.ms", "queue.buffering.max.ms", "fetch.max.wait.ms", "fetch.wait.max.ms"} {
+		if ms, err := strconv.ParseFloat(strings.TrimSpace(s.App.Properties[key]), 64); err == nil {
+			longest = max(longest, ms)
+		}
+	}
+	return overdueAfter + time.Duration(longest*float64(time.Millisecond))
+}

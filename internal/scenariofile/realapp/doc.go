@@ -1,0 +1,26 @@
+// Package realapp runs the applications of a client group with the real library: Kafka's Java client in App.java, or librdkafka in
+// app.py. A group has one process for each subnet and address family that it comes from, and one thread for each application.
+//
+// [Check] tries the library and the properties before a lab exists. [Launch] starts the processes in the lab, and they then wait.
+// [Group.Start] starts the applications. The programs only report events; application.go decides from them who is working. Source
+// addresses, attempts and open connections are the kernel's, through bpf/source.
+//
+// A program reads lines of URL-encoded words, and exits at the end of its input:
+//
+//	set KEY VALUE                                  a client config
+//	prepare ROLE TOPIC PARTITIONS EVERY SIZE       check the configs
+//	start APP INDEX PHASE SERVERS                  start a thread; its first produce or commit is due PHASE after its client exists
+//	joined APP                                     the thread is in its cgroup, and may create its client
+//
+// It writes events as lines of tab-separated words after an @. Other lines are its log. Times are nanoseconds of CLOCK_MONOTONIC.
+//
+//	ready LIBRARY, rejected ERROR, unknown KEY KEYS   the result of prepare
+//	thread APP ID                                     the thread waits for joined
+//	up APP DUE                                        it has a new client
+//	due APP DUE                                       a produce or commit is due
+//	done APP BEGAN DUE 1|0                            it has succeeded or failed
+//	fetched APP BEGAN PARTITIONS                      a fetch has succeeded for these partitions
+//	failed APP BEGAN PARTITIONS|*                     or has failed
+//	ended APP BEGAN ok|error|denied ERROR             an operation to count
+//	records APP BEGAN COUNT                           records to count
+package realapp

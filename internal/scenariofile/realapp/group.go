@@ -1,0 +1,256 @@
+package realapp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/bpf/source"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Group is the processes of a group, from [Launch] until [Group.Stop]. Its methods must be called one at a time.
+type Group struct {
+	// Library is the name and release of the library, once [Group.Ready] has returned.
+	Library string
+
+	spec    *Spec
+	parts   []*part
+	stop    context.CancelFunc // of the goroutine that starts the applications
+	running sync.WaitGroup
+	stopped bool
+
+	mu        sync.Mutex // guards what follows, and the applications
+	tally     *fleet.Tally
+	responses instant // operations that began before are not counted
+	work      instant // and those that began before this do not show who works
+	explained bool    // an operation has failed since then, which says more than a warning does
+	err       error
+}
+
+// part is the applications of one origin, and their process.
+type part struct {
+	*process
+	group    *Group
+	first    int // the index of its first application in the group
+	servers  []string
+	apps     []application
+	kernel   *source.Clients // set before the process starts
+	attempts int             // that a tally has had
+}
+
+func now() instant {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // this clock always exists
+	return instant(t.Nano())
+}
+
+// Launch starts the group's processes, without applications. origins are those of the group, in order.
+func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, origins []fleet.Origin) (*Group, error) {
+	dir, err := os.MkdirTemp(lab.Folder(), "app-")
+	if err != nil {
+		return nil, err
+	}
+	args, err := s.command(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally()}
+	for i, o := range s.Origins() {
+		first := firstOf(i, s.Count, len(origins))
+		addresses := make([]netip.Addr, firstOf(i+1, s.Count, len(origins))-first)
+		for k := range addresses {
+			if addresses[k] = fleet.Nth(o.From, origins[i].FirstAddress+k); len(s.Addresses) > 0 {
+				addresses[k] = s.Addresses[k%len(s.Addresses)]
+			}
+		}
+		if len(addresses) == 0 {
+			continue
+		}
+		p := g.newPart(first, len(addresses), o.To)
+		p.process, err = s.startProcess(ctx, s.config(lab), p, func(ctx context.Context, c netlab.Command) error {
+			c.Args, c.Family = args, addresses[0]
+			c.Cgroup = func(dir string) (failed error) {
+				p.kernel, failed = source.Attach(dir, addresses)
+				return failed
+			}
+			return lab.Exec(ctx, o.Subnet, c)
+		})
+		if err != nil {
+			return nil, errors.Join(err, g.Stop())
+		}
+		g.parts = append(g.parts, p)
+	}
+	return g, nil
+}
+
+// firstOf returns the first application of an origin. Origins get consecutive applications, as in a fleet.
+func firstOf(origin, count, origins int) int { return (origin*count + origins - 1) / origins }
+
+func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
+	p := &part{group: g, first: first, apps: make([]application, count)}
+	for _, e := range to {
+		p.servers = append(p.servers, net.JoinHostPort(e.Node, strconv.Itoa(int(e.Address.Port()))))
+	}
+	for i := 0; i < count && g.spec.App.Consumer(); i++ {
+		p.apps[i].fetches = make([]fetch, g.spec.partitions())
+	}
+	return p
+}
+
+// Ready waits until the processes have loaded the library, and it has accepted the configs.
+func (g *Group) Ready(ctx context.Context) (err error) {
+	for _, p := range g.parts {
+		if g.Library, err = p.ready(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start starts the applications at the group's rate, and returns at once.
+func (g *Group) Start() {
+	s, began := g.spec, time.Now()
+	ctx, stop := context.WithCancel(context.Background())
+	g.stop = stop
+	for _, p := range g.parts {
+		g.running.Go(func() {
+			for k := range p.apps {
+				index, due := p.first+k, began
+				if s.Rate > 0 {
+					due = began.Add(time.Duration(float64(index) / s.Rate * float64(time.Second)))
+				}
+				select {
+				case <-time.After(time.Until(due)):
+				case <-ctx.Done():
+					return
+				}
+				g.mu.Lock()
+				p.apps[k].started = true
+				g.mu.Unlock()
+				p.send("start", k, index, int64(s.Every)/int64(s.Count)*int64(index), strings.Join(p.servers, ","))
+			}
+		})
+	}
+}
+
+// Stop ends the processes, and returns when their sockets are closed. The next Take has their last events. It may be called twice.
+func (g *Group) Stop() error {
+	if g.stopped {
+		return nil
+	}
+	g.stop()
+	var problems []error
+	for _, p := range g.parts {
+		problems = append(problems, p.check())
+		p.close()
+	}
+	g.running.Wait()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.parts {
+		if p.kernel != nil {
+			_, err := p.count(g.tally)
+			problems = append(problems, err, p.kernel.Close())
+		}
+	}
+	g.stopped, g.parts = true, nil
+	return errors.Join(problems...)
+}
+
+// ForgetResponses is [fleet.Population.ForgetResponses].
+func (g *Group) ForgetResponses() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.responses = now()
+	g.tally.ForgetResponses()
+}
+
+// ForgetWork is [fleet.Population.ForgetWork].
+func (g *Group) ForgetWork() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.work, g.explained = now(), false
+}
+
+// Take returns the events since the last call and the current state. After an error, such as a process that has died, the tally
+// says nothing about the brokers.
+func (g *Group) Take() (*fleet.Tally, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t, at, patience, problems := g.tally, now(), g.spec.patience(), []error{g.err}
+	g.tally, t.Started, t.Requests = fleet.NewTally(), true, true
+	for _, p := range g.parts {
+		counts, err := p.count(t)
+		problems = append(problems, p.check(), err)
+		for i, count := range counts {
+			a := &p.apps[i]
+			v := a.judge(at, g.work, patience)
+			switch t.Open += count.Open; {
+			case !a.started:
+				t.NotDue++
+			case count.Open > 0 || v == working:
+				t.Connected++
+			default:
+				t.Waiting++
+			}
+			switch v {
+			case working:
+				t.Working++
+			case undecided:
+				t.Undecided++
+			case notWorking:
+			}
+		}
+	}
+	return t, errors.Join(problems...)
+}
+
+// count returns the kernel's count for each application, and adds the new attempts to t.
+func (p *part) count(t *fleet.Tally) ([]source.Count, error) {
+	counts, err := p.kernel.Counts()
+	attempts := 0
+	for _, c := range counts {
+		attempts += c.Attempts
+	}
+	if attempts > p.attempts {
+		t.Counts[fleet.CountAttempts] += attempts - p.attempts
+		p.attempts = attempts
+	}
+	return counts, err
+}
+
+// check returns an error if the process has ended.
+func (p *part) check() error {
+	select {
+	case <-p.ended:
+		return p.died()
+	default:
+		return nil
+	}
+}
+
+// join gives an application's thread its address, and lets it go on.
+func (p *part) join(app, thread int) {
+	err := p.kernel.Join(app, thread)
+	if err == nil {
+		p.send("joined", app)
+		return
+	}
+	p.group.mu.Lock()
+	defer p.group.mu.Unlock()
+	if !errors.Is(err, unix.ESRCH) && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ENODEV) { // the process is ending
+		p.group.err = fmt.Errorf("group %s: give an application its source address: %w", p.spec.Name, err)
+	}
+}
