@@ -22,6 +22,7 @@ listing      scenarios/bench                  Listing/^(list|json)$     1x     3
 generator    scenarios/bench                  GeneratorCPU              1x     3  3
 generator    scenarios/bench                  GeneratorMemory/./mTLS    1x     1  3
 scale        scenarios/bench                  AdmissionAtScale          1x     1  8
+applications scenarios/bench                  Applications              1x     1  8
 proxy        scenarios/bench                  FrontDoor                 1x     1  10
 ui           cmd/brokerlab/internal/inspect   UIRefresh                 10x    3  2
 quotas       scenarios/bench                  QuotasBesideKafka         1x     1  5

@@ -3,6 +3,9 @@ package fleet
 import (
 	"cmp"
 	"fmt"
+	"net"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -130,6 +133,10 @@ func (m *member) ended(t *Tally, r *Record) {
 		Pushing: "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
 	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, during[r.Phase], r.Error)
+	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return to.Address == r.Remote }) {
+		host := cmp.Or(m.target.Name, r.Remote.Addr().String())
+		t.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
+	}
 }
 
 // leave ends the member. If it was still to be admitted, at first or again, its wait stays in the tally.

@@ -1,0 +1,180 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// The calibration runs each model beside its library on Apache Kafka. Each group has a subnet of its own, in which the kernel counts
+// its connections and attempts. With -v it prints the table of docs/applications.md.
+
+// calibrated is the number of applications in each group.
+const calibrated = 10
+
+func calibratedApps() []string {
+	return []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"}
+}
+
+// situation is a lab in which the applications start, and what then happens to them.
+type situation struct {
+	name    string
+	brokers int
+	config  string // of each broker
+	extra   string // further keys of the file
+	action  string // a step after they all work
+	// working is the apps that must work in the end. The others must not.
+	working []string
+	// steady counts attempts from the start. Otherwise they are counted in the last 10 s, once the trouble has settled.
+	steady bool
+}
+
+// behaviour is what the kernel and a group showed.
+type behaviour struct {
+	working               int
+	connections, attempts float64
+}
+
+// file returns the scenario. Its last steps are samples.
+func (s *situation) file(samples int) string {
+	var nodes, subnets, clients, groups, measures, started []string
+	for i := range max(s.brokers, 1) {
+		nodes = append(nodes, fmt.Sprintf("kafka%d: {kind: kafka, cluster: main}", i+1))
+	}
+	for i, app := range slices.Repeat(calibratedApps(), 2) {
+		name := fmt.Sprintf("%s-%t", app, i >= len(calibratedApps()))
+		subnets = append(subnets, fmt.Sprintf("%s: {cidr: 10.1.0.%d/32}", subnetOf(name), i+1))
+		clients = append(clients, fmt.Sprintf("%s: {count: %d, app: %s, real: %t, topic: t, from: %s}",
+			name, calibrated, app, i >= len(calibratedApps()), subnetOf(name)))
+		groups = append(groups, name)
+		measures = append(measures, fmt.Sprintf(`%[1]s.kernel.attempts: "< 1000000", %[1]s.kernel.established: "< 1000000"`, subnetOf(name)))
+		if slices.Contains(s.working, app) || s.action != "" {
+			started = append(started, fmt.Sprintf("%s.working: %d", name, calibrated))
+		} else {
+			started = append(started, fmt.Sprintf(`%s.attempts: ">= %d"`, name, calibrated))
+		}
+	}
+	assert := "assert: {" + strings.Join(measures, ", ") + "}"
+	steps := []string{fmt.Sprintf("{connect: [%s], until: {%s}, timeout: 5m, %s}", strings.Join(groups, ", "), strings.Join(started, ", "), assert)}
+	if s.action != "" {
+		steps = append(steps, s.action)
+	}
+	if !s.steady {
+		steps = append(steps, "{for: 10s}")
+	}
+	steps = append(steps, slices.Repeat([]string{"{for: 2s, " + assert + "}"}, samples)...)
+	if len(s.working) == len(calibratedApps()) { // a busy machine may delay a request
+		steps[len(steps)-1] = fmt.Sprintf("{until: {working: %d}, timeout: 2m, %s}", len(groups)*calibrated, assert)
+	}
+	return fmt.Sprintf(`name: calibration
+defaults:
+  kafka:
+    config: {socket.listen.backlog.size: 4096, offsets.topic.num.partitions: 3, %s}
+    env: {KAFKA_HEAP_OPTS: -Xmx384m, KAFKA_JVM_PERFORMANCE_OPTS: "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"}
+nodes: {%s}
+subnets: {%s}
+topics: {t: {partitions: 6}}
+clients: {%s}
+%s
+steps: [%s]
+`, s.config, strings.Join(nodes, ", "), strings.Join(subnets, ", "), strings.Join(clients, ", "), s.extra, strings.Join(steps, ", "))
+}
+
+func subnetOf(group string) string { return "n" + strings.ReplaceAll(group, "librdkafka", "rd") }
+
+// measure runs the situation, and returns the behaviour of each group. Connections are the median of the samples.
+func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
+	t.Helper()
+	needRoot(t)
+	needEveryFeature(t)
+	needKafka(t, "4.4.0")
+	needLibraries(t)
+	t.Setenv("TMPDIR", t.TempDir())
+	var log kit.Log
+	cmd := exec.Command(path(t), "run", "--format", "json", writeFile(t, t.TempDir(), "calibration.yaml", s.file(samples)))
+	cmd.Stderr = &log
+	out, err := cmd.Output() // each step has a timeout
+	var result struct {
+		Scenarios []struct {
+			Steps []struct {
+				Groups map[string]map[string]int
+				Checks []struct {
+					Metric string
+					Value  float64
+				}
+			}
+		}
+	}
+	if err = errors.Join(err, json.Unmarshal(out, &result)); err != nil {
+		t.Fatalf("run = %v, want exit 0:\n%s\n%.2000s", err, kit.Last(log.String(), kit.Told), out)
+	}
+	steps, values := result.Scenarios[0].Steps, map[string][]float64{}
+	for i, step := range steps {
+		for _, c := range step.Checks {
+			if i >= len(steps)-samples || s.steady && strings.HasSuffix(c.Metric, "attempts") {
+				values[c.Metric] = append(values[c.Metric], c.Value)
+			}
+		}
+	}
+	all := map[string]behaviour{}
+	for group, figures := range steps[len(steps)-1].Groups {
+		b := behaviour{working: figures["working"], connections: slices.Sorted(slices.Values(values[subnetOf(group)+".kernel.established"]))[samples/2]}
+		for _, n := range values[subnetOf(group)+".kernel.attempts"] {
+			b.attempts += n
+		}
+		all[group] = b
+	}
+	return all
+}
+
+// calibrate requires the same verdict of model and library, open connections within 20 %, and attempts within a factor of two.
+func (s *situation) calibrate(t *testing.T, samples int) {
+	t.Helper()
+	all := s.measure(t, samples)
+	for _, app := range calibratedApps() {
+		model, library := all[app+"-false"], all[app+"-true"]
+		t.Logf("| %s | `%s` | %d / %d | %.0f / %.0f | %.0f / %.0f |",
+			s.name, app, model.working, library.working, model.connections, library.connections, model.attempts, library.attempts)
+		if want := slices.Contains(s.working, app); model.working == calibrated != want || library.working == calibrated != want {
+			t.Errorf("%s: %d models and %d libraries of %d work, want all of them: %t", app, model.working, library.working, calibrated, want)
+		}
+		if math.Abs(model.connections-library.connections) > 0.2*library.connections {
+			t.Errorf("%s: the model has %.0f connections, want the library's %.0f within 20 %%", app, model.connections, library.connections)
+		}
+		if model.attempts > 2*library.attempts || library.attempts > 2*model.attempts {
+			t.Errorf("%s: the model makes %.0f attempts, want the library's %.0f within a factor of two", app, model.attempts, library.attempts)
+		}
+	}
+}
+
+func TestModelsMatchTheirLibrariesOnOneBroker(t *testing.T) {
+	(&situation{name: "steady, one broker", steady: true, working: calibratedApps()}).calibrate(t, 1)
+}
+
+func TestModelsMatchTheirLibrariesInEachSituation(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka for each situation")
+	var refused []string
+	for i := range 2 * len(calibratedApps()) {
+		refused = append(refused, fmt.Sprintf("10.1.0.%d:0", i+1))
+	}
+	for _, s := range []situation{
+		{name: "steady, three brokers", brokers: 3, steady: true, working: calibratedApps()},
+		{name: "broker stopped", action: "{stop: kafka1}"},
+		{name: "per-IP limit of 0", config: `max.connections.per.ip.overrides: "` + strings.Join(refused, ",") + `"`},
+		{name: "per-IP limit of 5", config: `max.connections.per.ip.overrides: "` + strings.ReplaceAll(strings.Join(refused, ","), ":0", ":5") + `"`},
+		{name: "localhost advertised", config: `advertised.listeners: "PLAINTEXT://localhost:9092"`},
+		{
+			name: "no READ on the group", config: "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			extra: `acls: [{principal: "User:*", operation: ALL, resource: "Topic:t"}]`, working: []string{"java-producer", "librdkafka-producer"},
+		},
+	} {
+		t.Run(s.name, func(t *testing.T) { s.calibrate(t, 5) })
+	}
+}
