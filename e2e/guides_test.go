@@ -15,6 +15,7 @@ import (
 // longGuides are the guides that only make test-long runs, each with the reason.
 func longGuides() map[string]string {
 	return map[string]string{
+		"applications.md":            "it runs the client libraries",
 		"benchmark-ci.md":            "it runs benchmarks",
 		"benchmark-limits.md":        "it runs benchmarks",
 		"distributed.md":             "it runs several fleets",
@@ -38,7 +39,7 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 		t.Fatalf("guides = %v, %v", guides, err)
 	}
 	guides = append(guides, "../docs/reproduce-acls.md", "../docs/benchmark-limits.md", "../docs/hostile-clients.md", "../docs/distributed.md",
-		"../docs/in-front-of-kafka.md", "../docs/benchmark-ci.md", "../README.md")
+		"../docs/in-front-of-kafka.md", "../docs/benchmark-ci.md", "../docs/applications.md", "../README.md")
 	bin := t.TempDir()
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ topics:
   orders: {partitions: 6}
 
 clients:
-  billing: {count: 5000, app: java-consumer, topic: orders, every: 10s, listener: SSL, user: alice, rate: 200}
+  billing: {count: 5000, app: java-consumer, topic: orders, every: 10s, listener: SSL, user: alice, rate: 100}
 
 steps:
   - connect: billing
