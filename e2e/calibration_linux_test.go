@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -85,6 +87,16 @@ clients: {%s}
 %s
 steps: [%s]
 `, s.config, strings.Join(nodes, ", "), strings.Join(subnets, ", "), strings.Join(clients, ", "), s.extra, strings.Join(steps, ", "))
+}
+
+// needLibraries points the runner at the Python that make client-libraries has installed confluent-kafka for.
+func needLibraries(t *testing.T) {
+	t.Helper()
+	python, err := filepath.Abs("../build/clients/venv/bin/python")
+	if _, missing := os.Stat(python); errors.Join(err, missing) != nil {
+		t.Skip("missing dependency: confluent-kafka (make client-libraries)")
+	}
+	t.Setenv("BROKERLAB_PYTHON", python)
 }
 
 func subnetOf(group string) string { return "n" + strings.ReplaceAll(group, "librdkafka", "rd") }

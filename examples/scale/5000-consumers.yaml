@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../docs/lab.schema.json
 # 5,000 modelled Java consumers read from three brokers over mutual TLS.
 #
-# Each has a bootstrap connection, one to its coordinator and one to each leader. The runner starts as many worker processes as they need.
+# Each has two bootstrap connections, one to its coordinator and one to each leader. The runner starts as many worker processes as they need.
 #
 #   sudo brokerlab run examples/scale/5000-consumers.yaml
 name: consumers-5000
@@ -27,4 +27,4 @@ steps:
 
   - name: all of them keep working
     for: 12s
-    assert: {working: 5000, connections: ">= 25000", errors: 0, dropped: 0}
+    assert: {working: 5000, connections: ">= 30000", errors: 0, dropped: 0}

@@ -24,15 +24,6 @@ func (s source) Addr(i int) netip.Addr { return fleet.Nth(s.prefix, i) }
 
 // origins returns the sources of a group's clients.
 func (r *run) origins(c *topology.Clients) ([]fleet.Origin, error) {
-	taken := map[netip.Prefix]int{} // groups share addresses only where there are too few
-	for i := range r.lab.Scenario.Clients {
-		if other := &r.lab.Scenario.Clients[i]; other.Name < c.Name && len(c.Addresses) == 0 {
-			theirs := other.Origins()
-			for _, o := range theirs {
-				taken[o.From] += divideUp(other.Count, len(theirs))
-			}
-		}
-	}
 	var all []fleet.Origin
 	for _, o := range c.Origins() {
 		subnet, err := r.live.Subnet(o.Subnet)
@@ -48,7 +39,10 @@ func (r *run) origins(c *topology.Clients) ([]fleet.Origin, error) {
 		}
 		origin := fleet.Origin{
 			Source: source{subnet, o.From}, From: &fleet.SourceSpec{Namespace: ns.Path(), Prefix: o.From},
-			Addresses: c.Addresses, FirstAddress: taken[o.From],
+			Addresses: c.Addresses,
+		}
+		if len(c.Addresses) == 0 {
+			origin.FirstAddress = r.firstAddress(c, o.From)
 		}
 		for _, to := range o.To {
 			origin.Targets = append(origin.Targets, fleet.Target{Name: to.Node, Address: to.Address})

@@ -80,8 +80,11 @@ func newApplication(m *member) {
 	}
 }
 
-// begin plans the first requests.
-func (a *application) begin() {
+// begin opens the first connections, and plans the first requests.
+func (a *application) begin(ctx context.Context) {
+	for _, p := range a.peers[:min(a.library.bootstraps, len(a.peers))] {
+		a.connect(ctx, p)
+	}
 	a.round = a.now.Add(time.Duration(float64(a.cohort.Every) * fraction(a.index)))
 	a.metadata.want(a.now)
 	if a.library.idempotent {
@@ -109,7 +112,7 @@ func (a *application) advance(ctx context.Context) bool {
 	case a.round.IsZero() && !a.reached(a.due):
 	default:
 		if a.round.IsZero() {
-			a.begin()
+			a.begin(ctx)
 		}
 		a.reap()
 		a.tick()

@@ -59,8 +59,8 @@ type library struct {
 	idempotent        bool // it needs a producer ID before its first record
 	reconnect         Reconnect
 
-	// bootstraps is how many connections to bootstrap servers it opens at the start and keeps until they are idle. With 0, it opens one
-	// and closes it as soon as it has metadata.
+	// bootstraps is how many bootstrap servers it connects to at the start, one for each of its first requests. It keeps those connections
+	// until they are idle. With 0, it opens one and closes it as soon as it has metadata.
 	bootstraps int
 	// rebootstraps is set if it returns to the bootstrap servers when it cannot reach any broker that it knows.
 	rebootstraps bool
@@ -85,7 +85,7 @@ const (
 func libraries() map[string]library {
 	java := library{
 		software: javaSoftware, release: "4.4.0", reconnect: Preset("java"),
-		bootstraps: 1, rebootstraps: true, metadataAge: 5 * time.Minute, idle: 9 * time.Minute,
+		bootstraps: 2, rebootstraps: true, metadataAge: 5 * time.Minute, idle: 9 * time.Minute,
 	}
 	rd := library{
 		software: "librdkafka", release: "2.16.1", reconnect: Preset("librdkafka"),

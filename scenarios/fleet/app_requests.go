@@ -20,14 +20,13 @@ func (a *application) askCluster(ctx context.Context) {
 		build  func() kmsg.Request
 		handle func(kmsg.Response) (code int16)
 	}
-	// Java looks for its coordinator on the bootstrap connection. The other requests need metadata.
-	early := a.known || a.library.bootstraps > 0
+	metadataFirst := !a.known && a.library.bootstraps == 0 // Java sends all three on its bootstrap connections
 	for _, r := range []request{
 		{&a.lookup, a.findCoordinator, a.foundCoordinator},
-		{&a.metadata, func() kmsg.Request { return metadataRequest(a.cohort.Topic) }, a.learn},
 		{&a.producerID, initProducerID, func(resp kmsg.Response) int16 { return as[*kmsg.InitProducerIDResponse](resp).ErrorCode }},
+		{&a.metadata, func() kmsg.Request { return metadataRequest(a.cohort.Topic) }, a.learn},
 	} {
-		if !a.ready(r.job) || r.job == &a.lookup && !early || r.job == &a.producerID && !a.known {
+		if !a.ready(r.job) || metadataFirst && r.job != &a.metadata {
 			continue
 		}
 		p := a.anyBroker(ctx)

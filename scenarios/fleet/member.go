@@ -44,7 +44,7 @@ type member struct {
 	sampled   Phase     // the latest step of the connection whose latency is in the tally
 	counted   bool      // the connection has counted as connected
 	throttled bool      // the latest response on the connection had a throttle time
-	admitted  bool      // it has been connected at some time
+	admitted  bool      // it has been connected, and has not lost a connection since
 }
 
 type memberState int
