@@ -146,6 +146,8 @@ func (r *stepResolver) quotaEntity(path string, f *FileQuota) map[string]string 
 		r.at(path+".ip", "invalid ip %.100q: want one address, or %s", f.IP, DefaultEntity)
 	case strings.HasPrefix(f.User, "User:"):
 		r.at(path+".user", "write the user %.100q without User:", f.User)
+	case f.User != "":
+		r.quotaUser(path+".user", f.User)
 	}
 	return entity
 }
@@ -179,4 +181,15 @@ func (r *stepResolver) quota(path string, f *FileQuota) Quota {
 		}
 	}
 	return q
+}
+
+// quotaUser refuses a misspelled user. It accepts other unknown names, because mapping rules can make any principal.
+func (r *stepResolver) quotaUser(path, name string) {
+	var known []string
+	for _, u := range r.lab.Users {
+		known = append(known, u.Name, u.SASLName())
+	}
+	if hint := nearest(name, slices.Clone(known)); !slices.Contains(known, name) && strings.Contains(hint, "did you mean") {
+		r.at(path, "unknown user %.100q%s", name, hint)
+	}
 }
