@@ -120,7 +120,7 @@ scenarios: build client-libraries ## the scenario suites, each against real brok
 peers: build ## the same cases on Apache Kafka, compared, then real clients against the broker (root)
 	@scripts/as-root.sh --or-skip "make peers" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
-e2e: build ## black-box tests of the binary, the guides and the examples, with kcat (root)
+e2e: build client-libraries ## black-box tests of the binary, the guides and the examples, with kcat (root)
 	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/storage ./e2e/internal/...
 
 clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (20 minutes)

@@ -41,12 +41,34 @@ func (s *Scenario) checkReal() error {
 	for _, check := range checksOf(s.lab) {
 		problems = append(problems, checkRealMetric(check, groups))
 	}
+	if len(groups) > 0 {
+		problems = append(problems, s.checkRealCapacity())
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), upTime)
 	defer cancel()
 	for _, c := range groups {
 		problems = append(problems, realapp.Check(ctx, &realapp.Spec{Clients: c, Lab: s.lab}))
 	}
 	return errors.Join(problems...)
+}
+
+// checkRealCapacity refuses more real applications at one time than this machine can hold.
+func (s *Scenario) checkRealCapacity() error {
+	machine, err := realapp.Available()
+	var running []*realapp.Spec
+	for i := 0; err == nil && i < len(s.lab.Scenario.Steps); i++ {
+		step := &s.lab.Scenario.Steps[i]
+		if step.Action == topology.ActionDisconnect {
+			running = slices.DeleteFunc(running, func(g *realapp.Spec) bool { return slices.Contains(step.Names, g.Name) })
+		}
+		for _, name := range step.Names {
+			if step.Action == topology.ActionConnect && isReal(s.group(name)) {
+				running = append(running, &realapp.Spec{Clients: s.group(name), Lab: s.lab})
+			}
+		}
+		err = realapp.CheckCapacity(running, machine)
+	}
+	return err
 }
 
 func (s *Scenario) checkRealKeys(c *topology.Clients) error {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import resource
 import sys
 import threading
 import time
@@ -186,7 +187,7 @@ class App:
             os.write(1, f"WARN {describe(error)[:500]}\n".encode(errors="replace"))
 
     def log(self, level: int, _format: str, facility: str, _client: str, text: str) -> None:
-        if level >= 30:
+        if level >= 30 or facility == "FAIL":
             os.write(1, f"WARN {text.split(']: ', 1)[-1][:500]}\n".encode(errors="replace"))
         elif facility != "FETCH":
             return
@@ -213,6 +214,8 @@ def crash(args: Any) -> None:
 
 def main() -> None:
     threading.excepthook = crash
+    _, descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))  # as a JVM does
     properties: dict[str, str] = {}
     apps: dict[str, App] = {}
     for line in sys.stdin:

@@ -63,7 +63,9 @@ func (p *part) apply(app int, f *fields) {
 	g, a, at := p.group, &p.apps[app], instant(f.number(2))
 	switch kind := f.text(0); kind {
 	case "thread":
-		g.running.Go(func() { p.join(app, int(at)) }) // it can take milliseconds
+		if !f.bad {
+			g.running.Go(func() { p.join(app, int(at)) }) // it can take milliseconds
+		}
 	case "up":
 		a.up(now(), at)
 	case "due":

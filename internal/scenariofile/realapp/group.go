@@ -1,6 +1,7 @@
 package realapp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type Group struct {
 	stop    context.CancelFunc // of the goroutine that starts the applications
 	running sync.WaitGroup
 	stopped bool
+	// lastError is the latest error since all applications last worked.
+	lastError string
 
 	mu        sync.Mutex // guards what follows, and the applications
 	tally     *fleet.Tally
@@ -214,7 +217,19 @@ func (g *Group) Take() (*fleet.Tally, error) {
 			}
 		}
 	}
+	g.keepError(t)
 	return t, errors.Join(problems...)
+}
+
+// keepError repeats the latest error until all applications work again: librdkafka reports a lasting error only once.
+func (g *Group) keepError(t *fleet.Tally) {
+	g.lastError = cmp.Or(t.LastError, g.lastError)
+	switch {
+	case g.stopped || t.Working == g.spec.Count:
+		g.lastError = ""
+	case t.Working+t.Undecided < g.spec.Count:
+		t.LastError = cmp.Or(g.lastError, fmt.Sprintf("a produce, fetch or commit has been unfinished for more than %v", g.spec.patience()))
+	}
 }
 
 // count returns the kernel's count for each application, and adds the new attempts to t.

@@ -24,13 +24,14 @@ var (
 	pythonProgram string
 )
 
-// The Java client's warnings, as one line each, for Kafka 3 and Kafka 4.
+// The Java client's warnings and disconnects, as one line each, for Kafka 3 and Kafka 4. The MBeans of one client.id clash in utils.
 const (
 	log4j = `log4j.rootLogger=WARN, out
 log4j.appender.out=org.apache.log4j.ConsoleAppender
 log4j.appender.out.layout=org.apache.log4j.EnhancedPatternLayout
-log4j.appender.out.layout.ConversionPattern=WARN %.-500m%throwable{0}%n
+log4j.appender.out.layout.ConversionPattern=WARN %m%throwable{0}%n
 log4j.logger.org.apache.kafka.common.utils=OFF
+log4j.logger.org.apache.kafka.clients.NetworkClient=INFO
 `
 	log4j2 = `rootLogger=WARN, out
 appender.out.type=Console
@@ -39,6 +40,8 @@ appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=WARN %.-500m%throwable{0}%n
 logger.mbeans.name=org.apache.kafka.common.utils
 logger.mbeans.level=OFF
+logger.network.name=org.apache.kafka.clients.NetworkClient
+logger.network.level=INFO
 `
 )
 
@@ -76,7 +79,7 @@ func (s *Spec) command(ctx context.Context, dir string) ([]string, error) {
 		jars = append(jars, found...)
 	}
 	return []string{
-		java, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Xms32m", "-XX:MaxRAMPercentage=75",
+		java, "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Xms32m", "-XX:MaxRAMPercentage=75",
 		"-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.properties"), "-Dlog4j2.disableJmx=true",
 		"-cp", strings.Join(append(jars, dir), ":"), filepath.Join(dir, "App.java"),
 	}, errors.Join(write("App.java", javaProgram), write("log4j.properties", log4j), write("log4j2.properties", log4j2))

@@ -1,0 +1,87 @@
+package realapp
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"sort" //nolint:depguard // slices cannot search a range of numbers
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+)
+
+// Resources are what applications need, or what a machine has left.
+type Resources struct {
+	Memory, Threads int
+	Descriptors     int // in one process
+}
+
+// Available returns what this machine has left.
+func Available() (Resources, error) {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return Resources{}, err
+	}
+	memory, err := proc.Meminfo()
+	if err != nil || memory.MemAvailableBytes == nil {
+		return Resources{}, errors.Join(errors.New("cannot read the available memory"), err)
+	}
+	const unlimited, forOthers = 1 << 30, 2000
+	var limit unix.Rlimit
+	err = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit)
+	threads := unlimited
+	for path, perThread := range map[string]int{
+		"/proc/sys/kernel/threads-max": 1, "/proc/sys/kernel/pid_max": 1, "/sys/fs/cgroup/pids.max": 1, "/proc/sys/vm/max_map_count": 2,
+	} {
+		text, _ := os.ReadFile(path) // no such limit
+		if n, invalid := strconv.Atoi(strings.TrimSpace(string(text))); invalid == nil {
+			threads = min(threads, n/perThread-min(forOthers, n/4))
+		}
+	}
+	return Resources{int(*memory.MemAvailableBytes), threads, int(min(limit.Max, unlimited))}, err
+}
+
+// needs returns what count of the group's applications need. The figures were measured over TLS with three brokers, and rounded up.
+func (s *Spec) needs(count int) Resources {
+	const mib = 1 << 20
+	brokers := len(s.Lab.ClientBrokers()) + 2 // with the bootstrap connection and the coordinator's
+	process, one := Resources{32 * mib, 1, 16}, Resources{mib + brokers*mib/8, 3 + brokers, 4 + 3*brokers}
+	if s.App.Java() {
+		process, one = Resources{160 * mib, 20, 64}, Resources{2*mib + brokers*mib/8, 2, 3 + brokers}
+	}
+	processes := min(len(s.Origins()), count)
+	return Resources{
+		Memory:      processes*process.Memory + count*(one.Memory+2*s.RecordSize),
+		Threads:     processes*process.Threads + count*one.Threads,
+		Descriptors: process.Descriptors + firstOf(1, count, len(s.Origins()))*one.Descriptors,
+	}
+}
+
+// lacks returns what is missing for need, or "".
+func (r Resources) lacks(need Resources) string {
+	switch {
+	case need.Descriptors > r.Descriptors:
+		return fmt.Sprintf("%d file descriptors in one process, and the limit is %d", need.Descriptors, r.Descriptors)
+	case need.Threads > r.Threads:
+		return fmt.Sprintf("%d threads, and %d are available", need.Threads, r.Threads)
+	case need.Memory > r.Memory:
+		return fmt.Sprintf("%d MiB of memory, and %d MiB are available", need.Memory>>20, r.Memory>>20)
+	}
+	return ""
+}
+
+// CheckCapacity refuses groups that cannot run at the same time.
+func CheckCapacity(groups []*Spec, left Resources) error {
+	for _, s := range groups {
+		need := s.needs(s.Count)
+		if short := left.lacks(need); short != "" {
+			fits := sort.Search(s.Count, func(n int) bool { return left.lacks(s.needs(n+1)) != "" })
+			return fmt.Errorf("%s: %d real applications of group %s need %s:\n  the largest count that fits is %d; a model can have more",
+				s.At, s.Count, s.Name, short, fits)
+		}
+		left.Memory, left.Threads = left.Memory-need.Memory, left.Threads-need.Threads
+	}
+	return nil
+}
