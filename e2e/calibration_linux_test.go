@@ -71,7 +71,7 @@ func (s *situation) file(samples int) string {
 	if !s.steady {
 		steps = append(steps, "{for: 10s}")
 	}
-	steps = append(steps, slices.Repeat([]string{"{for: 2s, " + assert + "}"}, samples)...)
+	steps = append(steps, slices.Repeat([]string{"{for: 500ms, " + assert + "}"}, samples)...)
 	if len(s.working) == len(calibratedApps()) { // a busy machine may delay a request
 		steps[len(steps)-1] = fmt.Sprintf("{until: {working: %d}, timeout: 2m, %s}", len(groups)*calibrated, assert)
 	}
@@ -101,7 +101,7 @@ func needLibraries(t *testing.T) {
 
 func subnetOf(group string) string { return "n" + strings.ReplaceAll(group, "librdkafka", "rd") }
 
-// measure runs the situation, and returns the behaviour of each group. Connections are the median of the samples.
+// measure runs the situation, and returns the behaviour of each group. Connections are the mean of the samples.
 func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 	t.Helper()
 	needRoot(t)
@@ -137,7 +137,10 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 	}
 	all := map[string]behaviour{}
 	for group, figures := range steps[len(steps)-1].Groups {
-		b := behaviour{working: figures["working"], connections: slices.Sorted(slices.Values(values[subnetOf(group)+".kernel.established"]))[samples/2]}
+		b := behaviour{working: figures["working"]}
+		for _, n := range values[subnetOf(group)+".kernel.established"] {
+			b.connections += n / float64(samples)
+		}
 		for _, n := range values[subnetOf(group)+".kernel.attempts"] {
 			b.attempts += n
 		}
@@ -187,6 +190,6 @@ func TestModelsMatchTheirLibrariesInEachSituation(t *testing.T) {
 			extra: `acls: [{principal: "User:*", operation: ALL, resource: "Topic:t"}]`, working: []string{"java-producer", "librdkafka-producer"},
 		},
 	} {
-		t.Run(s.name, func(t *testing.T) { s.calibrate(t, 5) })
+		t.Run(s.name, func(t *testing.T) { s.calibrate(t, 20) })
 	}
 }

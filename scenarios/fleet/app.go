@@ -16,9 +16,11 @@ type application struct {
 	now, alarm time.Time // of this pass of the state machine; the earliest time at which it has more to do
 	missing    bool      // in this pass, it needed a connection that it does not have
 
-	bootstrapped bool      // it has had metadata at some time
-	known        bool      // it uses the brokers of its metadata, not the bootstrap servers
-	searchDue    time.Time // of its next attempt to connect to any broker
+	bootstrapped  bool      // it has had metadata at some time
+	known         bool      // it uses the brokers of its metadata, not the bootstrap servers
+	reachedBroker bool      // it has connected to one of those brokers
+	unreachable   bool      // its latest failure was in a TCP handshake
+	searchDue     time.Time // of its next attempt to connect to any broker
 
 	metadata    job
 	producerID  job

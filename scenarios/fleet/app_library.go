@@ -69,8 +69,11 @@ type library struct {
 	restarts bool
 	// keepsLeaders is set if it goes on trying the partition leaders that it knew.
 	keepsLeaders bool
-	// firstSearch and search are the least time between two attempts to connect to any broker, before and after it has had metadata.
-	firstSearch, search time.Duration
+	// search is the least time between two attempts to connect to any broker. slowSearch replaces it while TCP handshakes fail.
+	search, slowSearch time.Duration
+	// scan is how long it waits for a timer after it has bootstrapped again: before it requests metadata, and before it goes on if no
+	// broker of that metadata was there.
+	scan time.Duration
 
 	metadataAge time.Duration // after which it refreshes its metadata
 	idle        time.Duration // after which it closes a connection; 0: never
@@ -89,12 +92,12 @@ func libraries() map[string]library {
 	}
 	rd := library{
 		software: "librdkafka", release: "2.16.1", reconnect: Preset("librdkafka"),
-		rebootstraps: true, restarts: true, firstSearch: 50 * time.Millisecond, search: 50 * time.Millisecond, metadataAge: 5 * time.Minute,
+		rebootstraps: true, restarts: true, scan: time.Second, metadataAge: 5 * time.Minute,
 	}
 	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd
 	javaProducer.idempotent = true
 	javaConsumer.consumer, javaConsumer.keepsLeaders = true, true
-	rdProducer.search = time.Second / 3 // it searches in bursts, once a second
+	rdProducer.slowSearch = time.Second / 3 // it searches in bursts, once a second
 	rdConsumer.consumer = true
 	return map[string]library{
 		"java-producer": javaProducer, "java-consumer": javaConsumer, "librdkafka-producer": rdProducer, "librdkafka-consumer": rdConsumer,
@@ -126,8 +129,7 @@ func (a *App) library() (*library, error) {
 		l.reconnect.SetupMax = max(l.reconnect.SetupMax, l.reconnect.Setup)
 	}
 	if l.restarts { // librdkafka derives the time between searches from its backoff
-		l.firstSearch = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
-		l.search = max(l.search, l.firstSearch)
+		l.search = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
 	}
 	return &l, nil
 }

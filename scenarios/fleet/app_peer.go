@@ -74,6 +74,7 @@ func (a *application) reap() {
 		}
 		wasUp, retired := p.up, p.retired
 		if r := p.close(FIN); r.Outcome != ClosedByClient && !retired {
+			a.unreachable = r.Phase == Connecting
 			a.lose(p, p.backoff.next(&r, wasUp))
 		}
 	}
@@ -112,6 +113,7 @@ func (a *application) usable(ctx context.Context, p *peer) bool {
 func (a *application) connect(ctx context.Context, p *peer) {
 	p.used = a.now
 	if !p.next.Address.IsValid() {
+		a.unreachable = true
 		a.lose(p, p.unresolved(p.next))
 		a.reached(p.due)
 		return
@@ -125,15 +127,25 @@ func (a *application) connect(ctx context.Context, p *peer) {
 		up := p.open(ctx, c)
 		a.post(func() {
 			a.releaseSlot()
-			p.busy, p.up, p.used = false, up, a.now
-			if up && p.listed && a.library.restarts { // librdkafka then gives the other brokers another chance
-				for _, other := range a.peers {
-					other.down = false
-				}
+			if p.busy, p.used = false, a.now; up {
+				a.established(p)
 			}
-			p.down = p.down && !up
 		})
 	}()
+}
+
+// established reacts to a connection that has been set up.
+func (a *application) established(p *peer) {
+	p.up, p.down = true, false
+	if !p.listed || !a.library.restarts {
+		return
+	}
+	for _, other := range a.peers { // they get another chance
+		other.down = false
+	}
+	if a.reachedBroker = a.known; a.bootstrapped && !a.known {
+		a.metadata.retry = a.now.Add(a.library.scan)
+	}
 }
 
 // send sends a request for jobs, which stay due if the connection ends first. handle settles them, and says how to count the response.
@@ -185,8 +197,8 @@ func (a *application) anyBroker(ctx context.Context) *peer {
 		a.rebootstrap()
 	}
 	if p := a.leastRecent(); p != nil && a.reached(a.searchDue) {
-		if a.searchDue = a.now.Add(a.library.firstSearch); a.bootstrapped {
-			a.searchDue = a.now.Add(a.library.search)
+		if a.searchDue = a.now.Add(a.library.search); a.unreachable {
+			a.searchDue = a.now.Add(max(a.library.search, a.library.slowSearch))
 		}
 		if a.usable(ctx, p) { // Java's bootstrap connection may still be open
 			return p
@@ -211,6 +223,9 @@ func (a *application) leastRecent() (best *peer) {
 
 // rebootstrap returns to the bootstrap servers.
 func (a *application) rebootstrap() {
+	if a.known && !a.reachedBroker && a.unreachable {
+		a.searchDue = a.now.Add(a.library.scan)
+	}
 	a.known = false
 	a.refresh()
 	for _, p := range a.peers {

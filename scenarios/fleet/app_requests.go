@@ -20,7 +20,7 @@ func (a *application) askCluster(ctx context.Context) {
 		build  func() kmsg.Request
 		handle func(kmsg.Response) (code int16)
 	}
-	metadataFirst := !a.known && a.library.bootstraps == 0 // Java sends all three on its bootstrap connections
+	metadataFirst := !a.bootstrapped && a.library.bootstraps == 0 // Java sends all three on its bootstrap connections
 	for _, r := range []request{
 		{&a.lookup, a.findCoordinator, a.foundCoordinator},
 		{&a.producerID, initProducerID, func(resp kmsg.Response) int16 { return as[*kmsg.InitProducerIDResponse](resp).ErrorCode }},
