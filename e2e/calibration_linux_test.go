@@ -32,8 +32,9 @@ type situation struct {
 	config  string // of each broker
 	extra   string // further keys of the file
 	action  string // a step after they all work
-	// working is the apps that must work in the end. The others must not.
+	// working is the apps of which all must work in the end. Of the others, at most lucky may.
 	working []string
+	lucky   int
 	// steady counts attempts from the start. Otherwise they are counted in the last 10 s, once the trouble has settled.
 	steady bool
 }
@@ -157,11 +158,15 @@ func (s *situation) calibrate(t *testing.T, samples int) {
 		model, library := all[app+"-false"], all[app+"-true"]
 		t.Logf("| %s | `%s` | %d / %d | %.0f / %.0f | %.0f / %.0f |",
 			s.name, app, model.working, library.working, model.connections, library.connections, model.attempts, library.attempts)
-		if want := slices.Contains(s.working, app); model.working == calibrated != want || library.working == calibrated != want {
-			t.Errorf("%s: %d models and %d libraries of %d work, want all of them: %t", app, model.working, library.working, calibrated, want)
+		least, most := 0, s.lucky
+		if slices.Contains(s.working, app) {
+			least, most = calibrated, calibrated
 		}
-		if math.Abs(model.connections-library.connections) > 0.2*library.connections {
-			t.Errorf("%s: the model has %.0f connections, want the library's %.0f within 20 %%", app, model.connections, library.connections)
+		if min(model.working, library.working) < least || max(model.working, library.working) > most {
+			t.Errorf("%s: %d models and %d libraries work, want %d to %d of each", app, model.working, library.working, least, most)
+		}
+		if math.Abs(model.connections-library.connections) > max(0.2*library.connections, 1) { // a sample may catch a refused connection
+			t.Errorf("%s: the model has %.1f connections, want the library's %.1f within 20 %%", app, model.connections, library.connections)
 		}
 		if model.attempts > 2*library.attempts || library.attempts > 2*model.attempts {
 			t.Errorf("%s: the model makes %.0f attempts, want the library's %.0f within a factor of two", app, model.attempts, library.attempts)
@@ -183,7 +188,7 @@ func TestModelsMatchTheirLibrariesInEachSituation(t *testing.T) {
 		{name: "steady, three brokers", brokers: 3, steady: true, working: calibratedApps()},
 		{name: "broker stopped", action: "{stop: kafka1}"},
 		{name: "per-IP limit of 0", config: `max.connections.per.ip.overrides: "` + strings.Join(refused, ",") + `"`},
-		{name: "per-IP limit of 5", config: `max.connections.per.ip.overrides: "` + strings.ReplaceAll(strings.Join(refused, ","), ":0", ":5") + `"`},
+		{name: "per-IP limit of 5", lucky: 5, config: `max.connections.per.ip.overrides: "` + strings.ReplaceAll(strings.Join(refused, ","), ":0", ":5") + `"`},
 		{name: "localhost advertised", config: `advertised.listeners: "PLAINTEXT://localhost:9092"`},
 		{
 			name: "no READ on the group", config: "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer",

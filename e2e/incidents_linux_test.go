@@ -110,3 +110,29 @@ func TestIncidentsAreValidAndDocumented(t *testing.T) {
 		}
 	}
 }
+
+func TestAWrongAdvertisedAddressAndAPerIPLimitFailModelsAndLibraries(t *testing.T) {
+	const head = "name: locked-out\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n"
+	const localhost = "nodes: {broker1: {kind: broker, config: {advertised.listeners: 'PLAINTEXT://localhost:9092'}}}\n"
+	const perIP = "nodes: {broker1: {kind: broker, config: {max.connections.per.ip: 10}}}\n"
+	expect := func(t *testing.T, code int, message, text string, flags ...string) {
+		t.Helper()
+		got, r := runScenarios(t, append(flags, writeFile(t, t.TempDir(), "s.yaml", head+text))...)
+		if got != code || !strings.Contains(r.Scenarios[0].Message, message) {
+			t.Errorf("run = exit %d with %q, want exit %d with %q", got, r.Scenarios[0].Message, code, message)
+		}
+	}
+	expect(t, 1, "at the advertised address localhost:9092", localhost+"clients: {a: {count: 5, behaviour: produce, topic: t}}\n"+
+		"steps: [{connect: a, until: {waiting: 0}, assert: {records: '> 0'}}]\n")
+	expect(t, 2, "it holds before b has connected", perIP+"clients: {a: {count: 2, app: java-producer, topic: t}, b: {count: 2, app: java-producer, topic: t}}\n"+
+		"steps: [{connect: a, until: {working: 2}}, {connect: b, until: {working: 2}}]\n")
+	for _, flags := range [][]string{nil, {"--real"}} {
+		t.Run(strings.Join(flags, ""), func(t *testing.T) {
+			kit.Long(t, "each case waits for a timeout")
+			needKafka(t, "4.4.0")
+			const steps = "steps: [{connect: a, until: {working: 10}, timeout: 20s}]\n"
+			expect(t, 1, "observed 0", localhost+"clients: {a: {count: 10, app: java-producer, topic: t}}\n"+steps, flags...)
+			expect(t, 1, "max.connections.per.ip=10", perIP+"clients: {a: {count: 10, app: java-consumer, topic: t, from: 10.1.0.7}}\n"+steps, flags...)
+		})
+	}
+}

@@ -61,7 +61,7 @@ func (all groups) atStart(lab *topology.Lab, names []string) groups {
 	}
 	for i := range lab.Scenario.Clients {
 		if c := &lab.Scenario.Clients[i]; slices.Contains(names, c.Name) {
-			t := &fleet.Tally{Started: true, Waiting: c.Count, Undecided: c.Count}
+			t := &fleet.Tally{Started: true, Waiting: c.Count}
 			if c.Rate > 0 || c.Parallel > 0 {
 				t.Waiting, t.NotDue = 1, c.Count-1
 			}

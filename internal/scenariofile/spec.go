@@ -83,7 +83,6 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 	defer r.attachLinks()
 	for i := range r.lab.Scenario.Steps {
 		began := time.Now()
-		r.attempts = nil
 		result := r.runStep(ctx, i)
 		if result.Outcome != Passed || i == len(r.lab.Scenario.Steps)-1 {
 			r.closePrograms(ctx)

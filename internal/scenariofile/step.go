@@ -28,12 +28,7 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 	r.step = &StepResult{Number: i + 1, Name: s.Name, Line: s.At.Line, Checks: []CheckResult{}, gaveUp: before.lostInOutage()}
 	r.tallies = tallies{}
 	r.progress(s.Name)
-	var err error
-	if held := r.heldBefore(ctx, s, before); len(held) > 0 {
-		r.step.Checks = held
-	} else {
-		err = r.perform(ctx, s)
-	}
+	err := r.perform(ctx, s, before)
 	r.step.Seconds, r.step.Groups, r.step.Outcome = time.Since(began).Seconds(), r.groups().figures(), worstOf(r.step.Checks)
 	var lines []string
 	if ctx.Err() != nil {
@@ -66,11 +61,15 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 }
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
-func (r *run) perform(ctx context.Context, s *topology.Step) error {
+func (r *run) perform(ctx context.Context, s *topology.Step, before groups) error {
 	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
 	if err := r.resetKernel(ctx); err != nil {
 		return err
+	}
+	if held := r.heldBefore(ctx, s, before); len(held) > 0 {
+		r.step.Checks = held
+		return nil
 	}
 	if slices.Contains([]topology.Action{topology.ActionStop, topology.ActionKill, topology.ActionStart, topology.ActionRestart}, s.Action) {
 		r.sampler.skipClients()
@@ -90,6 +89,11 @@ func (r *run) perform(ctx context.Context, s *topology.Step) error {
 		return err
 	}
 	limit := max(s.Timeout, settleTime)
+	for _, g := range r.groups() {
+		if g.spec.App != nil { // working may have to wait for the next record
+			limit = max(limit, g.spec.Every+settleTime)
+		}
+	}
 	if worstOf(until) != Passed {
 		limit = settleTime
 		r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
@@ -178,7 +182,7 @@ func (r *run) heldBefore(ctx context.Context, s *topology.Step, before groups) [
 			return nil
 		}
 		c.Outcome, c.NoEvidence = Inconclusive, true
-		c.Note = fmt.Sprintf("it holds before %s has connected: use a group prefix", strings.Join(s.Names, ", "))
+		c.Note = fmt.Sprintf("it holds before %s has connected: wait for the new clients", strings.Join(s.Names, ", "))
 		checks = append(checks, c)
 	}
 	return checks

@@ -93,7 +93,7 @@ func (a *application) addWork(t *Tally, now time.Time) {
 	w, since := &a.work, a.population.working
 	switch {
 	case a.state == gone, !w.due.IsZero() && now.Sub(w.due) > overdue, w.failed.After(since):
-	case w.succeeded.After(since):
+	case w.succeeded.After(since) && (w.due.IsZero() || !w.due.Before(w.succeeded)): // an older record may be stuck at another leader
 		t.Working++
 	default:
 		t.Undecided++

@@ -65,9 +65,9 @@ func TestAnApplicationFollowsItsLeaderAndAConsumerReadsEachRecordOnce(t *testing
 
 	c.App, c.Count = &fleet.App{Name: "librdkafka-consumer", GroupID: "g"}, 1
 	_, consumed := populate(t, c)
-	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountResponses, 20))
-	written := cluster.PartitionInfo("t", 0).HighWatermark + cluster.PartitionInfo("t", 1).HighWatermark
-	g.Expect(consumed()).To(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, int(written))))
+	written := int(cluster.PartitionInfo("t", 0).HighWatermark + cluster.PartitionInfo("t", 1).HighWatermark)
+	g.Eventually(consumed, time.Minute).Should(And(counted(fleet.CountResponses, 20), counted(fleet.CountRecords, written)))
+	g.Consistently(consumed).Should(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, written)))
 }
 
 func TestAConsumerWorksOnlyWhileItMayCommit(t *testing.T) {
@@ -99,18 +99,28 @@ func TestOnlyLaterRequestsShowThatAnApplicationWorks(t *testing.T) {
 	g.Expect(tally()).To(And(HaveField("Working", 0), HaveField("Undecided", 1)))
 }
 
-func TestAConsumerThatCannotReachOneLeaderDoesNotWork(t *testing.T) {
+func TestAnApplicationThatCannotReachOneLeaderDoesNotWork(t *testing.T) {
 	t.Parallel()
-	g := NewWithT(t)
-	cluster, c := onCluster(t, 2, "java-consumer")
-	unreachable := cluster.ListenAddrs()[1-cluster.CoordinatorFor("g")]
-	c.Resolve = func(host string, port uint16) (fleet.Target, bool) {
-		address := netip.AddrPortFrom(netip.MustParseAddr(host), port)
-		return fleet.Target{Address: address}, address.String() != unreachable
+	for _, app := range []string{"java-producer", "java-consumer"} {
+		t.Run(app, func(t *testing.T) {
+			t.Parallel()
+			g := NewWithT(t)
+			cluster, c := onCluster(t, 2, app)
+			unreachable := cluster.ListenAddrs()[1-cluster.CoordinatorFor("g")]
+			c.Resolve = func(host string, port uint16) (fleet.Target, bool) {
+				address := netip.AddrPortFrom(netip.MustParseAddr(host), port)
+				return fleet.Target{Address: address}, address.String() != unreachable
+			}
+			_, tally := populate(t, c)
+			g.Eventually(func() (*fleet.Tally, error) {
+				now, err := tally()
+				g.Expect(now.Working).To(BeNumerically("<", 2), "at no time do both work")
+				return now, err
+			}, time.Minute).Should(And(
+				counted(fleet.CountResponses, 4), counted(fleet.CountRefused, 1), HaveField("Working", 0), HaveField("Undecided", 0),
+				HaveField("LastError", ContainSubstring(unreachable))))
+		})
 	}
-	_, tally := populate(t, c)
-	g.Eventually(tally, time.Minute).Should(And(
-		counted(fleet.CountResponses, 4), HaveField("Working", 0), HaveField("Undecided", 0), HaveField("LastError", ContainSubstring(unreachable))))
 }
 
 func TestLibrdkafkaEscapesItsBackoffByBootstrappingAgain(t *testing.T) {

@@ -197,9 +197,11 @@ func (m *member) resume() time.Time {
 	return m.planned
 }
 
-// unresolved ends an attempt at a target without an address, which sends no packet. It returns when to try again.
+// unresolved counts a refused attempt at a target without an address, although it sends no packet. It returns when to try again.
 func (m *member) unresolved(target Target) time.Time {
 	m.update(func(t *Tally) {
+		t.Counts[CountAttempts]++
+		t.Counts[CountRefused]++
 		t.LastError = fmt.Sprintf("a broker advertises %s, which has no address that the clients can reach", target.Name)
 	})
 	now := time.Now()

@@ -77,7 +77,9 @@ func (a *application) judge(now, forgotten instant, patience time.Duration) verd
 	}
 	oldest, v := a.next, a.periodic.since(forgotten)
 	for due := range a.pending {
-		oldest = min(oldest, due)
+		if oldest = min(oldest, due); due < a.periodic.began { // an older record may be stuck at another leader
+			v = max(v, undecided)
+		}
 	}
 	for i := range a.fetches {
 		oldest, v = min(oldest, a.fetches[i].due), max(v, a.fetches[i].since(forgotten))
