@@ -103,7 +103,7 @@ func TestRealLibrariesRejectPropertiesBeforeTheStart(t *testing.T) {
 func TestRealApplicationsFailAndRecoverOnBothBrokers(t *testing.T) {
 	kit.Long(t, "it starts JVMs and Apache Kafka")
 	needRealLibraries(t)
-	for _, target := range []string{"brokerlab", "kafka"} {
+	for _, target := range []string{"broker", "kafka"} {
 		for _, name := range []string{"acls", "limit", "leaders"} {
 			t.Run(target+"/"+name, func(t *testing.T) {
 				expectReal(t, 0, []string{"runs Apache Kafka's Java client 4.4.0"}, "--target", target, "testdata/scenarios/real-"+name+".yaml")

@@ -46,7 +46,8 @@ func (l *Lab) Exec(ctx context.Context, in string, c Command) (err error) {
 			return err
 		}
 		defer func() { err = errors.Join(err, group.destroy(ctx)) }()
-		if err = c.Cgroup(string(group)); err != nil {
+		err = c.Cgroup(string(group))
+		if err != nil {
 			return err
 		}
 	}

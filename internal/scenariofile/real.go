@@ -76,7 +76,7 @@ func (r *run) connectReal(ctx context.Context, names []string) ([]string, error)
 			delete(r.real.waiting, name)
 			r.real.groups[name] = append(r.real.groups[name], g)
 			r.step.Notes = append(r.step.Notes, fmt.Sprintf("%s runs %s", name, g.Library))
-			g.Start()
+			g.Start(ctx)
 		}
 		return g != nil
 	}), nil

@@ -42,7 +42,8 @@ func consumers() (*Group, *part) {
 		Clients: &topology.Clients{Topic: "t", App: &topology.App{Name: "java-consumer"}},
 		Lab:     &topology.Lab{Topics: []topology.Topic{{Name: "t", Partitions: 2}}},
 	}}
-	return g, g.newPart(0, 1, nil)
+	p := g.newPart(0, 1, nil)
+	return g, p
 }
 
 func TestOperationsFromBeforeAChangeAreNotCounted(t *testing.T) {

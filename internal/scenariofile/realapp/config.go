@@ -96,9 +96,11 @@ func (s *Spec) addSASL(config map[string]string) {
 	if strings.HasPrefix(mechanism, "SCRAM-") {
 		module = "scram.ScramLoginModule"
 	}
-	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
-	config["sasl.jaas.config"] = fmt.Sprintf(`org.apache.kafka.common.security.%s required username="%s" password="%s";`,
-		module, escape(s.User.SASLName()), escape(s.User.Password))
+	quote := func(text string) string {
+		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
+	}
+	config["sasl.jaas.config"] = fmt.Sprintf(`org.apache.kafka.common.security.%s required username=%s password=%s;`,
+		module, quote(s.User.SASLName()), quote(s.User.Password))
 }
 
 func (s *Spec) addTLS(config map[string]string, lab *netlab.Lab) {

@@ -52,7 +52,8 @@ func (p *part) event(words []string) error {
 	defer p.group.mu.Unlock()
 	f := &fields{words: words}
 	if app := f.number(1); !f.bad && app < len(p.apps) {
-		if p.apply(app, f); !f.bad {
+		p.apply(app, f)
+		if !f.bad {
 			return nil
 		}
 	}

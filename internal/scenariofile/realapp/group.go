@@ -122,10 +122,10 @@ func (g *Group) Ready(ctx context.Context) (err error) {
 	return nil
 }
 
-// Start starts the applications at the group's rate, and returns at once.
-func (g *Group) Start() {
+// Start starts the applications at the group's rate, and returns at once. They outlive ctx.
+func (g *Group) Start(ctx context.Context) {
 	s, began := g.spec, time.Now()
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	g.stop = stop
 	for _, p := range g.parts {
 		g.running.Go(func() {

@@ -67,10 +67,11 @@ func (s *Spec) command(ctx context.Context, dir string) ([]string, error) {
 		return nil, err
 	}
 	java := kafkahome.Program("java", os.Getenv)
-	if err = kafkahome.CheckProgram(java); err != nil {
-		return nil, err
+	err = kafkahome.CheckProgram(java)
+	if err == nil {
+		err = kafka.CheckJavaRelease(kafkahome.JavaRelease(ctx, java), s.sasl())
 	}
-	if err = kafka.CheckJavaRelease(kafkahome.JavaRelease(ctx, java), s.sasl()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	var jars []string // only the client's, because the compiler opens every one
