@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -90,16 +88,6 @@ steps: [%s]
 `, s.config, strings.Join(nodes, ", "), strings.Join(subnets, ", "), strings.Join(clients, ", "), s.extra, strings.Join(steps, ", "))
 }
 
-// needLibraries points the runner at the Python that make client-libraries has installed confluent-kafka for.
-func needLibraries(t *testing.T) {
-	t.Helper()
-	python, err := filepath.Abs("../build/clients/venv/bin/python")
-	if _, missing := os.Stat(python); errors.Join(err, missing) != nil {
-		t.Skip("missing dependency: confluent-kafka (make client-libraries)")
-	}
-	t.Setenv("BROKERLAB_PYTHON", python)
-}
-
 func subnetOf(group string) string { return "n" + strings.ReplaceAll(group, "librdkafka", "rd") }
 
 // measure runs the situation, and returns the behaviour of each group. Connections are the mean of the samples.
@@ -107,8 +95,7 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 	t.Helper()
 	needRoot(t)
 	needEveryFeature(t)
-	needKafka(t, "4.4.0")
-	needLibraries(t)
+	needRealLibraries(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	var log kit.Log
 	cmd := exec.Command(path(t), "run", "--format", "json", writeFile(t, t.TempDir(), "calibration.yaml", s.file(samples)))

@@ -83,8 +83,7 @@ func TestIncidentsPassOnApacheKafka(t *testing.T) {
 
 func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	kit.Long(t, "it starts the libraries, and Apache Kafka, for each incident")
-	needKafka(t, "4.4.0")
-	needLibraries(t)
+	needRealLibraries(t)
 	for _, i := range incidents(t) {
 		if strings.Contains(i.text, "app:") {
 			t.Run(i.name, func(t *testing.T) { i.run(t, "--real") })

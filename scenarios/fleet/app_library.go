@@ -91,7 +91,7 @@ func libraries() map[string]library {
 		bootstraps: 2, rebootstraps: true, metadataAge: 5 * time.Minute, idle: 9 * time.Minute,
 	}
 	rd := library{
-		software: "librdkafka", release: "2.16.1", reconnect: Preset("librdkafka"),
+		software: "librdkafka", release: "2.16.0", reconnect: Preset("librdkafka"),
 		rebootstraps: true, restarts: true, scan: time.Second, metadataAge: 5 * time.Minute,
 	}
 	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd

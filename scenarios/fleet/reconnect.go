@@ -31,7 +31,7 @@ func Preset(library string) Reconnect {
 			Backoff: 50 * time.Millisecond, Max: time.Second, JitterDown: 0.2, JitterUp: 0.2,
 			Setup: 10 * time.Second, SetupMax: 30 * time.Second, Request: 30 * time.Second,
 		}
-	case "librdkafka": // 2.16.1 with metadata.recovery.strategy=none: CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c
+	case "librdkafka": // 2.16.0 with metadata.recovery.strategy=none: CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c
 		return Reconnect{
 			Backoff: 100 * time.Millisecond, Max: 10 * time.Second, JitterDown: 0.25, JitterUp: 0.5, FromAttempt: true,
 			Setup: 30 * time.Second, Request: time.Minute,
