@@ -81,6 +81,9 @@ func (p *process) ensureAgent(ctx context.Context, o Options) error {
 	default:
 		return p.refuse(NotLoaded, "has no brokerlab agent")
 	}
+	if err = p.checkDescriptors(descriptorsToList); err != nil { // without them, the agent cannot begin to watch
+		return err
+	}
 	err = p.await(ctx, func() bool {
 		now, _ := p.threads()
 		return now[readyThread] != 0
@@ -96,6 +99,11 @@ func (a *Agent) List(ctx context.Context) (Listing, error) {
 	ctx, cancel := a.withTimeout(ctx)
 	defer cancel()
 	listing, err := a.exchange(ctx)
+	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Reason == NoProcess {
+		err = ErrExited
+	} else if ok {
+		return Listing{}, refused
+	}
 	if err != nil {
 		return Listing{}, fmt.Errorf("list the connections of process %d: %w", a.process.pid, err)
 	}
@@ -113,15 +121,14 @@ func (a *Agent) exchange(ctx context.Context) (Listing, error) {
 	if p.exited() {
 		return Listing{}, ErrExited
 	}
-	draft := fmt.Sprintf(".%s-%s-%s-%s", readyThread, p.namespace, p.innerPID, rand.Text())
-	request, response := draft+".request", draft+".request.response"
-	defer tmp.remove(draft, request, response)
-	// The request must have its owner by the time the agent sees it.
-	if err := tmp.create(draft, nil); err != nil {
+	if err := p.checkDescriptors(descriptorsToList); err != nil {
 		return Listing{}, err
 	}
-	if err := os.Rename(tmp.path(draft), tmp.path(request)); err != nil {
-		return Listing{}, fmt.Errorf("rename a file in the JVM's /tmp: %w", withoutPath(err))
+	request := fmt.Sprintf(".%s-%s-%s-%s.request", readyThread, p.namespace, p.innerPID, rand.Text())
+	response := request + ".response"
+	defer tmp.remove(request, response)
+	if err := tmp.create(ctx, request, nil); err != nil {
+		return Listing{}, err
 	}
 	if err := p.await(ctx, func() bool {
 		_, err := os.Lstat(tmp.path(request))
@@ -131,7 +138,7 @@ func (a *Agent) exchange(ctx context.Context) (Listing, error) {
 	}
 	f, err := tmp.open(response)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Listing{}, errTruncated
+		return Listing{}, cmp.Or(p.checkDescriptors(descriptorsToList), errTruncated) // they may have run out meanwhile
 	} else if err != nil {
 		return Listing{}, fmt.Errorf("open the agent's response: %w", err)
 	}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -51,10 +50,14 @@ func (p *process) attach(ctx context.Context, tool string) error {
 		return err
 	}
 	defer tmp.remove(name) // the JVM keeps it open
-	err = tmp.create(name, Jar())
+	err = tmp.create(ctx, name, Jar())
 	if err != nil {
 		return err
 	}
+	// The tools leave their trigger file if they are killed, and jcmd also in a container.
+	trigger := ".attach_pid" + p.innerPID
+	defer tmp.remove(trigger)
+	defer unix.Unlink(p.path("cwd/" + trigger)) //nolint:errcheck // it is seldom there
 	return p.load(ctx, cmd)
 }
 
@@ -71,11 +74,15 @@ func (p *process) loader(ctx context.Context, tool, jar string) (*exec.Cmd, erro
 	if p.innerPID == pid && !p.sharesWithUs("root/tmp") {
 		return nil, p.refuse(NoTool, "has a private /tmp, where jcmd may not find it: install the package jattach")
 	}
+	// jcmd stays root, whom a JVM in another user namespace does not recognise.
+	if os.Geteuid() != p.uid && !p.sharesWithUs("ns/user") {
+		return nil, p.refuse(NoTool, "is in a user namespace, where jcmd cannot reach it: install the package jattach")
+	}
 	args := []string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid, "JVMTI.agent_load", jar}
 	if path := p.ownJcmd(); path != "" {
 		cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // runs as the user who chose it
 		if os.Geteuid() != p.uid {
-			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(p.uid), Gid: uint32(p.gid)}, Setsid: true}
+			cmd.SysProcAttr = p.asUser()
 		}
 		return cmd, nil
 	}

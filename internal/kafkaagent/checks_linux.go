@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -40,7 +42,10 @@ func (p *process) checkAttach(threads map[string]int) error {
 	if strings.EqualFold(status["State"][:1], "T") {
 		return p.refuse(Stopped, "is stopped")
 	}
-	return nil
+	if err := p.checkDescriptors(descriptorsToLoad); err != nil {
+		return err
+	}
+	return p.checkThreads()
 }
 
 func threadWithPrefix(threads map[string]int, prefix string) int {
@@ -58,7 +63,7 @@ func (p *process) checkHotSpot() error {
 		return p.unreadable(err)
 	}
 	defer maps.Close() //nolint:errcheck // only read
-	hotSpot := false
+	libjvm, modular := "", false
 	lines := bufio.NewScanner(maps)
 	for lines.Scan() {
 		switch mapping := lines.Text(); {
@@ -67,14 +72,35 @@ func (p *process) checkHotSpot() error {
 		case strings.HasSuffix(mapping, "/libjvm.so (deleted)"):
 			return p.refuse(JDKReplaced, "runs a JDK that has since been updated or removed: attaching would mix the libraries of two JDKs; restart it first")
 		case strings.HasSuffix(mapping, "/libjvm.so"):
-			hotSpot = true
+			libjvm = mapping[strings.IndexByte(mapping, '/'):]
+		case strings.Contains(mapping, "/libjimage.so"):
+			modular = true
 		}
 	}
 	if lines.Err() != nil {
 		return p.unreadable(lines.Err())
 	}
-	if !hotSpot {
+	if libjvm == "" {
 		return p.refuse(NotJVM, "is not a HotSpot JVM")
+	}
+	return p.checkJavaVersion(libjvm, modular)
+}
+
+var releaseVersion = regexp.MustCompile(`(?m)^JAVA_VERSION="((\d+)[\w.+-]{0,30})"`)
+
+// checkJavaVersion reads the release file above libjvm.so. Without one, only the module system of Java 9 tells the age.
+func (p *process) checkJavaVersion(libjvm string, modular bool) error {
+	name, old := "8 or older", !modular
+	for dir := path.Dir(libjvm); dir != "/"; dir = path.Dir(dir) {
+		release, _ := p.readUnchanged(dir+"/release", time.Now())
+		if found := releaseVersion.FindStringSubmatch(release); found != nil {
+			major, _ := strconv.Atoi(found[2]) // 1 for Java 8
+			name, old = found[1], major < MinJava
+			break
+		}
+	}
+	if old {
+		return p.refuse(OldJava, "runs Java %s: the agent needs Java %d or later, also as -javaagent", name, MinJava)
 	}
 	return nil
 }

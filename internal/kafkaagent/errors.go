@@ -22,7 +22,11 @@ const (
 	NoPermission       Reason = "no-permission"
 	NotLoaded          Reason = "not-loaded" // no agent of this version, and Options.Attach is false
 	NotJVM             Reason = "not-jvm"
-	JDKReplaced        Reason = "jdk-replaced"      // its files on disk are no longer those that it runs
+	JDKReplaced        Reason = "jdk-replaced" // its files on disk are no longer those that it runs
+	OldJava            Reason = "old-java"
+	FewDescriptors     Reason = "few-descriptors"
+	FewThreads         Reason = "few-threads"
+	UnwritableTmp      Reason = "unwritable-tmp"    // also a full one
 	NoSignalHandler    Reason = "no-signal-handler" // -Xrs, or a JVM that has only just started
 	AttachDisabled     Reason = "attach-disabled"
 	DynamicLoadingOff  Reason = "dynamic-loading-off"
@@ -33,7 +37,7 @@ const (
 	NoTool             Reason = "no-tool" // no jattach, and no jcmd that can reach the process
 )
 
-// RefusedError says why [Connect] left a process untouched.
+// RefusedError says why [Connect] or [Agent.List] left a process untouched.
 type RefusedError struct {
 	PID    int
 	Reason Reason

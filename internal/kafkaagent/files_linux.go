@@ -1,11 +1,15 @@
 package kafkaagent
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"time"
@@ -33,22 +37,48 @@ func (p *process) openTmp() (*tmpDir, error) {
 
 func (t *tmpDir) path(name string) string { return pathOf(t.dir) + "/" + name }
 
-// create makes a new file that only the process's user can read.
-func (t *tmpDir) create(name string, content []byte) error {
+// minFreeTmp keeps the agent's files from filling a file system, which Kafka's logs may share.
+const minFreeTmp = 1 << 20
+
+// create makes a new file as the process's user, which only that user can read. If that fails, so would the agent.
+func (t *tmpDir) create(ctx context.Context, name string, content []byte) error {
+	p := t.owner
+	var space unix.Statfs_t
+	if err := unix.Fstatfs(int(t.dir.Fd()), &space); err == nil && space.Blocks > 0 && space.Bavail*uint64(space.Bsize) < minFreeTmp {
+		return p.refuse(UnwritableTmp, "has less than %d MiB free in its /tmp, where the agent writes its files", minFreeTmp>>20)
+	}
+	var err error
+	if os.Geteuid() == p.uid {
+		err = t.write(name, content)
+	} else {
+		err = t.writeAsOwner(ctx, name, content)
+	}
+	if err == nil || ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return p.refuse(UnwritableTmp, "runs as user %d, who cannot create a file in its /tmp (%v): the agent needs a writable /tmp", p.uid, err)
+}
+
+func (t *tmpDir) write(name string, content []byte) error {
 	f, err := os.OpenFile(t.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o400)
-	if err == nil {
-		_, err = f.Write(content)
-		if err == nil {
-			err = f.Chown(t.owner.uid, -1)
-		}
-		if closed := f.Close(); err == nil {
-			err = closed
-		}
-	}
 	if err != nil {
-		return fmt.Errorf("create a file in the JVM's /tmp: %w", withoutPath(err))
+		return withoutPath(err)
 	}
-	return nil
+	_, err = f.Write(content)
+	return withoutPath(cmp.Or(err, f.Close()))
+}
+
+// writeAsOwner writes through a child process. Root cannot create files in a file system of a user namespace that does not map it.
+func (t *tmpDir) writeAsOwner(ctx context.Context, name string, content []byte) error {
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `umask 277; set -C; exec cat >"/proc/self/fd/3/$0"`, name) //nolint:gosec // our own name
+	var output head
+	cmd.Stdin, cmd.Stderr, cmd.ExtraFiles, cmd.Dir = bytes.NewReader(content), &output, []*os.File{t.dir}, "/"
+	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin"}, t.owner.asUser(), time.Second
+	err := cmd.Run()
+	if text := strings.TrimSpace(string(output)); err != nil && text != "" {
+		return errors.New(strings.ToLower(strings.TrimSpace(text[strings.LastIndexByte(text, ':')+1:])))
+	}
+	return err
 }
 
 // open opens a regular file of the process's user.

@@ -11,5 +11,8 @@ var jar string
 // agent that changes gets the next version, here and in Agent.java, and is loaded beside the old one.
 const version = "v1"
 
-// Jar returns the agent. It works as -javaagent:FILE, without arguments, and needs Java 11 or later.
+// MinJava is the oldest Java that can load the agent. An older JVM does not start with it as -javaagent.
+const MinJava = 11
+
+// Jar returns the agent. It works as -javaagent:FILE, without arguments.
 func Jar() []byte { return []byte(jar) }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,6 +19,7 @@ type process struct {
 	innerPID  string // in its own PID namespace
 	namespace string // inode number of that namespace
 	uid, gid  int    // effective
+	groups    []uint32
 }
 
 func openProcess(pid int) (*process, error) {
@@ -47,6 +49,10 @@ func (p *process) identify() error {
 	}
 	p.namespace = strings.Trim(link, "pid:[]")
 	p.innerPID = status["NSpid"][strings.LastIndexByte(status["NSpid"], '\t')+1:]
+	for group := range strings.FieldsSeq(status["Groups"]) {
+		id, _ := strconv.ParseUint(group, 10, 32)
+		p.groups = append(p.groups, uint32(id))
+	}
 	var realID int
 	if _, err = fmt.Sscan(status["Uid"], &realID, &p.uid); err == nil {
 		_, err = fmt.Sscan(status["Gid"], &realID, &p.gid)
@@ -55,6 +61,11 @@ func (p *process) identify() error {
 		return fmt.Errorf("read the user of process %d: %w", p.pid, err)
 	}
 	return nil
+}
+
+// asUser returns the attributes of a child that runs as the process's user.
+func (p *process) asUser() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(p.uid), Gid: uint32(p.gid), Groups: p.groups}, Setsid: true}
 }
 
 // path names a file in the process's directory.

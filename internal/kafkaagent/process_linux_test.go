@@ -280,13 +280,13 @@ func TestOnlyRegularFilesInTmpAreOpenedAndNoneIsOverwritten(t *testing.T) {
 	dir := t.TempDir()
 	tmp := &tmpDir{dir: must(os.Open(dir)), owner: &process{uid: os.Geteuid()}}
 	defer tmp.dir.Close()
-	check(t, errors.Join(tmp.create("file", []byte("text")), tmp.create("twice", nil), os.Link(dir+"/twice", dir+"/hard"),
+	check(t, errors.Join(tmp.create(t.Context(), "file", []byte("text")), tmp.create(t.Context(), "twice", nil), os.Link(dir+"/twice", dir+"/hard"),
 		os.Symlink("file", dir+"/link"), syscall.Mkfifo(dir+"/fifo", 0o600)))
 	for _, name := range []string{"link", "fifo", "hard"} {
 		if _, err := tmp.open(name); err == nil {
 			t.Errorf("%s was opened", name)
 		}
-		if tmp.create(name, nil) == nil {
+		if tmp.create(t.Context(), name, nil) == nil {
 			t.Errorf("%s was overwritten", name)
 		}
 	}
