@@ -81,6 +81,7 @@ Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a
 
 func finish(c *cobra.Command, env cli.Env) *cobra.Command {
 	c.SilenceUsage, c.SilenceErrors = true, true
+	cli.RefuseRepeatedInputs(c)
 	c.SetIn(env.Stdin)
 	c.SetOut(env.Stdout)
 	c.SetErr(env.Stderr)
