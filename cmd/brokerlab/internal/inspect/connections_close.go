@@ -41,6 +41,9 @@ The filters are those of connections list, plus --id, and all must match. Withou
 selects the connections that have been idle longest. This command's own connections are left open unless --id names
 them.
 
+The outcome is closed, gone before, or unknown. It is unknown if a request failed or was not sent after a failure, or
+if the broker was still closing some connections of that request.
+
 The broker logs who closed which connections. connections list --closed shows them with the reason killed.
 
 ` + labHelp + `
@@ -72,10 +75,13 @@ did not respond, a filter is invalid, an --id was not found or a connection is s
 
 // doomed is a connection that is to be closed, and the broker that has it.
 type doomed struct {
-	node int32
-	left bool // it was gone before it could be closed
 	*protocol.CloseConnectionsResponseConnection
+
+	node int32
+	seen string // the outcome that the broker confirmed, or ""
 }
+
+const outcomeClosed, outcomeGone, outcomeUnknown = "closed", "gone before", "unknown"
 
 // closeResult is what has become of them.
 type closeResult struct {
@@ -154,7 +160,7 @@ func (r *closeResult) find(ctx context.Context, cl *cli.Cluster, f admin.CloseFi
 		}
 	}
 	for _, id := range f.IDs {
-		if missing[id] {
+		if missing[id] && err == nil { // a broker that did not respond may have it
 			delete(missing, id)
 			r.notFound = append(r.notFound, id)
 		}
@@ -191,7 +197,7 @@ func (r *closeResult) close(ctx context.Context, env cli.Env, cl *cli.Cluster) e
 				r.pending += pending
 				errs = append(errs, err)
 				done += len(part)
-				p.Set(fmt.Sprintf("closed %d of %d connections", done, len(r.rows)))
+				p.Set(fmt.Sprintf("closing %d of %d connections", done, len(r.rows)))
 				mu.Unlock()
 				if err != nil {
 					return
@@ -207,7 +213,7 @@ func (r *closeResult) close(ctx context.Context, env cli.Env, cl *cli.Cluster) e
 func closePart(ctx context.Context, cl *cli.Cluster, node int32, part []*doomed) (pending int64, err error) {
 	ids := make([]string, len(part))
 	for i, d := range part {
-		ids[i], d.left = d.ConnectionID, true
+		ids[i] = d.ConnectionID
 	}
 	var answers []*protocol.CloseConnectionsResponse
 	err = cl.Call(ctx, func(ctx context.Context) (err error) {
@@ -225,7 +231,12 @@ func closePart(ctx context.Context, cl *cli.Cluster, node int32, part []*doomed)
 		}
 	}
 	for _, d := range part {
-		d.left = !closed[d.ConnectionID]
+		switch {
+		case closed[d.ConnectionID] && pending == 0: // the response does not say which are pending
+			d.seen = outcomeClosed
+		case !closed[d.ConnectionID] && err == nil:
+			d.seen = outcomeGone
+		}
 	}
 	return pending, err
 }
@@ -244,17 +255,14 @@ type jsonDoomed struct {
 
 	ClientID   *string `json:"clientId"`
 	IdleMillis int64   `json:"idleMs"`
-	Outcome    string  `json:"outcome"` // "closed", "gone before", or "would be closed"
+	Outcome    string  `json:"outcome"` // "closed", "gone before", "unknown" or "would be closed"
 }
 
 func (d *doomed) outcome(yes bool) string {
-	switch {
-	case !yes:
+	if !yes {
 		return "would be closed"
-	case d.left:
-		return "gone before"
 	}
-	return "closed"
+	return cmp.Or(d.seen, outcomeUnknown)
 }
 
 func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) error {
@@ -278,12 +286,10 @@ func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) erro
 		return cli.PrintJSON(env.Stdout, doc)
 	}
 	rows := [][]string{{"NODE", "CLIENT", "PRINCIPAL", "LISTENER", "SOFTWARE", "IDLE", "OUTCOME"}}
-	closed := 0
+	outcomes := map[string]int{}
 	for i := range r.rows {
 		d := &r.rows[i]
-		if !d.left {
-			closed++
-		}
+		outcomes[d.outcome(o.yes)]++
 		client := &ended{DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{ClientAddress: d.ClientAddress, ClientPort: d.ClientPort}}
 		rows = append(rows, []string{
 			strconv.Itoa(int(d.node)), clientOf(client), cli.Shown(d.Principal), cli.Shown(d.ListenerName), software(d.SoftwareName, d.SoftwareVersion),
@@ -294,17 +300,20 @@ func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) erro
 	if err := l.print(env.Stdout, rows); err != nil {
 		return err
 	}
-	return o.noteClosing(env, r, closed)
+	return o.noteClosing(env, r, outcomes)
 }
 
 // noteClosing says on standard error what the table comes to.
-func (o *closeOptions) noteClosing(env cli.Env, r *closeResult, closed int) error {
+func (o *closeOptions) noteClosing(env cli.Env, r *closeResult, outcomes map[string]int) error {
 	notes := []string{cli.Plural(len(r.rows), "connection") + " would be closed: --yes closes them"}
 	if o.yes {
-		notes[0] = cli.Plural(closed, "connection") + " closed"
+		notes[0] = cli.Plural(outcomes[outcomeClosed], "connection") + " closed"
 	}
 	if len(r.rows) == 0 {
 		notes[0] = "no connection matches"
+	}
+	if n := outcomes[outcomeUnknown]; n > 0 {
+		notes = append(notes, "the outcome of "+cli.Plural(n, "connection")+" is unknown: connections list shows which are still open")
 	}
 	for _, id := range r.notFound {
 		notes = append(notes, "no broker has an open connection "+cli.Shown(id))

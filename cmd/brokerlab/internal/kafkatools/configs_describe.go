@@ -143,7 +143,7 @@ func checkTopicName(name string) error {
 	case name == "":
 		return errors.New("Topic name is invalid: the empty string is not allowed")
 	case name == "." || name == "..":
-		return errors.New("Topic name cannot be \".\" or \"..\"")
+		return fmt.Errorf("Topic name is invalid: '%s' is not allowed", name)
 	case len(name) > 249:
 		return fmt.Errorf("Topic name is invalid: the length of '%s' is longer than the max allowed length 249", name)
 	case !regexp.MustCompile(`^[a-zA-Z0-9._-]+$`).MatchString(name):
