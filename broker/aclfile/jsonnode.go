@@ -84,7 +84,7 @@ func (p *jsonParser) value() *yaml.Node {
 		}
 		p.at++
 	case '"':
-		n.Value = p.quoted(rest)
+		n.Value, n.Style = p.quoted(rest), yaml.DoubleQuotedStyle
 	default:
 		end := bytes.IndexAny(rest, " \t\n\r,]}[{\"")
 		if end < 0 {

@@ -42,6 +42,8 @@ type File struct {
 	Warnings []string
 	// Partial is true if a warning says that Entries may lack permissions that the cluster has.
 	Partial bool
+	// KafkaUsers has the other fields of a Strimzi file, for [Options]. It is nil for other formats.
+	KafkaUsers *KafkaUsers
 }
 
 // Load reads a whole file, or refuses it. An empty format means that the format is detected from the name and the content.
@@ -61,7 +63,7 @@ func Load(r io.Reader, name string, format Format) (*File, error) {
 	if len(p.entries) == 0 {
 		warnings = append(warnings, name+" has no ACLs")
 	}
-	return &File{Entries: p.entries, Warnings: warnings, Partial: len(p.omitted) > 0}, nil
+	return &File{Entries: p.entries, Warnings: warnings, Partial: len(p.omitted) > 0, KafkaUsers: p.kafkaUsers}, nil
 }
 
 // Read is [Load] for a known format. It cannot return warnings, so it refuses a file of which Load would warn that permissions
@@ -131,6 +133,8 @@ type reading struct {
 	advised  bool  // a problem names a next step
 	fatal    error // a limit was exceeded
 	parsed   map[row]acl.Binding
+
+	kafkaUsers *KafkaUsers
 
 	skipped, firstSkipped int    // lines without ACLs, and the first of them
 	continuedOn           int    // the line that continues a command

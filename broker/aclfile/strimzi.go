@@ -1,6 +1,7 @@
 package aclfile
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -29,6 +30,7 @@ type userEntries struct{ line, from, to int }
 
 func (p *reading) strimzi(text []byte) {
 	s := &strimziReader{yamlReader: yamlReader{reading: p}, users: map[userKey]userEntries{}}
+	p.kafkaUsers = &KafkaUsers{}
 	s.documents(text, func(root *yaml.Node) { s.resource(root, 0) })
 	const selectOne = "Keep those of one cluster, for example with `kubectl get kafkausers -n NAMESPACE -l " + clusterLabel + "=NAME -o yaml`"
 	switch {
@@ -67,6 +69,9 @@ func (s *strimziReader) resource(n *yaml.Node, depth int) {
 
 // otherKind skips a resource that is not a KafkaUser, unless it has ACLs or might have.
 func (s *strimziReader) otherKind(n *yaml.Node, kind string, fields mapping) {
+	if s.once("other kinds") {
+		s.kafkaUsers.others = append(s.kafkaUsers.others, fmt.Sprint(s.name, ":", n.Line))
+	}
 	lower := strings.ToLower(strings.TrimSpace(kind))
 	group, _, grouped := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
 	known := !grouped || !strings.Contains(group, ".") || strings.HasSuffix(group, ".k8s.io") || strings.HasSuffix(group, ".strimzi.io")
@@ -151,7 +156,13 @@ func (s *strimziReader) user(line int, fields mapping) {
 		}
 	}
 	user := userEntries{line: line, from: len(s.entries)}
-	s.authorization(s.principal(key.name, spec.values["authentication"]), spec.values["authorization"])
+	principal := s.principal(key.name, spec.values["authentication"])
+	s.authorization(principal, spec.values["authorization"])
+	s.kafkaUsers.users = append(s.kafkaUsers.users, keptUser{
+		place: fmt.Sprint(s.name, ":", line), name: key.name, principal: principal, apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
+		metadata: metadata.without("creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"),
+		spec:     spec.without("authorization"), authorization: !isNull(spec.values["authorization"]),
+	})
 	user.to = len(s.entries)
 	s.record(key, user)
 }

@@ -59,8 +59,23 @@ func unkeptByStrimzi(b acl.Binding) string {
 	return ""
 }
 
-// writeStrimzi writes a KafkaUser for each principal. How it authenticates is said of those with certificates only, for
-// it tells their principal.
+const simpleAuthorization = "\n  authorization:\n    type: simple\n"
+
+// newUserHeader is a KafkaUser up to its ACLs. Only a user with a certificate gets an authentication, which decides its principal.
+func newUserHeader(principal string, o Options) string {
+	name, certificate := strings.CutPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
+	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n", cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
+	if o.StrimziCluster != "" {
+		text += fmt.Sprintf("  labels:\n    %s: %q\n", clusterLabel, o.StrimziCluster)
+	}
+	text += "spec:"
+	if certificate {
+		text += "\n  authentication:\n    type: tls-external"
+	}
+	return text + simpleAuthorization
+}
+
+// writeStrimzi writes the KafkaUsers of o, and a new one for each other principal.
 func writeStrimzi(w io.Writer, rules []acl.Binding, o Options) error {
 	type entry struct {
 		acl.Pattern
@@ -68,19 +83,19 @@ func writeStrimzi(w io.Writer, rules []acl.Binding, o Options) error {
 		host       string
 		permission acl.Permission
 	}
+	users, headers, err := o.KafkaUsers.headers(rules, o)
+	if err != nil {
+		return err
+	}
 	out := bufio.NewWriter(w)
-	users, of := grouped(rules, func(b acl.Binding) string { return b.Principal })
-	for _, user := range users {
-		name, certificate := strings.CutPrefix(strings.TrimPrefix(user, "User:"), "CN=")
-		fmt.Fprintf(out, "---\napiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n", cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
-		if o.StrimziCluster != "" {
-			fmt.Fprintf(out, "  labels:\n    %s: %q\n", clusterLabel, o.StrimziCluster)
+	_, of := grouped(rules, func(b acl.Binding) string { return b.Principal })
+	for _, user := range append(users, o.KafkaUsers.lacking(rules)...) {
+		fmt.Fprint(out, "---\n", cmp.Or(headers[user], newUserHeader(user, o)))
+		if len(of[user]) > 0 {
+			fmt.Fprintln(out, "    acls:")
+		} else if strings.HasSuffix(headers[user], simpleAuthorization) {
+			fmt.Fprintln(out, "    acls: []")
 		}
-		fmt.Fprintln(out, "spec:")
-		if certificate {
-			_, _ = out.WriteString("  authentication:\n    type: tls-external\n")
-		}
-		_, _ = out.WriteString("  authorization:\n    type: simple\n    acls:\n")
 		entries, its := grouped(of[user], func(b acl.Binding) entry { return entry{b.Pattern, b.Host, b.Permission} })
 		for _, e := range entries {
 			kind := e.Type.String()

@@ -246,7 +246,7 @@ func tfType(t acl.ResourceType) string {
 // unkeptByTerraform knows the words of the provider.
 func unkeptByTerraform(b acl.Binding) string {
 	switch {
-	case !slices.Contains(commonTypes(), b.Type):
+	case !slices.Contains(commonTypes(), b.Type) && b.Type != acl.DelegationToken:
 		return "the provider has no resource type " + b.Type.String()
 	case b.Operation > acl.IdempotentWrite:
 		return "the provider has no operation " + b.Operation.String()

@@ -1,6 +1,7 @@
 package aclfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,10 @@ import (
 type Options struct {
 	StrimziAPIVersion string // [StrimziV1] or, by default, [StrimziV1Beta2]
 	StrimziCluster    string // the value of the label strimzi.io/cluster; no label if empty
+
+	// KafkaUsers are written back with the new ACLs, also those without any. They keep their API version and label unless
+	// the fields above are set. Other formats ignore them.
+	KafkaUsers *KafkaUsers
 }
 
 // Validate checks the options.
@@ -47,7 +52,8 @@ func Export(w io.Writer, f Format, rules []acl.Binding, o Options) ([]string, er
 	}
 	switch f {
 	case Strimzi:
-		return nil, writeStrimzi(w, rules, o)
+		o.KafkaUsers = cmp.Or(o.KafkaUsers, &KafkaUsers{})
+		return o.KafkaUsers.warnings(rules), writeStrimzi(w, rules, o)
 	case KSM:
 		return formulaWarnings(rules), writeKSM(w, rules)
 	case KSMYAML:

@@ -15,6 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
@@ -46,6 +47,8 @@ type Setup struct {
 	ACLs    []acl.Binding // as stored, in the order of the files; evaluate them through [Setup.Policy]
 	Entries []Entry       // the same ACLs with their places
 
+	KafkaUsers aclfile.KafkaUsers // the other fields of Strimzi files
+
 	Config        *serverconfig.Config // never nil; Kafka's defaults without properties
 	SuperUsers    map[string]struct{}  // those of Config and of the options
 	AllowEveryone bool                 // by Config or by the options
@@ -66,7 +69,7 @@ func Load(ctx context.Context, o Options) (*Setup, error) {
 	}
 	s := &Setup{From: strings.Join(o.Files, ", ")}
 	settingsErr := s.readSettings(o)
-	entries, warnings, filesErr := ReadFiles(o.Files, o.Format, o.Stdin)
+	entries, warnings, filesErr := readFiles(o.Files, o.Format, o.Stdin, &s.KafkaUsers)
 	if err := errors.Join(settingsErr, filesErr); err != nil {
 		return nil, err
 	}

@@ -28,6 +28,11 @@ func Bindings(entries []Entry) []acl.Binding {
 // ReadFiles reads ACL files in order. The path "-" is stdin, and the format "" is detected for each file. The error joins the
 // problems of all files.
 func ReadFiles(paths []string, format string, stdin io.Reader) (entries []Entry, warnings []string, err error) {
+	return readFiles(paths, format, stdin, &aclfile.KafkaUsers{})
+}
+
+// readFiles also adds the files' KafkaUsers to users.
+func readFiles(paths []string, format string, stdin io.Reader, users *aclfile.KafkaUsers) (entries []Entry, warnings []string, err error) {
 	var f aclfile.Format
 	if format != "" {
 		if f, err = aclfile.ParseInputFormat(format); err != nil {
@@ -41,6 +46,7 @@ func ReadFiles(paths []string, format string, stdin io.Reader) (entries []Entry,
 			errs = append(errs, err)
 			continue
 		}
+		users.Add(file.KafkaUsers)
 		warnings = append(warnings, file.Warnings...)
 		for _, e := range file.Entries {
 			entries = append(entries, Entry{Entry: e, File: path})

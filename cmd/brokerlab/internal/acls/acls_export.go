@@ -46,6 +46,9 @@ docs/file-formats.md. A file is read whole or refused.
 Each ACL is written byte for byte, and duplicates become one. If the format cannot express an ACL, nothing is written. For
 example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
 
+Strimzi deletes the credentials and quotas that an applied KafkaUser lacks. KafkaUsers of the input keep their
+authentication, quotas, template and metadata. A warning names the principals that have no KafkaUser in the input.
+
 Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
 --strimzi-api-version and --strimzi-cluster.
 
@@ -112,6 +115,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
+	o.options.KafkaUsers = &loaded.KafkaUsers
 	var text bytes.Buffer
 	warnings, err := aclfile.Export(&text, to, unique(loaded.ACLs), o.options)
 	if err != nil {
@@ -120,7 +124,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	switch {
 	case len(loaded.ACLs) == 0 && o.Servers != "":
 		warnings = append(warnings, "the cluster at "+o.Servers+" has no ACLs")
-	case len(loaded.ACLs) > 0 && to == aclfile.Strimzi:
+	case to == aclfile.Strimzi && !loaded.KafkaUsers.Covers(loaded.ACLs):
 		warnings = append(warnings, o.strimziWarnings()...)
 	}
 	err = warn(env, warnings...)

@@ -139,7 +139,9 @@ func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*ac
 		return err
 	})
 	if err == nil && o.format != cli.FormatJSON {
-		err = aclfile.Write(env.Stdout, to, r.acls)
+		var warnings []string
+		warnings, err = aclfile.Export(env.Stdout, to, r.acls, aclfile.Options{KafkaUsers: &s.KafkaUsers})
+		r.warnings = append(r.warnings, warnings...)
 	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}

@@ -1,0 +1,111 @@
+package aclfile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+const annAuthorization = `
+  authorization:
+    type: simple
+    acls:
+      - {type: allow, host: "*", resource: {type: topic, name: orders, patternType: literal}, operations: [Read]}
+`
+
+// rewrite exports Strimzi files as one.
+func rewrite(t *testing.T, o Options, more []acl.Binding, files ...string) (text string, warnings []string, err error) {
+	t.Helper()
+	o.KafkaUsers = &KafkaUsers{}
+	for i, file := range files {
+		f, failed := Load(strings.NewReader(file), fmt.Sprint("file", i), Strimzi)
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		o.KafkaUsers.Add(f.KafkaUsers)
+		for _, e := range f.Entries {
+			more = append(more, e.Binding)
+		}
+	}
+	var out strings.Builder
+	warnings, err = Export(&out, Strimzi, more, o)
+	return out.String(), warnings, err
+}
+
+func TestAKafkaUserKeepsItsOtherFields(t *testing.T) {
+	t.Parallel()
+	const kept = `apiVersion: kafka.strimzi.io/v1
+kind: KafkaUser
+metadata:
+  name: ann
+  namespace: kafka
+  labels: {strimzi.io/cluster: main, since: 2024-01-01, audited: "yes", number: "007"}
+  annotations:
+    note: |+
+       indented
+      # not a comment
+
+spec:
+  authentication: {type: scram-sha-512, password: {valueFrom: {secretKeyRef: {name: s, key: k}}}}
+  quotas: {producerByteRate: 1048576, controllerMutationRate: 0.5}
+  template: {secret: {metadata: {labels: {a: b}}}}` + annAuthorization
+	for name, c := range map[string]struct {
+		in, want string
+		o        Options
+	}{
+		"YAML": {in: strings.Replace(kept, "|+", "|2+", 1), want: strings.Replace(kept, "|+", "|2+", 1)},
+		"kubectl's JSON, without ACLs": {
+			in: `{"kind":"List","items":[{"apiVersion":"kafka.strimzi.io/v1","kind":"KafkaUser","status":{"username":"x"},
+				"metadata":{"name":"ann","uid":"1","resourceVersion":"2","annotations":{"n":"1","kubectl.kubernetes.io/last-applied-configuration":"{}"}},
+				"spec":{"authentication":{"type":"tls"},"quotas":{"requestPercentage":55},"authorization":{"type":"simple"}}}]}`,
+			want: `{apiVersion: kafka.strimzi.io/v1, kind: KafkaUser, metadata: {name: ann, annotations: {n: "1"}},
+  spec: {authentication: {type: tls}, quotas: {requestPercentage: 55}, authorization: {type: simple, acls: []}}}`,
+		},
+		"aliases and options": {
+			in:   "kind: KafkaUser\nstatus: &q {consumerByteRate: 1}\nmetadata: {name: ann, labels: {strimzi.io/cluster: old, a: b}}\nspec: {quotas: {<<: *q}}",
+			o:    Options{StrimziAPIVersion: StrimziV1, StrimziCluster: "7"},
+			want: `{apiVersion: kafka.strimzi.io/v1, kind: KafkaUser, metadata: {name: ann, labels: {strimzi.io/cluster: "7", a: b}}, spec: {quotas: {consumerByteRate: 1}}}`,
+		},
+	} {
+		got, warnings, err := rewrite(t, c.o, nil, c.in)
+		if err != nil || len(warnings) > 0 || !sameYAML(got, c.want) || name == "YAML" && !strings.Contains(got, `"yes"`) {
+			t.Errorf("%s: Export = %v, %q and\n%s\nwant\n%s", name, err, warnings, got, c.want)
+		}
+	}
+}
+
+func TestAStrimziExportWarnsOfWhatApplyingItWouldRemove(t *testing.T) {
+	t.Parallel()
+	_, warnings, err := rewrite(t, Options{}, []acl.Binding{readsOrders("User:ben")}, "kind: KafkaTopic\n---\nkind: KafkaUser\nmetadata: {name: ann}\nspec:"+annAuthorization)
+	if err != nil || len(warnings) != 2 || !strings.Contains(warnings[0], `no KafkaUser for "User:ben", so`) || !strings.HasPrefix(warnings[1], "file0:1: resources other") {
+		t.Errorf("Export = %q, %v, want warnings of User:ben and of the topic", warnings, err)
+	}
+}
+
+func TestKafkaUsersThatCannotBeKeptAreRefused(t *testing.T) {
+	t.Parallel()
+	const ann = "kind: KafkaUser\nmetadata: {name: ann}\nspec:\n  "
+	for want, files := range map[string][]string{
+		`file1:1: the KafkaUser "ann" differs from that at file0:1`: {ann + "quotas: {consumerByteRate: 1}", ann + "quotas: {consumerByteRate: 2}"},
+		`cannot have the ACLs of "User:ann"`:                        {ann + "authentication: {type: tls}"},
+		"they expand to more than":                                  {ann + "template: &self [*self]"},
+	} {
+		if got, _, err := rewrite(t, Options{}, []acl.Binding{readsOrders("User:ann")}, files...); err == nil || !strings.Contains(err.Error(), want) || got != "" {
+			t.Errorf("Export = %v and %q, want no output and %s", err, got, want)
+		}
+	}
+}
+
+func TestTerraformKeepsDelegationTokens(t *testing.T) {
+	t.Parallel()
+	want := rule(acl.DelegationToken, "id", acl.Literal, "User:ann", "*", acl.Describe, acl.Allow)
+	var out strings.Builder
+	if err := Write(&out, Terraform, []acl.Binding{want}); err != nil || !strings.Contains(out.String(), `"DelegationToken"`) {
+		t.Fatalf("Write = %v and %s", err, out.String())
+	}
+	if got, err := Read(strings.NewReader(out.String()), "state", Terraform); err != nil || len(got) != 1 || got[0].Binding != want {
+		t.Errorf("Read = %v, %v, want %v", got, err, want)
+	}
+}
