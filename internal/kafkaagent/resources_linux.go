@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// What a process must have left. Loading takes about ten descriptors and three threads, and a listing one descriptor. The rest
+// What a process must have left. Loading keeps five descriptors and three threads, and a listing takes one descriptor. The rest
 // is for Kafka, which fails its log directory and stops if it cannot open a checkpoint file.
 const (
 	descriptorsToLoad = 100

@@ -33,7 +33,7 @@ ACLs are kept and counted. Hosts are kept byte for byte.
 
 A warning comes first for each host that can never match, such as 2001:db8::1 or a host name, and for CIDR hosts that will
 not work. Kafka before 4.4 stores CIDR hosts, but they match nobody. Kafka 4.4 refuses them below metadata.version 4.4-IV1.
-"acls expand" rewrites them as exact hosts.
+"acls expand" rewrites them as exact hosts. Another warning names ACLs that can take CLUSTER_ACTION from the brokers.
 
 Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview was shown or the cluster has all the ACLs,
 1 a request failed or an ACL was refused, 2 the files cannot be read.`,
@@ -87,7 +87,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	hostWarnings, err := kafkatools.HostWarnings(ctx, cl, o.Servers, rules)
 	if err == nil {
-		err = warn(env, slices.Concat(warnings, hostWarnings)...)
+		err = warn(env, slices.Concat(warnings, hostWarnings, lockoutWarnings(present, rules))...)
 	}
 	if err != nil {
 		return err
@@ -122,6 +122,22 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return &cli.ExitError{Code: 1}
 	}
 	return err
+}
+
+// lockoutWarnings name the new ACLs that can deny brokers CLUSTER_ACTION, without which they cannot reach the controller.
+func lockoutWarnings(present, rules []acl.Binding) []string {
+	const effect = `A broker that is not a super user and loses CLUSTER_ACTION stops serving: check with "acls diff" first`
+	onCluster := func(b acl.Binding) bool { return b.Type == acl.Cluster }
+	for _, b := range rules {
+		if onCluster(b) && b.Permission == acl.Deny && (b.Operation == acl.ClusterAction || b.Operation == acl.All) && !slices.Contains(present, b) {
+			return []string{ruleText(b) + ". " + effect}
+		}
+	}
+	if slices.ContainsFunc(rules, onCluster) && !slices.ContainsFunc(present, onCluster) {
+		return []string{"these are the first ACLs on the cluster resource. With allow.everyone.if.no.acl.found=true, they end " +
+			"everyone else's access to it. " + effect}
+	}
+	return nil
 }
 
 // manyRules is how many rules a request creates: Kafka takes 10,000 and no more.
