@@ -18,8 +18,8 @@ const (
 )
 
 // ByteRates enforces one kind of client quota, producer_byte_rate or consumer_byte_rate (KIP-13). While any quota is
-// set, it measures every client, so that a new quota also counts what its clients sent just before. Safe for
-// concurrent use.
+// set, it measures every client. A new quota counts what its clients sent just before, unless it changes their
+// [Group]. Safe for concurrent use.
 //
 // Clients choose their client IDs, so memory is bounded. At the bound, sensors with an empty window are dropped. If
 // that frees nothing, new groups that match a default share one sensor per entity: together they get the quota once.
@@ -65,7 +65,7 @@ func (b *ByteRates) SetLimits(limits map[ClientEntity]float64) {
 		b.limits.Store(nil)
 		return
 	}
-	b.limits.Store(new(byteLimits(maps.Clone(limits))))
+	b.limits.Store(newByteLimits(maps.Clone(limits)))
 }
 
 // Record counts bytes that a client has sent, and returns its throttle time: how long it must pause for its rate to

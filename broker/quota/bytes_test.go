@@ -43,15 +43,33 @@ func TestTheMostSpecificEntityDecidesQuotaAndGroup(t *testing.T) {
 		{ClientEntity{ClientID: byDefault}, ofID},
 	}
 	for subset := 1; subset < 1<<len(order); subset++ {
-		limits, first := byteLimits{user("bob"): 99}, len(order)
+		limits, first := map[ClientEntity]float64{user("bob"): 99}, len(order)
 		for i, o := range order {
 			if subset&(1<<i) != 0 {
 				limits[o.entity], first = float64(i+1), min(first, i)
 			}
 		}
-		group := limits.group("alice", "app")
-		if entity, limit, _ := limits.quota(group); group != order[first].group || entity != order[first].entity || limit != float64(first+1) {
+		l := newByteLimits(limits)
+		group := l.group("alice", "app")
+		if entity, limit, _ := l.quota(group); group != order[first].group || entity != order[first].entity || limit != float64(first+1) {
 			t.Errorf("with %v: group %v and entity %v, want %v", limits, group, entity, order[first])
+		}
+	}
+}
+
+func TestAClientWithoutAQuotaIsGroupedByThePartsThatAllEntitiesHave(t *testing.T) {
+	bob, other := Name{Value: "bob"}, Name{Value: "other"}
+	for _, c := range []struct {
+		limits map[ClientEntity]float64
+		want   Group
+	}{
+		{map[ClientEntity]float64{{User: bob}: 1}, Group{User: "alice"}},
+		{map[ClientEntity]float64{{bob, other}: 1}, Group{"alice", "app"}},
+		{map[ClientEntity]float64{{ClientID: other}: 1}, Group{ClientID: "app"}},
+		{map[ClientEntity]float64{{User: bob}: 1, {bob, other}: 1}, Group{ClientID: "app"}},
+	} {
+		if got := newByteLimits(c.limits).group("alice", "app"); got != c.want {
+			t.Errorf("with %v: group = %v, want %v", c.limits, got, c.want)
 		}
 	}
 }
@@ -59,15 +77,16 @@ func TestTheMostSpecificEntityDecidesQuotaAndGroup(t *testing.T) {
 func TestADefaultDoesNotMatchAnEmptyClientID(t *testing.T) {
 	eachOfAlice := ClientEntity{Name{Value: "alice"}, Name{Default: true}}
 	for _, c := range []struct {
-		limits byteLimits
+		limits map[ClientEntity]float64
 		want   float64
 	}{
-		{byteLimits{anyClientID(): 1}, 0},
-		{byteLimits{eachOfAlice: 1}, 0},
-		{byteLimits{eachOfAlice: 1, user("alice"): 2}, 2},
-		{byteLimits{anyClientID(): 1, {User: Name{Default: true}}: 3}, 3},
+		{map[ClientEntity]float64{anyClientID(): 1}, 0},
+		{map[ClientEntity]float64{eachOfAlice: 1}, 0},
+		{map[ClientEntity]float64{eachOfAlice: 1, user("alice"): 2}, 2},
+		{map[ClientEntity]float64{anyClientID(): 1, {User: Name{Default: true}}: 3}, 3},
 	} {
-		if _, got, _ := c.limits.quota(c.limits.group("alice", "")); got != c.want {
+		l := newByteLimits(c.limits)
+		if _, got, _ := l.quota(l.group("alice", "")); got != c.want {
 			t.Errorf("with %v: quota = %v, want %v", c.limits, got, c.want)
 		}
 	}

@@ -13,19 +13,40 @@ type ClientEntity struct{ User, ClientID Name }
 // user, or for any client ID.
 type Group struct{ User, ClientID string }
 
-// byteLimits are quotas in bytes per second. The map is not changed after it is published.
-type byteLimits map[ClientEntity]float64
+// byteLimits are quotas in bytes per second. They are not changed after they are published.
+type byteLimits struct {
+	of map[ClientEntity]float64
+	// allUsers and allClientIDs say whether every entity has a user, and a client ID; anyClientID whether some entity has one.
+	allUsers, allClientIDs, anyClientID bool
+}
+
+func newByteLimits(of map[ClientEntity]float64) *byteLimits {
+	l := &byteLimits{of: of, allUsers: true, allClientIDs: true}
+	for e := range of {
+		l.allUsers = l.allUsers && e.User != Name{}
+		l.allClientIDs = l.allClientIDs && e.ClientID != Name{}
+		l.anyClientID = l.anyClientID || e.ClientID != Name{}
+	}
+	return l
+}
 
 // group returns the group of a client. The first entity that has a quota decides: the group has the parts that the
-// entity has, with the client's own names in place of defaults.
-func (l byteLimits) group(user, clientID string) Group {
+// entity has, with the client's own names in place of defaults. While all entities have the same parts, Kafka groups
+// every client by those, also one without a quota.
+func (l *byteLimits) group(user, clientID string) Group {
+	switch {
+	case l.allUsers && l.allClientIDs:
+		return Group{user, clientID}
+	case !l.anyClientID:
+		return Group{User: user}
+	}
 	for _, u := range [...]Name{{Value: user}, {Default: true}} {
 		for _, c := range [...]Name{{Value: clientID}, {Default: true}} {
-			if _, set := l[ClientEntity{u, c}]; set && u != (Name{}) && c != (Name{}) {
+			if _, set := l.of[ClientEntity{u, c}]; set && u != (Name{}) && c != (Name{}) {
 				return Group{user, clientID}
 			}
 		}
-		if _, set := l[ClientEntity{User: u}]; set {
+		if _, set := l.of[ClientEntity{User: u}]; set {
 			return Group{User: user}
 		}
 	}
@@ -33,10 +54,10 @@ func (l byteLimits) group(user, clientID string) Group {
 }
 
 // quota returns the entity whose quota applies to a group. As in Kafka, a default does not match an empty name.
-func (l byteLimits) quota(g Group) (entity ClientEntity, limit float64, limited bool) {
+func (l *byteLimits) quota(g Group) (entity ClientEntity, limit float64, limited bool) {
 	for _, u := range [...]Name{{Value: g.User}, {Default: g.User != ""}} {
 		for _, c := range [...]Name{{Value: g.ClientID}, {Default: g.ClientID != ""}} {
-			if limit, limited = l[ClientEntity{u, c}]; limited {
+			if limit, limited = l.of[ClientEntity{u, c}]; limited {
 				return ClientEntity{u, c}, limit, true
 			}
 		}

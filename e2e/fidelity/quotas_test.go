@@ -172,6 +172,25 @@ func TestQuotaEntitiesApplyInTheSameOrder(t *testing.T) {
 	}
 }
 
+func TestANewQuotaCountsEarlierTrafficAlike(t *testing.T) {
+	b := shared(t)
+	rate := map[string]float64{produceRate: 1000}
+	for i, kind := range []string{"user", "user and client ID"} {
+		b.compare(t, "quotas/earlier traffic/"+kind, func(t *testing.T, p *peer) any {
+			name, id := fmt.Sprint("u", i), "earlier "+kind
+			entry := func(user string) kmsg.AlterClientQuotasRequestEntry {
+				return quota(rate, []part{{"user", &user}, {"client-id", &id}}[:i+1]...)
+			}
+			p.limit(t, entry("somebody else"))
+			defer p.lift(t, entry("somebody else"))
+			before := p.throttleOf(t, name, id, sized("quota-none", 200_000))
+			p.limit(t, entry(name))
+			defer p.lift(t, entry(name))
+			return map[string]any{"throttled before": before > 0, "throttled after": p.throttleOf(t, name, id, sized("quota-none", 1)) > 0}
+		})
+	}
+}
+
 func TestProducersAreThrottledAlike(t *testing.T) {
 	b := shared(t)
 	b.compare(t, "quotas/produce", func(t *testing.T, p *peer) any {
