@@ -32,6 +32,9 @@ import (
 // shutdownPatience is how long [Broker.Serve] waits for its parts after its context has ended.
 const shutdownPatience = 10 * time.Second
 
+// defaultFetchMaxBytes is Kafka's default of fetch.max.bytes.
+const defaultFetchMaxBytes = 55 << 20
+
 // Broker is a Kafka broker. [New] takes all that it needs, [Broker.Serve] serves, and
 // [Broker.Shutdown] gives everything back. Its methods are safe for concurrent use.
 type Broker struct {
@@ -266,7 +269,7 @@ func (b *Broker) openListeners(ctx context.Context, cluster string) error {
 		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.hides, SupportedLevel: b.cfg.SupportedLevel,
 		Connections: b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts, AcceptQueue: b.network.AcceptQueue, Limits: b.quota, Unsent: b.network.Unsent, Log: b.log,
 		Quotas: b.clientQuotas, ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
-		Workers: b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests, FailedAuthDelay: b.cfg.FailedAuthDelay,
+		Workers: b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests, FetchMaxBytes: cmp.Or(b.cfg.FetchMaxBytes, defaultFetchMaxBytes), FailedAuthDelay: b.cfg.FailedAuthDelay,
 		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions, Replication: b.cfg.DefaultReplicationFactor,
 		OwnAPIs: b.cfg.APIsEnabled, Keys: keys,
 		Properties: api.Properties{Static: b.cfg.Properties, InterBroker: b.cfg.InterBrokerListener, Fixed: own, Prepare: b.prepare},

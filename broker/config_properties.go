@@ -58,6 +58,8 @@ type properties struct {
 	NumIOThreads int `property:"num.io.threads"`
 	// QueuedRequests limits how many requests wait for an I/O thread. At the limit, the broker stops reading requests.
 	QueuedRequests int `property:"queued.max.requests"`
+	// FetchMaxBytes limits the records in one Fetch or ShareFetch response. The first batch is returned even if it is larger.
+	FetchMaxBytes int32 `property:"fetch.max.bytes"`
 	// Backlog is the length of each listener's accept queue. The kernel caps it at net.core.somaxconn.
 	Backlog int `property:"socket.listen.backlog.size"`
 	// MaxRequestBytes is the maximum request size. A larger request closes the connection.

@@ -20,8 +20,6 @@ const (
 	lowQuota    = 50_000    // a window allows less than a consumer asks for
 	quotaRecord = 1000
 	javaBatch   = 16 << 10 // the Java producer's batch.size
-	// manyPartitions is the topic of the one load that asks for more than the 8 MiB that brokerlab puts into a response.
-	manyPartitions = "12-partitions"
 )
 
 // quotaWarmUp leaves out the first window, which allows a burst.
@@ -45,22 +43,25 @@ func (l quotaLoad) String() string {
 type quotaTopic struct {
 	name              string
 	partitions, batch int32
+	fill              float64 // bytes for each second of the run
 }
 
 func quotaLoads() (loads []quotaLoad) {
-	empty, small := quotaTopic{"empty", 1, javaBatch}, quotaTopic{"small-batches", 1, javaBatch}
+	const fill = 1.25 * usualQuota
+	wide := quotaTopic{"48-partitions", 48, javaBatch, 3 * fill}
+	empty, small := quotaTopic{"empty", 1, javaBatch, 0}, quotaTopic{"small-batches", 1, javaBatch, fill}
 	for _, quota := range []int{usualQuota, lowQuota} {
 		for _, clients := range []int{1, 20} {
 			loads = append(loads, quotaLoad{"produce", clients, quota, empty}, quotaLoad{"fetch", clients, quota, small})
 		}
 	}
-	return append(loads, quotaLoad{"fetch", 1, usualQuota, quotaTopic{"large-batches", 1, 400_000}},
-		quotaLoad{"fetch", 1, usualQuota, quotaTopic{manyPartitions, 12, javaBatch}})
+	return append(loads, quotaLoad{"fetch", 1, usualQuota, quotaTopic{"large-batches", 1, 400_000, fill}},
+		quotaLoad{"fetch", 1, usualQuota, quotaTopic{"12-partitions", 12, javaBatch, fill}},
+		quotaLoad{"fetch", 1, 2_500_000, wide}, quotaLoad{"fetch", 1, 5_000_000, wide})
 }
 
 // BenchmarkQuotasBesideKafka runs franz-go clients as fast as a byte-rate quota lets them, against brokerlab and Apache Kafka at
-// the same time. It fails if their sustained rates of record values differ by more than 10 %, except for the known difference with
-// 12 partitions.
+// the same time. It fails if their sustained rates of record values differ by more than 10 %.
 func BenchmarkQuotasBesideKafka(b *testing.B) {
 	loads, cert := quotaLoads(), newCertificate(b, tlsparams.DefaultKeyType)
 	both := [2]*peer{brokerlabPeer(b, fleet.Plaintext, cert), kafkaPeer(b, fleet.Plaintext, cert)}
@@ -75,7 +76,7 @@ func BenchmarkQuotasBesideKafka(b *testing.B) {
 		report(b, l.String(), rates[0][i]/1000, "kB/s")
 		report(b, l.String(), rates[1][i]/1000, "kafka-kB/s")
 		report(b, l.String(), ratio, "ratio")
-		if !testing.Short() && (math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1 && l.topic.name != manyPartitions) {
+		if !testing.Short() && (math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1) {
 			b.Errorf("%s: brokerlab's rate is %.2f times Kafka's, want 0.9 to 1.1", l, ratio)
 		}
 	}
@@ -120,7 +121,7 @@ func prepareQuotas(b *testing.B, p *peer, loads []quotaLoad) {
 // fillTopic writes more records than a throttled consumer can read, in full batches.
 func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 	b.Helper()
-	records, value := make([]*kgo.Record, int(1.25*usualQuota*(quotaWarmUp()+quotaMeasured()).Seconds()/quotaRecord)), make([]byte, quotaRecord)
+	records, value := make([]*kgo.Record, int(topic.fill*(quotaWarmUp()+quotaMeasured()).Seconds()/quotaRecord)), make([]byte, quotaRecord)
 	for i := range records {
 		records[i] = &kgo.Record{Value: value, Partition: int32(i) % topic.partitions}
 	}

@@ -10,32 +10,21 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 )
 
-// Kafka sends records from its files; here they wait in memory, more than once while they are on their
-// way. A Fetch gets at least one batch, so that every client gets on.
-const (
-	// unsentMost is how much answers may hold that clients do not take before a Fetch gets no more.
-	unsentMost = 128 << 20
-	// fetchMost is the most that one Fetch gets.
-	fetchMost = 8 << 20
-	// fetchesMost is shared by all Fetches that are waited for.
-	fetchesMost = 128 << 20
-	// fetchLeast is what a Fetch may get however many there are.
-	fetchLeast = 64 << 10
-)
-
 // fetch reads record batches from partitions, waiting up to the client's MaxWaitMillis.
 //
 // Versions: 4-18.
 // Needs: READ on each TOPIC; CLUSTER_ACTION on CLUSTER for a follower.
 // Quota: consumer_byte_rate, on the size of the response and the partial batches that Kafka would add; none for a follower.
 // Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL changes.
-// The session ID is always 0, so clients send full requests. A response holds at most 8 MB, less when many are in flight,
-// and one batch while clients leave much data unread.
+// The session ID is always 0, so clients send full requests. A response holds at most 8 MiB, less when many are in flight,
+// and one batch while clients leave much data unread. A lagging consumer with a quota gets up to 64 MiB.
 func fetch() through[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 	return through[*kmsg.FetchRequest, *kmsg.FetchResponse]{
 		topics: []string{"Topics.Topic", "Topics.TopicID", "ForgottenTopics.Topic", "ForgottenTopics.TopicID"},
 		permit: func(q *call, req *kmsg.FetchRequest) bool {
 			q.noteRules()
+			req.MaxBytes = min(req.MaxBytes, q.server.o.FetchMaxBytes)
+			req.MinBytes = min(req.MinBytes, req.MaxBytes)
 			if req.ReplicaID < 0 && req.ReplicaState.ID < 0 {
 				q.capFetch(req, &req.MaxBytes, &req.MinBytes)
 				return q.permit(req, right{acl.Read, acl.Topic, "Topics"})
@@ -47,14 +36,7 @@ func fetch() through[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 			}
 			return true
 		},
-		before: func(q *call, req *kmsg.FetchRequest) {
-			q.answered = func() { q.server.fetches.Add(-1) }
-			share := fetchesMost / q.server.fetches.Add(1)
-			req.MaxBytes = min(req.MaxBytes, int32(min(max(share, fetchLeast), fetchMost)))
-			if q.server.o.Unsent() >= unsentMost {
-				req.MaxBytes = 1
-			}
-		},
+		send: (*call).sendFetch,
 		after: func(q *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 			resp.SessionID = 0
 			q.withdraw(resp)

@@ -18,7 +18,10 @@ func shareFetch() through[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse] {
 		rights: []right{{acl.Read, acl.Group, "GroupID"}},
 		topics: []string{"Topics.TopicID", "ForgottenTopicsData.TopicID"},
 		permit: func(q *call, req *kmsg.ShareFetchRequest) bool { return q.permitShares(req) },
-		before: func(q *call, req *kmsg.ShareFetchRequest) { q.capFetch(req, &req.MaxBytes, &req.MinBytes) },
+		before: func(q *call, req *kmsg.ShareFetchRequest) {
+			req.MaxBytes = min(req.MaxBytes, q.server.o.FetchMaxBytes, fetchMost)
+			q.capFetch(req, &req.MaxBytes, &req.MinBytes)
+		},
 		after: func(q *call, req *kmsg.ShareFetchRequest, resp *kmsg.ShareFetchResponse) {
 			q.settleShares(req, resp)
 			if resp.ErrorCode != 0 {

@@ -70,6 +70,7 @@ type call struct {
 	fetch    kmsg.Request  // the request, if its response counts against consumer_byte_rate
 	burst    int           // the most that one window of that quota allows; 0 without a quota
 	partial  int           // bytes that count although they are not sent, see [partialBatchBytes]
+	share    int32         // of a Fetch in the memory for responses, see [call.sendFetch]
 
 	silent bool // the client wants no answer
 	size   int  // about how many bytes the answer will have; 0 where it is small

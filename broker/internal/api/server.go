@@ -80,6 +80,7 @@ type Options struct {
 
 	Workers          int           // num.io.threads
 	Queued           int           // queued.max.requests; 0: any number
+	FetchMaxBytes    int32         // fetch.max.bytes
 	FailedAuthDelay  time.Duration // connection.failed.authentication.delay.ms
 	AutoCreateTopics bool
 	NumPartitions    int32
@@ -109,6 +110,9 @@ type Server struct {
 	fetches atomic.Int64 // that the data plane is to answer
 	held    atomic.Int64 // bytes of requests that wait for it to come back
 	frames  wire.Buffers // of large answers
+
+	fullFetch   sync.Mutex   // held while the engine reads a full response, see [call.sendFetch]
+	fullFetches atomic.Int32 // that hold it or wait for it
 
 	subscriptions subscriptions
 	members       members
@@ -189,6 +193,8 @@ type session struct {
 	// shares are the share sessions of this connection, by shareKey.
 	shares map[string]*shareSession
 	gaps   *gaps // nil where there are none; touched by the request in flight alone
+	// caughtUp: the last Fetch response was far from its size limit. Touched by the request in flight alone.
+	caughtUp bool
 
 	reauthenticating atomic.Bool // between a second SaslHandshake and its end
 	closing          atomic.Bool // the last answer is on its way or held back

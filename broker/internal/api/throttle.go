@@ -96,6 +96,7 @@ func stopsEarly(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
 // reserveFetch counts the response to a fetch and reports whether it may be sent. A refusal is final.
 func (q *call) reserveFetch(frame []byte) bool {
 	if q.throttle == 0 {
+		q.session.caughtUp = len(frame) < int(q.share/2)
 		size := len(frame) - link.SizePrefix // Kafka counts the body and four bytes
 		if q.fetch.IsFlexible() {
 			size-- // the header's tagged fields

@@ -8,7 +8,7 @@ import (
 )
 
 // MaxFetchBytes is the most that one Fetch response holds beyond its first batch.
-const MaxFetchBytes = 8 << 20
+const MaxFetchBytes = 64 << 20
 
 // AppendRequest appends a request with its length prefix and header.
 func AppendRequest(dst []byte, corr int32, clientID string, req kmsg.Request) []byte {

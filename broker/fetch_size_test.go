@@ -1,0 +1,70 @@
+package broker_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+)
+
+const fetchedBatch = 1_000_000
+
+// lagging starts a broker whose topic "t" has some batches of fetchedBatch bytes, and returns a connection of alice.
+func lagging(t *testing.T, batches int, quota float64, properties ...string) *raw {
+	t.Helper()
+	b, root := throttling(t, properties...)
+	ask[*kmsg.MetadataResponse](root.raw, autoCreate("t"))
+	for range batches {
+		ask[*kmsg.ProduceResponse](root.raw, produceOf("t", fetchedBatch))
+	}
+	if quota > 0 {
+		setByteRate(root.raw, "alice", protocol.ConsumerByteRate, quota)
+	}
+	return login(t, b.Addr("SASL_PLAINTEXT"), "alice")
+}
+
+func batchesFetched(r *raw, req *kmsg.FetchRequest) int {
+	r.t.Helper()
+	return len(ask[*kmsg.FetchResponse](r, req).Topics[0].Partitions[0].RecordBatches) / fetchedBatch
+}
+
+func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		quota      float64
+		properties []string
+		want       int
+	}{
+		"share without a quota":         {want: 8},
+		"quota window":                  {quota: 10.5 * fetchedBatch / longWindowSeconds, want: 10},
+		"fetch.max.bytes":               {properties: []string{"fetch.max.bytes=2500000"}, want: 2},
+		"fetch.max.bytes and a quota":   {quota: 1e9, properties: []string{"fetch.max.bytes=9500000"}, want: 9},
+		"fetch.max.bytes below a batch": {properties: []string{"fetch.max.bytes=1024"}, want: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if got := batchesFetched(lagging(t, c.want+1, c.quota, c.properties...), fetchAll()); got != c.want {
+				t.Errorf("Fetch = %d batches, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+func TestAConsumerWithAQuotaWaitsForRecordsAndGetsFullResponsesOnceItLags(t *testing.T) {
+	t.Parallel()
+	alice, atEnd := lagging(t, 10, 1e9), fetchAll()
+	atEnd.MinBytes, atEnd.MaxWaitMillis, atEnd.Topics[0].Partitions[0].FetchOffset = 1, 100, 10
+	for range 2 {
+		began := time.Now()
+		if got := batchesFetched(alice, atEnd); got != 0 || time.Since(began) < 100*time.Millisecond {
+			t.Errorf("Fetch at the end = %d batches after %v, want none after 100 ms", got, time.Since(began))
+		}
+	}
+	for _, want := range []int{8, 10, 10} {
+		if got := batchesFetched(alice, fetchAll()); got != want {
+			t.Errorf("Fetch from the start = %d batches, want %d", got, want)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package api
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+)
+
+// Kafka sends records from its files. Here they are in memory, more than once while they are on their way, so a Fetch gets a
+// share of a budget, and always at least one batch.
+//
+// The rate that a quota yields depends on the size of each response. A lagging consumer with a quota therefore gets a full
+// response, as large as Kafka's. Full responses are read one at a time and never wait for records.
+const (
+	// unsentMost is how much responses may hold that clients have not read, before a Fetch gets only one batch.
+	unsentMost = 128 << 20
+	// fetchesMost is shared by all Fetches in progress.
+	fetchesMost = 128 << 20
+	// fetchLeast and fetchMost bound the share of one Fetch.
+	fetchLeast, fetchMost = 64 << 10, 8 << 20
+	// fullFetchesMost is how many Fetches may queue for a full response. Others get their share.
+	fullFetchesMost = 16
+)
+
+// sendFetch sizes a Fetch and passes it to the engine.
+func (q *call) sendFetch(req *kmsg.FetchRequest, then func(kmsg.Response)) {
+	s := q.server
+	q.share = int32(min(max(fetchesMost/(s.fetches.Load()+1), fetchLeast), fetchMost))
+	shared := func() {
+		s.fetches.Add(1)
+		q.answered = sync.OnceFunc(func() { s.fetches.Add(-1) })
+		req.MaxBytes = min(req.MaxBytes, q.share)
+		if s.o.Unsent() >= unsentMost {
+			req.MaxBytes = 1
+		}
+		q.ask(req, then)
+	}
+	if q.burst == 0 || q.session.caughtUp || requestedBytes(req) <= int64(q.share) {
+		shared()
+		return
+	}
+	if s.fullFetches.Add(1) > fullFetchesMost {
+		s.fullFetches.Add(-1)
+		shared()
+		return
+	}
+	q.aside(func() {
+		s.fullFetch.Lock()
+		q.answered = sync.OnceFunc(func() {
+			s.fullFetch.Unlock()
+			s.fullFetches.Add(-1)
+		})
+		wait := req.MaxWaitMillis
+		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes, int32(min(max(unsentMost-s.o.Unsent(), 1), link.MaxFetchBytes)))
+		q.ask(req, func(resp kmsg.Response) {
+			if wait <= 0 || throttleOf(resp) > 0 || recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, q.share)) {
+				then(resp)
+				return
+			}
+			req.MaxWaitMillis = wait
+			q.then(shared)
+		})
+	})
+}
+
+// requestedBytes returns the most that the size limits of req allow.
+func requestedBytes(req *kmsg.FetchRequest) (n int64) {
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			n += int64(max(t.Partitions[i].PartitionMaxBytes, 0))
+		}
+	}
+	return min(n, int64(req.MaxBytes))
+}
+
+func recordBytes(resp *kmsg.FetchResponse) (n int) {
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			n += len(t.Partitions[i].RecordBatches)
+		}
+	}
+	return n
+}
