@@ -24,6 +24,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/broker/quota"
@@ -40,6 +41,7 @@ const defaultFetchMaxBytes = 55 << 20
 type Broker struct {
 	cfg     *Config
 	log     *slog.Logger
+	panics  *panics.Handler
 	kernel  KernelSource // nil: nobody counts
 	created time.Time
 
@@ -109,6 +111,7 @@ func New(cfg *Config, opts ...Option) (*Broker, error) {
 	for _, o := range opts {
 		o(b)
 	}
+	b.panics = panics.New(b.log)
 	if err := b.open(); err != nil {
 		return nil, errors.Join(err, b.close(context.Background()))
 	}
@@ -189,7 +192,7 @@ func (b *Broker) openStores(ctx context.Context) (cluster string, err error) {
 	}
 	b.engine, err = engine.Open(ctx, engine.Options{
 		Dir: b.dir.sub("data"), NodeID: b.cfg.NodeID, ClusterID: cluster, SyncWrites: b.cfg.SyncWrites,
-		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.cfg.Properties, Dynamic: b.storedConfigs(), Log: b.log,
+		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.cfg.Properties, Dynamic: b.storedConfigs(), Log: b.log, Panics: b.panics,
 	})
 	if err != nil {
 		return "", fmt.Errorf("open topics: %w", err)
@@ -204,7 +207,7 @@ func (b *Broker) openMetadata(ctx context.Context, cluster string) error {
 		return err
 	}
 	o := metadata.Options{
-		NodeID: b.cfg.NodeID, ClusterID: cluster, Log: b.log, Supported: b.cfg.supported(),
+		NodeID: b.cfg.NodeID, ClusterID: cluster, Log: b.log, Panics: b.panics, Supported: b.cfg.supported(),
 		Bootstrap:     api.Bootstrap(level, dynamicconfig.Values(b.cfg.Properties).Get("min.insync.replicas")),
 		QuotasChanged: b.applyQuotas, Changed: b.imageChanged,
 	}
@@ -245,7 +248,7 @@ func (b *Broker) storedConfigs() engine.DynamicConfigs {
 // openListeners binds every listener and makes what serves them.
 func (b *Broker) openListeners(ctx context.Context, cluster string) error {
 	b.network = network.New(network.Options{
-		NodeID: b.cfg.NodeID, Handler: &b.handler, Log: b.log, Subject: keystore.DistinguishedName,
+		NodeID: b.cfg.NodeID, Handler: &b.handler, Log: b.log, Panics: b.panics, Subject: keystore.DistinguishedName,
 		BeforeListen: b.watch, Limits: b.quota, Fenced: b.refuses,
 	})
 	b.listeners.Store(&[]*boundListener{})
@@ -268,7 +271,7 @@ func (b *Broker) openListeners(ctx context.Context, cluster string) error {
 		NodeID: b.cfg.NodeID, ClusterID: cluster, Rack: b.cfg.Rack,
 		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.hides, SupportedLevel: b.cfg.SupportedLevel,
 		Connections: b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts, AcceptQueue: b.network.AcceptQueue, Limits: b.quota, Unsent: b.network.Unsent, Log: b.log,
-		Quotas: b.clientQuotas, ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
+		Panics: b.panics, Quotas: b.clientQuotas, ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
 		Workers: b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests, FetchMaxBytes: cmp.Or(b.cfg.FetchMaxBytes, defaultFetchMaxBytes), FailedAuthDelay: b.cfg.FailedAuthDelay,
 		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions, Replication: b.cfg.DefaultReplicationFactor,
 		OwnAPIs: b.cfg.APIsEnabled, Keys: keys,
@@ -431,6 +434,9 @@ func (b *Broker) Serve(ctx context.Context) error {
 		b.log.InfoContext(ctx, "shutting down")
 	case <-b.stop:
 		b.log.InfoContext(ctx, "shutting down")
+	case <-b.panics.Failed():
+		failed = b.panics.Err()
+		b.log.ErrorContext(ctx, "shutting down: state may be inconsistent after a panic", slog.Any("error", failed))
 	case <-b.meta.Failed():
 		failed = fmt.Errorf("metadata: %w", b.meta.Err())
 		b.log.ErrorContext(ctx, "shutting down: cannot follow the metadata log", slog.Any("error", failed))

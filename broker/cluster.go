@@ -41,7 +41,7 @@ func (c *Config) metadataLog() *metadata.Remote {
 func (b *Broker) reachEngine(ctx context.Context) (cluster string, err error) {
 	client := b.cfg.Engine.Client
 	b.engine, err = engine.Open(ctx, engine.Options{
-		NodeID: b.cfg.NodeID, Log: b.log,
+		NodeID: b.cfg.NodeID, Log: b.log, Panics: b.panics,
 		Remote: &upstream.Config{
 			Seeds: b.cfg.Engine.Servers, TLS: client.Security.TLS, SASL: client.SASL,
 			Hidden: b.cfg.hides, Changed: b.engineChanged,

@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -32,7 +33,7 @@ const engineHost = "127.0.0.9"
 func engineAt(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string, stop func()) {
 	t.Helper()
 	ready := make(chan [2]string, 1)
-	cfg.Nodes, cfg.Log = 3, testLog(t)
+	cfg.Nodes, cfg.Log = cmp.Or(cfg.Nodes, 3), cmp.Or(cfg.Log, testLog(t))
 	cfg.Ready = func(b, m string) { ready <- [2]string{b, m} }
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
@@ -82,9 +83,9 @@ func threeFaces(t *testing.T) (all [3]*broker.Broker, stops [3]func()) {
 }
 
 // startStoppable is start with a way to stop before the test ends.
-func startStoppable(t *testing.T, cfg *broker.Config) (*broker.Broker, func()) {
+func startStoppable(t *testing.T, cfg *broker.Config, opts ...broker.Option) (*broker.Broker, func()) {
 	t.Helper()
-	b, err := broker.New(cfg, broker.WithLog(testLog(t)))
+	b, err := broker.New(cfg, append([]broker.Option{broker.WithLog(testLog(t))}, opts...)...)
 	if err != nil {
 		t.Fatalf("New: %v", err)
 	}

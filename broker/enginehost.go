@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/api"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
 // EngineConfig says what [ServeEngine] serves.
@@ -66,9 +67,10 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var hosts []*engine.Host
-	served := make(chan error, 2)
+	served, panicked := make(chan error, 2), panics.New(cfg.Log)
 	serve := func(what string, o engine.HostOptions) (string, error) {
 		o.ClusterID, o.Advertised, o.Log, o.Refuse = cluster, cfg.Advertised, cfg.Log, api.ErrorResponse
+		o.Panics = panicked
 		h, failed := engine.Listen(ctx, o)
 		if failed != nil {
 			return "", fmt.Errorf("%s: %w", what, failed)
@@ -97,6 +99,8 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 		select {
 		case <-ctx.Done():
 		case err = <-served:
+		case <-panicked.Failed():
+			err = panicked.Err()
 		}
 	}
 	for _, h := range hosts {

@@ -1,6 +1,9 @@
 package broker_test
 
 import (
+	"encoding/binary"
+	"io"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -38,7 +41,7 @@ func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
 		want       int
 	}{
 		"share without a quota":         {want: 8},
-		"quota window":                  {quota: 10.5 * fetchedBatch / longWindowSeconds, want: 10},
+		"quota window":                  {quota: 10_800_000 / longWindowSeconds, want: 10},
 		"fetch.max.bytes":               {properties: []string{"fetch.max.bytes=2500000"}, want: 2},
 		"fetch.max.bytes and a quota":   {quota: 1e9, properties: []string{"fetch.max.bytes=9500000"}, want: 9},
 		"fetch.max.bytes below a batch": {properties: []string{"fetch.max.bytes=1024"}, want: 1},
@@ -66,5 +69,32 @@ func TestAConsumerWithAQuotaWaitsForRecordsAndGetsFullResponsesOnceItLags(t *tes
 		if got := batchesFetched(alice, fetchAll()); got != want {
 			t.Errorf("Fetch from the start = %d batches, want %d", got, want)
 		}
+	}
+}
+
+func TestUnreadResponsesOfLaggingConsumersWithAQuotaAreBounded(t *testing.T) {
+	t.Parallel()
+	const consumers, batches, most = 60, 12, 300 << 20 // 128 MiB unread, as much in progress, and one batch for each later Fetch
+	addr := netip.MustParseAddrPort(lagging(t, batches, 1e9).conn.RemoteAddr().String())
+	var all [consumers]*raw
+	for i := range all {
+		all[i] = login(t, addr, "alice")
+	}
+	for _, r := range all {
+		r.request(fetchAll())
+	}
+	total := 0
+	for _, r := range all {
+		var prefix [4]byte
+		if _, err := io.ReadFull(r.conn, prefix[:]); err != nil {
+			t.Fatal(err)
+		}
+		size := int(binary.BigEndian.Uint32(prefix[:]))
+		if total += size; size < fetchedBatch {
+			t.Errorf("a response has %d bytes, want at least one batch", size)
+		}
+	}
+	if total > most {
+		t.Errorf("unread responses = %d MiB, want at most %d", total>>20, most>>20)
 	}
 }

@@ -82,7 +82,9 @@ func (a *alteration) run(
 func (a *alteration) answer(resp kmsg.Response) {
 	a.call.answer(resp)
 	for _, finish := range a.finish {
+		a.call.altering = true
 		finish()
+		a.call.altering = false
 	}
 }
 
@@ -297,7 +299,9 @@ func (a *alteration) change(r *changed) error {
 	}
 	s.altering.Lock()
 	defer s.altering.Unlock()
+	a.call.altering = true
 	s.catchUp()
+	a.call.altering = false
 	now := s.brokerConfigs()
 	records, next, err := now.admit(r, a.replace, s.o.Properties.Fixed)
 	if err != nil {
@@ -319,8 +323,9 @@ func (a *alteration) change(r *changed) error {
 		prepared.Discard()
 		return err
 	}
+	a.call.altering = true
 	a.finish = append(a.finish, prepared.Commit())
-	s.inForce = next
+	s.inForce, a.call.altering = next, false
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"time"
 	"unique"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
@@ -53,7 +53,8 @@ type call struct {
 	ctx context.Context //nolint:containedctx // ends what its handler waits for: that of the server, or sooner, see [waiting]
 
 	again    func() // makes the request once more; set when the data plane could not be reached
-	answered func() // what is to be done when the data plane has answered, or will not; nil is nothing
+	answered func() // what is to be done when the data plane has answered, or will not; safe to call twice; may be nil
+	altering bool   // broker configs are half applied, so a panic is fatal
 
 	who     string          // the sender's principal, once it was needed
 	refused []kmsg.Response // what parts of the request are answered that its sender has no right to
@@ -85,9 +86,12 @@ func (q *call) work() {
 // survive is deferred wherever a call's code runs on a goroutine of somebody else.
 func (q *call) survive() {
 	if p := recover(); p != nil {
-		q.server.o.Log.Error("request handler panicked", slog.String("connection", q.conn.ID()), slog.Int("key", int(q.header.Key)),
-			slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
-		q.conn.Close(network.ReasonMalformedRequest)
+		_ = q.server.o.Panics.Report(p, q.altering, slog.String("connection", q.conn.ID()), slog.Int("key", int(q.header.Key)),
+			slog.Int("version", int(q.header.Version)))
+		if q.answered != nil {
+			q.answered()
+		}
+		q.conn.Close(network.ReasonInternalError)
 	}
 }
 
@@ -192,6 +196,9 @@ func (q *call) fail(req kmsg.Request, err error) {
 		unacknowledged *engine.AcksError
 	)
 	switch {
+	case errors.Is(err, panics.ErrRecovered):
+		q.drop(network.ReasonInternalError, err)
+		return
 	case errors.Is(err, link.ErrClosed):
 		q.drop(network.ReasonShutdown, err)
 		return

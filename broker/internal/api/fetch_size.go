@@ -28,15 +28,7 @@ const (
 func (q *call) sendFetch(req *kmsg.FetchRequest, then func(kmsg.Response)) {
 	s := q.server
 	q.share = int32(min(max(fetchesMost/(s.fetches.Load()+1), fetchLeast), fetchMost))
-	shared := func() {
-		s.fetches.Add(1)
-		q.answered = sync.OnceFunc(func() { s.fetches.Add(-1) })
-		req.MaxBytes = min(req.MaxBytes, q.share)
-		if s.o.Unsent() >= unsentMost {
-			req.MaxBytes = 1
-		}
-		q.ask(req, then)
-	}
+	shared := func() { q.fetchShare(req, then) }
 	if q.burst == 0 || q.session.caughtUp || requestedBytes(req) <= int64(q.share) {
 		shared()
 		return
@@ -59,10 +51,31 @@ func (q *call) sendFetch(req *kmsg.FetchRequest, then func(kmsg.Response)) {
 				then(resp)
 				return
 			}
-			req.MaxWaitMillis = wait
+			req.MaxWaitMillis, q.session.caughtUp = wait, true
 			q.then(shared)
 		})
 	})
+}
+
+// fetchShare passes on a Fetch with its share. Shares that were given while there were fewer Fetches are too large now, so a consumer
+// that may lag also reserves its bytes. One that has caught up does not: it would hold them while it waits for records.
+func (q *call) fetchShare(req *kmsg.FetchRequest, then func(kmsg.Response)) {
+	s, reserved := q.server, int64(0)
+	if !q.session.caughtUp {
+		q.share = int32(min(int64(q.share), max(fetchesMost-s.fetchReserved.Load(), fetchLeast)))
+		reserved = max(min(requestedBytes(req), int64(q.share)), 0)
+	}
+	s.fetches.Add(1)
+	s.fetchReserved.Add(reserved)
+	q.answered = sync.OnceFunc(func() {
+		s.fetches.Add(-1)
+		s.fetchReserved.Add(-reserved)
+	})
+	req.MaxBytes = min(req.MaxBytes, q.share)
+	if s.o.Unsent() >= unsentMost {
+		req.MaxBytes = 1
+	}
+	q.ask(req, then)
 }
 
 // requestedBytes returns the most that the size limits of req allow.

@@ -22,9 +22,12 @@ func (s *Server) follow() {
 			return
 		case <-s.changed:
 		}
-		s.altering.Lock()
-		s.catchUp()
-		s.altering.Unlock()
+		func() {
+			defer s.o.Panics.Stop()
+			s.altering.Lock()
+			defer s.altering.Unlock()
+			s.catchUp()
+		}()
 	}
 }
 

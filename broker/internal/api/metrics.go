@@ -55,7 +55,10 @@ func newMetrics() *metrics {
 // Collectors are the request metrics, for a registry.
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
-	all := []prometheus.Collector{m.requests, m.errors, m.seconds, m.timed}
+	all := []prometheus.Collector{m.requests, m.errors, m.seconds, m.timed, prometheus.NewCounterFunc(
+		prometheus.CounterOpts{Name: "brokerlab_panics_total", Help: "Panics that closed a connection or stopped the broker."},
+		func() float64 { return float64(s.o.Panics.Count()) },
+	)}
 	if s.authorizations != nil {
 		all = append(all, s.authorizations.collectors()...)
 	}

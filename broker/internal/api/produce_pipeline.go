@@ -25,6 +25,7 @@ type turns struct {
 
 // Ahead looks at the request behind the one that awaits its answer. An engine of ours gets one at a time: see [call.hold].
 func (s *Server) Ahead(c *network.Conn, frame []byte) {
+	defer s.survive(c)
 	header, body, err := wire.ParseHeader(frame, s.flexible)
 	row := s.offer.Load().rows[keyProduce]
 	if err != nil || header.Key != keyProduce || row == nil || !row.serves(header.Version) || !s.o.Engine.Kafka() {

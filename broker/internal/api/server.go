@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 	"github.com/brokerlab/brokerlab/broker/protocol"
@@ -67,6 +68,8 @@ type Options struct {
 	// AuthorizerLog gets a line for each decision, as Kafka's kafka.authorizer.logger.
 	AuthorizerLog *slog.Logger
 	Log           *slog.Logger
+	// Panics gets what panics; nil lets a panic end the process.
+	Panics *panics.Handler
 
 	// ConfigPolicy is given the configurations that clients push; nil: PushConfig is not advertised, and refused. The
 	// server does not close it.
@@ -111,8 +114,9 @@ type Server struct {
 	held    atomic.Int64 // bytes of requests that wait for it to come back
 	frames  wire.Buffers // of large answers
 
-	fullFetch   sync.Mutex   // held while the engine reads a full response, see [call.sendFetch]
-	fullFetches atomic.Int32 // that hold it or wait for it
+	fetchReserved atomic.Int64 // bytes, see [call.fetchShare]
+	fullFetch     sync.Mutex   // held while the engine reads a full response, see [call.sendFetch]
+	fullFetches   atomic.Int32 // that hold it or wait for it
 
 	subscriptions subscriptions
 	members       members
@@ -210,6 +214,7 @@ type session struct {
 
 // Open gives a connection its principal, or the means to earn one.
 func (s *Server) Open(c *network.Conn, state *tls.ConnectionState) {
+	defer s.survive(c)
 	l := c.Listener()
 	ss := &session{}
 	id := &network.Identity{Type: userType, Name: anonymous}
@@ -260,6 +265,7 @@ func (*Server) Closed(c *network.Conn, _ network.Reason) {
 // Frame admits one request and hands it to the workers. What is refused here costs no more than its
 // header.
 func (s *Server) Frame(c *network.Conn, frame []byte) {
+	defer s.survive(c)
 	ss := c.State().(*session)
 	if ss.unmappable != "" {
 		s.o.Log.Warn("failed to map name based on SSL principal mapping rules", slog.String("connection", c.ID()), slog.String("dn", ss.unmappable))
@@ -297,6 +303,14 @@ func (s *Server) Frame(c *network.Conn, frame []byte) {
 		q.do = (*call).serve
 	}
 	s.pool.admit(q)
+}
+
+// survive is deferred where a network loop calls the server for one connection.
+func (s *Server) survive(c *network.Conn) {
+	if p := recover(); p != nil {
+		_ = s.o.Panics.Report(p, false, slog.String("connection", c.ID()))
+		c.Close(network.ReasonInternalError)
+	}
 }
 
 // newCall is a request that has just arrived over c.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
 // Rules are about names, and many requests name a topic by its id. Of a topic that was made through another broker this one
@@ -41,7 +42,7 @@ func (q *call) acquaint(req kmsg.Request, next func()) {
 	}
 	client.Do(ask, func(_ kmsg.Response, err error) { // the data plane's door has learnt from the answer
 		defer q.survive()
-		if errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrClosed) {
+		if errors.Is(err, panics.ErrRecovered) || errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrClosed) {
 			q.again = func() { q.acquaint(req, next) }
 			q.fail(req, err)
 			return

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +26,7 @@ type Client struct {
 // SetClientID changes the client id of the requests that follow. Not to be called while one other than a Produce is in flight.
 func (c *Client) SetClientID(id string) { c.from.ClientID = id }
 
-// Do hands req over and returns at once. done is called exactly once, on another goroutine, which it must not hold up;
+// Do hands req over and returns at once. done is called exactly once, on another goroutine, and must not block or panic;
 // the next Do may come from within it. req is not changed, but must not be changed before done was called either: the
 // data plane may keep parts of it.
 //
@@ -38,19 +40,21 @@ func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay
 // Relay is Do for a Fetch whose answer to may take while it arrives. Where to.Begin did, what done gets has no records, and the whole
 // frame may be read once it gets that; after an error the answer goes no further.
 func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response, error)) {
-	e := c.engine
+	e, caller := c.engine, done
+	defer c.survive(req, nil, caller)
 	pass, err := e.admit(req)
 	switch {
 	case err != nil:
 		go done(nil, err)
 		return
 	case pass.answer != nil:
-		go done(finishAcks(req, pass.answer))
+		go done(e.finishAcks(req, pass.answer))
 		return
 	}
 	before := e.plane.Unsaved()
 	if pass.controller && e.separateController {
 		sendOver(func() (link.Link, error) { return e.plane.Open(true) }, c.from, pass.req, func(resp kmsg.Response, err error) {
+			defer c.survive(req, pass.req, caller)
 			if err == nil {
 				resp, err = pass.finish(resp)
 			}
@@ -75,7 +79,7 @@ func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response,
 		return
 	}
 	pass.relay = to
-	c.forward(l, req, pass, func(resp kmsg.Response, err error) {
+	c.forward(l, req, pass, caller, func(resp kmsg.Response, err error) {
 		if err == nil {
 			err = e.checkKept(req, before)
 		}
@@ -84,6 +88,24 @@ func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response,
 		}
 		done(resp, err)
 	})
+}
+
+// survive is deferred wherever the engine works on req. After a panic it closes c and passes the error to done. answered is the
+// request that kfake has just carried out for req, or nil. If that stored something, the journal and the other records that are
+// kept beside kfake's may lack it, so the panic is fatal.
+func (c *Client) survive(req, answered kmsg.Request, done func(kmsg.Response, error)) {
+	p := recover()
+	if p == nil {
+		return
+	}
+	e := c.engine
+	stored := e.remote == nil && answered != nil &&
+		(e.rules[answered.Key()].kept || answered.Key() == kmsg.Produce.Int16() || req.Key() == kmsg.DeleteRecords.Int16())
+	err := e.panics.Report(p, stored, slog.String("remote", c.from.Addr.String()), slog.Int("key", int(req.Key())), slog.Int("version", int(req.GetVersion())))
+	go func() {
+		done(nil, err)
+		c.Close()
+	}()
 }
 
 // Follow is Do for a Produce while another is in flight: each batch goes behind that one's of its partition, over the same connection to a
@@ -115,8 +137,9 @@ func (e *Engine) checkKept(req kmsg.Request, before uint64) error {
 	return nil
 }
 
-// forward sends what the guard let pass, over the link that the client leases until the last answer.
-func (c *Client) forward(l link.Link, req kmsg.Request, pass passage, done func(kmsg.Response, error)) {
+// forward sends what the guard let pass, over the link that the client leases until the last answer. done ends with a call of
+// caller.
+func (c *Client) forward(l link.Link, req kmsg.Request, pass passage, caller, done func(kmsg.Response, error)) {
 	send := l.Send
 	if pass.about != "" && len(c.engine.hosted) > 1 {
 		send = func(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
@@ -126,10 +149,11 @@ func (c *Client) forward(l link.Link, req kmsg.Request, pass passage, done func(
 	from := c.from
 	from.Relay = pass.relay
 	send(from, pass.req, func(resp kmsg.Response, err error) {
+		defer c.survive(req, pass.req, caller)
 		if err == nil && pass.then != nil {
 			next, nextErr := pass.then(resp)
 			if nextErr == nil && next.answer == nil {
-				c.forward(l, req, next, done)
+				c.forward(l, req, next, caller, done)
 				return
 			}
 			resp, err, pass = next.answer, nextErr, passage{}
@@ -145,7 +169,7 @@ func (c *Client) forward(l link.Link, req kmsg.Request, pass passage, done func(
 			done(nil, err)
 			return
 		}
-		done(finishAcks(req, resp))
+		done(c.engine.finishAcks(req, resp))
 	})
 }
 
@@ -187,7 +211,7 @@ func (c *Client) noteShares(req kmsg.Request, resp kmsg.Response) {
 }
 
 // finishAcks turns a failed partition of a Produce with acks=0 into an error, which is all that its client will notice.
-func finishAcks(req kmsg.Request, resp kmsg.Response) (kmsg.Response, error) {
+func (e *Engine) finishAcks(req kmsg.Request, resp kmsg.Response) (kmsg.Response, error) {
 	produce, ok := req.(*kmsg.ProduceRequest)
 	if !ok || produce.Acks != 0 {
 		return resp, nil
@@ -200,7 +224,8 @@ func finishAcks(req kmsg.Request, resp kmsg.Response) (kmsg.Response, error) {
 		t := &answer.Topics[i]
 		for j := range t.Partitions {
 			if p := &t.Partitions[j]; p.ErrorCode != 0 {
-				return nil, &AcksError{Topic: t.Topic, Partition: p.Partition, Code: p.ErrorCode}
+				name, _ := e.topics.name(t.TopicID) // a response of v13 has no names
+				return nil, &AcksError{Topic: cmp.Or(t.Topic, name), Partition: p.Partition, Code: p.ErrorCode}
 			}
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
 // Options say how an [Engine] is opened.
@@ -43,7 +44,9 @@ type Options struct {
 	Dynamic DynamicConfigs
 	// Log gets the engine's own lines; nil drops them.
 	Log *slog.Logger
-	// Remote is where the data plane is when it is not in this process; of the others only NodeID and Log mean anything
+	// Panics gets what panics; nil lets a panic end the process.
+	Panics *panics.Handler
+	// Remote is where the data plane is when it is not in this process; of the others only NodeID, Log and Panics mean anything
 	// then. nil: it is in this process.
 	Remote *upstream.Config
 
@@ -63,6 +66,7 @@ type Engine struct {
 	// separateController tells that topics are made over links of their own, see [kfakePlane].
 	separateController bool
 
+	panics     *panics.Handler
 	plane      link.Plane
 	remote     *upstream.Plane // the same as plane, where that is somewhere else
 	leases     leases
@@ -104,6 +108,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	}
 	e := &Engine{
 		nodeID:             o.NodeID,
+		panics:             o.Panics,
 		nodes:              []int32{o.NodeID},
 		defaultPartitions:  max(o.DefaultPartitions, 1),
 		maxPartitions:      o.MaxPartitions,
@@ -234,7 +239,7 @@ func (e *Engine) Close() error {
 			l.close()
 		}
 		e.closeErr = e.plane.Close()
-		if e.closeErr == nil && e.recovered {
+		if e.closeErr == nil && e.recovered && e.panics.Err() == nil { // after a fatal panic, the next start repairs as after a kill
 			e.closeErr = e.dir.MarkClean()
 		}
 		e.closeErr = errors.Join(e.closeErr, e.dir.Release())

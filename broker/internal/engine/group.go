@@ -103,9 +103,13 @@ func admitOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (passage, error) 
 			}
 			return r, nil
 		}
-		for i := range min(len(r.Groups), len(out.Groups)) {
+		asked := make(map[string][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups))
+		for i := range out.Groups {
+			asked[out.Groups[i].Group] = out.Groups[i].Topics
+		}
+		for i := range r.Groups {
 			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code {
-				g.ErrorCode, g.Topics = 0, e.nothingCommitted(out.Groups[i].Topics, req.Version >= idsFrom)
+				g.ErrorCode, g.Topics = 0, e.nothingCommitted(asked[g.Group], req.Version >= idsFrom)
 			}
 		}
 		return r, nil

@@ -309,7 +309,8 @@ func readFrame(read *bufio.Reader) ([]byte, error) {
 }
 
 // answer has a request answered and appends the answer to out; nothing when its client wants none.
-func (h *Host) answer(client *Client, frame, out []byte, gone <-chan struct{}) ([]byte, error) {
+func (h *Host) answer(client *Client, frame, out []byte, gone <-chan struct{}) (_ []byte, err error) {
+	defer h.engine.panics.Catch(&err)
 	header, body, err := wire.ParseHeader(frame, flexible)
 	if err != nil {
 		return nil, err

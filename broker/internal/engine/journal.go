@@ -30,7 +30,7 @@ func (e *Engine) journaled(req kmsg.Request, done func(kmsg.Response, error)) (f
 		}
 	case *kmsg.TxnOffsetCommitRequest:
 		record = func(resp kmsg.Response) error {
-			offsets := acceptedOffsets(req, resp)
+			offsets := e.acceptedOffsets(req, resp)
 			if len(offsets) == 0 {
 				return nil
 			}
@@ -51,18 +51,34 @@ func notJournaled(req kmsg.Request) error {
 	return refuse(req, kerr.KafkaStorageError, "the transaction journal could not be written")
 }
 
-// acceptedOffsets returns the offsets of a request that its response, which may be nil, has no error for.
-func acceptedOffsets(req *kmsg.TxnOffsetCommitRequest, resp kmsg.Response) []datadir.Offset {
+// acceptedOffsets returns the offsets of a request that its response, which may be nil, has no error for. The response has
+// another order than the request. Offsets of a topic that was deleted meanwhile are left out.
+func (e *Engine) acceptedOffsets(req *kmsg.TxnOffsetCommitRequest, resp kmsg.Response) []datadir.Offset {
+	const idsFrom = 6
 	r, _ := resp.(*kmsg.TxnOffsetCommitResponse)
 	if r == nil {
 		return nil
 	}
+	nameOf := func(topic string, id [16]byte) string {
+		if req.Version >= idsFrom {
+			topic, _ = e.topics.name(id)
+		}
+		return topic
+	}
+	accepted := map[epochOf]bool{}
+	for _, t := range r.Topics {
+		name := nameOf(t.Topic, t.TopicID)
+		for _, p := range t.Partitions {
+			accepted[epochOf{name, p.Partition}] = p.ErrorCode == 0 && name != ""
+		}
+	}
 	var out []datadir.Offset
-	for i, t := range req.Topics {
-		for j, p := range t.Partitions {
-			if r.Topics[i].Partitions[j].ErrorCode == 0 { // a response has the order of its request
+	for _, t := range req.Topics {
+		name := nameOf(t.Topic, t.TopicID)
+		for _, p := range t.Partitions {
+			if accepted[epochOf{name, p.Partition}] {
 				out = append(out, datadir.Offset{
-					Group: req.Group, Topic: t.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
+					Group: req.Group, Topic: name, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
 				})
 			}
 		}

@@ -23,10 +23,10 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	if len(o.Remote.Seeds) == 0 {
 		return nil, errors.New("a remote engine needs an address")
 	}
-	e := &Engine{nodeID: o.NodeID, rules: remoteRules()}
+	e := &Engine{nodeID: o.NodeID, panics: o.Panics, rules: remoteRules()}
 	e.topics.hidden = o.Remote.Hidden
 	e.versions.Store(new(map[int16]VersionRange{}))
-	p := upstream.Start(ctx, o.NodeID, o.Remote, o.Log, upstream.Observer{
+	p := upstream.Start(ctx, o.NodeID, o.Remote, o.Log, o.Panics, upstream.Observer{
 		Versions: func(has *kmsg.ApiVersionsResponse) { e.offered(has, o.Remote.Changed) },
 		Topics:   e.topics.follow,
 	})

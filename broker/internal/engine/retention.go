@@ -67,6 +67,7 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 	tick := time.NewTicker(checkInterval(e.configs.get().Whole()))
 	var running sync.WaitGroup
 	running.Go(func() {
+		defer e.panics.Stop()
 		for ctx.Err() == nil {
 			var err error
 			select {

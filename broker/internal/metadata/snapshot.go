@@ -104,6 +104,7 @@ func (s *Store) considerSnapshot() {
 	id := snapshotID{node: s.node, incarnation: s.incarnation, number: s.snapshotNumber, offset: image.offset}
 	rules := s.acls.Select(acl.AnyFilter())
 	s.work.Go(func() {
+		defer s.panics.Stop()
 		defer s.snapshotting.Store(false)
 		began := time.Now()
 		err := s.takeSnapshot(s.done, id, image, rules)

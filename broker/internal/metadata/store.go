@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
 // Options are what a store needs to know.
@@ -42,6 +43,8 @@ type Options struct {
 	Changed func(*Image)
 	// Log says what the store did. nil is silence.
 	Log *slog.Logger
+	// Panics gets what panics; nil lets a panic end the process.
+	Panics *panics.Handler
 
 	every snapshotEvery // zero is what doc.go says
 	stage func(string)  // told how far a snapshot is: tests end the process there
@@ -76,6 +79,7 @@ type Store struct {
 	incarnation int64
 	log         *topicLog
 	slog        *slog.Logger
+	panics      *panics.Handler
 	image       atomic.Pointer[Image]
 	moved       moves
 	quotas      func(*Image)
@@ -151,6 +155,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		stage:     o.stage,
 		log:       log,
 		slog:      o.Log,
+		panics:    o.Panics,
 		link:      link{log: o.Log},
 		queue:     make(chan *change),
 		waiting:   map[uint64]*change{},
@@ -337,6 +342,7 @@ func (s *Store) Update(ctx context.Context, admit func(*Image) ([]Record, error)
 
 // appendLoop writes waiting changes to the log. Those that arrive while it writes wait for the next batch together.
 func (s *Store) appendLoop() {
+	defer s.panics.Stop()
 	var sequence uint64
 	for {
 		var group []*change
@@ -441,6 +447,7 @@ func (s *Store) settle(sequence uint64, verdict error) {
 
 // applyLoop reads the log and applies it, all entries that came together in one step.
 func (s *Store) applyLoop() {
+	defer s.panics.Stop()
 	for {
 		records, end, err := s.log.poll(s.done, s.Image().offset)
 		if s.done.Err() != nil {

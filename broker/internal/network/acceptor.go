@@ -98,6 +98,7 @@ func (l *listener) accept(ctx context.Context) {
 	defer l.server.running.Done()
 	defer l.drain()
 	defer l.throttled.closeAll()
+	defer l.server.options.Panics.Stop()
 	for {
 		fd, sa, err := l.take()
 		switch {

@@ -8,6 +8,8 @@ import (
 	"unique"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
 var errNoTLSConfig = errors.New("listener has no TLS configuration")
@@ -65,7 +67,10 @@ func (s *session) shake() error {
 	closed := s.conn.closed
 	s.conn.mu.Unlock()
 	if !closed {
-		err = s.tls.Handshake() //nolint:noctx // a context would cost a goroutine; the loop ends a handshake by closing its socket
+		func() {
+			defer s.conn.loop.server.options.Panics.Catch(&err)
+			err = s.tls.Handshake() //nolint:noctx // a context would cost a goroutine; the loop ends a handshake by closing its socket
+		}()
 	}
 	if s.handshake.tokened {
 		s.conn.loop.server.turnstile.release()
@@ -103,6 +108,8 @@ func (l *loop) handshaken(c *Conn, err error) {
 // handshakeReason tells a client that left from one that failed.
 func handshakeReason(err error) Reason {
 	switch {
+	case errors.Is(err, panics.ErrRecovered):
+		return ReasonInternalError
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return ReasonClientClosed
 	case errors.Is(err, unix.ECONNRESET), errors.Is(err, unix.EPIPE), errors.Is(err, unix.ETIMEDOUT):

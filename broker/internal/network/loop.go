@@ -139,12 +139,22 @@ func (l *loop) run() {
 	defer l.server.running.Done()
 	defer l.listener.gone(l)
 	defer l.free()
+	defer l.server.options.Panics.Stop()
+	l.iterate()
+	l.mu.Lock()
+	l.parked = false // a panic may have left it set, and nobody may write to the eventfd after free
+	l.mu.Unlock()
+	l.closeAll()
+}
+
+// iterate serves the loop's connections until it is stopped, or panics.
+func (l *loop) iterate() {
+	defer l.server.options.Panics.Stop()
 	for {
 		for _, event := range l.events[:l.wait()] {
 			l.handle(event)
 		}
 		if stopping := l.work(); stopping {
-			l.closeAll()
 			return
 		}
 		l.admit()

@@ -32,6 +32,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
@@ -95,6 +96,8 @@ type Options struct {
 	Handler Handler
 	// Log may be nil.
 	Log *slog.Logger
+	// Panics gets what panics; nil lets a panic end the process.
+	Panics *panics.Handler
 	// Limits decides whether a connection may exist; nil: it may. The server
 	// tells it of its listeners, takes a slot for each socket before a byte is
 	// read or written, and gives it back after close(2). It is one server's.

@@ -55,6 +55,8 @@ const (
 	ReasonFenced
 	// ReasonShutdown: the broker stopped.
 	ReasonShutdown
+	// ReasonInternalError: the broker panicked while it served the connection.
+	ReasonInternalError
 
 	reasonCount
 )
@@ -85,6 +87,7 @@ func (r Reason) String() string {
 		ReasonEngineUnavailable:     "engine_unavailable",
 		ReasonFenced:                "fenced",
 		ReasonShutdown:              "shutdown",
+		ReasonInternalError:         "internal_error",
 	}
 	if int(r) >= len(names) {
 		return "unknown"

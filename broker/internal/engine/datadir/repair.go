@@ -61,6 +61,11 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 		pidEntries = append(pidEntries, p.entries()...)
 		if p.commits() {
 			for _, o := range p.pending.Offsets {
+				if o.Topic == "" { // an earlier release journaled TxnOffsetCommit v6 so
+					log.Warn("an offset of an interrupted commit is lost: its journal names no topic", slog.String("group", o.Group),
+						slog.Int("partition", int(o.Partition)), slog.Int64("offset", o.Offset))
+					continue
+				}
 				groupEntries = append(groupEntries, commitEntry{o, "commit", p.pending.CommitAt})
 			}
 		}

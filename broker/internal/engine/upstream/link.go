@@ -145,6 +145,7 @@ func throttled(resp kmsg.Response) bool {
 
 // receive reads the answer. used, where there is one, takes back its memory.
 func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(), err error) {
+	defer l.plane.panics.Catch(&err)
 	var pool *wire.Buffers
 	asked := 0
 	if fetch, ok := f.req.(*kmsg.FetchRequest); ok {
@@ -177,7 +178,8 @@ func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(
 }
 
 // transmit writes the request, over a connection that is made or authenticated anew where that has to be.
-func (l *tcpLink) transmit(f, before *flight) (int32, error) {
+func (l *tcpLink) transmit(f, before *flight) (_ int32, err error) {
+	defer l.plane.panics.Catch(&err)
 	var unread time.Duration // how long Kafka may have good reason to read nothing
 	switch {
 	case before != nil:

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
@@ -106,6 +107,7 @@ type Plane struct {
 	nodeID int32
 	o      *Config
 	log    *slog.Logger
+	panics *panics.Handler
 	// learnt takes in what the far end offers and has, before anybody can use it.
 	learnt func(*kmsg.ApiVersionsResponse)
 	follow func(*kmsg.MetadataResponse)
@@ -145,9 +147,9 @@ type Observer struct {
 }
 
 // Start starts to look for node nodeID of the cluster and returns at once. The plane outlives ctx.
-func Start(ctx context.Context, nodeID int32, o *Config, log *slog.Logger, observer Observer) *Plane {
+func Start(ctx context.Context, nodeID int32, o *Config, log *slog.Logger, handler *panics.Handler, observer Observer) *Plane {
 	p := &Plane{
-		nodeID: nodeID, o: o, log: log, learnt: observer.Versions, follow: observer.Topics,
+		nodeID: nodeID, o: o, log: log, panics: handler, learnt: observer.Versions, follow: observer.Topics,
 		dialling: make(chan struct{}, maxDialling), first: make(chan struct{}), links: map[*tcpLink]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -298,6 +300,7 @@ func (p *Plane) wake() {
 
 // watch finds the far end, looks at it until it is gone, and begins anew, until the plane is closed.
 func (p *Plane) watch() {
+	defer p.panics.Stop()
 	wait := backOff
 	for p.ctx.Err() == nil {
 		c, err := p.find()

@@ -17,7 +17,7 @@ func TestUnknownTopicsAreLookedForSeldomInALargeCluster(t *testing.T) {
 	}
 	defer cluster.Close()
 	ignore := Observer{Versions: func(*kmsg.ApiVersionsResponse) {}, Topics: func(*kmsg.MetadataResponse) {}}
-	p := Start(t.Context(), 0, &Config{Seeds: cluster.ListenAddrs()}, slog.New(slog.DiscardHandler), ignore)
+	p := Start(t.Context(), 0, &Config{Seeds: cluster.ListenAddrs()}, slog.New(slog.DiscardHandler), nil, ignore)
 	defer func() { _ = p.Close() }()
 	last := func() (looked time.Time, waits bool) {
 		p.mu.Lock()
