@@ -47,7 +47,7 @@ func (pr *producer) begin(id int64, epoch int16) {
 
 func (pr *producer) initRequest() *kmsg.InitProducerIDRequest {
 	return &kmsg.InitProducerIDRequest{
-		Version: 4, TransactionalID: pr.transactionalID(), TransactionTimeoutMillis: 900_000, ProducerID: -1, ProducerEpoch: -1,
+		Version: 5, TransactionalID: pr.transactionalID(), TransactionTimeoutMillis: 900_000, ProducerID: -1, ProducerEpoch: -1,
 	}
 }
 

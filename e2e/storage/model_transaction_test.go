@@ -3,11 +3,23 @@ package storage
 import (
 	"slices"
 	"strconv"
+	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
+
+// The model's requests name their versions. When the broker serves a newer one, the model must send it too.
+func TestModelSendsTheNewestTransactionalRequests(t *testing.T) {
+	newest := map[kmsg.Key]int16{kmsg.InitProducerID: 5, kmsg.AddPartitionsToTxn: 3, kmsg.AddOffsetsToTxn: 4, kmsg.EndTxn: 5, kmsg.TxnOffsetCommit: 6}
+	m := newModel(t, embedded, 1, &tally{})
+	for _, served := range m.call(&kmsg.ApiVersionsRequest{Version: 2}).(*kmsg.ApiVersionsResponse).ApiKeys {
+		if sent, ok := newest[kmsg.Key(served.ApiKey)]; ok && sent != served.MaxVersion {
+			t.Errorf("%s is served up to v%d, and the model sends v%d", kmsg.NameForKey(served.ApiKey), served.MaxVersion, sent)
+		}
+	}
+}
 
 type outcome string
 
@@ -44,7 +56,7 @@ func (x *transaction) unmarked() (partitions []*partition) {
 
 func (x *transaction) endRequest(o outcome) *kmsg.EndTxnRequest {
 	pr := x.producer
-	req := &kmsg.EndTxnRequest{Version: 3, TransactionalID: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Commit: o == committed}
+	req := &kmsg.EndTxnRequest{Version: 4, TransactionalID: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Commit: o == committed}
 	if pr.bumpsEpoch {
 		req.Version = 5
 	}
@@ -96,14 +108,15 @@ func (m *model) commitOffsetInTransaction(x *transaction) {
 	pr, p, offset := x.producer, m.partitions[0], m.random.Int64N(1e6)
 	m.note("%s: TxnOffsetCommit of %d", pr.name, offset)
 	req := &kmsg.TxnOffsetCommitRequest{
-		Version: 5, TransactionalID: pr.name, Group: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Generation: -1,
+		Version: pick[int16](m, 5, 6, 6), TransactionalID: pr.name, Group: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: p.topic.name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset, LeaderEpoch: -1}},
+			Topic: p.topic.name, TopicID: p.topic.id,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset, LeaderEpoch: -1}},
 		}},
 	}
 	if !pr.bumpsEpoch {
-		req.Version = 3
-		m.call(&kmsg.AddOffsetsToTxnRequest{Version: 3, TransactionalID: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Group: pr.name})
+		req.Version = pick[int16](m, 3, 4)
+		m.call(&kmsg.AddOffsetsToTxnRequest{Version: req.Version, TransactionalID: pr.name, ProducerID: pr.id, ProducerEpoch: pr.epoch, Group: pr.name})
 	}
 	m.call(req)
 	x.offset = strconv.FormatInt(offset, 10)

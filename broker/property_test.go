@@ -1,0 +1,322 @@
+package broker_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+)
+
+var (
+	propertySeed = flag.Uint64("property.seed", 1, "the first seed of the tests of well-formed requests")
+	propertyTime = flag.Duration("property.time", time.Minute, "how long the long test of well-formed requests runs in each mode")
+)
+
+// A seed fixes the choices, and each seed sends every advertised version of every API. Even seeds have an authorizer.
+func TestNoWellFormedRequestPanics(t *testing.T) {
+	t.Parallel()
+	for seed := *propertySeed; seed < *propertySeed+2; seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { sendEveryVersion(t, seed, nil) })
+	}
+}
+
+func TestLongNoWellFormedRequestPanics(t *testing.T) {
+	testenv.Long(t, "sends requests for a minute in each mode")
+	for _, mode := range []string{"standalone", "shared engine", "proxy"} {
+		t.Run(mode, func(t *testing.T) {
+			kafka := ""
+			if mode == "proxy" {
+				kafka = startKafka(t)
+			}
+			for seed, end := *propertySeed, time.Now().Add(*propertyTime); time.Now().Before(end) && !t.Failed(); seed++ {
+				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+					if mode == "standalone" {
+						sendEveryVersion(t, seed, nil)
+						return
+					}
+					sendEveryVersion(t, seed, &kafka)
+				})
+			}
+		})
+	}
+}
+
+// sendEveryVersion runs one seed, and opens the data directories again. With upstream the broker has a remote engine: at that
+// address, or brokerlab's if it is empty.
+func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
+	t.Helper()
+	log := slog.New(logFunc(func(r slog.Record) {
+		if r.Message == panicLine {
+			r.Attrs(func(a slog.Attr) bool { t.Error(a); return true })
+		}
+	}))
+	dir, engineDir := t.TempDir(), t.TempDir()
+	open := func() (addr netip.AddrPort, stop func()) {
+		properties, stopEngine := []string{"node.id=1", "log.dirs=" + dir}, func() {}
+		if seed%2 == 0 {
+			properties = append(properties, withAuthorizer, "allow.everyone.if.no.acl.found=true")
+		}
+		switch {
+		case upstream == nil:
+		case *upstream == "":
+			var bootstrap string
+			bootstrap, _, stopEngine = engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Nodes: 1, Dir: engineDir, Log: log})
+			properties = append(properties, "engine.bootstrap.servers="+bootstrap)
+		default:
+			properties = append(properties, "engine.bootstrap.servers="+*upstream)
+		}
+		cfg := configOf(t, properties...)
+		cfg.StartTimeout = 5 * time.Minute // Kafka may still be starting
+		b, stopBroker := startStoppable(t, cfg, broker.WithLog(log))
+		return b.Addr("PLAINTEXT"), func() { stopBroker(); stopEngine() }
+	}
+	addr, stop := open()
+	g := &requester{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, addr: addr, r: dial(t, addr), pools: valuePools()}
+	var all []kmsg.Request
+	for _, row := range ask[*kmsg.ApiVersionsResponse](g.r, versionsRequest(3)).ApiKeys {
+		for version := row.MinVersion; version <= row.MaxVersion; version++ {
+			repeats := 3
+			if version == row.MaxVersion {
+				repeats = 15
+			}
+			for range repeats {
+				all = append(all, requestFor(row.ApiKey))
+				all[len(all)-1].SetVersion(version)
+			}
+		}
+	}
+	g.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	g.send(&kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{ // denies the topic to this client
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "denied", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}})
+	answered, unanswered := 0, map[string]int{}
+	for i, req := range all {
+		if i%100 == 0 {
+			g.restock()
+		}
+		g.fill("", reflect.ValueOf(req).Elem())
+		if g.send(req) != nil {
+			answered++
+		} else {
+			unanswered[kmsg.NameForKey(req.Key())]++
+		}
+	}
+	t.Logf("%d of %d requests were answered; the others: %v", answered, len(all), unanswered)
+	if answered < len(all)/2 {
+		t.Error("too few requests were answered")
+	}
+	g.restock()
+	stop()
+	addr, _ = open()
+	if topics := topicsOf(dial(t, addr), "live").Topics; len(topics) != 1 || len(topics[0].Partitions) < 2 {
+		t.Errorf("after a restart, Metadata of the topic live = %+v", topics)
+	}
+}
+
+// requester fills requests from small pools of values, so that they meet the same topics, groups and transactions.
+type requester struct {
+	*rand.Rand
+
+	t     *testing.T
+	addr  netip.AddrPort
+	r     *raw
+	pools map[string][]any // by field name; "" has the texts for other fields
+}
+
+func valuePools() map[string][]any {
+	pools := map[string][]any{}
+	topics := []any{"live", "live", "other", "deleted", "denied", "unknown", ""}
+	for names, values := range map[string][]any{
+		"Topic Topics TopicNames SubscribedTopicNames ResourceName": topics,
+		"Group Groups GroupID GroupIDs CoordinatorKey":              {"g", "g", "h", "s"},
+		"TransactionalID TransactionalIDs":                          {"tx", "tx", "tx", "other"},
+		"MemberID":                                                  {"", "", "AAAAAAAAAAAAAAAAAAAAAQ"},
+		"Partition Partitions":                                      {0, 0, 1, 1, 9, -1},
+		"Generation CurrentLeaderEpoch ReplicaID ID":                {-1, -1, -1, 1},
+		"MemberEpoch ShareSessionEpoch SessionEpoch":                {0, 0, 1, -1},
+		"Acks":                       {-1, -1, 1, 1, 0},
+		"MaxBytes PartitionMaxBytes": {0, 100, 1 << 20},
+		"SessionTimeoutMillis TransactionTimeoutMillis": {60_000},
+		"TimeoutMillis RebalanceTimeoutMillis":          {1000},
+		"ResourceType":                                  {2, 2, 3, 4, 32},
+		"ProtocolType":                                  {"consumer"},
+		"Principal":                                     {"User:alice"},
+		"Name":                                          {"range", "retention.ms", "cleanup.policy", "share.auto.offset.reset", ""},
+	} {
+		for name := range strings.FieldsSeq(names) {
+			pools[name] = values
+		}
+	}
+	pools[""] = []any{"", "*", "1", "-1", "range", "earliest", "compact", "client-id", "\x00"}
+	return pools
+}
+
+// restock makes sure of two live topics, a deleted one, and a producer with a transactional ID.
+func (g *requester) restock() {
+	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000}
+	for _, name := range []string{"live", "other", "deleted"} {
+		create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 2, ReplicationFactor: 1})
+	}
+	g.send(create)
+	g.send(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "live", Count: 2}}})
+	g.pools["TopicID"] = []any{[16]byte{}, [16]byte{1}}
+	if resp, ok := g.send(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse); ok {
+		slices.SortFunc(resp.Topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
+		for _, topic := range resp.Topics {
+			g.pools["TopicID"] = append(g.pools["TopicID"], topic.TopicID)
+		}
+	}
+	g.send(&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30_000, TopicNames: []string{"deleted"}})
+	g.send(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: new("tx"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1})
+}
+
+// send returns the response to req, or nil if there is none. It hangs up on a request that may wait for other clients.
+func (g *requester) send(req kmsg.Request) kmsg.Response {
+	wait := time.Minute
+	switch r := req.(type) {
+	case *protocol.CloseConnectionsRequest:
+		r.ValidateOnly = true
+	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
+		wait = 10 * time.Millisecond
+	case *kmsg.ProduceRequest:
+		if r.Acks == 0 {
+			wait = 10 * time.Millisecond
+		}
+	}
+	if err := g.r.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		g.t.Fatal(err)
+	}
+	g.r.request(req)
+	_ = g.r.conn.SetReadDeadline(time.Now().Add(wait))
+	resp := req.ResponseKind()
+	body, err := g.r.answer(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
+	if err != nil {
+		if wait == time.Minute && errors.Is(err, os.ErrDeadlineExceeded) {
+			g.t.Fatalf("no response to %T%+v", req, req)
+		}
+		g.r.close()
+		g.r = dial(g.t, g.addr)
+		return nil
+	}
+	if err := resp.ReadFrom(body); err != nil {
+		g.t.Errorf("decode the response to %T%+v: %v", req, req, err)
+	}
+	g.learn(req, resp)
+	return resp
+}
+
+// learn follows the producer of "tx" and the newest member of a group.
+func (g *requester) learn(req kmsg.Request, resp kmsg.Response) {
+	switch r := resp.(type) {
+	case *kmsg.InitProducerIDResponse:
+		if id := req.(*kmsg.InitProducerIDRequest).TransactionalID; r.ErrorCode == 0 && id != nil && *id == "tx" {
+			g.pools["ProducerID"], g.pools["ProducerEpoch"] = []any{r.ProducerID}, []any{r.ProducerEpoch}
+		}
+	case *kmsg.EndTxnResponse:
+		if r.ErrorCode == 0 && r.Version >= 5 {
+			g.pools["ProducerEpoch"] = []any{r.ProducerEpoch}
+		}
+	case *kmsg.JoinGroupResponse:
+		g.pools["MemberID"] = append(g.pools["MemberID"][:3:3], r.MemberID)
+	}
+}
+
+// fill gives v, a field of this name or an element of it, a value from its pool or a small one of its type.
+func (g *requester) fill(name string, v reflect.Value) {
+	pool := g.pools[name]
+	if v.Kind() == reflect.String && (pool == nil || reflect.TypeOf(pool[0]).Kind() != reflect.String) {
+		pool = g.pools[""]
+	}
+	if pool != nil {
+		if value := reflect.ValueOf(pool[g.IntN(len(pool))]); value.Kind() == v.Kind() || value.CanInt() && v.CanInt() {
+			v.Set(value.Convert(v.Type()))
+			return
+		}
+	}
+	switch kind := v.Kind(); {
+	case name == "Version", name == "UnknownTags", !v.CanSet():
+	case name == "Records":
+		v.SetBytes(batch("v"))
+	case kind == reflect.Struct:
+		for field, value := range v.Fields() {
+			g.fill(field.Name, value)
+		}
+	case kind == reflect.Pointer && g.IntN(3) > 0 && (name != "InstanceID" || g.IntN(4) == 0):
+		v.Set(reflect.New(v.Type().Elem()))
+		g.fill(name, v.Elem())
+	case kind == reflect.Slice:
+		if n := g.IntN(6) - 1; n >= 0 {
+			v.Set(reflect.MakeSlice(v.Type(), n, n))
+			for i := range n {
+				g.fill(name, v.Index(i))
+			}
+		}
+	case kind == reflect.Bool:
+		v.SetBool(g.IntN(2) == 0)
+	case v.CanInt():
+		v.SetInt([]int64{0, 0, 1, 1, 2, 3, -1}[g.IntN(7)])
+	}
+}
+
+// startKafka runs one node of Apache Kafka until the test ends, and returns its address.
+func startKafka(t *testing.T) string {
+	t.Helper()
+	libs := filepath.Join(os.Getenv("BROKERLAB_KAFKA_DIR"), "4.4.0", "libs")
+	if _, err := os.Stat(libs); err != nil {
+		t.Skipf("missing dependency: Apache Kafka in BROKERLAB_KAFKA_DIR: %v", err)
+	}
+	var addrs [2]string
+	for i := range addrs {
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", engineHost+":0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		addrs[i] = l.Addr().String()
+		_ = l.Close()
+	}
+	config := write(t, fmt.Sprintf(`node.id=1
+process.roles=broker,controller
+listeners=PLAINTEXT://%s,CONTROLLER://%s
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@%[2]s
+log.dirs=%s
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+share.coordinator.state.topic.num.partitions=1
+`, addrs[0], addrs[1], t.TempDir()))
+	java := func(args ...string) *exec.Cmd {
+		return exec.CommandContext(t.Context(), "java", append([]string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-cp", libs + "/*"}, args...)...)
+	}
+	if out, err := java("kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", config).CombinedOutput(); err != nil {
+		t.Fatalf("format Kafka's storage: %v\n%s", err, out)
+	}
+	kafka := java("kafka.Kafka", config)
+	if err := kafka.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = kafka.Wait() })
+	return addrs[0]
+}
