@@ -59,7 +59,7 @@ func TestQuotasAllocateNothingForAnUnthrottledRequest(t *testing.T) {
 		quotas := NewClientQuotas(quota.Window{})
 		quotas.Produce.SetLimits(limits)
 		quotas.Fetch.SetLimits(limits)
-		q := &call{server: &Server{o: Options{Quotas: quotas}}, conn: new(network.Conn), length: 1000}
+		q := &call{server: &Server{o: Options{Quotas: quotas}}, session: &session{}, conn: new(network.Conn), length: 1000}
 		q.conn.SetIdentity(&network.Identity{Name: "alice"})
 		q.header.ClientID = new("app")
 		req, frame := kmsg.NewPtrFetchRequest(), make([]byte, 1000)
