@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/cilium/ebpf/asm"
+	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
@@ -51,6 +52,28 @@ func TestLoadFailsWhereAProgramThatCountsIsRefused(t *testing.T) {
 	t.Cleanup(func() { quit(c) })
 	if err := c.load(spec, Options{}); err == nil {
 		t.Error("load() = nil, want the verifier's refusal")
+	}
+}
+
+// Linux before 6.1 refuses the whole program otherwise (check_map_prog_compatibility in kernel/bpf/verifier.c).
+func TestSleepableProgramsUseOnlyPreallocatedMaps(t *testing.T) {
+	spec, err := specWith(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checked := 0
+	for name, p := range spec.Programs {
+		for _, ins := range p.Instructions {
+			if m := spec.Maps[ins.Reference()]; m != nil && p.Flags&unix.BPF_F_SLEEPABLE != 0 {
+				checked++
+				if m.Flags&unix.BPF_F_NO_PREALLOC != 0 {
+					t.Errorf("the sleepable program %s uses %s, which is not preallocated", name, m.Name)
+				}
+			}
+		}
+	}
+	if checked == 0 {
+		t.Error("no sleepable program uses a map, want reset_marks")
 	}
 }
 

@@ -118,7 +118,12 @@ func (c *Counter) Sweep() (int, error) {
 	}
 	deleted := 0
 	for _, key := range empty {
-		ret, err := c.progs.SweepSource.Run(&ebpf.RunOptions{Context: key})
+		const ethernetHeader = 14 // the kernel removes it before it runs the program
+		var ret uint32
+		packet, err := binary.Append(make([]byte, ethernetHeader), binary.NativeEndian, key)
+		if err == nil {
+			ret, err = c.progs.SweepSource.Run(&ebpf.RunOptions{Data: packet})
+		}
 		if err != nil {
 			return deleted, fmt.Errorf("sweep sources: %w", err)
 		}

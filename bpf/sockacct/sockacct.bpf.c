@@ -245,11 +245,17 @@ int reset_marks(struct port_key *key)
 	return 0;
 }
 
-/* Deletes an address's entry if it is at zero; returns 1 if it did. */
-SEC("syscall")
-int sweep_source(struct source_key *key)
+/*
+ * Deletes an address's entry if it is at zero; returns 1 if it did. It is never attached: user
+ * space runs it with the key as the packet. It is not a syscall program, because those are
+ * sleepable, and Linux before 6.1 allows sleepable programs only preallocated maps.
+ */
+SEC("socket")
+int sweep_source(struct __sk_buff *skb)
 {
-	struct source_key k = *key;
+	struct source_key k;
+	if (bpf_skb_load_bytes(skb, 0, &k, sizeof(k)))
+		return 0;
 	__s64 *n = bpf_map_lookup_elem(&sources, &k);
 	if (!n || __sync_val_compare_and_swap(n, 0, SOURCE_GONE) != 0)
 		return 0;
