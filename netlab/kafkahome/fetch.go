@@ -25,9 +25,11 @@ var ErrNoRelease = errors.New("no such release in Maven's repositories")
 // ErrNoMaven is in the error of [Fetch] where there is no Maven.
 var ErrNoMaven = errors.New("Maven (mvn) is not on this machine") //nolint:staticcheck // a name
 
-// The logging libraries. A distribution of Kafka includes them, but its Maven artifacts do not depend on them.
+// The SLF4J bindings. A distribution of Kafka includes one, but its Maven artifacts do not depend on it.
 const (
-	log4j2 = `<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.1</version></dependency>`
+	log4j2 = `<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>%s</version></dependency>`
+	// log4j2Default is for a release that declares no version of Log4j.
+	log4j2Default = "2.25.1"
 
 	reload4j = `<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-reload4j</artifactId><version>1.7.36</version></dependency>
     <dependency><groupId>ch.qos.reload4j</groupId><artifactId>reload4j</artifactId><version>1.2.25</version></dependency>`
@@ -48,12 +50,15 @@ const project = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// projectFor returns the Maven project for a version, with the logging library that it uses.
-func projectFor(version string) []byte {
-	if Before(version, 4, 0) {
-		return fmt.Appendf(nil, project, version, reload4j)
+// log4j2For returns the binding for the version of Log4j that is in libs. Maven would let another version replace Kafka's own.
+func log4j2For(libs string) string {
+	jars, _ := os.ReadDir(libs) // none: the download is refused later
+	for _, jar := range jars {
+		if version, ok := strings.CutPrefix(jar.Name(), "log4j-api-"); ok {
+			return fmt.Sprintf(log4j2, strings.TrimSuffix(version, ".jar"))
+		}
 	}
-	return fmt.Appendf(nil, project, version, log4j2)
+	return fmt.Sprintf(log4j2, log4j2Default)
 }
 
 // Fetch makes the home of a version in dir, by Maven, which asks whatever repositories its settings name. A home that is
@@ -101,23 +106,33 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
 	home := filepath.Join(temp, version)
-	pom := filepath.Join(temp, "pom.xml")
+	pom, libs := filepath.Join(temp, "pom.xml"), filepath.Join(home, "libs")
 	err = errors.Join(
-		os.Chmod(temp, 0o755),                         //nolint:gosec // jars that everybody may have
-		os.Mkdir(home, 0o755),                         //nolint:gosec // as above
-		os.WriteFile(pom, projectFor(version), 0o644), //nolint:gosec // as above
+		os.Chmod(temp, 0o755), //nolint:gosec // jars that everybody may have
+		os.Mkdir(home, 0o755), //nolint:gosec // as above
 		who.give(temp), who.give(home))
 	if err != nil {
 		return err
 	}
 	progress("asking Maven for Kafka " + version)
 	seen := &downloads{version: version, progress: progress}
-	cmd := exec.CommandContext(ctx, maven, "-B", "-C", "-f", pom, "dependency:copy-dependencies", //nolint:gosec // the program that fetches
-		"-DincludeScope=runtime", "-DoutputDirectory="+filepath.Join(home, "libs"))
-	cmd.Dir = temp
-	who.become(cmd)
-	cmd.Stdout, cmd.Stderr = seen, seen
-	err = run(ctx, cmd)
+	download := func(binding string) error {
+		if failed := os.WriteFile(pom, fmt.Appendf(nil, project, version, binding), 0o644); failed != nil { //nolint:gosec // as above
+			return failed
+		}
+		// Without -U, Maven remembers for a day that a repository lacked the release.
+		cmd := exec.CommandContext(ctx, maven, "-B", "-C", "-U", "-f", pom, "dependency:copy-dependencies", //nolint:gosec // the program that fetches
+			"-DincludeScope=runtime", "-DoutputDirectory="+libs)
+		cmd.Dir = temp
+		who.become(cmd)
+		cmd.Stdout, cmd.Stderr = seen, seen
+		return run(ctx, cmd)
+	}
+	if Before(version, 4, 0) {
+		err = download(reload4j)
+	} else if err = download(""); err == nil {
+		err = download(log4j2For(libs))
+	}
 	if err != nil && unknown(seen.errors.String(), version) {
 		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
 	}

@@ -152,7 +152,7 @@ func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
 	if _, err := Fetch(t.Context(), t.TempDir(), "4.4.0", func(text string) { told = append(told, text) }); err != nil {
 		t.Fatal(err)
 	}
-	if last := told[len(told)-1]; last != "fetching Kafka 4.4.0: 1 jars, the last kafka_2.13-4.4.0.jar" {
+	if last := told[len(told)-1]; last != "fetching Kafka 4.4.0: 2 jars, the last kafka_2.13-4.4.0.jar" {
 		t.Errorf("progress = %q, want the jar", last)
 	}
 
@@ -184,6 +184,19 @@ func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	only(t, dir, "4.4.0")
+}
+
+func TestFetchAsksAgainAndKeepsTheLog4jOfTheRelease(t *testing.T) {
+	maven(t, `case " $* " in *" -U "*) ;; *) exit 1;; esac
+		mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar $out/log4j-api-2.99.7.jar; cat pom.xml >>$out/asked`)
+	h, err := Fetch(t.Context(), t.TempDir(), "4.4.0", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	asked, err := os.ReadFile(filepath.Join(h.Folder, "libs", "asked"))
+	if text := string(asked); err != nil || strings.Count(text, "log4j-") != 1 || !strings.Contains(text, "log4j-slf4j-impl</artifactId><version>2.99.7<") {
+		t.Errorf("Maven was asked for %s (%v), want the binding in version 2.99.7 only", asked, err)
+	}
 }
 
 func only(t *testing.T, dir, name string) {
