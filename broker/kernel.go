@@ -114,7 +114,7 @@ type KernelPort struct {
 	AcceptQueue int64 `json:"acceptQueue"` // established, not yet accepted by the program
 	Closing     int64 `json:"closing"`     // of Established: the program has closed it, and TCP has not ended yet
 	Backlog     int64 `json:"backlog"`     // the limit of the accept queue
-	Overflows   int64 `json:"overflows"`   // connections dropped because the accept queue was full
+	Overflows   int64 `json:"overflows"`   // upper bound of the connection attempts that found the accept queue full
 
 	Sources []KernelSourceCount `json:"sources"`
 }

@@ -281,7 +281,7 @@ func kernelPortMetrics(out chan<- prometheus.Metric, p *KernelPort) {
 	gauge(out, "brokerlab_kernel_accept_queue", "Established connections in the accept queue.", float64(p.AcceptQueue), l...)
 	gauge(out, "brokerlab_kernel_closing", "Connections that the broker has closed but TCP has not yet ended.", float64(p.Closing), l...)
 	gauge(out, "brokerlab_kernel_accept_backlog", "Capacity of the accept queue.", float64(p.Backlog), l...)
-	counter(out, "brokerlab_kernel_accept_overflows_total", "Connections dropped because the accept queue was full.", float64(p.Overflows), l...)
+	counter(out, "brokerlab_kernel_accept_overflows_total", "Upper bound of the connection attempts that found the accept queue full.", float64(p.Overflows), l...)
 }
 
 // kernelServedMetrics are what only BPF programs see.

@@ -276,7 +276,7 @@ func (w *randomWorld) check(command string, o *randomObserver, c *kernelCount) {
 		}
 	}
 	maps.DeleteFunc(sources, func(_ netip.Addr, n int) bool { return n == 0 })
-	right := got.Established == want.Established && len(sources) == 0
+	right := got.Established == want.Established && len(sources) == 0 && got.Overflows <= listenOverflows(w.t)
 	switch {
 	case c.Report.Exactness == "exact":
 		w.exact += min(1, want.Established)

@@ -98,6 +98,7 @@ type kernelCount struct {
 type kernelRow struct {
 	Listener, Address                           string
 	Established, Served, Opened, Closed, Seeded int
+	Overflows                                   int
 	Sources                                     []struct {
 		Addr  netip.Addr
 		Count int

@@ -68,7 +68,7 @@ type DescribeKernelResponsePort struct {
 	AcceptQueue  int64  // established, not yet accepted by the program
 	Closing      int64  // established connections that the program has closed but TCP has not yet ended
 	Backlog      int64  // capacity of the accept queue
-	Overflows    int64  // connections dropped because the accept queue was full
+	Overflows    int64  // upper bound of the connection attempts that found the accept queue full
 	Sources      []DescribeKernelResponseSource
 	Broker       *DescribeKernelResponseBroker // nil for a port of another program
 	Address      string                        // the listener's bound address in Java's notation; "" if only the port is known

@@ -114,7 +114,7 @@ type DescribeLimitsResponseListener struct {
 type DescribeLimitsResponseQueue struct {
 	Length    int64  // connections
 	Backlog   int64  // capacity of the queue; Linux admits one more
-	Overflows int64  // connections dropped because it was full, since counting began; -1: not counted
+	Overflows int64  // upper bound of the connection attempts that found it full, since the listener opened; -1: not counted
 	CountedBy string // kernel
 	Exactness string // exact, or unavailable, in which case the numbers are 0
 	Why       string // why the numbers are not exact; otherwise ""

@@ -75,20 +75,26 @@ func (l listeners) acceptor(s *sockdiag.Socket) netip.Addr {
 	return wildcard
 }
 
-// fill adds the accept queues of the listeners that p counts. A whole port leaves out those that have a row of their own.
+// fill adds the accept queues of the listeners that p counts.
 func (l listeners) fill(p *broker.KernelPort, rows []sockacct.Listener) {
+	for _, s := range l.of(p, rows) {
+		p.Listening++
+		p.AcceptQueue += int64(s.Queue)
+		p.Backlog += int64(s.Backlog)
+	}
+}
+
+// of returns the listeners that p counts. A whole port leaves out those that have a row of their own.
+func (l listeners) of(p *broker.KernelPort, rows []sockacct.Listener) (own []*sockdiag.Socket) {
 	for i := range l[p.Port] {
 		s := &l[p.Port][i]
 		var row netip.Addr
 		if slices.ContainsFunc(rows, func(r sockacct.Listener) bool { return r.Port == p.Port && r.Addr == s.Local.Addr() }) {
 			row = s.Local.Addr()
 		}
-		if row != p.Address {
-			continue
+		if row == p.Address {
+			own = append(own, s)
 		}
-		p.Listening++
-		p.AcceptQueue += int64(s.Queue)
-		p.Backlog += int64(s.Backlog)
-		p.Overflows += int64(s.Drops)
 	}
+	return own
 }

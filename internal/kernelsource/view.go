@@ -28,6 +28,8 @@ type view struct {
 	watched []sockacct.Listener // in order
 	table   *table              // nil: the counter counts
 
+	overflows overflowBounds
+
 	// While the counter counts:
 	group    uint32 // of listeners to come
 	rows     map[sockacct.Listener]*row
@@ -71,6 +73,7 @@ func (v *view) watch(addr netip.Addr, ports []uint16) error {
 			return err
 		}
 	}
+	_, _ = v.listening() // overflows from before are not those of listeners to come; a failure only loosens their bound
 	v.watched = append(v.watched, added...)
 	slices.SortFunc(v.watched, byPortAndAddress)
 	return nil
@@ -143,10 +146,18 @@ func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	if err := v.checkListeners(v.watched); err != nil {
 		return broker.KernelReport{}, err
 	}
-	if v.table != nil {
-		return v.table.report(v.watched)
+	listening, err := v.listening()
+	if err != nil {
+		return broker.KernelReport{}, err
 	}
-	return v.report()
+	var r broker.KernelReport
+	if v.table != nil {
+		r, err = v.table.report(v.watched)
+	} else {
+		r, err = v.report()
+	}
+	v.overflows.fill(&r, listening)
+	return r, err
 }
 
 // Sockets lists the connections of what is watched on one port.

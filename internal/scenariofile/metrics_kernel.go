@@ -18,8 +18,8 @@ import (
 // kernelCount counts the connections of one broker's client listeners, over all its restarts. It is nil if no condition needs it.
 type kernelCount struct {
 	observer *kernelsource.Observer
-	// overflows is added to the drops of the listening sockets, which count from the broker's start, to give those of the step.
-	overflows int64
+	// overflows and elsewhere are added to the results of the observer's Overflows to give those of the step.
+	overflows, elsewhere int64
 }
 
 func (r *run) countInKernel(ctx context.Context) error {
@@ -62,14 +62,14 @@ func (r *run) observe(ctx context.Context, name string) (*kernelsource.Observer,
 }
 
 // resetKernel begins a step's high-water marks, overflows and attempts.
-func (r *run) resetKernel(ctx context.Context) error {
+func (r *run) resetKernel(context.Context) error {
 	for _, k := range r.kernels {
-		counts, err := k.observer.Counts(ctx)
+		all, elsewhere, err := k.observer.Overflows()
 		err = errors.Join(err, k.resetMarks())
 		if err != nil {
 			return err
 		}
-		k.overflows = -drops(&counts)
+		k.overflows, k.elsewhere = -all, -elsewhere
 	}
 	return r.resetAttempts()
 }
@@ -82,29 +82,32 @@ func (k *kernelCount) resetMarks() error {
 }
 
 // closeOverflows keeps the overflows of listening sockets that are about to be closed.
-func (k *kernelCount) closeOverflows(ctx context.Context) error {
+func (k *kernelCount) closeOverflows(context.Context) error {
 	if k == nil {
 		return nil
 	}
-	counts, err := k.observer.Counts(ctx)
-	k.overflows += drops(&counts)
+	_, elsewhere, err := k.observer.Overflows()
+	k.elsewhere += elsewhere
 	return err
 }
 
-func drops(counts *broker.KernelReport) (n int64) {
-	for i := range counts.Ports {
-		n += counts.Ports[i].Overflows
-	}
-	return n
-}
-
-func (k *kernelCount) observe(ctx context.Context, metric string) condition.Observation {
-	counts, err := k.observer.Counts(ctx)
+// observeOverflows counts in the broker's own network namespace, of which the runner's listener and the controller's are part.
+func (k *kernelCount) observeOverflows() condition.Observation {
+	all, elsewhere, err := k.observer.Overflows()
 	if err != nil {
 		return condition.Unavailable(err.Error())
 	}
+	all, elsewhere = all+k.overflows, max(0, elsewhere+k.elsewhere)
+	return condition.Between(float64(max(0, all-elsewhere)), float64(all), "ListenOverflows of the broker's network namespace")
+}
+
+func (k *kernelCount) observe(ctx context.Context, metric string) condition.Observation {
 	if metric == "kernel.overflows" {
-		return condition.Exactly(float64(k.overflows+drops(&counts)), "the kernel's socket table")
+		return k.observeOverflows()
+	}
+	counts, err := k.observer.Counts(ctx)
+	if err != nil {
+		return condition.Unavailable(err.Error())
 	}
 	return observeKernel(&counts, metric)
 }

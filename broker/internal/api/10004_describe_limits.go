@@ -229,6 +229,9 @@ func (d *limitsDescriber) acceptQueue(listener string, counted *protocol.Describ
 	if counted != nil {
 		row.Overflows = counted.Overflows
 	}
+	if row.Overflows > 0 {
+		row.Why = "only its count of overflows is an upper bound"
+	}
 	switch {
 	case err == nil:
 	case counted != nil:

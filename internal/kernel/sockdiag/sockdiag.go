@@ -104,7 +104,7 @@ type Socket struct {
 	Origin        Origin
 	Cgroup        uint64 // the ID of its cgroup2 directory; 0 before Linux 5.8
 
-	// Of a listener: connections that wait to be accepted, the most that may, and those dropped because of that.
+	// Of a listener: connections that wait to be accepted, the most that may, and packets dropped for that or any other reason.
 	Queue, Backlog, Drops uint32
 
 	// As ss(8) shows them: the end of a stream counts as one byte.
