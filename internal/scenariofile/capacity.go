@@ -10,14 +10,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 const (
-	// A broker stops accepting 1/64 below its descriptor limit, and at least 64 below it. It also has files of its own.
-	brokerMargin = 64
-	brokerFiles  = 100
+	// brokerFiles is what a broker has open besides connections.
+	brokerFiles = 100
 	// observerFiles is what the runner opens for each broker, mostly eBPF programs and maps.
 	observerFiles = 32
 	// workerFiles is what the runner opens for each worker: its pipes and its process.
@@ -157,7 +157,7 @@ func (s *Scenario) workerRoom(free int) int {
 }
 
 // acceptMargin returns how far below its descriptor limit a broker stops accepting.
-func acceptMargin(limit int) int { return max(brokerMargin, limit/brokerMargin) }
+func acceptMargin(limit int) int { return serverconfig.DescriptorReserve(limit) }
 
 // brokerRoom returns how many clients a broker can hold under a descriptor limit.
 func brokerRoom(limit int) int {

@@ -26,6 +26,37 @@ func (r *run) clock() clock {
 	return c
 }
 
+// clocksDuring reads the clock every 10 ms while f runs. Which admission is a step's last is known only afterwards.
+func (r *run) clocksDuring(f func() error) (clocks []clock, _ error) {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case err := <-done:
+			return clocks, err
+		case <-tick.C:
+			clocks = append(clocks, r.clock())
+		}
+	}
+}
+
+// atLastAdmission returns the first of clocks at which every client that came up had done so, or else the last.
+func (r *run) atLastAdmission(clocks []clock) clock {
+	records, err := r.workers.Records()
+	i := len(clocks) - 1
+	if err == nil {
+		i = 0
+	}
+	for k := range records {
+		for rec := &records[k]; rec.Ready > 0 && i < len(clocks)-1 && clocks[i].at.Before(rec.Started.Add(rec.Ready)); {
+			i++
+		}
+	}
+	return clocks[i]
+}
+
 // cpuOf adds processes up; -1 where one cannot be read or there is none.
 func cpuOf(pids []int) time.Duration {
 	sum := time.Duration(0)
@@ -71,21 +102,27 @@ func (r *run) bottleneck(s *Step) string {
 	if least, text := r.network(); least > 0 && 2*least.Microseconds() >= s.First.P50 {
 		return fmt.Sprintf("network latency (%s) at --parallel %d", text, r.o.Parallel)
 	}
-	of := func(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }
 	if c.BusyCores < busyShare*float64(c.Processors) {
 		if r.result.Target.PIDs == nil && !r.local() {
 			return fmt.Sprintf("the target, the network or --parallel %[3]d; this machine's CPUs were not saturated (%[1]s of %[2]d busy)",
-				of(c.BusyCores), c.Processors, r.o.Parallel)
+				coresText(c.BusyCores), c.Processors, r.o.Parallel)
 		}
 		return fmt.Sprintf("waiting for responses at --parallel %[3]d; the CPUs were not saturated (%[1]s of %[2]d busy)",
-			of(c.BusyCores), c.Processors, r.o.Parallel)
+			coresText(c.BusyCores), c.Processors, r.o.Parallel)
 	}
-	text := fmt.Sprintf("this machine's CPUs, %s of %d busy: clients %s", of(c.BusyCores), c.Processors, of(c.ClientCores))
+	return c.saturated()
+}
+
+func coresText(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }
+
+// saturated says who kept the machine's CPUs busy.
+func (c *CPU) saturated() string {
+	text := fmt.Sprintf("this machine's CPUs, %s of %d busy: clients %s", coresText(c.BusyCores), c.Processors, coresText(c.ClientCores))
 	if c.TargetCores > 0 {
-		text += ", target " + of(c.TargetCores)
+		text += ", target " + coresText(c.TargetCores)
 	}
 	if rest := c.BusyCores - c.ClientCores - c.TargetCores; c.TargetCores > 0 && rest > 0.2*c.BusyCores {
-		text += ", other programs " + of(rest)
+		text += ", other programs " + coresText(rest)
 	}
 	return text
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // Control is what a run asks of a target beside connecting to it. Connections that it keeps open count towards the target's limits.
@@ -100,6 +102,10 @@ type Limits struct {
 	Protected bool         // the inter-broker listener beside others: the broker's own limits do not hold it
 	Apply     []LimitValue // to that listener, those that are set
 	Windows   Windows
+
+	node      int32
+	brokerMax float64                 // the broker-wide max.connections, whether it applies or not; 0: not set
+	endpoints []serverconfig.Endpoint // the broker's listeners
 }
 
 // Windows are in what Kafka measures rates.
@@ -191,6 +197,16 @@ func (c *Cluster) Holds(ctx context.Context) (name, listener string) {
 
 // described is what a broker with brokerlab's own request tells of the target; nil: nothing.
 func (c *Cluster) described(ctx context.Context) *protocol.DescribeLimitsResponseListener {
+	listeners := c.describedListeners(ctx)
+	for i := range listeners {
+		if l := &listeners[i]; strings.EqualFold(l.ListenerName, c.listener) || c.listener == "" && uint16(l.Port) == c.Addr.Port() {
+			return l
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) describedListeners(ctx context.Context) []protocol.DescribeLimitsResponseListener {
 	if !c.offers(ctx, protocol.DefaultDescribeLimitsKey) {
 		return nil
 	}
@@ -198,12 +214,7 @@ func (c *Cluster) described(ctx context.Context) *protocol.DescribeLimitsRespons
 	if err != nil {
 		return nil
 	}
-	for i := range resp.Listeners {
-		if l := &resp.Listeners[i]; strings.EqualFold(l.ListenerName, c.listener) || c.listener == "" && uint16(l.Port) == c.Addr.Port() {
-			return l
-		}
-	}
-	return nil
+	return resp.Listeners
 }
 
 // ErrNoList is of a target that does not have the request.
@@ -241,8 +252,7 @@ func (c *Cluster) node(ctx context.Context) (int32, error) {
 		return 0, fmt.Errorf("identify the broker at %s: %w", c.Name, err)
 	}
 	for _, b := range resp.Brokers {
-		at := fmt.Sprintf("%s:%d", b.Host, b.Port)
-		if at == c.Name || at == c.Addr.String() {
+		if c.isAt(net.JoinHostPort(strings.Trim(b.Host, "[]"), strconv.Itoa(int(b.Port)))) {
 			return b.NodeID, nil
 		}
 	}
@@ -250,6 +260,12 @@ func (c *Cluster) node(ctx context.Context) (int32, error) {
 		return resp.Brokers[0].NodeID, nil
 	}
 	return 0, fmt.Errorf("identify the broker at %s: none of the cluster's %d brokers advertises that address", c.Name, len(resp.Brokers))
+}
+
+// isAt reports whether host:port is the target. An IPv6 address has many spellings.
+func (c *Cluster) isAt(address string) bool {
+	addr, err := netip.ParseAddrPort(address)
+	return strings.EqualFold(address, c.Name) || err == nil && addr == c.Addr
 }
 
 // Limits reads the broker's configs, and the quotas of addresses.
@@ -267,11 +283,12 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 	configs := brokerConfigs{read}
 	listener, beside := configs.listenerOf(c.Addr.Port())
 	// A proxy's port says nothing about the listener behind it, so the advertised address comes first.
-	c.listener = cmp.Or(configs.advertisedAs(c.Name, c.Addr.String()), listener)
+	c.listener = cmp.Or(configs.advertisedAs(c.isAt), listener)
 	if described := c.described(ctx); c.listener == "" && described != nil { // bound to a port of the kernel's choice
 		c.listener = described.ListenerName
 	}
 	l := configs.limits(c.listener, beside, c.TLS)
+	l.node = node
 	rates, err := kafkalimits.ReadIPRates(ctx, c.requestor())
 	if err != nil {
 		return l, fmt.Errorf("read the IP quotas of %s: %w", c.Name, err)
@@ -288,7 +305,10 @@ type brokerConfigs struct{ kafkalimits.Configs }
 
 // limits are those that are set for a listener. beside tells whether the broker has others.
 func (b brokerConfigs) limits(listener string, beside, tls bool) *Limits {
-	l := &Limits{Listener: listener, Windows: b.windows()}
+	l := &Limits{Listener: listener, Windows: b.windows(), endpoints: b.Endpoints("listeners")}
+	if n, ok := b.Number(MaxConnections); ok && n < math.MaxInt32 {
+		l.brokerMax = max(n, 1)
+	}
 	l.Protected = beside && strings.EqualFold(l.Listener, b.InterBroker())
 	add := func(name, key, listener string) {
 		if n, ok := b.Number(key); ok && n < math.MaxInt32 {
@@ -317,10 +337,10 @@ func (b brokerConfigs) limits(listener string, beside, tls bool) *Limits {
 	return l
 }
 
-// advertisedAs is the name of the listener that is advertised at one of addresses; "": none.
-func (b brokerConfigs) advertisedAs(addresses ...string) string {
+// advertisedAs is the name of the listener that is advertised at an address that matches; "": none.
+func (b brokerConfigs) advertisedAs(matches func(string) bool) string {
 	for entry := range strings.SplitSeq(b.Text("advertised.listeners"), ",") {
-		if name, at, _ := strings.Cut(strings.TrimSpace(entry), "://"); at != "" && slices.Contains(addresses, at) {
+		if name, at, _ := strings.Cut(strings.TrimSpace(entry), "://"); at != "" && matches(at) {
 			return name
 		}
 	}

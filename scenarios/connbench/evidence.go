@@ -15,6 +15,7 @@ import (
 type known struct {
 	limits *Limits     // nil: its configs could not be read
 	quotas bool        // the rates of addresses were read too
+	others *others     // before the run; only counted if the run could evict them
 	setup  []time.Time // when the run's probe and control connected; they count towards rates
 }
 
@@ -56,14 +57,21 @@ type evidence struct {
 
 	records []fleet.Record // of all of the run's clients of this target
 	control int            // connections that the control has open
+	rest    *others        // the broker's other connections now, with the control's
 	proxy   *Proxy         // nil: none is known
 	// heldBy and heldListener are the limit that the target says the next connection waits for, see [Control.Holds].
 	heldBy, heldListener string
 }
 
 func (r *run) evidence(t *Target, records []fleet.Record) *evidence {
-	others := func(rec fleet.Record) bool { return rec.Group != t.Name }
-	return &evidence{known: r.known[t.Name], records: slices.DeleteFunc(slices.Clone(records), others), proxy: t.Proxy}
+	elsewhere := func(rec fleet.Record) bool { return rec.Group != t.Name }
+	return &evidence{known: r.known[t.Name], records: slices.DeleteFunc(slices.Clone(records), elsewhere), proxy: t.Proxy}
+}
+
+// counted adds the broker's other connections, where its sockets can be read.
+func (e *evidence) counted(t *Target) *evidence {
+	e.rest = otherSockets(t, e.limits, e.records)
+	return e
 }
 
 // ask adds what the control knows now. c may be nil.
@@ -113,6 +121,14 @@ func candidate(l *LimitValue, format string, args ...any) Candidate {
 	return Candidate{Name: l.Name, Limit: l, Why: fmt.Sprintf(format, args...)}
 }
 
+// shared is a limit that is full, and of which the run holds only open slots.
+func shared(l *LimitValue, open int) Candidate {
+	rest := int(l.Value) - open
+	c := candidate(l, "%s reached: %s of this run, %s others", number(int(l.Value)), number(open), number(rest))
+	c.others = rest
+	return c
+}
+
 func (c *causes) unread(names ...string) {
 	for _, name := range names {
 		c.possible = append(c.possible, Candidate{Name: name, Why: "could not be read"})
@@ -127,6 +143,8 @@ func (e *evidence) closed(first *fleet.Record) causes {
 	open := e.count(func(rec *fleet.Record) bool { return earlier(rec) && rec.Outcome == fleet.Up })
 	if l := e.ofAddress(MaxPerIP, addr); l != nil && float64(open) == l.Value {
 		return causes{reached: []Candidate{candidate(l, "this run holds all slots of that address")}}
+	} else if l != nil && e.rest != nil && float64(open+e.rest.byAddress[addr]) == l.Value {
+		return causes{reached: []Candidate{shared(l, open)}}
 	} else if l != nil {
 		c.possible = append(c.possible, candidate(l, "this run has %s connections from that address; other clients, NAT or a proxy may add to them", number(open)))
 	}
@@ -175,12 +193,19 @@ func (e *evidence) waited(first *fleet.Record) causes {
 		switch {
 		case float64(open) == l.Value:
 			c.reached = append(c.reached, candidate(l, "this run holds all of its slots"))
-		case float64(open) < l.Value:
+		case float64(open) > l.Value:
+		// The sockets may exceed the slots: an acceptor holds one that waits, and the inter-broker listener is exempt.
+		case l.Name == MaxConnections && e.rest != nil && float64(open-e.control+e.rest.on(l.Listener)) >= l.Value:
+			c.reached = append(c.reached, shared(l, open))
+		default:
 			c.possible = append(c.possible, candidate(l, "this run holds %s of its slots; other clients may hold the rest", number(open)))
 		}
 	}
 	// A rate that is exceeded delays a connection even when no slot is free, so it does not override a full limit.
 	if named := e.named(); named != nil && (len(c.reached) == 0 || !named.rate()) {
+		if !named.rate() && float64(open) < named.Value {
+			return causes{reached: []Candidate{shared(named, open)}}
+		}
 		return causes{reached: []Candidate{candidate(named, "the broker reports that it waits for this limit")}}
 	}
 	if len(c.reached) == 0 {

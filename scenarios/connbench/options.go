@@ -70,6 +70,10 @@ type Options struct {
 	AtLimit bool
 	// Collect lets Java processes collect their garbage before memory is read, by jcmd.
 	Collect bool
+	// RefuseEviction returns [ErrEviction] instead of loading a broker that could disconnect other clients to admit the run's.
+	RefuseEviction bool
+	// Warn, unless nil, is told before the ramp if RefuseEviction cannot check a target.
+	Warn func(string)
 
 	// Worker starts a process that ends up in [fleet.Serve].
 	Worker func(context.Context) *exec.Cmd

@@ -45,6 +45,11 @@ func (r *run) begin(ctx context.Context) error {
 			c.borrow(ctx, measured{r, t.Name})
 		}
 	}
+	if r.o.RefuseEviction {
+		if err := r.checkEviction(); err != nil {
+			return err
+		}
+	}
 	per := r.o.PerProcess
 	if per == 0 {
 		per = perProcess()
@@ -179,6 +184,9 @@ func (r *run) askLimits(ctx context.Context, t *Target) {
 		return
 	}
 	k.quotas, r.windows = err == nil, l.Windows
+	if l.Protected && l.brokerMax > 0 {
+		k.others = othersBefore(ctx, t, l)
+	}
 	r.result.Target.Protected = r.result.Target.Protected || l.Protected
 	if l.Listener == "" {
 		r.unknown("the name of the listener at " + t.Name + ": no listener of the broker has that port")

@@ -45,11 +45,11 @@ type run struct {
 	inside    *inside
 	batches   []batch
 	roundTrip time.Duration // the fastest TCP connect of the last step
+	wholeStep *CPU          // of the last step, with the wait of the clients that failed
 
 	mu   sync.Mutex // guards the rest, and what the sampler adds to the result
 	live Live
 	told fleet.Progress // of the workers
-	last time.Time      // that one came up
 }
 
 // Run ramps connections as o says. Its error says why the run could not begin; how it ended is in the result's verdict. When ctx ends
@@ -219,9 +219,6 @@ func (r *run) connect(ctx context.Context, plans []fleet.Plan) error {
 	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if p.Up > r.told.Up {
-			r.last = time.Now()
-		}
 		r.told = p
 		r.live.PerSecond = float64(max(0, p.Up-before)) / time.Since(start).Seconds()
 		return true
@@ -232,12 +229,6 @@ func (r *run) progress() fleet.Progress {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.told
-}
-
-func (r *run) lastUp() time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.last
 }
 
 // up is how many connections there are, those inside this process included.
@@ -254,7 +245,8 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	failed := r.progress().Failed
 	overflows := r.overflows()
 	clock := r.clock()
-	if err := r.connect(ctx, r.plans(want-before)); err != nil {
+	clocks, err := r.clocksDuring(func() error { return r.connect(ctx, r.plans(want-before)) })
+	if err != nil {
 		// Found before the first socket, by the process that would have held it.
 		if _, text, ok := strings.Cut(err.Error(), fleet.ShortageText); ok {
 			r.short, _, _ = strings.Cut(text, "\n")
@@ -267,8 +259,10 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	s.Storm = r.memory(ctx, false)
 	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, spent.at.Sub(clock.at).Seconds()
 	s.New = max(0, s.Connections-before)
-	if last := r.lastUp(); s.Failed > 0 && last.After(clock.at) { // who waits in vain does not make it slower
-		s.Seconds = last.Sub(clock.at).Seconds()
+	r.wholeStep = spent.since(clock, s.New)
+	if s.Failed > 0 && s.New > 0 { // the wait of those that fail is no cost of those that came up
+		spent = r.atLastAdmission(append(clocks, spent))
+		s.Seconds = spent.at.Sub(clock.at).Seconds()
 	}
 	s.PerSecond = float64(s.New) / s.Seconds
 	r.mu.Lock()

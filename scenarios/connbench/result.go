@@ -96,7 +96,7 @@ type Step struct {
 	Bottleneck string `json:"bottleneck"` // what kept it from being faster
 }
 
-// CPU is processor time. Cores is how many processors were busy on average.
+// CPU is the CPU time of a step until its last admission. Cores is how many processors were busy on average.
 type CPU struct {
 	TargetMicros float64 `json:"targetMicrosPerConnection,omitempty"`
 	ClientMicros float64 `json:"clientMicrosPerConnection"`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -311,7 +312,7 @@ func (s *sizing) boundFiles(p process) {
 	if limit == 0 {
 		return
 	}
-	const spare = 256 // what a broker needs beside connections
+	spare := max(256, serverconfig.DescriptorReserve(limit)) // what a broker needs beside connections
 	s.size.bound("files", float64(limit-s.files-spare), fmt.Sprintf("limit of %s file descriptors, %s in use, %d reserved",
 		number(limit), number(s.files), spare))
 }

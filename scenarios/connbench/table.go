@@ -222,7 +222,8 @@ func (r *Result) Findings() []string {
 		lines = append(lines, "limits of the target: "+r.limits())
 	}
 	if r.Target.Protected {
-		lines = append(lines, "this is the inter-broker listener, which is exempt from the broker-wide "+MaxConnections+" and "+MaxSSLConnections)
+		lines = append(lines, "this is the inter-broker listener, which is exempt from the broker-wide "+MaxConnections+" and "+MaxSSLConnections,
+			"beyond "+MaxConnections+", the broker closes connections of its other listeners")
 	}
 	if a := r.AtLimit; a != nil {
 		lines = append(lines, a.findings()...)

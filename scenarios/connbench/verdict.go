@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -32,8 +33,9 @@ const (
 // Verdict is why a run ended and at how many connections.
 type Verdict struct {
 	Kind        Kind        `json:"kind"`
-	Connections int         `json:"connections"` // up at the end
-	Side        string      `json:"side"`        // what a larger run would have to change: target, client, both or none
+	Connections int         `json:"connections"`      // up at the end
+	Others      int         `json:"others,omitempty"` // slots of Limit that other clients hold
+	Side        string      `json:"side"`             // what a larger run would have to change: target, client, both or none
 	Text        string      `json:"text"`
 	Limit       *LimitValue `json:"limit,omitempty"`
 	Certain     bool        `json:"certain"`            // the evidence settles it
@@ -47,6 +49,8 @@ type Candidate struct {
 	Name  string      `json:"name"`            // of a limit, such as [MaxConnections], or of a [Kind], such as [EndSlow]; or "proxy"
 	Limit *LimitValue `json:"limit,omitempty"` // absent where the value could not be read, and for a cause that is not a limit
 	Why   string      `json:"why"`             // what speaks for it, or what is not known
+
+	others int // slots of a limit that other clients are known to hold
 }
 
 // Failure is how clients failed.
@@ -169,9 +173,9 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 	case shortage(&v, failed):
 	case r.gone(&v, &v.Failures[0]):
 	case first.Outcome == fleet.TimedOut:
-		r.waiting(ctx, &v, t, r.evidence(t, records), first)
+		r.waiting(ctx, &v, t, r.evidence(t, records).counted(t), first)
 	case closed && admittedAt(first).IsZero():
-		v.rejected(ctx, t, r.evidence(t, records), first)
+		v.rejected(ctx, t, r.evidence(t, records).counted(t), first)
 	default:
 		v.Text = fmt.Sprintf("clients failed at %s connections, in phase %q: %s", number(v.Connections), first.Phase, first.Error)
 	}
@@ -182,8 +186,8 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 func (v *Verdict) attribute(c causes, seen string) bool {
 	if len(c.reached) == 1 {
 		l := c.reached[0]
-		v.Kind, v.Limit, v.Certain = EndLimit, l.Limit, true
-		v.Text = fmt.Sprintf("limit reached at %s connections, which is %s. %s: %s", number(v.Connections), l.Limit, seen, l.Why)
+		v.Kind, v.Limit, v.Others, v.Certain = EndLimit, l.Limit, l.others, true
+		v.Text = fmt.Sprintf("limit reached at %s connections, which is %s. %s: %s", number(v.Connections+v.Others), l.Limit, seen, l.Why)
 		if l.Limit.rate() {
 			v.Text = fmt.Sprintf("rate limit reached: %s. %s: %s. Use a --rate below it to measure the rest", l.Limit, seen, l.Why)
 		}
@@ -291,8 +295,8 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 		v.Kind, v.Certain, v.Text = EndFiles, true, fmt.Sprintf("%s at %s connections: the next one waits", text, number(v.Connections))
 		return
 	}
-	s := r.lastStep()
-	busy := s != nil && s.CPU != nil && s.CPU.TargetCores > 0 && s.CPU.BusyCores > busyShare*float64(s.CPU.Processors)
+	cpu := r.wholeStep
+	busy := cpu != nil && cpu.TargetCores > 0 && cpu.BusyCores > busyShare*float64(cpu.Processors)
 	if len(c.possible) > 0 {
 		c.possible = append(c.possible, Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded; try a longer --timeout"})
 	}
@@ -300,7 +304,7 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 	switch {
 	case v.attribute(c, seen):
 	case busy:
-		v.Kind, v.Side, v.Text = EndSlow, "both", late+": "+s.Bottleneck
+		v.Kind, v.Side, v.Text = EndSlow, "both", late+": "+cpu.saturated()
 	case first.Phase == fleet.Connecting:
 		v.Text = late + ": the accept queue is full, or packets are dropped by the network"
 	default:
@@ -310,13 +314,16 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 
 // outOfFiles tells of a target that has no files left.
 func (r *run) outOfFiles() string {
-	const spare = 256 // what brokers leave to the rest of the process
 	for i := range r.o.Targets {
 		t := &r.o.Targets[i]
 		if t.PID == 0 {
 			continue
 		}
 		open, limit, err := process(t.PID).files()
+		spare := serverconfig.DescriptorReserve(limit)
+		if process(t.PID).java() { // Apache Kafka uses all of them
+			spare = serverconfig.DescriptorReserve(0)
+		}
 		if err == nil && limit > 0 && open >= limit-spare {
 			return fmt.Sprintf("the process behind %s uses %s of its %s file descriptors", t.Name, number(open), number(limit))
 		}

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
 )
 
@@ -289,5 +290,5 @@ func maxFiles() int {
 		}
 	}
 	files := int(min(limit.Cur, unlimited))
-	return files - max(64, files/64)
+	return files - serverconfig.DescriptorReserve(files)
 }

@@ -52,7 +52,7 @@ Choose one target:
 
 - --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
 --command-config sets TLS and SASL. --pid names the broker's process, for CPU time and memory. A target that is not on
-loopback needs --yes or a confirmation.
+loopback needs --yes or a confirmation. A run that could make a broker disconnect its other clients needs --allow-eviction.
 - --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.
 - --target: brokerlab or Apache Kafka (see "brokerlab kafka fetch") in a temporary lab. Several targets are measured one after
@@ -77,7 +77,8 @@ kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or 
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
-Exit status: 0 the run reached a verdict; 1 it could not start, or was interrupted. With --assert or --baseline: 0 all checks
+Exit status: 0 the run reached a verdict; 1 it could not start, or was interrupted; 2 it needs --yes or --allow-eviction.
+With --assert or --baseline: 0 all checks
 passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
 		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000
   brokerlab bench connections --bootstrap-server localhost:9093 --command-config client.properties \
@@ -199,7 +200,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	result, err := connbench.Run(ctx, options)
 	p.Stop()
 	if result == nil {
-		return o.wrongPID(err)
+		return o.notStarted(err)
 	}
 	if err == nil && result.Verdict.Kind == connbench.EndInterrupted {
 		err = &cli.ExitError{Code: 1}

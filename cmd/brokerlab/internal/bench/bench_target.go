@@ -38,6 +38,7 @@ type benchTarget struct {
 	user     string
 	subnets  []string
 	tls      benchTLS
+	eviction evictionGuard
 }
 
 func (o *benchTarget) flags(c *cobra.Command) {
@@ -55,6 +56,7 @@ func (o *benchTarget) flags(c *cobra.Command) {
 	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from (default: all)")
 	f.Lookup("subnet").DefValue = ""
 	o.tls.flags(c)
+	o.eviction.flags(c)
 }
 
 func (o *benchTarget) given() bool { return o.Servers != "" || o.lab != "" }
@@ -89,12 +91,12 @@ func interrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// wrongPID makes a usage error of err if it says that --pid is not the target's process.
-func (o *benchTarget) wrongPID(err error) error {
+// notStarted makes a usage error of err if it says that --pid is not the target's process, or that a flag must allow the run.
+func (o *benchTarget) notStarted(err error) error {
 	if len(o.pids) > 0 && errors.Is(err, connbench.ErrWrongProcess) {
 		return cli.Usage("--pid: " + err.Error())
 	}
-	return err
+	return o.eviction.explain(err)
 }
 
 // target is what will be loaded.
@@ -141,6 +143,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *target, m
 	if err := allowed(ctx, env, names, most, yes); err != nil {
 		return err
 	}
+	o.eviction.apply(env, t.options)
 	var d net.Dialer
 	t.dial = d.DialContext
 	for i, name := range names {

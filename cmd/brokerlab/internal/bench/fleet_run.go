@@ -38,6 +38,7 @@ type fleetRunOptions struct {
 	records      string
 	clientID     string
 	yes          bool
+	eviction     evictionGuard
 	format       cli.Format
 }
 
@@ -54,7 +55,8 @@ one run uses a topic at a time; another waits up to --wait for it to end. If a w
 LOST and are not reassigned. A worker that joins during a run takes part in the next one.
 
 Clients are divided evenly between the servers of --target. The coordinator resolves their names and verifies their
-certificates once; workers connect to those addresses and accept only those certificates.
+certificates once; workers connect to those addresses and accept only those certificates. It also reads their configs: a run
+that could make a broker disconnect its other clients needs --allow-eviction.
 
 Exit status: 0 every client connected and stayed connected; 1 some did not, or an assignment was lost; 2 the run could not
 start.`,
@@ -80,6 +82,7 @@ start.`,
 	f.StringVar(&o.records, "records-topic", "", "the `topic` of --target that clients produce to or request metadata for")
 	f.StringVar(&o.clientID, "client-id", "", "the clients' `id`")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not on loopback")
+	o.eviction.flags(c)
 	cli.AddFormat(c, &o.format)
 	if err := c.MarkFlagRequired("target"); err != nil {
 		panic(err) // the flag was added above
@@ -88,7 +91,7 @@ start.`,
 }
 
 // plan is the whole fleet: a group for each server.
-func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env) (fleet.Plan, error) {
+func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress) (fleet.Plan, error) {
 	plan := fleet.Plan{Rate: o.rate}
 	names, config, err := cli.LoadClient(env, o.target, o.targetConfig)
 	if err != nil {
@@ -97,6 +100,8 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env) (fleet.Plan, er
 	if refused := allowed(ctx, env, names, o.connections, o.yes); refused != nil {
 		return plan, refused
 	}
+	t := &target{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
+	defer t.release()
 	s := config.Security
 	for i, name := range names {
 		g := fleet.Group{
@@ -110,21 +115,19 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env) (fleet.Plan, er
 		if g.Target, err = connbench.Resolve(ctx, name); err != nil {
 			return plan, fmt.Errorf("connect to %s: %w", name, err)
 		}
-		if s.TLS != nil {
-			bounded, cancel := context.WithTimeout(ctx, config.RequestTimeout)
-			var d net.Dialer
-			var pin string
-			g.TLS, pin, err = connbench.Prepare(bounded, d.DialContext, name, g.Target, s.TLS)
-			cancel()
-			if err != nil {
-				return plan, err
-			}
-			g.TLS.Pin = pin
+		if err = t.add(ctx, config, connbench.Target{Name: name, Addr: g.Target}, name); err != nil {
+			return plan, err
 		}
+		g.TLS = t.options.TLS
+		g.TLS.Pin = t.options.Targets[i].Pin
 		plan.Groups = append(plan.Groups, g)
 	}
-	err = plan.Validate()
-	return plan, err
+	if err = plan.Validate(); err != nil || o.eviction.allow {
+		return plan, err
+	}
+	p.Set("reading the limits of the target")
+	o.eviction.apply(env, t.options)
+	return plan, o.eviction.explain(connbench.CheckEviction(ctx, t.options))
 }
 
 func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
@@ -145,7 +148,7 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	plan, err := o.plan(ctx, env)
+	plan, err := o.plan(ctx, env, p)
 	if err != nil {
 		if _, ok := errors.AsType[*cli.ExitError](err); ok {
 			return err

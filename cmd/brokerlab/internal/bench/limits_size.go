@@ -100,7 +100,7 @@ func runLimitsSize(ctx context.Context, env cli.Env, o *limitsSizeOptions) error
 	})
 	p.Stop()
 	if err != nil {
-		return o.wrongPID(err)
+		return o.notStarted(err)
 	}
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, z)

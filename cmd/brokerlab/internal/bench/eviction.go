@@ -1,0 +1,40 @@
+//go:build linux
+
+package bench
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+)
+
+// evictionGuard is the flag --allow-eviction of the commands that load a broker outside a lab.
+type evictionGuard struct{ allow bool }
+
+func (g *evictionGuard) flags(c *cobra.Command) {
+	c.Flags().BoolVar(&g.allow, "allow-eviction", false,
+		"load the inter-broker listener even if the broker may then disconnect other clients to stay within max.connections; --yes does not imply it")
+}
+
+func (g *evictionGuard) apply(env cli.Env, o *connbench.Options) {
+	o.RefuseEviction = !g.allow
+	o.Warn = func(text string) {
+		if cli.IsTerminal(env.Stderr) {
+			fmt.Fprint(env.Stderr, "\r\x1b[K") // the progress line
+		}
+
+		fmt.Fprintln(env.Stderr, cli.Fold("brokerlab: warning: "+cli.Shown(text), cli.TableWidth))
+	}
+}
+
+// explain adds the remedies to a refusal, and returns other errors as they are.
+func (*evictionGuard) explain(err error) error {
+	if !errors.Is(err, connbench.ErrEviction) {
+		return err
+	}
+	return &cli.ExitError{Code: 2, Err: fmt.Errorf("not started: %w. Use another listener, or give --allow-eviction", err)}
+}

@@ -1,0 +1,61 @@
+package e2e
+
+import (
+	"net"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+func TestLoadOnTheInterBrokerListenerNeedsConsentToEvictOtherClients(t *testing.T) {
+	b := startBroker(t, "max.connections=30", "inter.broker.listener.name=PLAINTEXT")
+	target := b.address("PLAINTEXT")
+	bench := []string{"bench", "connections", "--bootstrap-server", target, "--settle", "0", "--yes", "--max"}
+	clients := make([]unix.PollFd, 10)
+	for i := range clients {
+		s := boundSocket(t, netip.MustParseAddrPort("127.1.1.1:0"), false)
+		must(t, s.connect(netip.MustParseAddrPort(b.address("SASL_PLAINTEXT"))))
+		clients[i] = unix.PollFd{Fd: int32(s.fd), Events: unix.POLLIN}
+	}
+	evicted := func() (n int) {
+		must(t, uninterrupted(func() (err error) { n, err = unix.Poll(clients, 0); return err }))
+		return n
+	}
+	brokerlab(t, slices.Concat(bench, []string{"5"})...).want(t, 0, "all 5 connections are up")
+	brokerlab(t, slices.Concat(bench, []string{"25"})...).want(t, 2, "max.connections=30", "--allow-eviction")
+	brokerlab(t, "fleet", "run", "--bootstrap-server", target, "--topic", "fleet", "--target", target, "--connections", "25", "--yes", "--wait", "1s").
+		want(t, 2, "--allow-eviction")
+	if n := evicted(); n != 0 {
+		t.Fatalf("%d clients were disconnected without --allow-eviction", n)
+	}
+	brokerlab(t, slices.Concat(bench, []string{"25", "--allow-eviction"})...).want(t, 0, "all 25 connections are up")
+	kit.Eventually(t, "the broker has disconnected other clients", func() bool { return evicted() > 0 })
+}
+
+func TestABenchNamesTheDescriptorLimitOfABrokerWithALargeReserve(t *testing.T) {
+	kit.Long(t, "it opens 20,000 connections")
+	const files = 19200 // of which the broker reserves 300
+	var limit unix.Rlimit
+	if must(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &limit)); limit.Max < files {
+		t.Skipf("the descriptor limit is below %d", files)
+	}
+	address := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(files), path(t), "broker", "-o", "node.id=1",
+		"-o", "listeners=PLAINTEXT://"+address, "-o", "log.dirs="+t.TempDir(), "-o", "kernel.accounting=off")
+	background(t, cmd)
+	kit.Eventually(t, "the broker listens", func() bool {
+		c, err := net.Dial("tcp", address)
+		return err == nil && c.Close() == nil
+	})
+	p := finish(t, "bench", "connections", "--bootstrap-server", address, "--pid", strconv.Itoa(cmd.Process.Pid), "--steps", strconv.Itoa(files), "--settle", "0")
+	if !strings.Contains(p.log.String(), "of its 19,200 file descriptors") {
+		t.Errorf("the verdict does not name the descriptor limit:\n%s", p.said())
+	}
+}
