@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"encoding/binary"
 	"errors"
 	"net/netip"
 	"os"
@@ -38,7 +37,7 @@ func strayReset(t *testing.T, to netip.AddrPort) {
 	sum = sum&0xffff + sum>>16
 	var segment []byte
 	for _, word := range []uint16{fromPort, to.Port(), 0, 0, 0, 0, headerAndRST, 0, ^uint16(sum), 0} {
-		segment = binary.BigEndian.AppendUint16(segment, word)
+		segment = append(segment, byte(word>>8), byte(word))
 	}
 	must(t, unix.Sendto(fd, segment, 0, sockaddr(to)))
 }
