@@ -43,7 +43,8 @@ func TestABenchNamesTheDescriptorLimitOfABrokerWithALargeReserve(t *testing.T) {
 	kit.Long(t, "it opens 20,000 connections")
 	const files = 19200 // of which the broker reserves 300
 	var limit unix.Rlimit
-	if must(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &limit)); limit.Max < files {
+	must(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &limit))
+	if limit.Max < files {
 		t.Skipf("the descriptor limit is below %d", files)
 	}
 	address := "127.0.0.1:" + strconv.Itoa(kit.FreePort())

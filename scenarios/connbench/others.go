@@ -34,9 +34,9 @@ func (o *others) on(listener string) (n int) {
 func othersBefore(ctx context.Context, t *Target, l *Limits) *others {
 	var o *others
 	if c, ok := t.Control.(*Cluster); ok {
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
-		if listeners := c.describedListeners(ctx); len(listeners) > 0 {
+		if listeners := c.describedListeners(bounded); len(listeners) > 0 {
 			o = &others{byListener: map[string]int{}}
 			for i := range listeners {
 				o.byListener[listeners[i].ListenerName] = int(listeners[i].Connections)

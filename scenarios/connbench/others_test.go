@@ -74,7 +74,8 @@ func TestALimitThatOtherClientsHelpToFillIsNamed(t *testing.T) {
 		e := seen(limits, evenly(117, 1000), false)
 		e.rest = &others{byListener: map[string]int{"SSL": 20, "INTERNAL": 5}}
 		v := Verdict{Connections: 117}
-		if v.attribute(e.waited(client(fleet.TimedOut, time.Second, 2*time.Second)), ""); !strings.Contains(v.Text, want) {
+		v.attribute(e.waited(client(fleet.TimedOut, time.Second, 2*time.Second)), "")
+		if !strings.Contains(v.Text, want) {
 			t.Errorf("verdict with %s = %q, want %q", limits, v.Text, want)
 		}
 	}

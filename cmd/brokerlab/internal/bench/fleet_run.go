@@ -115,7 +115,8 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress
 		if g.Target, err = connbench.Resolve(ctx, name); err != nil {
 			return plan, fmt.Errorf("connect to %s: %w", name, err)
 		}
-		if err = t.add(ctx, config, connbench.Target{Name: name, Addr: g.Target}, name); err != nil {
+		err = t.add(ctx, config, connbench.Target{Name: name, Addr: g.Target}, name)
+		if err != nil {
 			return plan, err
 		}
 		g.TLS = t.options.TLS
