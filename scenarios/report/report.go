@@ -15,6 +15,8 @@ import (
 
 	"github.com/onsi/ginkgo/v2/types"
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
 // Schema names the shape of report.json. It changes when a field changes its meaning or goes; new fields may come.
@@ -298,7 +300,7 @@ func Reset(folder string) error {
 		return fmt.Errorf("create the report directory: %w", err)
 	}
 	for _, name := range []string{JSONFile, JUnitFile, HTMLFile} {
-		if err := os.Remove(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := discard(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove the earlier report: %w", err)
 		}
 	}
@@ -309,10 +311,21 @@ func Reset(folder string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
+// discard removes a file. Of a symbolic link it empties the target, and it leaves a device or a pipe alone.
+func discard(path string) error {
+	if outfile.IsStream(path) {
+		return nil
+	}
+	if _, err := os.Readlink(path); err == nil {
+		return os.Truncate(path, 0)
+	}
+	return os.Remove(path)
+}
+
 // Write makes the three files in folder, which is made if it is missing.
 func (r *Report) Write(folder string) error {
-	if err := Reset(folder); err != nil {
-		return err
+	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
+		return fmt.Errorf("create the report directory: %w", err)
 	}
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
@@ -330,7 +343,7 @@ func (r *Report) Write(folder string) error {
 }
 
 func writeFile(folder, name string, content []byte) error {
-	if err := os.WriteFile(filepath.Join(folder, name), content, 0o644); err != nil { //nolint:gosec // a report is for everyone to read
+	if err := outfile.Write(filepath.Join(folder, name), content, 0o644); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	return nil

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 
-	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -106,6 +104,9 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err := cli.CheckOutputPath("--output", o.output); err != nil {
 		return err
 	}
+	if err := cli.CheckNotInput("--output", o.output, []string{o.Config, o.properties}); err != nil {
+		return err
+	}
 	to, err := o.format()
 	if err != nil {
 		return err
@@ -135,7 +136,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 		_, err = io.Copy(env.Stdout, &text)
 		return err
 	}
-	return cli.OutputError("--output", o.output, renameio.WriteFile(o.output, text.Bytes(), 0o644, renameio.WithTempDir(filepath.Dir(o.output))))
+	return cli.WriteOutput("--output", o.output, text.Bytes())
 }
 
 // unique leaves the first of equal rules, in their order.

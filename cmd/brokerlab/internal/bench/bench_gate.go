@@ -100,7 +100,7 @@ func (o *benchGate) writeJUnit(r *benchgate.Report) error {
 	if err != nil {
 		return err
 	}
-	return writeOutput("--junit", o.junit, text)
+	return cli.WriteOutput("--junit", o.junit, text)
 }
 
 // printChecks prints a line for each check, under the name of its run where there are several.

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -46,27 +45,18 @@ func (o *benchOptions) checkOutputsDiffer() error {
 		taken = append(taken, flagFile{"--compare", path})
 	}
 	for _, out := range o.outputs() {
+		if err := cli.CheckNotInput(out.flag, out.path, []string{o.Config}); err != nil {
+			return err
+		}
 		for _, other := range taken {
 			harmless := out.flag == "--save" && (other.flag == "--compare" || other.flag == "--save")
-			if !harmless && other.path != "" && sameFile(out.path, other.path) {
+			if !harmless && cli.SameFile(out.path, other.path) {
 				return cli.Usage(fmt.Sprintf("%s %s would overwrite the file of %s", out.flag, out.path, other.flag))
 			}
 		}
 		taken = append(taken, out)
 	}
 	return nil
-}
-
-// sameFile reports whether a and b are one regular file, or will be.
-func sameFile(a, b string) bool {
-	infoA, errA := os.Stat(a)
-	infoB, errB := os.Stat(b)
-	if errA == nil && errB == nil {
-		return infoA.Mode().IsRegular() && os.SameFile(infoA, infoB)
-	}
-	a, errA = filepath.Abs(a)
-	b, errB = filepath.Abs(b)
-	return errA == nil && errB == nil && a == b
 }
 
 // checkOutputsWritable finds a bad path before the run. It changes no file.
@@ -76,10 +66,6 @@ func (o *benchOptions) checkOutputsWritable() error {
 		errs = append(errs, cli.CheckOutputPath(out.flag, out.path))
 	}
 	return errors.Join(errs...)
-}
-
-func writeOutput(flag, path string, content []byte) error {
-	return cli.OutputError(flag, path, os.WriteFile(path, content, 0o666)) //nolint:gosec // the umask decides who may read a report
 }
 
 // saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
@@ -135,7 +121,7 @@ func (o *benchOptions) saveRuns(runs []connbench.Named) error {
 		var text bytes.Buffer
 		err := cli.PrintJSON(&text, r.Result)
 		if err == nil {
-			err = writeOutput("--save", path, text.Bytes())
+			err = cli.WriteOutput("--save", path, text.Bytes())
 		}
 		errs = append(errs, err)
 	}
@@ -154,7 +140,7 @@ func (o *benchOptions) writeReport(all []connbench.Named) error {
 	if err != nil {
 		return err
 	}
-	return writeOutput("--report", o.report, text)
+	return cli.WriteOutput("--report", o.report, text)
 }
 
 // benchDocument is the JSON output. The fields of a single measured run are at its top level.

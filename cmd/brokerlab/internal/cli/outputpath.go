@@ -6,8 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
 // CheckOutputPath returns an error if the file that flag names cannot be written. Commands call it before they start their work.
@@ -17,6 +22,45 @@ func CheckOutputPath(flag, path string) error {
 		return nil
 	}
 	return OutputError(flag, path, writable(path))
+}
+
+// CheckNotInput returns an error if the output file that flag names is one of the inputs, or a key store or trust store that one of
+// the properties files names. Properties files count as inputs. Empty paths are ignored.
+func CheckNotInput(flag, path string, properties []string, inputs ...string) error {
+	inputs = slices.Concat(inputs, properties)
+	for _, name := range properties {
+		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+			continue
+		}
+		if file, err := javaprops.Load(name); err == nil { // the command reports an invalid file
+			for key, value := range file.Map() {
+				if strings.HasSuffix(key, "store.location") {
+					inputs = append(inputs, strings.TrimSpace(value))
+				}
+			}
+		}
+	}
+	if slices.ContainsFunc(inputs, func(input string) bool { return SameFile(path, input) }) {
+		return Usage(fmt.Sprintf("%s is an input and would be replaced: choose another name with %s", path, flag))
+	}
+	return nil
+}
+
+// SameFile reports whether a and b are one regular file, or will be. An empty path is no file.
+func SameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA == nil && errB == nil {
+		return infoA.Mode().IsRegular() && os.SameFile(infoA, infoB)
+	}
+	absA, errA := filepath.Abs(a)
+	absB, errB := filepath.Abs(b)
+	return a != "" && b != "" && errA == nil && errB == nil && absA == absB
+}
+
+// WriteOutput writes the file that flag names with [outfile.Write]. A new file has mode 0644 without the umask.
+func WriteOutput(flag, path string, content []byte) error {
+	return OutputError(flag, path, outfile.Write(path, content, 0o644))
 }
 
 // OutputError adds the flag and the path to an error from writing an output file. It returns nil if err is nil.

@@ -163,7 +163,8 @@ func TestKafkaAgentWritesTheJarForEveryUser(t *testing.T) {
 	if err := os.Symlink(jar, link); err != nil {
 		t.Fatal(err)
 	}
-	for _, output := range []string{dir, link, filepath.Join(dir, "missing", "agent.jar")} {
+	expectOutput(t, "kafka agent", run(t, "brokerlab", "kafka", "agent", "-o", link), 0, "-javaagent:"+link)
+	for _, output := range []string{dir, filepath.Join(dir, "missing", "agent.jar")} {
 		expectOutput(t, "kafka agent -o "+output, run(t, "brokerlab", "kafka", "agent", "-o", output), 1, "--output")
 	}
 	expectOutput(t, "kafka agent", run(t, "brokerlab", "kafka", "agent"), 2, "--output")

@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
 func newKafkaAgent(env cli.Env) *cobra.Command {
@@ -40,16 +40,16 @@ func writeAgent(env cli.Env, output string) error {
 	if err := cli.CheckOutputPath("--output", output); err != nil {
 		return err
 	}
-	if info, err := os.Lstat(output); err == nil && !info.Mode().IsRegular() {
-		return cli.OutputError("--output", output, errors.New("is not a regular file"))
-	}
+	_, absent := os.Stat(output)
 	path, err := filepath.Abs(output)
 	if err == nil {
-		const everybodyReads = 0o644 // Kafka's user is seldom the caller
-		err = renameio.WriteFile(path, kafkaagent.Jar(), everybodyReads, renameio.WithStaticPermissions(everybodyReads))
+		err = cli.WriteOutput("--output", output, kafkaagent.Jar())
 	}
-	if err != nil {
-		return cli.OutputError("--output", output, err)
+	if err == nil && absent != nil {
+		err = os.Chmod(output, 0o644) //nolint:gosec // whatever the umask: Kafka's user is seldom the caller
+	}
+	if err != nil || outfile.IsStream(output) {
+		return err
 	}
 	_, err = fmt.Fprintf(env.Stdout, "Add to Kafka's KAFKA_OPTS: -javaagent:%s\n", path)
 	return err

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/aclsource"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
@@ -258,8 +258,11 @@ func (o *labInitOptions) load(ctx context.Context, env cli.Env) (loaded *aclsour
 	return loaded, err
 }
 
-// path is where a file is written: beside the output file, or in the working directory.
+// path is where a file is written: beside the output file, or in the working directory if that is a device or a pipe.
 func (o *labInitOptions) path(f reproduce.File) string {
+	if f.Name != filepath.Base(o.output) && outfile.IsStream(o.output) {
+		return f.Name
+	}
 	return filepath.Join(filepath.Dir(o.output), f.Name)
 }
 
@@ -275,7 +278,7 @@ func (o *labInitOptions) write(env cli.Env, files []reproduce.File) error {
 		}
 	}
 	for _, f := range onDisk {
-		if err := os.WriteFile(o.path(f), f.Content, 0o644); err != nil { //nolint:gosec // a lab file has no secrets
+		if err := cli.WriteOutput("--output", o.path(f), f.Content); err != nil {
 			return err
 		}
 	}
@@ -287,19 +290,10 @@ func (o *labInitOptions) write(env cli.Env, files []reproduce.File) error {
 }
 
 func (o *labInitOptions) mayWrite(path string) error {
-	existing, err := os.Stat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && existing.IsDir():
-		return cli.CheckOutputPath("--output", path)
-	case err != nil:
+	if err := cli.CheckNotInput("--output", path, []string{o.source.Properties, o.Config}, slices.Concat(o.source.Files, o.connections)...); err != nil {
 		return err
 	}
-	for _, input := range slices.Concat([]string{o.source.Properties, o.Config}, o.source.Files, o.connections) {
-		if info, err := os.Stat(input); err == nil && os.SameFile(existing, info) {
-			return fmt.Errorf("%s is an input and would be replaced: choose another name with --output", path)
-		}
-	}
-	if !o.force {
+	if existing, err := os.Stat(path); err == nil && !existing.IsDir() && !outfile.IsStream(path) && !o.force {
 		return fmt.Errorf("%s already exists: use --force to replace it", path)
 	}
 	return cli.CheckOutputPath("--output", path)

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/examples"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
 func listExamples(w io.Writer, f cli.Format) error {
@@ -62,7 +63,7 @@ func writeExample(w io.Writer, name string, force bool) error {
 		if bytes.HasPrefix(e.Content(i), []byte("#!")) {
 			mode = 0o755
 		}
-		err = os.WriteFile(file, e.Content(i), mode)
+		err = outfile.Write(file, e.Content(i), mode)
 		if err != nil {
 			return err
 		}

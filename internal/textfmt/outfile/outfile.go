@@ -1,0 +1,139 @@
+// Package outfile writes the output files of commands. It never leaves part of a file, and never replaces a device, a pipe or a
+// symbolic link.
+package outfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/google/renameio/v2"
+)
+
+// Write writes content to path, following symbolic links. A regular file is replaced whole or not at all, and keeps its mode and,
+// where permitted, its owner. A new file gets perm without the umask. A stream (see [IsStream]) is written to.
+func Write(path string, content []byte, perm fs.FileMode) error {
+	old, err := os.Stat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	target, descriptor := resolve(path)
+	if descriptor >= 0 || old != nil && !old.Mode().IsRegular() {
+		return writeStream(path, descriptor, content)
+	}
+	err = replace(target, content, perm, old)
+	// The directory is read-only, the file is a mount point as in a container, or the temporary name is too long.
+	for _, cannotRename := range []error{fs.ErrPermission, syscall.EROFS, syscall.EBUSY, syscall.ENAMETOOLONG} {
+		if errors.Is(err, cannotRename) {
+			return overwrite(target, content, perm)
+		}
+	}
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
+		cause.Path = path // not the temporary file
+	}
+	return err
+}
+
+// IsStream reports whether path is a device, a pipe, a socket or a file descriptor of this process, such as /dev/stdout.
+func IsStream(path string) bool {
+	info, err := os.Stat(path)
+	_, descriptor := resolve(path)
+	return err == nil && !info.IsDir() && (descriptor >= 0 || !info.Mode().IsRegular())
+}
+
+// resolve follows links to a file, which need not exist. If they lead to a file descriptor it returns that too, otherwise -1.
+func resolve(path string) (target string, descriptor int) {
+	const mostLinks = 40
+	descriptors, _ := filepath.EvalSymlinks("/dev/fd") // without it, no path names a descriptor
+	for range mostLinks {
+		dir, name := filepath.Split(path)
+		dir, err := filepath.EvalSymlinks(dir + ".")
+		if err != nil {
+			break
+		}
+		if n, notNumber := strconv.Atoi(name); notNumber == nil && dir == descriptors {
+			return path, n
+		}
+		next, err := os.Readlink(path)
+		if err != nil {
+			return filepath.Join(dir, name), -1
+		}
+		if path = next; !filepath.IsAbs(next) {
+			path = dir + "/" + next // Join would remove ".." after a link
+		}
+	}
+	return path, -1
+}
+
+func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
+	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
+	if err != nil {
+		return err
+	}
+	defer f.Cleanup() //nolint:errcheck // the error of the write matters more
+	if old != nil {
+		if owner, ok := old.Sys().(*syscall.Stat_t); ok {
+			_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may give a file away
+		}
+	}
+	if _, err = f.Write(content); err != nil {
+		return err
+	}
+	return f.CloseAtomicallyReplace()
+}
+
+// overwrite writes a file in place. It first extends the file, so that a full disk leaves the old content.
+func overwrite(path string, content []byte, perm fs.FileMode) (err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, perm)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	shared := min(size, int64(len(content)))
+	if _, err = f.Write(content[shared:]); err != nil {
+		return errors.Join(err, f.Truncate(size))
+	}
+	if _, err = f.WriteAt(content[:shared], 0); err != nil {
+		return err
+	}
+	return f.Truncate(int64(len(content)))
+}
+
+func writeStream(path string, descriptor int, content []byte) (err error) {
+	if descriptor >= 0 {
+		descriptor, err = syscall.Dup(descriptor) // opening it again would lose its offset
+	} else {
+		descriptor, err = openStream(path)
+	}
+	if err != nil {
+		return &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	f := os.NewFile(uintptr(descriptor), path)
+	_, err = f.Write(content)
+	return errors.Join(err, f.Close())
+}
+
+// openStream waits only briefly for the reader of a named pipe, because Ctrl-C does not interrupt a blocking open.
+func openStream(path string) (int, error) {
+	const timeout = 5 * time.Second
+	for began := time.Now(); time.Since(began) < timeout; <-time.After(10 * time.Millisecond) {
+		fd, err := syscall.Open(path, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY|syscall.O_CLOEXEC, 0)
+		if err == nil {
+			return fd, syscall.SetNonblock(fd, false)
+		}
+		if info, _ := os.Stat(path); !errors.Is(err, syscall.ENXIO) || info == nil || info.Mode().Type() != fs.ModeNamedPipe {
+			return -1, err
+		}
+	}
+	return -1, fmt.Errorf("no process opened the pipe for reading within %v", timeout)
+}
