@@ -168,7 +168,7 @@ const longestQuote = 200
 func shorten(text string) string { return shortenTo(text, longestQuote) }
 
 // secret matches a password in a command or a properties file that was copied with the ACLs, up to the end of the text.
-var secret = regexp.MustCompile(`(?is)((?:pass|secret|jaas\.config)[\w.-]*\s*=|--(?:password|secret|api-secret)\s).+`)
+var secret = regexp.MustCompile(`(?is)((?:pass|secret|jaas\.config|\buser_)[\w.@-]*\s*=|\.(?:password|secret|jaas\.config)\s*:\s|PRIVATE KEY-----|--(?:password|secret|api-secret)\s).+`)
 
 func shortenTo(text string, most int) string {
 	text = secret.ReplaceAllString(text, "$1…")

@@ -87,6 +87,9 @@ func load(r io.Reader, name string, f Format) (*reading, error) {
 	if err != nil {
 		return nil, err
 	}
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("-----BEGIN ")) { // problems would quote the lines of a key
+		return nil, fmt.Errorf("%s: this is a PEM key or certificate, not an ACL file", name)
+	}
 	p := &reading{name: name}
 	text = p.trimNoise(text)
 	empty := len(bytes.TrimSpace(text)) == 0

@@ -77,8 +77,7 @@ func (p *parser) at(offset int64, err error) error {
 func (p *parser) document() (*document, error) {
 	rest := p.text[p.start:]
 	if rest[0] != '{' {
-		first, _, _ := bytes.Cut(rest[:min(len(rest), 200)], []byte("\n"))
-		return nil, p.at(0, fmt.Errorf("not a snapshot: want a JSON object, found %.40q: %s, without its standard error", bytes.TrimSpace(first), source))
+		return nil, p.at(0, fmt.Errorf("not a snapshot: want a JSON object, found other text: %s, without its standard error", source))
 	}
 	p.decoder = json.NewDecoder(bytes.NewReader(rest))
 	d := &document{name: fmt.Sprintf("%s:%d", p.name, p.line+1)}

@@ -114,7 +114,7 @@ func TestOtherFilesAreRefusedWithTheirLine(t *testing.T) {
 	changed := func(old, text string) string { return good + strings.Replace(good, old, text, 1) }
 	for text, want := range map[string]string{
 		" \n":                                 "1.json: the snapshot is empty",
-		"CONNECTION-ID  PRINCIPAL\n":          `1.json:1: not a snapshot: want a JSON object, found "CONNECTION-ID  PRINCIPAL"`,
+		"CONNECTION-ID  PRINCIPAL\n":          `1.json:1: not a snapshot: want a JSON object, found other text`,
 		good + "brokerlab: node 2 failed":     "1.json:3: not a snapshot",
 		"[" + plainRow + "]":                  "1.json:1: not a snapshot",
 		plainRow:                              "1.json:1: not a snapshot: the object has no list of connections",

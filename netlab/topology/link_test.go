@@ -39,7 +39,7 @@ func TestInvalidLinksAreReportedAtTheirKey(t *testing.T) {
 		"{loss: NaN%}":            `lab.yaml:5:12: invalid loss "NaN%"`,
 		"{idle-timeout: 25h}":     `lab.yaml:5:12: invalid idle-timeout "25h"`,
 		"{idle_timeout: 1s}":      `lab.yaml:5:12: unknown key "idle_timeout": did you mean "idle-timeout"?`,
-		"80ms":                    `lab.yaml:5:5: is "80ms": want a mapping`,
+		"80ms":                    `lab.yaml:5:5: is text: want a mapping`,
 	} {
 		_, err := topology.Parse("lab.yaml", []byte("name: x\nsubnets:\n  a:\n    cidr: 10.1.0.0/24\n    link: "+link+"\n"))
 		if err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "\n") {

@@ -146,11 +146,11 @@ func (r *report) syntax(err error) {
 	if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
 		p := at.GetToken().Position
 		r.places["syntax"] = place{max(p.Line, 1), max(p.Column, 1)}
-		hint := ""
-		if strings.HasPrefix(at.GetMessage(), "invalid header option") { // YAML takes > for the start of a block of text
-			hint = ` (a value that begins with > needs quotes, as in "> 4s")`
+		message := at.GetMessage()
+		if strings.HasPrefix(message, "invalid header option") { // YAML takes > for the start of a block of text, and quotes the rest
+			message = `invalid header option (a value that begins with > needs quotes, as in "> 4s"; so does one with |)`
 		}
-		r.at("syntax", "%s%s", at.GetMessage(), hint)
+		r.at("syntax", "%s", message)
 		return
 	}
 	r.at("", "%s", strings.SplitN(err.Error(), "\n", 2)[0])
@@ -240,10 +240,22 @@ func (d *decoder) object(path string, n ast.Node, to reflect.Value, depth int) {
 	for _, e := range entries {
 		field, known := fields[e.key]
 		if !known {
-			d.at(e.path, "unknown key %q%s", e.key, keyHint(e.key, to))
+			d.unknownKey(e, to)
 			continue
 		}
 		d.value(e.path, e.value, field, depth+1)
+	}
+}
+
+// unknownKey reports a key without the password that a slip has made part of it, as in {password=x} or {password: x,y}.
+func (d *decoder) unknownKey(e entry, object reflect.Value) {
+	switch i := strings.IndexAny(e.key, "=:"); {
+	case i >= 0:
+		d.at(e.path, "unknown key %q: write KEY: VALUE, with a space after the colon", e.key[:i+1]+"…")
+	case object.Type() == reflect.TypeFor[FileUser]() && e.value.Type() == ast.NullType:
+		d.at(e.path, "unknown key without a value: a password with a comma needs quotes")
+	default:
+		d.at(e.path, "unknown key %q%s", e.key, keyHint(e.key, object))
 	}
 }
 
@@ -413,7 +425,7 @@ func scalarText(n ast.Node) string {
 	return ""
 }
 
-// kindOf names what n is, in words of a person.
+// kindOf names what n is. It never quotes the value, which may be a password or a whole properties file.
 func kindOf(n ast.Node) string {
 	switch n.(type) {
 	case *ast.MappingNode, *ast.MappingValueNode:
@@ -421,7 +433,7 @@ func kindOf(n ast.Node) string {
 	case *ast.SequenceNode:
 		return "a list"
 	case ast.ScalarNode:
-		return fmt.Sprintf("%q", scalarText(n))
+		return "text"
 	}
 	return "something else"
 }

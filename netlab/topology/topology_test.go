@@ -168,7 +168,7 @@ func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
 			"9:3: subnet \"g\" has both cidr and count",
 		}},
 		{"wrong types", "name: [x]\nnodes: 5\nsubnets: {a: {count: many, from: 10.0.0.0/8, cidr: {a: b}}}", []string{
-			"1:1: is a list: want a single value", "2:1: is \"5\": want a mapping", "3:15: \"many\" is not a whole number", "3:46: is a mapping: want a list",
+			"1:1: is a list: want a single value", "2:1: is text: want a mapping", "3:15: \"many\" is not a whole number", "3:46: is a mapping: want a list",
 		}},
 		{"anchors", "name: &n x\nsubnets: {a: {cidr: *n}}", []string{"1:1: anchors", "2:15: anchors"}},
 		{"listeners", "name: x\nnodes:\n  b:\n    kind: broker\n    listeners: [PLAINTEXT://:70000, nonsense, CLIENTS://:9092, 'SSL://:1', 'SSL://:2']\n    expose: [1, 0, 2, 2]", []string{
