@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -26,7 +27,7 @@ type program struct {
 	name     string // "": it has none
 	title    string // in messages
 	at       topology.Position
-	log      programLog
+	log      programOutput
 	lab      string
 	mark     string // an environment variable that only its processes have
 	pid      int
@@ -71,23 +72,24 @@ func (r *run) exec(ctx context.Context, s *topology.Step) error {
 func (r *run) startProgram(ctx context.Context, s *topology.Step) (*program, error) {
 	p := &program{
 		name: s.Program.Name, title: fmt.Sprintf("program of line %d", s.At.Line), at: s.At, lab: r.live.Name(),
-		log:  programLog{path: filepath.Join(r.live.Folder(), fmt.Sprintf("step-%d.log", r.step.Number))},
 		mark: "BROKERLAB_STEP=" + strconv.Itoa(r.step.Number), ended: make(chan struct{}), left: make(chan []process, 1),
 	}
 	if p.name != "" {
 		p.title = fmt.Sprintf("program %s of line %d", p.name, s.At.Line)
 	}
+	var pattern *regexp.Regexp
 	later := r.lab.Scenario.Steps[r.step.Number-1:]
 	for i := range later {
 		if later[i].Exit != nil && (i == 0 || slices.Contains(later[i].Programs, p.name)) {
-			p.expected = exitPrefix + strconv.Itoa(later[i].Exit.Status)
+			p.expected, pattern = exitPrefix+strconv.Itoa(later[i].Exit.Status), later[i].Exit.Output
 			break
 		}
 	}
-	out, err := os.Create(p.log.path)
+	log, out, err := newCappedLog(filepath.Join(r.live.Folder(), fmt.Sprintf("step-%d.log", r.step.Number)), pattern)
 	if err != nil {
 		return nil, err
 	}
+	p.log = log
 	started := make(chan int, 1)
 	c := netlab.Command{Args: s.Program.Cmd, Dir: r.lab.Scenario.Dir, Stdout: out, Stderr: out, Started: func(p *os.Process) { started <- p.Pid }}
 	c.Env = []string{"BROKERLAB_LAB=" + r.live.Name(), "BROKERLAB_LAB_DIR=" + r.live.Folder(), p.mark}
