@@ -37,6 +37,9 @@ type Options struct {
 	NoIPv6 string
 	// Progress, unless nil, is told what [Up] does.
 	Progress func(string)
+	// Temporary makes the owner remove a lab that [Up] builds when the calling process exits or is killed, unless [Lab.Keep] was
+	// called.
+	Temporary bool
 }
 
 func (o Options) home(name string) home {
@@ -194,6 +197,9 @@ func (h home) complete(ctx context.Context, lab *topology.Lab, o Options) (faile
 // raise makes the lab's folder and owner and waits for the owner to build the rest.
 func (h home) raise(ctx context.Context, lab *topology.Lab, o Options) error {
 	s := &state{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
+	if o.Temporary {
+		s.Creator = os.Getpid()
+	}
 	why := o.NoIPv6
 	if why == "" {
 		if err := IPv6(); err != nil {

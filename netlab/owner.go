@@ -64,7 +64,8 @@ type KernelNode struct {
 	Ports       []uint16
 }
 
-// Run builds the lab whose folder [Up] prepared and serves it until ctx ends or the process is killed.
+// Run builds the lab whose folder [Up] prepared and serves it until ctx ends or the process is killed. It removes a
+// temporary lab whose creator has exited.
 func (o *Owner) Run(ctx context.Context, folder string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -92,7 +93,12 @@ func (o *Owner) Run(ctx context.Context, folder string) error {
 		return err
 	}
 	var all sync.WaitGroup
-	defer all.Wait()
+	abandoned := false
+	all.Go(func() {
+		if abandoned = o.abandoned(ctx); abandoned {
+			cancel()
+		}
+	})
 	context.AfterFunc(ctx, func() { _ = control.Close() })
 	all.Go(func() {
 		stop, err := o.build(ctx, &all)
@@ -107,6 +113,10 @@ func (o *Owner) Run(ctx context.Context, folder string) error {
 		o.close(context.WithoutCancel(ctx), stop)
 	})
 	o.serve(ctx, control, &all)
+	all.Wait()
+	if abandoned {
+		return o.removeLab(ctx)
+	}
 	return nil
 }
 

@@ -48,6 +48,7 @@ type state struct {
 	Cgroup  cgroup        `json:"cgroup"`
 	Since   time.Time     `json:"since"`
 	Skipped []Skipped     `json:"skipped,omitempty"`
+	Creator int           `json:"creator,omitempty"` // the process with which a temporary lab ends
 }
 
 // Skipped is a part of the file that this machine cannot have.

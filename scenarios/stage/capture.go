@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 	"time"
@@ -25,7 +26,7 @@ const (
 	captureBuffer = 16 << 20
 )
 
-// capture records the packets of one network namespace as a pcap file, which is removed when it ends unless it is asked for.
+// capture records the packets of one network namespace in an unlinked pcap file.
 type capture struct {
 	packets, file *os.File
 	reading       sync.WaitGroup
@@ -64,6 +65,9 @@ func newCapture(ns *netns.Handle) (*capture, error) {
 	})
 	if err == nil {
 		c.file, err = os.CreateTemp("", "brokerlab-*.pcap")
+	}
+	if err == nil {
+		err = os.Remove(c.file.Name()) // so that a killed process leaves nothing
 	}
 	if err != nil {
 		if c.packets != nil {
@@ -141,9 +145,9 @@ func (c *capture) stop() ([]byte, error) {
 	c.once.Do(func() {
 		deadline := c.packets.SetReadDeadline(time.Unix(1, 0))
 		c.reading.Wait()
-		text, err := os.ReadFile(c.file.Name())
+		text, err := io.ReadAll(io.NewSectionReader(c.file, 0, captureLimit))
 		c.text = text
-		c.err = errors.Join(c.err, deadline, err, c.packets.Close(), c.file.Close(), os.Remove(c.file.Name()))
+		c.err = errors.Join(c.err, deadline, err, c.packets.Close(), c.file.Close())
 	})
 	return c.text, c.err
 }

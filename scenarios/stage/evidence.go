@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,6 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -86,7 +86,7 @@ func (s *Stage) save(folder string) error {
 	var missing []error
 	write := func(name string, text []byte, err error) {
 		if err == nil {
-			err = os.WriteFile(filepath.Join(folder, name), text, 0o644) //nolint:gosec // a report is for everyone to read
+			err = outfile.Write(filepath.Join(folder, name), text, 0o644)
 		}
 		if err != nil {
 			missing = append(missing, fmt.Errorf("%s: %w", name, err))
@@ -192,7 +192,7 @@ func (s *Stage) keep() bool {
 	if !CurrentSpecReport().Failed() || os.Getenv(KeepVariable) == "" {
 		return false
 	}
-	if err := os.WriteFile(filepath.Join(s.lab.Folder(), keptMark), nil, 0o600); err != nil {
+	if err := s.lab.Keep(); err != nil {
 		GinkgoWriter.Printf("keep the lab: %v\n", err)
 		return false
 	}
@@ -201,15 +201,6 @@ func (s *Stage) keep() bool {
 	}
 	s.kept = true
 	return true
-}
-
-// keptMark is a file in the folder of a lab that was left standing on purpose.
-const keptMark = "kept"
-
-// isKept tells whether the lab in folder was left standing on purpose.
-func isKept(folder string) bool {
-	_, err := os.Lstat(filepath.Join(folder, keptMark))
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // missingDependency begins the message of a spec that is skipped because Kafka, Java or a client library is not installed.

@@ -93,16 +93,3 @@ ssl.client.auth=required
 	g.Expect(string(text)).NotTo(ContainSubstring("hunter2"))
 	g.Expect(string(text)).To(And(ContainSubstring("ssl.key.password=[hidden]\n"), ContainSubstring("ssl.client.auth=required\n")))
 }
-
-func TestOnlyALabThatIsMarkedIsKept(t *testing.T) {
-	folder := t.TempDir()
-	if isKept(folder) {
-		t.Error("isKept = true for a lab without a mark, want false")
-	}
-	if err := os.WriteFile(filepath.Join(folder, keptMark), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if !isKept(folder) {
-		t.Error("isKept = false for a lab with a mark, want true")
-	}
-}

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -26,7 +27,7 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 	}
 	named := *given
 	named.Name = labName(os.Getpid(), number.Add(1))
-	o := netlab.Options{Binary: binary, Progress: progress}
+	o := netlab.Options{Binary: binary, Temporary: true, Progress: progress}
 	s := &Stage{scene: &scene{}}
 	if s.lab, err = netlab.Up(ctx, &named, o); err != nil {
 		return nil, err
@@ -81,7 +82,7 @@ func (s *Stage) saveRecords(w *fleet.Workers) {
 	records, missing := w.Records()
 	text, err := json.MarshalIndent(records, "", "  ")
 	folder := filepath.Join(os.Getenv(ReportVariable), s.folder)
-	err = errors.Join(err, os.WriteFile(filepath.Join(folder, clientsFile), append(text, '\n'), 0o644)) //nolint:gosec // a report is for everyone to read
+	err = errors.Join(err, outfile.Write(filepath.Join(folder, clientsFile), append(text, '\n'), 0o644))
 	if err = errors.Join(missing, err); err != nil {
 		GinkgoWriter.Printf("%s is incomplete: %v\n", clientsFile, err)
 	}

@@ -189,7 +189,7 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	nodes, brokers := p.nodes()
 	lab, err := p.file(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())
-	o := netlab.Options{Binary: binary, Progress: func(line string) { GinkgoWriter.Println(line) }}
+	o := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
 	s.lab, err = netlab.Up(ctx, lab, o)
 	Expect(err).NotTo(HaveOccurred(), "bring up the lab")
 	DeferCleanup(s.takeDown, o, NodeTimeout(downTime))

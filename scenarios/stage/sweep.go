@@ -37,7 +37,7 @@ func sweep(ctx context.Context, over func(pid int) bool) error {
 		if err != nil || !over(pid) {
 			continue
 		}
-		if lab, err := netlab.Open(name, netlab.Options{}); err == nil && isKept(lab.Folder()) {
+		if lab, err := netlab.Open(name, netlab.Options{}); err == nil && lab.Kept() {
 			continue
 		}
 		if err := netlab.Down(ctx, name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {

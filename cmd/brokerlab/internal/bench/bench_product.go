@@ -174,7 +174,7 @@ func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, 
 	say := func(line string) { progress.Set(p.Title() + ": " + line) }
 	up, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab did not start within %v", upTime))
 	defer cancel()
-	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say})
+	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say, Temporary: true})
 	if err != nil {
 		return nil, interrupted(ctx, err)
 	}

@@ -175,7 +175,7 @@ func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *r
 	}
 	wasUp := slices.Contains(names, file.Name)
 	up, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
-	lab, err := netlab.Up(up, file, netlab.Options{Progress: p.Set})
+	lab, err := netlab.Up(up, file, netlab.Options{Progress: p.Set, Temporary: !wasUp && !o.keep})
 	cancel()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,66 @@
+package netlab
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Keep lets a lab of [Options.Temporary] outlive the process that built it.
+func (l *Lab) Keep() error { return os.WriteFile(l.home.path("kept"), nil, 0o600) }
+
+// Kept reports whether any process has called [Lab.Keep].
+func (l *Lab) Kept() bool { return l.home.kept() }
+
+func (h home) kept() bool {
+	_, err := os.Lstat(h.path("kept"))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// abandoned waits until the creator of a temporary lab has exited, and reports whether the lab is to be removed. It returns false
+// for other labs, and when ctx ends.
+func (o *Owner) abandoned(ctx context.Context) bool {
+	if o.state.Creator == 0 {
+		return false
+	}
+	fd, err := unix.PidfdOpen(o.state.Creator, 0)
+	if err == nil {
+		defer unix.Close(fd) //nolint:errcheck // only polled
+		err = until(ctx, func() (bool, error) {
+			const milliseconds = 500
+			ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, milliseconds) // interrupted: poll again
+			return ready > 0, nil
+		})
+	}
+	if err == nil || errors.Is(err, unix.ESRCH) {
+		return !o.home.kept()
+	}
+	if ctx.Err() == nil {
+		o.Log.Warn("cannot watch the process that built the lab", slog.Any("error", err))
+	}
+	return false
+}
+
+// removeLab removes the owner's own lab. The owner leaves the lab's cgroup only with the lock, so another [Down] still kills it.
+func (o *Owner) removeLab(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	unlock, err := o.home.lock(ctx, nil)
+	if err != nil {
+		return err
+	}
+	labs := filepath.Dir(string(o.state.Cgroup))
+	if err = cgroup(filepath.Dir(labs)).join(); err != nil { // the root cgroup of a container may refuse processes
+		err = cgroup(labs).join()
+	}
+	if err == nil {
+		err = o.home.teardown(ctx)
+	}
+	return errors.Join(err, unlock(err == nil))
+}
