@@ -27,7 +27,11 @@ func Main() int {
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 	}
-	return Run(ctx, os.Args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr})
+	env := cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+	if cleansUp(os.Args[1:]) {
+		env = endOnHangup(ctx, env)
+	}
+	return Run(ctx, os.Args, env)
 }
 
 // Run executes the command line args (args[0] is the name the binary was called by) and returns the exit code:
@@ -49,7 +53,7 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 		code, err = exit.Code, exit.Err
 	}
 	if err != nil {
-		fmt.Fprintf(env.Stderr, "brokerlab: %v\n", err)
+		fmt.Fprintf(env.Stderr, "brokerlab: %s\n", cli.ShownLines(err.Error()))
 	}
 	return code
 }

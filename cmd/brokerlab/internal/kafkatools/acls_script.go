@@ -35,6 +35,7 @@ type aclsOptions struct {
 
 // NewACLsScript is kafka-acls.sh, with exactly its command line and --format.
 func NewACLsScript(env cli.Env) *cobra.Command {
+	env.Stdout = cli.Escaping(env.Stdout)
 	var o aclsOptions
 	c := &cobra.Command{
 		Use:   "kafka-acls.sh --bootstrap-server host:port --add|--remove|--list",

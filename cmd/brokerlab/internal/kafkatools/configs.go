@@ -80,6 +80,7 @@ func NewConfigs(env cli.Env) *cobra.Command {
 
 // NewConfigsScript is kafka-configs.sh, with its command line and --format.
 func NewConfigsScript(env cli.Env) *cobra.Command {
+	env.Stdout = cli.Escaping(env.Stdout)
 	o := &configsOptions{short: shortEntities()}
 	c := &cobra.Command{
 		Use:   "kafka-configs.sh --bootstrap-server host:port --describe|--alter",

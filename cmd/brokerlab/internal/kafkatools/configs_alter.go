@@ -31,7 +31,7 @@ func (o *configsOptions) toSet(env cli.Env) (map[string]string, error) {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
 		for _, w := range p.Warnings {
-			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", w)
+			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
 		}
 		maps.Copy(set, p.Map())
 	}

@@ -31,6 +31,7 @@ func NewFeatures(env cli.Env) *cobra.Command {
 
 // NewFeaturesScript is kafka-features.sh. How to reach the cluster may be said before the verb, as Kafka has it, or after it.
 func NewFeaturesScript(env cli.Env) *cobra.Command {
+	env.Stdout = cli.Escaping(env.Stdout)
 	o := &featuresOptions{}
 	c := &cobra.Command{
 		Use:   "kafka-features.sh",

@@ -110,7 +110,6 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
-			defer endOnHangup()()
 			if slices.ContainsFunc(suites, isFile) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
@@ -223,13 +222,12 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		return &cli.ExitError{Code: 2, Err: err}
 	}
 	o.addRerun(r)
-	if err := printSummary(env.Stdout, r); err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+	err = printSummary(env.Stdout, r)
+	if o.folder != "" { // also if the terminal has closed
+		err = errors.Join(err, r.Write(o.folder))
 	}
-	if o.folder != "" {
-		if err := r.Write(o.folder); err != nil {
-			return &cli.ExitError{Code: 2, Err: err}
-		}
+	if err != nil {
+		return &cli.ExitError{Code: 2, Err: err}
 	}
 	if err := printBroken(env.Stdout, r, o.folder); err != nil {
 		return &cli.ExitError{Code: 2, Err: err}

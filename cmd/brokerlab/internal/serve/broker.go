@@ -33,7 +33,7 @@ func NewBroker(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "broker [--config server.properties] [-o key=value …]",
 		Short: "Run a Kafka broker",
-		Long: `Run a Kafka broker until it receives SIGINT or SIGTERM.
+		Long: `Run a Kafka broker until it receives SIGINT, SIGTERM or SIGHUP, or the pipe of its log closes.
 
 The configuration is a Kafka server.properties, an environment file with KAFKA_* variables, a
 Compose file, or the output of kafka-configs.sh --describe --all. The broker resolves the env, file
