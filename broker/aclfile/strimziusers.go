@@ -27,14 +27,14 @@ func (k *KafkaUsers) Add(other *KafkaUsers) {
 	}
 }
 
-// Covers reports whether the principal of every ACL has a KafkaUser. k may be nil.
+// Covers reports whether the principal of every ACL has a KafkaUser.
 func (k *KafkaUsers) Covers(rules []acl.Binding) bool { return len(k.lacking(rules)) == 0 }
 
 // lacking returns the principals of ACLs that have no KafkaUser.
 func (k *KafkaUsers) lacking(rules []acl.Binding) []string {
 	has := map[string]bool{}
-	for _, u := range cmp.Or(k, &KafkaUsers{}).users {
-		has[u.principal] = true
+	for i := range k.users {
+		has[k.users[i].principal] = true
 	}
 	principals, _ := grouped(rules, func(b acl.Binding) string { return b.Principal })
 	return slices.DeleteFunc(principals, func(p string) bool { return has[p] })

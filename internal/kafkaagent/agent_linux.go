@@ -81,7 +81,8 @@ func (p *process) ensureAgent(ctx context.Context, o Options) error {
 	default:
 		return p.refuse(NotLoaded, "has no brokerlab agent")
 	}
-	if err = p.checkDescriptors(descriptorsToList); err != nil { // without them, the agent cannot begin to watch
+	err = p.checkDescriptors(descriptorsToList) // without them, the agent cannot begin to watch
+	if err != nil {
 		return err
 	}
 	err = p.await(ctx, func() bool {

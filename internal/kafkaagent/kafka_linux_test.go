@@ -180,7 +180,9 @@ func TestKafkaOfAnotherUserInItsOwnNamespacesIsListed(t *testing.T) {
 			if os.WriteFile(a.tmp.path("filler"), make([]byte, 6<<20), 0o600) == nil {
 				t.Fatal("Kafka's /tmp is not full")
 			}
-			wantListError(t, a, errTruncated)
+			if _, err := a.List(t.Context()); err == nil || !strings.Contains(err.Error(), "less than 1 MiB free in its /tmp") {
+				t.Errorf("List = %v, want a refusal for the full /tmp", err)
+			}
 			a.tmp.remove("filler")
 			list(t, a)
 			if files := must(filepath.Glob(a.tmp.path(".brokerlab*"))); len(files) > 0 {
