@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 	"github.com/brokerlab/brokerlab/broker/protocol"
@@ -67,6 +68,8 @@ type Options struct {
 	// AuthorizerLog gets a line for each decision, as Kafka's kafka.authorizer.logger.
 	AuthorizerLog *slog.Logger
 	Log           *slog.Logger
+	// Panics gets what panics; nil lets a panic end the process.
+	Panics *panics.Handler
 
 	// ConfigPolicy is given the configurations that clients push; nil: PushConfig is not advertised, and refused. The
 	// server does not close it.
@@ -80,6 +83,7 @@ type Options struct {
 
 	Workers          int           // num.io.threads
 	Queued           int           // queued.max.requests; 0: any number
+	FetchMaxBytes    int32         // fetch.max.bytes
 	FailedAuthDelay  time.Duration // connection.failed.authentication.delay.ms
 	AutoCreateTopics bool
 	NumPartitions    int32
@@ -109,6 +113,10 @@ type Server struct {
 	fetches atomic.Int64 // that the data plane is to answer
 	held    atomic.Int64 // bytes of requests that wait for it to come back
 	frames  wire.Buffers // of large answers
+
+	fetchReserved atomic.Int64 // bytes, see [call.fetchShare]
+	fullFetch     sync.Mutex   // held while the engine reads a full response, see [call.sendFetch]
+	fullFetches   atomic.Int32 // that hold it or wait for it
 
 	subscriptions subscriptions
 	members       members
@@ -189,6 +197,8 @@ type session struct {
 	// shares are the share sessions of this connection, by shareKey.
 	shares map[string]*shareSession
 	gaps   *gaps // nil where there are none; touched by the request in flight alone
+	// caughtUp: the last Fetch response was far from its size limit. Touched by the request in flight alone.
+	caughtUp bool
 
 	reauthenticating atomic.Bool // between a second SaslHandshake and its end
 	closing          atomic.Bool // the last answer is on its way or held back
@@ -204,6 +214,7 @@ type session struct {
 
 // Open gives a connection its principal, or the means to earn one.
 func (s *Server) Open(c *network.Conn, state *tls.ConnectionState) {
+	defer s.survive(c)
 	l := c.Listener()
 	ss := &session{}
 	id := &network.Identity{Type: userType, Name: anonymous}
@@ -254,6 +265,7 @@ func (*Server) Closed(c *network.Conn, _ network.Reason) {
 // Frame admits one request and hands it to the workers. What is refused here costs no more than its
 // header.
 func (s *Server) Frame(c *network.Conn, frame []byte) {
+	defer s.survive(c)
 	ss := c.State().(*session)
 	if ss.unmappable != "" {
 		s.o.Log.Warn("failed to map name based on SSL principal mapping rules", slog.String("connection", c.ID()), slog.String("dn", ss.unmappable))
@@ -291,6 +303,14 @@ func (s *Server) Frame(c *network.Conn, frame []byte) {
 		q.do = (*call).serve
 	}
 	s.pool.admit(q)
+}
+
+// survive is deferred where a network loop calls the server for one connection.
+func (s *Server) survive(c *network.Conn) {
+	if p := recover(); p != nil {
+		_ = s.o.Panics.Report(p, false, slog.String("connection", c.ID()))
+		c.Close(network.ReasonInternalError)
+	}
 }
 
 // newCall is a request that has just arrived over c.
