@@ -77,3 +77,11 @@ func writeRows(text *strings.Builder, rows [][]string, widths []int, right bool)
 		text.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
 }
+
+// AtMost marks a cell whose count is an upper bound. A count of 0 is exact, and any other text is left alone.
+func AtMost(cell string) string {
+	if cell == "" || cell[0] < '1' || cell[0] > '9' {
+		return cell
+	}
+	return "≤" + cell
+}

@@ -43,7 +43,7 @@ func (s *listenerScreen) write(text *strings.Builder, answers []*protocol.Descri
 			state := listenerState(l, limit)
 			row := []string{
 				strconv.Itoa(int(a.NodeID)), cli.Shown(l.ListenerName), countText(l.Connections), limitUsage(limit), waitingText(a, l),
-				overflows(&l.AcceptQueue), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
+				cli.AtMost(overflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
 			}
 			if state == stateFull || state == stateRate {
 				blocked = append(blocked, row)

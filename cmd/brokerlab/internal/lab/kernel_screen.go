@@ -49,7 +49,7 @@ func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 			p := &c.Report.Ports[j]
 			row := []string{
 				node, cli.Shown(listenerName(p)), n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Served), n.full(p.ServedMax),
-				n.plain(p.AcceptQueue), n.plain(p.Backlog), n.plain(p.Overflows),
+				n.plain(p.AcceptQueue), n.plain(p.Backlog), cli.AtMost(n.plain(p.Overflows)),
 			}
 			if !c.listens(p) {
 				row = append(row[:slices.Index(header[0], "QUEUE")], cli.Unknown, "closed", cli.Unknown)
