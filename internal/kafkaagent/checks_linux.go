@@ -23,6 +23,33 @@ func (p *process) checkAttach(threads map[string]int) error {
 	if err := p.checkHotSpot(); err != nil {
 		return err
 	}
+	if err := p.checkHandshake(threads); err != nil {
+		return err
+	}
+	if err := p.checkFlags(threadWithPrefix(threads, "Signal ")); err != nil {
+		return err
+	}
+	if threadWithPrefix(threads, "data-pl") == 0 { // data-plane-kafka-network-thread-…, shortened
+		return p.refuse(NotKafka, "is a JVM without Kafka's network threads: it is not a Kafka broker, or it is still starting")
+	}
+	return nil
+}
+
+// CheckHandshake returns a [*RefusedError] if running jcmd could end a JVM.
+func CheckHandshake(pid int) error {
+	p, err := openProcess(pid)
+	if err != nil {
+		return err
+	}
+	defer p.dir.Close() //nolint:errcheck // only read
+	threads, err := p.threads()
+	if err != nil {
+		return err
+	}
+	return p.checkHandshake(threads)
+}
+
+func (p *process) checkHandshake(threads map[string]int) error {
 	status, err := p.status()
 	if err != nil {
 		return p.unreadable(err)
@@ -31,13 +58,6 @@ func (p *process) checkAttach(threads map[string]int) error {
 	dispatcher := threadWithPrefix(threads, "Signal ")
 	if caught&(1<<(syscall.SIGQUIT-1)) == 0 || dispatcher == 0 {
 		return p.refuse(NoSignalHandler, "does not handle SIGQUIT, so attaching could end it: the JVM runs with -Xrs or has only just started")
-	}
-	err = p.checkFlags(dispatcher)
-	if err != nil {
-		return err
-	}
-	if threadWithPrefix(threads, "data-pl") == 0 { // data-plane-kafka-network-thread-…, shortened
-		return p.refuse(NotKafka, "is a JVM without Kafka's network threads: it is not a Kafka broker, or it is still starting")
 	}
 	if strings.EqualFold(status["State"][:1], "T") {
 		return p.refuse(Stopped, "is stopped")

@@ -33,7 +33,7 @@ func (p *process) checkDescriptors(want uint64) error {
 		return p.unreadable(err)
 	}
 	if uint64(open)+want > limits.OpenFiles {
-		return p.refuse(FewDescriptors, "has %d of its %d file descriptors open: the agent needs %d free ones, because Kafka stops when it runs out",
+		return p.refuse(FewDescriptors, "has %d of its %d file descriptors open: brokerlab needs %d free ones, because Kafka stops when it runs out",
 			open, limits.OpenFiles, want)
 	}
 	return nil

@@ -34,6 +34,9 @@ func TestAJVMThatIsShortOfDescriptorsIsNeitherAttachedToNorListed(t *testing.T) 
 	}
 	leave(descriptorsToLoad - 10)
 	wantRefusal(t, e.pid, Options{Attach: true}, FewDescriptors)
+	if CheckHandshake(e.pid) == nil {
+		t.Error("CheckHandshake = nil, want a refusal")
+	}
 	wantNoAttach(t, e)
 
 	leave(descriptorsToLoad + 10)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaagent"
 )
 
 // jcmdTimeout bounds a collection and the question after it.
@@ -17,6 +19,9 @@ const jcmdTimeout = 30 * time.Second
 func (p process) liveHeap(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, jcmdTimeout)
 	defer cancel()
+	if err := kafkaagent.CheckHandshake(int(p)); err != nil {
+		return 0, err
+	}
 	if _, err := p.jcmd(ctx, "GC.run"); err != nil {
 		return 0, err
 	}

@@ -124,8 +124,26 @@ func Waiting(ctx context.Context, o Options) ([]string, error) {
 	return names, nil
 }
 
+// checkTopic refuses a topic with records that are not brokerlab's, which creates the topic of reports before it writes any.
+func (m *meeting) checkTopic(ctx context.Context) error {
+	ends, _ := m.adm.ListEndOffsets(ctx, m.Topic) // it need not exist
+	used := false
+	ends.Each(func(l kadm.ListedOffset) { used = used || l.Offset > 0 })
+	if !used {
+		return nil
+	}
+	known, err := m.adm.ListTopics(ctx, m.reports())
+	if err == nil && !known.Has(m.reports()) {
+		return fmt.Errorf("topic %s has records and there is no topic %s, so it may belong to another application: name a new topic", m.Topic, m.reports())
+	}
+	return err
+}
+
 func (m *meeting) makeTopics(ctx context.Context) error {
 	const hour = "3600000"
+	if err := m.checkTopic(ctx); err != nil {
+		return err
+	}
 	for topic, partitions := range map[string]int32{m.Topic: Partitions, m.reports(): 1} {
 		known, err := m.adm.ListTopics(ctx, topic)
 		if err == nil && known.Has(topic) && known[topic].Err == nil {

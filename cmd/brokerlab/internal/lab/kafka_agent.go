@@ -51,6 +51,7 @@ func writeAgent(env cli.Env, output string) error {
 	if err != nil || outfile.IsStream(output) {
 		return err
 	}
-	_, err = fmt.Fprintf(env.Stdout, "Add to Kafka's KAFKA_OPTS: -javaagent:%s\n", path)
+	_, err = fmt.Fprintf(env.Stdout, "Add to Kafka's KAFKA_OPTS: -javaagent:%s\nKafka must run on Java %d or later: an older JVM does not start with it.\n",
+		path, kafkaagent.MinJava)
 	return err
 }

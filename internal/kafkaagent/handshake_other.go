@@ -1,0 +1,8 @@
+//go:build !linux
+
+package kafkaagent
+
+import "errors"
+
+// CheckHandshake needs Linux.
+func CheckHandshake(int) error { return errors.ErrUnsupported }

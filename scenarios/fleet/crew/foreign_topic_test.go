@@ -1,0 +1,32 @@
+package crew_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
+)
+
+func TestAnApplicationsTopicIsRefused(t *testing.T) {
+	t.Parallel()
+	o := options(cluster(t).String(), "orders", "coordinator", nil)
+	cl, err := kgo.NewClient(o.Client...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if _, err = kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, o.Topic); err == nil {
+		err = cl.ProduceSync(t.Context(), &kgo.Record{Topic: o.Topic, Value: []byte("order")}).FirstErr()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // the first attempt must not make the topic look like brokerlab's
+		if _, err = crew.Gather(t.Context(), o, 0); err == nil || !strings.Contains(err.Error(), "another application") {
+			t.Fatalf("Gather = %v, want a refusal", err)
+		}
+	}
+}
