@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -27,6 +28,15 @@ func (s *Scenario) pinned(c *topology.Clients) bool {
 	return c.App == nil && slices.ContainsFunc(c.To, func(e topology.Endpoint) bool { return s.isExec(e.Node) })
 }
 
+// round returns the time in which each of a group's applications sends a request to every leader. A producer takes the partitions in turn.
+func (s *Scenario) round(c *topology.Clients) time.Duration {
+	topic := slices.IndexFunc(s.lab.Topics, func(t topology.Topic) bool { return t.Name == c.Topic })
+	if c.App == nil || c.App.Consumer() || topic < 0 || len(s.lab.ClientBrokers()) == 1 {
+		return c.Every
+	}
+	return c.Every * time.Duration(s.lab.Topics[topic].Partitions)
+}
+
 // checkApps refuses what a model would ignore, and warns of plain groups that do not go where applications would.
 func (s *Scenario) checkApps() error {
 	var problems []error
@@ -35,7 +45,7 @@ func (s *Scenario) checkApps() error {
 		case c.App == nil:
 			s.warnOfRoute(c)
 		case !c.App.Real:
-			problems = append(problems, checkModel(c.App))
+			problems = append(problems, checkModel(c))
 		}
 	}
 	for _, check := range checksOf(s.lab) {
@@ -48,8 +58,18 @@ func (s *Scenario) checkApps() error {
 	return errors.Join(problems...)
 }
 
-func checkModel(app *topology.App) error {
+func checkModel(c *topology.Clients) error {
 	var problems []error
+	app := c.App
+	const overhead = 100 // of a batch with one record, rounded up
+	limit, config := 1_000_000, "message.max.bytes"
+	if app.Java() {
+		limit, config = 1<<20, "max.request.size"
+	}
+	if c.RecordSize > limit-overhead {
+		problems = append(problems, fmt.Errorf("%s: record-size is %d bytes, and the default %s of %s leaves room for %d: "+
+			"use smaller records, or real: true with that property", c.At, c.RecordSize, config, app.Name, limit-overhead))
+	}
 	if app.Version != "" {
 		problems = append(problems, fmt.Errorf("%s: version chooses the release of a real library: add real: true, or remove version", app.Places["version"]))
 	}

@@ -29,6 +29,8 @@ func TestKeysThatAnApplicationWouldIgnoreAreRefused(t *testing.T) {
 		"app: java-consumer, topic: t, reconnect: java":                  "the library of app decides reconnect",
 		"app: java-consumer, topic: t, request-timeout: 1s":              "set the library's own config under properties",
 		"app: java-consumer, topic: t, record-size: 1":                   "record-size has no effect with app java-consumer",
+		"app: java-producer, topic: t, record-size: 1MiB":                "the default max.request.size",
+		"app: librdkafka-producer, topic: t, record-size: 1020000":       "the default message.max.bytes",
 		"app: java-producer, topic: t, group: g":                         "has no effect with app java-producer",
 		"app: java-producer, topic: t, real: maybe":                      `invalid real "maybe"`,
 		"app: java-producer, topic: t, version: 3.9.1":                   "add real: true",

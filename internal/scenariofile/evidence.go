@@ -19,6 +19,7 @@ type group struct {
 	*fleet.Tally
 	spec    *topology.Clients
 	gaveUp  []time.Duration // see [groups.lostInOutage]
+	round   time.Duration   // in which an application sends a request to every leader
 	fresh   bool            // the step connected it
 	waited  bool            // the step has until
 	stopped bool            // a step has disconnected it
@@ -33,7 +34,7 @@ func (r *run) groups() groups {
 	for _, name := range slices.Sorted(maps.Keys(r.tallies)) {
 		s := &r.lab.Scenario.Steps[r.step.Number-1]
 		all = append(all, &group{
-			Tally: r.tallies[name], spec: r.group(name), gaveUp: r.step.gaveUp[name], stopped: r.disconnected(name),
+			Tally: r.tallies[name], spec: r.group(name), gaveUp: r.step.gaveUp[name], stopped: r.disconnected(name), round: r.round(r.group(name)),
 			fresh: s.Action == topology.ActionConnect && slices.Contains(s.Names, name), waited: len(s.Until) > 0,
 		})
 	}
@@ -187,7 +188,7 @@ func (all groups) gaps(c *topology.Check, o *condition.Observation, until bool) 
 	for _, g := range all {
 		add(m.Counter && c.HoldsAtZero() && g.fresh && g.waited && !g.tried(), o.Low, inf, untilTimeout, "no attempt of group %s has ended yet", g.spec.Name)
 		if g.Undecided > 0 {
-			nextResult = max(nextResult, g.spec.Every+settleTime)
+			nextResult = max(nextResult, g.round+settleTime)
 		}
 	}
 	for _, g := range all {
@@ -203,7 +204,7 @@ func (all groups) gaps(c *topology.Check, o *condition.Observation, until bool) 
 			"group %s got no response in this step: wait longer, or check the other groups by name", name)
 	}
 	add(!t.Started, 0, inf, 0, "no step has connected these clients yet")
-	add(m.Name == "working" && t.Undecided > 0, o.Low, o.High, nextResult, "%d applications have no produce or fetch result in this step yet", t.Undecided)
+	add(m.Name == "working" && t.Undecided > 0, o.Low, o.High, nextResult, "%d applications have not heard from every leader in this step yet", t.Undecided)
 	add(m.Latency != "" && until && t.NotDue > 0, 0, inf, 0, "%d clients are not due yet", t.NotDue)
 	add(ofResponses(m) && t.Counts[fleet.CountResponses] == 0, 0, inf, 0,
 		"the clients got no response in this step (only metadata, produce and consume clients send requests)")

@@ -91,7 +91,7 @@ func TestApplicationsReportOnlyWhatTheyMeasure(t *testing.T) {
 	for text, want := range map[string]string{
 		"working >= 6":     "passed library",
 		"working = 10":     "failed library",
-		"working = 7":      "inconclusive 1 applications have no produce or fetch result in this step yet",
+		"working = 7":      "inconclusive 1 applications have not heard from every leader in this step yet",
 		"connections = 20": "passed kernel",
 		"attempts = 0":     "passed kernel: 0 for 10 clients",
 		"denied = 0":       "passed library: 0 of 6 responses",

@@ -82,8 +82,8 @@ func (all groups) lastErrors() []string {
 		if well == g.spec.Count && g.Counts[fleet.CountErrors] == 0 {
 			state = "all " + word + "; recovered from"
 		}
-		if g.LastError != "" {
-			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.spec.Name, state, report.Clean(g.LastError)))
+		if why := g.why(); why != "" {
+			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.spec.Name, state, report.Clean(why)))
 		}
 	}
 	const most = 20
@@ -91,6 +91,22 @@ func (all groups) lastErrors() []string {
 		lines = append(lines[:most], fmt.Sprintf("and %d more groups", len(lines)-most))
 	}
 	return lines
+}
+
+// notWorking returns how many of the group's applications are known not to work.
+func (g *group) notWorking() int {
+	if g.spec.App == nil {
+		return 0
+	}
+	return g.running() - g.Working - max(g.Undecided-g.NotDue, 0)
+}
+
+// why returns the group's latest error. Applications that do not work without one are too slow.
+func (g *group) why() string {
+	if g.LastError == "" && g.notWorking() > 0 {
+		return "a produce, fetch or commit has been unfinished for more than 2s"
+	}
+	return g.LastError
 }
 
 // latencies are the fleet's names of the metrics.
@@ -116,7 +132,7 @@ func (all groups) absent() []string {
 		say(g.NotDue, "clients have not started yet, because of their "+pace, "")
 		switch {
 		case g.spec.App != nil:
-			say(g.running()-g.Working-max(g.Undecided-g.NotDue, 0), "applications are not working", g.LastError)
+			say(g.notWorking(), "applications are not working", g.why())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
 		case g.fresh && g.Connected == 0 && g.waited:

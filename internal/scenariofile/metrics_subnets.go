@@ -36,7 +36,16 @@ func (r *run) observeSubnet(ctx context.Context, c *topology.Check) (condition.O
 		}
 		sum += n - before[name]
 	}
-	return condition.Exactly(float64(sum), source), true
+	o := condition.Exactly(float64(sum), source)
+	if sum == 0 && c.Metric.Name == attemptsMetric && !slices.ContainsFunc(c.Subnets, r.hasConnections) {
+		o.Empty, o.Note = true, "the subnet has neither attempts nor open connections"
+	}
+	return o, true
+}
+
+func (r *run) hasConnections(subnet string) bool {
+	n, err := r.readInSubnet(subnet, outgoingConnections)
+	return err == nil && n > 0
 }
 
 // resetAttempts makes the attempts of subnets count from now.

@@ -22,7 +22,7 @@ func parseCheck(t *testing.T, text string) *topology.Check {
 }
 
 func groupOf(name string, t *fleet.Tally) *group {
-	return &group{Tally: t, spec: &topology.Clients{Name: name, Count: 10, Every: time.Second}}
+	return &group{Tally: t, round: time.Second, spec: &topology.Clients{Name: name, Count: 10, Every: time.Second}}
 }
 
 func TestAKernelCountDecidesOnlyWhatItsBoundsAllow(t *testing.T) {

@@ -110,11 +110,20 @@ func (r *run) countStarted() {
 	}
 }
 
-// attachUnstarted names the clients that no step has covered, so that the verdict is no plain pass.
+// attachUnstarted names the clients that no step has covered, and applications that end up not working, so that the verdict is no plain pass.
 func (r *run) attachUnstarted() {
 	for i := range r.lab.Scenario.Clients {
 		if c := &r.lab.Scenario.Clients[i]; r.started[c.Name] < c.Count {
 			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d clients of group %s, not started by the end", c.Count-r.started[c.Name], c.Count, c.Name)))
+		}
+	}
+	last := &r.lab.Scenario.Steps[len(r.lab.Scenario.Steps)-1]
+	for _, g := range r.groups() {
+		checked := slices.ContainsFunc(slices.Concat(last.Until, last.Assert), func(c topology.Check) bool {
+			return c.Metric.Name == "working" && (c.Prefix == "" || c.Prefix == g.spec.Name)
+		})
+		if n := g.notWorking(); n > 0 && !checked {
+			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d applications of group %s, not working at the end", n, g.spec.Count, g.spec.Name)))
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (r *run) perform(ctx context.Context, s *topology.Step, before groups) erro
 	limit := max(s.Timeout, settleTime)
 	for _, g := range r.groups() {
 		if g.spec.App != nil { // working may have to wait for the next record
-			limit = max(limit, g.spec.Every+settleTime)
+			limit = max(limit, g.round+settleTime)
 		}
 	}
 	if worstOf(until) != Passed {

@@ -30,10 +30,9 @@ type application struct {
 	coordinator *peer
 	partitions  []partition
 
-	round   time.Time // when the next record or fetch is due
-	unsent  job       // what is due while the partitions are not known
-	nextTo  int       // the partition of the next record
-	outcome outcome   // of a producer's latest record
+	round  time.Time // when the next record or fetch is due
+	unsent job       // what is due while the partitions are not known
+	nextTo int       // the partition of the next record
 
 	// Guarded by the population's lock. Only the state machine changes peers, so it reads them without the lock.
 	peers []*peer

@@ -16,13 +16,14 @@ const coordinatorNode = math.MaxInt32
 // machine owns its fields, and it counts in the group's tally as any member's connection does.
 type peer struct {
 	member
-	node    int32 // negative for a bootstrap server
-	listed  bool  // the application may use it for any request
-	busy    bool  // an attempt or a request is under way
-	up      bool  // held is set up
-	down    bool  // its latest attempt or connection failed
-	retired bool  // held is to be closed
-	used    time.Time
+	node     int32 // negative for a bootstrap server
+	listed   bool  // the application may use it for any request
+	busy     bool  // an attempt or a request is under way
+	up       bool  // held is set up
+	down     bool  // its latest attempt or connection failed
+	retired  bool  // held is to be closed
+	used     time.Time
+	produced outcome // of the latest record that it was sent
 }
 
 func (a *application) newPeer(node int32) *peer {

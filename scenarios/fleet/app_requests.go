@@ -231,7 +231,7 @@ func (a *application) askLeader(ctx context.Context, p *peer, due []*partition) 
 		total := reply{lookup: lookup}
 		for _, part := range due {
 			r := part.read(resp)
-			a.settlePartition(part, sent, &r)
+			a.settlePartition(p, part, sent, &r)
 			total.code, total.records = cmp.Or(total.code, r.code), total.records+r.records
 		}
 		return total
@@ -239,7 +239,7 @@ func (a *application) askLeader(ctx context.Context, p *peer, due []*partition) 
 }
 
 // settlePartition ends a partition's part of a Produce, Fetch or ListOffsets.
-func (a *application) settlePartition(part *partition, sent time.Time, r *reply) {
+func (a *application) settlePartition(leader *peer, part *partition, sent time.Time, r *reply) {
 	if r.code == kerr.OffsetOutOfRange.Code {
 		r.code, r.lookup = 0, true // the consumer resets its position
 	}
@@ -252,7 +252,7 @@ func (a *application) settlePartition(part *partition, sent time.Time, r *reply)
 		a.refresh()
 		return
 	}
-	a.outcome, part.due, part.count = part.outcome, time.Time{}, left
+	leader.produced, part.due, part.count = part.outcome, time.Time{}, left
 	if left > 0 {
 		part.due = sent
 	}

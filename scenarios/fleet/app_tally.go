@@ -39,12 +39,15 @@ func (a *application) publish(t *Tally) {
 		add(lookup.outcome, time.Time{}, false)
 	}
 	add(a.commit.outcome, a.commit.due, a.library.consumer)
-	add(a.outcome, a.unsent.due, true)
+	add(outcome{}, a.unsent.due, len(a.partitions) == 0)
 	for i := range a.partitions {
-		if part := &a.partitions[i]; a.library.consumer {
+		switch part := &a.partitions[i]; {
+		case a.library.consumer:
 			add(part.outcome, part.due, true)
-		} else {
-			add(outcome{}, part.due, false)
+		case part.leader != nil: // a record that one leader has acknowledged says nothing about the others
+			add(part.leader.produced, part.due, true)
+		default:
+			add(outcome{}, part.due, true)
 		}
 	}
 	a.work = w
@@ -93,7 +96,7 @@ func (a *application) addWork(t *Tally, now time.Time) {
 	w, since := &a.work, a.population.working
 	switch {
 	case a.state == gone, !w.due.IsZero() && now.Sub(w.due) > overdue, w.failed.After(since):
-	case w.succeeded.After(since) && (w.due.IsZero() || !w.due.Before(w.succeeded)): // an older record may be stuck at another leader
+	case w.succeeded.After(since):
 		t.Working++
 	default:
 		t.Undecided++

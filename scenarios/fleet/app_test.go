@@ -114,7 +114,7 @@ func TestAnApplicationThatCannotReachOneLeaderDoesNotWork(t *testing.T) {
 			_, tally := populate(t, c)
 			g.Eventually(func() (*fleet.Tally, error) {
 				now, err := tally()
-				g.Expect(now.Working).To(BeNumerically("<", 2), "at no time do both work")
+				g.Expect(now.Working).To(BeZero(), "at no time does one work")
 				return now, err
 			}, time.Minute).Should(And(
 				counted(fleet.CountResponses, 4), counted(fleet.CountRefused, 1), HaveField("Working", 0), HaveField("Undecided", 0),

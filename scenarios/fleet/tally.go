@@ -45,7 +45,7 @@ type Tally struct {
 	Open int
 	// Opening is the attempts that are under way: they have neither got their connection set up nor ended.
 	Opening int
-	// Working is the applications whose latest produce or fetch since [Population.ForgetWork] succeeded, and that have none overdue.
+	// Working is the applications whose latest request to each leader since [Population.ForgetWork] succeeded, with none overdue.
 	// Undecided is those that have neither a result since then nor anything overdue, and those that are not due.
 	Working, Undecided int
 	// Pending are the waits so far of what is under way.

@@ -173,8 +173,10 @@ public class App {
         while (true) {
             TimeUnit.NANOSECONDS.sleep(next - System.nanoTime());
             long began = due();
+            int partition = (int) (turn++ % partitions);
             try {
-                producer.send(new ProducerRecord<>(topic, (int) (turn++ % partitions), null, value), (metadata, e) -> {
+                producer.send(new ProducerRecord<>(topic, partition, null, value), (metadata, e) -> {
+                    emit("produced", id, began, partition, e == null ? 1 : 0);
                     done(began, began, e);
                     if (e == null) {
                         emit("records", id, began, 1);

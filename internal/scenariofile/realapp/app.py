@@ -101,13 +101,16 @@ class App:
         producer.flush(PAUSE)
 
     def send(self, producer: Producer, began: int) -> None:
+        partition = self.turn % self.group.partitions
+
         def delivered(error: KafkaError | None, _message: Message | None) -> None:
+            emit("produced", self.id, began, partition, int(error is None))
             self.done(began, began, error)
             if error is None:
                 emit("records", self.id, began, 1)
 
         try:
-            producer.produce(self.group.topic, self.group.value, partition=self.turn % self.group.partitions, on_delivery=delivered)
+            producer.produce(self.group.topic, self.group.value, partition=partition, on_delivery=delivered)
         except BufferError:
             delivered(KafkaError(KafkaError._QUEUE_FULL), None)
         except KafkaException as e:  # the library would refuse every record until its next metadata refresh

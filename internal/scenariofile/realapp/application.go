@@ -53,6 +53,7 @@ type application struct {
 	pending  map[instant]bool // the unfinished produces or commits, by when they were due
 	periodic result           // of the produces or commits
 	fetches  []fetch          // by partition; none for a producer
+	records  []result         // by partition, for a producer of a cluster: one leader says nothing about the others
 }
 
 // up notes a new client, whose first produce or commit is due at next.
@@ -77,9 +78,10 @@ func (a *application) judge(now, forgotten instant, patience time.Duration) verd
 	}
 	oldest, v := a.next, a.periodic.since(forgotten)
 	for due := range a.pending {
-		if oldest = min(oldest, due); due < a.periodic.began { // an older record may be stuck at another leader
-			v = max(v, undecided)
-		}
+		oldest = min(oldest, due)
+	}
+	for i := range a.records {
+		v = max(v, a.records[i].since(forgotten))
 	}
 	for i := range a.fetches {
 		oldest, v = min(oldest, a.fetches[i].due), max(v, a.fetches[i].since(forgotten))

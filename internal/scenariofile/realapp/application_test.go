@@ -24,6 +24,8 @@ func TestAnApplicationWorksOnlyWithRecentSuccessesAndNothingOverdue(t *testing.T
 		"failed":                    {application{next: 21 * s, periodic: result{19 * s, false}}, notWorking},
 		"a produce under way":       {application{next: 21 * s, periodic: recent, pending: map[instant]bool{19 * s: true}}, working},
 		"an older produce overdue":  {application{next: 21 * s, periodic: recent, pending: map[instant]bool{17 * s: true}}, notWorking},
+		"one partition not written": {application{next: 21 * s, periodic: recent, records: []result{recent, {}}}, undecided},
+		"all partitions written":    {application{next: 21 * s, periodic: recent, records: []result{recent, {15 * s, true}}}, working},
 		"a silent process":          {application{next: 17 * s, periodic: result{16 * s, true}}, notWorking},
 		"all partitions fetched":    {application{next: 21 * s, periodic: recent, fetches: []fetch{good(19 * s), good(19 * s)}}, working},
 		"fetched, no commit yet":    {application{next: 21 * s, fetches: []fetch{good(19 * s)}}, undecided},

@@ -19,6 +19,7 @@
 //	up APP DUE                                        it has a new client
 //	due APP DUE                                       a produce or commit is due
 //	done APP BEGAN DUE 1|0                            it has succeeded or failed
+//	produced APP BEGAN PARTITION 1|0                  a record for this partition has been acknowledged, or has failed
 //	fetched APP BEGAN PARTITIONS                      a fetch has succeeded for these partitions
 //	failed APP BEGAN PARTITIONS|*                     or has failed
 //	ended APP BEGAN ok|error|denied ERROR             an operation to count

@@ -81,6 +81,10 @@ func (p *part) apply(app int, f *fields) {
 		for _, partition := range f.partitions(3, len(a.fetches)) {
 			a.fetched(partition, at, now(), kind == "fetched")
 		}
+	case "produced":
+		if partition := f.number(3); !f.bad && partition < len(a.records) {
+			a.records[partition].note(at, f.text(4) == "1")
+		}
 	case "ended":
 		g.ended(at, f.text(3), f.text(4))
 	case "records":

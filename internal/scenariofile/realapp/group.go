@@ -106,8 +106,12 @@ func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
 	for _, e := range to {
 		p.servers = append(p.servers, net.JoinHostPort(e.Node, strconv.Itoa(int(e.Address.Port()))))
 	}
-	for i := 0; i < count && g.spec.App.Consumer(); i++ {
-		p.apps[i].fetches = make([]fetch, g.spec.partitions())
+	for i := range p.apps {
+		if g.spec.App.Consumer() {
+			p.apps[i].fetches = make([]fetch, g.spec.partitions())
+		} else if len(g.spec.Lab.ClientBrokers()) > 1 {
+			p.apps[i].records = make([]result, g.spec.partitions())
+		}
 	}
 	return p
 }
