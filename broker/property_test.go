@@ -33,7 +33,10 @@ var (
 func TestNoWellFormedRequestPanics(t *testing.T) {
 	t.Parallel()
 	for seed := *propertySeed; seed < *propertySeed+2; seed++ {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { sendEveryVersion(t, seed, nil) })
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			sendEveryVersion(t, seed, nil)
+		})
 	}
 }
 
@@ -242,7 +245,7 @@ func (g *requester) learn(req kmsg.Request, resp kmsg.Response) {
 // fill gives v, a field of this name or an element of it, a value from its pool or a small one of its type.
 func (g *requester) fill(name string, v reflect.Value) {
 	pool := g.pools[name]
-	if v.Kind() == reflect.String && (pool == nil || reflect.TypeOf(pool[0]).Kind() != reflect.String) {
+	if v.Kind() == reflect.String && (len(pool) == 0 || reflect.TypeOf(pool[0]).Kind() != reflect.String) {
 		pool = g.pools[""]
 	}
 	if pool != nil {

@@ -36,7 +36,7 @@ func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 	}
 	h.count.Add(1)
 	attrs = append(attrs, slog.Any("panic", value), slog.Bool("fatal", fatal), slog.String("stack", string(debug.Stack())))
-	h.log.LogAttrs(context.Background(), slog.LevelError, "recovered from a panic", attrs...)
+	h.log.LogAttrs(h.fatal, slog.LevelError, "recovered from a panic", attrs...)
 	err := fmt.Errorf("%w: %v", ErrRecovered, value)
 	if fatal {
 		h.stop(err)
