@@ -35,6 +35,10 @@ type situation struct {
 	lucky   int
 	// steady counts attempts from the start. Otherwise they are counted in the last 10 s, once the trouble has settled.
 	steady bool
+	// flaps is set where librdkafka's connections are open half of the time, so that the mean of the samples varies by 2.
+	flaps bool
+	// stalls is set where librdkafka makes anything from 0.2 to 20 attempts per second. Its model must not make too few.
+	stalls bool
 }
 
 // behaviour is what the kernel and a group showed.
@@ -152,10 +156,14 @@ func (s *situation) calibrate(t *testing.T, samples int) {
 		if min(model.working, library.working) < least || max(model.working, library.working) > most {
 			t.Errorf("%s: %d models and %d libraries work, want %d to %d of each", app, model.working, library.working, least, most)
 		}
-		if math.Abs(model.connections-library.connections) > max(0.2*library.connections, 1) { // a sample may catch a refused connection
+		slack, librdkafka := 1.0, strings.HasPrefix(app, "librdkafka") // a sample may catch a refused connection
+		if s.flaps && librdkafka {
+			slack = 2
+		}
+		if math.Abs(model.connections-library.connections) > max(0.2*library.connections, slack) {
 			t.Errorf("%s: the model has %.1f connections, want the library's %.1f within 20 %%", app, model.connections, library.connections)
 		}
-		if model.attempts > 2*library.attempts || library.attempts > 2*model.attempts {
+		if model.attempts > 2*library.attempts && !(s.stalls && librdkafka) || library.attempts > 2*model.attempts {
 			t.Errorf("%s: the model makes %.0f attempts, want the library's %.0f within a factor of two", app, model.attempts, library.attempts)
 		}
 	}
@@ -175,8 +183,11 @@ func TestModelsMatchTheirLibrariesInEachSituation(t *testing.T) {
 		{name: "steady, three brokers", brokers: 3, steady: true, working: calibratedApps()},
 		{name: "broker stopped", action: "{stop: kafka1}"},
 		{name: "per-IP limit of 0", config: `max.connections.per.ip.overrides: "` + strings.Join(refused, ",") + `"`},
-		{name: "per-IP limit of 5", lucky: 5, config: `max.connections.per.ip.overrides: "` + strings.ReplaceAll(strings.Join(refused, ","), ":0", ":5") + `"`},
-		{name: "localhost advertised", config: `advertised.listeners: "PLAINTEXT://localhost:9092"`},
+		{
+			name: "per-IP limit of 5", lucky: 5, stalls: true,
+			config: `max.connections.per.ip.overrides: "` + strings.ReplaceAll(strings.Join(refused, ","), ":0", ":5") + `"`,
+		},
+		{name: "localhost advertised", flaps: true, config: `advertised.listeners: "PLAINTEXT://localhost:9092"`},
 		{
 			name: "no READ on the group", config: "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			extra: `acls: [{principal: "User:*", operation: ALL, resource: "Topic:t"}]`, working: []string{"java-producer", "librdkafka-producer"},

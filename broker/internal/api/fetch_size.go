@@ -2,6 +2,7 @@ package api
 
 import (
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,6 +23,8 @@ const (
 	fetchLeast, fetchMost = 64 << 10, 8 << 20
 	// fullFetchesMost is how many Fetches may queue for a full response. Others get their share.
 	fullFetchesMost = 16
+	// fullFetchWait is how long one waits there, so that a stalled upstream connection does not stall the others.
+	fullFetchWait = time.Second
 )
 
 // sendFetch sizes a Fetch and passes it to the engine.
@@ -39,9 +42,15 @@ func (q *call) sendFetch(req *kmsg.FetchRequest, then func(kmsg.Response)) {
 		return
 	}
 	q.aside(func() {
-		s.fullFetch.Lock()
+		select {
+		case s.fullFetch <- struct{}{}:
+		case <-time.After(fullFetchWait):
+			s.fullFetches.Add(-1)
+			shared()
+			return
+		}
 		q.answered = sync.OnceFunc(func() {
-			s.fullFetch.Unlock()
+			<-s.fullFetch
 			s.fullFetches.Add(-1)
 		})
 		wait := req.MaxWaitMillis
@@ -61,9 +70,10 @@ func (q *call) sendFetch(req *kmsg.FetchRequest, then func(kmsg.Response)) {
 // that may lag also reserves its bytes. One that has caught up does not: it would hold them while it waits for records.
 func (q *call) fetchShare(req *kmsg.FetchRequest, then func(kmsg.Response)) {
 	s, reserved := q.server, int64(0)
+	q.share = int32(max(min(requestedBytes(req), int64(q.share)), 1)) // a response that fills it shows a consumer that lags
 	if !q.session.caughtUp {
 		q.share = int32(min(int64(q.share), max(fetchesMost-s.fetchReserved.Load(), fetchLeast)))
-		reserved = max(min(requestedBytes(req), int64(q.share)), 0)
+		reserved = int64(q.share)
 	}
 	s.fetches.Add(1)
 	s.fetchReserved.Add(reserved)

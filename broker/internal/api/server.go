@@ -114,9 +114,9 @@ type Server struct {
 	held    atomic.Int64 // bytes of requests that wait for it to come back
 	frames  wire.Buffers // of large answers
 
-	fetchReserved atomic.Int64 // bytes, see [call.fetchShare]
-	fullFetch     sync.Mutex   // held while the engine reads a full response, see [call.sendFetch]
-	fullFetches   atomic.Int32 // that hold it or wait for it
+	fetchReserved atomic.Int64  // bytes, see [call.fetchShare]
+	fullFetch     chan struct{} // full while the engine reads a full response, see [call.sendFetch]
+	fullFetches   atomic.Int32  // that hold it or wait for it
 
 	subscriptions subscriptions
 	members       members
@@ -136,6 +136,7 @@ var _ network.Handler = (*Server)(nil)
 // New makes a server; Close ends its workers.
 func New(ctx context.Context, o Options) *Server {
 	s := &Server{o: o, metrics: newMetrics(), incarnation: time.Now().UnixNano(), changed: make(chan struct{}, 1)}
+	s.fullFetch = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	s.Renew()
 	if o.Authorizer != nil {

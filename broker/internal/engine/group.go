@@ -103,13 +103,14 @@ func admitOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (passage, error) 
 			}
 			return r, nil
 		}
-		asked := make(map[string][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups))
+		asked := make(map[string][][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups)) // a request may name a group twice
 		for i := range out.Groups {
-			asked[out.Groups[i].Group] = out.Groups[i].Topics
+			asked[out.Groups[i].Group] = append(asked[out.Groups[i].Group], out.Groups[i].Topics)
 		}
 		for i := range r.Groups {
-			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code {
-				g.ErrorCode, g.Topics = 0, e.nothingCommitted(asked[g.Group], req.Version >= idsFrom)
+			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code && len(asked[g.Group]) > 0 {
+				g.ErrorCode, g.Topics = 0, e.nothingCommitted(asked[g.Group][0], req.Version >= idsFrom)
+				asked[g.Group] = asked[g.Group][1:]
 			}
 		}
 		return r, nil
