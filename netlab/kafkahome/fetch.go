@@ -131,7 +131,11 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	if Before(version, 4, 0) {
 		err = download(reload4j)
 	} else if err = download(""); err == nil {
-		err = download(log4j2For(libs))
+		binding := log4j2For(libs)
+		if err = os.RemoveAll(libs); err != nil { // the binding can change the version of a dependency
+			return err
+		}
+		err = download(binding)
 	}
 	if err != nil && unknown(seen.errors.String(), version) {
 		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)

@@ -199,6 +199,17 @@ func TestFetchAsksAgainAndKeepsTheLog4jOfTheRelease(t *testing.T) {
 	}
 }
 
+func TestFetchLeavesOneVersionOfEachJar(t *testing.T) {
+	maven(t, `mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar $out/slf4j-api-1.7.$(grep -c log4j-slf4j-impl pom.xml).jar`)
+	h, err := Fetch(t.Context(), t.TempDir(), "4.4.0", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if jars, _ := filepath.Glob(filepath.Join(h.Folder, "libs", "slf4j-api-*")); len(jars) != 1 || filepath.Base(jars[0]) != "slf4j-api-1.7.1.jar" {
+		t.Errorf("libs has %v, want only the slf4j-api of Maven's last run", jars)
+	}
+}
+
 func only(t *testing.T, dir, name string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
