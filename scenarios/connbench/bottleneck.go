@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -42,19 +43,20 @@ func (r *run) clocksDuring(f func() error) (clocks []clock, _ error) {
 	}
 }
 
-// atLastAdmission returns the first of clocks at which every client that came up had done so, or else the last.
-func (r *run) atLastAdmission(clocks []clock) clock {
-	records, err := r.workers.Records()
-	i := len(clocks) - 1
-	if err == nil {
-		i = 0
-	}
-	for k := range records {
-		for rec := &records[k]; rec.Ready > 0 && i < len(clocks)-1 && clocks[i].at.Before(rec.Started.Add(rec.Ready)); {
-			i++
+// lastAdmission returns when the last client came up, and the first of clocks since then. If none came up after begin, it returns
+// the last clock and its time.
+func lastAdmission(records []fleet.Record, begin time.Time, clocks []clock) (time.Time, clock) {
+	last := begin
+	for i := range records {
+		if rec := &records[i]; rec.Ready > 0 && rec.Started.Add(rec.Ready).After(last) {
+			last = rec.Started.Add(rec.Ready)
 		}
 	}
-	return clocks[i]
+	if i := slices.IndexFunc(clocks, func(c clock) bool { return !c.at.Before(last) }); i >= 0 && last.After(begin) {
+		return last, clocks[i]
+	}
+	end := clocks[len(clocks)-1]
+	return end.at, end
 }
 
 // cpuOf adds processes up; -1 where one cannot be read or there is none.
@@ -95,7 +97,11 @@ func (c clock) since(before clock, n int) *CPU {
 
 // bottleneck says what kept a step from being faster.
 func (r *run) bottleneck(s *Step) string {
+	const short = 100 * time.Millisecond // the kernel counts the machine's busy time in ticks of 10 ms
 	c := s.CPU
+	if s.Seconds < short.Seconds() {
+		c = r.wholeStep
+	}
 	if r.o.Rate > 0 && s.PerSecond > 0.9*r.o.Rate {
 		return "the requested --rate"
 	}

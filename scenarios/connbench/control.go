@@ -103,9 +103,15 @@ type Limits struct {
 	Apply     []LimitValue // to that listener, those that are set
 	Windows   Windows
 
-	node      int32
+	broker    brokerID
 	brokerMax float64                 // the broker-wide max.connections, whether it applies or not; 0: not set
 	endpoints []serverconfig.Endpoint // the broker's listeners
+}
+
+// brokerID tells brokers apart. Separate test clusters often have the same cluster ID and node ID.
+type brokerID struct {
+	cluster, listeners, advertised string
+	node                           int32
 }
 
 // Windows are in what Kafka measures rates.
@@ -132,6 +138,7 @@ type Cluster struct {
 
 	borrowed kmsg.Requestor            // a measured connection; nil while Client is open
 	listener string                    // its name; "": not known
+	cluster  string                    // the cluster ID, once node has read it
 	offered  *kmsg.ApiVersionsResponse // nil: not read yet
 }
 
@@ -251,6 +258,9 @@ func (c *Cluster) node(ctx context.Context) (int32, error) {
 	if err != nil {
 		return 0, fmt.Errorf("identify the broker at %s: %w", c.Name, err)
 	}
+	if resp.ClusterID != nil {
+		c.cluster = *resp.ClusterID
+	}
 	for _, b := range resp.Brokers {
 		if c.isAt(net.JoinHostPort(strings.Trim(b.Host, "[]"), strconv.Itoa(int(b.Port)))) {
 			return b.NodeID, nil
@@ -259,7 +269,17 @@ func (c *Cluster) node(ctx context.Context) (int32, error) {
 	if len(resp.Brokers) == 1 {
 		return resp.Brokers[0].NodeID, nil
 	}
-	return 0, fmt.Errorf("identify the broker at %s: none of the cluster's %d brokers advertises that address", c.Name, len(resp.Brokers))
+	return 0, &unadvertisedError{c.Name, resp.Brokers}
+}
+
+// unadvertisedError is the error of a target at an address that none of several brokers advertises.
+type unadvertisedError struct {
+	target  string
+	brokers []kmsg.MetadataResponseBroker
+}
+
+func (e *unadvertisedError) Error() string {
+	return fmt.Sprintf("identify the broker at %s: none of the cluster's %d brokers advertises that address", e.target, len(e.brokers))
 }
 
 // isAt reports whether host:port is the target. An IPv6 address has many spellings.
@@ -276,6 +296,24 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.limitsOf(ctx, node)
+}
+
+// limitsOfAny asks the target for the limits of each broker until it gets some: a broker describes only itself. nil: it got none.
+func (c *Cluster) limitsOfAny(ctx context.Context, brokers []kmsg.MetadataResponseBroker) *Limits {
+	for i := 0; i < len(brokers) && ctx.Err() == nil; i++ {
+		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
+		l, _ := c.limitsOf(bounded, brokers[i].NodeID) // nil for another broker
+		late := bounded.Err() != nil
+		cancel()
+		if l != nil || late {
+			return l
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) limitsOf(ctx context.Context, node int32) (*Limits, error) {
 	read, err := kafkalimits.ReadConfigs(ctx, c.requestor(), node)
 	if err != nil {
 		return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
@@ -288,7 +326,7 @@ func (c *Cluster) Limits(ctx context.Context) (*Limits, error) {
 		c.listener = described.ListenerName
 	}
 	l := configs.limits(c.listener, beside, c.TLS)
-	l.node = node
+	l.broker = brokerID{c.cluster, configs.Text("listeners"), configs.Text("advertised.listeners"), node}
 	rates, err := kafkalimits.ReadIPRates(ctx, c.requestor())
 	if err != nil {
 		return l, fmt.Errorf("read the IP quotas of %s: %w", c.Name, err)

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -13,9 +14,9 @@ import (
 
 // known is what a run has read of one target.
 type known struct {
-	limits *Limits     // nil: its configs could not be read
-	quotas bool        // the rates of addresses were read too
-	others *others     // before the run; only counted if the run could evict them
+	limits *Limits // nil: its configs could not be read
+	quotas bool    // the rates of addresses were read too
+	guard  guard
 	setup  []time.Time // when the run's probe and control connected; they count towards rates
 }
 
@@ -56,21 +57,56 @@ type evidence struct {
 	*known
 
 	records []fleet.Record // of all of the run's clients of this target
-	control int            // connections that the control has open
-	rest    *others        // the broker's other connections now, with the control's
-	proxy   *Proxy         // nil: none is known
+	// beside are the records of the run's other targets on the same broker, by listener.
+	beside  map[string][]fleet.Record
+	control int     // connections that the control has open
+	rest    *others // the broker's other connections now, with the control's
+	proxy   *Proxy  // nil: none is known
 	// heldBy and heldListener are the limit that the target says the next connection waits for, see [Control.Holds].
 	heldBy, heldListener string
 }
 
 func (r *run) evidence(t *Target, records []fleet.Record) *evidence {
-	elsewhere := func(rec fleet.Record) bool { return rec.Group != t.Name }
-	return &evidence{known: r.known[t.Name], records: slices.DeleteFunc(slices.Clone(records), elsewhere), proxy: t.Proxy}
+	of := func(t *Target) []fleet.Record {
+		return slices.DeleteFunc(slices.Clone(records), func(rec fleet.Record) bool { return rec.Group != t.Name })
+	}
+	e := &evidence{known: r.known[t.Name], records: of(t), beside: map[string][]fleet.Record{}, proxy: t.Proxy}
+	for i := range r.o.Targets {
+		if other := &r.o.Targets[i]; other.Name != t.Name && r.sameBroker(t, other) {
+			listener := r.known[other.Name].limits.Listener
+			e.beside[listener] = append(e.beside[listener], of(other)...)
+		}
+	}
+	return e
+}
+
+// sameBroker reports whether two targets are known to be one broker.
+func (r *run) sameBroker(a, b *Target) bool {
+	la, lb := r.known[a.Name].limits, r.known[b.Name].limits
+	return la != nil && lb != nil && la.broker != brokerID{} && la.broker == lb.broker && (a.PID == b.PID || a.PID == 0 || b.PID == 0)
+}
+
+// onBroker yields the records of all of the run's clients of the broker, each with its listener.
+func (e *evidence) onBroker(yield func(string, *fleet.Record) bool) {
+	each := func(listener string, records []fleet.Record) bool {
+		for i := range records {
+			if !yield(listener, &records[i]) {
+				return false
+			}
+		}
+		return true
+	}
+	for listener, records := range e.beside {
+		if !each(listener, records) {
+			return
+		}
+	}
+	each(cmp.Or(e.limits, &Limits{}).Listener, e.records)
 }
 
 // counted adds the broker's other connections, where its sockets can be read.
 func (e *evidence) counted(t *Target) *evidence {
-	e.rest = otherSockets(t, e.limits, e.records)
+	e.rest = otherSockets(t, e.limits, e.onBroker)
 	return e
 }
 
@@ -92,8 +128,19 @@ func (e *evidence) source(rec *fleet.Record) netip.Addr {
 
 func (e *evidence) count(match func(*fleet.Record) bool) int {
 	n := 0
-	for i := range e.records {
-		if match(&e.records[i]) {
+	for _, rec := range e.onBroker {
+		if match(rec) {
+			n++
+		}
+	}
+	return n
+}
+
+// slots counts the connections that the run has open on a listener, or on the whole broker for "".
+func (e *evidence) slots(listener string) int {
+	n := e.control
+	for name, rec := range e.onBroker {
+		if rec.Outcome == fleet.Up && (listener == "" || strings.EqualFold(name, listener)) {
 			n++
 		}
 	}
@@ -188,9 +235,8 @@ func (e *evidence) overrides(addr netip.Addr) []Candidate {
 // waited finds the causes of a connection that got no response in time.
 func (e *evidence) waited(first *fleet.Record) causes {
 	var c causes
-	open := e.control + e.count(func(rec *fleet.Record) bool { return rec.Outcome == fleet.Up })
 	for _, l := range e.set(MaxConnections, MaxSSLConnections) {
-		switch {
+		switch open := e.slots(l.Listener); {
 		case float64(open) == l.Value:
 			c.reached = append(c.reached, candidate(l, "this run holds all of its slots"))
 		case float64(open) > l.Value:
@@ -203,7 +249,7 @@ func (e *evidence) waited(first *fleet.Record) causes {
 	}
 	// A rate that is exceeded delays a connection even when no slot is free, so it does not override a full limit.
 	if named := e.named(); named != nil && (len(c.reached) == 0 || !named.rate()) {
-		if !named.rate() && float64(open) < named.Value {
+		if open := e.slots(named.Listener); !named.rate() && float64(open) < named.Value {
 			return causes{reached: []Candidate{shared(named, open)}}
 		}
 		return causes{reached: []Candidate{candidate(named, "the broker reports that it waits for this limit")}}

@@ -2,6 +2,7 @@ package connbench
 
 import (
 	"context"
+	"iter"
 	"net/netip"
 	"os"
 	"slices"
@@ -44,7 +45,7 @@ func othersBefore(ctx context.Context, t *Target, l *Limits) *others {
 		}
 	}
 	if o == nil {
-		o = otherSockets(t, l, nil)
+		o = otherSockets(t, l, func(func(string, *fleet.Record) bool) {})
 	}
 	if own := strings.ToUpper(l.Listener); o != nil {
 		o.byListener[own] = max(0, o.byListener[own]-t.Control.Connections())
@@ -52,8 +53,9 @@ func othersBefore(ctx context.Context, t *Target, l *Limits) *others {
 	return o
 }
 
-// otherSockets counts the sockets that t's process has accepted on its broker listeners, without those of the clients in records.
-func otherSockets(t *Target, l *Limits, records []fleet.Record) *others {
+// otherSockets counts the sockets that t's process has accepted on its broker listeners, without the run's own, which own yields
+// with their listeners.
+func otherSockets(t *Target, l *Limits, own iter.Seq2[string, *fleet.Record]) *others {
 	if l == nil {
 		return nil
 	}
@@ -67,24 +69,28 @@ func otherSockets(t *Target, l *Limits, records []fleet.Record) *others {
 	if len(names) == 0 || len(names) != len(l.endpoints) { // a listener was not found, or two share a port
 		return nil
 	}
-	peers := map[netip.AddrPort]string{}
+	type peer struct {
+		remote   netip.AddrPort
+		listener string // one source port can be connected to several listeners
+	}
+	peers := map[peer]bool{}
 	for i := range sockets.Connections {
 		if s := &sockets.Connections[i]; names[s.Local.Port()] != "" {
-			peers[s.Remote] = names[s.Local.Port()]
+			peers[peer{s.Remote, names[s.Local.Port()]}] = true
 		}
 	}
-	for i := range records {
-		if rec := &records[i]; rec.Outcome == fleet.Up && peers[rec.Local] == "" {
+	for listener, rec := range own {
+		if rec.Outcome == fleet.Up && !peers[peer{rec.Local, strings.ToUpper(listener)}] {
 			return nil // a proxy or NAT hides which sockets are the run's
 		}
 	}
-	for i := range records {
-		delete(peers, records[i].Local)
+	for listener, rec := range own {
+		delete(peers, peer{rec.Local, strings.ToUpper(listener)})
 	}
 	o := &others{map[string]int{}, map[netip.Addr]int{}}
-	for peer, listener := range peers {
-		o.byListener[listener]++
-		o.byAddress[peer.Addr()]++
+	for p := range peers {
+		o.byListener[p.listener]++
+		o.byAddress[p.remote.Addr()]++
 	}
 	return o
 }

@@ -3,14 +3,16 @@ package connbench
 import (
 	"context"
 	"errors"
-	"math"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/internal/kafkalimits"
@@ -29,7 +31,8 @@ func TestARampIsRefusedOnlyIfItCanEvictOtherClients(t *testing.T) {
 		"up to the limit":         {two, "INTERNAL", "max.connections=700", map[string]int{"CLIENTS": 100}, 600, ""},
 		"with other brokers":      {two, "INTERNAL", "max.connections=700", map[string]int{"CLIENTS": 100, "INTERNAL": 1}, 600, "refused"},
 		"no other clients":        {two, "INTERNAL", "max.connections=700", map[string]int{"INTERNAL": 3}, 1000, ""},
-		"clients not counted":     {two, "INTERNAL", "max.connections=700", nil, 10, "refused"},
+		"clients not counted":     {two, "INTERNAL", "max.connections=700", nil, 69, "warned"},
+		"not counted, a tenth":    {two, "INTERNAL", "max.connections=700", nil, 70, "refused"},
 		"no limit":                {two, "INTERNAL", "max.connections=2147483647", nil, 1000, ""},
 		"another listener":        {two, "CLIENTS", "max.connections=700", nil, 1000, ""},
 		"the only listener":       {"INTERNAL://:1", "INTERNAL", "max.connections=700", nil, 1000, ""},
@@ -41,10 +44,10 @@ func TestARampIsRefusedOnlyIfItCanEvictOtherClients(t *testing.T) {
 			got, k := "", &known{}
 			r := newRun(&Options{Targets: []Target{{Name: "b"}}, Steps: []int{c.steps}, Warn: func(string) { got = "warned" }})
 			if r.known["b"] = k; c.configs != "" {
-				k.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, c.listeners == two, false)
+				k.guard.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, c.listeners == two, false)
 			}
 			if c.open != nil {
-				k.others = &others{byListener: c.open}
+				k.guard.others = &others{byListener: c.open}
 			}
 			if errors.Is(r.checkEviction(), ErrEviction) {
 				got = "refused"
@@ -104,14 +107,15 @@ func TestOtherSocketsAreCountedOnlyIfTheRunsOwnAreRecognised(t *testing.T) {
 	}
 	target := &Target{Addr: netip.MustParseAddrPort(l.Addr().String()), PID: os.Getpid()}
 	limits := configsOf("listeners=A://"+l.Addr().String()).limits("A", false, false)
-	if o := otherSockets(target, limits, []fleet.Record{own}); o == nil || o.on("A") != 2 || o.byAddress[own.Local.Addr()] != 2 {
+	e := &evidence{known: &known{limits: limits}, records: []fleet.Record{own}}
+	if o := e.counted(target).rest; o == nil || o.on("A") != 2 || o.byAddress[own.Local.Addr()] != 2 {
 		t.Errorf("otherSockets() = %+v, want 2", o)
 	}
-	own.Local = netip.MustParseAddrPort("10.0.0.1:4000")
-	if o := otherSockets(target, limits, []fleet.Record{own}); o != nil {
+	e.records[0].Local = netip.MustParseAddrPort("10.0.0.1:4000")
+	if o := e.counted(target).rest; o != nil {
 		t.Errorf("otherSockets() behind NAT = %+v, want nil", o)
 	}
-	if target.PID = 0; otherSockets(target, limits, nil) != nil {
+	if target.PID, e.records = 0, nil; e.counted(target).rest != nil {
 		t.Error("otherSockets() counted a program that may be a tunnel")
 	}
 }
@@ -124,10 +128,122 @@ func TestCPUTimeEndsAtTheLastAdmission(t *testing.T) {
 	if s.Failed == 0 || s.New == 0 {
 		t.Fatalf("step = %+v, want it to end at the limit", s)
 	}
+	if s.Seconds >= o.Timeout.Seconds() {
+		t.Errorf("step took %.3f s, want less than the timeout of %v", s.Seconds, o.Timeout)
+	}
 	// CPU time divided by the cores that it kept busy is the time that was measured.
-	if measured := s.CPU.TargetMicros * float64(s.New) / s.CPU.TargetCores / 1e6; !(math.Abs(measured-s.Seconds) < 0.001) {
+	if measured := s.CPU.TargetMicros * float64(s.New) / s.CPU.TargetCores / 1e6; !(measured > s.Seconds-0.001 && measured < o.Timeout.Seconds()) {
 		t.Errorf("CPU time covers %.3f s, want the %.3f s until the last admission", measured, s.Seconds)
 	}
+}
+
+func TestAShortStepEndsAtItsLastAdmissionAndNotAtATick(t *testing.T) {
+	begin := time.Unix(1e9, 0)
+	clocks := []clock{{at: begin.Add(10 * time.Millisecond)}, {at: begin.Add(time.Second)}}
+	records := []fleet.Record{{Started: begin, Ready: 3 * time.Millisecond}, {Started: begin, Ready: time.Millisecond}, {Started: clocks[0].at}}
+	if last, c := lastAdmission(records, begin, clocks); last.Sub(begin) != 3*time.Millisecond || c != clocks[0] {
+		t.Errorf("lastAdmission() = %v, %v after the start, want 3ms, 10ms", last.Sub(begin), c.at.Sub(begin))
+	}
+	if last, c := lastAdmission(nil, begin, clocks); !last.Equal(c.at) || c != clocks[1] {
+		t.Errorf("lastAdmission() without records = %v, %v after the start, want 1s", last.Sub(begin), c.at.Sub(begin))
+	}
+	r := newRun(&Options{})
+	r.wholeStep = &CPU{BusyCores: 0.1, Processors: 2}
+	for seconds, want := range map[float64]string{0.003: "0.1 of 2 busy", 0.5: "2.0 of 2 busy"} {
+		if got := r.bottleneck(&Step{Seconds: seconds, CPU: &CPU{BusyCores: 2, Processors: 2}}); !strings.Contains(got, want) {
+			t.Errorf("bottleneck() of %v s = %q, want %q", seconds, got, want)
+		}
+	}
+}
+
+func TestOneSourcePortCountsOnEachListener(t *testing.T) {
+	var listeners []string
+	var target Target
+	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		return errors.Join(c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) }), err)
+	}, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
+	for _, name := range []string{"B", "A"} {
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		c, err := dialer.DialContext(t.Context(), "tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _, _ = c.Close(), s.Close() })
+		dialer.LocalAddr, listeners = c.LocalAddr(), append(listeners, name+"://"+l.Addr().String())
+		target = Target{Addr: netip.MustParseAddrPort(l.Addr().String()), PID: os.Getpid()}
+	}
+	e := &evidence{
+		known:   &known{limits: configsOf("listeners="+strings.Join(listeners, ",")).limits("A", true, false)},
+		records: []fleet.Record{{Outcome: fleet.Up, Local: netip.MustParseAddrPort(dialer.LocalAddr.String())}},
+	}
+	if o := e.counted(&target).rest; o == nil || o.on("A") != 0 || o.on("B") != 1 {
+		t.Errorf("other connections = %+v, want 1 on B", o)
+	}
+}
+
+func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
+	for _, c := range []struct{ configs, cluster, want string }{
+		{"max.connections=700", "one", "at 700 connections, which is max.connections=700 of the broker. : this run holds all"},
+		{"listener.name.a.max.connections=350", "one", "of listener A. : this run holds all"},
+		{"max.connections=350", "another", "max.connections=350 of the broker. : this run holds all"},
+	} {
+		r := newRun(&Options{Targets: []Target{{Name: "A"}, {Name: "B"}}})
+		var records []fleet.Record
+		for name, cluster := range map[string]string{"A": "one", "B": c.cluster} {
+			r.known[name] = &known{limits: configsOf(c.configs).limits(name, true, false)}
+			r.known[name].limits.broker = brokerID{cluster: cluster, node: 1}
+			records = append(records, slices.Repeat([]fleet.Record{{Group: name, Outcome: fleet.Up}}, 350)...)
+		}
+		v := Verdict{Connections: 700}
+		v.attribute(r.evidence(&r.o.Targets[0], records).waited(client(fleet.TimedOut, 0, time.Second)), "")
+		if !strings.Contains(v.Text, c.want) || v.Others != 0 {
+			t.Errorf("verdict with %s = %q, want %q", c.configs, v.Text, c.want)
+		}
+	}
+}
+
+func TestARampIsRefusedAtAnAddressThatNoBrokerAdvertises(t *testing.T) {
+	addr := netip.MustParseAddrPort("127.0.0.1:9092")
+	c := &Cluster{Name: "alias:9092", Addr: addr, Timeout: time.Minute, borrowed: secondOfTwo{}}
+	// The PID keeps the check from looking for a JVM.
+	r := newRun(&Options{Targets: []Target{{Name: c.Name, Addr: addr, Control: c, PID: os.Getpid()}}, Steps: []int{1000}})
+	r.known[c.Name] = &known{}
+	r.askLimits(t.Context(), &r.o.Targets[0])
+	if err := r.checkEviction(); !errors.Is(err, ErrEviction) {
+		t.Errorf("checkEviction() = %v, want ErrEviction", err)
+	}
+	if r.result.LimitsKnown() || len(r.result.Limits) > 0 {
+		t.Errorf("limits of the result = %v, want them unknown", r.result.Limits)
+	}
+}
+
+// secondOfTwo is broker 2 of a cluster. Like Apache Kafka, it describes only its own configs.
+type secondOfTwo struct{}
+
+func (secondOfTwo) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	switch req := req.(type) {
+	case *kmsg.MetadataRequest:
+		return brokersAt{{NodeID: 1, Host: "one", Port: 9092}, {NodeID: 2, Host: "two", Port: 9092}}.Request(ctx, req)
+	case *kmsg.DescribeConfigsRequest:
+		var resource kmsg.DescribeConfigsResponseResource
+		if req.Resources[0].ResourceName != "2" {
+			resource.ErrorCode = kerr.InvalidRequest.Code
+		}
+		for name, config := range configsOf("max.connections=700 listeners=PLAINTEXT://:9092,CLIENTS://:9094").Configs {
+			config.Name = name
+			resource.Configs = append(resource.Configs, config)
+		}
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{resource}}, nil
+	}
+	return req.ResponseKind(), nil
 }
 
 func TestABrokerIsRecognisedByItsIPv6Address(t *testing.T) {

@@ -179,14 +179,12 @@ func (r *run) askLimits(ctx context.Context, t *Target) {
 	if err != nil {
 		r.unknown("limits: " + err.Error())
 	}
+	k.guard = guardOf(ctx, t, k.limits, err)
 	l := k.limits
 	if l == nil {
 		return
 	}
 	k.quotas, r.windows = err == nil, l.Windows
-	if l.Protected && l.brokerMax > 0 {
-		k.others = othersBefore(ctx, t, l)
-	}
 	r.result.Target.Protected = r.result.Target.Protected || l.Protected
 	if l.Listener == "" {
 		r.unknown("the name of the listener at " + t.Name + ": no listener of the broker has that port")

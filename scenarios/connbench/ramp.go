@@ -261,8 +261,10 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	s.New = max(0, s.Connections-before)
 	r.wholeStep = spent.since(clock, s.New)
 	if s.Failed > 0 && s.New > 0 { // the wait of those that fail is no cost of those that came up
-		spent = r.atLastAdmission(append(clocks, spent))
-		s.Seconds = spent.at.Sub(clock.at).Seconds()
+		records, _ := r.workers.Records() // without them the whole step counts
+		var last time.Time
+		last, spent = lastAdmission(records, clock.at, append(clocks, spent))
+		s.Seconds = last.Sub(clock.at).Seconds()
 	}
 	s.PerSecond = float64(s.New) / s.Seconds
 	r.mu.Lock()
