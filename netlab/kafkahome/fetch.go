@@ -132,8 +132,8 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 		err = download(reload4j)
 	} else if err = download(""); err == nil {
 		binding := log4j2For(libs)
-		if err = os.RemoveAll(libs); err != nil { // the binding can change the version of a dependency
-			return err
+		if failed := os.RemoveAll(libs); failed != nil { // the binding can change the version of a dependency
+			return failed
 		}
 		err = download(binding)
 	}

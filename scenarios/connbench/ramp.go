@@ -244,7 +244,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	r.doing("connecting", want)
 	failed := r.progress().Failed
 	overflows := r.overflows()
-	clock := r.clock()
+	began := r.clock()
 	clocks, err := r.clocksDuring(func() error { return r.connect(ctx, r.plans(want-before)) })
 	if err != nil {
 		// Found before the first socket, by the process that would have held it.
@@ -255,22 +255,22 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	spent := r.clock()
-	r.batches = append(r.batches, batch{clock.at, spent.at, want - before})
+	r.batches = append(r.batches, batch{began.at, spent.at, want - before})
 	s.Storm = r.memory(ctx, false)
-	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, spent.at.Sub(clock.at).Seconds()
+	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, spent.at.Sub(began.at).Seconds()
 	s.New = max(0, s.Connections-before)
-	r.wholeStep = spent.since(clock, s.New)
+	r.wholeStep = spent.since(began, s.New)
 	if s.Failed > 0 && s.New > 0 { // the wait of those that fail is no cost of those that came up
 		records, _ := r.workers.Records() // without them the whole step counts
 		var last time.Time
-		last, spent = lastAdmission(records, clock.at, append(clocks, spent))
-		s.Seconds = last.Sub(clock.at).Seconds()
+		last, spent = lastAdmission(records, began.at, append(clocks, spent))
+		s.Seconds = last.Sub(began.at).Seconds()
 	}
 	s.PerSecond = float64(s.New) / s.Seconds
 	r.mu.Lock()
 	r.live.PerSecond = s.PerSecond
 	r.mu.Unlock()
-	s.CPU = spent.since(clock, s.New)
+	s.CPU = spent.since(began, s.New)
 	if now := r.overflows(); now >= 0 && overflows >= 0 {
 		s.Overflows = new(now - overflows)
 	}
