@@ -19,7 +19,7 @@ func (r *Report) writeJUnit(folder string) error {
 	run.SpecReports = slices.DeleteFunc(slices.Clone(run.SpecReports), func(s types.SpecReport) bool {
 		return s.LeafNodeType != types.NodeTypeIt || leftOut(&s)
 	})
-	all, err := ginkgoJUnit(run, filepath.Join(folder, JUnitFile))
+	all, err := ginkgoJUnit(run, folder)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
@@ -69,9 +69,15 @@ func (s *Spec) addTo(c *reporters.JUnitTestCase) {
 }
 
 // ginkgoJUnit returns ginkgo's JUnit form of run: one suite, with a case for each spec. Ginkgo offers it only as a file.
-func ginkgoJUnit(run types.Report, path string) (*reporters.JUnitTestSuites, error) {
+func ginkgoJUnit(run types.Report, folder string) (*reporters.JUnitTestSuites, error) {
+	scratch, err := os.MkdirTemp(folder, ".junit-*") // ginkgo would follow any link, and a pipe cannot be read back
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(scratch) //nolint:errcheck // the report is complete without that
+	path := filepath.Join(scratch, JUnitFile)
 	config := reporters.JunitReportConfig{OmitTimelinesForSpecState: types.SpecStatePassed | types.SpecStateSkipped}
-	if err := reporters.GenerateJUnitReportWithConfig(run, path, config); err != nil {
+	if err = reporters.GenerateJUnitReportWithConfig(run, path, config); err != nil {
 		return nil, err
 	}
 	text, err := os.ReadFile(path)

@@ -311,13 +311,10 @@ func Reset(folder string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// discard removes a file. Of a symbolic link it empties the target, and it leaves a device or a pipe alone.
+// discard removes a file. Of a symbolic link it removes only the link, and it leaves a device or a pipe alone.
 func discard(path string) error {
 	if outfile.IsStream(path) {
 		return nil
-	}
-	if _, err := os.Readlink(path); err == nil {
-		return os.Truncate(path, 0)
 	}
 	return os.Remove(path)
 }

@@ -189,3 +189,23 @@ func TestTheFieldsOfReportJSONStay(t *testing.T) {
 	has(failed, "message", "location", "output", "tables")
 	has(failed["tables"].([]any)[0], "name", "columns", "rows")
 }
+
+func TestResetRemovesALinkAndKeepsItsTarget(t *testing.T) {
+	t.Parallel()
+	g, folder, target := NewWithT(t), t.TempDir(), filepath.Join(t.TempDir(), "target")
+	g.Expect(os.WriteFile(target, []byte("old"), 0o600)).To(Succeed())
+	g.Expect(os.Symlink(target, filepath.Join(folder, report.JSONFile))).To(Succeed())
+	g.Expect(report.Reset(folder)).To(Succeed())
+	g.Expect(os.ReadDir(folder)).To(BeEmpty())
+	g.Expect(os.ReadFile(target)).To(BeEquivalentTo("old"))
+}
+
+func TestAReportMayGoToADevice(t *testing.T) {
+	t.Parallel()
+	g, folder := NewWithT(t), t.TempDir()
+	g.Expect(os.Symlink(os.DevNull, filepath.Join(folder, report.JUnitFile))).To(Succeed())
+	g.Expect(report.Reset(folder)).To(Succeed())
+	g.Expect(report.New("title", types.Report{}).Write(folder)).To(Succeed())
+	g.Expect(os.Readlink(filepath.Join(folder, report.JUnitFile))).To(Equal(os.DevNull))
+	g.Expect(os.ReadDir(folder)).To(HaveLen(3))
+}

@@ -18,21 +18,38 @@ import (
 
 // Write writes content to path, following symbolic links. A regular file is replaced whole or not at all, and keeps its mode and,
 // where permitted, its owner. A new file gets perm without the umask. A stream (see [IsStream]) is written to.
+// If path is a link, it must belong to root, the effective user or the user who ran sudo.
 func Write(path string, content []byte, perm fs.FileMode) error {
+	return write(path, content, perm, true)
+}
+
+// Replace is [Write] for a file that another process may have open. It fails where Write would overwrite the file in place.
+func Replace(path string, content []byte, perm fs.FileMode) error {
+	return write(path, content, perm, false)
+}
+
+func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 	old, err := os.Stat(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	target, descriptor := resolve(path)
+	target, descriptor, err := resolve(path)
+	if err != nil {
+		return err
+	}
 	if descriptor >= 0 || old != nil && !old.Mode().IsRegular() {
 		return writeStream(path, descriptor, content)
 	}
 	err = replace(target, content, perm, old)
 	// The directory is read-only, the file is a mount point as in a container, or the temporary name is too long.
 	for _, cannotRename := range []error{fs.ErrPermission, syscall.EROFS, syscall.EBUSY, syscall.ENAMETOOLONG} {
-		if errors.Is(err, cannotRename) {
-			return overwrite(target, content, perm)
+		if !errors.Is(err, cannotRename) {
+			continue
 		}
+		if old != nil && !inPlace {
+			return fmt.Errorf("the file may be in use and cannot be replaced atomically (%w): choose another name", cannotRename)
+		}
+		return overwrite(target, content, perm)
 	}
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		cause.Path = path // not the temporary file
@@ -43,12 +60,12 @@ func Write(path string, content []byte, perm fs.FileMode) error {
 // IsStream reports whether path is a device, a pipe, a socket or a file descriptor of this process, such as /dev/stdout.
 func IsStream(path string) bool {
 	info, err := os.Stat(path)
-	_, descriptor := resolve(path)
-	return err == nil && !info.IsDir() && (descriptor >= 0 || !info.Mode().IsRegular())
+	_, descriptor, refused := resolve(path)
+	return err == nil && refused == nil && !info.IsDir() && (descriptor >= 0 || !info.Mode().IsRegular())
 }
 
 // resolve follows links to a file, which need not exist. If they lead to a file descriptor it returns that too, otherwise -1.
-func resolve(path string) (target string, descriptor int) {
+func resolve(path string) (target string, descriptor int, _ error) {
 	const mostLinks = 40
 	descriptors, _ := filepath.EvalSymlinks("/dev/fd") // without it, no path names a descriptor
 	for range mostLinks {
@@ -58,17 +75,34 @@ func resolve(path string) (target string, descriptor int) {
 			break
 		}
 		if n, notNumber := strconv.Atoi(name); notNumber == nil && dir == descriptors {
-			return path, n
+			return path, n, nil
 		}
 		next, err := os.Readlink(path)
 		if err != nil {
-			return filepath.Join(dir, name), -1
+			return filepath.Join(dir, name), -1, nil
+		}
+		if dir != "/dev" { // in a user namespace, /dev/stdout may belong to an unmapped root
+			if err = checkLinkOwner(path); err != nil {
+				return "", -1, err
+			}
 		}
 		if path = next; !filepath.IsAbs(next) {
 			path = dir + "/" + next // Join would remove ".." after a link
 		}
 	}
-	return path, -1
+	return path, -1, nil
+}
+
+// checkLinkOwner refuses a link with which another user could choose the file that is written.
+func checkLinkOwner(link string) error {
+	var stat syscall.Stat_t
+	if err := syscall.Lstat(link, &stat); err != nil {
+		return &fs.PathError{Op: "lstat", Path: link, Err: err}
+	}
+	if uid := int(stat.Uid); uid != 0 && uid != os.Geteuid() && strconv.Itoa(uid) != os.Getenv("SUDO_UID") {
+		return fmt.Errorf("the symbolic link %s belongs to another user (%d) and is not followed: remove it, or name its target", link, uid)
+	}
+	return nil
 }
 
 func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
@@ -90,7 +124,7 @@ func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) err
 
 // overwrite writes a file in place. It first extends the file, so that a full disk leaves the old content.
 func overwrite(path string, content []byte, perm fs.FileMode) (err error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, perm)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW, perm)
 	if err != nil {
 		return err
 	}

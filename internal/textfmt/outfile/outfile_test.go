@@ -116,3 +116,32 @@ func TestADescriptorIsWrittenAtItsOffset(t *testing.T) {
 		t.Errorf("IsStream = %v for the descriptor and %v for its file, want true and false", IsStream("out"), IsStream("log"))
 	}
 }
+
+func TestAnotherUsersLinkIsNotFollowed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, Write("file", []byte("old"), 0o600))
+	must(t, os.Symlink("file", "theirs"))
+	must(t, os.Symlink("theirs", "ours"))
+	if err := os.Lchown("theirs", 1234, 1234); err != nil {
+		t.Skipf("cannot give a link away: %v", err)
+	}
+	t.Setenv("SUDO_UID", "1235")
+	for _, link := range []string{"theirs", "ours"} {
+		if err := Write(link, []byte("new"), 0o600); err == nil || !strings.Contains(err.Error(), "theirs belongs to another user (1234)") {
+			t.Errorf("Write(%s) = %v, want a refusal", link, err)
+		}
+	}
+	expect(t, "file", "old")
+	t.Setenv("SUDO_UID", "1234")
+	must(t, Write("ours", []byte("new"), 0o600))
+	expect(t, "file", "new")
+}
+
+func TestReplaceNeverWritesInPlace(t *testing.T) {
+	path := filepath.Join(t.TempDir(), strings.Repeat("n", 250)) // too long for a temporary name
+	must(t, Replace(path, []byte("old"), 0o600))
+	if err := Replace(path, []byte("new"), 0o600); err == nil || !strings.Contains(err.Error(), "cannot be replaced atomically") {
+		t.Errorf("Replace = %v, want a refusal", err)
+	}
+	expect(t, path, "old")
+}

@@ -22,7 +22,10 @@ func newKafkaAgent(env cli.Env) *cobra.Command {
 -javaagent:FILE to Kafka's KAFKA_OPTS, and --attach finds the agent in the JVM and loads nothing. Use this where dynamic
 agent loading is disabled or not wanted. The agent opens no network port and changes no class.
 
-An existing file is replaced atomically, so a JVM that has it open is not affected.`,
+Kafka must run on Java 11 or later: an older JVM does not start with the agent.
+
+An existing file is replaced atomically, so a JVM that has it open is not affected. A file that cannot be replaced,
+such as a mount point or one in a read-only directory, is refused.`,
 		Example: "  brokerlab kafka agent --output brokerlab-agent.jar",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -43,7 +46,7 @@ func writeAgent(env cli.Env, output string) error {
 	_, absent := os.Stat(output)
 	path, err := filepath.Abs(output)
 	if err == nil {
-		err = cli.WriteOutput("--output", output, kafkaagent.Jar())
+		err = cli.OutputError("--output", output, outfile.Replace(output, kafkaagent.Jar(), 0o644))
 	}
 	if err == nil && absent != nil {
 		err = os.Chmod(output, 0o644) //nolint:gosec // whatever the umask: Kafka's user is seldom the caller
