@@ -1,7 +1,6 @@
 package aclfile
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +12,8 @@ import (
 
 // clusterLabel names the Kafka cluster of a KafkaUser.
 const clusterLabel = "strimzi.io/cluster"
+
+const selectOne = "Keep those of one cluster, for example with `kubectl get kafkausers -n NAMESPACE -l " + clusterLabel + "=NAME -o yaml`"
 
 // strimziReader reads the KafkaUser resources of a file, one per document or in a List.
 type strimziReader struct {
@@ -32,7 +33,6 @@ func (p *reading) strimzi(text []byte) {
 	s := &strimziReader{yamlReader: yamlReader{reading: p}, users: map[userKey]userEntries{}}
 	p.kafkaUsers = &KafkaUsers{}
 	s.documents(text, func(root *yaml.Node) { s.resource(root, 0) })
-	const selectOne = "Keep those of one cluster, for example with `kubectl get kafkausers -n NAMESPACE -l " + clusterLabel + "=NAME -o yaml`"
 	switch {
 	case s.clusters.several():
 		p.refuse(s.clusters.line, "the KafkaUsers belong to several Kafka clusters: %s. %s", &s.clusters, selectOne)
@@ -70,7 +70,7 @@ func (s *strimziReader) resource(n *yaml.Node, depth int) {
 // otherKind skips a resource that is not a KafkaUser, unless it has ACLs or might have.
 func (s *strimziReader) otherKind(n *yaml.Node, kind string, fields mapping) {
 	if s.once("other kinds") {
-		s.kafkaUsers.others = append(s.kafkaUsers.others, fmt.Sprint(s.name, ":", n.Line))
+		s.kafkaUsers.others = append(s.kafkaUsers.others, place{s.name, n.Line})
 	}
 	lower := strings.ToLower(strings.TrimSpace(kind))
 	group, _, grouped := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
@@ -158,10 +158,12 @@ func (s *strimziReader) user(line int, fields mapping) {
 	user := userEntries{line: line, from: len(s.entries)}
 	principal := s.principal(key.name, spec.values["authentication"])
 	s.authorization(principal, spec.values["authorization"])
-	s.kafkaUsers.users = append(s.kafkaUsers.users, keptUser{
-		place: fmt.Sprint(s.name, ":", line), name: key.name, principal: principal, apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
-		metadata: metadata.without("creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"),
-		spec:     spec.without("authorization"), authorization: !isNull(spec.values["authorization"]),
+	s.kafkaUsers.users = append(s.kafkaUsers.users, &keptUser{
+		place: place{s.name, line}, userKey: key, hasACLs: len(s.entries) > user.from,
+		principal: principal, apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
+		metadata: metadata.without("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "generation", "managedFields",
+			"ownerReferences", "resourceVersion", "selfLink", "uid"),
+		spec: spec.without("authorization"), authorization: !isNull(spec.values["authorization"]),
 	})
 	user.to = len(s.entries)
 	s.record(key, user)

@@ -16,9 +16,16 @@ import (
 // KafkaUsers holds what Strimzi files have besides ACLs. Strimzi removes whatever an applied KafkaUser lacks, such as its
 // credentials and quotas, so [Export] writes these fields back. The zero value is empty.
 type KafkaUsers struct {
-	users  []keptUser
-	others []string // where each file has its first resource of another kind
+	users  []*keptUser
+	others []place // where each file has its first resource of another kind
 }
+
+type place struct {
+	file string
+	line int
+}
+
+func (p place) String() string { return fmt.Sprint(p.file, ":", p.line) }
 
 // Add appends the users of another file. other may be nil.
 func (k *KafkaUsers) Add(other *KafkaUsers) {
@@ -27,14 +34,61 @@ func (k *KafkaUsers) Add(other *KafkaUsers) {
 	}
 }
 
+// CheckReplace returns an error if an export in a format would lose more than layout by replacing files. replaced is given the
+// names with which the files were loaded.
+func (k *KafkaUsers) CheckReplace(to Format, replaced func(file string) bool) error {
+	for _, at := range k.others {
+		if replaced(at.file) {
+			return fmt.Errorf("%s: resources other than KafkaUsers would be lost", at)
+		}
+	}
+	_, lost := k.split()
+	if to != Strimzi {
+		lost = slices.DeleteFunc(slices.Clone(k.users), func(u *keptUser) bool { return u.hasACLs && len(u.spec.keys) == 0 && len(u.metadata.keys) == 1 })
+	}
+	for _, u := range slices.CompactFunc(lost, func(a, b *keptUser) bool { return a.place.file == b.place.file }) {
+		if replaced(u.place.file) {
+			return fmt.Errorf("%s: the metadata, authentication and quotas of the KafkaUser %q would be lost", u.place, shorten(u.name))
+		}
+	}
+	return nil
+}
+
+// originsOf returns the clusters and namespaces of users.
+func originsOf(users []*keptUser) (clusters, namespaces origins) {
+	for _, u := range users {
+		clusters.add(0, u.cluster)
+		namespaces.add(0, u.namespace)
+	}
+	return clusters, namespaces
+}
+
+// split separates the users that are written from those without ACLs that belong to another cluster or namespace.
+func (k *KafkaUsers) split() (written, foreign []*keptUser) {
+	clusters, namespaces := originsOf(k.users)
+	ownClusters, ownNamespaces := originsOf(slices.DeleteFunc(slices.Clone(k.users), func(u *keptUser) bool { return !u.hasACLs }))
+	outside := func(name string, all, own origins) bool {
+		return name != "" && all.several() && !slices.Contains(own.names, name)
+	}
+	for _, u := range k.users {
+		if !u.hasACLs && (outside(u.cluster, clusters, ownClusters) || outside(u.namespace, namespaces, ownNamespaces)) {
+			foreign = append(foreign, u)
+		} else {
+			written = append(written, u)
+		}
+	}
+	return written, foreign
+}
+
 // Covers reports whether the principal of every ACL has a KafkaUser.
 func (k *KafkaUsers) Covers(rules []acl.Binding) bool { return len(k.lacking(rules)) == 0 }
 
 // lacking returns the principals of ACLs that have no KafkaUser.
 func (k *KafkaUsers) lacking(rules []acl.Binding) []string {
 	has := map[string]bool{}
-	for i := range k.users {
-		has[k.users[i].principal] = true
+	written, _ := k.split()
+	for _, u := range written {
+		has[u.principal] = true
 	}
 	principals, _ := grouped(rules, func(b acl.Binding) string { return b.Principal })
 	return slices.DeleteFunc(principals, func(p string) bool { return has[p] })
@@ -48,20 +102,32 @@ func (k *KafkaUsers) warnings(rules []acl.Binding) (warnings []string) {
 			names.add(0, principal)
 		}
 		warnings = append(warnings, fmt.Sprintf("the input has no KafkaUser for %s, so only their ACLs are known. Applied to existing users, the output "+
-			"makes Strimzi delete their SCRAM credentials, Secrets, quotas and other ACLs. To keep those, also read the output of "+
-			"`kubectl get kafkausers -o yaml`", &names))
+			"makes Strimzi delete their SCRAM credentials, Secrets, quotas and other ACLs. To keep those, give the output of "+
+			"`kubectl get kafkausers -o yaml` as a further --acls file. With --bootstrap-server, first export the cluster's ACLs to a "+
+			"file with --to jsonl", &names))
 	}
-	for _, place := range k.others {
-		warnings = append(warnings, place+": resources other than KafkaUsers are not written: keep them before you replace this file")
+	if _, foreign := k.split(); len(foreign) > 0 {
+		var names origins
+		for _, u := range foreign {
+			names.add(0, u.name)
+		}
+		warnings = append(warnings, fmt.Sprintf("%s: the KafkaUsers belong to several Kafka clusters or namespaces, so these without ACLs are not "+
+			"written: %s. %s", foreign[0].place, &names, selectOne))
+	}
+	for _, at := range k.others {
+		warnings = append(warnings, at.String()+": resources other than KafkaUsers are not written: keep them before you replace this file")
 	}
 	return warnings
 }
 
 // keptUser is a KafkaUser as it was read.
 type keptUser struct {
-	place, name, principal, apiVersion string
-	metadata, spec                     mapping // without the ACLs and what Kubernetes sets
-	authorization                      bool
+	userKey
+
+	place                  place
+	principal, apiVersion  string
+	metadata, spec         mapping // without the ACLs and what Kubernetes sets
+	authorization, hasACLs bool
 }
 
 // without returns m without some of its keys.
@@ -74,10 +140,14 @@ func (m *mapping) without(names ...string) mapping {
 // headers returns the YAML of each user up to its ACLs, by principal, and the principals in the order of the files.
 func (k *KafkaUsers) headers(rules []acl.Binding, o Options) (principals []string, of map[string]string, err error) {
 	_, acls := grouped(rules, func(b acl.Binding) string { return b.Principal })
+	written, _ := k.split()
+	if clusters, namespaces := originsOf(written); o.StrimziCluster != "" && (clusters.several() || namespaces.several()) {
+		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
+			clusterLabel, o.StrimziCluster, selectOne)
+	}
 	of = map[string]string{}
 	first, c := map[string]*keptUser{}, copier{yamlReader: yamlReader{reading: &reading{name: "a KafkaUser"}}}
-	for i := range k.users {
-		u := &k.users[i]
+	for _, u := range written {
 		var text strings.Builder
 		encoder := yaml.NewEncoder(&text)
 		encoder.SetIndent(2)

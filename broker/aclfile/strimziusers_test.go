@@ -58,7 +58,8 @@ spec:
 		"YAML": {in: strings.Replace(kept, "|+", "|2+", 1), want: strings.Replace(kept, "|+", "|2+", 1)},
 		"kubectl's JSON, without ACLs": {
 			in: `{"kind":"List","items":[{"apiVersion":"kafka.strimzi.io/v1","kind":"KafkaUser","status":{"username":"x"},
-				"metadata":{"name":"ann","uid":"1","resourceVersion":"2","annotations":{"n":"1","kubectl.kubernetes.io/last-applied-configuration":"{}"}},
+				"metadata":{"name":"ann","uid":"1","ownerReferences":[{"uid":"3"}],"deletionTimestamp":"2025-01-01T00:00:00Z",
+				"resourceVersion":"2","annotations":{"n":"1","kubectl.kubernetes.io/last-applied-configuration":"{}"}},
 				"spec":{"authentication":{"type":"tls"},"quotas":{"requestPercentage":55},"authorization":{"type":"simple"}}}]}`,
 			want: `{apiVersion: kafka.strimzi.io/v1, kind: KafkaUser, metadata: {name: ann, annotations: {n: "1"}},
   spec: {authentication: {type: tls}, quotas: {requestPercentage: 55}, authorization: {type: simple, acls: []}}}`,
@@ -107,5 +108,22 @@ func TestTerraformKeepsDelegationTokens(t *testing.T) {
 	}
 	if got, err := Read(strings.NewReader(out.String()), "state", Terraform); err != nil || len(got) != 1 || got[0].Binding != want {
 		t.Errorf("Read = %v, %v, want %v", got, err, want)
+	}
+}
+
+func TestUsersOfAnotherClusterAreNotMoved(t *testing.T) {
+	t.Parallel()
+	user := func(name, namespace, cluster string) string {
+		return fmt.Sprintf("---\nkind: KafkaUser\nmetadata: {name: %s, namespace: %s, labels: {strimzi.io/cluster: %s}}\nspec:\n", name, namespace, cluster)
+	}
+	o, ann := Options{StrimziCluster: "new"}, user("ann", "kafka", "main")+annAuthorization
+	for _, ben := range []string{user("ben", "kafka", "other"), user("ben", "other", "main")} {
+		got, warnings, err := rewrite(t, o, nil, ben+ann+user("cat", "kafka", "main"))
+		if err != nil || strings.Contains(got, "ben") || !strings.Contains(got, "cat") || len(warnings) != 1 || !strings.Contains(warnings[0], `not written: "ben".`) {
+			t.Errorf("Export = %v, %q and\n%s\nwant ann, cat and a warning of ben", err, warnings, got)
+		}
+		if got, _, err = rewrite(t, o, nil, ann, ben+annAuthorization); err == nil || !strings.Contains(err.Error(), "would move them") || got != "" {
+			t.Errorf("Export of two clusters' ACLs = %v and %q, want a refusal", err, got)
+		}
 	}
 }

@@ -46,12 +46,13 @@ example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
 
 Strimzi deletes the credentials and quotas that an applied KafkaUser lacks. KafkaUsers of the input keep their
 authentication, quotas, template and metadata. A warning names the principals that have no KafkaUser in the input.
+--output may name an input, unless that file would lose these fields or other Kubernetes resources.
 
 Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
 --strimzi-api-version and --strimzi-cluster.
 
 Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL or the
-file cannot be written, 2 the ACLs cannot be read.`,
+file cannot be written, 2 the ACLs cannot be read or --output is refused.`,
 		Example: `  brokerlab acls export --acls examples/acls/acls.txt --to jsonl
   brokerlab acls export --acls examples/acls/acls.txt --to ksm-csv --output /tmp/acls.csv
   grep -v -e 'User:\*' -e auditor examples/acls/acls.txt |
@@ -116,6 +117,9 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
+	if err = loaded.KafkaUsers.CheckReplace(to, o.replaces); err != nil {
+		return cli.Usage(fmt.Sprintf("%s is an input and would be replaced: choose another name with --output. %v", o.output, err))
+	}
 	o.options.KafkaUsers = &loaded.KafkaUsers
 	var text bytes.Buffer
 	warnings, err := aclfile.Export(&text, to, unique(loaded.ACLs), o.options)
@@ -137,6 +141,14 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	return cli.WriteOutput("--output", o.output, text.Bytes())
+}
+
+// replaces reports whether the output is the input of this name.
+func (o *exportOptions) replaces(input string) bool {
+	if input == "-" || !slices.Contains(o.files, input) {
+		input = "/dev/stdin"
+	}
+	return cli.SameFile(o.output, input)
 }
 
 // unique leaves the first of equal rules, in their order.
