@@ -12,14 +12,14 @@ import (
 // or a filter. Every text flag does unless it is listed here, so that a new one is safe by default.
 func namesInput(f *pflag.Flag) bool {
 	if f.Value.Type() != "string" {
-		return f.Value.Type() == "int" && f.Name == "pid" || f.Name == "client-port"
+		return f.Value.Type() == "int" && f.Name == "pid" || f.Name == "client-port" || f.Name == "node-id"
 	}
 	return !slices.Contains([]string{
 		// how results are shown, and where they go
 		"format", "from", "to", "group-by", "subnet-prefix", "strimzi-api-version", "strimzi-cluster",
 		"output", "junit", "report", "report-dir", "save", "listen",
 		// amounts and modes
-		"batch", "behaviour", "idle-timeout", "jitter", "loss", "memory", "rtt", "shard",
+		"behaviour", "idle-timeout", "jitter", "loss", "memory", "rtt", "wait",
 	}, f.Name)
 }
 

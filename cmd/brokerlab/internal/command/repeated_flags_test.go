@@ -32,7 +32,7 @@ func parseOnly(t *testing.T, path string, flags ...string) (*cobra.Command, erro
 
 func TestNoCommandDropsARepeatedInput(t *testing.T) {
 	t.Parallel()
-	input := regexp.MustCompile(`^(pid|lab|node|target|bootstrap-.*|.*config|properties|acls|connections|baseline|principal|listener|client-.*|topic|.*-file)$`)
+	input := regexp.MustCompile(`^(pid|lab|node|node-id|batch|shard|target|bootstrap-.*|.*config|properties|acls|connections|baseline|principal|listener|client-.*|topic|.*-file)$`)
 	checked := 0
 	var visit func(path string, c *cobra.Command)
 	visit = func(path string, c *cobra.Command) {
@@ -75,5 +75,12 @@ func TestTheLastValueOfAnOptionWinsAndAnInputMayBeRepeatedUnchanged(t *testing.T
 		if got := c.Flag(name).Value.String(); got != want {
 			t.Errorf("--%s = %s, want %s", name, got, want)
 		}
+	}
+}
+
+func TestTheLastWaitOfARunWins(t *testing.T) {
+	t.Parallel()
+	if c, err := parseOnly(t, "brokerlab run", "--wait=5m", "--wait=no"); err != nil || c.Flag("wait").Value.String() != "no" {
+		t.Errorf("run with --wait twice = %v, want the last value", err)
 	}
 }
