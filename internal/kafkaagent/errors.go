@@ -34,7 +34,7 @@ const (
 	NotKafka           Reason = "not-kafka"       // also a broker that does not serve yet
 	Stopped            Reason = "stopped"
 	UnsafeTmpDirectory Reason = "unsafe-tmp"
-	NoTool             Reason = "no-tool" // no jattach, and no jcmd that can reach the process
+	NoTool             Reason = "no-tool" // no jattach, and no jcmd that can reach the process; or no /bin/sh or cat
 )
 
 // RefusedError says why [Connect] or [Agent.List] left a process untouched.

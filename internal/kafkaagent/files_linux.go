@@ -51,10 +51,13 @@ func (t *tmpDir) create(ctx context.Context, name string, content []byte) error 
 	if os.Geteuid() == p.uid {
 		err = t.write(name, content)
 	} else {
-		err = t.writeAsOwner(ctx, name, content)
+		err = runWriter(t.writer(ctx, name), content)
 	}
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if errors.Is(err, errNoWriter) {
+		return p.refuse(NoTool, "runs as user %d, and %v: run brokerlab as that user", p.uid, err)
 	}
 	return p.refuse(UnwritableTmp, "runs as user %d, who cannot create a file in its /tmp (%v): the agent needs a writable /tmp", p.uid, err)
 }
@@ -68,13 +71,28 @@ func (t *tmpDir) write(name string, content []byte) error {
 	return withoutPath(cmp.Or(err, f.Close()))
 }
 
-// writeAsOwner writes through a child process. Root cannot create files in a file system of a user namespace that does not map it.
-func (t *tmpDir) writeAsOwner(ctx context.Context, name string, content []byte) error {
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `umask 277; set -C; exec cat >"/proc/self/fd/3/$0"`, name) //nolint:gosec // our own name
-	var output head
-	cmd.Stdin, cmd.Stderr, cmd.ExtraFiles, cmd.Dir = bytes.NewReader(content), &output, []*os.File{t.dir}, "/"
+var errNoWriter = errors.New("brokerlab cannot run /bin/sh and cat to create the agent's files as that user")
+
+// writer is a child process that writes a file. Root cannot create files in a file system of a user namespace that does not map it.
+func (t *tmpDir) writer(ctx context.Context, name string) *exec.Cmd {
+	const script = `command -v cat || exit 127; umask 277; set -C; exec cat >"/proc/self/fd/3/$0"`
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, name) //nolint:gosec // our own name
+	cmd.ExtraFiles, cmd.Dir = []*os.File{t.dir}, "/"
 	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin"}, t.owner.asUser(), time.Second
-	err := cmd.Run()
+	return cmd
+}
+
+func runWriter(cmd *exec.Cmd, content []byte) error {
+	const commandNotFound = 127
+	var output head
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(content), &output
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("%w (%w)", errNoWriter, err)
+	}
+	err := cmd.Wait()
+	if cmd.ProcessState.ExitCode() == commandNotFound {
+		return fmt.Errorf("%w (no cat in /usr/bin or /bin)", errNoWriter)
+	}
 	if text := strings.TrimSpace(string(output)); err != nil && text != "" {
 		return errors.New(strings.ToLower(strings.TrimSpace(text[strings.LastIndexByte(text, ':')+1:])))
 	}

@@ -296,3 +296,20 @@ func TestOnlyRegularFilesInTmpAreOpenedAndNoneIsOverwritten(t *testing.T) {
 		t.Error("another user's file was opened")
 	}
 }
+
+func TestAMissingShellOrCatIsNotBlamedOnTmp(t *testing.T) {
+	dir := t.TempDir()
+	tmp := &tmpDir{dir: must(os.Open(dir)), owner: &process{}}
+	defer tmp.dir.Close()
+	noShell, noCat := tmp.writer(t.Context(), "file"), tmp.writer(t.Context(), "file")
+	noShell.Path, noCat.Env = dir+"/sh", []string{"PATH=" + dir}
+	for want, cmd := range map[string]*exec.Cmd{"/sh: no such file": noShell, "no cat": noCat} {
+		cmd.SysProcAttr = nil // as the test's user
+		if err := runWriter(cmd, nil); !errors.Is(err, errNoWriter) || !strings.Contains(err.Error(), want) {
+			t.Errorf("runWriter = %v, want %q", err, want)
+		}
+	}
+	if files := must(os.ReadDir(dir)); len(files) > 0 {
+		t.Errorf("the directory has %v", files)
+	}
+}
