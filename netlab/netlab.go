@@ -119,7 +119,7 @@ func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 }
 
 func up(ctx context.Context, h home, lab *topology.Lab, o Options) (*Lab, error) {
-	if h.owned() {
+	if h.owned() && !h.ending(ctx) {
 		failed, err := h.complete(ctx, lab, o)
 		switch {
 		case err == nil:

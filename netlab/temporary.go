@@ -23,6 +23,18 @@ func (h home) kept() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// Temporary reports whether this process built the lab with [Options.Temporary].
+func (l *Lab) Temporary() bool { return l.state.Creator == os.Getpid() }
+
+// ending reports whether the owner of a temporary lab has stopped serving in order to remove it. The caller holds the lab's lock.
+func (h home) ending(ctx context.Context) bool {
+	if s, err := h.readState(); err != nil || s.Creator == 0 || h.kept() {
+		return false
+	}
+	_, err := h.call(ctx, request{Op: opStatus}, nil)
+	return errors.Is(err, errNoOwner) && ctx.Err() == nil
+}
+
 // abandoned waits until the creator of a temporary lab has exited, and reports whether the lab is to be removed. It returns false
 // for other labs, and when ctx ends.
 func (o *Owner) abandoned(ctx context.Context) bool {

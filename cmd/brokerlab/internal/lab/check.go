@@ -169,19 +169,14 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 
 // checkLab brings the lab up, checks it, and removes it.
 func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *reproduce.Book, p *cli.Progress, tell func(done, of int)) (_ []reproduce.Result, err error) {
-	names, err := netlab.List(netlab.Options{})
-	if err != nil {
-		return nil, err
-	}
-	wasUp := slices.Contains(names, file.Name)
 	up, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
-	lab, err := netlab.Up(up, file, netlab.Options{Progress: p.Set, Temporary: !wasUp && !o.keep})
+	lab, err := netlab.Up(up, file, netlab.Options{Progress: p.Set, Temporary: !o.keep})
 	cancel()
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		if wasUp || o.keep {
+		if !lab.Temporary() { // it was up before, or --keep is set
 			err = errors.Join(err, lab.Close())
 			return
 		}

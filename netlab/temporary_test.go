@@ -1,0 +1,27 @@
+package netlab
+
+import (
+	"os"
+	"testing"
+)
+
+func TestUpReplacesATemporaryLabThatIsBeingRemoved(t *testing.T) {
+	t.Parallel()
+	lab := raise(t, echoNode, Options{Temporary: true})
+	if err := os.Remove(lab.home.path("owner.sock")); err != nil { // as its owner does before it waits for the lab's lock
+		t.Fatal(err)
+	}
+	again, err := Up(bounded(t), lab.state.Asked, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer again.Close()
+	found, err := Up(bounded(t), lab.state.Asked, Options{Temporary: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer found.Close()
+	if !lab.Temporary() || again.Temporary() || found.Temporary() {
+		t.Errorf("Temporary = %v, %v when rebuilt and %v when found, want true, false and false", lab.Temporary(), again.Temporary(), found.Temporary())
+	}
+}
