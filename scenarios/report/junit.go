@@ -77,7 +77,8 @@ func ginkgoJUnit(run types.Report, folder string) (*reporters.JUnitTestSuites, e
 	defer os.RemoveAll(scratch) //nolint:errcheck // the report is complete without that
 	path := filepath.Join(scratch, JUnitFile)
 	config := reporters.JunitReportConfig{OmitTimelinesForSpecState: types.SpecStatePassed | types.SpecStateSkipped}
-	if err = reporters.GenerateJUnitReportWithConfig(run, path, config); err != nil {
+	err = reporters.GenerateJUnitReportWithConfig(run, path, config)
+	if err != nil {
 		return nil, err
 	}
 	text, err := os.ReadFile(path)

@@ -79,10 +79,10 @@ func resolve(path string) (target string, descriptor int, _ error) {
 		}
 		next, err := os.Readlink(path)
 		if err != nil {
-			return filepath.Join(dir, name), -1, nil
+			return filepath.Join(dir, name), -1, nil //nolint:nilerr // not a link
 		}
 		if dir != "/dev" { // in a user namespace, /dev/stdout may belong to an unmapped root
-			if err = checkLinkOwner(path); err != nil {
+			if err := checkLinkOwner(path); err != nil {
 				return "", -1, err
 			}
 		}
@@ -90,7 +90,7 @@ func resolve(path string) (target string, descriptor int, _ error) {
 			path = dir + "/" + next // Join would remove ".." after a link
 		}
 	}
-	return path, -1, nil
+	return path, -1, nil //nolint:nilerr // writing reports what is wrong with the path
 }
 
 // checkLinkOwner refuses a link with which another user could choose the file that is written.
