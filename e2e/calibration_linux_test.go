@@ -47,7 +47,7 @@ type behaviour struct {
 	connections, attempts float64
 }
 
-// file returns the scenario. Its last steps are samples.
+// file returns the scenario. Its last step gives the verdict, and those before it are samples.
 func (s *situation) file(samples int) string {
 	var nodes, subnets, clients, groups, measures, started []string
 	for i := range max(s.brokers, 1) {
@@ -75,9 +75,11 @@ func (s *situation) file(samples int) string {
 		steps = append(steps, "{for: 10s}")
 	}
 	steps = append(steps, slices.Repeat([]string{"{for: 500ms, " + assert + "}"}, samples)...)
+	verdict := "{for: 4s}"
 	if len(s.working) == len(calibratedApps()) { // a busy machine may delay a request
-		steps[len(steps)-1] = fmt.Sprintf("{until: {working: %d}, timeout: 2m, %s}", len(groups)*calibrated, assert)
+		verdict = fmt.Sprintf("{until: {working: %d}, timeout: 2m}", len(groups)*calibrated)
 	}
+	steps = append(steps, verdict)
 	return fmt.Sprintf(`name: calibration
 defaults:
   kafka:
@@ -120,9 +122,9 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 		t.Fatalf("run = %v, want exit 0:\n%s\n%.2000s", err, kit.Last(log.String(), kit.Told), out)
 	}
 	steps, values := result.Scenarios[0].Steps, map[string][]float64{}
-	for i, step := range steps {
+	for i, step := range steps[:len(steps)-1] {
 		for _, c := range step.Checks {
-			if i >= len(steps)-samples || s.steady && strings.HasSuffix(c.Metric, "attempts") {
+			if i >= len(steps)-1-samples || s.steady && strings.HasSuffix(c.Metric, "attempts") {
 				values[c.Metric] = append(values[c.Metric], c.Value)
 			}
 		}
@@ -163,7 +165,7 @@ func (s *situation) calibrate(t *testing.T, samples int) {
 		if math.Abs(model.connections-library.connections) > max(0.2*library.connections, slack) {
 			t.Errorf("%s: the model has %.1f connections, want the library's %.1f within 20 %%", app, model.connections, library.connections)
 		}
-		if model.attempts > 2*library.attempts && !(s.stalls && librdkafka) || library.attempts > 2*model.attempts {
+		if model.attempts > 2*library.attempts && (!s.stalls || !librdkafka) || library.attempts > 2*model.attempts {
 			t.Errorf("%s: the model makes %.0f attempts, want the library's %.0f within a factor of two", app, model.attempts, library.attempts)
 		}
 	}

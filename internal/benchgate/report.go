@@ -109,7 +109,7 @@ func (r *Report) JUnit() ([]byte, error) {
 			test.SystemOut = detail
 		case condition.Failed:
 			test.Failure = &reporters.JUnitFailure{Type: string(c.Outcome), Message: "observed " + detail, Description: "expected " + test.Name}
-		case condition.NotMeasured:
+		case condition.NotMeasured, condition.NoEvidence:
 			test.Error = &reporters.JUnitError{Type: string(c.Outcome), Message: "not measured: " + detail}
 		}
 		suite.TestCases = append(suite.TestCases, test)

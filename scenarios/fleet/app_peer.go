@@ -193,7 +193,7 @@ func (a *application) anyBroker(ctx context.Context) *peer {
 		return nil
 	}
 	a.missing = true
-	reachable := func(p *peer) bool { return p.listed && !(p.down && a.library.restarts) && !p.due.After(a.now) }
+	reachable := func(p *peer) bool { return p.listed && (!p.down || !a.library.restarts) && !p.due.After(a.now) }
 	if a.library.rebootstraps && !slices.ContainsFunc(a.peers, reachable) {
 		a.rebootstrap()
 	}

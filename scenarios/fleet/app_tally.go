@@ -19,8 +19,8 @@ type work struct {
 	due       time.Time // of the oldest that it still has to finish; zero: none
 }
 
-// publish records the state of the application after a pass of its state machine.
-func (a *application) publish(t *Tally) {
+// summarize returns what decides whether the application works now.
+func (a *application) summarize() work {
 	w := work{succeeded: a.now}
 	add := func(o outcome, due time.Time, needed bool) {
 		if !o.ok && o.sent.After(w.failed) {
@@ -50,8 +50,12 @@ func (a *application) publish(t *Tally) {
 			add(outcome{}, part.due, true)
 		}
 	}
-	a.work = w
+	return w
+}
 
+// publish records the state of the application after a pass of its state machine.
+func (a *application) publish(t *Tally) {
+	a.work = a.summarize()
 	switch has := a.known && !a.missing && a.doubted.IsZero(); {
 	case a.state == connected && !has:
 		a.state, a.since, a.counted = waiting, a.now, false

@@ -108,6 +108,9 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err := cli.CheckNotInput("--output", o.output, []string{o.Config, o.properties}); err != nil {
 		return err
 	}
+	if strings.HasSuffix(o.output, ".tfstate") && slices.ContainsFunc(o.files, o.replaces) {
+		return cli.Usage(o.output + " is an input and a Terraform state, which would lose its other resources: choose another name with --output")
+	}
 	to, err := o.format()
 	if err != nil {
 		return err
