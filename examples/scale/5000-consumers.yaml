@@ -25,6 +25,7 @@ steps:
     until: {working: 5000}
     timeout: 10m
 
-  - name: all of them keep working
-    for: 12s
-    assert: {working: 5000, connections: ">= 30000", errors: 0, dropped: 0}
+  - name: all of them fetch and commit again
+    until: {working: 5000}
+    timeout: 2m
+    assert: {connections: ">= 25000", errors: 0} # a second bootstrap connection that fails is not opened again

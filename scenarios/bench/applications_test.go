@@ -34,7 +34,7 @@ func BenchmarkApplications(b *testing.B) {
 	}{{"model", sized(5000, 500), nil}, {"real", sized(50, 5), []string{"--real"}}} {
 		b.Run(c.name, func(b *testing.B) {
 			file := filepath.Join(b.TempDir(), "consumers.yaml")
-			text := strings.NewReplacer(": 5000", ": "+strconv.Itoa(c.count), ">= 30000", ">= "+strconv.Itoa(6*c.count)).Replace(string(example))
+			text := strings.NewReplacer(": 5000", ": "+strconv.Itoa(c.count), ">= 25000", ">= "+strconv.Itoa(5*c.count)).Replace(string(example))
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				b.Fatal(err)
 			}

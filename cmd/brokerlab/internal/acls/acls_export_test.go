@@ -26,6 +26,7 @@ func TestAnExportReplacesItsInputOnlyIfNothingIsLost(t *testing.T) {
 		{"quotas.yaml", ann, "jsonl", true},
 		{"users.yaml", ann, "strimzi", false},
 		{"plain.jsonl", plain, "ksm-csv", false},
+		{"terraform.tfstate", plain, "jsonl", true},
 	} {
 		path := filepath.Join(t.TempDir(), c.name)
 		if err := os.WriteFile(path, []byte(c.text), 0o600); err != nil {
