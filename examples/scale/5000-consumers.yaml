@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../docs/lab.schema.json
-# 5,000 modelled Java consumers read from three brokers over mutual TLS.
+# 5,000 modelled Java consumers read from three brokers.
 #
 # Each has two bootstrap connections, one to its coordinator and one to each leader. The runner starts as many worker processes as they need.
 #
@@ -18,7 +18,7 @@ topics:
   orders: {partitions: 6}
 
 clients:
-  billing: {count: 5000, app: java-consumer, topic: orders, every: 10s, listener: SSL, user: alice, rate: 100}
+  billing: {count: 5000, app: java-consumer, topic: orders, every: 10s, rate: 200}
 
 steps:
   - connect: billing
