@@ -106,10 +106,11 @@ func TestTheKernelListsAProcessAndRefusesWhatItCannotKnow(t *testing.T) {
 		"--attach --closed":               "--closed: Apache Kafka keeps no history",
 		"--bootstrap-server 127.0.0.1:1":  "cannot be used together",
 		"--node 1":                        "cannot be used together",
-		"--pid 0":                         "--pid must be at least 1",
+		"--pid 0":                         "--pid takes one value",
 	} {
 		expectConnections(t, list+" "+flags, 2, want, "!ESTAB")
 	}
+	expectConnections(t, "list --pid 0", 2, "--pid must be at least 1")
 	expectConnections(t, "watch --group-by listener --pid "+pid, 2, "add --attach")
 	expectConnections(t, "list --attach --bootstrap-server 127.0.0.1:1", 2, "--attach needs --pid")
 	expectConnections(t, "list", 2, "--pid for Apache Kafka")
