@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../docs/lab.schema.json
-# A broker stops, and librdkafka consumers flood its address with connection attempts.
+# A broker dies, and librdkafka consumers flood its address with connection attempts.
 #
 # The trouble: when all brokers are down, librdkafka bootstraps again and forgets its backoff. Each consumer then makes up to 20 attempts
 # per second, whatever reconnect.backoff.max.ms says. Firewalls, NAT gateways and load balancers see all of them.
@@ -34,7 +34,7 @@ steps:
     until: {working: 20}
     timeout: 2m
 
-  - stop: broker1
+  - kill: broker1
     for: 3s
 
   - name: the defaults make a storm, and the tuned consumers back off
