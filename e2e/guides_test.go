@@ -6,27 +6,27 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// longGuides are the guides that only make test-long runs, each with the reason.
-func longGuides() map[string]string {
-	return map[string]string{
-		"applications.md":            "it runs the client libraries",
-		"benchmark-ci.md":            "it runs benchmarks",
-		"benchmark-limits.md":        "it runs benchmarks",
-		"distributed.md":             "it runs several fleets",
-		"guide-cluster.md":           "it kills and restarts brokers",
-		"guide-kafka.md":             "it starts Apache Kafka",
-		"guide-kafka-connections.md": "it starts Apache Kafka and runs a scenario",
-		"guide-own-suites.md":        "it compiles the suites again, in another module",
-		"guide-scenarios.md":         "it runs scenario files",
-		"guide-suites.md":            "it runs a whole suite",
-		"in-front-of-kafka.md":       "it starts a cluster of Apache Kafka",
+// guides returns the pages that have commands: those of the manual, and the walkthroughs that are only tests.
+func guides(t *testing.T) (pages []string) {
+	t.Helper()
+	for _, pattern := range []string{"../README.md", "../docs/*.md", "testdata/walkthroughs/*.md"} {
+		found, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, slices.DeleteFunc(found, func(page string) bool { return len(guideBlocks(read(t, page))) == 0 })...)
 	}
+	if len(pages) < 10 {
+		t.Fatalf("pages with commands = %v, want the whole manual", pages)
+	}
+	return pages
 }
 
 // The blocks of a guide run in order, in one shell, in the root of the tree, with the binary under test first in PATH.
@@ -34,12 +34,8 @@ func longGuides() map[string]string {
 func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside each other, not beside tests that build the same labs
 	needRoot(t)
 	needKcat(t)
-	guides, err := filepath.Glob("../docs/guide-*.md")
-	if err != nil || len(guides) == 0 {
-		t.Fatalf("guides = %v, %v", guides, err)
-	}
-	guides = append(guides, "../docs/reproduce-acls.md", "../docs/benchmark-limits.md", "../docs/hostile-clients.md", "../docs/distributed.md",
-		"../docs/in-front-of-kafka.md", "../docs/benchmark-ci.md", "../docs/applications.md", "../README.md")
+	guides := guides(t)
+	long := regexp.MustCompile(`(?m)^<!-- long: (.+) -->$`)
 	bin := t.TempDir()
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
@@ -57,8 +53,8 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 	for _, guide := range guides {
 		t.Run(filepath.Base(guide), func(t *testing.T) {
 			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
-			if reason, ok := longGuides()[filepath.Base(guide)]; ok {
-				kit.Long(t, reason)
+			if mark := long.FindStringSubmatch(read(t, guide)); mark != nil {
+				kit.Long(t, mark[1])
 			}
 			for _, block := range guideBlocks(read(t, guide)) { // not the prose, which may name releases that the test does not run
 				for _, version := range kafkaVersions(block.commands) {
