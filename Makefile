@@ -80,7 +80,7 @@ ifeq ($(PKG)$(value RUN),)
 endif
 
 quick: build vet ## the two-minute subset: vet and short unit tests
-	$(GO) test -short $$(scripts/packages.sh unit) ./internal/arch
+	$(GO) test -short $$(scripts/packages.sh unit) ./internal/dev/arch
 
 lint: ## run the linter
 	$(FEWER_GCS) $$($(FEWER_GCS) scripts/tool.sh golangci-lint) run ./...

@@ -3,8 +3,8 @@
 # need BROKERLAB_LONG=1); and of the unit tests those that do so much arithmetic that all of it runs only without the race detector.
 set -euo pipefail
 case "$1" in
-unit) go list ./... | grep -vE '/(scenarios|e2e|internal/arch)(/|$)'; go list ./scenarios/fleet/... ./scenarios/report/... ;;
-arithmetic) go list ./broker/acl/... ./internal/arch ;;
+unit) go list ./... | grep -vE '/(scenarios|e2e|internal/dev/arch)(/|$)'; go list ./scenarios/fleet/... ./scenarios/report/... ;;
+arithmetic) go list ./broker/acl/... ./internal/dev/arch ;;
 root) go list ./bpf/... ./netlab/... ./internal/... ./cmd/... ./scenarios/fleet/... ;;
 scenarios) go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)' ;;
 long)

@@ -35,7 +35,7 @@ echo "make test: ${times}total ${SECONDS}s" | fold -s -w 100
 grep -h '^not run: ' "$TEST_RESULTS"/*.log || true
 echo "not run: cross builds and fuzzing (make test-long runs them)"
 if compgen -G "$TEST_RESULTS/*.json" >/dev/null; then
-	"${GO:-go}" build -o "$TEST_RESULTS/summary" ./internal/testsummary
+	"${GO:-go}" build -o "$TEST_RESULTS/summary" ./internal/dev/testsummary
 	"$TEST_RESULTS/summary" "$TEST_RESULTS"/*.json || status=$?
 fi
 [ $status = 0 ] || echo "make test: FAILED"

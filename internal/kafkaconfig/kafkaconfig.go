@@ -14,8 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/brokerlab/brokerlab/internal/javafmt"
 )
 
 // Type is the type of a config's value, by Kafka's name.
@@ -262,7 +260,7 @@ func (c Config) Canonical(value string) string {
 		return trimmed
 	case Double:
 		if f, err := strconv.ParseFloat(trimmed, 64); err == nil {
-			return javafmt.Double(f)
+			return FormatDouble(f)
 		}
 	case Password:
 	}
@@ -275,7 +273,7 @@ func (c Config) checkNumber(value string) error {
 	read := strings.TrimSpace(value)
 	if c.Type == Double {
 		n, err = strconv.ParseFloat(read, 64)
-		read = javafmt.Double(n)
+		read = FormatDouble(n)
 	} else {
 		bits := map[Type]int{Short: 16, Int: 32, Long: 64}[c.Type]
 		var whole int64

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
-	"github.com/brokerlab/brokerlab/internal/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
 // Target is what a [Server] shows. The zero value shows nothing.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 

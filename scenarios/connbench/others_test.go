@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

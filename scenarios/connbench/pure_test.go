@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 )
 
 // What Apache Kafka 4.4.0 admitted a second at 10/s to eight clients that connected without a pause.

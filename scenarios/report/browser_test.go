@@ -9,7 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"github.com/brokerlab/brokerlab/internal/browsertest"
+	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/browsertest"
+	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

@@ -8,7 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 )
 
 // setTo and deleted are operations of IncrementalAlterConfigs.

@@ -10,8 +10,8 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/conntimeline"
-	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
+	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 

@@ -18,12 +18,12 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/webui"
-	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/webui/labfeed"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )

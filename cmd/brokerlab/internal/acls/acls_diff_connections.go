@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 

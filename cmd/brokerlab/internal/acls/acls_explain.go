@@ -10,8 +10,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/aclexplain"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
 // explainOptions are the flags of brokerlab acls explain.

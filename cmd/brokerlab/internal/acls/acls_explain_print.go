@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
-	"github.com/brokerlab/brokerlab/internal/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
 type aclsFoldOptions struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
-	"github.com/brokerlab/brokerlab/internal/acllint"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -78,9 +78,9 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	var result acllint.Result
+	var result aclexplain.LintResult
 	err = withProgress(ctx, env, "ACLs checked", func(tell func(done, of int)) error {
-		result = acllint.Lint(s, o.dualStack, tell)
+		result = aclexplain.Lint(s, o.dualStack, tell)
 		return nil
 	})
 	if err != nil {
@@ -106,7 +106,7 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 	return err
 }
 
-func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result acllint.Result) error {
+func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result aclexplain.LintResult) error {
 	var rows []textRow
 	counts := map[audit.Code]int{}
 	omitted, previous := 0, -1

@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/aclexplain"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
 type aclsMatrixOptions struct {

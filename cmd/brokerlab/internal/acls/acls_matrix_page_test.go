@@ -14,8 +14,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
-	"github.com/brokerlab/brokerlab/internal/browsertest"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
 // runKafka is connections list for Kafka processes, with the brokerlab brokers of a mixed lab.

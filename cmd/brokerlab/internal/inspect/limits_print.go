@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 )
 
 // JSONLimits is the document of limits show with --format json. Errors are those of brokers that did not answer.

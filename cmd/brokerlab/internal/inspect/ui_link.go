@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
 // brokerLink is the connection that the page holds to one broker. Each broker has its own client, so that none depends on another.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 

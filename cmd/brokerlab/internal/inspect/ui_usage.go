@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 

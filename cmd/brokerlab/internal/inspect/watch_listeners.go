@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 )
 
 // listenersHelp describes the table of [listenerScreen].

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/javafmt"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // configRow is a config in the JSON of --describe.
@@ -377,7 +377,7 @@ func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env,
 		}
 		values := make([]string, len(e.Values))
 		for i, v := range e.Values {
-			values[i] = v.Key + "=" + javafmt.Double(v.Value)
+			values[i] = v.Key + "=" + kafkaconfig.FormatDouble(v.Value)
 		}
 		if _, err = fmt.Fprintf(env.Stdout, "Quota configs for %s are %s\n", quotaEntity(e), strings.Join(values, ", ")); err != nil {
 			return err

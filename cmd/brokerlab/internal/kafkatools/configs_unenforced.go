@@ -9,7 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 )
 
 // warnUnenforced warns of each quota in set that a brokerlab broker has stored but does not enforce.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )

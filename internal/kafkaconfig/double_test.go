@@ -1,4 +1,4 @@
-package javafmt
+package kafkaconfig
 
 import (
 	"math"
@@ -12,8 +12,8 @@ func TestDoublePrintsAsJavaDoes(t *testing.T) {
 		"9999999.0": 9_999_999, "1.0E7": 1e7, "2.147483648E9": 1 << 31, "1.7976931348623157E308": math.MaxFloat64,
 		"NaN": math.NaN(), "Infinity": math.Inf(1), "-Infinity": math.Inf(-1),
 	} {
-		if got := Double(f); got != want {
-			t.Errorf("Double(%v) = %s, want %s", f, got, want)
+		if got := FormatDouble(f); got != want {
+			t.Errorf("FormatDouble(%v) = %s, want %s", f, got, want)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
 // FromProperties describes a broker from its effective configs and a listing of its process, without a connection to it. It has no

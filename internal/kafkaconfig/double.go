@@ -1,5 +1,4 @@
-// Package javafmt prints values as Java does, for output and error messages that must equal Kafka's.
-package javafmt
+package kafkaconfig
 
 import (
 	"math"
@@ -7,8 +6,8 @@ import (
 	"strings"
 )
 
-// Double prints a number as Double.toString does: 1.0, 2.147483648E9, -Infinity.
-func Double(f float64) string {
+// FormatDouble prints a number as Double.toString does: 1.0, 2.147483648E9, -Infinity.
+func FormatDouble(f float64) string {
 	const low, high = 1e-3, 1e7 // between them there is no exponent
 	switch size := math.Abs(f); {
 	case math.IsNaN(f):

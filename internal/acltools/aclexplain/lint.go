@@ -1,5 +1,4 @@
-// Package acllint lints the ACLs of a setup with what its broker properties and its Kafka version add to them.
-package acllint
+package aclexplain
 
 import (
 	"fmt"
@@ -8,19 +7,18 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/internal/aclexplain"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// Result is what [Lint] found.
-type Result struct {
+// LintResult is what [Lint] found.
+type LintResult struct {
 	Findings    []audit.Finding // including remarks
 	VersionNote string          // names the Kafka version if the findings depend on it; otherwise ""
 }
 
 // Count returns the number of findings that are not remarks.
-func (r Result) Count() (n int) {
+func (r LintResult) Count() (n int) {
 	for _, f := range r.Findings {
 		if !f.Code.IsRemark() {
 			n++
@@ -30,7 +28,7 @@ func (r Result) Count() (n int) {
 }
 
 // Lint checks the ACLs of a setup. dualStack says that clients may use IPv6 whatever the listeners are. progress may be nil.
-func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) Result {
+func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintResult {
 	findings := audit.LintWith(s.ACLs, audit.LintOptions{
 		DualStack:      dualStack || listensOnBothFamilies(s.Config),
 		NoCIDRMatching: !s.Version.CIDR,
@@ -38,7 +36,7 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) Resul
 		Principal:      principalCheck(s.Config),
 		Progress:       progress,
 	})
-	return Result{Findings: findings, VersionNote: versionNote(s, findings)}
+	return LintResult{Findings: findings, VersionNote: versionNote(s, findings)}
 }
 
 // listensOnBothFamilies reports whether a listener is bound to every address, which includes IPv6.
@@ -59,11 +57,11 @@ func principalCheck(c *serverconfig.Config) func(acl.Binding) (why, instead stri
 	return func(b acl.Binding) (why, instead string) {
 		verdict, ok := cache[b.Principal]
 		if !ok {
-			verdict[0], verdict[1] = aclexplain.Impossible(c, b.Principal)
+			verdict[0], verdict[1] = Impossible(c, b.Principal)
 			cache[b.Principal] = verdict
 		}
 		if verdict[0] != "" && hasControllers && b.Type == acl.Cluster {
-			if why, _ := aclexplain.Impossible(&anyListener, b.Principal); why == "" {
+			if why, _ := Impossible(&anyListener, b.Principal); why == "" {
 				return "", ""
 			}
 		}

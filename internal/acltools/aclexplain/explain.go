@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
 // Request is a request as text, from flags or from a row of a batch.

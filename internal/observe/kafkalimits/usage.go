@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 

@@ -1,12 +1,12 @@
-package acllint_test
+package aclexplain_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/acllint"
-	"github.com/brokerlab/brokerlab/internal/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
@@ -24,13 +24,13 @@ func binding(permission acl.Permission, op acl.Operation, host string) acl.Bindi
 func read(host string) acl.Binding { return binding(acl.Allow, acl.Read, host) }
 
 // lint returns the result, and its findings as "code: instead; …".
-func lint(t *testing.T, v kafkaversion.Version, properties []string, acls ...acl.Binding) (acllint.Result, string) {
+func lint(t *testing.T, v kafkaversion.Version, properties []string, acls ...acl.Binding) (aclexplain.LintResult, string) {
 	t.Helper()
 	c, err := serverconfig.Load("", properties)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := acllint.Lint(&aclsource.Setup{ACLs: acls, Config: c, Version: v}, false, nil)
+	r := aclexplain.Lint(&aclsource.Setup{ACLs: acls, Config: c, Version: v}, false, nil)
 	var texts []string
 	for _, f := range r.Findings {
 		texts = append(texts, strings.TrimSuffix(string(f.Code)+": "+f.Instead, ": "))

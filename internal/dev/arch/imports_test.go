@@ -12,45 +12,45 @@ func parts() map[string][]string {
 	// The packages that read a configuration: the broker, labs and tools share them.
 	leaves := []string{"internal/javaprops", "internal/kafkaconfig", "internal/principal", "internal/serverconfig"}
 	return map[string][]string{
-		"cmd":                   {"*"},
-		"scenarios":             {"*"},
-		"broker":                append([]string{"broker", "internal/tlsparams"}, leaves...),
-		"bpf":                   {"bpf", "internal/kernel", "internal/testenv"},
-		"netlab":                append([]string{"netlab", "internal/condition", "internal/kafkaagent", "internal/testenv", "internal/tlsparams"}, leaves...),
-		"kernelcount":           {"broker", "internal/kernelsource"},
-		"e2e":                   {"e2e"},
-		"examples":              {"scenarios"}, // as a module of somebody else has it
-		"internal/kernel":       {"bpf"},
-		"internal/kernelsource": {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
-		"internal/kafkalist":    {"broker", "bpf", "internal/javaprops", "internal/kafkaagent", "internal/kernel", "internal/kernelsource"},
-		"internal/labconfig":    {"broker", "netlab", "internal/kafkaconfig"},
-		"internal/benchgate":    {"internal/condition", "scenarios/connbench", "scenarios/fleet", "scenarios/report"},
-		"internal/scenariofile": {"*"},
-		"internal/condition":    {},
-		"internal/reconcile":    {"broker"},
-		"internal/kafkalimits":  {"broker", "internal/kafkaconfig", "internal/kafkalist", "internal/serverconfig"},
-		"internal/kafkaversion": {"broker"},
-		"internal/aclsource":    {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
-		"internal/aclexplain":   {"broker", "internal/aclsource", "internal/serverconfig", "internal/principal"},
-		"internal/acllint":      {"broker", "internal/aclsource", "internal/aclexplain", "internal/kafkaversion", "internal/serverconfig"},
-		"internal/snapshot":     {"internal/kafkaversion"},
-		"internal/aclimpact":    {"broker", "internal/snapshot"},
-		"internal/testenv":      {},
-		"internal/browsertest":  {},
-		"internal/webui":        {"*"},
-		"internal/conntimeline": {"*"},
-		"internal/reference":    {"broker"},
-		"internal/javaprops":    {},
-		"internal/kafkaconfig":  {"internal/javafmt"},
-		"internal/principal":    {},
-		"internal/tlsparams":    {},
-		"internal/serverconfig": leaves,
-		"internal/javafmt":      {},
-		"internal/kafkaagent":   {},
-		"internal/textfmt":      {},
-		"internal/texttable":    {},
-		"internal/testsummary":  {},
-		"internal/arch":         {},
+		"cmd":                           {"*"},
+		"scenarios":                     {"*"},
+		"broker":                        append([]string{"broker", "internal/tlsparams"}, leaves...),
+		"bpf":                           {"bpf", "internal/kernel", "internal/testenv"},
+		"netlab":                        append([]string{"netlab", "internal/condition", "internal/kafkaagent", "internal/testenv", "internal/tlsparams"}, leaves...),
+		"kernelcount":                   {"broker", "internal/kernelsource"},
+		"e2e":                           {"e2e"},
+		"examples":                      {"scenarios"}, // as a module of somebody else has it
+		"internal/kernel":               {"bpf"},
+		"internal/kernelsource":         {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
+		"internal/observe/kafkalist":    {"broker", "bpf", "internal/javaprops", "internal/kafkaagent", "internal/kernel", "internal/kernelsource"},
+		"internal/labconfig":            {"broker", "netlab", "internal/kafkaconfig"},
+		"internal/benchgate":            {"internal/condition", "scenarios/connbench", "scenarios/fleet", "scenarios/report"},
+		"internal/scenariofile":         {"*"},
+		"internal/condition":            {},
+		"internal/reconcile":            {"broker"},
+		"internal/observe/kafkalimits":  {"broker", "internal/kafkaconfig", "internal/observe/kafkalist", "internal/serverconfig"},
+		"internal/kafkaversion":         {"broker"},
+		"internal/acltools/aclsource":   {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
+		"internal/acltools/aclexplain":  {"broker", "internal/acltools/aclsource", "internal/serverconfig", "internal/principal"},
+		"internal/acllint":              {"broker", "internal/acltools/aclsource", "internal/acltools/aclexplain", "internal/kafkaversion", "internal/serverconfig"},
+		"internal/snapshot":             {"internal/kafkaversion"},
+		"internal/acltools/aclimpact":   {"broker", "internal/snapshot"},
+		"internal/testenv":              {},
+		"internal/dev/browsertest":      {},
+		"internal/webui":                {"*"},
+		"internal/observe/conntimeline": {"*"},
+		"internal/dev/reference":        {"broker"},
+		"internal/javaprops":            {},
+		"internal/kafkaconfig":          {"internal/javafmt"},
+		"internal/principal":            {},
+		"internal/tlsparams":            {},
+		"internal/serverconfig":         leaves,
+		"internal/javafmt":              {},
+		"internal/kafkaagent":           {},
+		"internal/textfmt":              {},
+		"internal/texttable":            {},
+		"internal/dev/testsummary":      {},
+		"internal/dev/arch":             {},
 	}
 }
 
@@ -87,7 +87,7 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 			}
 			ok = ok || dir == "internal/textfmt" || dir == "internal/texttable"
 			// A test may use the helpers for tests, wherever it is.
-			ok = ok || (f.test && (dir == "internal/testenv" || dir == "internal/browsertest"))
+			ok = ok || (f.test && (dir == "internal/testenv" || dir == "internal/dev/browsertest"))
 			if !ok {
 				t.Errorf("%s/%s imports %s, which %s must not know", f.dir, f.name, dir, part)
 			}

@@ -11,7 +11,7 @@ import (
 func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *testing.T) {
 	t.Parallel()
 	var page strings.Builder
-	if err := write(t.Context(), &page, "../.."); err != nil {
+	if err := write(t.Context(), &page, "../../.."); err != nil {
 		t.Fatal(err)
 	}
 	for key, name := range protocol.DefaultKeys().Names() {

@@ -42,7 +42,7 @@ func importPath(spec *ast.ImportSpec) string {
 // tree parses every Go file of the module, generated ones too.
 func tree(t *testing.T) []file {
 	t.Helper()
-	const root = "../.."
+	const root = "../../.."
 	var files []file
 	fset := token.NewFileSet()
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 

@@ -17,7 +17,7 @@ import (
 // docs/metrics.md names each series of the code, with its type, and no other.
 func TestThePageOfMetricsIsTheCodes(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestThePageOfMetricsIsTheCodes(t *testing.T) {
 			documented[name[1]] = m[2]
 		}
 	}
-	if coded := series(t, "../../broker"); !maps.Equal(coded, documented) {
+	if coded := series(t, "../../../broker"); !maps.Equal(coded, documented) {
 		for name, kind := range coded {
 			if documented[name] != kind {
 				t.Errorf("docs/metrics.md has %s as %q, the code as %q", name, documented[name], kind)
