@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
 // overdue is how long after its time a sample may be missing before the page calls its values stale.
@@ -24,7 +26,7 @@ type page struct {
 	query url.Values
 
 	Interval          time.Duration
-	Sample            *Sample
+	Sample            *observe.Sample
 	Alerts            []alert
 	BannerHTML, Extra template.HTML
 	Brokers           []brokerView
@@ -37,7 +39,7 @@ type page struct {
 type alert struct{ Class, Title, Text, Link string }
 
 type brokerView struct {
-	*Broker
+	*observe.Broker
 
 	Stale string // the age of its values; "" if they are current
 	Open  bool   // its charts are shown at first
@@ -45,13 +47,13 @@ type brokerView struct {
 }
 
 type listenerView struct {
-	Listener
+	observe.Listener
 
 	Total bool
 	Link  string // to its connections; "" if they cannot be selected
 	Chart template.HTML
 
-	tightest *Listener
+	tightest *observe.Listener
 }
 
 func newPage(t Target, s *state, interval time.Duration, query url.Values) *page {
@@ -80,15 +82,15 @@ func (p *page) warn(title, text string) {
 	p.Alerts = append(p.Alerts, alert{Class: "warn", Title: title, Text: text})
 }
 
-func (p *page) addBroker(b *Broker) {
+func (p *page) addBroker(b *observe.Broker) {
 	v := brokerView{Broker: b, Open: len(p.Brokers) == 0}
-	rows := b.rows()
+	rows := b.Rows()
 	for i := range rows {
 		row := listenerView{Listener: rows[i], Total: i >= len(b.Listeners), Chart: p.state.charts()[chartKey{b.Name, rows[i].Name}]}
 		if row.tightest = &rows[i]; !row.Total {
-			row.tightest = tightest(&rows[i], b.Totals)
+			row.tightest = observe.Tightest(&rows[i], b.Totals)
 		}
-		if !row.Total && b.Fields >= RunFields {
+		if !row.Total && b.Fields >= observe.RunFields {
 			row.Link = link(url.Values{"listener": {row.Name}, "node": {b.Node()}})
 		}
 		v.Rows = append(v.Rows, row)
@@ -105,7 +107,7 @@ func (p *page) addBroker(b *Broker) {
 	p.Brokers = append(p.Brokers, v)
 }
 
-func (p *page) addAlerts(b *Broker) {
+func (p *page) addAlerts(b *observe.Broker) {
 	for i := range b.Listeners {
 		l := &b.Listeners[i]
 		if l.Full != "" {
@@ -155,19 +157,7 @@ func (p *page) Status() string {
 
 // Counted reports whether a listener has a count to draw.
 func (v brokerView) Counted() bool {
-	return slices.ContainsFunc(v.Listeners, func(l Listener) bool { return l.Broker.Known || l.Kernel.Known })
-}
-
-// tightest returns the row whose limit leaves the least room for l: its own, or a total that it shares.
-func tightest(l *Listener, totals []Listener) *Listener {
-	room := func(l *Listener) int64 { return l.Limit.Value - l.open().N }
-	best := l
-	for i := range totals {
-		if total := &totals[i]; l.Shares(total) && (!best.Limit.set() || room(total) < room(best)) {
-			best = total
-		}
-	}
-	return best
+	return slices.ContainsFunc(v.Listeners, func(l observe.Listener) bool { return l.Broker.Known || l.Kernel.Known })
 }
 
 // Shared names the tightest limit if that is not the row's own.
@@ -181,10 +171,10 @@ func (l listenerView) Shared() string {
 // LimitText is the value of the tightest limit.
 func (l listenerView) LimitText() string {
 	switch limit := l.tightest.Limit; {
-	case limit.set():
+	case limit.Set():
 		return strconv.FormatInt(limit.Value, 10)
 	case limit.Name == "":
-		return Count{}.String()
+		return observe.Count{}.String()
 	}
 	return "none"
 }
@@ -192,9 +182,9 @@ func (l listenerView) LimitText() string {
 // Used is the percentage of the tightest limit in use, or "" if that is unknown.
 func (l listenerView) Used() string {
 	const percent = 100
-	open, limit := l.tightest.open(), l.tightest.Limit
+	open, limit := l.tightest.Open(), l.tightest.Limit
 	switch {
-	case !open.Known || !limit.set():
+	case !open.Known || !limit.Set():
 		return ""
 	case open.N >= limit.Value:
 		return strconv.Itoa(percent)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
 // historyLength is how many samples the charts cover: 10 minutes at the default interval.
@@ -24,7 +25,7 @@ type sampler struct {
 
 // state is what the sampler publishes. It does not change.
 type state struct {
-	sample          *Sample // its Time is zero before the first sample
+	sample          *observe.Sample // its Time is zero before the first sample
 	history         []moment
 	banner, section template.HTML
 	charts          func() map[chartKey]template.HTML // draws them on first use
@@ -33,8 +34,8 @@ type state struct {
 // moment is the listeners of the brokers that responded to one sample.
 type moment struct {
 	at        time.Time
-	listeners map[chartKey]Listener
-	tlsLimits map[chartKey]Limit // of the listeners that share one
+	listeners map[chartKey]observe.Listener
+	tlsLimits map[chartKey]observe.Limit // of the listeners that share one
 }
 
 type chartKey struct{ broker, listener string }
@@ -43,7 +44,7 @@ func startSampler(t Target, interval time.Duration) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	s := &sampler{target: t, stop: func() { cancel(); running.Wait() }}
-	s.latest.Store(&state{sample: &Sample{}})
+	s.latest.Store(&state{sample: &observe.Sample{}})
 	if t.Source != nil || t.Banner != nil || t.Section != nil {
 		running.Go(func() { s.run(ctx, interval) })
 	}
@@ -63,7 +64,7 @@ func (s *sampler) run(ctx context.Context, interval time.Duration) {
 }
 
 func (s *sampler) take(ctx context.Context) {
-	before, sample := s.latest.Load(), &Sample{}
+	before, sample := s.latest.Load(), &observe.Sample{}
 	if s.target.Source != nil {
 		sample = s.target.Source.Sample(ctx)
 	}
@@ -79,7 +80,7 @@ func (s *sampler) take(ctx context.Context) {
 }
 
 // keepStale gives the brokers that failed, or that are missing, their previous values.
-func keepStale(sample, before *Sample) {
+func keepStale(sample, before *observe.Sample) {
 	for _, b := range sample.Brokers {
 		if b.Err == nil && b.Time.IsZero() {
 			b.Time = sample.Time
@@ -87,7 +88,7 @@ func keepStale(sample, before *Sample) {
 	}
 	for _, old := range before.Brokers {
 		stale := *old
-		switch i := slices.IndexFunc(sample.Brokers, func(b *Broker) bool { return b.Name == old.Name }); {
+		switch i := slices.IndexFunc(sample.Brokers, func(b *observe.Broker) bool { return b.Name == old.Name }); {
 		case i < 0:
 			if stale.Err = sample.Err; stale.Err == nil {
 				stale.Err = errors.New("it is no longer listed")
@@ -100,18 +101,18 @@ func keepStale(sample, before *Sample) {
 	}
 }
 
-func momentOf(sample *Sample) moment {
-	m := moment{at: sample.Time, listeners: map[chartKey]Listener{}, tlsLimits: map[chartKey]Limit{}}
+func momentOf(sample *observe.Sample) moment {
+	m := moment{at: sample.Time, listeners: map[chartKey]observe.Listener{}, tlsLimits: map[chartKey]observe.Limit{}}
 	for _, b := range sample.Brokers {
 		if b.Err != nil {
 			continue
 		}
-		rows := b.rows()
+		rows := b.Rows()
 		for i := range rows {
 			key := chartKey{b.Name, rows[i].Name}
-			m.listeners[key], m.tlsLimits[key] = rows[i], Limit{tlsLimit, protocol.NoLimit}
+			m.listeners[key], m.tlsLimits[key] = rows[i], observe.Limit{observe.TLSLimit, protocol.NoLimit}
 			for k := range b.Totals {
-				if total := &b.Totals[k]; total.Limit.Name == tlsLimit && rows[i].Shares(total) {
+				if total := &b.Totals[k]; total.Limit.Name == observe.TLSLimit && rows[i].Shares(total) {
 					m.tlsLimits[key] = total.Limit
 				}
 			}
@@ -120,9 +121,7 @@ func momentOf(sample *Sample) moment {
 	return m
 }
 
-func (b *Broker) rows() []Listener { return slices.Concat(b.Listeners, b.Totals) }
-
-func renderSection(ctx context.Context, section Section, sample *Sample) template.HTML {
+func renderSection(ctx context.Context, section Section, sample *observe.Sample) template.HTML {
 	if section == nil {
 		return ""
 	}

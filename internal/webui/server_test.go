@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -77,33 +78,37 @@ func TestOnlyLoopbackAddressesAreAccepted(t *testing.T) {
 }
 
 // scripted is a source whose sample the test sets.
-type scripted struct{ brokers []*Broker }
+type scripted struct{ brokers []*observe.Broker }
 
-func (s *scripted) Sample(context.Context) *Sample { return &Sample{Brokers: s.brokers} }
+func (s *scripted) Sample(context.Context) *observe.Sample {
+	return &observe.Sample{Brokers: s.brokers}
+}
 
-func (*scripted) Table(*Sample, url.Values) (*Table, error) { return nil, errors.ErrUnsupported }
+func (*scripted) Table(*observe.Sample, url.Values) (*Table, error) {
+	return nil, errors.ErrUnsupported
+}
 
-func (*scripted) Detail(context.Context, *Sample, url.Values) (*Detail, error) {
+func (*scripted) Detail(context.Context, *observe.Sample, url.Values) (*Detail, error) {
 	return nil, errors.ErrUnsupported
 }
 
 // sampleEach takes one sample for each broker; nil is a sample without one.
-func sampleEach(t *testing.T, brokers ...*Broker) *state {
+func sampleEach(t *testing.T, brokers ...*observe.Broker) *state {
 	t.Helper()
 	source := &scripted{}
 	s := &sampler{target: Target{Source: source}}
-	s.latest.Store(&state{sample: &Sample{}})
+	s.latest.Store(&state{sample: &observe.Sample{}})
 	for _, b := range brokers {
 		if source.brokers = nil; b != nil {
-			source.brokers = []*Broker{b}
+			source.brokers = []*observe.Broker{b}
 		}
 		s.take(t.Context())
 	}
 	return s.latest.Load()
 }
 
-func using(open, limit int64) *Broker {
-	return &Broker{Name: "b", Listeners: []Listener{{Name: "L", Broker: Exactly(open), Limit: Limit{"max.connections", limit}}}}
+func using(open, limit int64) *observe.Broker {
+	return &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Broker: observe.Exactly(open), Limit: observe.Limit{"max.connections", limit}}}}
 }
 
 // values returns a line's values, with -1 for a gap.
@@ -119,8 +124,8 @@ func values(s report.Series) (all []float64) {
 
 func TestAFailedOrMissingBrokerKeepsItsValuesAndLeavesAGap(t *testing.T) {
 	last := using(7, 10)
-	got := sampleEach(t, using(5, 10), &Broker{Name: "b", Err: io.EOF}, last, &Broker{Name: "b", Err: io.EOF}, nil)
-	if b := got.sample.Brokers[0]; b.Err == nil || b.Listeners[0].Broker != Exactly(7) || !b.Time.Equal(last.Time) || b.Time.Equal(time.Time{}) {
+	got := sampleEach(t, using(5, 10), &observe.Broker{Name: "b", Err: io.EOF}, last, &observe.Broker{Name: "b", Err: io.EOF}, nil)
+	if b := got.sample.Brokers[0]; b.Err == nil || b.Listeners[0].Broker != observe.Exactly(7) || !b.Time.Equal(last.Time) || b.Time.Equal(time.Time{}) {
 		t.Errorf("the stale broker = %+v, want an error and the values of %+v", b, last)
 	}
 	chart := timeline(got.history, chartKey{"b", "L"})
@@ -140,7 +145,7 @@ func TestAChangedLimitIsDrawnAsItWas(t *testing.T) {
 }
 
 func TestTheHistoryKeepsOnlyTheLatestSamples(t *testing.T) {
-	var brokers []*Broker
+	var brokers []*observe.Broker
 	for i := range historyLength + 5 {
 		brokers = append(brokers, using(int64(i), 1000))
 	}
@@ -156,8 +161,8 @@ func TestChartsAreLeftOutForABrokerWithoutCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	limitsOnly := &Broker{Name: "b", Listeners: []Listener{{Name: "L", Limit: Limit{"max.connections", 10}}}}
-	for b, want := range map[*Broker]bool{using(0, 10): true, limitsOnly: false} {
+	limitsOnly := &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Limit: observe.Limit{"max.connections", 10}}}}
+	for b, want := range map[*observe.Broker]bool{using(0, 10): true, limitsOnly: false} {
 		page, err := newPage(Target{Source: &scripted{}}, sampleEach(t, b), DefaultInterval, nil).overview(s.templates)
 		if got := strings.Contains(string(page), "Connections over time"); err != nil || got != want {
 			t.Errorf("the page of %+v has charts = %v, %v, want %v", b, got, err, want)
@@ -166,13 +171,13 @@ func TestChartsAreLeftOutForABrokerWithoutCounts(t *testing.T) {
 }
 
 func TestAListenerShowsTheLimitWithTheLeastRoom(t *testing.T) {
-	own := Limit{"max.connections", 600}
-	got := sampleEach(t, &Broker{
-		Name: "b", Totals: []Listener{{Name: "TLS listeners", Limit: Limit{tlsLimit, 400}, Broker: Exactly(400)}},
-		Listeners: []Listener{
-			{Name: "SSL", Protocol: "SSL", Limit: own, Broker: Exactly(394)},
-			{Name: "INSIDE", Protocol: "SSL", Limit: own, Broker: Exactly(6), Exempt: true},
-			{Name: "PLAIN", Protocol: "PLAINTEXT", Limit: own, Broker: Exactly(60)},
+	own := observe.Limit{"max.connections", 600}
+	got := sampleEach(t, &observe.Broker{
+		Name: "b", Totals: []observe.Listener{{Name: "TLS listeners", Limit: observe.Limit{observe.TLSLimit, 400}, Broker: observe.Exactly(400)}},
+		Listeners: []observe.Listener{
+			{Name: "SSL", Protocol: "SSL", Limit: own, Broker: observe.Exactly(394)},
+			{Name: "INSIDE", Protocol: "SSL", Limit: own, Broker: observe.Exactly(6), Exempt: true},
+			{Name: "PLAIN", Protocol: "PLAINTEXT", Limit: own, Broker: observe.Exactly(60)},
 		},
 	})
 	p := newPage(Target{Source: &scripted{}}, got, DefaultInterval, nil)

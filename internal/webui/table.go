@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
 const pageSize = 50
@@ -43,7 +45,7 @@ type field struct {
 }
 
 // newTableView returns nil if the source has no table.
-func newTableView(source Source, sample *Sample, query url.Values) *tableView {
+func newTableView(source Source, sample *observe.Sample, query url.Values) *tableView {
 	v := &tableView{query: url.Values{}}
 	for key, values := range query {
 		if values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" }); len(values) > 0 && key != "page" {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/webui"
 	"github.com/brokerlab/brokerlab/internal/webui/labview"
 )
@@ -20,8 +21,8 @@ const lingerTime = webui.DefaultInterval + time.Second
 
 // Tables makes the connection table and a connection's page from a sample, as the methods of [webui.Source] do.
 type Tables struct {
-	Table  func(*webui.Sample, url.Values) (*webui.Table, error)
-	Detail func(*webui.Sample, url.Values) (*webui.Detail, error)
+	Table  func(*observe.Sample, url.Values) (*webui.Table, error)
+	Detail func(*observe.Sample, url.Values) (*webui.Detail, error)
 }
 
 // Serve serves the page of the run that called [Start], until its input ends. The run prints an error of the address.
@@ -70,7 +71,7 @@ func target(lab string, latest *atomic.Pointer[update], tables Tables) webui.Tar
 type banner struct{ latest *atomic.Pointer[update] }
 
 // Render implements [webui.Section].
-func (b banner) Render(context.Context, *webui.Sample) (template.HTML, error) {
+func (b banner) Render(context.Context, *observe.Sample) (template.HTML, error) {
 	u := b.latest.Load()
 	text := `<p id="run" class="lab-run"><b>` + template.HTMLEscapeString(u.Note) + `</b> <span>` + template.HTMLEscapeString(u.Step) + `</span></p>`
 	return template.HTML(text), nil //nolint:gosec // escaped here

@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
@@ -43,26 +44,26 @@ type source struct {
 }
 
 // Table implements [webui.Source], as do Detail and Sample.
-func (s *source) Table(sample *webui.Sample, query url.Values) (*webui.Table, error) {
+func (s *source) Table(sample *observe.Sample, query url.Values) (*webui.Table, error) {
 	return s.tables.Table(sample, query)
 }
 
-func (s *source) Detail(_ context.Context, sample *webui.Sample, query url.Values) (*webui.Detail, error) {
+func (s *source) Detail(_ context.Context, sample *observe.Sample, query url.Values) (*webui.Detail, error) {
 	return s.tables.Detail(sample, query)
 }
 
-func (s *source) Sample(ctx context.Context) *webui.Sample {
+func (s *source) Sample(ctx context.Context) *observe.Sample {
 	ctx, cancel := context.WithTimeout(ctx, sampleTime)
 	defer cancel()
 	lab, err := netlab.Open(s.lab, netlab.Options{})
 	if err != nil {
-		return &webui.Sample{Err: err}
+		return &observe.Sample{Err: err}
 	}
 	status, err := lab.Inspect(ctx)
 	if err != nil {
-		return &webui.Sample{Err: err}
+		return &observe.Sample{Err: err}
 	}
-	sample := &webui.Sample{}
+	sample := &observe.Sample{}
 	for i, n := range lab.Nodes() {
 		if !slices.Contains(lab.Topology().ClientBrokers(), n.Name) {
 			continue
@@ -110,8 +111,8 @@ func (r *reading) add(state labfeed.State) {
 	maps.Copy(r.configs, state.Configs[r.node.Name])
 }
 
-func (r *reading) broker() *webui.Broker {
-	b := &webui.Broker{Name: r.node.Name, ID: kafkalist.UnknownNode, Fields: webui.RunFields, Sources: r.sources()}
+func (r *reading) broker() *observe.Broker {
+	b := &observe.Broker{Name: r.node.Name, ID: kafkalist.UnknownNode, Fields: observe.RunFields, Sources: r.sources()}
 	if id, err := strconv.ParseInt(r.node.Config["node.id"], 10, 32); err == nil {
 		b.ID = int32(id)
 	}
@@ -122,8 +123,8 @@ func (r *reading) broker() *webui.Broker {
 		}
 		b.Connections, b.Listeners = append(b.Connections, rows...), append(b.Listeners, r.listener(l, len(rows)))
 	}
-	b.Totals = []webui.Listener{r.total("All listeners", kafkalimits.MaxConnections, b.Listeners)}
-	tls := slices.DeleteFunc(slices.Clone(b.Listeners), func(l webui.Listener) bool { return !l.UsesTLS() })
+	b.Totals = []observe.Listener{r.total("All listeners", kafkalimits.MaxConnections, b.Listeners)}
+	tls := slices.DeleteFunc(slices.Clone(b.Listeners), func(l observe.Listener) bool { return !l.UsesTLS() })
 	if len(tls) > 0 && r.node.Kind == topology.Broker {
 		b.Totals = append(b.Totals, r.total("TLS listeners", kafkalimits.MaxSSLConnections, tls))
 	}
@@ -132,7 +133,7 @@ func (r *reading) broker() *webui.Broker {
 }
 
 // markFull marks the rows that have reached their own limit, and the listeners that share a full total.
-func (r *reading) markFull(b *webui.Broker) {
+func (r *reading) markFull(b *observe.Broker) {
 	var held, heldTLS, acceptorsTLS int64
 	for i := range b.Listeners {
 		l := &b.Listeners[i]
@@ -156,7 +157,7 @@ func (r *reading) markFull(b *webui.Broker) {
 
 // mark marks a row that has reached its limit without the sockets that are held for a narrower one. It returns how many more are
 // held for this limit: each acceptor may hold one, which has no slot but is among the accepted sockets.
-func (r *reading) mark(l *webui.Listener, held, acceptors int64) int64 {
+func (r *reading) mark(l *observe.Listener, held, acceptors int64) int64 {
 	over := l.Broker.N - held - l.Limit.Value
 	if !l.Broker.Known || l.Limit.Name == "" || over < 0 {
 		return 0
@@ -193,27 +194,27 @@ func (r *reading) sources() []string {
 		"The run's own connections are included. If the runner of a scenario file holds one, max.connections is one higher than the file says."}
 }
 
-func (r *reading) listener(l topology.Listener, accepted int) webui.Listener {
-	row := webui.Listener{Name: l.Name, Protocol: l.Protocol, Limit: r.limit(serverconfig.Prefix(l.Name), kafkalimits.MaxConnections)}
+func (r *reading) listener(l topology.Listener, accepted int) observe.Listener {
+	row := observe.Listener{Name: l.Name, Protocol: l.Protocol, Limit: r.limit(serverconfig.Prefix(l.Name), kafkalimits.MaxConnections)}
 	row.Exempt = r.exempt(l.Name)
-	held := webui.Count{Known: true, Lower: true}
+	held := observe.Count{Known: true, Lower: true}
 	switch own, told := r.counts.Listeners[l.Name]; {
 	case r.counts.At.IsZero():
-		row.Broker = webui.Exactly(int64(accepted))
+		row.Broker = observe.Exactly(int64(accepted))
 	case told && time.Since(r.counts.At) < countsTime:
-		row.Broker, held = webui.Exactly(own.Listed), webui.Exactly(own.Held)
+		row.Broker, held = observe.Exactly(own.Listed), observe.Exactly(own.Held)
 	}
 	if i := slices.IndexFunc(r.listing.Listeners, func(s kafkalist.Listener) bool { return onListener(l, s.Address) }); i >= 0 {
-		row.Waiting = held.Plus(webui.Exactly(int64(r.listing.Listeners[i].Queue)))
+		row.Waiting = held.Plus(observe.Exactly(int64(r.listing.Listeners[i].Queue)))
 	}
 	i := slices.IndexFunc(r.kernel.Ports, func(p broker.KernelPort) bool { return onListener(l, netip.AddrPortFrom(p.Address, p.Port)) })
 	if i < 0 || r.kernel.Exactness == broker.KernelUnavailable {
 		return row
 	}
 	p, lower := &r.kernel.Ports[i], r.kernel.Exactness != broker.KernelExact
-	row.Kernel = webui.Count{N: p.Established, Known: true, Lower: lower}
+	row.Kernel = observe.Count{N: p.Established, Known: true, Lower: lower}
 	if lower = lower || p.Unknown > 0; r.kernel.Mode == broker.KernelModeFull {
-		row.TLS, row.Plaintext = webui.Count{N: p.TLS, Known: true, Lower: lower}, webui.Count{N: p.Plaintext, Known: true, Lower: lower}
+		row.TLS, row.Plaintext = observe.Count{N: p.TLS, Known: true, Lower: lower}, observe.Count{N: p.Plaintext, Known: true, Lower: lower}
 	}
 	return row
 }
@@ -229,19 +230,19 @@ func (r *reading) exempt(listener string) bool {
 }
 
 // limit returns the value of a config, which is unknown if it is not a number.
-func (r *reading) limit(prefix, name string) webui.Limit {
+func (r *reading) limit(prefix, name string) observe.Limit {
 	text, set := r.configs[prefix+name]
 	if !set {
-		return webui.Limit{Name: name, Value: protocol.NoLimit}
+		return observe.Limit{Name: name, Value: protocol.NoLimit}
 	}
 	value, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 	if err != nil {
-		return webui.Limit{}
+		return observe.Limit{}
 	}
-	return webui.Limit{Name: name, Value: value}
+	return observe.Limit{Name: name, Value: value}
 }
 
-func (r *reading) total(name, limit string, listeners []webui.Listener) webui.Listener {
+func (r *reading) total(name, limit string, listeners []observe.Listener) observe.Listener {
 	sum := listeners[0]
 	sum.Name, sum.Protocol, sum.Limit = name, "", r.limit("", limit)
 	for i := range listeners[1:] {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/webui"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -31,7 +31,7 @@ func NewSection(name string) *Section {
 }
 
 // Render reads the lab and draws it. A lab that cannot be read is drawn as it was last, marked as stale.
-func (s *Section) Render(ctx context.Context, _ *webui.Sample) (template.HTML, error) {
+func (s *Section) Render(ctx context.Context, _ *observe.Sample) (template.HTML, error) {
 	return s.draw(read(ctx, s.name))
 }
 

@@ -48,14 +48,14 @@ func newWrapped(w io.Writer) wrapped { return wrapped{bufio.NewWriter(w)} }
 // line prints lead and then text, with its lines below each other. It prints nothing for an empty text.
 func (w wrapped) line(lead, text string) {
 	if text != "" {
-		_ = cli.PrintHanging(w, lead, text) // Flush has the error
+		_ = textfmt.PrintHanging(w, lead, text) // Flush has the error
 	}
 }
 
 // heading prints a principal and resources: on one line if they fit, else with the resources indented below.
 func (w wrapped) heading(indent, principal, resources string) {
 	who := principalText(principal) + " on"
-	if textfmt.Width(indent+who+" "+resources) <= cli.HelpWidth {
+	if textfmt.Width(indent+who+" "+resources) <= textfmt.HelpWidth {
 		w.line(indent, who+" "+resources)
 		return
 	}
@@ -105,7 +105,7 @@ func listedName(r audit.Resource) string {
 	case strings.ContainsAny(name, ` ,*"`):
 		return strconv.Quote(name) + suffix
 	}
-	return cli.Shown(name) + suffix
+	return textfmt.Shown(name) + suffix
 }
 
 func rangeTexts(ranges []audit.Range) []string {
@@ -140,5 +140,5 @@ func principalText(who string) string {
 	if who == audit.SomebodyElse {
 		return "anybody else"
 	}
-	return cli.Shown(who)
+	return textfmt.Shown(who)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // impactReport is the result of acls diff --connections.
@@ -55,7 +56,7 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 		return failed
 	}
 	if s.Queued > 0 {
-		r.notes = append(r.notes, "Not in the snapshot: "+cli.Plural(s.Queued, "connection")+" that waited in an accept queue.")
+		r.notes = append(r.notes, "Not in the snapshot: "+textfmt.Plural(s.Queued, "connection")+" that waited in an accept queue.")
 	}
 	if o.format == cli.FormatJSON {
 		err = r.printJSON(env.Stdout)

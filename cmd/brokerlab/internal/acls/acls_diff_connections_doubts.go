@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 const allowEveryoneKey = "allow.everyone.if.no.acl.found"
@@ -72,7 +73,7 @@ func (r *impactReport) checkAssumptions(ctx context.Context, env cli.Env, before
 		case err != nil:
 			return err
 		case other.Losing > 0:
-			r.Unproven = append(r.Unproven, fmt.Sprintf("%s, %s would lose a permission: %s", a.when, cli.Plural(other.Losing, "connection"), a.remedy))
+			r.Unproven = append(r.Unproven, fmt.Sprintf("%s, %s would lose a permission: %s", a.when, textfmt.Plural(other.Losing, "connection"), a.remedy))
 		case len(other.AtRisk) > 0 && len(r.AtRisk) == 0:
 			r.Unproven = append(r.Unproven, a.when+", connections without a known principal may lose a permission: "+a.remedy)
 		case other.NoZone > 0 && r.NoZone == 0:
@@ -108,7 +109,7 @@ func (r *impactReport) noteInvalidCIDR(entries []aclsource.Entry) {
 		}
 		text := ruleText(e.Binding)
 		if e.File != "" {
-			text += fmt.Sprintf(" (%s:%d)", cli.Shown(e.File), e.Line)
+			text += fmt.Sprintf(" (%s:%d)", textfmt.Shown(e.File), e.Line)
 		}
 		invalid = append(invalid, text)
 	}

@@ -56,7 +56,7 @@ func (r *impactReport) print(out io.Writer) error {
 				seen[g.Principal], principals = true, append(principals, g.Principal)
 			}
 		}
-		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", cli.Plural(connections, "connection"), r.some(principals, cli.Shown)))
+		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", textfmt.Plural(connections, "connection"), r.some(principals, textfmt.Shown)))
 		fmt.Fprintln(w)
 	}
 	r.printAtRisk(w)
@@ -67,7 +67,7 @@ func (r *impactReport) print(out io.Writer) error {
 func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	const labelWidth = 9
 	field := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
-	w.line("", fmt.Sprintf("%s: %s", cli.Shown(g.Principal), cli.Plural(g.Connections, "connection")))
+	w.line("", fmt.Sprintf("%s: %s", textfmt.Shown(g.Principal), textfmt.Plural(g.Connections, "connection")))
 	kinds, more := head(audit.GroupChanges(g.Losses), listedItems, r.all)
 	for _, kind := range kinds {
 		c := &kind.Listed[0]
@@ -83,15 +83,15 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 		field("", "by "+reasonsText(kind.Listed, func(c *audit.ListedChange) acl.Reason { return c.After }))
 	}
 	if more > 0 {
-		field("loses", cli.Plural(more, "more set")+" of operations (--all lists them)")
+		field("loses", textfmt.Plural(more, "more set")+" of operations (--all lists them)")
 	}
 	clients, more := head(g.Clients, listedItems, r.all)
 	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "SOFTWARE"}}
 	for _, c := range clients {
 		software := strings.TrimSuffix(c.Software+"/"+c.Version, "/")
-		rows = append(rows, []string{"  " + cli.Shown(acl.HostText(c.Address)), strconv.Itoa(c.Connections), cli.Shown(software)})
+		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(c.Address)), strconv.Itoa(c.Connections), textfmt.Shown(software)})
 	}
-	_ = cli.PrintTable(w, rows, 2) // Flush has the error
+	_ = textfmt.PrintTable(w, rows, 2) // Flush has the error
 	if more > 0 {
 		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", more, r.some(networks(g.Clients[len(clients):]), strings.Clone)))
 	}
@@ -133,11 +133,11 @@ func (r *impactReport) printAddresses(w wrapped, title string, all []aclimpact.A
 	for _, a := range listed {
 		who := principalText(a.Losers[0])
 		if len(a.Losers) > 1 {
-			who = fmt.Sprintf("%s or %s", cli.Shorten(who, 28), cli.Plural(len(a.Losers)-1, "other"))
+			who = fmt.Sprintf("%s or %s", textfmt.Truncate(who, 28), textfmt.Plural(len(a.Losers)-1, "other"))
 		}
-		rows = append(rows, []string{"  " + cli.Shown(acl.HostText(a.Address)), strconv.Itoa(a.Connections), who})
+		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(a.Address)), strconv.Itoa(a.Connections), who})
 	}
-	_ = cli.PrintTable(w, rows, 2) // Flush has the error
+	_ = textfmt.PrintTable(w, rows, 2) // Flush has the error
 	if more > 0 {
 		w.line("  ", fmt.Sprintf("and %d more (--all lists them)", more))
 	}
@@ -145,7 +145,7 @@ func (r *impactReport) printAddresses(w wrapped, title string, all []aclimpact.A
 }
 
 func (r *impactReport) printSummary(w wrapped) {
-	checked := cli.Plural(r.Checked, "checked connection")
+	checked := textfmt.Plural(r.Checked, "checked connection")
 	switch _, code := r.outcome(); code {
 	case 0:
 		w.line("", "PASSED: 0 of "+checked+" would lose a permission.")
@@ -155,25 +155,25 @@ func (r *impactReport) printSummary(w wrapped) {
 		w.line("", "INCONCLUSIVE: 0 of "+checked+" would lose a permission, but:")
 	}
 	for _, text := range r.Unproven {
-		w.line("  - ", cli.Shown(text))
+		w.line("  - ", textfmt.Shown(text))
 	}
 	if r.NoZone > 0 {
-		w.line("", "Not checked: "+cli.Plural(r.NoZone, "connection")+" from a link-local address.")
+		w.line("", "Not checked: "+textfmt.Plural(r.NoZone, "connection")+" from a link-local address.")
 	}
 	if unknown := r.NotChecked - r.NoZone; unknown > 0 {
-		text := "Not checked: " + cli.Plural(unknown, "connection") + " without a known principal."
+		text := "Not checked: " + textfmt.Plural(unknown, "connection") + " without a known principal."
 		if len(r.AtRisk) == 0 {
 			text += " No principal loses a permission from those addresses."
 		}
 		w.line("", text)
 	}
-	text := fmt.Sprintf("The snapshot has %s of %s", cli.Plural(len(r.snapshot.Connections), "connection"), cli.Plural(len(r.snapshot.Brokers), "broker"))
+	text := fmt.Sprintf("The snapshot has %s of %s", textfmt.Plural(len(r.snapshot.Connections), "connection"), textfmt.Plural(len(r.snapshot.Brokers), "broker"))
 	if r.snapshot.Repeated > 0 {
-		text += ", after dropping " + cli.Plural(r.snapshot.Repeated, "repeated row")
+		text += ", after dropping " + textfmt.Plural(r.snapshot.Repeated, "repeated row")
 	}
 	w.line("", text+". Clients that are not in it are not covered.")
 	if len(r.Absent) > 0 && r.Checked > 0 {
-		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, cli.Shown)+".")
+		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, textfmt.Shown)+".")
 	}
 	for _, note := range r.notes {
 		w.line("", note)

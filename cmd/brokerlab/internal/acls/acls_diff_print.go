@@ -53,9 +53,9 @@ func (r *diffReport) earlierNote() string {
 	case len(r.onlyBefore) == 0 && r.only44 == len(r.changes):
 		return "Before Kafka 4.4 no decision changes."
 	case len(r.onlyBefore) > 0 && len(r.changes) == 0:
-		return "Before Kafka 4.4 the decisions are not the same: " + cli.Plural(len(r.onlyBefore), "change") + "."
+		return "Before Kafka 4.4 the decisions are not the same: " + textfmt.Plural(len(r.onlyBefore), "change") + "."
 	case len(r.onlyBefore) > 0:
-		parts = append(parts, "with "+cli.Plural(len(r.onlyBefore), "other change"))
+		parts = append(parts, "with "+textfmt.Plural(len(r.onlyBefore), "other change"))
 	}
 	return "Before Kafka 4.4 the result is " + strings.Join(parts, " and ") + "."
 }
@@ -86,7 +86,7 @@ func (r *diffReport) print(out io.Writer) error {
 	case len(groups) == len(r.changes):
 		w.line("", fmt.Sprintf("Changes: %d.", len(r.changes)))
 	default:
-		w.line("", fmt.Sprintf("Changes: %d, in %s (--all lists each change).", len(r.changes), cli.Plural(len(groups), "group")))
+		w.line("", fmt.Sprintf("Changes: %d, in %s (--all lists each change).", len(r.changes), textfmt.Plural(len(groups), "group")))
 	}
 	w.line("", r.note)
 	if r.differs {
@@ -164,7 +164,7 @@ func reasonsText(changes []audit.ListedChange, reason func(*audit.ListedChange) 
 	first := texts[0]
 	slices.Sort(texts)
 	if others := len(slices.Compact(texts)) - 1; others > 0 {
-		return first + " (and " + cli.Plural(others, "other reason") + ")"
+		return first + " (and " + textfmt.Plural(others, "other reason") + ")"
 	}
 	return first
 }

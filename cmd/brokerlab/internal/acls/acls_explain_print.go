@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
@@ -21,7 +20,7 @@ type textRow struct{ lead, text string }
 
 func printRows(w io.Writer, rows []textRow) error {
 	for _, r := range rows {
-		if err := cli.PrintHanging(w, r.lead, r.text); err != nil {
+		if err := textfmt.PrintHanging(w, r.lead, r.text); err != nil {
 			return err
 		}
 	}
@@ -36,7 +35,7 @@ func verdict(allowed bool) string {
 }
 
 func queryText(q acl.Query) string {
-	return fmt.Sprintf("%s from %s: %s on %s %s", cli.Shown(q.Principal), cli.Shown(acl.HostText(q.Client)), q.Operation, q.Type, cli.Shown(q.Name))
+	return fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Shown(q.Principal), textfmt.Shown(acl.HostText(q.Client)), q.Operation, q.Type, textfmt.Shown(q.Name))
 }
 
 // decidedBy says what decided.
@@ -57,12 +56,12 @@ func decidedBy(r acl.Reason) string {
 func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) {
 	id := a.Identity
 	if len(id.Listeners) > 0 {
-		rows = append(rows, textRow{"listener", cli.Shown(strings.Join(id.Listeners, ", "))})
+		rows = append(rows, textRow{"listener", textfmt.Shown(strings.Join(id.Listeners, ", "))})
 	}
 	if id.Subject != "" {
-		text := cli.Shown(id.Subject)
+		text := textfmt.Shown(id.Subject)
 		if id.Principal != "User:"+id.Subject {
-			text += " gets the principal " + cli.Shown(id.Principal)
+			text += " gets the principal " + textfmt.Shown(id.Principal)
 		}
 		if len(id.Listeners) == 0 {
 			text += " (assuming an SSL listener that asks for client certificates)"
@@ -79,7 +78,7 @@ func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) 
 		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses; --kafka-version sets another"}, textRow{"before 4.4", otherText(a)})
 	}
 	for _, note := range a.Notes {
-		rows = append(rows, textRow{"note", cli.Shown(note)})
+		rows = append(rows, textRow{"note", textfmt.Shown(note)})
 	}
 	return rows
 }
@@ -122,7 +121,7 @@ func printExplanation(w io.Writer, v kafkaversion.Version, a *aclexplain.Answer,
 	rows := slices.Concat([]textRow{
 		{verdict(a.Allowed), queryText(a.Query.Query)},
 		{"decided by", decidedBy(a.Reason)},
-		{"address", cli.Shown(acl.HostText(a.Client)) + ", as Kafka prints it"},
+		{"address", textfmt.Shown(acl.HostText(a.Client)) + ", as Kafka prints it"},
 	}, contextRows(v, a))
 	if changesOnUpgrade(v, a) {
 		rows = append(rows, textRow{"note", upgradeHint})

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 type aclsFoldOptions struct {
@@ -157,9 +158,9 @@ func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*ac
 		return cli.PrintJSON(env.Stdout, jsonRewritten{len(s.ACLs), len(r.acls), r.proof.Groups, r.proof.Addresses, rows, versionOf(s.Version), r.warnings})
 	}
 	summary := fmt.Sprintf("%s rewritten as %d: equal over %d boundary addresses of %s",
-		cli.Plural(len(s.ACLs), "ACL"), len(r.acls), r.proof.Addresses, cli.Plural(r.proof.Groups, "group"))
+		textfmt.Plural(len(s.ACLs), "ACL"), len(r.acls), r.proof.Addresses, textfmt.Plural(r.proof.Groups, "group"))
 	if r.equalOn != "" {
 		summary += " on " + r.equalOn
 	}
-	return cli.PrintHanging(env.Stderr, "", summary)
+	return textfmt.PrintHanging(env.Stderr, "", summary)
 }

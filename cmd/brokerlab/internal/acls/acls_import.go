@@ -11,6 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // importOptions are the flags of brokerlab acls import.
@@ -144,12 +146,12 @@ func lockoutWarnings(present, rules []acl.Binding) []string {
 const manyRules = 5_000
 
 // create creates the ACLs in batches. It stops at a request that gets no response.
-func (*importOptions) create(ctx context.Context, cl *cli.Cluster, rules []acl.Binding, done *jsonImport) (created []acl.Binding, failures []error) {
+func (*importOptions) create(ctx context.Context, cl *target.Cluster, rules []acl.Binding, done *jsonImport) (created []acl.Binding, failures []error) {
 	for chunk := range slices.Chunk(rules, manyRules) {
 		refused, err := kafkatools.ACLs(cl).Create(ctx, chunk...)
 		if err != nil {
 			left := len(rules) - len(created) - len(done.Refused)
-			return created, append(failures, fmt.Errorf("%s not confirmed; run the import again: %w", cli.Plural(left, "ACL"), err))
+			return created, append(failures, fmt.Errorf("%s not confirmed; run the import again: %w", textfmt.Plural(left, "ACL"), err))
 		}
 		for i, b := range chunk {
 			if refused[i] == nil {
@@ -166,7 +168,7 @@ func (*importOptions) create(ctx context.Context, cl *cli.Cluster, rules []acl.B
 
 func (o *importOptions) print(env cli.Env, created []acl.Binding, done *jsonImport) error {
 	for _, b := range created {
-		if err := cli.PrintHanging(env.Stdout, "+ ", ruleText(b)); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "+ ", ruleText(b)); err != nil {
 			return err
 		}
 	}
@@ -175,5 +177,5 @@ func (o *importOptions) print(env cli.Env, created []acl.Binding, done *jsonImpo
 		text = fmt.Sprintf("%d to create, %d already present, %d only in the cluster (kept). Nothing was changed: add --yes to create them.",
 			len(created), done.Present, done.Others)
 	}
-	return cli.PrintHanging(env.Stdout, "", text)
+	return textfmt.PrintHanging(env.Stdout, "", text)
 }

@@ -98,7 +98,7 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 		err = o.printFindings(env.Stdout, s, result)
 	}
 	if err == nil && result.VersionNote != "" {
-		err = cli.PrintHanging(notes, "", result.VersionNote)
+		err = textfmt.PrintHanging(notes, "", result.VersionNote)
 	}
 	if err == nil && result.Count() > 0 {
 		return &cli.ExitError{Code: 1}
@@ -123,9 +123,9 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])})
 		}
 		previous = f.Rule
-		rows = append(rows, textRow{"    " + textfmt.Pad(string(f.Code), 16), cli.Shown(f.Text)})
+		rows = append(rows, textRow{"    " + textfmt.Pad(string(f.Code), 16), textfmt.Shown(f.Text)})
 		if f.Instead != "" {
-			rows = append(rows, textRow{"    " + textfmt.Pad("instead", 16), cli.Shown(f.Instead)})
+			rows = append(rows, textRow{"    " + textfmt.Pad("instead", 16), textfmt.Shown(f.Instead)})
 		}
 	}
 	for _, f := range result.Findings {
@@ -133,7 +133,7 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])}, textRow{"    " + textfmt.Pad("remark", 16), f.Text})
 		}
 	}
-	rows = append(rows, textRow{"", fmt.Sprintf("Findings: %d in %s.", result.Count(), cli.Plural(len(s.ACLs), "ACL"))})
+	rows = append(rows, textRow{"", fmt.Sprintf("Findings: %d in %s.", result.Count(), textfmt.Plural(len(s.ACLs), "ACL"))})
 	if omitted > 0 {
 		var kinds []string
 		for _, code := range slices.Sorted(maps.Keys(counts)) {
@@ -153,7 +153,7 @@ func (o *aclsLintOptions) placed(e aclsource.Entry) string {
 	}
 	text = strconv.Itoa(e.Line) + ": " + text
 	if len(o.files) > 1 {
-		text = cli.Shown(e.File) + ":" + text
+		text = textfmt.Shown(e.File) + ":" + text
 	}
 	return text
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -36,7 +36,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 	notes := []string{"Two requests can succeed although their own cell denies them: CREATE on the cluster is enough to create any " +
 		"topic, and WRITE on a topic is enough for an idempotent producer."}
 	if supers := slices.Sorted(maps.Keys(s.SuperUsers)); len(supers) > 0 {
-		notes = append(notes, "Super users may do everything from every address: "+cli.Shown(strings.Join(supers, "; "))+".")
+		notes = append(notes, "Super users may do everything from every address: "+textfmt.Shown(strings.Join(supers, "; "))+".")
 	}
 	page.Sections = append(page.Sections, report.Section{Name: "Permissions", Text: help, Grid: grid}, report.Section{Name: "Notes", Text: notes})
 	return page.HTML()
@@ -46,7 +46,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 func selectionText(want audit.Want) string {
 	text := ""
 	if want.Principal != "" {
-		text = " of " + cli.Shown(want.Principal)
+		text = " of " + textfmt.Shown(want.Principal)
 	}
 	if want.Name != "" {
 		text += " on " + want.Type.String() + " " + listedName(audit.Resource{Name: want.Name})
@@ -66,7 +66,7 @@ func matrixVerdict(acls []report.GridACL) *report.Verdict {
 	case len(acls) == 0:
 		return &report.Verdict{Text: "No ACL applies here."}
 	case idle == 0:
-		return &report.Verdict{Text: cli.Plural(len(acls), "ACL") + ": each decides at least one cell."}
+		return &report.Verdict{Text: textfmt.Plural(len(acls), "ACL") + ": each decides at least one cell."}
 	}
-	return &report.Verdict{State: report.Skipped, Text: fmt.Sprintf("%s, %d of them without effect in this matrix.", cli.Plural(len(acls), "ACL"), idle)}
+	return &report.Verdict{State: report.Skipped, Text: fmt.Sprintf("%s, %d of them without effect in this matrix.", textfmt.Plural(len(acls), "ACL"), idle)}
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // matrixReport is a matrix for people.
@@ -23,7 +23,7 @@ type matrixReport struct {
 func (m *matrixReport) Notes() []string {
 	var notes []string
 	for _, who := range m.SuperUsers {
-		notes = append(notes, cli.Shown(who)+" is a super user and may do everything from every address.")
+		notes = append(notes, textfmt.Shown(who)+" is a super user and may do everything from every address.")
 	}
 	if slices.ContainsFunc(m.Entries, func(e audit.Entry) bool { return slices.ContainsFunc(e.Resources, isPrefix) }) {
 		notes = append(notes, "A name that ends with * is a prefix. Of a principal's entries, the most specific one applies.")
@@ -55,9 +55,9 @@ func (m *matrixReport) rest() string {
 	case len(m.SuperUsers) > 0:
 		return ""
 	case len(m.Entries) == 0:
-		return cli.Shown(m.Want.Principal) + " may do nothing" + scope + "."
+		return textfmt.Shown(m.Want.Principal) + " may do nothing" + scope + "."
 	}
-	return "Everything else" + scope + " is denied to " + cli.Shown(m.Want.Principal) + "."
+	return "Everything else" + scope + " is denied to " + textfmt.Shown(m.Want.Principal) + "."
 }
 
 // resourcesText is the type and the names of an entry's resources.

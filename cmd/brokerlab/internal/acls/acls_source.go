@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // aclSource holds the flags of commands that read ACLs from a cluster or from files, and the other settings that decide access.
@@ -95,7 +96,7 @@ func (s *aclSource) read(ctx context.Context, env cli.Env) (setup *aclsource.Set
 // warn prints warnings on standard error.
 func warn(env cli.Env, warnings ...string) error {
 	for _, text := range warnings {
-		if err := cli.PrintHanging(env.Stderr, "warning: ", cli.Shown(text)); err != nil {
+		if err := textfmt.PrintHanging(env.Stderr, "warning: ", textfmt.Shown(text)); err != nil {
 			return err
 		}
 	}
@@ -111,11 +112,11 @@ func aclRowOf(b acl.Binding) kafkatools.ACLRow {
 
 // ruleText is a rule on one line, as people say it.
 func ruleText(b acl.Binding) string {
-	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, cli.Shown(b.Principal), cli.Shown(b.Host), b.Operation, patternText(b.Pattern))
+	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, patternText(b.Pattern))
 }
 
 func patternText(p acl.Pattern) string {
-	text := p.Type.String() + " " + cli.Shown(p.Name)
+	text := p.Type.String() + " " + textfmt.Shown(p.Name)
 	if p.Kind == acl.Prefixed {
 		text += "… (prefixed)"
 	}

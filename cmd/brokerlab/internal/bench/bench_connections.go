@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -258,5 +259,5 @@ func runName(path string, taken []connbench.Named) string {
 	if slices.ContainsFunc(taken, func(n connbench.Named) bool { return n.Name == name }) {
 		name = path
 	}
-	return cli.Shown(name)
+	return textfmt.Shown(name)
 }

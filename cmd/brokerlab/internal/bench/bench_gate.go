@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/benchgate"
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 const defaultJUnit = "bench-junit.xml"
@@ -120,7 +121,7 @@ func printChecks(text *strings.Builder, r *benchgate.Report, severalRuns bool) {
 		if detail := c.Detail(); detail != "" {
 			line += ": " + detail
 		}
-		_ = cli.PrintHanging(text, cli.Pad(outcome, width), cli.Shown(strings.Join(strings.Fields(line), " "))) // a builder takes everything
+		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Shown(strings.Join(strings.Fields(line), " "))) // a builder takes everything
 	}
 	text.WriteString("checks: " + r.Summary() + "\n")
 }

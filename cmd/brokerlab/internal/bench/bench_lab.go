@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -21,19 +21,19 @@ import (
 )
 
 // openLab connects to a node of a lab from the lab's subnets.
-func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *target) error {
+func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *load) error {
 	if len(o.pids) > 0 || len(o.sources) > 0 || o.Config != "" {
 		return cli.Usage("--pid, --source and --command-config need --bootstrap-server: with --lab they come from the lab")
 	}
 	if err := netlab.Privileges(); err != nil {
 		return err
 	}
-	opened, err := lab.OpenLab(o.lab)
+	opened, err := target.OpenLab(o.lab)
 	if err != nil {
 		return err
 	}
 	t.lab = opened
-	status, err := lab.Inspect(ctx, opened)
+	status, err := target.Inspect(ctx, opened)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *target) error
 	if err != nil {
 		return err
 	}
-	_, config, err := cli.LoadClient(env, routes[0].Name, opened.Properties(routes[0].listener, o.userOf(opened)))
+	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, opened.Properties(routes[0].listener, o.userOf(opened)))
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (o *benchTarget) userOf(opened *netlab.Lab) string {
 }
 
 // fromLab lets connections come from the lab's subnets.
-func (o *benchTarget) fromLab(t *target, opened *netlab.Lab, status *netlab.Status, v6 bool) error {
+func (o *benchTarget) fromLab(t *load, opened *netlab.Lab, status *netlab.Status, v6 bool) error {
 	var names []string
 	for i := range status.Subnets {
 		s := &status.Subnets[i]

@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/benchgate"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -178,7 +179,7 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 	if len(runs) == 1 && (o.measuring() || o.checked != nil) {
 		r := runs[0].Result
 		text.WriteString(strings.Join(r.Describe(), "\n") + "\n\n")
-		cli.Columns(text, r.Table(), 0)
+		textfmt.Columns(text, r.Table(), 0)
 		if len(all) > 1 {
 			text.WriteByte('\n')
 			printComparison(text, all)
@@ -195,7 +196,7 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 	}
 	for _, r := range all {
 		what := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
-		text.WriteString("\n" + cli.Fold(what, cli.SummaryWidth) + "\n" + cli.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
+		text.WriteString("\n" + textfmt.Fold(what, cli.SummaryWidth) + "\n" + textfmt.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
 	}
 	return nil
 }
@@ -209,8 +210,8 @@ func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 		return false
 	}
 	var table strings.Builder
-	cli.Columns(&table, rows, 0)
-	if heading, _, _ := strings.Cut(table.String(), "\n"); utf8.RuneCountInString(heading) > cli.TableWidth {
+	textfmt.Columns(&table, rows, 0)
+	if heading, _, _ := strings.Cut(table.String(), "\n"); utf8.RuneCountInString(heading) > textfmt.TableWidth {
 		for i, r := range runs {
 			rows[0][2+i] = "#" + strconv.Itoa(i+1)
 			text.WriteString(rows[0][2+i] + ": " + r.Name + "\n")
@@ -219,9 +220,9 @@ func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 			}
 		}
 	}
-	cli.Columns(text, rows, 0)
+	textfmt.Columns(text, rows, 0)
 	for _, d := range c.Differences {
-		_ = cli.PrintHanging(text, "differs: ", cli.Shown(d.Setting+": "+strings.Join(d.Values, " vs. "))) // a builder takes everything
+		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Shown(d.Setting+": "+strings.Join(d.Values, " vs. "))) // a builder takes everything
 	}
 	return true
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -91,7 +92,7 @@ func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) erro
 		}
 		warnings, err := labconfig.Check(lab)
 		for _, w := range warnings {
-			fmt.Fprintf(env.Stderr, "brokerlab: warning: --target %s: %s\n", p, cli.Shown(w))
+			fmt.Fprintf(env.Stderr, "brokerlab: warning: --target %s: %s\n", p, textfmt.Shown(w))
 		}
 		if err != nil {
 			return &cli.ExitError{Code: 2, Err: fmt.Errorf("--target %s cannot start:\n%w", p, err)}

@@ -21,6 +21,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -63,7 +65,7 @@ func (o *benchTarget) given() bool { return o.Servers != "" || o.lab != "" }
 
 // open finds the target and makes ready what loads it with up to so many connections. release is to be called in the end.
 func (o *benchTarget) open(ctx context.Context, env cli.Env, most int, yes bool) (_ *connbench.Options, release func(), _ error) {
-	t := &target{options: &connbench.Options{Worker: fleetWorker(env)}}
+	t := &load{options: &connbench.Options{Worker: fleetWorker(env)}}
 	var err error
 	switch {
 	case o.Servers != "" && o.lab != "":
@@ -99,8 +101,8 @@ func (o *benchTarget) notStarted(err error) error {
 	return o.eviction.explain(err)
 }
 
-// target is what will be loaded.
-type target struct {
+// load is what will be loaded.
+type load struct {
 	options *connbench.Options
 	clients []*kgo.Client
 	places  namespaces
@@ -108,7 +110,7 @@ type target struct {
 	dial    connbench.Dial
 }
 
-func (t *target) release() {
+func (t *load) release() {
 	for _, cl := range t.clients {
 		cl.Close()
 	}
@@ -127,18 +129,18 @@ func fleetWorker(env cli.Env) func(context.Context) *exec.Cmd {
 	}
 }
 
-func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *target, most int, yes bool) error {
+func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *load, most int, yes bool) error {
 	for flag, used := range map[string]bool{"--node": o.node != "", "--listener": o.listener != "", "--user": o.user != "", "--subnet": len(o.subnets) > 0} {
 		if used {
 			return cli.Usage(flag + " needs --lab")
 		}
 	}
-	names, config, err := cli.LoadClient(env, o.Servers, o.Config)
+	names, config, err := target.LoadClient(env.Stderr, o.Servers, o.Config)
 	if err != nil {
 		return err
 	}
 	if len(o.pids) > 1 && len(o.pids) != len(names) {
-		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), cli.Plural(len(names), "server")))
+		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(names), "server")))
 	}
 	if err := allowed(ctx, env, names, most, yes); err != nil {
 		return err
@@ -197,7 +199,7 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 }
 
 // from sets where connections come from, and how many ports there are for them.
-func (o *benchTarget) from(t *target) error {
+func (o *benchTarget) from(t *load) error {
 	const local4 = "127.1.0.0/24"
 	texts := o.sources
 	if len(texts) == 0 && !slices.ContainsFunc(t.options.Targets, func(t connbench.Target) bool {
@@ -220,7 +222,7 @@ func (o *benchTarget) from(t *target) error {
 }
 
 // add takes one server in: its certificate is verified, and a client asks it about its limits. advertised is its address in Metadata.
-func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbench.Target, advertised string) error {
+func (t *load) add(ctx context.Context, config *admin.ClientConfig, one connbench.Target, advertised string) error {
 	s := config.Security
 	o := t.options
 	o.Protocol = fleet.Protocol(s.Protocol)
@@ -234,11 +236,11 @@ func (t *target) add(ctx context.Context, config *admin.ClientConfig, one connbe
 		}
 	}
 	options := []kgo.Opt{
-		kgo.ClientID(cli.SoftwareName),
+		kgo.ClientID(target.SoftwareName),
 		kgo.SeedBrokers(one.Name),
-		kgo.SoftwareNameAndVersion(cli.SoftwareName, cli.SoftwareVersion),
+		kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion),
 		kgo.RequestRetries(2),
-		kgo.BrokerMaxReadBytes(cli.LongestAnswer),
+		kgo.BrokerMaxReadBytes(target.LongestAnswer),
 		admin.Versions(protocol.DefaultKeys()),
 	}
 	dial := t.dial

@@ -49,7 +49,7 @@ func (o *benchTLS) flags(c *cobra.Command) {
 }
 
 // apply gives t's clients the parameters, and refuses those that cannot take effect.
-func (o *benchTLS) apply(t *target) error {
+func (o *benchTLS) apply(t *load) error {
 	if !t.options.Protocol.TLS() {
 		if *o != (benchTLS{}) {
 			return cli.Usage(fmt.Sprintf("the --tls flags need a TLS listener, and the protocol is %s: choose one with --listener or --command-config",

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -27,7 +28,7 @@ func (g *evictionGuard) apply(env cli.Env, o *connbench.Options) {
 			fmt.Fprint(env.Stderr, "\r\x1b[K") // the progress line
 		}
 
-		fmt.Fprintln(env.Stderr, cli.Fold("brokerlab: warning: "+cli.Shown(text), cli.TableWidth))
+		fmt.Fprintln(env.Stderr, textfmt.Fold("brokerlab: warning: "+textfmt.Shown(text), textfmt.TableWidth))
 	}
 }
 

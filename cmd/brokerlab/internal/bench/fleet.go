@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
@@ -61,7 +62,7 @@ func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, e
 	if !topicName.MatchString(o.topic) {
 		return crew.Options{}, cli.Usage(fmt.Sprintf("invalid --topic %q: want up to 200 letters, digits, '.', '_' or '-', not starting with '.' or '-'", o.topic))
 	}
-	seeds, config, err := cli.LoadClient(env, o.Servers, o.Config)
+	seeds, config, err := target.LoadClient(env.Stderr, o.Servers, o.Config)
 	if err != nil {
 		return crew.Options{}, err
 	}
@@ -72,6 +73,6 @@ func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, e
 		}
 		o.name = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}
-	options := append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.SoftwareNameAndVersion(cli.SoftwareName, cli.SoftwareVersion)}, config.Options...)
+	options := append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion)}, config.Options...)
 	return crew.Options{Topic: o.topic, Client: options, Name: o.name, Say: say}, nil
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
@@ -93,14 +95,14 @@ start.`,
 // plan is the whole fleet: a group for each server.
 func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress) (fleet.Plan, error) {
 	plan := fleet.Plan{Rate: o.rate}
-	names, config, err := cli.LoadClient(env, o.target, o.targetConfig)
+	names, config, err := target.LoadClient(env.Stderr, o.target, o.targetConfig)
 	if err != nil {
 		return plan, err
 	}
 	if refused := allowed(ctx, env, names, o.connections, o.yes); refused != nil {
 		return plan, refused
 	}
-	t := &target{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
+	t := &load{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
 	defer t.release()
 	s := config.Security
 	for i, name := range names {
@@ -232,7 +234,7 @@ func (o *fleetRunOptions) drive(ctx context.Context, options crew.Options, plan 
 	plans := crew.Split(plan, n)
 	result := &jsonFleet{Topic: o.topic, Connections: o.connections, Outcomes: map[fleet.Outcome]int{}, LostShares: []jsonLostShare{}, Problems: []string{}}
 	note := func(err error) {
-		for _, e := range cli.Flatten([]error{err}) {
+		for _, e := range target.Flatten([]error{err}) {
 			if _, lost := errors.AsType[*fleet.LostError](e); !lost && !errors.Is(e, context.Canceled) {
 				result.Problems = append(result.Problems, e.Error())
 			}
@@ -280,7 +282,7 @@ func (o *fleetRunOptions) keep(ctx context.Context, workers *fleet.Workers, p *c
 		}
 		p.Set(fmt.Sprintf("%d of %d clients connected", up, o.connections))
 		if lost := workers.Lost(); len(lost) > 0 {
-			p.Set(fmt.Sprintf("%d of %d clients connected; %s", up, o.connections, cli.Plural(len(lost), "assignment")+" lost"))
+			p.Set(fmt.Sprintf("%d of %d clients connected; %s", up, o.connections, textfmt.Plural(len(lost), "assignment")+" lost"))
 		}
 		if err != nil && len(workers.Lost()) == 0 {
 			return err
@@ -339,7 +341,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	rows := [][]string{{"WORKER", "ASSIGNMENTS", "CLIENTS", "UP", "FAILED", "LOST", "REQUESTS", "REAUTHS"}}
 	for _, w := range append(r.Workers, jsonFleetWorker{"all", r.shares, r.Connections, r.Up, r.Failed, r.Lost, r.Requests, r.Reauths}) {
 		rows = append(rows, []string{
-			cli.Shown(w.Name), strconv.Itoa(w.Shares), strconv.Itoa(w.Clients), strconv.Itoa(w.Up), strconv.Itoa(w.Failed), strconv.Itoa(w.Lost),
+			textfmt.Shown(w.Name), strconv.Itoa(w.Shares), strconv.Itoa(w.Clients), strconv.Itoa(w.Up), strconv.Itoa(w.Failed), strconv.Itoa(w.Lost),
 			strconv.FormatInt(w.Requests, 10), strconv.FormatInt(w.Reauths, 10),
 		})
 	}
@@ -348,23 +350,23 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 			rows[i] = rows[i][:len(rows[i])-1]
 		}
 	}
-	if err := cli.PrintTable(env.Stdout, rows, 0); err != nil {
+	if err := textfmt.PrintTable(env.Stdout, rows, 0); err != nil {
 		return err
 	}
 	var text strings.Builder
 	for _, l := range r.LostShares {
-		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", l.Share, l.Of, cli.Plural(l.Clients, "client"), cli.Shown(l.Worker), cli.Shown(l.Why))
+		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", l.Share, l.Of, textfmt.Plural(l.Clients, "client"), textfmt.Shown(l.Worker), textfmt.Shown(l.Why))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Latencies)) {
 		l := r.Latencies[name]
 		fmt.Fprintf(&text, "%-15s p50 %8.1f ms   p99 %8.1f ms   max %8.1f ms\n", name, l.P50, l.P99, l.Max)
 	}
 	if o.rate == 0 && r.Latencies[string(fleet.ConnectLatency)].Max >= synAgain {
-		text.WriteString(cli.Fold("Some TCP connects took a second or more, which usually means that the accept queue was full and the SYN was sent again. "+
-			"Use --rate to pace them.", cli.TableWidth) + "\n")
+		text.WriteString(textfmt.Fold("Some TCP connects took a second or more, which usually means that the accept queue was full and the SYN was sent again. "+
+			"Use --rate to pace them.", textfmt.TableWidth) + "\n")
 	}
 	for _, problem := range r.Problems {
-		fmt.Fprintf(&text, "%s\n", cli.Fold(cli.Shown(problem), cli.TableWidth))
+		fmt.Fprintf(&text, "%s\n", textfmt.Fold(textfmt.Shown(problem), textfmt.TableWidth))
 	}
 	_, err := env.Stdout.Write([]byte(text.String()))
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -113,22 +114,22 @@ func printSize(env cli.Env, z *connbench.Size) error {
 	text.WriteString("target: " + strings.Join(z.Target.Servers, ", ") + "; " + z.Target.Processes() + "\n\n")
 	rows := [][]string{{"CONNECTION", "BYTES", "LIVE HEAP"}}
 	for _, k := range z.Kinds {
-		heap := cli.Unknown
+		heap := textfmt.Unknown
 		if k.Heap != nil {
 			heap = strconv.FormatFloat(*k.Heap, 'f', 0, 64)
 		}
 		rows = append(rows, []string{k.Kind, strconv.FormatFloat(k.Bytes, 'f', 0, 64), heap})
 	}
 	if z.KernelBytes != nil {
-		rows = append(rows, []string{"kernel memory", strconv.FormatFloat(*z.KernelBytes, 'f', 0, 64), cli.Unknown})
+		rows = append(rows, []string{"kernel memory", strconv.FormatFloat(*z.KernelBytes, 'f', 0, 64), textfmt.Unknown})
 	}
-	cli.Columns(&text, rows, 0)
+	textfmt.Columns(&text, rows, 0)
 	text.WriteByte('\n')
 	rows = [][]string{{"BOUND", "CONNECTIONS", "WHY"}}
 	for _, b := range z.Bounds {
 		rows = append(rows, []string{b.What, strconv.Itoa(b.Connections), b.Why})
 	}
-	cli.Columns(&text, rows, 0)
+	textfmt.Columns(&text, rows, 0)
 	text.WriteByte('\n')
 	for _, line := range z.Reasoning {
 		text.WriteString(line + "\n")

@@ -1,13 +1,12 @@
 package cli
 
 import (
-	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // How a command asks all brokers of a cluster. Package admin asks those that the cluster names at the same time, and returns what
@@ -20,12 +19,9 @@ func AddNodes(c *cobra.Command, nodes *[]int32) {
 	c.Flags().Lookup("node").DefValue = "" // all
 }
 
-// Nobody tells whether no broker could be asked at all, so that there is nothing to show beside the error.
-func Nobody(asked error) bool { return asked != nil && len(admin.BrokerErrors(asked)) == 0 }
-
 // Printed prints what brokers answered, then their errors. When no broker could be asked at all, only that is said.
 func Printed(env Env, asked error, show func() error) error {
-	if Nobody(asked) {
+	if target.Nobody(asked) {
 		return asked
 	}
 	if err := show(); err != nil {
@@ -37,7 +33,7 @@ func Printed(env Env, asked error, show func() error) error {
 // BrokerErrors prints each broker's own error on a line of standard error. It returns what the command ends with: exit
 // status 1 with nothing more to say after such errors, and any other error as it is.
 func BrokerErrors(env Env, err error) error {
-	if err == nil || Nobody(err) {
+	if err == nil || target.Nobody(err) {
 		return err
 	}
 	for _, b := range admin.BrokerErrors(err) {
@@ -62,23 +58,4 @@ func JSONErrors(err error) []JSONError {
 		all = append(all, JSONError{NodeID: b.NodeID, Address: b.Addr, Error: b.Err.Error()})
 	}
 	return all
-}
-
-// Beside asks a second question of those brokers that, by err, answered a first one, so that one that hangs is waited for once.
-// The errors of both are joined; not to have the second question's request is none.
-func Beside(ctx context.Context, cl *admin.Client, nodes []int32, err error, ask func(nodes []int32) error) error {
-	all := []error{err}
-	answering, failed := cl.Answering(ctx, nodes, err)
-	if failed == nil && (answering == nil || len(answering) > 0) {
-		failed = ask(answering)
-	}
-	if Nobody(failed) && err == nil {
-		return failed // else there is what those said that answered the first
-	}
-	for _, b := range admin.BrokerErrors(failed) {
-		if !errors.Is(b, admin.ErrNotOffered) {
-			all = append(all, b)
-		}
-	}
-	return errors.Join(all...)
 }

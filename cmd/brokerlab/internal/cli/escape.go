@@ -2,13 +2,9 @@ package cli
 
 import (
 	"io"
-	"regexp"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
-
-var betweenBreaks = regexp.MustCompile(`[^\n\t]+`)
-
-// ShownLines is [Shown] for a text that keeps its line breaks and tabs.
-func ShownLines(text string) string { return betweenBreaks.ReplaceAllStringFunc(text, Shown) }
 
 // Escaping returns w, or for a terminal a writer that applies [ShownLines] to each write. Scripts get the bytes unchanged.
 func Escaping(w io.Writer) io.Writer {
@@ -21,7 +17,7 @@ func Escaping(w io.Writer) io.Writer {
 type escaper struct{ w io.Writer }
 
 func (e escaper) Write(text []byte) (int, error) {
-	if _, err := io.WriteString(e.w, ShownLines(string(text))); err != nil {
+	if _, err := io.WriteString(e.w, textfmt.ShownLines(string(text))); err != nil {
 		return 0, err
 	}
 	return len(text), nil

@@ -17,12 +17,9 @@ func UnderOurName(examples string) string {
 	return examples
 }
 
-// HelpWidth is how many columns --help and docs/commands.md have.
-const HelpWidth = 100
-
 // StyleHelp folds the help of c and of all below it to [HelpWidth], and lets a wrong command line end with status 2.
 func StyleHelp(c *cobra.Command) {
-	c.Long = Fold(c.Long, HelpWidth)
+	c.Long = textfmt.Fold(c.Long, textfmt.HelpWidth)
 	if c.HasSubCommands() && !c.Runnable() {
 		c.SuggestionsMinimumDistance = 2
 		c.Args = UnknownCommand
@@ -79,26 +76,3 @@ func UsageTemplate(c *cobra.Command) string {
 	t = strings.ReplaceAll(t, ".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 100")
 	return strings.ReplaceAll(t, ".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 100")
 }
-
-// Fold breaks the lines of each paragraph anew, none longer than width. Paragraphs are set apart by an empty line. One that is indented is a
-// table, and stays as it is; one that begins with "- " is a list, each of whose items begins a line.
-func Fold(text string, width int) string {
-	const bullet = "- "
-	paragraphs := strings.Split(strings.TrimSpace(text), "\n\n")
-	for i, p := range paragraphs {
-		switch {
-		case strings.HasPrefix(p, "  "):
-		case strings.HasPrefix(p, bullet):
-			items := strings.Split(p[len(bullet):], "\n"+bullet)
-			for j, item := range items {
-				items[j] = textfmt.Wrap(oneLine(item), bullet, "  ", width)
-			}
-			paragraphs[i] = strings.Join(items, "\n")
-		default:
-			paragraphs[i] = textfmt.Wrap(oneLine(p), "", "", width)
-		}
-	}
-	return strings.Join(paragraphs, "\n\n")
-}
-
-func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

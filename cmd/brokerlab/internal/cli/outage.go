@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // outage is how a watch prints a sample that no broker answered.
@@ -30,7 +32,7 @@ func FailedSample(asked error) any {
 func (w *Watching) showOutage(asked error, first bool) error {
 	var causes []string
 	for line := range strings.SplitSeq(asked.Error(), "\n") {
-		causes = append(causes, Shown(line))
+		causes = append(causes, textfmt.Shown(line))
 	}
 	cause := strings.Join(causes, "; ")
 	if first {
@@ -42,7 +44,7 @@ func (w *Watching) showOutage(asked error, first bool) error {
 	case w.outage.format == FormatJSON:
 		return PrintJSONLine(w.Env.Stdout, w.outage.document(asked))
 	case IsTerminal(w.Env.Stdout):
-		return w.draw(time.Now().UTC().Format(time.RFC3339)+"  no broker responds; still trying\n\n"+Fold(cause, HelpWidth), nil)
+		return w.draw(time.Now().UTC().Format(time.RFC3339)+"  no broker responds; still trying\n\n"+textfmt.Fold(cause, textfmt.HelpWidth), nil)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ const screenHeight = 30
 func (w *Watching) Draw(text string) error { return w.draw(text, w.missing) }
 
 func (w *Watching) draw(text string, absent map[int32]string) error {
-	width, height := TableWidth, screenHeight
+	width, height := textfmt.TableWidth, screenHeight
 	if f, ok := w.Env.Stdout.(*os.File); ok {
 		if x, y, err := term.GetSize(int(f.Fd())); err == nil && x > 0 && y > 0 {
 			width, height = x, y
@@ -32,9 +32,9 @@ func (w *Watching) draw(text string, absent map[int32]string) error {
 		blocks = append(blocks, strings.Split(block, "\n"))
 	}
 	if len(absent) > 0 {
-		missing := []string{"NOT COUNTED: " + Plural(len(absent), "broker") + " did not respond"}
+		missing := []string{"NOT COUNTED: " + textfmt.Plural(len(absent), "broker") + " did not respond"}
 		for _, node := range slices.Sorted(maps.Keys(absent)) {
-			missing = append(missing, Shown(absent[node]))
+			missing = append(missing, textfmt.Shown(absent[node]))
 		}
 		blocks = slices.Insert(blocks, 1, missing)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // Watching is a question that is asked again and again.
@@ -103,7 +104,7 @@ func (w *Watching) note(err error, wasSilent bool) error {
 			lines = append(lines, fmt.Sprintf("broker %d: responds again", node))
 		}
 	}
-	if w.missing = missing; Nobody(err) {
+	if w.missing = missing; target.Nobody(err) {
 		lines = append(lines, err.Error())
 	}
 	slices.Sort(lines)

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
@@ -67,8 +68,8 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 			continue
 		}
 		for line := range strings.Lines(got.out) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > cli.HelpWidth {
-				t.Errorf("acls %s prints a line of more than %d columns: %s", test.line, cli.HelpWidth, line)
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > textfmt.HelpWidth {
+				t.Errorf("acls %s prints a line of more than %d columns: %s", test.line, textfmt.HelpWidth, line)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func runIn(t *testing.T, args ...string) (code int, stdout, stderr string) {
@@ -53,8 +54,8 @@ func TestExplainSaysWhatDecidesAndWhyOtherRulesDoNot(t *testing.T) {
 			}
 		}
 		for row := range strings.Lines(out) {
-			if utf8.RuneCountInString(strings.TrimRight(row, "\n")) > cli.HelpWidth {
-				t.Errorf("explain %s has a line of more than %d columns: %s", line, cli.HelpWidth, row)
+			if utf8.RuneCountInString(strings.TrimRight(row, "\n")) > textfmt.HelpWidth {
+				t.Errorf("explain %s has a line of more than %d columns: %s", line, textfmt.HelpWidth, row)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 const aclCSVHeader = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host"
@@ -41,7 +41,7 @@ func checkACLCommand(t *testing.T, line string, status int, texts ...string) {
 		}
 	}
 	for row := range strings.Lines(out) {
-		if !strings.Contains(line, "json") && utf8.RuneCountInString(row) > cli.HelpWidth+1 {
+		if !strings.Contains(line, "json") && utf8.RuneCountInString(row) > textfmt.HelpWidth+1 {
 			t.Errorf("%s: line is too wide: %s", line, row)
 		}
 	}

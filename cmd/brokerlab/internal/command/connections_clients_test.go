@@ -10,8 +10,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // mix is a broker of three with its connections of 900 producers and 40 consumers, all in group g. Producer 7 has two more than its
@@ -94,7 +94,7 @@ func TestEachClientIsHeldAgainstWhatOneOfItsKindMakes(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(got.out) {
-		if len([]rune(line)) > cli.TableWidth+1 {
+		if len([]rune(line)) > textfmt.TableWidth+1 {
 			t.Errorf("a line of %d columns: %s", len([]rune(line)), line)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -30,7 +29,7 @@ func connectionsOf(t *testing.T, server, args string) string {
 	}
 	var text strings.Builder
 	for line := range strings.Lines(got.out + got.errout) {
-		if textfmt.Width(line) > cli.TableWidth && !strings.Contains(args, "json") && !strings.HasPrefix(line, "brokerlab:") {
+		if textfmt.Width(line) > textfmt.TableWidth && !strings.Contains(args, "json") && !strings.HasPrefix(line, "brokerlab:") {
 			t.Errorf("%s prints a line of %d columns: %s", args, textfmt.Width(line), line)
 		}
 		text.WriteString(strings.Join(strings.Fields(line), " ") + "\n")
@@ -198,7 +197,7 @@ func TestALeakIsGrowthAndChurnIsNot(t *testing.T) {
 		"list --group-by client-id":  {"\nleaker 12 6 0 - -\n", "… 1 6 6 10s -\n"},
 
 		"clients --group-by client-id --limit 1 --format json": {`"group": "leaker"`, `"growthLastMinute": 6`, `"total": 4`},
-		"clients --limit 1 --format json":                      {`"firstSeen": "` + *cli.Timestamp(secondsAgo(115)), `"growthLastMinute": 6`, `"growthExactness": "exact"`},
+		"clients --limit 1 --format json":                      {`"firstSeen": "` + *textfmt.Timestamp(secondsAgo(115)), `"growthLastMinute": 6`, `"growthExactness": "exact"`},
 	})
 }
 

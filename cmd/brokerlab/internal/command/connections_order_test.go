@@ -9,8 +9,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // ids are the first fields of a table's lines.
@@ -121,7 +121,7 @@ func TestTablesAreCutToAHundredColumns(t *testing.T) {
 			t.Errorf("%s = %+v", args, got)
 		}
 		for line := range strings.Lines(got.out) {
-			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > cli.TableWidth {
+			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > textfmt.TableWidth {
 				t.Errorf("%s has a line of %d columns: %s", args, n, line)
 			}
 		}

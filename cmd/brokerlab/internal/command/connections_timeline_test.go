@@ -11,8 +11,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func happened(name string, at, took int64, limit, scope, source, exactness string) protocol.DescribeConnectionTimelineResponseEvent {
@@ -132,7 +132,7 @@ func TestHostileTimelinesStayWithinTheTerminal(t *testing.T) {
 		t.Errorf("timeline = %+v", got)
 	}
 	for line := range strings.Lines(got.out) {
-		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > cli.TableWidth {
+		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > textfmt.TableWidth {
 			t.Errorf("a line of %d columns: %s", n, line)
 		}
 	}

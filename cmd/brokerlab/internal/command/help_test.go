@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func TestHelpFitsATerminal(t *testing.T) {
@@ -24,8 +25,8 @@ func TestHelpFitsATerminal(t *testing.T) {
 			t.Errorf("%s --help has no example", c.CommandPath())
 		}
 		for line := range strings.Lines(got.out) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > cli.HelpWidth {
-				t.Errorf("%s --help has a line of more than %d columns: %s", c.CommandPath(), cli.HelpWidth, line)
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > textfmt.HelpWidth {
+				t.Errorf("%s --help has a line of more than %d columns: %s", c.CommandPath(), textfmt.HelpWidth, line)
 			}
 		}
 		for _, sub := range c.Commands() {

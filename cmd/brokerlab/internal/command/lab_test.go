@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -148,8 +149,8 @@ func TestLabCommandsTellWhatTheyDid(t *testing.T) {
 			t.Errorf("lab %v = %d, want %d, %q and %q:\n%s%s", step.args, code, step.code, step.stdout, step.stderr, stdout, stderr)
 		}
 		for line := range strings.Lines(stdout) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > cli.HelpWidth && !strings.Contains(line, file) { // the test's folder is long
-				t.Errorf("lab %v prints a line of more than %d columns: %s", step.args, cli.HelpWidth, line)
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > textfmt.HelpWidth && !strings.Contains(line, file) { // the test's folder is long
+				t.Errorf("lab %v prints a line of more than %d columns: %s", step.args, textfmt.HelpWidth, line)
 			}
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // answering is a fake broker that answers one request of our own.
@@ -200,7 +200,7 @@ func TestHostileLimitsStayWithinTheTerminal(t *testing.T) {
 			continue
 		}
 		for line := range strings.Lines(got.out) {
-			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > cli.TableWidth && args == "show" {
+			if n := utf8.RuneCountInString(strings.TrimSpace(line)); n > textfmt.TableWidth && args == "show" {
 				t.Errorf("%s has a line of %d columns: %s", args, n, line)
 			}
 		}

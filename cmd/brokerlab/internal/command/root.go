@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Main runs the command line of this process and returns the exit code. SIGINT and SIGTERM cancel the command, except lab exec:
@@ -53,7 +54,7 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 		code, err = exit.Code, exit.Err
 	}
 	if err != nil {
-		fmt.Fprintf(env.Stderr, "brokerlab: %s\n", cli.ShownLines(err.Error()))
+		fmt.Fprintf(env.Stderr, "brokerlab: %s\n", textfmt.ShownLines(err.Error()))
 	}
 	return code
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // build is what this binary is and where it runs: what a report of a fault needs.
@@ -45,7 +46,7 @@ func newVersion(env cli.Env) *cobra.Command {
 }
 
 func thisBuild() build {
-	b := build{Version: cli.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	b := build{Version: target.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			switch s.Key {

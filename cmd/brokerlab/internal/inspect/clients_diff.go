@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 type clientsDiffOptions struct {
@@ -76,7 +77,9 @@ type instance struct {
 	configuration *protocol.DescribeClientConfigsResponseConfiguration
 }
 
-func (i instance) name() string { return cli.Shown(i.ClientID) + " " + cli.Shown(i.ClientAddress) }
+func (i instance) name() string {
+	return textfmt.Shown(i.ClientID) + " " + textfmt.Shown(i.ClientAddress)
+}
 
 // applications are the clients by what they have in common, in the order of their names.
 func (o *clientsDiffOptions) applications(rows []pusher) []application {
@@ -85,14 +88,14 @@ func (o *clientsDiffOptions) applications(rows []pusher) []application {
 		r := &rows[i]
 		for j := range r.Configurations {
 			k := &r.Configurations[j]
-			name := cli.Shown(r.SoftwareName)
+			name := textfmt.Shown(r.SoftwareName)
 			switch o.by {
 			case "client-id":
-				name = cli.Shown(r.ClientID) + "  " + name
+				name = textfmt.Shown(r.ClientID) + "  " + name
 			case "group":
-				name = "group " + cli.Shown(valueOf(k, "group.id")) + "  " + name
+				name = "group " + textfmt.Shown(valueOf(k, "group.id")) + "  " + name
 			case "principal":
-				name = cli.Shown(r.Principal) + "  " + name
+				name = textfmt.Shown(r.Principal) + "  " + name
 			}
 			if found[name] == nil {
 				found[name] = &application{name: name}
@@ -183,7 +186,7 @@ func pushedValue(v *string) string {
 	if v == nil {
 		return "(not pushed)"
 	}
-	return cli.Shown(*v)
+	return textfmt.Shown(*v)
 }
 
 func (o *clientsDiffOptions) print(env cli.Env, rows []pusher, asked error) error {
@@ -212,19 +215,19 @@ func printDifferences(env cli.Env, differ []jsonDifference) error {
 		table := [][]string{{"  KEY", "VALUE", "INSTANCES", "WHO"}}
 		for ; end < len(differ) && differ[end].Application == differ[first].Application; end++ {
 			for i, v := range differ[end].Values {
-				key := "  " + cli.Shown(differ[end].Key)
+				key := "  " + textfmt.Shown(differ[end].Key)
 				if i > 0 {
 					key = ""
 				}
 				table = append(table, []string{key, pushedValue(v.Value), strconv.Itoa(v.Instances), some(v.Who)})
 			}
 		}
-		_, err := fmt.Fprintf(env.Stdout, "%s: %s, %s\n", differ[first].Application, cli.Plural(differ[first].Instances, "instance"), differing(end-first))
+		_, err := fmt.Fprintf(env.Stdout, "%s: %s, %s\n", differ[first].Application, textfmt.Plural(differ[first].Instances, "instance"), differing(end-first))
 		if err != nil {
 			return err
 		}
 		const key, value, who = 0, 1, 3
-		if err := cli.PrintTable(env.Stdout, table, key, value, who); err != nil {
+		if err := textfmt.PrintTable(env.Stdout, table, key, value, who); err != nil {
 			return err
 		}
 		first = end

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/advice"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 type clientsLintOptions struct {
@@ -69,7 +70,7 @@ func (o *clientsLintOptions) print(env cli.Env, rows []pusher, asked error) erro
 		if o.format == cli.FormatJSON || found == 0 {
 			continue
 		}
-		if err := cli.PrintHanging(env.Stdout, "", r.title()); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "", r.title()); err != nil {
 			return err
 		}
 		if err := printAdvice(env, all[len(all)-found:]); err != nil {
@@ -83,7 +84,7 @@ func (o *clientsLintOptions) print(env cli.Env, rows []pusher, asked error) erro
 			Errors   []cli.JSONError `json:"errors"`
 		}{all, cli.JSONErrors(asked)})
 	} else {
-		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(all), cli.Plural(len(rows), "client"))
+		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(all), textfmt.Plural(len(rows), "client"))
 	}
 	if err == nil && asked == nil && len(all) > 0 {
 		return &cli.ExitError{Code: 1}
@@ -93,10 +94,10 @@ func (o *clientsLintOptions) print(env cli.Env, rows []pusher, asked error) erro
 
 func printAdvice(env cli.Env, findings []jsonAdvice) error {
 	for _, f := range findings {
-		if err := cli.PrintHanging(env.Stdout, "  ", cli.Shown(f.Key)+"="+cli.Shown(f.Value)); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "  ", textfmt.Shown(f.Key)+"="+textfmt.Shown(f.Value)); err != nil {
 			return err
 		}
-		if err := cli.PrintHanging(env.Stdout, "    ", f.Reason+" (Kafka's default: "+f.Default+")"); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "    ", f.Reason+" (Kafka's default: "+f.Default+")"); err != nil {
 			return err
 		}
 	}

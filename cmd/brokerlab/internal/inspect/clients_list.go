@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func newClientsList(env cli.Env) *cobra.Command {
@@ -88,7 +89,7 @@ func jsonOfClients(rows []pusher, asked error) JSONClients {
 		for j := range r.Configurations {
 			k := &r.Configurations[j]
 			pushed := jsonPushed{
-				Bytes: k.Bytes, FirstPushed: cli.Timestamp(k.FirstPushed), LastPushed: cli.Timestamp(k.LastPushed), Pushes: k.Pushes,
+				Bytes: k.Bytes, FirstPushed: textfmt.Timestamp(k.FirstPushed), LastPushed: textfmt.Timestamp(k.LastPushed), Pushes: k.Pushes,
 				ConnectionID: k.ConnectionID, Open: k.Open,
 			}
 			for _, e := range k.Entries {
@@ -113,7 +114,7 @@ func (o *clientsOptions) printList(env cli.Env, rows []pusher, asked error) erro
 		r := &rows[i]
 		latest := r.latest()
 		table = append(table, []string{
-			strconv.Itoa(int(r.node)), cli.Shown(r.Principal), shownName(r.ClientID), cli.Shown(r.ClientAddress), cli.Shown(r.ListenerName),
+			strconv.Itoa(int(r.node)), textfmt.Shown(r.Principal), shownName(r.ClientID), textfmt.Shown(r.ClientAddress), textfmt.Shown(r.ListenerName),
 			software(r.SoftwareName, r.SoftwareVersion), openCount(r.Connections), r.configurations(),
 			byteCount(uint64(max(latest.Bytes, 0))), age(time.Duration(r.now-latest.LastPushed)*time.Millisecond) + " ago",
 		})
@@ -127,7 +128,7 @@ func (o *clientsOptions) printList(env cli.Env, rows []pusher, asked error) erro
 
 func openCount(n int32) string {
 	if n < 0 {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return strconv.Itoa(int(n))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 type clientsShowOptions struct {
@@ -56,11 +57,11 @@ func (o *clientsShowOptions) print(env cli.Env, rows []pusher, asked error) erro
 	}
 	for i := range rows {
 		r := &rows[i]
-		if err := cli.PrintHanging(env.Stdout, "", r.title()); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "", r.title()); err != nil {
 			return err
 		}
 		if r.ambiguous() {
-			text := fmt.Sprintf("AMBIGUOUS: %s came from clients with the same identity", cli.Plural(len(r.Configurations)+int(r.More), "configuration"))
+			text := fmt.Sprintf("AMBIGUOUS: %s came from clients with the same identity", textfmt.Plural(len(r.Configurations)+int(r.More), "configuration"))
 			if _, err := fmt.Fprintf(env.Stdout, "  %s\n", text); err != nil {
 				return err
 			}
@@ -76,8 +77,8 @@ func (o *clientsShowOptions) print(env cli.Env, rows []pusher, asked error) erro
 
 // title names a client.
 func (p *pusher) title() string {
-	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.node, cli.Shown(p.Principal), cli.Shown(p.ClientID), cli.Shown(p.ClientAddress),
-		cli.Shown(p.ListenerName), cli.Shown(p.SecurityProtocol), software(p.SoftwareName, p.SoftwareVersion))
+	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.node, textfmt.Shown(p.Principal), textfmt.Shown(p.ClientID), textfmt.Shown(p.ClientAddress),
+		textfmt.Shown(p.ListenerName), textfmt.Shown(p.SecurityProtocol), software(p.SoftwareName, p.SoftwareVersion))
 }
 
 func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.DescribeClientConfigsResponseConfiguration) error {
@@ -85,7 +86,7 @@ func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.Descri
 	if k.Open {
 		state = "connection open"
 	}
-	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", age(time.Duration(r.now-k.LastPushed)*time.Millisecond), cli.Plural(int(k.Pushes), "time"), state)
+	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", age(time.Duration(r.now-k.LastPushed)*time.Millisecond), textfmt.Plural(int(k.Pushes), "time"), state)
 	if err != nil {
 		return err
 	}
@@ -100,13 +101,13 @@ func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.Descri
 		if e.Default {
 			by = "default"
 		}
-		table = append(table, []string{"   ", cli.Shown(e.Key), cli.Shown(e.Value), typeName(e.Type), by})
+		table = append(table, []string{"   ", textfmt.Shown(e.Key), textfmt.Shown(e.Value), typeName(e.Type), by})
 	}
 	slices.SortFunc(table, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 	const key, value = 1, 2
-	err = cli.PrintTable(w, table, key, value)
+	err = textfmt.PrintTable(w, table, key, value)
 	if err == nil && left > 0 {
-		_, err = fmt.Fprintf(w, "    %s with the default value (--all shows them)\n", cli.Plural(left, "key"))
+		_, err = fmt.Fprintf(w, "    %s with the default value (--all shows them)\n", textfmt.Plural(left, "key"))
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // NewCluster returns the command brokerlab cluster.
@@ -141,7 +142,7 @@ func clusterBroker(b *protocol.DescribeMetadataResponseBroker, answers []*protoc
 		return row
 	}
 	a := answers[at]
-	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &a.Offset, new(end-a.Offset), a.Hash, &a.Connected, cli.Timestamp(a.Since)
+	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &a.Offset, new(end-a.Offset), a.Hash, &a.Connected, textfmt.Timestamp(a.Since)
 	switch {
 	case a.Fenced || b.Fenced:
 		row.State = "fenced"
@@ -168,18 +169,18 @@ func (o *clusterOptions) printCluster(w io.Writer, answers []*protocol.DescribeM
 	for i := range all.Brokers {
 		b := &all.Brokers[i]
 		row := []string{
-			strconv.Itoa(int(b.NodeID)), b.State, "", cell(b.Rack, cli.Shown), feature.Name(b.MinLevel) + "…" + feature.Name(b.MaxLevel),
+			strconv.Itoa(int(b.NodeID)), b.State, "", cell(b.Rack, textfmt.Shown), feature.Name(b.MinLevel) + "…" + feature.Name(b.MaxLevel),
 			cell(b.Offset, digits), cell(b.Lag, digits), cell(b.Hash, short),
 		}
 		for j, l := range b.Listeners {
 			if j > 0 {
 				rows, row = append(rows, row), make([]string, len(row))
 			}
-			row[2] = cli.Shown(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+			row[2] = textfmt.Shown(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
 		}
 		rows = append(rows, row)
 	}
-	cli.Columns(&text, rows, 0)
+	textfmt.Columns(&text, rows, 0)
 	_, err = io.WriteString(w, text.String())
 	return err
 }
@@ -187,7 +188,7 @@ func (o *clusterOptions) printCluster(w io.Writer, answers []*protocol.DescribeM
 // cell is a value of a table; a dash where it is not known.
 func cell[T any](v *T, text func(T) string) string {
 	if v == nil {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return text(*v)
 }

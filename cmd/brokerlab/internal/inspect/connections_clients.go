@@ -16,6 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func newConnectionsClients(env cli.Env) *cobra.Command {
@@ -232,15 +234,17 @@ func (o *connectionsOptions) surveyClients(c *cobra.Command, env cli.Env) (*clie
 	var conns []admin.Connection
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	s.failed = cl.Call(c.Context(), func(ctx context.Context) (err error) {
-		if conns, err = cl.Admin.DescribeConnections(ctx, f); !cli.Nobody(err) {
+		if conns, err = cl.Admin.DescribeConnections(ctx, f); !target.Nobody(err) {
 			closed, err = closedBeside(ctx, cl.Admin, closedFilter(f), err)
 		}
 		return err
 	})
-	if cli.Nobody(s.failed) {
+	if target.Nobody(s.failed) {
 		return nil, s.failed
 	}
-	conns = slices.DeleteFunc(conns, func(c admin.Connection) bool { return cl.Own.Has(c.ClientPort) && c.SoftwareName == cli.SoftwareName })
+	conns = slices.DeleteFunc(conns, func(c admin.Connection) bool {
+		return cl.Own.Has(c.ClientPort) && c.SoftwareName == target.SoftwareName
+	})
 	var consumers map[[2]string]bool
 	s.noRoles = cl.Call(c.Context(), func(ctx context.Context) (failed error) {
 		adm := kadm.NewClient(cl.Kgo)
@@ -368,7 +372,7 @@ func (o *connectionsOptions) printClients(env cli.Env, rows []clientRow, s *clie
 		if r.assumed {
 			bound = "~" + bound
 		}
-		row := []string{shownName(r.id), cli.Shown(r.principal), cli.Shown(shortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
+		row := []string{shownName(r.id), textfmt.Shown(r.principal), textfmt.Shown(shortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
 		table = append(table, append(row, s.bounds.cells(&r.trend)...))
 	}
 	l := layout{
@@ -390,12 +394,12 @@ func (r *clientRow) details() string {
 	for _, node := range slices.Sorted(maps.Keys(r.byNode)) {
 		nodes = append(nodes, fmt.Sprintf("%d:%d", node, r.byNode[node]))
 	}
-	return hanging("  ", "software "+cli.Shown(r.software)+"  role "+cli.Shown(r.role)+"  by node "+strings.Join(nodes, " "))
+	return hanging("  ", "software "+textfmt.Shown(r.software)+"  role "+textfmt.Shown(r.role)+"  by node "+strings.Join(nodes, " "))
 }
 
 func (s *clientSurvey) printSum(env cli.Env) error {
 	_, err := fmt.Fprintf(env.Stdout, "%s on %s: %d actual, %d expected at most, %d in excess\n",
-		cli.Plural(s.sum.Clients, "client"), cli.Plural(s.brokers, "broker"), s.sum.Actual, s.sum.Bound, s.sum.Excess)
+		textfmt.Plural(s.sum.Clients, "client"), textfmt.Plural(s.brokers, "broker"), s.sum.Actual, s.sum.Bound, s.sum.Excess)
 	if err == nil && s.bounds.known && s.bounds.earlier {
 		_, err = fmt.Fprintln(env.Stderr, "brokerlab: a broker has dropped closed connections, so values with ≥ or ≤ are bounds")
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // closeOptions are the flags of brokerlab connections close.
@@ -109,14 +111,14 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 	defer cl.Kgo.Close()
 	var result closeResult
 	err = cl.Call(c.Context(), func(ctx context.Context) error { return result.find(ctx, cl, f) })
-	if cli.Nobody(err) {
+	if target.Nobody(err) {
 		return err
 	}
 	asked := []error{err}
 	if o.yes {
 		asked = append(asked, result.close(c.Context(), env, cl))
 	}
-	err = errors.Join(cli.Flatten(asked)...)
+	err = errors.Join(target.Flatten(asked)...)
 	if failed := o.printClosing(env, &result, err); failed != nil {
 		return failed
 	}
@@ -139,7 +141,7 @@ func (o *closeOptions) closeFilter(c *cobra.Command) admin.CloseFilter {
 }
 
 // find asks which connections there are to close: those of f but for cl's own, the longest idle first.
-func (r *closeResult) find(ctx context.Context, cl *cli.Cluster, f admin.CloseFilter) error {
+func (r *closeResult) find(ctx context.Context, cl *target.Cluster, f admin.CloseFilter) error {
 	most := int(f.Most)
 	if most > 0 {
 		f.Most = min(f.Most, math.MaxInt32-ownAtMost) + ownAtMost // for its own are left out afterwards
@@ -153,7 +155,7 @@ func (r *closeResult) find(ctx context.Context, cl *cli.Cluster, f admin.CloseFi
 		for i := range a.Connections {
 			row := &a.Connections[i]
 			delete(missing, row.ConnectionID)
-			if len(f.IDs) == 0 && cl.Own.Has(row.ClientPort) && row.SoftwareName == cli.SoftwareName {
+			if len(f.IDs) == 0 && cl.Own.Has(row.ClientPort) && row.SoftwareName == target.SoftwareName {
 				continue
 			}
 			r.rows = append(r.rows, doomed{node: a.NodeID, CloseConnectionsResponseConnection: row})
@@ -176,7 +178,7 @@ func (r *closeResult) find(ctx context.Context, cl *cli.Cluster, f admin.CloseFi
 const CloseAtOnce = 5_000
 
 // close closes the connections of r by their ids, those of all brokers at the same time, in the order in which they are shown.
-func (r *closeResult) close(ctx context.Context, env cli.Env, cl *cli.Cluster) error {
+func (r *closeResult) close(ctx context.Context, env cli.Env, cl *target.Cluster) error {
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	byNode := map[int32][]*doomed{}
@@ -206,11 +208,11 @@ func (r *closeResult) close(ctx context.Context, env cli.Env, cl *cli.Cluster) e
 		})
 	}
 	all.Wait()
-	return errors.Join(cli.Flatten(errs)...)
+	return errors.Join(target.Flatten(errs)...)
 }
 
 // closePart closes some connections of one broker and tells how many are told to close, and still open.
-func closePart(ctx context.Context, cl *cli.Cluster, node int32, part []*doomed) (pending int64, err error) {
+func closePart(ctx context.Context, cl *target.Cluster, node int32, part []*doomed) (pending int64, err error) {
 	ids := make([]string, len(part))
 	for i, d := range part {
 		ids[i] = d.ConnectionID
@@ -292,7 +294,7 @@ func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) erro
 		outcomes[d.outcome(o.yes)]++
 		client := &ended{DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{ClientAddress: d.ClientAddress, ClientPort: d.ClientPort}}
 		rows = append(rows, []string{
-			strconv.Itoa(int(d.node)), clientOf(client), cli.Shown(d.Principal), cli.Shown(d.ListenerName), software(d.SoftwareName, d.SoftwareVersion),
+			strconv.Itoa(int(d.node)), clientOf(client), textfmt.Shown(d.Principal), textfmt.Shown(d.ListenerName), software(d.SoftwareName, d.SoftwareVersion),
 			age(time.Duration(d.IdleMillis) * time.Millisecond), d.outcome(o.yes),
 		})
 	}
@@ -305,21 +307,21 @@ func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) erro
 
 // noteClosing says on standard error what the table comes to.
 func (o *closeOptions) noteClosing(env cli.Env, r *closeResult, outcomes map[string]int) error {
-	notes := []string{cli.Plural(len(r.rows), "connection") + " would be closed: --yes closes them"}
+	notes := []string{textfmt.Plural(len(r.rows), "connection") + " would be closed: --yes closes them"}
 	if o.yes {
-		notes[0] = cli.Plural(outcomes[outcomeClosed], "connection") + " closed"
+		notes[0] = textfmt.Plural(outcomes[outcomeClosed], "connection") + " closed"
 	}
 	if len(r.rows) == 0 {
 		notes[0] = "no connection matches"
 	}
 	if n := outcomes[outcomeUnknown]; n > 0 {
-		notes = append(notes, "the outcome of "+cli.Plural(n, "connection")+" is unknown: connections list shows which are still open")
+		notes = append(notes, "the outcome of "+textfmt.Plural(n, "connection")+" is unknown: connections list shows which are still open")
 	}
 	for _, id := range r.notFound {
-		notes = append(notes, "no broker has an open connection "+cli.Shown(id))
+		notes = append(notes, "no broker has an open connection "+textfmt.Shown(id))
 	}
 	if r.pending > 0 {
-		notes = append(notes, cli.Plural(int(r.pending), "connection")+" still open after the request to close")
+		notes = append(notes, textfmt.Plural(int(r.pending), "connection")+" still open after the request to close")
 	}
 	for _, note := range notes {
 		if _, err := fmt.Fprintf(env.Stderr, "brokerlab: %s\n", note); err != nil {
@@ -332,4 +334,4 @@ func (o *closeOptions) noteClosing(env cli.Env, r *closeResult, outcomes map[str
 // ownAtMost is how many connections one client has to a broker: one that found the cluster, and one that asks.
 const ownAtMost = 3
 
-var _ kgo.HookBrokerConnect = (*cli.OwnConnections)(nil)
+var _ kgo.HookBrokerConnect = (*target.OwnConnections)(nil)

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // ended is a connection that has ended and the broker that had it.
@@ -119,7 +120,7 @@ type jsonRemembered struct {
 func jsonOfHistories(answers []*protocol.DescribeClosedConnectionsResponse) []jsonRemembered {
 	all := make([]jsonRemembered, len(answers))
 	for i, a := range answers {
-		all[i] = jsonRemembered{a.NodeID, a.Sequence, a.Capacity, cli.Timestamp(a.CompleteSince)}
+		all[i] = jsonRemembered{a.NodeID, a.Sequence, a.Capacity, textfmt.Timestamp(a.CompleteSince)}
 	}
 	return all
 }
@@ -136,7 +137,7 @@ func (o *connectionsOptions) printClosed(
 			r := &rows[i]
 			listed := r.listed()
 			doc.Connections[i] = jsonEnded{
-				JSONConnection: jsonOf(&listed), ClientID: r.ClientID, Sequence: r.Sequence, ClosedAt: cli.Timestamp(r.ClosedAt),
+				JSONConnection: jsonOf(&listed), ClientID: r.ClientID, Sequence: r.Sequence, ClosedAt: textfmt.Timestamp(r.ClosedAt),
 				LifetimeMs: r.lifetime().Milliseconds(), Reason: r.Reason, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
 				Failure: jsonOfFailure(failureOf(r.Reason, r.Failure)),
 			}
@@ -164,7 +165,7 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []ended) error {
 	for i := range rows {
 		r := &rows[i]
 		table = append(table, []string{
-			age(r.ago()), age(r.lifetime()), cli.Shown(r.Reason), cli.Shown(r.Principal), clientOf(r), cli.Shown(r.ListenerName),
+			age(r.ago()), age(r.lifetime()), textfmt.Shown(r.Reason), textfmt.Shown(r.Principal), clientOf(r), textfmt.Shown(r.ListenerName),
 			byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))),
 		})
 	}
@@ -177,18 +178,18 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []ended) error {
 
 // writeEnded writes all that is remembered of one connection. The writer keeps the first error for Flush.
 func writeEnded(w *bufio.Writer, r *ended) {
-	id, client := cli.Shown(r.ConnectionID), cli.Unknown
+	id, client := textfmt.Shown(r.ConnectionID), textfmt.Unknown
 	if r.refused() {
 		id = clientOf(r) + " (refused)"
 	}
 	if r.ClientID != nil {
-		client = cli.Shown(*r.ClientID)
+		client = textfmt.Shown(*r.ClientID)
 	}
-	fmt.Fprintf(w, "node %-4d %s  %s\n", r.node, id, cli.Shown(r.Principal))
-	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", since(r.ClosedAt), cli.Shown(r.Reason), age(r.lifetime()),
+	fmt.Fprintf(w, "node %-4d %s  %s\n", r.node, id, textfmt.Shown(r.Principal))
+	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", since(r.ClosedAt), textfmt.Shown(r.Reason), age(r.lifetime()),
 		byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))))
 	fmt.Fprint(w, failureLines(failureOf(r.Reason, r.Failure)))
-	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol),
+	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol),
 		software(r.SoftwareName, r.SoftwareVersion), client, since(r.ConnectedSince))
 }
 
@@ -196,9 +197,9 @@ func writeEnded(w *bufio.Writer, r *ended) {
 func clientOf(r *ended) string {
 	a, err := netip.ParseAddr(r.ClientAddress)
 	if err != nil || r.ClientPort < 0 || r.ClientPort > 65535 {
-		return cli.Shown(r.ClientAddress) + ":" + strconv.Itoa(int(r.ClientPort))
+		return textfmt.Shown(r.ClientAddress) + ":" + strconv.Itoa(int(r.ClientPort))
 	}
-	return cli.Shown(netip.AddrPortFrom(a, uint16(r.ClientPort)).String())
+	return textfmt.Shown(netip.AddrPortFrom(a, uint16(r.ClientPort)).String())
 }
 
 // age prints a duration in two units at most.

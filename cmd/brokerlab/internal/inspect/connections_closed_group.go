@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // closedGroup is a group over the whole history.
@@ -101,7 +102,7 @@ func (o *connectionsOptions) printClosedGroups(env cli.Env, all []closedGroup, c
 		g := &all[i]
 		refusals := tallied{o.seesRefusals(g.name), count.lower}
 		rows = append(rows, []string{
-			shownName(g.name), count.number(g.closed), refusals.number(g.refused), g.shownMedian(), age(g.last.ago()), cli.Shown(g.topReason()),
+			shownName(g.name), count.number(g.closed), refusals.number(g.refused), g.shownMedian(), age(g.last.ago()), textfmt.Shown(g.topReason()),
 		})
 	}
 	return o.printGroupTable(env.Stdout, rows)
@@ -130,7 +131,7 @@ func (o *connectionsOptions) jsonClosedGroups(all []closedGroup) []jsonClosedGro
 	rows := make([]jsonClosedGroup, len(all))
 	for i := range all {
 		g := &all[i]
-		rows[i] = jsonClosedGroup{Group: orNull(g.name), Closed: g.closed, Reasons: g.reasons, LastClosedAt: cli.Timestamp(g.last.ClosedAt)}
+		rows[i] = jsonClosedGroup{Group: orNull(g.name), Closed: g.closed, Reasons: g.reasons, LastClosedAt: textfmt.Timestamp(g.last.ClosedAt)}
 		if o.seesRefusals(g.name) {
 			rows[i].Refused = &g.refused
 		}

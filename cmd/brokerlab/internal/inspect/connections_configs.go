@@ -8,7 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // configLinks tell what the client of a connection runs with, where brokers keep what clients push.
@@ -24,7 +25,7 @@ type configLink struct {
 // request, adds nothing.
 func linkConfigs(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, asked error) configLinks {
 	var answers []*protocol.DescribeClientConfigsResponse
-	_ = cli.Beside(ctx, cl, f.Nodes, asked, func(nodes []int32) (err error) {
+	_ = target.Beside(ctx, cl, f.Nodes, asked, func(nodes []int32) (err error) {
 		answers, err = cl.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{
 			Principal: f.Principal, Address: f.Address, Listener: f.Listener, Software: f.Software, Nodes: nodes,
 		})
@@ -72,7 +73,7 @@ func (l configLinks) text(r *admin.Connection) string {
 	case p == nil:
 		return ""
 	case !exact && p.ambiguous():
-		return fmt.Sprintf("AMBIGUOUS: one of %s, see brokerlab clients show", cli.Plural(len(p.Configurations)+int(p.More), "configuration"))
+		return fmt.Sprintf("AMBIGUOUS: one of %s, see brokerlab clients show", textfmt.Plural(len(p.Configurations)+int(p.More), "configuration"))
 	}
 	where := "over another connection of this client"
 	if exact {
@@ -97,5 +98,5 @@ func (l configLinks) json(r *admin.Connection) *jsonConfigLink {
 	case !exact && p.ambiguous():
 		return &jsonConfigLink{ID: p.ID, Ambiguous: true}
 	}
-	return &jsonConfigLink{ID: p.ID, LastPushed: cli.Timestamp(k.LastPushed), Exact: exact}
+	return &jsonConfigLink{ID: p.ID, LastPushed: textfmt.Timestamp(k.LastPushed), Exact: exact}
 }

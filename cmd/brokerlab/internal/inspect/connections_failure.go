@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -46,9 +45,9 @@ func failureLines(f *protocol.ConnectionFailure) string {
 	if f == nil {
 		return ""
 	}
-	cause := cli.Shown(f.Cause)
+	cause := textfmt.Shown(f.Cause)
 	if f.Detail != "" {
-		cause += ": " + cli.Shown(f.Detail)
+		cause += ": " + textfmt.Shown(f.Detail)
 	}
 	text := hanging("  cause   ", cause)
 	if f.ClaimedType == "" {
@@ -56,18 +55,18 @@ func failureLines(f *protocol.ConnectionFailure) string {
 	}
 	name := ""
 	if f.ClaimedName != "" {
-		name = cli.Shown(f.ClaimedName)
+		name = textfmt.Shown(f.ClaimedName)
 	}
-	return text + hanging("  claims  ", "unverified "+cli.Shown(f.ClaimedType)+` "`+name+`"`)
+	return text + hanging("  claims  ", "unverified "+textfmt.Shown(f.ClaimedType)+` "`+name+`"`)
 }
 
-// hanging returns lead and text in lines of a table's width, indented by the width of lead. Unlike [cli.PrintHanging], it keeps
+// hanging returns lead and text in lines of a table's width, indented by the width of lead. Unlike [textfmt.PrintHanging], it keeps
 // the spaces within a line and splits long words by display width.
 func hanging(lead, text string) string {
 	var lines strings.Builder
 	for text != "" {
 		line := text
-		if room := cli.TableWidth - len(lead); textfmt.Width(text) > room {
+		if room := textfmt.TableWidth - len(lead); textfmt.Width(text) > room {
 			line = strings.TrimSuffix(textfmt.Truncate(text, room), "…")
 			if space := strings.LastIndexByte(line, ' '); space > len(line)/2 {
 				line = line[:space+1]

@@ -16,6 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // What --group-by takes.
@@ -61,7 +63,7 @@ func (g *group) shownMedian() string {
 	if d, ok := g.median(); ok {
 		return age(d)
 	}
-	return cli.Unknown
+	return textfmt.Unknown
 }
 
 // addGrouping gives c the flags --group-by and --subnet-prefix.
@@ -249,7 +251,7 @@ func (o *connectionsOptions) runGroups(c *cobra.Command, env cli.Env) error {
 	}
 	f := o.filter(c)
 	open, closed, err := o.source(env).openAndClosed(c.Context(), f, closedFilter(f))
-	if cli.Nobody(err) {
+	if target.Nobody(err) {
 		return err
 	}
 	h := historyOf(closed)
@@ -320,7 +322,7 @@ func describedMembers(described []admin.Connection) []member {
 func closedBeside(ctx context.Context, cl *admin.Client, f admin.ClosedFilter, earlier error) (
 	closed []*protocol.DescribeClosedConnectionsResponse, err error,
 ) {
-	err = cli.Beside(ctx, cl, f.Nodes, earlier, func(nodes []int32) (failed error) {
+	err = target.Beside(ctx, cl, f.Nodes, earlier, func(nodes []int32) (failed error) {
 		f.Nodes = nodes
 		closed, failed = cl.DescribeClosedConnections(ctx, f)
 		return failed
@@ -334,7 +336,7 @@ type tallied struct{ known, lower bool }
 func (c tallied) number(n int) string {
 	switch {
 	case !c.known:
-		return cli.Unknown
+		return textfmt.Unknown
 	case c.lower:
 		return "≥" + strconv.Itoa(n)
 	}

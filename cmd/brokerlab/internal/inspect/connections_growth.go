@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // trend is how long a client has been connecting, and how its number of connections has changed.
@@ -66,7 +66,7 @@ func boundsOf(open []member, h *history) trendBounds {
 // cells are the columns FIRST-SEEN and GROWTH/MIN.
 func (b trendBounds) cells(t *trend) []string {
 	if !b.known {
-		return []string{cli.Unknown, cli.Unknown}
+		return []string{textfmt.Unknown, textfmt.Unknown}
 	}
 	first, growth := age(t.age)+" ago", "0"
 	if t.growth != 0 {
@@ -105,5 +105,5 @@ func (b trendBounds) json(t *trend) jsonTrend {
 	if !b.known {
 		return jsonTrend{}
 	}
-	return jsonTrend{cli.Timestamp(t.firstSeen), &t.growth}
+	return jsonTrend{textfmt.Timestamp(t.firstSeen), &t.growth}
 }

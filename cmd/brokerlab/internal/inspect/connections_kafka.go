@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kafkaagent"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // kafkaSource is the Kafka processes that a command lists: that of --pid, or the Kafka nodes of a lab.
@@ -158,7 +159,7 @@ func (k *kafkaSource) checkListener(name string) error {
 			if strings.EqualFold(l.Name, name) {
 				return nil
 			}
-			names = append(names, cli.Shown(l.Name))
+			names = append(names, textfmt.Shown(l.Name))
 		}
 	}
 	slices.Sort(names)
@@ -169,7 +170,7 @@ func (k *kafkaSource) checkListener(name string) error {
 func (k *kafkaSource) noteGaps(l *kafkaListing) {
 	note := func(format string, count int, args ...any) {
 		if count > 0 {
-			text := fmt.Sprintf(format, append([]any{cli.Plural(count, "connection")}, args...)...)
+			text := fmt.Sprintf(format, append([]any{textfmt.Plural(count, "connection")}, args...)...)
 			k.noteOnce(fmt.Sprint(l.name, format, args), strings.TrimPrefix(l.name+": "+text, ": "))
 		}
 	}

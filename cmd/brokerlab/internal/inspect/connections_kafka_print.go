@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // runKafka is connections list for Kafka processes, with the brokerlab brokers of a mixed lab.
@@ -88,7 +89,7 @@ func (o *connectionsOptions) printKafka(env cli.Env, rows []kafkaRow, links conf
 		return noteCut(env, len(rows), total, "connections")
 	}
 	table, fields := o.kafka.table(rows)
-	if err := cli.PrintTable(env.Stdout, table); err != nil {
+	if err := textfmt.PrintTable(env.Stdout, table); err != nil {
 		return err
 	}
 	o.kafka.noteSources(table[0], fields)
@@ -124,7 +125,7 @@ func (k *kafkaSource) table(rows []kafkaRow) (table [][]string, fields []string)
 // counters formats what the kernel has measured.
 func (r *kafkaRow) counters() (idle, in, out, rtt string) {
 	if !r.HasCounters() {
-		return cli.Unknown, cli.Unknown, cli.Unknown, cli.Unknown
+		return textfmt.Unknown, textfmt.Unknown, textfmt.Unknown, textfmt.Unknown
 	}
 	d := time.Duration(r.IdleMillis) * time.Millisecond
 	if d > time.Second {
@@ -161,18 +162,18 @@ func (k *kafkaSource) noteSources(columns, fields []string) {
 // writeKafkaBlock is [writeBlock] for a connection of Kafka.
 func writeKafkaBlock(w *bufio.Writer, r *kafkaRow) {
 	line := blockLines(w)
-	node := cli.Unknown
+	node := textfmt.Unknown
 	if r.NodeID != kafkalist.UnknownNode {
 		node = strconv.Itoa(int(r.NodeID))
 	}
-	line("node "+node, cli.Shown(r.ConnectionID), cli.Shown(r.Principal))
+	line("node "+node, textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
 	if r.of.Agent {
-		line("  agent", cli.Shown(r.State), cli.Shown(r.ListenerName)+" ("+cli.Shown(r.SecurityProtocol)+")",
-			"software "+software(r.SoftwareName, r.SoftwareVersion), "principal-source "+cli.Shown(r.PrincipalSource))
+		line("  agent", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
+			"software "+software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Shown(r.PrincipalSource))
 		writeSecurity(line, &r.Connection)
 	}
 	idle, in, out, rtt := r.counters()
 	line("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
 		"to "+r.LocalAddress+" port "+strconv.Itoa(int(r.LocalPort)))
-	line("", "since "+since(r.ConnectedSince), "idle "+idle, "carries "+cli.Shown(r.Kernel.Protocol), "rtt "+rtt, "in "+in, "out "+out)
+	line("", "since "+since(r.ConnectedSince), "idle "+idle, "carries "+textfmt.Shown(r.Kernel.Protocol), "rtt "+rtt, "in "+in, "out "+out)
 }

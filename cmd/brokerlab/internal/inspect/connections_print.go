@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // jsonList is the document of --format json. Errors are those of brokers that did not answer.
@@ -51,7 +52,7 @@ func (o *connectionsOptions) printList(env cli.Env, rows []admin.ClientConnectio
 		return nil //nolint:nilerr // the errors say all that there is
 	}
 	several := err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID })
-	if err := cli.PrintTable(env.Stdout, listTable(rows, several && !o.script)); err != nil {
+	if err := textfmt.PrintTable(env.Stdout, listTable(rows, several && !o.script)); err != nil {
 		return err
 	}
 	return noteCut(env, len(rows), total, "connections")
@@ -62,8 +63,8 @@ func listTable(rows []admin.ClientConnection, withNode bool) [][]string {
 	for i := range rows {
 		r := &rows[i]
 		table = append(table, []string{
-			strconv.Itoa(int(r.NodeID)), cli.Shown(r.ConnectionID), cli.Shown(r.Principal), cli.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
-			cli.Shown(r.ListenerName), cli.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
+			strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal), textfmt.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
+			textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
 		})
 	}
 	if !withNode {
@@ -86,7 +87,7 @@ func jsonOf(r *admin.ClientConnection) JSONConnection {
 		SecurityProtocol: r.SecurityProtocol,
 		SoftwareName:     orNull(r.SoftwareName),
 		SoftwareVersion:  orNull(r.SoftwareVersion),
-		ConnectedSince:   cli.Timestamp(r.ConnectedSince),
+		ConnectedSince:   textfmt.Timestamp(r.ConnectedSince),
 	}
 }
 
@@ -200,17 +201,17 @@ func jsonWideOf(r *admin.Connection) JSONWide {
 	row := JSONWide{
 		JSONConnection: jsonOf(&listed),
 		LocalAddress:   r.LocalAddress, LocalPort: r.LocalPort, ClientID: r.ClientID, State: r.State,
-		LastActive: cli.Timestamp(r.LastActive), IdleMillis: r.IdleMillis, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
+		LastActive: textfmt.Timestamp(r.LastActive), IdleMillis: r.IdleMillis, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
 		SocketCookie: r.SocketCookie, KernelSource: r.KernelSource, KernelWhy: r.KernelWhy,
 	}
 	if t := r.TLS; t != nil {
 		row.TLS = &jsonTLS{
 			Version: t.ProtocolVersion, CipherSuite: t.CipherSuite, ServerName: t.ServerName,
-			PeerSubject: t.PeerSubject, PeerSerial: t.PeerSerial, PeerNotAfter: cli.Timestamp(t.PeerNotAfter),
+			PeerSubject: t.PeerSubject, PeerSerial: t.PeerSerial, PeerNotAfter: textfmt.Timestamp(t.PeerNotAfter),
 		}
 	}
 	if s := r.SASL; s != nil {
-		row.SASL = &jsonSASL{Mechanism: s.Mechanism, AuthenticatedSince: cli.Timestamp(s.AuthenticatedSince)}
+		row.SASL = &jsonSASL{Mechanism: s.Mechanism, AuthenticatedSince: textfmt.Timestamp(s.AuthenticatedSince)}
 	}
 	if k := r.Kernel; k != nil {
 		row.Kernel = &jsonKernel{State: k.State, Protocol: k.Protocol, RTTMicros: k.RTTMicros, BytesIn: k.BytesIn, BytesOut: k.BytesOut}
@@ -222,12 +223,12 @@ func jsonWideOf(r *admin.Connection) JSONWide {
 // writer keeps the first error for Flush.
 func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
 	line := blockLines(w)
-	line("node "+strconv.Itoa(int(r.NodeID)), cli.Shown(r.ConnectionID), cli.Shown(r.Principal))
-	client := cli.Unknown
+	line("node "+strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
+	client := textfmt.Unknown
 	if r.ClientID != nil {
-		client = cli.Shown(*r.ClientID)
+		client = textfmt.Shown(*r.ClientID)
 	}
-	line("  broker", cli.Shown(r.State), cli.Shown(r.ListenerName)+" ("+cli.Shown(r.SecurityProtocol)+")",
+	line("  broker", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
 		"software "+software(r.SoftwareName, r.SoftwareVersion), "client-id "+client)
 	line("", "since "+since(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
 		"in "+byteCount(uint64(max(r.BytesIn, 0))), "out "+byteCount(uint64(max(r.BytesOut, 0))))
@@ -237,37 +238,37 @@ func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
 	}
 	switch k := r.Kernel; {
 	case k != nil:
-		line("  kernel", cli.Shown(k.State), "carries "+cli.Shown(k.Protocol), "rtt "+roundTrip(k.RTTMicros), "in "+byteCount(k.BytesIn),
-			"out "+byteCount(k.BytesOut), "(accounting: "+cli.Shown(r.KernelSource)+")")
+		line("  kernel", textfmt.Shown(k.State), "carries "+textfmt.Shown(k.Protocol), "rtt "+roundTrip(k.RTTMicros), "in "+byteCount(k.BytesIn),
+			"out "+byteCount(k.BytesOut), "(accounting: "+textfmt.Shown(r.KernelSource)+")")
 	case r.KernelWhy != "":
-		line("  kernel", cli.Unknown, "("+cli.Shown(r.KernelWhy)+")")
+		line("  kernel", textfmt.Unknown, "("+textfmt.Shown(r.KernelWhy)+")")
 	default:
-		line("  kernel", cli.Unknown, "(accounting: "+cli.Shown(r.KernelSource)+")")
+		line("  kernel", textfmt.Unknown, "(accounting: "+textfmt.Shown(r.KernelSource)+")")
 	}
 }
 
 // blockLines returns the function that writes one line of a block.
 func blockLines(w *bufio.Writer) func(source string, facts ...string) {
 	return func(source string, facts ...string) {
-		w.WriteString(cli.Pad(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // Flush returns it
+		w.WriteString(textfmt.PadGap(source, 10) + strings.Join(facts, "  ") + "\n") //nolint:errcheck // Flush returns it
 	}
 }
 
 func writeSecurity(line func(source string, facts ...string), r *admin.Connection) {
 	if t := r.TLS; t != nil {
-		line("  tls", cli.Shown(t.ProtocolVersion), cli.Shown(t.CipherSuite), "server-name "+cli.Shown(t.ServerName))
+		line("  tls", textfmt.Shown(t.ProtocolVersion), textfmt.Shown(t.CipherSuite), "server-name "+textfmt.Shown(t.ServerName))
 		if t.PeerSubject != "" {
-			line("", "peer "+cli.Shown(t.PeerSubject), "serial "+cli.Shown(t.PeerSerial), "until "+since(t.PeerNotAfter))
+			line("", "peer "+textfmt.Shown(t.PeerSubject), "serial "+textfmt.Shown(t.PeerSerial), "until "+since(t.PeerNotAfter))
 		}
 	}
 	if s := r.SASL; s != nil {
-		line("  sasl", cli.Shown(s.Mechanism), "since "+since(s.AuthenticatedSince))
+		line("  sasl", textfmt.Shown(s.Mechanism), "since "+since(s.AuthenticatedSince))
 	}
 }
 
 func roundTrip(micros int64) string {
 	if micros <= 0 {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return (time.Duration(micros) * time.Microsecond).String()
 }
@@ -275,17 +276,17 @@ func roundTrip(micros int64) string {
 func software(name, version string) string {
 	switch {
 	case name == "":
-		return cli.Unknown
+		return textfmt.Unknown
 	case version == "":
-		return cli.Shown(name)
+		return textfmt.Shown(name)
 	}
-	return cli.Shown(name) + "/" + cli.Shown(version)
+	return textfmt.Shown(name) + "/" + textfmt.Shown(version)
 }
 
 // since prints milliseconds since 1970 to the second, as KIP-1329's table does; 0 is not known.
 func since(millis int64) string {
 	if millis == 0 {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
 }

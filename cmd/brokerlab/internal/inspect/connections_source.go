@@ -8,6 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // source is where connections come from: brokers that answer requests, Kafka processes on this machine, or in a lab both.
@@ -39,11 +40,11 @@ func (s *source) read(ctx context.Context, f admin.DescribeFilter, ask askBroker
 		return nil, asked
 	}
 	s.kafka.listed = nil
-	if cli.Nobody(asked) {
+	if target.Nobody(asked) {
 		return nil, asked
 	}
 	rows, err := s.kafka.rows(ctx, f)
-	if cli.Nobody(err) {
+	if target.Nobody(err) {
 		return nil, err
 	}
 	return rows, errors.Join(asked, err)
@@ -54,7 +55,7 @@ func (s *source) openAndClosed(ctx context.Context, f admin.DescribeFilter, sinc
 	open []member, closed []*protocol.DescribeClosedConnectionsResponse, _ error,
 ) {
 	rows, err := s.read(ctx, f, func(ctx context.Context, cl *admin.Client) (err error) {
-		if open, err = openMembers(ctx, cl, f, s.clientIDs); !cli.Nobody(err) {
+		if open, err = openMembers(ctx, cl, f, s.clientIDs); !target.Nobody(err) {
 			closed, err = closedBeside(ctx, cl, since, err)
 		}
 		return err

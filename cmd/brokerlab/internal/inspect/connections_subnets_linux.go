@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -19,7 +19,7 @@ func labSubnets(servers string) []labSubnet {
 	if err != nil {
 		return nil
 	}
-	addrs, err := cli.ParseBootstrap(servers)
+	addrs, err := target.ParseBootstrap(servers)
 	if err != nil {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // timelineOptions are the flags of brokerlab connections timeline.
@@ -181,7 +182,7 @@ func (o *timelineOptions) printTimelines(env cli.Env, answers []*protocol.Descri
 func jsonOfTimelines(answers []*protocol.DescribeConnectionTimelineResponse, err error) JSONTimelines {
 	doc := JSONTimelines{Connections: []jsonTimeline{}, Brokers: make([]jsonTimelineBroker, len(answers)), Errors: cli.JSONErrors(err)}
 	for i, a := range answers {
-		doc.Brokers[i] = jsonTimelineBroker{a.NodeID, a.Matched, cli.Timestamp(a.CompleteSince)}
+		doc.Brokers[i] = jsonTimelineBroker{a.NodeID, a.Matched, textfmt.Timestamp(a.CompleteSince)}
 		for j := range a.Connections {
 			c := &a.Connections[j]
 			row := jsonTimeline{
@@ -213,19 +214,19 @@ func instant(micros int64) *string {
 func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimelineResponse, c *protocol.DescribeConnectionTimelineResponseConnection) {
 	line := func(s string) {
 		for one := range strings.SplitSeq(s, "\n") {
-			text.WriteString(cli.Shorten(strings.TrimRight(one, " "), cli.TableWidth) + "\n")
+			text.WriteString(textfmt.Truncate(strings.TrimRight(one, " "), textfmt.TableWidth) + "\n")
 		}
 	}
 	client := &ended{DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{
 		ClientAddress: c.ClientAddress, ClientPort: c.ClientPort,
 	}}
-	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", clientOf(client), cli.Shown(c.ListenerName), cli.Shown(c.SecurityProtocol), a.NodeID, cli.Shown(c.Principal), cli.Shown(c.State)))
-	clientID := cli.Unknown
+	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", clientOf(client), textfmt.Shown(c.ListenerName), textfmt.Shown(c.SecurityProtocol), a.NodeID, textfmt.Shown(c.Principal), textfmt.Shown(c.State)))
+	clientID := textfmt.Unknown
 	if c.ClientID != nil {
-		clientID = cli.Shown(*c.ClientID)
+		clientID = textfmt.Shown(*c.ClientID)
 	}
 	if c.ConnectionID != "" {
-		line("id " + cli.Shown(c.ConnectionID))
+		line("id " + textfmt.Shown(c.ConnectionID))
 	}
 	if c.SoftwareName != "" || c.ClientID != nil {
 		line("software " + software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + clientID)
@@ -243,7 +244,7 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 	before := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		line(scale.row(before, e.At, cli.Shown(e.CountedBy), cli.Shown(e.Name), happening(c, e, before)))
+		line(scale.row(before, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), happening(c, e, before)))
 		before = e.At
 	}
 	text.WriteString(failureLines(failureOf(c.Reason, c.Failure)))
@@ -256,7 +257,7 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 func happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, before int64) string {
 	bound := ""
 	if e.Exactness != protocol.ExactnessExact {
-		bound = cli.Shown(e.Exactness) + ", "
+		bound = textfmt.Shown(e.Exactness) + ", "
 	}
 	switch e.Name {
 	case protocol.EventAccepted:
@@ -270,7 +271,7 @@ func happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *prot
 		if c.ClosedFor != "" {
 			who = c.ClosedFor
 		}
-		said := bound + "by " + cli.Shown(who) + ": " + cli.Shown(c.Reason)
+		said := bound + "by " + textfmt.Shown(who) + ": " + textfmt.Shown(c.Reason)
 		if e.Micros > 0 {
 			said += ", held " + micros(e.Micros)
 		}
@@ -302,8 +303,8 @@ const (
 
 // row is a line with the span from one moment to another; what does not fit it stands below.
 func (w *waterfall) row(from, to int64, source, event, said string) string {
-	line := "  " + cli.Pad("+"+micros(max(to-w.first, 0)), 10) + cli.Pad(source, 8) + cli.Pad(event, 17) + cli.Pad(w.bar(from, to), waterfallWidth+2)
-	folded := strings.Split(cli.Fold(said, cli.TableWidth-waterfallText), "\n")
+	line := "  " + textfmt.PadGap("+"+micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallWidth+2)
+	folded := strings.Split(textfmt.Fold(said, textfmt.TableWidth-waterfallText), "\n")
 	return line + strings.Join(folded, "\n"+strings.Repeat(" ", waterfallText))
 }
 

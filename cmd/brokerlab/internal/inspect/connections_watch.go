@@ -11,6 +11,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // watchRows is how many groups fit a terminal beside the shell's own lines, unless --limit says otherwise.
@@ -185,7 +187,7 @@ func (s *seen) next(ids map[string]bool, answer *protocol.DescribeClosedConnecti
 // rate prints a number of a second.
 func (ch *change) rate(n int) string {
 	if !ch.known {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	text := strconv.FormatFloat(ch.perSecond(n), 'f', 1, 64)
 	if ch.lower {
@@ -234,7 +236,7 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	ask := func(ctx context.Context) (_ bool, err error) {
 		since.After = t.after()
 		open, closed, err = src.openAndClosed(ctx, f, since)
-		if onScreen && !cli.Nobody(err) {
+		if onScreen && !target.Nobody(err) {
 			screen.readLimits(ctx, src, f, err)
 		}
 		return len(open)+len(closed)+len(src.kafkaNodes()) > 0, err

@@ -11,12 +11,14 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // connectionsScreen is what connections watch shows in a terminal.
 type connectionsScreen struct {
 	w         *cli.Watching
-	cluster   *cli.Cluster // nil if only Kafka processes are listed
+	cluster   *target.Cluster // nil if only Kafka processes are listed
 	listeners listenerScreen
 
 	limits []*protocol.DescribeLimitsResponse // of the last sample
@@ -28,9 +30,9 @@ func (s *connectionsScreen) readLimits(ctx context.Context, src *source, f admin
 	s.limits, s.notes = nil, nil
 	if s.cluster != nil {
 		_ = s.cluster.Call(ctx, func(ctx context.Context) error {
-			return cli.Beside(ctx, s.cluster.Admin, f.Nodes, listed, func(nodes []int32) (err error) {
+			return target.Beside(ctx, s.cluster.Admin, f.Nodes, listed, func(nodes []int32) (err error) {
 				if s.limits, err = s.cluster.Admin.DescribeLimits(ctx, admin.LimitsFilter{Listener: f.Listener, Addresses: 1, Nodes: nodes}); err != nil {
-					s.notes = append(s.notes, "limits not known: "+cli.Shown(cli.Flatten([]error{err})[0].Error()))
+					s.notes = append(s.notes, "limits not known: "+textfmt.Shown(target.Flatten([]error{err})[0].Error()))
 				}
 				return nil
 			})

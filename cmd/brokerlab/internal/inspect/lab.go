@@ -67,7 +67,7 @@ type labConnection struct {
 
 // add gives c the flag --lab as an alternative to --bootstrap-server, and the notes of [brokerCheck] and [explain]. c must
 // already have RunE, --bootstrap-server, --listener and --node.
-func (o *labOptions) add(c *cobra.Command, target *cli.BootstrapOptions) {
+func (o *labOptions) add(c *cobra.Command, to *cli.BootstrapOptions) {
 	f := c.Flags()
 	f.StringVar(&o.name, "lab", "", "query the brokers of this `lab` (name or file) instead of --bootstrap-server")
 	delete(f.Lookup("bootstrap-server").Annotations, cobra.BashCompOneRequiredFlag)
@@ -82,12 +82,12 @@ func (o *labOptions) add(c *cobra.Command, target *cli.BootstrapOptions) {
 		var lab *labConnection
 		if o.name != "" {
 			var err error
-			if lab, err = o.connect(c.Context(), c.ErrOrStderr(), target); err != nil {
+			if lab, err = o.connect(c.Context(), c.ErrOrStderr(), to); err != nil {
 				return err
 			}
 			defer lab.close() //nolint:errcheck // it only entered namespaces
 		}
-		target.ReuseSeed, target.Check = true, o.newBrokerCheck(c).run
+		to.ReuseSeed, to.Check = true, o.newBrokerCheck(c).run
 		return explain(run(c, args), lab)
 	}
 }

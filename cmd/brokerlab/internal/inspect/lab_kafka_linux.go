@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -19,7 +19,7 @@ func (o *connectionsOptions) kafkaOfLab(env cli.Env) (*kafkaSource, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, fmt.Errorf("--lab: %w", err)
 	}
-	opened, err := lab.OpenLab(o.lab.name)
+	opened, err := target.OpenLab(o.lab.name)
 	if err != nil {
 		return nil, err
 	}
@@ -90,12 +90,12 @@ func nodeID(n *topology.Node) int32 {
 func (k *kafkaSource) addNode(opened *netlab.Lab, n *topology.Node) {
 	options := kafkalist.Options{Attach: true}
 	if node, err := opened.Node(n.Name); err == nil {
-		if counts, err := lab.WatchNode(opened, node); err == nil { // without the lab's owner, connect times stay unknown
+		if counts, err := target.WatchNode(opened, node); err == nil { // without the lab's owner, connect times stay unknown
 			options.Accounting, k.release = counts, append(k.release, counts.Close)
 		}
 	}
 	open := func(ctx context.Context) (*kafkalist.Lister, error) {
-		status, err := lab.Inspect(ctx, opened)
+		status, err := target.Inspect(ctx, opened)
 		if err != nil {
 			return nil, err
 		}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -25,11 +25,11 @@ import (
 const labDialTimeout = 10 * time.Second
 
 // connect opens the lab and points target at one of its clusters.
-func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.BootstrapOptions) (_ *labConnection, err error) {
+func (o *labOptions) connect(ctx context.Context, stderr io.Writer, to *cli.BootstrapOptions) (_ *labConnection, err error) {
 	if err = netlab.Privileges(); err != nil {
 		return nil, fmt.Errorf("--lab: %w", err)
 	}
-	opened, err := lab.OpenLab(o.name)
+	opened, err := target.OpenLab(o.name)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.
 		return nil, err
 	}
 	protocol := ""
-	if target.Config != "" {
-		config, failed := admin.LoadClientConfig(target.Config)
+	if to.Config != "" {
+		config, failed := admin.LoadClientConfig(to.Config)
 		if failed != nil {
 			return nil, failed
 		}
@@ -50,16 +50,16 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, target *cli.
 	if err != nil {
 		return nil, err
 	}
-	if target.Servers, err = runningServers(ctx, opened, access.routes); err != nil {
+	if to.Servers, err = runningServers(ctx, opened, access.routes); err != nil {
 		return nil, err
 	}
-	credentials := "with " + target.Config
-	if target.Config == "" {
-		target.Config = opened.Properties(access.listener, access.user)
+	credentials := "with " + to.Config
+	if to.Config == "" {
+		to.Config = opened.Properties(access.listener, access.user)
 		credentials = "as " + access.principal + " (--command-config gives other credentials)"
 	}
 	d := &labDialer{lab: opened, routes: access.routes}
-	target.Options = d.options
+	to.More = d.options
 	o.subnets = subnetsOf(plan)
 	if brokers[0].Kind == topology.Kafka {
 		o.kafkaPIDs = func(ctx context.Context) ([]int, error) { return runningPIDs(ctx, opened, brokers) }
@@ -137,7 +137,7 @@ func (o *labOptions) noteKafka(stderr io.Writer, plan *topology.Lab) {
 
 // runningServers returns the advertised addresses of the brokers that run, as a list of bootstrap servers.
 func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) (string, error) {
-	status, err := lab.Inspect(ctx, opened)
+	status, err := target.Inspect(ctx, opened)
 	if err != nil {
 		return "", err
 	}
@@ -157,7 +157,7 @@ func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) 
 }
 
 func runningPIDs(ctx context.Context, opened *netlab.Lab, nodes []*topology.Node) ([]int, error) {
-	status, err := lab.Inspect(ctx, opened)
+	status, err := target.Inspect(ctx, opened)
 	if err != nil {
 		return nil, err
 	}

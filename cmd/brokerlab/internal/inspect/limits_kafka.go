@@ -9,9 +9,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // describe reads the limits of every broker, with the usage of those that run as the processes of --pid.
@@ -97,7 +97,7 @@ func knownCount(n int64) *int64 {
 
 func countText(n int64) string {
 	if n == kafkalimits.Unknown {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return strconv.FormatInt(n, 10)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // JSONLimits is the document of limits show with --format json. Errors are those of brokers that did not answer.
@@ -110,7 +111,7 @@ type jsonLimitedPlace struct {
 
 func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	doc := jsonBrokerLimits{
-		NodeID: a.NodeID, Time: cli.Timestamp(a.Time), AddressCount: a.AddressCount, Limits: make([]jsonLimit, len(a.Limits)),
+		NodeID: a.NodeID, Time: textfmt.Timestamp(a.Time), AddressCount: a.AddressCount, Limits: make([]jsonLimit, len(a.Limits)),
 		Listeners: make([]jsonLimited, len(a.Listeners)), Addresses: make([]jsonLimitedPlace, len(a.Addresses)),
 		ClientQuotas: jsonOfQuotas(a.ClientQuotas),
 	}
@@ -134,7 +135,7 @@ func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 		}
 		doc.Listeners[i].CountedBy, doc.Listeners[i].Exactness = countedBy(a, l.Connections)
 		if h := l.Held; h != nil {
-			doc.Listeners[i].Held = &jsonHeld{h.Address, cli.Timestamp(h.Since), orNull(h.WaitsFor), orNull(h.Scope), h.DelayMillis}
+			doc.Listeners[i].Held = &jsonHeld{h.Address, textfmt.Timestamp(h.Since), orNull(h.WaitsFor), orNull(h.Scope), h.DelayMillis}
 		}
 	}
 	for i := range a.Addresses {
@@ -212,7 +213,7 @@ func noteUncounted(env cli.Env, answers []*protocol.DescribeLimitsResponse) erro
 	for _, a := range answers {
 		if kafkalimits.FromConfigs(a) && len(a.Addresses) > 0 && kafkalimits.IsHostName(a.Addresses[0].Address) {
 			fmt.Fprintf(env.Stderr, "brokerlab: broker %d has a limit for the host name %s, which is not resolved here: "+
-				"the row of its address shows the default instead\n", a.NodeID, cli.Shown(a.Addresses[0].Address))
+				"the row of its address shows the default instead\n", a.NodeID, textfmt.Shown(a.Addresses[0].Address))
 		}
 		for i := range a.Listeners {
 			q := &a.Listeners[i].AcceptQueue
@@ -220,7 +221,7 @@ func noteUncounted(env cli.Env, answers []*protocol.DescribeLimitsResponse) erro
 				continue
 			}
 			if _, err := fmt.Fprintf(env.Stderr, "brokerlab: broker %d: the accept queue of %s is %s: %s\n",
-				a.NodeID, cli.Shown(a.Listeners[i].ListenerName), cli.Shown(q.Exactness), cli.Shown(q.Why)); err != nil {
+				a.NodeID, textfmt.Shown(a.Listeners[i].ListenerName), textfmt.Shown(q.Exactness), textfmt.Shown(q.Why)); err != nil {
 				return err
 			}
 		}
@@ -245,7 +246,7 @@ func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsRespon
 				continue
 			}
 			text.WriteByte('\n')
-			if err := cli.PrintTable(text, table.rows, table.flexible...); err != nil {
+			if err := textfmt.PrintTable(text, table.rows, table.flexible...); err != nil {
 				return err
 			}
 		}
@@ -270,11 +271,11 @@ func limitRows(a *protocol.DescribeLimitsResponse) [][]string {
 		case protocol.ScopeBroker:
 			of = "broker"
 		}
-		source := cli.Shown(l.Source)
+		source := textfmt.Shown(l.Source)
 		if l.ListenerName != "" && l.SetBy == l.Name {
 			source += " (broker's)"
 		}
-		rows = append(rows, []string{cli.Shown(l.Name), cli.Shown(of), quantity(l, float64(l.Value)), quantity(l, l.InUse), left(l), source})
+		rows = append(rows, []string{textfmt.Shown(l.Name), textfmt.Shown(of), quantity(l, float64(l.Value)), quantity(l, l.InUse), left(l), source})
 	}
 	return rows
 }
@@ -283,7 +284,7 @@ func limitRows(a *protocol.DescribeLimitsResponse) [][]string {
 func quantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 	switch {
 	case math.IsNaN(n):
-		return cli.Unknown
+		return textfmt.Unknown
 	case n == protocol.NoLimit:
 		return "unlimited"
 	case l.Unit != "connections/s":
@@ -296,7 +297,7 @@ func quantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 
 func left(l *protocol.DescribeLimitsResponseLimit) string {
 	if l.Value == protocol.NoLimit {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return quantity(l, float64(l.Value)-l.InUse)
 }
@@ -306,7 +307,7 @@ func listenerRows(a *protocol.DescribeLimitsResponse) [][]string {
 	for i := range a.Listeners {
 		l := &a.Listeners[i]
 		rows = append(rows, []string{
-			cli.Shown(l.ListenerName), cli.Shown(l.SecurityProtocol), countText(l.Connections), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
+			textfmt.Shown(l.ListenerName), textfmt.Shown(l.SecurityProtocol), countText(l.Connections), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
 			heldCount(a, l), countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute),
 		})
 	}
@@ -317,7 +318,7 @@ func listenerRows(a *protocol.DescribeLimitsResponse) [][]string {
 func heldCount(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) string {
 	switch {
 	case kafkalimits.FromConfigs(a):
-		return cli.Unknown
+		return textfmt.Unknown
 	case l.Held != nil:
 		return "1"
 	}
@@ -327,7 +328,7 @@ func heldCount(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsRes
 func queueLength(q *protocol.DescribeLimitsResponseQueue) string {
 	switch q.Exactness {
 	case protocol.ExactnessUnknown:
-		return cli.Unknown
+		return textfmt.Unknown
 	case protocol.ExactnessLower:
 		return fmt.Sprintf("≥%d of %d", q.Length, q.Backlog)
 	}
@@ -336,7 +337,7 @@ func queueLength(q *protocol.DescribeLimitsResponseQueue) string {
 
 func overflows(q *protocol.DescribeLimitsResponseQueue) string {
 	if q.Overflows < 0 {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return strconv.FormatInt(q.Overflows, 10)
 }
@@ -344,7 +345,7 @@ func overflows(q *protocol.DescribeLimitsResponseQueue) string {
 func percent(share float64) string {
 	const hundred = 100
 	if math.IsNaN(share) {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return strconv.FormatFloat(share*hundred, 'f', 1, 64) + "%"
 }
@@ -361,7 +362,7 @@ func heldRows(a *protocol.DescribeLimitsResponse) [][]string {
 		if h.DelayMillis > 0 {
 			waits += ", " + age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
 		}
-		rows = append(rows, []string{cli.Shown(l.ListenerName), cli.Shown(h.Address), age(time.Duration(a.Time-h.Since) * time.Millisecond), waits})
+		rows = append(rows, []string{textfmt.Shown(l.ListenerName), textfmt.Shown(h.Address), age(time.Duration(a.Time-h.Since) * time.Millisecond), waits})
 	}
 	return rows
 }
@@ -369,12 +370,12 @@ func heldRows(a *protocol.DescribeLimitsResponse) [][]string {
 // limitPhrase names a limit and whose it is.
 func limitPhrase(name, scope string) string {
 	if name == "" {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	if scope == "" {
-		return cli.Shown(name)
+		return textfmt.Shown(name)
 	}
-	return cli.Shown(name) + " of the " + cli.Shown(scope)
+	return textfmt.Shown(name) + " of the " + textfmt.Shown(scope)
 }
 
 func nextRows(a *protocol.DescribeLimitsResponse) [][]string {
@@ -383,14 +384,14 @@ func nextRows(a *protocol.DescribeLimitsResponse) [][]string {
 		return rows
 	}
 	for i := range a.Listeners {
-		rows = append(rows, []string{cli.Shown(a.Listeners[i].ListenerName), nextPhrase(&a.Listeners[i].Next)})
+		rows = append(rows, []string{textfmt.Shown(a.Listeners[i].ListenerName), nextPhrase(&a.Listeners[i].Next)})
 	}
 	return rows
 }
 
 // nextPhrase says what happens to a connection, for how long and because of which limit.
 func nextPhrase(n *protocol.DescribeLimitsResponseNext) string {
-	text := cli.Shown(n.Outcome)
+	text := textfmt.Shown(n.Outcome)
 	if n.Millis > 0 {
 		text += ", " + age(time.Duration(n.Millis)*time.Millisecond) + " or more"
 	}
@@ -415,7 +416,7 @@ func addressRows(a *protocol.DescribeLimitsResponse) [][]string {
 	perSecond := &protocol.DescribeLimitsResponseLimit{Unit: "connections/s"}
 	for i := range a.Addresses {
 		p := &a.Addresses[i]
-		highest, rate, fastest := quantity(new(protocol.DescribeLimitsResponseLimit), float64(p.Max)), cli.Unknown, quantity(perSecond, float64(p.Rate))
+		highest, rate, fastest := quantity(new(protocol.DescribeLimitsResponseLimit), float64(p.Max)), textfmt.Unknown, quantity(perSecond, float64(p.Rate))
 		if p.MaxSetBy != "" && p.MaxSetBy != "max.connections.per.ip" {
 			highest += " (own)"
 		}
@@ -425,7 +426,7 @@ func addressRows(a *protocol.DescribeLimitsResponse) [][]string {
 		if p.Rate != protocol.NoLimit {
 			rate = quantity(perSecond, p.InUseRate)
 		}
-		rows = append(rows, []string{cli.Shown(p.Address), countText(p.Connections), highest, rate, fastest, nextOf(&p.Next)})
+		rows = append(rows, []string{textfmt.Shown(p.Address), countText(p.Connections), highest, rate, fastest, nextOf(&p.Next)})
 	}
 	return rows
 }

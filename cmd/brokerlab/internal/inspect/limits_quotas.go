@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Quotas that were read from Apache Kafka have no usage: InUse is NaN, and ThrottledCount is negative.
@@ -88,13 +88,13 @@ func writeQuotas(text *strings.Builder, all *protocol.DescribeLimitsResponseClie
 	for i := range all.Quotas {
 		q := &all.Quotas[i]
 		quotas = append(quotas, []string{
-			cli.Shown(q.Name), entityName(q.User, q.DefaultUser), entityName(q.ClientID, q.DefaultClientID), quotaValue(q), quotaUse(q), busiestGroup(q),
+			textfmt.Shown(q.Name), entityName(q.User, q.DefaultUser), entityName(q.ClientID, q.DefaultClientID), quotaValue(q), quotaUse(q), busiestGroup(q),
 		})
 	}
 	throttled := [][]string{{"THROTTLED USER", "CLIENT ID", "BY", "CONNECTIONS", "TIME LEFT"}}
 	for _, t := range all.Throttled {
 		throttled = append(throttled, []string{
-			shownName(t.User), shownName(t.ClientID), cli.Shown(t.Cause), strconv.Itoa(int(t.Connections)), age(time.Duration(t.RemainingMillis) * time.Millisecond),
+			shownName(t.User), shownName(t.ClientID), textfmt.Shown(t.Cause), strconv.Itoa(int(t.Connections)), age(time.Duration(t.RemainingMillis) * time.Millisecond),
 		})
 	}
 	if err := writeFirstRows(text, quotas, all.QuotaCount, "quotas"); err != nil {
@@ -149,7 +149,7 @@ func quotaUse(q *protocol.DescribeLimitsResponseQuota) string {
 	case !q.Enforced:
 		return "not enforced"
 	case math.IsNaN(q.InUse):
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return strconv.FormatFloat(q.InUse, 'f', 0, 64) + " B/s"
 }
@@ -157,7 +157,7 @@ func quotaUse(q *protocol.DescribeLimitsResponseQuota) string {
 // busiestGroup names the clients whose rate is shown, for an entity with a default: each of its groups gets the whole quota.
 func busiestGroup(q *protocol.DescribeLimitsResponseQuota) string {
 	if q.Groups <= 0 || !q.DefaultUser && !q.DefaultClientID {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	name := q.BusiestUser + q.BusiestClientID
 	switch {
@@ -166,5 +166,5 @@ func busiestGroup(q *protocol.DescribeLimitsResponseQuota) string {
 	case q.BusiestUser != "" && q.BusiestClientID != "":
 		name = q.BusiestUser + ", " + q.BusiestClientID
 	}
-	return fmt.Sprintf("%s (of %d)", cli.Shown(name), q.Groups)
+	return fmt.Sprintf("%s (of %d)", textfmt.Shown(name), q.Groups)
 }

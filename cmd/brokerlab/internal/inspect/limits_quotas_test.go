@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -77,7 +76,7 @@ func TestQuotaTablesAreBoundedAndShowNamesAsText(t *testing.T) {
 		t.Errorf("got\n%s\nwant escaped names and 20 of 5000 rows", tables)
 	}
 	for line := range strings.Lines(tables) {
-		if n := textfmt.Width(strings.TrimSpace(line)); n > cli.TableWidth {
+		if n := textfmt.Width(strings.TrimSpace(line)); n > textfmt.TableWidth {
 			t.Errorf("a line has %d columns: %s", n, line)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func newLimitsWatch(env cli.Env) *cobra.Command {
@@ -144,13 +145,13 @@ func rowsByNode(answers []*protocol.DescribeLimitsResponse, table func(*protocol
 func writeLimitLines(text *strings.Builder, a *protocol.DescribeLimitsResponse) {
 	for i := range a.Listeners {
 		l := &a.Listeners[i]
-		address := cli.Unknown
+		address := textfmt.Unknown
 		if l.Held != nil {
-			address = cli.Shown(l.Held.Address)
+			address = textfmt.Shown(l.Held.Address)
 		}
 		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%s max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
 			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%s queued=%s blocked=%s next=%q\n",
-			since(a.Time), a.NodeID, cli.Shown(l.ListenerName), countText(l.Connections), maxOf(a, "max.connections", l.ListenerName),
+			since(a.Time), a.NodeID, textfmt.Shown(l.ListenerName), countText(l.Connections), maxOf(a, "max.connections", l.ListenerName),
 			useOf(a, "max.connections"), maxOf(a, "max.connections", ""), useOf(a, "max.ssl.connections"), maxOf(a, "max.ssl.connections", ""),
 			strings.ReplaceAll(queueLength(&l.AcceptQueue), " of ", "/"), overflows(&l.AcceptQueue), heldCount(a, l), address,
 			countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute), nextPhrase(&l.Next))
@@ -170,7 +171,7 @@ func limitOf(a *protocol.DescribeLimitsResponse, name, listener string) *protoco
 func maxOf(a *protocol.DescribeLimitsResponse, name, listener string) string {
 	l := limitOf(a, name, listener)
 	if l == nil || l.Value == protocol.NoLimit {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return strconv.FormatInt(l.Value, 10)
 }
@@ -178,7 +179,7 @@ func maxOf(a *protocol.DescribeLimitsResponse, name, listener string) string {
 func useOf(a *protocol.DescribeLimitsResponse, name string) string {
 	l := limitOf(a, name, "")
 	if l == nil {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return quantity(l, l.InUse)
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // brokerCheck looks at the brokers' limits and listeners for what a command's output does not show.
@@ -45,7 +47,7 @@ func (o *labOptions) newBrokerCheck(c *cobra.Command) *brokerCheck {
 }
 
 // run prints its findings on standard error. It finds nothing on a broker that does not describe its limits.
-func (k *brokerCheck) run(ctx context.Context, cl *cli.Cluster) error {
+func (k *brokerCheck) run(ctx context.Context, cl *target.Cluster) error {
 	answers, err := cl.Admin.DescribeLimits(ctx, admin.LimitsFilter{Addresses: 1, Nodes: k.nodes})
 	for _, a := range answers {
 		k.noteEvictions(ctx, cl, a)
@@ -63,7 +65,7 @@ func (k *brokerCheck) checkListener(answers []*protocol.DescribeLimitsResponse) 
 	}
 	for _, a := range answers {
 		for i := range a.Listeners {
-			names[cli.Shown(a.Listeners[i].ListenerName)] = true
+			names[textfmt.Shown(a.Listeners[i].ListenerName)] = true
 		}
 	}
 	if names[strings.ToUpper(*k.listener)] {
@@ -78,7 +80,7 @@ func (k *brokerCheck) checkListener(answers []*protocol.DescribeLimitsResponse) 
 }
 
 // noteEvictions reports a broker-wide limit that was exceeded while the command was connected to the listener that is exempt from it.
-func (k *brokerCheck) noteEvictions(ctx context.Context, cl *cli.Cluster, a *protocol.DescribeLimitsResponse) {
+func (k *brokerCheck) noteEvictions(ctx context.Context, cl *target.Cluster, a *protocol.DescribeLimitsResponse) {
 	i := slices.IndexFunc(a.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Protected && cl.Own.Reached(l.Port) })
 	if i < 0 {
 		return
@@ -90,7 +92,7 @@ func (k *brokerCheck) noteEvictions(ctx context.Context, cl *cli.Cluster, a *pro
 		}
 		fmt.Fprintf(k.stderr, "brokerlab: broker %d exceeded %s=%d with this command's connection to the inter-broker listener %s. "+
 			"As in Kafka, it closes a client connection to make room (close reason %s)\n",
-			a.NodeID, name, l.Value, cli.Shown(a.Listeners[i].ListenerName), reason)
+			a.NodeID, name, l.Value, textfmt.Shown(a.Listeners[i].ListenerName), reason)
 	}
 	note("max.connections", "evicted_max_connections")
 	if a.Listeners[i].TLS {
@@ -133,11 +135,11 @@ func addressHint(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return ""
 	}
-	if timedOut(err) && cli.Nobody(err) {
+	if timedOut(err) && target.Nobody(err) {
 		return "a listener that is at a connection limit, such as max.connections, accepts a connection but does not respond. " +
 			"If the broker is running, try its inter-broker listener, or stop a client"
 	}
-	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !cli.Nobody(err) {
+	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !target.Nobody(err) {
 		return "the bootstrap connection succeeded, so this address may have reached max.connections.per.ip. " +
 			"With the broker's advertised address in --bootstrap-server, the command needs one connection less"
 	}

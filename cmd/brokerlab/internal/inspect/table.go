@@ -7,11 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// layout says how a table of clients is fitted into [cli.TableWidth]. It names columns by their headers. Other columns, such as
+// layout says how a table of clients is fitted into [textfmt.TableWidth]. It names columns by their headers. Other columns, such as
 // addresses, are always whole.
 type layout struct {
 	cutEnd    []string
@@ -45,7 +44,7 @@ func (l *layout) print(w io.Writer, rows [][]string) error {
 		}
 	}
 	var plain, text strings.Builder
-	cli.Columns(&plain, cells, 0)
+	textfmt.Columns(&plain, cells, 0)
 	for i, line := range slices.Collect(strings.Lines(plain.String())) {
 		text.WriteString(line)
 		if i > 0 {
@@ -63,7 +62,7 @@ func (l *layout) print(w io.Writer, rows [][]string) error {
 func (l *layout) widths(rows [][]string, moved []string) (widths []int, fits bool) {
 	const gap, least = 2, 8
 	widths = make([]int, len(rows[0]))
-	over := -gap - cli.TableWidth
+	over := -gap - textfmt.TableWidth
 	var flexible []int
 	for k, name := range rows[0] {
 		if slices.Contains(moved, name) {
@@ -103,12 +102,12 @@ func cutMiddle(s string, width int) string {
 	return textfmt.Truncate(s, width-textfmt.Width(end)) + end
 }
 
-// shownName is [cli.Shown] for a name that a client chose. It quotes one that would look like no name, or like another name.
+// shownName is [textfmt.Shown] for a name that a client chose. It quotes one that would look like no name, or like another name.
 func shownName(name string) string {
-	if name == cli.Unknown || name != strings.Trim(name, ` "`) {
+	if name == textfmt.Unknown || name != strings.Trim(name, ` "`) {
 		return strconv.Quote(name)
 	}
-	return cli.Shown(name)
+	return textfmt.Shown(name)
 }
 
 // printGroupTable writes a table whose first column is the groups of --group-by.

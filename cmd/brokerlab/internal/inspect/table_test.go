@@ -18,7 +18,7 @@ const (
 func wantTable(t *testing.T, table string, wants ...string) {
 	t.Helper()
 	for line := range strings.Lines(table) {
-		if textfmt.Width(line) > cli.TableWidth {
+		if textfmt.Width(line) > textfmt.TableWidth {
 			t.Errorf("a line is too wide: %s", line)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 
@@ -98,7 +99,7 @@ func (o *uiOptions) validate(c *cobra.Command) error {
 				return fmt.Errorf("--node: invalid broker ID %q: node names need --lab", node)
 			}
 		}
-		_, err := cli.ParseBootstrap(o.Servers)
+		_, err := target.ParseBootstrap(o.Servers)
 		return err
 	}
 	return nil

@@ -15,8 +15,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 
@@ -28,7 +29,7 @@ const (
 )
 
 // detailQuery names a connection. One that was refused, or that only the kernel knows, has no ID.
-func detailQuery(b *webui.Broker, id, address string, port int32) url.Values {
+func detailQuery(b *observe.Broker, id, address string, port int32) url.Values {
 	query := url.Values{"node": {b.Node()}, "client-address": {address}, "client-port": {strconv.Itoa(int(port))}}
 	if id != "" {
 		query.Set("id", id)
@@ -40,13 +41,13 @@ func detailQuery(b *webui.Broker, id, address string, port int32) url.Values {
 type detail struct {
 	webui.Detail
 
-	broker      *webui.Broker
+	broker      *observe.Broker
 	id, address string
 	port        int32
 }
 
 // SampleDetail implements [webui.Source.Detail] for a source that sends no requests.
-func SampleDetail(sample *webui.Sample, query url.Values) (*webui.Detail, error) {
+func SampleDetail(sample *observe.Sample, query url.Values) (*webui.Detail, error) {
 	d, err := detailOf(sample, query)
 	if err != nil {
 		return nil, err
@@ -57,12 +58,12 @@ func SampleDetail(sample *webui.Sample, query url.Values) (*webui.Detail, error)
 }
 
 // Detail implements [webui.Source].
-func (s *uiSource) Detail(ctx context.Context, sample *webui.Sample, query url.Values) (*webui.Detail, error) {
+func (s *uiSource) Detail(ctx context.Context, sample *observe.Sample, query url.Values) (*webui.Detail, error) {
 	d, err := detailOf(sample, query)
 	if err != nil {
 		return nil, err
 	}
-	if d.broker.Fields != webui.BrokerFields {
+	if d.broker.Fields != observe.BrokerFields {
 		d.note(timelinePart, "Apache Kafka keeps no timeline of a connection.")
 		d.note(configPart, "Apache Kafka keeps no pushed configurations (KIP-1324).")
 	} else if err := s.ask(ctx, d); err != nil {
@@ -75,14 +76,14 @@ func (s *uiSource) Detail(ctx context.Context, sample *webui.Sample, query url.V
 	return &d.Detail, nil
 }
 
-func detailOf(sample *webui.Sample, query url.Values) (*detail, error) {
-	i := slices.IndexFunc(sample.Brokers, func(b *webui.Broker) bool { return b.Node() == query.Get("node") })
+func detailOf(sample *observe.Sample, query url.Values) (*detail, error) {
+	i := slices.IndexFunc(sample.Brokers, func(b *observe.Broker) bool { return b.Node() == query.Get("node") })
 	port, err := strconv.ParseUint(query.Get("client-port"), 10, 16)
 	if i < 0 || err != nil || port == 0 {
 		return nil, errors.New("the URL names no connection of a broker that is shown: follow a link in the connection table")
 	}
 	d := &detail{broker: sample.Brokers[i], id: query.Get("id"), address: query.Get("client-address"), port: int32(port)}
-	d.Title = net.JoinHostPort(cli.Shown(shortAddress(d.address)), strconv.Itoa(int(port))) + " to " + d.broker.Name
+	d.Title = net.JoinHostPort(textfmt.Shown(shortAddress(d.address)), strconv.Itoa(int(port))) + " to " + d.broker.Name
 	d.Parts = []webui.Part{{ID: "facts", Title: "Connection"}, {ID: "timeline", Title: "Timeline"}, {ID: "config", Title: "Pushed configuration"}}
 	if d.broker.Err != nil {
 		d.note(factsPart, fmt.Sprintf("%s is stale: this is as of %s.", d.broker.Name, since(d.broker.Time.UnixMilli())))
@@ -103,11 +104,11 @@ func (d *detail) note(part int, text string) { d.Parts[part].Notes = append(d.Pa
 func factsOf(r *kafkalist.Row) [][]string {
 	counters := countersOf(r)
 	facts := [][]string{
-		{"Connection ID", cli.Shown(r.ConnectionID)},
-		{"State", cli.Shown(r.State)},
-		{"Principal", cli.Shown(r.Principal)},
-		{"Listener", cli.Shown(r.ListenerName)},
-		{"Protocol", cli.Shown(r.SecurityProtocol)},
+		{"Connection ID", textfmt.Shown(r.ConnectionID)},
+		{"State", textfmt.Shown(r.State)},
+		{"Principal", textfmt.Shown(r.Principal)},
+		{"Listener", textfmt.Shown(r.ListenerName)},
+		{"Protocol", textfmt.Shown(r.SecurityProtocol)},
 		{"Local address", r.Local.String()},
 		{"Software", software(r.SoftwareName, r.SoftwareVersion)},
 		{"Client ID", shownClientID(r.ClientID)},
@@ -118,14 +119,14 @@ func factsOf(r *kafkalist.Row) [][]string {
 		{"RTT", counters[3]},
 	}
 	if t := r.TLS; t != nil {
-		facts = append(facts, []string{"TLS", cli.Shown(t.ProtocolVersion) + " " + cli.Shown(t.CipherSuite)},
-			[]string{"Server name", cli.Shown(t.ServerName)},
-			[]string{"Certificate", cli.Shown(t.PeerSubject)}, []string{"Certificate until", since(t.PeerNotAfter)})
+		facts = append(facts, []string{"TLS", textfmt.Shown(t.ProtocolVersion) + " " + textfmt.Shown(t.CipherSuite)},
+			[]string{"Server name", textfmt.Shown(t.ServerName)},
+			[]string{"Certificate", textfmt.Shown(t.PeerSubject)}, []string{"Certificate until", since(t.PeerNotAfter)})
 	}
 	if r.SASL != nil {
-		facts = append(facts, []string{"SASL", cli.Shown(r.SASL.Mechanism)})
+		facts = append(facts, []string{"SASL", textfmt.Shown(r.SASL.Mechanism)})
 	}
-	return slices.DeleteFunc(facts, func(fact []string) bool { return fact[1] == cli.Unknown })
+	return slices.DeleteFunc(facts, func(fact []string) bool { return fact[1] == textfmt.Unknown })
 }
 
 // ask sends the requests of connections timeline and clients show over the connection that the page holds.
@@ -185,7 +186,7 @@ func (d *detail) addTimeline(a *protocol.DescribeConnectionTimelineResponse, c *
 	before := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		p.Rows = append(p.Rows, []string{"+" + micros(max(e.At-first, 0)), cli.Shown(e.Name), cli.Shown(e.CountedBy), happening(c, e, before)})
+		p.Rows = append(p.Rows, []string{"+" + micros(max(e.At-first, 0)), textfmt.Shown(e.Name), textfmt.Shown(e.CountedBy), happening(c, e, before)})
 		p.Spans = append(p.Spans, webui.Span{Start: float64(before-first) * scale, Width: float64(max(e.At-before, 0)) * scale})
 		before = e.At
 	}
@@ -215,9 +216,9 @@ func (d *detail) addConfig(links configLinks, c *admin.Connection) {
 	var defaults [][]string
 	for _, e := range entries {
 		if e.Default {
-			defaults = append(defaults, []string{cli.Shown(e.Key), cli.Shown(e.Value), "default"})
+			defaults = append(defaults, []string{textfmt.Shown(e.Key), textfmt.Shown(e.Value), "default"})
 		} else {
-			p.Rows = append(p.Rows, []string{cli.Shown(e.Key), cli.Shown(e.Value), "set"})
+			p.Rows = append(p.Rows, []string{textfmt.Shown(e.Key), textfmt.Shown(e.Value), "set"})
 		}
 	}
 	p.Rows = append(p.Rows, defaults...)

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 
@@ -51,15 +52,15 @@ func (q *tableQuery) closedGroupTable() (*webui.Table, error) {
 		numberCell("Refused", "refused", func(g *closedGroup) string { return tallied{q.seesRefusals(g.name), count.lower}.number(g.refused) }),
 		numberCell("Median lifetime", "lifetime", (*closedGroup).shownMedian),
 		textCell("Last closed at", "closed-at", func(g *closedGroup) string { return since(g.last.ClosedAt) }),
-		textCell("Top reason", "reason", func(g *closedGroup) string { return cli.Shown(g.topReason()) }),
+		textCell("Top reason", "reason", func(g *closedGroup) string { return textfmt.Shown(g.topReason()) }),
 	}
 	return sortedTable(q, "group", closedGroups(name, h), closedGroupColumns(), cells, func(g *closedGroup) webui.Row { return q.groupRow(g.name) })
 }
 
 // tallied says how far the counts from the history can be trusted. cut: it lacks some of the entries that they need.
 func (q *tableQuery) tallied(cut bool) tallied {
-	without := slices.ContainsFunc(q.brokers, func(b *webui.Broker) bool { return b.Closed == nil })
-	return tallied{known: q.fields == webui.BrokerFields, lower: cut || without}
+	without := slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Closed == nil })
+	return tallied{known: q.fields == observe.BrokerFields, lower: cut || without}
 }
 
 func (q *tableQuery) groupTitle() string {
@@ -71,7 +72,7 @@ func (q *tableQuery) groupTitle() string {
 
 // groupRow links a group to its connections, if a filter selects exactly those.
 func (q *tableQuery) groupRow(name string) webui.Row {
-	row := webui.Row{Stale: !slices.ContainsFunc(q.brokers, func(b *webui.Broker) bool { return b.Err == nil })}
+	row := webui.Row{Stale: !slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Err == nil })}
 	if name == "" || protocol.Truncate(name+" ") != name+" " { // it may have been truncated
 		return row
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // brokerLink is the connection that the page holds to one broker. Each broker has its own client, so that none depends on another.
@@ -31,7 +32,7 @@ type brokerLink struct {
 
 // session is an open client.
 type session struct {
-	*cli.Cluster
+	*target.Cluster
 
 	address   string
 	check     brokerCheck
@@ -49,7 +50,7 @@ type reading struct {
 	kernelErr   error
 	connections []admin.Connection
 	closed      *protocol.DescribeClosedConnectionsResponse
-	own         *cli.OwnConnections
+	own         *target.OwnConnections
 	evictions   []string
 }
 
@@ -59,20 +60,20 @@ func (l *brokerLink) current() *session {
 	return l.session
 }
 
-func (l *brokerLink) connect(ctx context.Context, target cli.BootstrapOptions) (*session, error) {
+func (l *brokerLink) connect(ctx context.Context, to cli.BootstrapOptions) (*session, error) {
 	if s := l.current(); s != nil {
 		return s, nil
 	}
-	lab, err := l.locate(ctx, &target)
+	lab, err := l.locate(ctx, &to)
 	if err != nil {
 		return nil, err
 	}
-	target.ReuseSeed = true
-	cl, err := target.Open(cli.Env{Stderr: io.Discard}) // the file's warnings were printed at the start
+	to.ReuseSeed = true
+	cl, err := to.Open(cli.Env{Stderr: io.Discard}) // the file's warnings were printed at the start
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lab = lab; err == nil {
-		l.session = &session{Cluster: cl, address: target.Servers, check: brokerCheck{started: time.Now()}}
+		l.session = &session{Cluster: cl, address: to.Servers, check: brokerCheck{started: time.Now()}}
 	}
 	return l.session, err
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
@@ -24,7 +26,7 @@ type stepped struct {
 	next chan struct{}
 }
 
-func (s stepped) Sample(ctx context.Context) *webui.Sample {
+func (s stepped) Sample(ctx context.Context) *observe.Sample {
 	for range 2 {
 		select {
 		case <-s.next:
@@ -39,7 +41,7 @@ func (s stepped) Sample(ctx context.Context) *webui.Sample {
 func BenchmarkUIRefresh(b *testing.B) {
 	const connections = 15_000
 	source := newUISource(b.Context(), cli.Env{Stderr: io.Discard},
-		&uiOptions{BootstrapOptions: cli.BootstrapOptions{Servers: crowdedBroker(b, connections)}})
+		&uiOptions{BootstrapOptions: cli.BootstrapOptions{Options: target.Options{Servers: crowdedBroker(b, connections)}}})
 	defer source.close()
 	server, err := webui.Listen(webui.DefaultAddress, time.Millisecond)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/webui"
 	"github.com/brokerlab/brokerlab/internal/webui/labview"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -24,7 +24,7 @@ func (s *uiSource) openLab() (t webui.Target, _ error) {
 	if err := netlab.Privileges(); err != nil {
 		return t, fmt.Errorf("--lab: %w", err)
 	}
-	opened, err := lab.OpenLab(s.o.lab)
+	opened, err := target.OpenLab(s.o.lab)
 	if err != nil {
 		return t, err
 	}
@@ -94,15 +94,15 @@ func brokerID(n *topology.Node) int32 {
 
 // linkToNode connects as the other commands do with --lab and --node.
 func linkToNode(name string, n *topology.Node) *brokerLink {
-	return &brokerLink{locate: func(ctx context.Context, target *cli.BootstrapOptions) (*labConnection, error) {
+	return &brokerLink{locate: func(ctx context.Context, to *cli.BootstrapOptions) (*labConnection, error) {
 		flags := &cobra.Command{}
 		cli.AddNodes(flags, new([]int32))
 		o := labOptions{
 			name: name, nodes: nodeFlag{Value: flags.Flags().Lookup("node").Value, names: []string{n.Name}}, queriesKafka: n.Kind == topology.Kafka,
 		}
-		connection, err := o.connect(ctx, io.Discard, target)
+		connection, err := o.connect(ctx, io.Discard, to)
 		if err == nil {
-			target.Servers, connection.close = connection.advertised[n.Name], sync.OnceValue(connection.close)
+			to.Servers, connection.close = connection.advertised[n.Name], sync.OnceValue(connection.close)
 		}
 		return connection, err
 	}}

@@ -15,7 +15,9 @@ import (
 	"syscall"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 
@@ -57,7 +59,7 @@ func newUISource(ctx context.Context, env cli.Env, o *uiOptions) *uiSource {
 
 func (s *uiSource) open(ctx context.Context) (webui.Target, error) {
 	if s.o.Config != "" { // prints the file's warnings once
-		if _, _, err := cli.LoadClient(s.env, "localhost:1", s.o.Config); err != nil {
+		if _, _, err := target.LoadClient(s.env.Stderr, "localhost:1", s.o.Config); err != nil {
 			return webui.Target{}, err
 		}
 	}
@@ -75,7 +77,7 @@ func (s *uiSource) open(ctx context.Context) (webui.Target, error) {
 		t.Title = fmt.Sprintf("Process %d", s.o.pid)
 	}
 	if s.o.Servers != "" {
-		seeds, err := cli.ParseBootstrap(s.o.Servers)
+		seeds, err := target.ParseBootstrap(s.o.Servers)
 		if err != nil {
 			return t, err
 		}
@@ -88,8 +90,8 @@ func (s *uiSource) open(ctx context.Context) (webui.Target, error) {
 }
 
 func linkTo(address string) *brokerLink {
-	return &brokerLink{address: address, locate: func(_ context.Context, target *cli.BootstrapOptions) (*labConnection, error) {
-		target.Servers = address
+	return &brokerLink{address: address, locate: func(_ context.Context, to *cli.BootstrapOptions) (*labConnection, error) {
+		to.Servers = address
 		return nil, nil //nolint:nilnil // there is no lab
 	}}
 }
@@ -159,14 +161,14 @@ func (s *uiSource) close() {
 }
 
 // Sample implements [webui.Source].
-func (s *uiSource) Sample(ctx context.Context) *webui.Sample {
+func (s *uiSource) Sample(ctx context.Context) *observe.Sample {
 	lost := !slices.ContainsFunc(s.probes, func(p *probe) bool { return p.name != "" && p.requests.value != nil && p.requests.err == nil })
 	s.read(ctx, slices.DeleteFunc(slices.Clone(s.probes), func(p *probe) bool { return p.name == "" && !lost }))
 	if s.o.Servers != "" {
 		s.read(ctx, s.discover())
 	}
 	s.readSubnets()
-	sample := &webui.Sample{Notes: s.notes}
+	sample := &observe.Sample{Notes: s.notes}
 	var unreachable []error
 	for _, p := range s.probes {
 		if p.name == "" {
@@ -184,7 +186,7 @@ func (s *uiSource) Sample(ctx context.Context) *webui.Sample {
 	if len(sample.Brokers) == 0 && sample.Err == nil {
 		sample.Err = errors.New("the cluster has no such broker")
 	}
-	slices.SortStableFunc(sample.Brokers, func(a, b *webui.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(sample.Brokers, func(a, b *observe.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return sample
 }
 
@@ -250,8 +252,8 @@ func (s *uiSource) move(p *probe, address string) (connect bool) {
 }
 
 // broker converts a probe's last readings.
-func (s *uiSource) broker(p *probe) *webui.Broker {
-	b := &webui.Broker{Name: p.name, ID: p.id}
+func (s *uiSource) broker(p *probe) *observe.Broker {
+	b := &observe.Broker{Name: p.name, ID: p.id}
 	r, err := p.requests.value, p.requests.err
 	switch {
 	case p.link == nil:
@@ -277,7 +279,7 @@ func (s *uiSource) broker(p *probe) *webui.Broker {
 }
 
 // noteLimits says where the limits of a Kafka process come from, or why they are unknown or old.
-func (s *uiSource) noteLimits(b *webui.Broker, p *probe, r *reading, err error) {
+func (s *uiSource) noteLimits(b *observe.Broker, p *probe, r *reading, err error) {
 	switch {
 	case p.link == nil && s.o.Servers == "":
 		b.Sources = append(b.Sources, "Limits: unknown; add --bootstrap-server to read them.")
@@ -293,6 +295,6 @@ func (s *uiSource) noteLimits(b *webui.Broker, p *probe, r *reading, err error) 
 }
 
 // Table implements [webui.Source].
-func (s *uiSource) Table(sample *webui.Sample, query url.Values) (*webui.Table, error) {
+func (s *uiSource) Table(sample *observe.Sample, query url.Values) (*webui.Table, error) {
 	return tableOf(sample, query, *s.subnets.Load())
 }

@@ -16,8 +16,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 
@@ -25,27 +26,27 @@ import (
 type tableQuery struct {
 	connectionsOptions
 
-	brokers []*webui.Broker // those selected whose connections are known
-	fields  webui.Fields    // the most that one of them has
+	brokers []*observe.Broker // those selected whose connections are known
+	fields  observe.Fields    // the most that one of them has
 	matches func(*kafkalist.Row) bool
 	notes   []string
 }
 
 // sampled is a connection of a sample.
 type sampled struct {
-	of *webui.Broker
+	of *observe.Broker
 	i  int
 }
 
 func (s sampled) row() *kafkalist.Row { return &s.of.Connections[s.i] }
 
 // SampleTable implements [webui.Source.Table] for any sample.
-func SampleTable(sample *webui.Sample, query url.Values) (*webui.Table, error) {
+func SampleTable(sample *observe.Sample, query url.Values) (*webui.Table, error) {
 	return tableOf(sample, query, nil)
 }
 
-func tableOf(sample *webui.Sample, query url.Values, subnets []labSubnet) (*webui.Table, error) {
-	if !slices.ContainsFunc(sample.Brokers, func(b *webui.Broker) bool { return b.Fields != webui.NotListed }) {
+func tableOf(sample *observe.Sample, query url.Values, subnets []labSubnet) (*webui.Table, error) {
+	if !slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool { return b.Fields != observe.NotListed }) {
 		return nil, nil //nolint:nilnil // no table; each broker says why
 	}
 	q := &tableQuery{}
@@ -69,7 +70,7 @@ func tableOf(sample *webui.Sample, query url.Values, subnets []labSubnet) (*webu
 	return t, err
 }
 
-func (q *tableQuery) parse(sample *webui.Sample, query url.Values) error {
+func (q *tableQuery) parse(sample *observe.Sample, query url.Values) error {
 	c := &cobra.Command{}
 	addListFilters(c, &q.connectionsOptions)
 	addOwnFilters(c, &q.connectionsOptions, "")
@@ -101,11 +102,11 @@ func (q *tableQuery) parse(sample *webui.Sample, query url.Values) error {
 	return err
 }
 
-func (q *tableQuery) selectBrokers(sample *webui.Sample, lists []string) error {
+func (q *tableQuery) selectBrokers(sample *observe.Sample, lists []string) error {
 	nodes := strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' })
-	is := func(b *webui.Broker, node string) bool { return node == b.Node() || node == strconv.Itoa(int(b.ID)) }
+	is := func(b *observe.Broker, node string) bool { return node == b.Node() || node == strconv.Itoa(int(b.ID)) }
 	for _, node := range nodes {
-		if !slices.ContainsFunc(sample.Brokers, func(b *webui.Broker) bool { return is(b, node) }) {
+		if !slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool { return is(b, node) }) {
 			return fmt.Errorf("--node: the page has no broker %q", node)
 		}
 	}
@@ -113,7 +114,7 @@ func (q *tableQuery) selectBrokers(sample *webui.Sample, lists []string) error {
 		switch {
 		case len(nodes) > 0 && !slices.ContainsFunc(nodes, func(node string) bool { return is(b, node) }):
 			continue
-		case b.Fields == webui.NotListed:
+		case b.Fields == observe.NotListed:
 			q.notes = append(q.notes, "The connections of "+b.Name+" are unknown and not included.")
 			continue
 		case b.Err != nil:
@@ -129,10 +130,10 @@ func (q *tableQuery) selectBrokers(sample *webui.Sample, lists []string) error {
 
 // refuseUnknown refuses what the sample cannot answer, which would otherwise match nothing.
 func (q *tableQuery) refuseUnknown(c *cobra.Command) error {
-	if q.fields < webui.BrokerFields {
-		q.kafka = &kafkaSource{agent: q.fields == webui.AgentFields, lab: q.any(func(r *kafkalist.Row) bool { return r.ConnectedSince != 0 })}
+	if q.fields < observe.BrokerFields {
+		q.kafka = &kafkaSource{agent: q.fields == observe.AgentFields, lab: q.any(func(r *kafkalist.Row) bool { return r.ConnectedSince != 0 })}
 		refuse := q.refuseUnknownFields
-		if q.fields == webui.RunFields {
+		if q.fields == observe.RunFields {
 			refuse = q.refuseUnknownInRun
 		}
 		if err := refuse(c); err != nil {
@@ -273,17 +274,17 @@ func (q *tableQuery) openCells() []uiCell[sampled] {
 		cells = append(cells, textCell("Node", "node", func(s *sampled) string { return s.of.Node() }))
 	}
 	type row = kafkalist.Row
-	text, number, named, own := textCell[sampled], numberCell[sampled], q.fields >= webui.AgentFields, q.fields == webui.BrokerFields
-	add(true, text, "Client address", "client-address", func(r *row) string { return cli.Shown(shortAddress(r.ClientAddress)) })
+	text, number, named, own := textCell[sampled], numberCell[sampled], q.fields >= observe.AgentFields, q.fields == observe.BrokerFields
+	add(true, text, "Client address", "client-address", func(r *row) string { return textfmt.Shown(shortAddress(r.ClientAddress)) })
 	add(true, number, "Port", "port", func(r *row) string { return strconv.Itoa(int(r.ClientPort)) })
 	add(!named, text, "Local address", "local-address", func(r *row) string { return shortAddress(r.LocalAddress) })
 	add(!named, number, "Local port", "local-port", func(r *row) string { return strconv.Itoa(int(r.LocalPort)) })
-	add(named, text, "Principal", "principal", func(r *row) string { return cli.Shown(r.Principal) })
-	add(q.fields >= webui.RunFields, text, "Listener", "listener", func(r *row) string { return cli.Shown(r.ListenerName) })
-	add(q.fields >= webui.RunFields, text, "Protocol", "protocol", func(r *row) string { return cli.Shown(r.SecurityProtocol) })
+	add(named, text, "Principal", "principal", func(r *row) string { return textfmt.Shown(r.Principal) })
+	add(q.fields >= observe.RunFields, text, "Listener", "listener", func(r *row) string { return textfmt.Shown(r.ListenerName) })
+	add(q.fields >= observe.RunFields, text, "Protocol", "protocol", func(r *row) string { return textfmt.Shown(r.SecurityProtocol) })
 	add(named, text, "Software", "software", func(r *row) string { return software(r.SoftwareName, r.SoftwareVersion) })
 	add(own, text, "Client ID", "client-id", func(r *row) string { return shownClientID(r.ClientID) })
-	add(named, text, "State", "state", func(r *row) string { return cli.Shown(r.State) })
+	add(named, text, "State", "state", func(r *row) string { return textfmt.Shown(r.State) })
 	add(own || q.kafka.lab, text, "Connected since", "connected-since", func(r *row) string { return since(r.ConnectedSince) })
 	for i, name := range []string{"Idle", "In", "Out"} {
 		add(true, number, name, strings.ToLower(name), func(r *row) string { return countersOf(r)[i] })
@@ -296,7 +297,7 @@ func (q *tableQuery) openCells() []uiCell[sampled] {
 func countersOf(r *kafkalist.Row) [4]string {
 	if r.Kernel == nil {
 		idle := age(time.Duration(r.IdleMillis) * time.Millisecond)
-		return [4]string{idle, byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))), cli.Unknown}
+		return [4]string{idle, byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))), textfmt.Unknown}
 	}
 	idle, in, out, rtt := (&kafkaRow{Row: *r}).counters()
 	return [4]string{idle, in, out, rtt}
@@ -304,15 +305,15 @@ func countersOf(r *kafkalist.Row) [4]string {
 
 func shownClientID(id *string) string {
 	if id == nil {
-		return cli.Unknown
+		return textfmt.Unknown
 	}
 	return shownName(*id)
 }
 
 // history returns the closed connections that match, and the broker of each.
-func (q *tableQuery) history() (*history, map[*protocol.DescribeClosedConnectionsResponseConnection]*webui.Broker) {
+func (q *tableQuery) history() (*history, map[*protocol.DescribeClosedConnectionsResponseConnection]*observe.Broker) {
 	var answers []*protocol.DescribeClosedConnectionsResponse
-	of := map[*protocol.DescribeClosedConnectionsResponseConnection]*webui.Broker{}
+	of := map[*protocol.DescribeClosedConnectionsResponseConnection]*observe.Broker{}
 	for _, b := range q.brokers {
 		if b.Closed == nil {
 			q.notes = append(q.notes, b.Name+" keeps no history of closed and refused connections.")
@@ -339,17 +340,17 @@ func (q *tableQuery) history() (*history, map[*protocol.DescribeClosedConnection
 
 func (q *tableQuery) closedTable() (*webui.Table, error) {
 	h, of := q.history()
-	broker := func(e *ended) *webui.Broker { return of[e.DescribeClosedConnectionsResponseConnection] }
+	broker := func(e *ended) *observe.Broker { return of[e.DescribeClosedConnectionsResponseConnection] }
 	slices.SortStableFunc(h.rows, func(a, b ended) int {
 		return cmp.Or(cmp.Compare(b.ClosedAt, a.ClosedAt), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	cells := []uiCell[ended]{
 		textCell("Node", "node", func(e *ended) string { return broker(e).Node() }),
-		textCell("Client address", "client-address", func(e *ended) string { return cli.Shown(shortAddress(e.ClientAddress)) }),
+		textCell("Client address", "client-address", func(e *ended) string { return textfmt.Shown(shortAddress(e.ClientAddress)) }),
 		numberCell("Port", "port", func(e *ended) string { return strconv.Itoa(int(e.ClientPort)) }),
-		textCell("Reason", "reason", func(e *ended) string { return cli.Shown(e.Reason) }),
-		textCell("Principal", "principal", func(e *ended) string { return cli.Shown(e.Principal) }),
-		textCell("Listener", "listener", func(e *ended) string { return cli.Shown(e.ListenerName) }),
+		textCell("Reason", "reason", func(e *ended) string { return textfmt.Shown(e.Reason) }),
+		textCell("Principal", "principal", func(e *ended) string { return textfmt.Shown(e.Principal) }),
+		textCell("Listener", "listener", func(e *ended) string { return textfmt.Shown(e.ListenerName) }),
 		textCell("Software", "software", func(e *ended) string { return software(e.SoftwareName, e.SoftwareVersion) }),
 		textCell("Closed at", "closed-at", func(e *ended) string { return since(e.ClosedAt) }),
 		numberCell("Lasted", "lasted", func(e *ended) string { return age(e.lifetime()) }),

@@ -8,10 +8,11 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/webui"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // The modes of DescribeKernel that count.
@@ -21,7 +22,7 @@ const (
 )
 
 // describeBroker fills in a broker that is known only through requests.
-func describeBroker(b *webui.Broker, r *reading) {
+func describeBroker(b *observe.Broker, r *reading) {
 	for i := range r.limits.Listeners {
 		b.Listeners = append(b.Listeners, r.listener(b, &r.limits.Listeners[i]))
 	}
@@ -31,7 +32,7 @@ func describeBroker(b *webui.Broker, r *reading) {
 			"and --attach for principals and software."}
 		return
 	}
-	b.Fields, b.Closed, b.Warnings = webui.BrokerFields, r.closed, append(b.Warnings, r.evictions...)
+	b.Fields, b.Closed, b.Warnings = observe.BrokerFields, r.closed, append(b.Warnings, r.evictions...)
 	b.Sources = append([]string{
 		"Broker: connections that hold a slot, exact. Waiting: in the accept queue, or held for a limit. Refused: closed before admission.",
 		kernelSource(r),
@@ -51,9 +52,9 @@ func rowOf(c *admin.Connection) kafkalist.Row {
 	return kafkalist.Row{Connection: *c, Local: at(c.LocalAddress, c.LocalPort), Remote: at(c.ClientAddress, c.ClientPort)}
 }
 
-func markOwn(b *webui.Broker, r *reading) {
+func markOwn(b *observe.Broker, r *reading) {
 	for i := range b.Connections {
-		if c := &b.Connections[i]; c.SoftwareName == cli.SoftwareName && r.own.Has(c.ClientPort) {
+		if c := &b.Connections[i]; c.SoftwareName == target.SoftwareName && r.own.Has(c.ClientPort) {
 			b.Own = append(b.Own, i)
 		}
 	}
@@ -77,14 +78,14 @@ func kernelSource(r *reading) string {
 	return text + "."
 }
 
-func (r *reading) listener(b *webui.Broker, l *protocol.DescribeLimitsResponseListener) webui.Listener {
-	name := cli.Shown(l.ListenerName)
-	row := webui.Listener{Name: name, Protocol: l.SecurityProtocol, Limit: uiLimit(r.limits, kafkalimits.MaxConnections, l.ListenerName)}
+func (r *reading) listener(b *observe.Broker, l *protocol.DescribeLimitsResponseListener) observe.Listener {
+	name := textfmt.Shown(l.ListenerName)
+	row := observe.Listener{Name: name, Protocol: l.SecurityProtocol, Limit: uiLimit(r.limits, kafkalimits.MaxConnections, l.ListenerName)}
 	if kafkalimits.FromConfigs(r.limits) {
 		return row
 	}
-	row.Broker, row.Refused = webui.Exactly(l.Connections), refusedOn(r.closed, l.ListenerName)
-	row.Waiting = webui.Count{N: l.AcceptQueue.Length + l.Throttled, Known: true, Lower: l.AcceptQueue.Exactness != protocol.ExactnessExact}
+	row.Broker, row.Refused = observe.Exactly(l.Connections), refusedOn(r.closed, l.ListenerName)
+	row.Waiting = observe.Count{N: l.AcceptQueue.Length + l.Throttled, Known: true, Lower: l.AcceptQueue.Exactness != protocol.ExactnessExact}
 	if l.Held != nil {
 		row.Waiting.N++
 	}
@@ -101,17 +102,17 @@ func (r *reading) listener(b *webui.Broker, l *protocol.DescribeLimitsResponseLi
 	if k := r.kernel; k != nil && k.Exactness != protocol.ExactnessUnknown {
 		if i := slices.IndexFunc(k.Ports, func(p protocol.DescribeKernelResponsePort) bool { return p.ListenerName == l.ListenerName }); i >= 0 {
 			g, lower := &k.Ports[i].Gauge, k.Exactness != protocol.ExactnessExact
-			row.Kernel = webui.Count{N: g.Established, Known: true, Lower: lower}
+			row.Kernel = observe.Count{N: g.Established, Known: true, Lower: lower}
 			if lower = lower || g.Unknown > 0; k.Mode == kernelFull {
-				row.TLS, row.Plaintext = webui.Count{N: g.TLS, Known: true, Lower: lower}, webui.Count{N: g.Plaintext, Known: true, Lower: lower}
+				row.TLS, row.Plaintext = observe.Count{N: g.TLS, Known: true, Lower: lower}, observe.Count{N: g.Plaintext, Known: true, Lower: lower}
 			}
 		}
 	}
 	return row
 }
 
-func refusedOn(closed *protocol.DescribeClosedConnectionsResponse, listener string) webui.Count {
-	count := webui.Count{Known: true, Lower: closed.CompleteSince != 0 && closed.CompleteSince >= closed.Time-groupWindow.Milliseconds()}
+func refusedOn(closed *protocol.DescribeClosedConnectionsResponse, listener string) observe.Count {
+	count := observe.Count{Known: true, Lower: closed.CompleteSince != 0 && closed.CompleteSince >= closed.Time-groupWindow.Milliseconds()}
 	for i := range closed.Connections {
 		if e := endedOf(closed, i); e.ListenerName == listener && e.refused() && e.recent(e.ClosedAt) {
 			count.N++
@@ -120,11 +121,11 @@ func refusedOn(closed *protocol.DescribeClosedConnectionsResponse, listener stri
 	return count
 }
 
-func uiLimit(a *protocol.DescribeLimitsResponse, name, listener string) webui.Limit {
+func uiLimit(a *protocol.DescribeLimitsResponse, name, listener string) observe.Limit {
 	if l := limitOf(a, name, listener); l != nil {
-		return webui.Limit{Name: name, Value: l.Value}
+		return observe.Limit{Name: name, Value: l.Value}
 	}
-	return webui.Limit{}
+	return observe.Limit{}
 }
 
 // fullAt names a limit with its value.
@@ -136,15 +137,15 @@ func fullAt(a *protocol.DescribeLimitsResponse, name, scope, listener string) st
 }
 
 // addTotals sums the listeners for each broker-wide limit. A sum that would only repeat a listener's row is left out.
-func addTotals(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
+func addTotals(b *observe.Broker, a *protocol.DescribeLimitsResponse) {
 	for i := range a.Listeners {
 		b.Listeners[i].Exempt = a.Listeners[i].Protected
 	}
 	for _, total := range []struct{ name, limit string }{
 		{"All listeners", kafkalimits.MaxConnections}, {"TLS listeners", kafkalimits.MaxSSLConnections},
 	} {
-		zero, members := webui.Exactly(0), 0
-		sum := webui.Listener{
+		zero, members := observe.Exactly(0), 0
+		sum := observe.Listener{
 			Name: total.name, Limit: uiLimit(a, total.limit, ""), Broker: zero, Kernel: zero, TLS: zero, Plaintext: zero, Waiting: zero, Refused: zero,
 		}
 		for i := range a.Listeners {
@@ -162,18 +163,18 @@ func addTotals(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
 	}
 }
 
-func reached(l *webui.Listener) bool {
+func reached(l *observe.Listener) bool {
 	open := cmp.Or(l.Broker, l.Kernel)
 	return open.Known && l.Limit.Name != "" && open.N >= l.Limit.Value
 }
 
 // describeKafka fills in a broker from a listing of its process. r has its limits, and may be nil.
-func describeKafka(b *webui.Broker, listing *kafkalist.Result, r *reading) {
-	b.Fields, b.Connections = webui.SocketFields, listing.Rows
+func describeKafka(b *observe.Broker, listing *kafkalist.Result, r *reading) {
+	b.Fields, b.Connections = observe.SocketFields, listing.Rows
 	b.Sources = []string{"Kernel: sockets that the process has accepted. Waiting: in the accept queue; --attach adds the sockets that Kafka holds " +
 		"for a limit, and its own count. Kafka keeps no record of refused connections."}
 	if listing.Agent {
-		b.Fields = webui.AgentFields
+		b.Fields = observe.AgentFields
 		b.Sources = []string{"Broker: channels, read by the agent. Kernel: sockets that the process has accepted. " +
 			"Waiting: in the accept queue, or accepted but without a channel. Kafka keeps no record of refused connections."}
 	}
@@ -181,14 +182,14 @@ func describeKafka(b *webui.Broker, listing *kafkalist.Result, r *reading) {
 	if r != nil && r.limits != nil {
 		for i := range r.limits.Listeners {
 			l := &r.limits.Listeners[i]
-			row := webui.Listener{}
+			row := observe.Listener{}
 			same := func(at kafkalist.Listener) bool {
 				return int32(at.Address.Port()) == l.Port && (at.Name == "" || at.Name == l.ListenerName)
 			}
 			if k := slices.IndexFunc(rest, same); k >= 0 && !slices.ContainsFunc(rest[k+1:], same) {
 				row, rest = kafkaListener(listing, &rest[k]), slices.Delete(slices.Clone(rest), k, k+1)
 			}
-			row.Name, row.Protocol = cli.Shown(l.ListenerName), l.SecurityProtocol
+			row.Name, row.Protocol = textfmt.Shown(l.ListenerName), l.SecurityProtocol
 			row.Limit = uiLimit(r.limits, kafkalimits.MaxConnections, l.ListenerName)
 			b.Listeners = append(b.Listeners, row)
 		}
@@ -207,7 +208,7 @@ func describeKafka(b *webui.Broker, listing *kafkalist.Result, r *reading) {
 }
 
 // markFull derives from the counts which of Kafka's listeners are full. Kafka does not say.
-func markFull(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
+func markFull(b *observe.Broker, a *protocol.DescribeLimitsResponse) {
 	for i := range a.Listeners {
 		switch l := &b.Listeners[i]; {
 		case reached(l):
@@ -218,10 +219,10 @@ func markFull(b *webui.Broker, a *protocol.DescribeLimitsResponse) {
 	}
 }
 
-func kafkaListener(listing *kafkalist.Result, l *kafkalist.Listener) webui.Listener {
-	row := webui.Listener{
-		Name: cli.Shown(cmp.Or(l.Name, "port "+strconv.Itoa(int(l.Address.Port())))), Protocol: l.Protocol, Kernel: webui.Exactly(int64(l.Connections)),
-		Waiting: webui.Count{N: int64(l.Queue), Known: true, Lower: !listing.Agent || listing.Incomplete},
+func kafkaListener(listing *kafkalist.Result, l *kafkalist.Listener) observe.Listener {
+	row := observe.Listener{
+		Name: textfmt.Shown(cmp.Or(l.Name, "port "+strconv.Itoa(int(l.Address.Port())))), Protocol: l.Protocol, Kernel: observe.Exactly(int64(l.Connections)),
+		Waiting: observe.Count{N: int64(l.Queue), Known: true, Lower: !listing.Agent || listing.Incomplete},
 	}
 	if l.Name == "" && !l.Address.Addr().IsUnspecified() {
 		row.Name = l.Address.String()
@@ -229,7 +230,7 @@ func kafkaListener(listing *kafkalist.Result, l *kafkalist.Listener) webui.Liste
 	if !listing.Agent {
 		return row
 	}
-	row.Broker = webui.Count{Known: true, Lower: listing.Incomplete}
+	row.Broker = observe.Count{Known: true, Lower: listing.Incomplete}
 	for i := range listing.Rows {
 		switch c := &listing.Rows[i]; {
 		case c.Local.Port() != l.Address.Port() || !l.Address.Addr().IsUnspecified() && c.Local.Addr() != l.Address.Addr():

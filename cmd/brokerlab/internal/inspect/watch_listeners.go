@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // listenersHelp describes the table of [listenerScreen].
@@ -42,8 +42,8 @@ func (s *listenerScreen) write(text *strings.Builder, answers []*protocol.Descri
 			limit := tightestLimit(a, l)
 			state := listenerState(l, limit)
 			row := []string{
-				strconv.Itoa(int(a.NodeID)), cli.Shown(l.ListenerName), countText(l.Connections), limitUsage(limit), waitingText(a, l),
-				cli.AtMost(overflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
+				strconv.Itoa(int(a.NodeID)), textfmt.Shown(l.ListenerName), countText(l.Connections), limitUsage(limit), waitingText(a, l),
+				textfmt.AtMost(overflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
 			}
 			if state == stateFull || state == stateRate {
 				blocked = append(blocked, row)
@@ -62,7 +62,7 @@ func writeScreenTable(text *strings.Builder, rows [][]string, flexible ...int) e
 		return nil
 	}
 	text.WriteByte('\n')
-	return cli.PrintTable(text, rows, flexible...)
+	return textfmt.PrintTable(text, rows, flexible...)
 }
 
 func (s *listenerScreen) record(answers []*protocol.DescribeLimitsResponse) {
@@ -128,7 +128,7 @@ func limitUsage(limit *protocol.DescribeLimitsResponseLimit) string {
 	if limit == nil {
 		return "unlimited"
 	}
-	scope := cli.Shown(limit.Scope)
+	scope := textfmt.Shown(limit.Scope)
 	if limit.Name == kafkalimits.MaxSSLConnections {
 		scope = "TLS"
 	}
@@ -150,7 +150,7 @@ func listenerState(l *protocol.DescribeLimitsResponseListener, limit *protocol.D
 	case l.Next.Outcome == protocol.NextAdmitted:
 		return "admits"
 	}
-	return cli.Unknown
+	return textfmt.Unknown
 }
 
 // waitingText counts the clients that wait at a listener. It is a lower bound if a part is not known, or if the accept queue is full,
@@ -163,7 +163,7 @@ func waitingText(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsR
 	}
 	switch {
 	case q.Exactness == protocol.ExactnessUnknown && waiting == 0:
-		return cli.Unknown
+		return textfmt.Unknown
 	case q.Exactness != protocol.ExactnessExact, q.Length > q.Backlog, kafkalimits.FromConfigs(a):
 		return "≥" + strconv.FormatInt(waiting, 10)
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // maxHostWarnings is how many hosts are named one by one.
@@ -16,7 +18,7 @@ const maxHostWarnings = 20
 
 // HostWarnings returns warnings about the hosts of ACLs that would match no client on a cluster; name is how they refer to the
 // cluster. It asks for the cluster's Kafka version only if there is a CIDR host, or a host for which one might be advised.
-func HostWarnings(ctx context.Context, cl *cli.Cluster, name string, acls []acl.Binding) (warnings []string, err error) {
+func HostWarnings(ctx context.Context, cl *target.Cluster, name string, acls []acl.Binding) (warnings []string, err error) {
 	spelling := misspelledHosts(acls, false)
 	if len(spelling) == 0 && acl.CountCIDR(acls) == 0 {
 		return nil, nil
@@ -63,13 +65,13 @@ func misspelledHosts(acls []acl.Binding, noCIDRAdvice bool) []string {
 		warnings = append(warnings, text)
 	}
 	if more := len(warnings) - maxHostWarnings; more > 0 {
-		return append(warnings[:maxHostWarnings], fmt.Sprintf(`and %s: "brokerlab acls lint" lists all`, cli.Plural(more, "more host")))
+		return append(warnings[:maxHostWarnings], fmt.Sprintf(`and %s: "brokerlab acls lint" lists all`, textfmt.Plural(more, "more host")))
 	}
 	return warnings
 }
 
 // warnOfHosts prints the [HostWarnings] of the ACLs that --add has stored. If the check fails, the command still succeeds.
-func (o *aclsOptions) warnOfHosts(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
+func (o *aclsOptions) warnOfHosts(ctx context.Context, env cli.Env, cl *target.Cluster, rules []aclRules) error {
 	var acls []acl.Binding
 	for _, r := range rules {
 		acls = append(acls, r.entries...)
@@ -79,7 +81,7 @@ func (o *aclsOptions) warnOfHosts(ctx context.Context, env cli.Env, cl *cli.Clus
 		warnings = append(misspelledHosts(acls, false), "could not check whether the cluster supports CIDR hosts: "+err.Error())
 	}
 	for _, text := range warnings {
-		if err := cli.PrintHanging(env.Stderr, "warning: ", cli.Shown(text)); err != nil {
+		if err := textfmt.PrintHanging(env.Stderr, "warning: ", textfmt.Shown(text)); err != nil {
 			return err
 		}
 	}

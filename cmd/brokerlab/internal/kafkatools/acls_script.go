@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // aclsOptions are the flags of kafka-acls.sh (AclCommand.java) and the format of the list, which is brokerlab's own.
@@ -366,7 +367,7 @@ func entryLines(entries []acl.Binding) string {
 	return strings.Join(lines, "\n")
 }
 
-func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
+func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *target.Cluster, rules []aclRules) error {
 	for _, r := range rules {
 		present, err := ACLs(cl).Describe(ctx, r.resource.Filter())
 		if err != nil {
@@ -396,7 +397,7 @@ func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *cli.Cluster, 
 	return o.warnOfHosts(ctx, env, cl, rules)
 }
 
-func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *cli.Cluster, rules []aclRules) error {
+func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *target.Cluster, rules []aclRules) error {
 	answers := bufio.NewReader(env.Stdin)
 	for _, r := range rules {
 		filter := "`" + resourceText(r.resource) + "`"
@@ -434,7 +435,7 @@ type ACLRow struct {
 	Permission   string `json:"permissionType"`
 }
 
-func (o *aclsOptions) runList(ctx context.Context, env cli.Env, cl *cli.Cluster, resources []acl.Pattern) error {
+func (o *aclsOptions) runList(ctx context.Context, env cli.Env, cl *target.Cluster, resources []acl.Pattern) error {
 	filters := []acl.Filter{acl.AnyFilter()}
 	if len(resources) > 0 {
 		filters = nil
@@ -501,10 +502,10 @@ func printACLs(w io.Writer, all []acl.Binding) error {
 }
 
 // ACLs returns the ACL client of a cluster. Its requests have the cluster's timeout, and go to the controllers if those were named.
-func ACLs(cl *cli.Cluster) admin.ACLClient { return admin.ACLs(requestor{cl}) }
+func ACLs(cl *target.Cluster) admin.ACLClient { return admin.ACLs(requestor{cl}) }
 
-type requestor struct{ cl *cli.Cluster }
+type requestor struct{ cl *target.Cluster }
 
 func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return cli.Ask[kmsg.Response](ctx, r.cl, req)
+	return target.Ask[kmsg.Response](ctx, r.cl, req)
 }

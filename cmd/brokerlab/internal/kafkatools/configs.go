@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // Entity types of kafka-configs.sh.
@@ -142,7 +143,7 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 	}
 	types, names, err := o.check(c)
 	if err == nil {
-		var cl *cli.Cluster
+		var cl *target.Cluster
 		if cl, err = o.Open(env); err == nil {
 			err = o.do(c.Context(), env, cl, types, names)
 			cl.Kgo.Close()
@@ -161,7 +162,7 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 	return toolError(env, text)
 }
 
-func (o *configsOptions) do(ctx context.Context, env cli.Env, cl *cli.Cluster, types, names []string) error {
+func (o *configsOptions) do(ctx context.Context, env cli.Env, cl *target.Cluster, types, names []string) error {
 	if o.describe {
 		return o.runDescribe(ctx, env, cl, types, names)
 	}

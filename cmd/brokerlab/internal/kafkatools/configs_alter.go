@@ -17,6 +17,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // scramIterations is what a SCRAM credential gets when none are given, and what it must have at least.
@@ -31,7 +33,7 @@ func (o *configsOptions) toSet(env cli.Env) (map[string]string, error) {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
 		for _, w := range p.Warnings {
-			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
+			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
 		}
 		maps.Copy(set, p.Map())
 	}
@@ -83,7 +85,7 @@ func outsideBrackets(text string, sep byte) string {
 }
 
 // alterEntity sets and unsets configs of one entity, or of a user's client.
-func alterEntity(ctx context.Context, cl *cli.Cluster, types, names []string, set map[string]string, unset []string) error {
+func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	switch kind := types[0]; kind {
 	case typeUsers, typeClients:
 		return alterUserOrClient(ctx, cl, types, names, set, unset)
@@ -135,7 +137,7 @@ func scramMechanism(name string) kadm.ScramMechanism {
 // alterUserOrClient alters quotas, or the SCRAM credentials of a user, never both.
 //
 //nolint:revive,staticcheck // ST1005: Kafka's texts
-func alterUserOrClient(ctx context.Context, cl *cli.Cluster, types, names []string, set map[string]string, unset []string) error {
+func alterUserOrClient(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	adding := slices.Sorted(maps.Keys(set))
 	client := types[0] == typeClients || len(types) == 2
 	what, who, known := "quota and SCRAM credential", typeUsers, func(name string) bool { return isQuota(name) || isSCRAM(name) }
@@ -161,7 +163,7 @@ func alterUserOrClient(ctx context.Context, cl *cli.Cluster, types, names []stri
 	return alterQuotas(ctx, cl, types, names, set, unset)
 }
 
-func alterSCRAM(ctx context.Context, cl *cli.Cluster, user string, set map[string]string, unset []string) error {
+func alterSCRAM(ctx context.Context, cl *target.Cluster, user string, set map[string]string, unset []string) error {
 	var deletes []kadm.DeleteSCRAM
 	for _, name := range unset {
 		deletes = append(deletes, kadm.DeleteSCRAM{User: user, Mechanism: scramMechanism(name)})
@@ -230,7 +232,7 @@ func quotaType(kind string) string {
 	}
 }
 
-func alterQuotas(ctx context.Context, cl *cli.Cluster, types, names []string, set map[string]string, unset []string) error {
+func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	present, err := describeQuotas(ctx, cl, types, names)
 	if err != nil {
 		return err
@@ -265,7 +267,7 @@ func alterQuotas(ctx context.Context, cl *cli.Cluster, types, names []string, se
 	}
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Entries = append(req.Entries, entry)
-	resp, err := cli.Ask[*kmsg.AlterClientQuotasResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.AlterClientQuotasResponse](ctx, cl, req)
 	if err != nil {
 		return err
 	}
@@ -293,7 +295,7 @@ func resourceType(kind string) kmsg.ConfigResourceType {
 	}
 }
 
-func alterResource(ctx context.Context, cl *cli.Cluster, kind, name string, set map[string]string, unset []string) error {
+func alterResource(ctx context.Context, cl *target.Cluster, kind, name string, set map[string]string, unset []string) error {
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = resourceType(kind), name
 	for _, key := range unset {
@@ -308,7 +310,7 @@ func alterResource(ctx context.Context, cl *cli.Cluster, kind, name string, set 
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, resource)
-	resp, err := cli.Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.IncrementalAlterConfigsResponse](ctx, cl, req)
 	if err != nil {
 		return err
 	}

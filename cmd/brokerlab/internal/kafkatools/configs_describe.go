@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // configRow is a config in the JSON of --describe.
@@ -46,7 +47,7 @@ type scramRow struct {
 	Iterations int32 `json:"iterations"`
 }
 
-func (o *configsOptions) runDescribe(ctx context.Context, env cli.Env, cl *cli.Cluster, types, names []string) error {
+func (o *configsOptions) runDescribe(ctx context.Context, env cli.Env, cl *target.Cluster, types, names []string) error {
 	switch types[0] {
 	case typeUsers, typeClients, typeIPs:
 		return o.describeQuotaEntities(ctx, env, cl, types, names)
@@ -72,7 +73,7 @@ func (o *configsOptions) runDescribe(ctx context.Context, env cli.Env, cl *cli.C
 }
 
 // printEntities describes entities of one type, one after another.
-func (o *configsOptions) printEntities(ctx context.Context, env cli.Env, cl *cli.Cluster, kind string, entities []string) error {
+func (o *configsOptions) printEntities(ctx context.Context, env cli.Env, cl *target.Cluster, kind string, entities []string) error {
 	rows := []configRow{}
 	for _, name := range entities {
 		if o.format != cli.FormatJSON {
@@ -122,7 +123,7 @@ func (o *configsOptions) printHead(env cli.Env, kind, name string) error {
 }
 
 // isMissing tells whether there is no entity of that name. With --all Kafka does not look, and lets the broker say so.
-func (o *configsOptions) isMissing(ctx context.Context, cl *cli.Cluster, kind, name string) (bool, error) {
+func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, kind, name string) (bool, error) {
 	if kind == typeTopics {
 		if err := checkTopicName(name); err != nil {
 			return false, err
@@ -153,12 +154,12 @@ func checkTopicName(name string) error {
 }
 
 // listEntities are the names of what there is of a kind; of brokers, when all are to be described, the default as well.
-func listEntities(ctx context.Context, cl *cli.Cluster, kind string, all bool) ([]string, error) {
+func listEntities(ctx context.Context, cl *target.Cluster, kind string, all bool) ([]string, error) {
 	var names []string
 	resources := func(code int8, optional bool) error {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = []int8{code}
-		resp, err := cli.Ask[*kmsg.ListConfigResourcesResponse](ctx, cl, req)
+		resp, err := target.Ask[*kmsg.ListConfigResourcesResponse](ctx, cl, req)
 		if err == nil {
 			err = javaError(resp.ErrorCode, nil)
 		}
@@ -204,12 +205,12 @@ func listEntities(ctx context.Context, cl *cli.Cluster, kind string, all bool) (
 }
 
 // listNodes are the ids of the brokers, or of the controllers when those are asked.
-func listNodes(ctx context.Context, cl *cli.Cluster) ([]string, error) {
+func listNodes(ctx context.Context, cl *target.Cluster) ([]string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if cl.Controllers {
 		req.EndpointType = 2
 	}
-	resp, err := cli.Ask[*kmsg.DescribeClusterResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.DescribeClusterResponse](ctx, cl, req)
 	if err == nil {
 		err = javaError(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -225,12 +226,12 @@ func listNodes(ctx context.Context, cl *cli.Cluster) ([]string, error) {
 }
 
 // describeResource asks for the configs of one resource, in order of name; dynamic alone when asked so, which loggers are never.
-func describeResource(ctx context.Context, cl *cli.Cluster, kind, name string, dynamic bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+func describeResource(ctx context.Context, cl *target.Cluster, kind, name string, dynamic bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = resourceType(kind), name
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources, req.IncludeSynonyms = append(req.Resources, resource), true
-	resp, err := cli.Ask[*kmsg.DescribeConfigsResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.DescribeConfigsResponse](ctx, cl, req)
 	if err != nil {
 		return nil, err
 	}
@@ -306,7 +307,7 @@ func newConfigRow(kind, name string, c kmsg.DescribeConfigsResponseResourceConfi
 }
 
 // describeQuotas asks for the quotas of exactly the entities that types and names say; a type without a name is all of it.
-func describeQuotas(ctx context.Context, cl *cli.Cluster, types, names []string) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
+func describeQuotas(ctx context.Context, cl *target.Cluster, types, names []string) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	if len(names) > len(types) {
 		return nil, errors.New("More entity names specified than entity types") //nolint:staticcheck // ST1005: Kafka's text
 	}
@@ -325,7 +326,7 @@ func describeQuotas(ctx context.Context, cl *cli.Cluster, types, names []string)
 		}
 		req.Components = append(req.Components, part)
 	}
-	resp, err := cli.Ask[*kmsg.DescribeClientQuotasResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.DescribeClientQuotasResponse](ctx, cl, req)
 	if err == nil {
 		err = javaError(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -357,7 +358,7 @@ func quotaEntity(e kmsg.DescribeClientQuotasResponseEntry) string {
 	return strings.Join(parts, ", ")
 }
 
-func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env, cl *cli.Cluster, types, names []string) error {
+func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env, cl *target.Cluster, types, names []string) error {
 	entries, err := describeQuotas(ctx, cl, types, names)
 	if err != nil {
 		return err
@@ -395,14 +396,14 @@ func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env,
 }
 
 // describeSCRAM prints the credentials of the users named, or of all, or adds them to rows.
-func (o *configsOptions) describeSCRAM(ctx context.Context, env cli.Env, cl *cli.Cluster, names []string, rows []quotaRow) ([]quotaRow, error) {
+func (o *configsOptions) describeSCRAM(ctx context.Context, env cli.Env, cl *target.Cluster, names []string, rows []quotaRow) ([]quotaRow, error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	for _, name := range names {
 		u := kmsg.NewDescribeUserSCRAMCredentialsRequestUser()
 		u.Name = name
 		req.Users = append(req.Users, u)
 	}
-	resp, err := cli.Ask[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, cl, req)
 	if err == nil {
 		err = javaError(resp.ErrorCode, resp.ErrorMessage)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // NewFeatures is kafka-features.sh (FeatureCommand.java) under brokerlab's name.
@@ -102,7 +103,7 @@ type featuresOptions struct {
 }
 
 // runFeatures runs f with a client of the cluster that the command line names.
-func (o *featuresOptions) runFeatures(c *cobra.Command, env cli.Env, f func(context.Context, *cli.Cluster) error) error {
+func (o *featuresOptions) runFeatures(c *cobra.Command, env cli.Env, f func(context.Context, *target.Cluster) error) error {
 	given := c.Flags().Changed
 	switch {
 	case given("bootstrap-server") && given("bootstrap-controller"):
@@ -134,7 +135,7 @@ func newFeaturesDescribe(env cli.Env, o *featuresOptions) *cobra.Command {
 		Example: "  kafka-features.sh describe --bootstrap-server localhost:9092",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.runFeatures(c, env, func(ctx context.Context, cl *cli.Cluster) error {
+			return o.runFeatures(c, env, func(ctx context.Context, cl *target.Cluster) error {
 				return describeFeatures(ctx, env, cl, o.node, c.Flags().Changed("node-id"), o.format)
 			})
 		},
@@ -153,9 +154,9 @@ type featureRow struct {
 	Epoch     *int64 `json:"epoch"`
 }
 
-func describeFeatures(ctx context.Context, env cli.Env, cl *cli.Cluster, node int32, one bool, as cli.Format) error {
+func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node int32, one bool, as cli.Format) error {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = cli.SoftwareName, cli.SoftwareVersion
+	req.ClientSoftwareName, req.ClientSoftwareVersion = target.SoftwareName, target.SoftwareVersion
 	var resp *kmsg.ApiVersionsResponse
 	var err error
 	if one && !cl.Controllers {
@@ -167,7 +168,7 @@ func describeFeatures(ctx context.Context, env cli.Env, cl *cli.Cluster, node in
 			return err
 		})
 	} else {
-		resp, err = cli.Ask[*kmsg.ApiVersionsResponse](ctx, cl, req)
+		resp, err = target.Ask[*kmsg.ApiVersionsResponse](ctx, cl, req)
 	}
 	if err == nil {
 		err = javaError(resp.ErrorCode, nil)
@@ -233,7 +234,7 @@ func newFeaturesUpdate(env cli.Env, o *featuresOptions, verb string) *cobra.Comm
 		Example: "  kafka-features.sh " + verb + " --bootstrap-server localhost:9092 \\\n    --dry-run --feature metadata.version=33",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.runFeatures(c, env, func(ctx context.Context, cl *cli.Cluster) error { return o.update(ctx, env, cl, verb) })
+			return o.runFeatures(c, env, func(ctx context.Context, cl *target.Cluster) error { return o.update(ctx, env, cl, verb) })
 		},
 	}
 	if verb == "disable" {
@@ -320,14 +321,14 @@ func (o *featuresOptions) updates(env cli.Env, verb string) ([]kmsg.UpdateFeatur
 	return all, nil
 }
 
-func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *cli.Cluster, verb string) error {
+func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cluster, verb string) error {
 	updates, err := o.updates(env, verb)
 	if err != nil {
 		return err
 	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.FeatureUpdates, req.ValidateOnly = updates, o.dryRun
-	resp, err := cli.Ask[*kmsg.UpdateFeaturesResponse](ctx, cl, req)
+	resp, err := target.Ask[*kmsg.UpdateFeaturesResponse](ctx, cl, req)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -89,7 +91,7 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 	}
 	if err == nil {
 		if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
-			return &cli.ExitError{Code: 1, Err: fmt.Errorf("%s of %d not as expected", cli.Plural(n, "decision"), len(run.Results))}
+			return &cli.ExitError{Code: 1, Err: fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results))}
 		}
 		err = run.Inconclusive()
 	}
@@ -194,7 +196,7 @@ func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *r
 }
 
 func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *reproduce.Book, tell func(done, of int)) ([]reproduce.Result, error) {
-	seeds, config, err := cli.LoadClient(env, o.servers, o.config)
+	seeds, config, err := target.LoadClient(env.Stderr, o.servers, o.config)
 	if err != nil {
 		return nil, err
 	}

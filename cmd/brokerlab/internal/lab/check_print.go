@@ -64,7 +64,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 			parts = append(parts, fmt.Sprintf("%d %s", n[p.outcome], p.text))
 		}
 	}
-	fmt.Fprintf(text, "\n%s in %.1f s: %s\n%s on %s\n", cli.Plural(len(run.Results), "decision"), time.Since(run.Started).Seconds(),
+	fmt.Fprintf(text, "\n%s in %.1f s: %s\n%s on %s\n", textfmt.Plural(len(run.Results), "decision"), time.Since(run.Started).Seconds(),
 		strings.Join(parts, ", "), run.Coverage, run.Target)
 	if o.folder != "" {
 		fmt.Fprintf(text, "report: %s\n", filepath.Join(o.folder, report.HTMLFile))
@@ -76,7 +76,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 }
 
 // hang writes users' text after a lead, wrapped. The writer keeps any error.
-func hang(w io.Writer, lead, text string) { _ = cli.PrintHanging(w, lead, cli.Shown(text)) }
+func hang(w io.Writer, lead, text string) { _ = textfmt.PrintHanging(w, lead, textfmt.Shown(text)) }
 
 func addNotes(w io.Writer, notes []string) {
 	for _, note := range notes {
@@ -126,7 +126,7 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 		if failures > most {
 			continue
 		}
-		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, cli.Shown(r.String()))
+		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, textfmt.Shown(r.String()))
 		hang(w, "  ", fmt.Sprintf("expected %s, seen %s: %s", r.Expected, cmp.Or(r.Seen, "nothing"), r.Why))
 		hang(w, "  ", "decided by "+r.Rule)
 	}
@@ -154,16 +154,16 @@ func addResults(w io.Writer, results []reproduce.Result) {
 		}
 		if h != head {
 			head = h
-			fmt.Fprintf(w, "\n%s\n", textfmt.Truncate(cli.Shown(h), cli.SummaryWidth))
+			fmt.Fprintf(w, "\n%s\n", textfmt.Truncate(textfmt.Shown(h), cli.SummaryWidth))
 			fmt.Fprintf(w, "  %-*s %-*s %-8s %-8s %s\n", resourceWidth, "RESOURCE", operationWidth, "OPERATION", "EXPECTED", "SEEN", "DECIDED BY")
 		}
 		rule := r.Rule
 		if r.Outcome == reproduce.Unproven {
 			rule = "unproven: " + r.Why
 		}
-		resource := textfmt.Pad(textfmt.Truncate(cli.Shown(r.Resource), resourceWidth), resourceWidth)
+		resource := textfmt.Pad(textfmt.Truncate(textfmt.Shown(r.Resource), resourceWidth), resourceWidth)
 		line := fmt.Sprintf("%s %s %-*s %-8s %-8s %s", mark[r.Outcome], resource, operationWidth, r.Operation,
-			r.Expected, cmp.Or(r.Seen, "–"), cli.Shown(rule))
+			r.Expected, cmp.Or(r.Seen, "–"), textfmt.Shown(rule))
 		fmt.Fprintln(w, textfmt.Truncate(line, cli.SummaryWidth))
 	}
 }

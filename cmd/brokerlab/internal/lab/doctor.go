@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernel"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -122,18 +123,18 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 		if !f.Works {
 			state = "missing"
 		}
-		for i, line := range strings.Split(cli.Fold(f.For, servesWidth), "\n") {
+		for i, line := range strings.Split(textfmt.Fold(f.For, servesWidth), "\n") {
 			if i > 0 {
 				f.Feature, state = "", ""
 			}
 			rows = append(rows, []string{f.Feature, state, line})
 		}
 	}
-	cli.Columns(&text, rows, 0)
+	textfmt.Columns(&text, rows, 0)
 	for _, f := range d.Features {
 		if !f.Works {
 			fmt.Fprintf(&text, "\n%s\n  %s\n",
-				cli.Fold(f.Feature+": "+f.Missing, cli.HelpWidth), strings.ReplaceAll(cli.Fold(f.Get, cli.HelpWidth-2), "\n", "\n  "))
+				textfmt.Fold(f.Feature+": "+f.Missing, textfmt.HelpWidth), strings.ReplaceAll(textfmt.Fold(f.Get, textfmt.HelpWidth-2), "\n", "\n  "))
 		}
 	}
 	fmt.Fprintf(&text, "\nConnections are counted here by: %s\n", countedBy()[d.Accounting])

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
@@ -132,7 +133,7 @@ func kafkaList(env cli.Env, f cli.Format) error {
 		rows = append(rows, []string{h.Version, h.Folder})
 	}
 	var b strings.Builder
-	cli.Columns(&b, rows, 0)
+	textfmt.Columns(&b, rows, 0)
 	_, err = io.WriteString(env.Stdout, b.String())
 	return err
 }

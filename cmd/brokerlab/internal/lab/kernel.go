@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // NewKernel returns the command brokerlab kernel.
@@ -296,7 +297,7 @@ func runKernelShow(ctx context.Context, env cli.Env, o *kernelOptions) error {
 	if o.listener != "" && asked == nil && !slices.ContainsFunc(counts, func(c KernelCounts) bool { return len(c.Report.Ports) > 0 }) {
 		return errors.Join(cli.Usage(fmt.Sprintf("--listener: no broker has a listener %q", o.listener)), c.close())
 	}
-	if len(counts) > 0 || asked != nil && !cli.Nobody(asked) { // those of the brokers that answered are shown beside the errors of the others
+	if len(counts) > 0 || asked != nil && !target.Nobody(asked) { // those of the brokers that answered are shown beside the errors of the others
 		if o.format == cli.FormatJSON {
 			err = cli.PrintJSON(env.Stdout, withMissing(counts, asked))
 		} else {

@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -21,7 +21,7 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, err
 	}
-	lab, err := OpenLab(o.lab)
+	lab, err := target.OpenLab(o.lab)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		if !n.Serves() || len(o.nodes) > 0 && !slices.Contains(o.nodes, n.Name) {
 			continue
 		}
-		client, err := WatchNode(lab, n)
+		client, err := target.WatchNode(lab, n)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
 		}
@@ -50,32 +50,6 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		return nil, fmt.Errorf("lab %s has no broker", lab.Name())
 	}
 	return &counting{all.ask, all.close}, nil
-}
-
-// WatchNode asks a lab's owner for the counts of a node.
-func WatchNode(lab *netlab.Lab, n *netlab.Node) (*kernelsource.Client, error) {
-	ns, err := n.Netns()
-	if err != nil {
-		return nil, err
-	}
-	return watchThere(lab.KernelSocket(), ns.Path(), n.Ports)
-}
-
-// watchThere asks for the counts of ports in the network namespace that is bound at path.
-func watchThere(socket, path string, ports []uint16) (*kernelsource.Client, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()                             //nolint:errcheck // the client has its own
-	client, err := kernelsource.Dial(socket, file) // it bounds itself
-	if err != nil {
-		return nil, err
-	}
-	if err := client.Watch(ports); err != nil {
-		return nil, errors.Join(err, client.Close())
-	}
-	return client, nil
 }
 
 // nodeCounting is a node and whoever knows its counts.

@@ -16,6 +16,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // prepare leaves the asked listener only, and adds sources up by prefix.
@@ -66,7 +68,7 @@ func (o *kernelOptions) printAgain(w *cli.Watching, counts []KernelCounts, asked
 
 // failedCounts is the JSON document of a sample that no broker answered.
 func failedCounts(asked error) any {
-	if cli.Nobody(asked) {
+	if target.Nobody(asked) {
 		return []KernelCounts{{Time: time.Now(), Error: asked.Error()}}
 	}
 	return withMissing(nil, asked)
@@ -145,7 +147,7 @@ func printCounts(w io.Writer, counts []KernelCounts, most int) error {
 		if c.Name != "" {
 			source = fmt.Sprintf("node %s: %s", c.Name, source)
 		}
-		text.WriteString(cli.Fold(source, cli.HelpWidth) + "\n")
+		text.WriteString(textfmt.Fold(source, textfmt.HelpWidth) + "\n")
 		addPorts(&text, &c.Report)
 		addListeners(&text, c)
 		addPrefixes(&text, c, most)
@@ -228,9 +230,9 @@ func addPorts(text *strings.Builder, r *broker.KernelReport) {
 		})
 		gone = append(gone, []string{"all", "", n.number(int64(g.Opened)), n.number(int64(g.Closed)), n.number(int64(in)), n.number(int64(out)), "", "", "", ""})
 	}
-	cli.Columns(text, now, cli.AlignRight)
+	textfmt.Columns(text, now, textfmt.AlignRight)
 	text.WriteByte('\n')
-	cli.Columns(text, gone, cli.AlignRight)
+	textfmt.Columns(text, gone, textfmt.AlignRight)
 }
 
 func addPrefixes(text *strings.Builder, c *KernelCounts, most int) {
@@ -246,7 +248,7 @@ func addPrefixes(text *strings.Builder, c *KernelCounts, most int) {
 		rows = append(rows, []string{p.Prefix.String(), portOf(p, c.Report.Ports), n.number(p.Count)})
 	}
 	text.WriteByte('\n')
-	cli.Columns(text, rows, 0)
+	textfmt.Columns(text, rows, 0)
 	if rest := len(c.Prefixes) - len(shown); rest > 0 {
 		fmt.Fprintf(text, "… and %d more prefixes (--sources 0 prints all)\n", rest)
 	}

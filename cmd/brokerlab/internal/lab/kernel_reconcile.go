@@ -21,6 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/reconcile"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -117,7 +118,7 @@ func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []
 		return nil, err
 	}
 	defer source.Close() //nolint:errcheck // it only counted
-	o.cluster.Options = func(config *admin.ClientConfig) []kgo.Opt {
+	o.cluster.More = func(config *admin.ClientConfig) []kgo.Opt {
 		dial := connbench.Dial(kernelsource.Dialer(o.pid))
 		if config.Security.TLS != nil {
 			dial = dial.TLS(config.Security.TLS)
@@ -146,7 +147,7 @@ func printReconciled(w io.Writer, results []reconcile.Broker) error {
 			fmt.Fprintf(&text, ": %s", r.Why)
 		}
 		text.WriteByte('\n')
-		cli.Columns(&text, reconcileRows(r), cli.AlignRight)
+		textfmt.Columns(&text, reconcileRows(r), textfmt.AlignRight)
 		addLone(&text, r)
 	}
 	_, err := io.WriteString(w, text.String())

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // drawCounts shows one sample in a terminal. The tables of kernel show fit for one broker; several brokers share a shorter table,
@@ -48,11 +49,11 @@ func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 		for j := range c.Report.Ports {
 			p := &c.Report.Ports[j]
 			row := []string{
-				node, cli.Shown(listenerName(p)), n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Served), n.full(p.ServedMax),
-				n.plain(p.AcceptQueue), n.plain(p.Backlog), cli.AtMost(n.plain(p.Overflows)),
+				node, textfmt.Shown(listenerName(p)), n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Served), n.full(p.ServedMax),
+				n.plain(p.AcceptQueue), n.plain(p.Backlog), textfmt.AtMost(n.plain(p.Overflows)),
 			}
 			if !c.listens(p) {
-				row = append(row[:slices.Index(header[0], "QUEUE")], cli.Unknown, "closed", cli.Unknown)
+				row = append(row[:slices.Index(header[0], "QUEUE")], textfmt.Unknown, "closed", textfmt.Unknown)
 				closed = append(closed, strconv.Itoa(int(p.Port)))
 			}
 			if p.AcceptQueue > 0 {
@@ -67,8 +68,8 @@ func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 		}
 	}
 	for _, note := range slices.Sorted(maps.Keys(notes)) {
-		text.WriteString(cli.Fold(strings.Join(notes[note], ", ")+": "+note, cli.HelpWidth) + "\n")
+		text.WriteString(textfmt.Fold(strings.Join(notes[note], ", ")+": "+note, textfmt.HelpWidth) + "\n")
 	}
 	text.WriteByte('\n')
-	return cli.PrintTable(text, slices.Concat(header, queued, others), 0, 1)
+	return textfmt.PrintTable(text, slices.Concat(header, queued, others), 0, 1)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -15,7 +16,7 @@ import (
 func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	warnings, err := labconfig.Check(lab)
 	for _, w := range append(lab.NameWarnings(), warnings...) {
-		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
+		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
 	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -44,7 +45,7 @@ func newBetween(env cli.Env, verb string, c *cobra.Command, done string, do func
 		if err != nil {
 			return err
 		}
-		lab, err := OpenLab(name)
+		lab, err := target.OpenLab(name)
 		if err != nil {
 			return err
 		}

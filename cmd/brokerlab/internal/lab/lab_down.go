@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -53,7 +54,7 @@ func labDown(ctx context.Context, env cli.Env, args []string, all bool) error {
 	if all {
 		names, err = netlab.List(netlab.Options{})
 	} else {
-		names[0], err = labName(args[0])
+		names[0], err = target.LabName(args[0])
 	}
 	if err != nil {
 		return err

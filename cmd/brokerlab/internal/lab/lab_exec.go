@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -45,7 +46,7 @@ func splitExec(args []string) (where, program []string) {
 		}
 	}
 	names, err := netlab.List(netlab.Options{})
-	if err == nil && len(names) == 1 && args[0] != names[0] && !isFile(args[0]) {
+	if err == nil && len(names) == 1 && args[0] != names[0] && !target.IsFile(args[0]) {
 		return args[:1], args[1:]
 	}
 	n := min(2, len(args))
@@ -67,7 +68,7 @@ func labExec(env cli.Env, where, program []string) error {
 	if len(where) != 2 || len(program) == 0 {
 		return &cli.ExitError{Code: 126, Err: errors.New("want a lab, a node or subnet, then -- and a command")}
 	}
-	lab, err := OpenLab(where[0])
+	lab, err := target.OpenLab(where[0])
 	if err != nil {
 		return &cli.ExitError{Code: 126, Err: err}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -77,8 +78,8 @@ last example. A browser opens the SVG file; -Tpng writes a PNG instead. brokerla
 
 // topologyOf is the lab that arg means: a file's, or that of a lab that is up.
 func topologyOf(arg string) (*topology.Lab, error) {
-	if !isFile(arg) {
-		lab, err := OpenLab(arg)
+	if !target.IsFile(arg) {
+		lab, err := target.OpenLab(arg)
 		if err != nil {
 			return nil, err
 		}

@@ -187,11 +187,11 @@ func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 	addNotes(&text, setup.Notes)
 	total := len(setup.Rules) + len(setup.Omitted)
 	if len(setup.Gaps) > 0 {
-		fmt.Fprintf(&text, "%d of %s cannot be exercised:\n", len(setup.Gaps), cli.Plural(total, "ACL"))
+		fmt.Fprintf(&text, "%d of %s cannot be exercised:\n", len(setup.Gaps), textfmt.Plural(total, "ACL"))
 		addGaps(&text, setup.Gaps, briefly, "brokerlab check --details lists all")
 	}
 	for _, f := range files[1:] {
-		fmt.Fprintf(&text, "wrote %s\n", cli.Shown(o.path(f)))
+		fmt.Fprintf(&text, "wrote %s\n", textfmt.Shown(o.path(f)))
 	}
 	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil || o.output == "" {
 		return err
@@ -204,7 +204,7 @@ func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 		decisions += len(setup.Expect[i].Cells)
 	}
 	_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s, %s, %d decisions to check\n\nCheck them:  brokerlab check %s\n", o.output, setup.Name,
-		cli.Plural(total, "ACL"), cli.Plural(len(setup.Users), "user"), cli.Plural(len(setup.Subnets), "subnet"), decisions, shellPath(o.output))
+		textfmt.Plural(total, "ACL"), textfmt.Plural(len(setup.Users), "user"), textfmt.Plural(len(setup.Subnets), "subnet"), decisions, shellPath(o.output))
 	return err
 }
 

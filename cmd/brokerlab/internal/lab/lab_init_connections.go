@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
@@ -22,7 +23,7 @@ func (o *labInitOptions) planReplay(env cli.Env, p *cli.Progress, source reprodu
 	if o.population.Snapshot, err = snapshot.Read(o.connections, env.Stdin); err != nil {
 		return nil, err
 	}
-	p.Set("planning clients for " + cli.Plural(len(o.population.Snapshot.Connections), "connection"))
+	p.Set("planning clients for " + textfmt.Plural(len(o.population.Snapshot.Connections), "connection"))
 	version, warning := o.population.Snapshot.Version(loaded.Version)
 	if warning != "" && acl.CountCIDR(source.Rules) > 0 {
 		loaded.Warnings = append(loaded.Warnings, warning)
@@ -33,8 +34,8 @@ func (o *labInitOptions) planReplay(env cli.Env, p *cli.Progress, source reprodu
 // printReplay sums up the scenario that was written.
 func (o *labInitOptions) printReplay(w io.Writer, s *reproduce.Setup) error {
 	text := fmt.Sprintf("%s: %d of %s, as %s in %s, on %s\n\nReplay a restart:  brokerlab run %s\n", o.output, s.Replay.Clients,
-		cli.Plural(len(o.population.Snapshot.Connections), "connection"), cli.Plural(s.Replay.Groups(), "client group"),
-		cli.Plural(len(s.Subnets), "subnet"), cli.Plural(s.Replay.Brokers(), "broker"), shellPath(o.output))
+		textfmt.Plural(len(o.population.Snapshot.Connections), "connection"), textfmt.Plural(s.Replay.Groups(), "client group"),
+		textfmt.Plural(len(s.Subnets), "subnet"), textfmt.Plural(s.Replay.Brokers(), "broker"), shellPath(o.output))
 	if s.Replay.Release != "" {
 		text += fmt.Sprintf("On Apache Kafka:   brokerlab run %s --target kafka:%s\n", shellPath(o.output), s.Replay.Release)
 	}

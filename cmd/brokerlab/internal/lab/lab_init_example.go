@@ -34,7 +34,7 @@ func listExamples(w io.Writer, f cli.Format) error {
 	var b strings.Builder
 	b.WriteString(textfmt.Pad("EXAMPLE", width) + "SHOWS\n")
 	for i := range all {
-		b.WriteString(textfmt.Wrap(all[i].Summary, textfmt.Pad(all[i].Name, width), strings.Repeat(" ", width), cli.HelpWidth) + "\n")
+		b.WriteString(textfmt.Wrap(all[i].Summary, textfmt.Pad(all[i].Name, width), strings.Repeat(" ", width), textfmt.HelpWidth) + "\n")
 	}
 	_, err = io.WriteString(w, b.String())
 	return err

@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -50,11 +52,11 @@ func labInspect(ctx context.Context, env cli.Env, args []string, o labInspectOpt
 		return err
 	}
 	if !o.all {
-		lab, err := OpenLab(args[0])
+		lab, err := target.OpenLab(args[0])
 		if err != nil {
 			return err
 		}
-		st, err := Inspect(ctx, lab)
+		st, err := target.Inspect(ctx, lab)
 		if err != nil {
 			return err
 		}
@@ -71,13 +73,6 @@ func labInspect(ctx context.Context, env cli.Env, args []string, o labInspectOpt
 		return cli.PrintJSON(env.Stdout, all)
 	}
 	return printAll(env.Stdout, all)
-}
-
-// Inspect asks the owner, which answers at once or is in trouble.
-func Inspect(ctx context.Context, lab *netlab.Lab) (*netlab.Status, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, fmt.Errorf("the owner process of lab %s does not respond", lab.Name()))
-	defer cancel()
-	return lab.Inspect(ctx)
 }
 
 func printStatus(w io.Writer, st *netlab.Status, wide bool) error {
@@ -213,7 +208,7 @@ func printSubnets(b *strings.Builder, st *netlab.Status, wide bool) {
 func section(b *strings.Builder, rows [][]string) {
 	if len(rows) > 1 {
 		b.WriteString("\n")
-		cli.Columns(b, rows, 0)
+		textfmt.Columns(b, rows, 0)
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -113,8 +115,8 @@ func openLinks(args []string) (*netlab.Lab, *netlab.Subnet, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	lab, err := OpenLab(name)
-	if errors.Is(err, netlab.ErrNoLab) && len(args) == 1 && !isFile(name) {
+	lab, err := target.OpenLab(name)
+	if errors.Is(err, netlab.ErrNoLab) && len(args) == 1 && !target.IsFile(name) {
 		if only, several := onlyLab(nil); several == nil {
 			return openLinks([]string{only, name})
 		}
@@ -142,7 +144,7 @@ func printLinks(w io.Writer, links []netlab.LinkStatus) error {
 		overloaded += l.Overloaded()
 	}
 	var b strings.Builder
-	cli.Columns(&b, settings, 0)
+	textfmt.Columns(&b, settings, 0)
 	section(&b, packets)
 	if overloaded > 0 {
 		fmt.Fprintf(&b, "\nPackets dropped for lack of CPU time or queue space, in addition to the configured loss: %d\n", overloaded)

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -60,7 +62,7 @@ func labList(ctx context.Context, env cli.Env, f cli.Format) error {
 			labs[i].Subnets = append(labs[i].Subnets, st.Subnets[j].Name)
 		}
 		if !st.Since.IsZero() {
-			labs[i].Since = cli.Timestamp(st.Since.UnixMilli())
+			labs[i].Since = textfmt.Timestamp(st.Since.UnixMilli())
 		}
 	}
 	return cli.PrintJSON(env.Stdout, labs)
@@ -79,7 +81,7 @@ func inspectAll(ctx context.Context) ([]*netlab.Status, error) {
 			all = append(all, &netlab.Status{Name: name, State: netlab.LabOwnerless, Error: err.Error()})
 			continue
 		}
-		st, err := Inspect(ctx, lab)
+		st, err := target.Inspect(ctx, lab)
 		if err != nil {
 			return nil, err
 		}
@@ -97,15 +99,15 @@ func printAll(w io.Writer, all []*netlab.Status) error {
 	rows := [][]string{{"LAB", "STATE", "NODES", "SUBNETS", "SINCE"}}
 	const nodes = 2 // the column that is cut where the table is too wide
 	for _, st := range all {
-		since := cli.Unknown
+		since := textfmt.Unknown
 		if !st.Since.IsZero() {
 			since = st.Since.Format(time.DateTime)
 		}
 		rows = append(rows, []string{
-			st.Name, st.State, cmp.Or(strings.Join(nodeNames(st), " "), cli.Unknown), strconv.Itoa(len(st.Subnets)), since,
+			st.Name, st.State, cmp.Or(strings.Join(nodeNames(st), " "), textfmt.Unknown), strconv.Itoa(len(st.Subnets)), since,
 		})
 	}
-	return cli.PrintTable(w, rows, nodes)
+	return textfmt.PrintTable(w, rows, nodes)
 }
 
 func nodeNames(st *netlab.Status) []string {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
@@ -128,7 +129,7 @@ func openNode(args []string) (*netlab.Lab, *netlab.Node, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	lab, err := OpenLab(name)
+	lab, err := target.OpenLab(name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -146,7 +147,7 @@ func onlyLab(args []string) (string, error) {
 		return "", err
 	}
 	if len(names) != 1 {
-		return "", errors.New("name the lab" + upLabs())
+		return "", errors.New("name the lab" + target.UpLabs())
 	}
 	return names[0], nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -84,7 +85,7 @@ func watchOthers(socket string, nodes []netlab.KernelNode) (watched, error) {
 		if n.Kind == topology.Broker {
 			continue
 		}
-		client, err := watchThere(socket, n.Netns.Path(), n.Ports)
+		client, err := target.WatchThere(socket, n.Netns.Path(), n.Ports)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
 		}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -17,7 +17,7 @@ import (
 const pasteTopic = "test"
 
 // pasteWidth leaves room in a terminal for what is put before and behind a command that goes on in the next line.
-const pasteWidth = cli.HelpWidth - len("    ") - len(" \\")
+const pasteWidth = textfmt.HelpWidth - len("    ") - len(" \\")
 
 // paste is one way to reach brokers: the prefix that puts a command there, and what it needs to know.
 type paste struct {
@@ -109,10 +109,10 @@ func printPastes(b *strings.Builder, st *netlab.Status, wide bool) {
 		}
 		if len(p.others) > 0 {
 			text := "to another cluster: -b " + strings.Join(p.others, ", or -b ")
-			b.WriteString("  # " + strings.ReplaceAll(cli.Fold(text, pasteWidth), "\n", "\n  # ") + "\n")
+			b.WriteString("  # " + strings.ReplaceAll(textfmt.Fold(text, pasteWidth), "\n", "\n  # ") + "\n")
 		}
 		for _, c := range p.commands() {
-			b.WriteString("  " + strings.ReplaceAll(cli.Fold(c, pasteWidth), "\n", " \\\n    ") + "\n")
+			b.WriteString("  " + strings.ReplaceAll(textfmt.Fold(c, pasteWidth), "\n", " \\\n    ") + "\n")
 		}
 	}
 	if len(shown) < len(all) {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
@@ -107,7 +108,7 @@ func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 		addresses += len(st.Subnets[i].Prefixes)
 	}
 	fmt.Fprintf(&b, "Lab %s is up: %s, %s with %s.\nIts files are below %s\n", st.Name,
-		cli.Plural(len(st.Nodes), "node"), cli.Plural(len(st.Subnets), "subnet"), cli.Plural(addresses, "prefix"), st.Folder)
+		textfmt.Plural(len(st.Nodes), "node"), textfmt.Plural(len(st.Subnets), "subnet"), textfmt.Plural(addresses, "prefix"), st.Folder)
 	for _, s := range st.Skipped {
 		fmt.Fprintf(&b, "  without %s %s: %s\n", s.Name, s.What, s.Why)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -38,7 +39,7 @@ Exit status: 0 if the file is valid, 2 if it is not.`,
 			if f == cli.FormatJSON {
 				return cli.PrintJSON(env.Stdout, lab)
 			}
-			_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s\n", args[0], lab.Name, cli.Plural(len(lab.Nodes), "node"), cli.Plural(len(lab.Subnets), "subnet"))
+			_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s\n", args[0], lab.Name, textfmt.Plural(len(lab.Nodes), "node"), textfmt.Plural(len(lab.Subnets), "subnet"))
 			return err
 		},
 	}

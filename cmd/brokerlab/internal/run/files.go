@@ -146,7 +146,7 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 			for _, w := range s.Warnings {
 				if !slices.Contains(warned, w) {
 					warned = append(warned, w)
-					_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", cli.Shown(w))
+					_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -28,14 +29,14 @@ func (p *stepPrinter) Began(r *scenariofile.Result) {
 		_, _ = fmt.Fprintln(p.out)
 	}
 	p.began = true
-	_ = cli.PrintHanging(p.out, "", r.Title()+" on "+cmp.Or(r.Target, "a lab without brokers"))
+	_ = textfmt.PrintHanging(p.out, "", r.Title()+" on "+cmp.Or(r.Target, "a lab without brokers"))
 }
 
 func (p *stepPrinter) Progress(text string) {
 	if p.progress == nil {
 		p.progress = cli.NewProgress(p.status)
 	}
-	p.progress.Set(cli.Shorten(cli.Shown(text), cli.SummaryWidth-1))
+	p.progress.Set(textfmt.Truncate(textfmt.Shown(text), cli.SummaryWidth-1))
 }
 
 func (p *stepPrinter) pause() {
@@ -47,16 +48,16 @@ func (p *stepPrinter) pause() {
 
 func (p *stepPrinter) StepEnded(s *scenariofile.StepResult) {
 	p.pause()
-	_ = cli.PrintHanging(p.out, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, cli.Shown(s.Name), s.Seconds))
+	_ = textfmt.PrintHanging(p.out, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, textfmt.Shown(s.Name), s.Seconds))
 	rows := make([][]string, len(s.Checks))
 	for i := range s.Checks {
 		c := &s.Checks[i]
 		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
 	}
-	_ = cli.PrintTable(p.out, rows, 3)
+	_ = textfmt.PrintTable(p.out, rows, 3)
 	if s.Outcome == scenariofile.Passed {
 		for _, note := range s.Notes {
-			_ = cli.PrintHanging(p.out, "    ", note)
+			_ = textfmt.PrintHanging(p.out, "    ", note)
 		}
 	}
 }
@@ -69,7 +70,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	var text strings.Builder
 	for _, t := range summary.Comparisons {
 		text.WriteString("\n" + t.Name + "\n")
-		_ = cli.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
+		_ = textfmt.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
 	}
 	counts, unchecked := map[scenariofile.Outcome]int{}, 0
 	for _, result := range summary.Scenarios {
@@ -78,7 +79,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		if result.Outcome == scenariofile.Passed {
 			continue
 		}
-		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), cli.Shown(result.Title()))
+		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Shown(result.Title()))
 		for line := range strings.Lines(report.Clean(result.Message)) {
 			text.WriteString("  " + strings.TrimRight(line, "\n") + "\n")
 		}
@@ -93,9 +94,9 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			parts = append(parts, fmt.Sprintf("%d %s", counts[outcome], strings.ToUpper(string(outcome))))
 		}
 	}
-	fmt.Fprintf(&text, "\n%s in %.0f s: %s (seed %d)\n", cli.Plural(len(summary.Scenarios), "scenario"), r.Seconds, strings.Join(parts, ", "), r.Seed)
+	fmt.Fprintf(&text, "\n%s in %.0f s: %s (seed %d)\n", textfmt.Plural(len(summary.Scenarios), "scenario"), r.Seconds, strings.Join(parts, ", "), r.Seed)
 	if unchecked > 0 {
-		fmt.Fprintf(&text, "not checked: %s without evidence (marked ?)\n", cli.Plural(unchecked, "condition"))
+		fmt.Fprintf(&text, "not checked: %s without evidence (marked ?)\n", textfmt.Plural(unchecked, "condition"))
 	}
 	if o.folder != "" {
 		text.WriteString("report: " + filepath.Join(o.folder, report.HTMLFile) + "\n")
@@ -107,7 +108,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 // addPointers says what did not run, and where to look further.
 func addPointers(text *strings.Builder, result *scenariofile.Result) {
 	if left := result.StepsInFile - len(result.Steps); left > 0 {
-		fmt.Fprintf(text, "  %s did not run\n", cli.Plural(left, "step"))
+		fmt.Fprintf(text, "  %s did not run\n", textfmt.Plural(left, "step"))
 	}
 	if result.Evidence != "" {
 		text.WriteString("  logs and client records: " + result.Evidence + "\n")

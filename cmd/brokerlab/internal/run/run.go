@@ -293,7 +293,7 @@ func printPromises(w io.Writer, promises []runner.Promise) error {
 		if why != "" {
 			text.WriteString("\n" + textfmt.Wrap("Skipped: "+why, "", "", cli.SummaryWidth) + "\n")
 		}
-		cli.Columns(&text, rows[why], 0)
+		textfmt.Columns(&text, rows[why], 0)
 	}
 	_, err := io.WriteString(w, text.String())
 	return err

@@ -41,7 +41,7 @@ func printSummary(w io.Writer, r *report.Report) error {
 	if r.Scaled() {
 		settings += fmt.Sprintf(", scale %g", r.Scale)
 	}
-	fmt.Fprintf(&text, "\n%s in %.0f s: %s (%s)\n", cli.Plural(r.Totals.Specs, "spec"), r.Seconds, strings.Join(parts, ", "), settings)
+	fmt.Fprintf(&text, "\n%s in %.0f s: %s (%s)\n", textfmt.Plural(r.Totals.Specs, "spec"), r.Seconds, strings.Join(parts, ", "), settings)
 	for _, note := range r.Notes {
 		text.WriteString(textfmt.Wrap(note, "", "", cli.SummaryWidth) + "\n")
 	}
@@ -86,7 +86,7 @@ func addSuites(text *strings.Builder, r *report.Report) {
 		})
 	}
 	text.WriteByte('\n')
-	cli.Columns(text, rows, 0)
+	textfmt.Columns(text, rows, 0)
 }
 
 // addUnchecked writes what passed specs could not check.
@@ -100,7 +100,7 @@ func addUnchecked(text *strings.Builder, r *report.Report) {
 		}
 	}
 	for _, what := range slices.Sorted(maps.Keys(specs)) {
-		text.WriteString(textfmt.Truncate("Not checked in "+cli.Plural(specs[what], "passed spec")+": "+what, cli.SummaryWidth) + "\n")
+		text.WriteString(textfmt.Truncate("Not checked in "+textfmt.Plural(specs[what], "passed spec")+": "+what, cli.SummaryWidth) + "\n")
 	}
 }
 
@@ -118,7 +118,7 @@ func addSkipped(text *strings.Builder, r *report.Report) {
 	}
 	for _, why := range slices.Sorted(maps.Keys(names)) {
 		if r.Totals.Skipped > skippedNamed {
-			text.WriteString(textfmt.Truncate("  "+cli.Plural(len(names[why]), "spec")+": "+why, cli.SummaryWidth) + "\n")
+			text.WriteString(textfmt.Truncate("  "+textfmt.Plural(len(names[why]), "spec")+": "+why, cli.SummaryWidth) + "\n")
 			continue
 		}
 		for _, name := range names[why] {

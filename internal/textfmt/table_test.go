@@ -1,10 +1,8 @@
-package cli
+package textfmt
 
 import (
 	"strings"
 	"testing"
-
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func TestTablesAlignByDisplayWidth(t *testing.T) {
@@ -26,7 +24,7 @@ func TestOnlyFlexibleColumnsAreTruncated(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("注", TableWidth)
 	var cut, whole strings.Builder
-	if err := PrintTable(&cut, [][]string{{long, "end"}}, 0); err != nil || textfmt.Width(cut.String()) != TableWidth || !strings.HasSuffix(cut.String(), "…  end\n") {
+	if err := PrintTable(&cut, [][]string{{long, "end"}}, 0); err != nil || Width(cut.String()) != TableWidth || !strings.HasSuffix(cut.String(), "…  end\n") {
 		t.Errorf("PrintTable with a flexible column = %q, %v, want %d columns", &cut, err, TableWidth)
 	}
 	if err := PrintTable(&whole, [][]string{{long, "end"}}); err != nil || whole.String() != long+"  end\n" {

@@ -1,12 +1,10 @@
-package cli
+package textfmt
 
 import (
 	"cmp"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // TableWidth is the number of terminal columns that [PrintTable] fits a table into.
@@ -52,7 +50,7 @@ func columnWidths(rows [][]string) []int {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			widths[i] = max(widths[i], textfmt.Width(cell))
+			widths[i] = max(widths[i], Width(cell))
 		}
 	}
 	return widths
@@ -62,10 +60,10 @@ func writeRows(text *strings.Builder, rows [][]string, widths []int, right bool)
 	for _, row := range rows {
 		var line strings.Builder
 		for i, cell := range row {
-			width := textfmt.Width(cell)
+			width := Width(cell)
 			if width > widths[i] {
-				cell = textfmt.Truncate(cell, widths[i])
-				width = textfmt.Width(cell)
+				cell = Truncate(cell, widths[i])
+				width = Width(cell)
 			}
 			padding := strings.Repeat(" ", widths[i]+columnGap-width)
 			if right {

@@ -1,0 +1,90 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// LabName is the name of the lab that arg means: a lab file's, or arg itself.
+func LabName(arg string) (string, error) {
+	if !IsFile(arg) {
+		return arg, nil
+	}
+	lab, err := topology.Load(arg)
+	if err != nil {
+		return "", err
+	}
+	return lab.Name, nil
+}
+
+// IsFile tells a lab file from a lab's name, which has neither dots nor slashes.
+func IsFile(arg string) bool {
+	if strings.ContainsAny(arg, "./") {
+		return true
+	}
+	info, err := os.Stat(arg)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// OpenLab opens the lab that arg means.
+func OpenLab(arg string) (*netlab.Lab, error) {
+	name, err := LabName(arg)
+	if err != nil {
+		return nil, err
+	}
+	lab, err := netlab.Open(name, netlab.Options{})
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", err, UpLabs())
+	}
+	return lab, nil
+}
+
+// UpLabs says what labs there are, for an error about one that is not.
+func UpLabs() string {
+	names, err := netlab.List(netlab.Options{})
+	if err != nil || len(names) == 0 {
+		return " (no lab is up)"
+	}
+	return " (labs that are up: " + strings.Join(names, ", ") + ")"
+}
+
+// Inspect asks the owner, which answers at once or is in trouble.
+func Inspect(ctx context.Context, lab *netlab.Lab) (*netlab.Status, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, fmt.Errorf("the owner process of lab %s does not respond", lab.Name()))
+	defer cancel()
+	return lab.Inspect(ctx)
+}
+
+// WatchNode asks a lab's owner for the counts of a node.
+func WatchNode(lab *netlab.Lab, n *netlab.Node) (*kernelsource.Client, error) {
+	ns, err := n.Netns()
+	if err != nil {
+		return nil, err
+	}
+	return WatchThere(lab.KernelSocket(), ns.Path(), n.Ports)
+}
+
+// WatchThere asks for the counts of ports in the network namespace that is bound at path.
+func WatchThere(socket, path string, ports []uint16) (*kernelsource.Client, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()                             //nolint:errcheck // the client has its own
+	client, err := kernelsource.Dial(socket, file) // it bounds itself
+	if err != nil {
+		return nil, err
+	}
+	if err := client.Watch(ports); err != nil {
+		return nil, errors.Join(err, client.Close())
+	}
+	return client, nil
+}

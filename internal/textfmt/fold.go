@@ -1,0 +1,49 @@
+package textfmt
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// Fold breaks the lines of each paragraph anew, none longer than width. Paragraphs are set apart by an empty line. One that is indented is a
+// table, and stays as it is; one that begins with "- " is a list, each of whose items begins a line.
+func Fold(text string, width int) string {
+	const bullet = "- "
+	paragraphs := strings.Split(strings.TrimSpace(text), "\n\n")
+	for i, p := range paragraphs {
+		switch {
+		case strings.HasPrefix(p, "  "):
+		case strings.HasPrefix(p, bullet):
+			items := strings.Split(p[len(bullet):], "\n"+bullet)
+			for j, item := range items {
+				items[j] = Wrap(oneLine(item), bullet, "  ", width)
+			}
+			paragraphs[i] = strings.Join(items, "\n")
+		default:
+			paragraphs[i] = Wrap(oneLine(p), "", "", width)
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// PrintHanging prints lead and then text, wrapped to [HelpWidth] columns and indented by the width of lead. A word that is longer
+// than a line is split.
+func PrintHanging(w io.Writer, lead, text string) error {
+	indent := Width(lead)
+	room := max(HelpWidth-indent, 20)
+	var words []string
+	for word := range strings.FieldsSeq(text) {
+		for part := range slices.Chunk([]rune(word), room) {
+			words = append(words, string(part))
+		}
+	}
+	_, err := fmt.Fprintln(w, Wrap(strings.Join(words, " "), lead, strings.Repeat(" ", indent), indent+room))
+	return err
+}
+
+// HelpWidth is how many columns --help and docs/commands.md have.
+const HelpWidth = 100
