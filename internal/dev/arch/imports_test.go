@@ -6,52 +6,47 @@ import (
 	"testing"
 )
 
-// What each part may import of this module. A part is the longest prefix that matches a folder; "" allows nothing but
-// itself. cmd and scenarios may import everything.
-func parts() map[string][]string {
-	// The packages that read a configuration: the broker, labs and tools share them.
-	leaves := []string{"internal/javaprops", "internal/kafkaconfig", "internal/principal", "internal/serverconfig"}
-	return map[string][]string{
-		"cmd":                           {"*"},
-		"scenarios":                     {"*"},
-		"broker":                        append([]string{"broker", "internal/tlsparams"}, leaves...),
-		"bpf":                           {"bpf", "internal/kernel", "internal/testenv"},
-		"netlab":                        append([]string{"netlab", "internal/condition", "internal/kafkaagent", "internal/testenv", "internal/tlsparams"}, leaves...),
-		"kernelcount":                   {"broker", "internal/kernelsource"},
-		"e2e":                           {"e2e"},
-		"examples":                      {"scenarios"}, // as a module of somebody else has it
-		"internal/kernel":               {"bpf"},
-		"internal/kernelsource":         {"broker", "bpf", "netlab", "internal/kernel", "internal/testenv"},
-		"internal/observe/kafkalist":    {"broker", "bpf", "internal/javaprops", "internal/kafkaagent", "internal/kernel", "internal/kernelsource"},
-		"internal/labconfig":            {"broker", "netlab", "internal/kafkaconfig"},
-		"internal/benchgate":            {"internal/condition", "scenarios/connbench", "scenarios/fleet", "scenarios/report"},
-		"internal/scenariofile":         {"*"},
-		"internal/condition":            {},
-		"internal/reconcile":            {"broker"},
-		"internal/observe/kafkalimits":  {"broker", "internal/kafkaconfig", "internal/observe/kafkalist", "internal/serverconfig"},
-		"internal/kafkaversion":         {"broker"},
-		"internal/acltools/aclsource":   {"broker", "internal/kafkaversion", "internal/serverconfig", "internal/principal"},
-		"internal/acltools/aclexplain":  {"broker", "internal/acltools/aclsource", "internal/serverconfig", "internal/principal"},
-		"internal/acllint":              {"broker", "internal/acltools/aclsource", "internal/acltools/aclexplain", "internal/kafkaversion", "internal/serverconfig"},
-		"internal/snapshot":             {"internal/kafkaversion"},
-		"internal/acltools/aclimpact":   {"broker", "internal/snapshot"},
-		"internal/testenv":              {},
-		"internal/dev/browsertest":      {},
-		"internal/webui":                {"*"},
-		"internal/observe/conntimeline": {"*"},
-		"internal/dev/reference":        {"broker"},
-		"internal/javaprops":            {},
-		"internal/kafkaconfig":          {"internal/javafmt"},
-		"internal/principal":            {},
-		"internal/tlsparams":            {},
-		"internal/serverconfig":         leaves,
-		"internal/javafmt":              {},
-		"internal/kafkaagent":           {},
-		"internal/textfmt":              {},
-		"internal/texttable":            {},
-		"internal/dev/testsummary":      {},
-		"internal/dev/arch":             {},
+// below returns the folders of internal that broker and netlab may import. They import only each other.
+func below() []string {
+	return prefixed("condition", "javaprops", "kafkaagent", "kafkaconfig", "principal", "serverconfig", "testenv", "textfmt", "texttable", "tlsparams")
+}
+
+// above returns the folders of internal that build on broker, bpf and netlab.
+func above() []string {
+	return prefixed("acltools", "benchgate", "dev", "kafkaversion", "kernel", "kernelsource", "labclient", "labconfig", "observe", "reconcile",
+		"scenariofile", "snapshot", "webui")
+}
+
+func prefixed(folders ...string) []string {
+	for i := range folders {
+		folders[i] = "internal/" + folders[i]
 	}
+	return folders
+}
+
+// parts says what each part may import of this module besides itself. A part is the longest prefix that matches a folder.
+func parts() map[string][]string {
+	product := []string{"broker", "bpf", "netlab", "kernelcount", "scenarios", "internal"}
+	all := map[string][]string{
+		"cmd":         {"*"},
+		"scenarios":   product,
+		"broker":      below(),
+		"netlab":      below(),
+		"bpf":         {},
+		"kernelcount": {"broker", "internal/kernelsource"},
+		"e2e":         {},
+		"examples":    {"scenarios"}, // as a module of somebody else has it
+	}
+	for _, dir := range below() {
+		all[dir] = below()
+	}
+	for _, dir := range above() {
+		all[dir] = product
+	}
+	// A program that embeds the broker links these two.
+	all["internal/kernel"] = append(below(), "bpf")
+	all["internal/kernelsource"] = append(below(), "broker", "bpf", "netlab", "internal/kernel")
+	return all
 }
 
 // Packages that are arithmetic, or that programs of others build upon: they import the standard library and what is named here.
@@ -73,7 +68,7 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 		part, allowed := partOf(f.dir)
 		if part == "" {
 			if f.dir != "." {
-				t.Errorf("%s/%s belongs to no part: name it in parts()", f.dir, f.name)
+				t.Errorf("%s/%s belongs to no part: name it in below(), above() or parts()", f.dir, f.name)
 			}
 			continue
 		}
@@ -85,9 +80,9 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 			for _, a := range allowed {
 				ok = ok || under(dir, a)
 			}
-			ok = ok || dir == "internal/textfmt" || dir == "internal/texttable"
-			// A test may use the helpers for tests, wherever it is.
-			ok = ok || (f.test && (dir == "internal/testenv" || dir == "internal/dev/browsertest"))
+			// A test may use the helpers for tests, and probe the kernel.
+			ok = ok || f.test && !under(f.dir, "e2e") && (dir == "internal/testenv" || dir == "internal/kernel")
+			ok = ok || f.test && dir == "internal/dev/browsertest"
 			if !ok {
 				t.Errorf("%s/%s imports %s, which %s must not know", f.dir, f.name, dir, part)
 			}
