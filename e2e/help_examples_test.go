@@ -23,15 +23,15 @@ func notPasted() map[string]string {
 		"brokerlab engine":               "brokers before it; guide-cluster.md",
 		"brokerlab fleet":                "workers; distributed.md",
 		"brokerlab kafka":                "Maven; guide-kafka.md",
-		"brokerlab kernel":               "a lab; guide-kernel.md",
+		"brokerlab kernel":               "a lab; inspect.md",
 		"brokerlab lab":                  "a lab; guide-lab.md",
 		"brokerlab run":                  "minutes; guide-suites.md",
-		"brokerlab ui":                   "an interrupt; guide-ui.md",
-		"brokerlab bench":                "minutes; benchmark-limits.md",
-		"brokerlab limits":               "connections that wait; guide-limits.md",
-		"brokerlab connections timeline": "somebody whose connection it is; guide-limits.md",
+		"brokerlab ui":                   "an interrupt; walkthroughs/live-page.md",
+		"brokerlab bench":                "minutes; benchmark.md",
+		"brokerlab limits":               "connections that wait; walkthroughs/waiting-clients.md",
+		"brokerlab connections timeline": "somebody whose connection it is; walkthroughs/waiting-clients.md",
 		"brokerlab doctor":               "a kernel that has everything, and one that has not",
-		"brokerlab connections close":    "somebody to close; guide-limits.md",
+		"brokerlab connections close":    "somebody to close; walkthroughs/waiting-clients.md",
 	}
 }
 

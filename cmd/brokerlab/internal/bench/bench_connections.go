@@ -69,12 +69,12 @@ when it only delays clients. A shortage of ports or file descriptors on the clie
 does not settle the cause, the verdict is "undetermined" and lists the candidates.
 
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
-clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark-limits.md.
+clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark.md.
 
 --compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
 waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
-kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or .max. See docs/benchmark-ci.md.
+kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or .max. See docs/ci.md.
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
