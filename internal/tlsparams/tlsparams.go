@@ -1,5 +1,5 @@
-// Package tlsparams names the TLS key types and key exchanges that lab files, flags and benchmark results share, and recognises a TLS
-// port by its response to plaintext.
+// Package tlsparams names the TLS key types and key exchanges that lab files, flags and benchmark results share. It also runs a
+// client's handshake, and recognises a TLS port by its response to plaintext.
 package tlsparams
 
 import (

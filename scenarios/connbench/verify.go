@@ -18,37 +18,16 @@ import (
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 // TLS is d with TLS on top; config's ServerName, unless set, is the host that is dialed.
-func (d Dial) TLS(config *tls.Config) Dial {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := d.handshake(ctx, network, address, address, config)
-		if err != nil {
-			return nil, err
-		}
-		return c, nil
-	}
-}
-
-func (d Dial) handshake(ctx context.Context, network, address, name string, config *tls.Config) (*tls.Conn, error) {
-	raw, err := d(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	host, _, err := net.SplitHostPort(name)
-	if err != nil && config.ServerName == "" {
-		return nil, errors.Join(err, raw.Close())
-	}
-	c := tls.Client(raw, tlsparams.ForHost(config, host))
-	if err := c.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", name, err), raw.Close())
-	}
-	return c, nil
-}
+func (d Dial) TLS(config *tls.Config) Dial { return tlsparams.Over(d, config) }
 
 // Verify connects to name (host:port) once, at addr, and returns the certificate that was verified as PEM. config is a client's own.
 func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (pin string, err error) {
 	var c *tls.Conn
-	err = retryClosed(ctx, func() (err error) {
-		c, err = d.handshake(ctx, "tcp", addr.String(), name, config)
+	err = retryClosed(ctx, func() error {
+		raw, err := d(ctx, "tcp", addr.String())
+		if err == nil {
+			c, err = tlsparams.Handshake(ctx, raw, config, name)
+		}
 		return err
 	})
 	if err != nil {
