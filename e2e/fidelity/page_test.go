@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	fidelityPage    = "../../docs/fidelity.md"
+	fidelityPage    = "../../docs/internals/fidelity.md"
 	pageDifferences = "../../docs/differences.md"
 	listBegins      = "<!-- differences -->\n"
 	listEnds        = "<!-- end of differences -->\n"
 )
 
-var update = flag.Bool("update", false, "regenerate the table in docs/fidelity.md")
+var update = flag.Bool("update", false, "regenerate the table in docs/internals/fidelity.md")
 
 // quoted is how a reason begins: with words of the page of differences.
 var quoted = regexp.MustCompile(`^"([^"]+)"`)

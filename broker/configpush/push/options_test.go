@@ -157,7 +157,7 @@ func TestValuesThatKafkaHasNoWordForAreLeftOut(t *testing.T) {
 
 // The guide's table is this package's. UPDATE_GUIDE=1 writes it anew.
 func TestTheGuideHasTheTable(t *testing.T) {
-	const path, begin, end = "../../../docs/guide-config-push.md", "<!-- the table of package push -->\n", "<!-- end of the table -->"
+	const path, begin, end = "../../../e2e/testdata/walkthroughs/config-push-faults.md", "<!-- the table of package push -->\n", "<!-- end of the table -->"
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
