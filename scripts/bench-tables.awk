@@ -10,6 +10,7 @@ function load(part,    file, line, f, n, i, name) {
 		loaded[part] = 1
 		if (line ~ /^machine: /) machineOf[part] = substr(line, 10)
 		if (line ~ /^failed: /) failed[part] = 1
+		if (line ~ /^\| /) rows[part] = rows[part] line "\n"
 		n = split(line, f, /[ \t]+/)
 		if (f[1] !~ /^Benchmark/ || f[2] !~ /^[0-9]+$/) continue
 		name = substr(f[1], 10)
@@ -43,29 +44,24 @@ function cell(spec,    f, key, by, n, text) {
 		return "not measured"
 	}
 	text = number((sample[key, int((n + 1) / 2)] + sample[key, int(n / 2) + 1]) / 2 / by)
-	return n == 1 ? text : text " (" number(sample[key, 1] / by) " to " number(sample[key, n] / by) ")"
+	return n == 1 ? text : text " (" number(sample[key, 1] / by) (sample[key, 1] < 0 ? " to " : "–") number(sample[key, n] / by) ")"
 }
 
-# table is the filled template, or "" if one of its parts has not run.
+# table is the filled template and the rows that its part printed, or "" if the part has not run.
 function table(name,    part, n, i, text, rest, notes) {
-	n = split(parts[name], part, " ")
-	for (i = 1; i <= n; i++) {
-		if (!load(part[i])) return ""
-		if (machineOf[part[i]] != machine) notes = notes "\nPart `" part[i] "` was measured on " machineOf[part[i]] "\n"
-		if (part[i] in failed) notes = notes "\n**Part `" part[i] "` failed in this run**, so rounds may be missing.\n"
-	}
+	if (!load(part = partOf[name])) return ""
+	if (index(machine, machineOf[part]) != 1) notes = "\nMachine: " machineOf[part] "\n"
+	if (part in failed) notes = notes "\n**Incomplete: the benchmark failed**, so rounds may be missing.\n"
 	for (rest = template[name]; (i = index(rest, "{")) > 0; rest = substr(rest, n + 1)) {
 		n = index(rest, "}")
 		text = text substr(rest, 1, i - 1) cell(substr(rest, i + 1, n - i - 1))
 	}
-	return text rest notes
+	return text rest rows[part] notes
 }
 
 NR == FNR {
-	if ($1 == "@") {
-		name = $2
-		for (i = 3; i <= NF; i++) parts[name] = parts[name] " " $i
-	} else if (/^\|/) template[name] = template[name] $0 "\n"
+	if ($1 == "@") partOf[name = $2] = $3
+	else if (/^\|/) template[name] = template[name] $0 "\n"
 	next
 }
 

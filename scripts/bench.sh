@@ -1,17 +1,16 @@
 #!/usr/bin/env bash
-# Measures the figures of docs/benchmarks.md and writes them into its tables. All parts take about half an hour and need an idle machine.
+# Measures the figures of docs/benchmarks.md and docs/hostile-clients.md, and writes their tables. It needs half an hour and an idle machine.
 # A part that fails does not stop the others. Each part's output is kept in build/bench/PART.txt.
 # usage: bench.sh [PART …]     without a part, it runs all
 #        bench.sh --list       prints the parts
 #        bench.sh --compile    only compiles the benchmarks
 #        bench.sh --tables     only writes the tables again from build/bench
-# BENCH_MINUTES=N starts no part after N minutes. BENCH_DOCS=no leaves the page alone.
+# BENCH_MINUTES=N starts no part after N minutes. BENCH_DOCS=no leaves the pages alone.
 # BENCH_SMOKE=1 runs each part once, at a small size if it has one, into build/bench-smoke.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 2
 export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab} BROKERLAB_KAFKA_DIR=${BROKERLAB_KAFKA_DIR:-$PWD/build/kafka}
-go=${GO:-go} out=build/bench page=docs/benchmarks.md
-baseline=a2757bf # the release that the listing is compared with
+go=${GO:-go} out=build/bench
 [ -z "${BENCH_SMOKE:-}" ] || out=build/bench-smoke
 
 # part, package, benchmarks, -benchtime, -count, time limit in minutes
@@ -34,6 +33,7 @@ startup      scenarios/bench                  Startup                   1x     1
 limits       scenarios/bench                  FreedSlot                 1x     1  3
 limits       broker/quota                     Acquire                   200ms  5  2
 limits       broker/internal/network          Accept                    500ms  5  2
+hostile      scenarios/bench                  Hostile                   1x     1  8
 kernel       bpf/sockacct                     Connection                20x    3  3
 links        netlab                           LinkRTT                   1x     3  2
 reproduce    scenarios/reproduce              InitAndCheck/^5000ACLs    1x     3  3
@@ -49,19 +49,11 @@ column() { awk -v n="$1" 'NF && !seen[$n]++ { print $n }' <<<"$plan"; }
 machine() {
 	local nginx
 	nginx=$(PATH=$PATH:/usr/sbin nginx -V 2>&1 | awk -F'[/ ]' '/^nginx version/ { v = $4 } /OpenSSL/ && !s { n = split($0, w, "OpenSSL "); split(w[n], s2, " "); s = s2[1] }
-		END { print v ? "nginx " v " with OpenSSL " s : "no nginx" }')
-	echo "$(date -u +%F): $(nproc) cores ($(awk -F': ' '/model name/ { print $2; exit }' /proc/cpuinfo))," \
+		END { if (v) print ", nginx " v " with OpenSSL " s }')
+	echo "$(nproc) cores ($(awk -F': ' '/model name/ { print $2; exit }' /proc/cpuinfo))," \
 		"$(awk '/MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo), Linux $(uname -r | cut -d- -f1)" \
 		"with $(cat /proc/sys/net/ipv4/tcp_congestion_control), $("$go" env GOVERSION)," \
-		"$("${JAVA_HOME:+$JAVA_HOME/bin/}java" -version 2>&1 | awk -F'"' 'NF > 1 && !v { v = $2 } END { print v ? "Java " v : "no Java" }'), $nginx."
-}
-
-# checkout_baseline points BROKERLAB_BASELINE_SOURCE at the source of the baseline, unless it is set.
-checkout_baseline() {
-	[ -z "${BROKERLAB_BASELINE_SOURCE:-}" ] || return 0
-	checkout=$(mktemp -d) || return
-	trap 'rm -rf "$checkout"' EXIT
-	git archive "$baseline" | tar -x -C "$checkout" && export BROKERLAB_BASELINE_SOURCE=$checkout
+		"$("${JAVA_HOME:+$JAVA_HOME/bin/}java" -version 2>&1 | awk -F'"' 'NF > 1 && !v { v = $2 } END { print v ? "Java " v : "no Java" }')$nginx"
 }
 
 # bench runs one line of the plan and appends its output to the part's file.
@@ -76,7 +68,7 @@ bench() {
 	# timeout signals its whole process group, and so also the servers that the benchmark started.
 	timeout -k 10 "${limit}m" "${command[@]}" </dev/null >>"$out/$part.txt" 2>&1 &
 	running=$!
-	tail -n 0 -s 0.5 -f --pid "$running" "$out/$part.txt" | grep --line-buffered -v -e '^Benchmark' -e '^\(goos\|goarch\|pkg\|cpu\):' &
+	tail -n 0 -s 0.5 -f --pid "$running" "$out/$part.txt" | grep --line-buffered -v -e '^Benchmark' -e '^|' -e '^\(goos\|goarch\|pkg\|cpu\):' &
 	wait "$running"
 	status=$?
 	wait
@@ -89,9 +81,12 @@ bench() {
 # tables writes each table whose parts have an output file. It prints the cells that have no result.
 tables() {
 	[ "${BENCH_DOCS:-}" != no ] || return 0
-	awk -v dir="$out" -v procs="${GOMAXPROCS:-$(nproc)}" -f scripts/bench-tables.awk scripts/bench-tables.txt "$page" >"$out/benchmarks.md" || return
-	[ -z "${BENCH_SMOKE:-}" ] || { echo "the page with these results is $out/benchmarks.md"; return; }
-	cp "$out/benchmarks.md" "$page" && echo "wrote $page"
+	local page
+	for page in benchmarks.md hostile-clients.md; do
+		awk -v dir="$out" -v procs="${GOMAXPROCS:-$(nproc)}" -f scripts/bench-tables.awk scripts/bench-tables.txt "docs/$page" >"$out/$page" || return
+		[ -z "${BENCH_SMOKE:-}" ] || { echo "the page with these results is $out/$page"; continue; }
+		cp "$out/$page" "docs/$page" && echo "wrote docs/$page" || return
+	done
 }
 
 case "${1:-}" in
@@ -120,11 +115,10 @@ for part in "${parts[@]}"; do
 	began=$SECONDS
 	if [ -n "${BENCH_MINUTES:-}" ] && [ "$SECONDS" -ge $((BENCH_MINUTES * 60)) ]; then
 		summary+=("$(printf '%-12s' "$part") skipped: BENCH_MINUTES had passed; run scripts/bench.sh $part")
-		[ $# != 0 ] || echo "machine: $machine" >"$out/$part.txt" # no older figure stays under this run's date
+		[ $# != 0 ] || echo "machine: $machine" >"$out/$part.txt" # no older figure stays under this machine's name
 		continue
 	fi
 	echo "machine: $machine" >"$out/$part.txt"
-	[ "$part" != listing ] || checkout_baseline || summary+=("skipped: the listing's comparison with $baseline, which git could not check out")
 	while read -r -a line; do
 		[ "${line[0]:-}" != "$part" ] || bench "${line[@]}"
 	done <<<"$plan"

@@ -5,13 +5,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -19,83 +17,53 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-const (
-	listedRows = 15_000
-	// baselineEnv names the source tree of an older release to compare with.
-	baselineEnv = "BROKERLAB_BASELINE_SOURCE"
-)
+const listedRows = 15_000
+
+// A listing lists all connections once, and returns the elapsed time and the client's CPU time.
+type listing func(b *testing.B) (took, cpu time.Duration)
 
 // Listing 15,000 idle plaintext connections of a broker process from a client process. list and wide time the calls of broker/admin,
-// from the first request to the sorted rows; table and json time the whole command connections list. With BROKERLAB_BASELINE_SOURCE,
-// that tree's broker and client take turns with this one's, and ratio is that of the medians. CPU times are means per listing.
+// from the first request to the sorted rows; table and json time the whole command connections list. CPU times are means per listing.
 func BenchmarkListing(b *testing.B) {
-	calls, commands := 51, 7
-	if testing.Short() {
-		calls, commands = 3, 1
-	}
 	testenv.NeedFiles(b, listedRows+1000)
-	binary := brokerBinary(b)
-	sides := []*listingSide{startListingSide(b, "", ".", binary, binary)}
-	if tree := os.Getenv(baselineEnv); tree != "" {
-		old := buildInTree(b, tree, "./cmd/brokerlab")
-		sides = append(sides, startListingSide(b, "baseline-", tree, old, binary))
-	}
-	requireSameRows(b, sides)
-	for _, what := range []string{"list", "wide"} {
-		b.Run(what, func(b *testing.B) {
-			compareListings(b, sides, calls, func(s *listingSide) time.Duration { return s.call(b, what) })
-		})
-	}
-	for _, format := range []string{"table", "json"} {
-		b.Run(format, func(b *testing.B) {
-			compareListings(b, sides, commands, func(s *listingSide) time.Duration { return s.command(b, format) })
-		})
-	}
-}
-
-// listingSide is the broker, the command and testdata/lister of one source tree.
-type listingSide struct {
-	prefix         string // of its metrics
-	binary         string
-	broker, lister *server
-	in             io.Writer
-	out            *bufio.Reader
-	commandCPU     time.Duration // of all commands so far
-}
-
-// startListingSide starts a side whose connections are held by a worker of workerBinary: one process may not have descriptors for two.
-func startListingSide(b *testing.B, prefix, tree, binary, workerBinary string) *listingSide {
-	b.Helper()
-	s := &listingSide{prefix: prefix, binary: binary}
-	s.startLister(b, tree)
-	b.Setenv("BROKERLAB_BINARY", binary)
-	s.broker = startBroker(b, "PLAINTEXT")
+	binary, broker := brokerBinary(b), startBroker(b, "PLAINTEXT")
 	plan := fleet.Plan{Parallel: 48, Groups: []fleet.Group{{
-		Name: "listed", Count: listedRows, Target: s.broker.addr, Protocol: fleet.Plaintext,
+		Name: "listed", Count: listedRows, Target: broker.addr, Protocol: fleet.Plaintext,
 		From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")},
 	}}}
 	workers, err := fleet.OpenWorkers(context.WithoutCancel(b.Context()), []fleet.Plan{plan}, func(ctx context.Context) *exec.Cmd {
-		return exec.CommandContext(ctx, workerBinary, "fleet-worker")
+		return exec.CommandContext(ctx, binary, "fleet-worker")
 	})
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = workers.Close() })
-	return s
+	call := startLister(b, broker)
+	for _, what := range []string{"list", "wide"} {
+		call(what)(b) // connects and warms up
+		b.Run(what, func(b *testing.B) { timeListings(b, broker, sized(51, 3), call(what)) })
+	}
+	for _, format := range []string{"table", "json"} {
+		b.Run(format, func(b *testing.B) { timeListings(b, broker, sized(7, 1), listCommand(binary, broker, format)) })
+	}
 }
 
-func (s *listingSide) startLister(b *testing.B, tree string) {
+// startLister builds and starts testdata/lister. It returns the listing for each of the lister's requests.
+func startLister(b *testing.B, broker *server) func(what string) listing {
 	b.Helper()
-	source, err := filepath.Abs("testdata/lister/main.go")
+	path := filepath.Join(b.TempDir(), "lister")
+	build := exec.Command("go", "build", "-buildvcs=false", "-o", path, "./testdata/lister")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		b.Fatalf("build the lister: %v\n%s", err, out)
+	}
+	cmd := exec.CommandContext(b.Context(), path, broker.addr.String())
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
-	cmd := exec.CommandContext(b.Context(), buildInTree(b, tree, source))
-	cmd.Stderr = os.Stderr
-	if s.in, err = cmd.StdinPipe(); err != nil {
-		b.Fatal(err)
-	}
-	out, err := cmd.StdoutPipe()
+	pipe, err := cmd.StdoutPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -103,97 +71,50 @@ func (s *listingSide) startLister(b *testing.B, tree string) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
-	s.lister, s.out = &server{cmd: cmd}, bufio.NewReader(out)
-}
-
-// buildInTree builds a program with the packages of a source tree.
-func buildInTree(b *testing.B, tree, program string) string {
-	b.Helper()
-	path := filepath.Join(b.TempDir(), "program")
-	build := exec.Command("go", "build", "-C", tree, "-buildvcs=false", "-o", path, program)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		b.Fatalf("build %s in %s: %v\n%s", program, tree, err, out)
-	}
-	return path
-}
-
-// ask sends the lister one request about a broker. All connections must be listed.
-func (s *listingSide) ask(b *testing.B, broker *server, what string) (result string) {
-	b.Helper()
-	fmt.Fprintln(s.in, broker.addr, what)
-	var rows int
-	if _, err := fmt.Fscanln(s.out, &rows, &result); err != nil || rows < listedRows {
-		b.Fatalf("%s%s = %d rows, %v, want at least %d", s.prefix, what, rows, err, listedRows)
-	}
-	return result
-}
-
-// requireSameRows checks that each side's client reads the same rows, in the same order, from each side's broker.
-func requireSameRows(b *testing.B, sides []*listingSide) {
-	b.Helper()
-	for _, of := range sides {
-		want := of.ask(b, of.broker, "digest")
-		for _, by := range sides {
-			if got := by.ask(b, of.broker, "digest"); got != want {
-				b.Fatalf("the %sclient reads other rows from the %sbroker than its own client", by.prefix, of.prefix)
+	lister, out := &server{cmd: cmd}, bufio.NewReader(pipe)
+	return func(what string) listing {
+		return func(b *testing.B) (took, cpu time.Duration) {
+			b.Helper()
+			before, rows := lister.cpu(b), 0
+			fmt.Fprintln(in, what)
+			if _, err := fmt.Fscanln(out, &rows, &took); err != nil || rows < listedRows {
+				b.Fatalf("%s = %d rows, %v, want at least %d", what, rows, err, listedRows)
 			}
+			return took, lister.cpu(b) - before
 		}
 	}
 }
 
-// call is the time of one call of broker/admin.
-func (s *listingSide) call(b *testing.B, what string) time.Duration {
-	b.Helper()
-	nanos, err := strconv.ParseInt(s.ask(b, s.broker, what), 10, 64)
-	if err != nil {
-		b.Fatal(err)
+// listCommand is connections list, from exec to exit.
+func listCommand(binary string, broker *server, format string) listing {
+	return func(b *testing.B) (took, cpu time.Duration) {
+		b.Helper()
+		cmd := exec.CommandContext(b.Context(), binary, "connections", "list", "--bootstrap-server", broker.addr.String(), "--format", format)
+		cmd.Stderr = os.Stderr
+		start := time.Now()
+		out, err := cmd.Output()
+		took = time.Since(start)
+		if rows := bytes.Count(out, []byte("User:ANONYMOUS")); err != nil || rows < listedRows {
+			b.Fatalf("%v = %d rows, %v, want at least %d", cmd, rows, err, listedRows)
+		}
+		return took, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
-	return time.Duration(nanos)
 }
 
-// command is the time of connections list, from exec to exit.
-func (s *listingSide) command(b *testing.B, format string) time.Duration {
-	b.Helper()
-	cmd := exec.CommandContext(b.Context(), s.binary, "connections", "list", "--bootstrap-server", s.broker.addr.String(), "--format", format)
-	cmd.Stderr = os.Stderr
-	start := time.Now()
-	out, err := cmd.Output()
-	took := time.Since(start)
-	if rows := bytes.Count(out, []byte("User:ANONYMOUS")); err != nil || rows < listedRows {
-		b.Fatalf("%v = %d rows, %v, want at least %d", cmd, rows, err, listedRows)
-	}
-	s.commandCPU += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-	return took
-}
-
-// compareListings lets the sides list in turns, and reports their times.
-func compareListings(b *testing.B, sides []*listingSide, rounds int, list func(*listingSide) time.Duration) {
+func timeListings(b *testing.B, broker *server, rounds int, list listing) {
 	b.Helper()
 	for b.Loop() {
-		took := make([][]time.Duration, len(sides))
-		broker, client := make([]time.Duration, len(sides)), make([]time.Duration, len(sides))
-		for i, s := range sides {
-			broker[i], client[i] = s.broker.cpu(b), s.lister.cpu(b)+s.commandCPU
+		took, before := make([]time.Duration, rounds), broker.cpu(b)
+		var client, cpu time.Duration
+		for i := range took {
+			took[i], cpu = list(b)
+			client += cpu
 		}
-		for range rounds {
-			for i, s := range sides {
-				took[i] = append(took[i], list(s))
-			}
-		}
-		for i, s := range sides {
-			report := func(unit string, d time.Duration) {
-				b.ReportMetric(float64(d)/float64(time.Millisecond), s.prefix+unit)
-			}
-			slices.Sort(took[i])
-			report("median-ms", took[i][rounds/2])
-			report("min-ms", took[i][0])
-			report("max-ms", took[i][rounds-1])
-			report("broker-cpu-ms", (s.broker.cpu(b)-broker[i])/time.Duration(rounds))
-			report("client-cpu-ms", (s.lister.cpu(b)+s.commandCPU-client[i])/time.Duration(rounds))
-		}
-		if len(sides) > 1 {
-			b.ReportMetric(float64(took[0][rounds/2])/float64(took[1][rounds/2]), "ratio")
-		}
+		slices.Sort(took)
+		b.ReportMetric(millis(took[rounds/2]), "median-ms")
+		b.ReportMetric(millis(took[0]), "min-ms")
+		b.ReportMetric(millis(took[rounds-1]), "max-ms")
+		b.ReportMetric(millis(broker.cpu(b)-before)/float64(rounds), "broker-cpu-ms")
+		b.ReportMetric(millis(client)/float64(rounds), "client-cpu-ms")
 	}
 }

@@ -38,10 +38,8 @@ func BenchmarkAdmissionAtScale(b *testing.B) {
 	for b.Loop() {
 		began, percent := time.Now(), clients/100
 		at := watchScenario(b, exec.Command(binary, "run", file), percent, 10*percent, 90*percent, 99*percent)
-		earlyRate, earlyCPU := at[1].reportSince(b, &at[0], "early")
-		lateRate, lateCPU := at[3].reportSince(b, &at[2], "late")
-		b.ReportMetric(lateRate/earlyRate, "late/early-rate")
-		b.ReportMetric(lateCPU/earlyCPU, "late/early-cpu")
+		at[1].reportSince(b, &at[0], "early")
+		at[3].reportSince(b, &at[2], "late")
 		b.ReportMetric(at[3].rss/(1<<20), "MiB-rss")
 		b.ReportMetric(time.Since(began).Seconds(), "s-run")
 	}
@@ -55,22 +53,21 @@ type scaleReading struct {
 	cpu         map[string]float64 // seconds, by role
 }
 
-// reportSince reports and returns the rate and the CPU time per connection since an earlier reading.
-func (r *scaleReading) reportSince(b *testing.B, earlier *scaleReading, name string) (rate, cpu float64) {
+// reportSince reports the rate and the CPU time per connection since an earlier reading.
+func (r *scaleReading) reportSince(b *testing.B, earlier *scaleReading, name string) {
 	b.Helper()
 	n := r.connections - earlier.connections
 	if n <= 0 {
 		b.Fatalf("the %s readings are too close together", name)
 	}
+	var cpu float64
 	for role, seconds := range r.cpu {
 		each := (seconds - earlier.cpu[role]) / n * 1e6
 		b.ReportMetric(each, fmt.Sprintf("%s-%s-us/conn", name, role))
 		cpu += each
 	}
-	rate = n / r.at.Sub(earlier.at).Seconds()
-	b.ReportMetric(rate, name+"-conn/s")
+	b.ReportMetric(n/r.at.Sub(earlier.at).Seconds(), name+"-conn/s")
 	b.ReportMetric(cpu, name+"-us/conn")
-	return rate, cpu
 }
 
 // watchScenario runs a scenario that must pass, and returns a reading for each number of connections, taken when it was reached.

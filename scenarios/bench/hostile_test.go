@@ -1,0 +1,42 @@
+package bench
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Runs the suite hostile, and prints the rows of its report's tables for docs/hostile-clients.md.
+func BenchmarkHostile(b *testing.B) {
+	if os.Geteuid() != 0 {
+		b.Skip("needs root: it builds a lab")
+	}
+	binary, dir := brokerBinary(b), b.TempDir()
+	for b.Loop() {
+		args := append([]string{"run", "hostile", "--report-dir", dir}, sized(nil, []string{"--focus", "garbage"})...)
+		if out, err := exec.CommandContext(b.Context(), binary, args...).CombinedOutput(); err != nil {
+			b.Errorf("brokerlab %v: %v\n%s", args, err, out)
+		}
+		var result struct {
+			Specs []struct{ Tables []struct{ Rows [][]string } }
+		}
+		text, err := os.ReadFile(filepath.Join(dir, "report.json"))
+		if err == nil {
+			err = json.Unmarshal(text, &result)
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
+		for _, spec := range result.Specs {
+			for _, table := range spec.Tables {
+				for _, row := range table.Rows {
+					fmt.Fprintf(os.Stdout, "| %s |\n", strings.Join(row, " | "))
+				}
+			}
+		}
+	}
+}
