@@ -16,11 +16,11 @@ import (
 // notPasted lists the commands whose examples need more than a broker and a shell, and what.
 func notPasted() map[string]string {
 	return map[string]string{
-		"brokerlab broker":               "a server.properties; guide-broker.md",
-		"brokerlab clients":              "clients that tell their configs; guide-config-push.md",
+		"brokerlab broker":               "a server.properties; broker.md",
+		"brokerlab clients":              "clients that tell their configs; config-push.md",
 		"brokerlab check":                "a lab; reproduce-acls.md",
 		"brokerlab connections watch":    "somebody who looks; the tests of connections",
-		"brokerlab engine":               "brokers before it; guide-cluster.md",
+		"brokerlab engine":               "brokers before it; cluster.md",
 		"brokerlab fleet":                "workers; distributed.md",
 		"brokerlab kafka":                "Maven; guide-kafka.md",
 		"brokerlab kernel":               "a lab; inspect.md",

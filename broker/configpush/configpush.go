@@ -77,7 +77,8 @@ func (c *Context) Identity() Identity {
 }
 
 // Policy is what is done with pushes. The broker makes one when it starts, calls Configure once before anything else, and
-// Close once after the last Process has returned. If the deadline of the shutdown passes first, Close is never called. Process is
+// Close once after the last Process has returned. If the deadline of the shutdown passes first, Close is never called and the
+// shutdown returns an error. That deadline is its context's, or else 10 s. A shutdown cancels the context of Process. Process is
 // called by several goroutines at a time, and Reconfigure beside it.
 type Policy interface {
 	// Configure gets the broker's properties, log.dirs and client.config.* always among them. An error fails the start.

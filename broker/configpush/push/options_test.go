@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"reflect"
@@ -155,52 +156,36 @@ func TestValuesThatKafkaHasNoWordForAreLeftOut(t *testing.T) {
 	}
 }
 
-// The guide's table is this package's. UPDATE_GUIDE=1 writes it anew.
-func TestTheGuideHasTheTable(t *testing.T) {
-	const path, begin, end = "../../../e2e/testdata/walkthroughs/config-push-faults.md", "<!-- the table of package push -->\n", "<!-- end of the table -->"
-	b, err := os.ReadFile(path)
+func TestThePackageDocumentationListsEveryOption(t *testing.T) {
+	doc, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	head, rest, ok1 := strings.Cut(string(b), begin)
-	got, tail, ok2 := strings.Cut(rest, end)
-	if !ok1 || !ok2 {
-		t.Fatalf("%s has no place for the table", path)
-	}
-	if want := guideTable(); got != want {
-		if os.Getenv("UPDATE_GUIDE") == "" {
-			t.Fatalf("%s has another table (UPDATE_GUIDE=1 writes it):\n%s", path, want)
-		}
-		if err := os.WriteFile(path, []byte(head+begin+want+end+tail), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	if want := optionTable(); !strings.Contains(string(doc), "//\n"+want+"//\n") {
+		t.Errorf("the table in doc.go is out of date, want:\n%s", want)
 	}
 }
 
-func guideTable() string {
+func optionTable() string {
 	types := map[int8]string{
 		protocol.ConfigTypeBoolean: "boolean", protocol.ConfigTypeString: "string", protocol.ConfigTypeInt: "int",
 		protocol.ConfigTypeLong: "long", protocol.ConfigTypeList: "list",
 	}
 	var b strings.Builder
-	b.WriteString("\n| Kafka's name | type | list | franz-go's option (`kgo`) | unless set |\n|---|---|---|---|---|\n")
+	const row = "//\t%-37s %-7s %-8s %-18s %s\n"
+	fmt.Fprintf(&b, row, "NAME", "TYPE", "LIST", "DEFAULT", "KGO OPTION")
 	all := options()
 	for i := range all {
 		o := &all[i]
 		var names []string
 		for _, f := range o.from {
-			names = append(names, "`"+kgoName(f)+"`")
+			names = append(names, kgoName(f))
 		}
 		if len(names) == 0 {
-			names = []string{"`push.Config`"}
+			names = []string{"push.Config"}
 		}
-		normal := "-"
-		if o.normal != "" {
-			normal = "`" + o.normal + "`"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", o.name, types[o.typ], o.of, strings.Join(names, ", "), normal)
+		fmt.Fprintf(&b, row, o.name, types[o.typ], o.of, cmp.Or(o.normal, "-"), strings.Join(names, ", "))
 	}
-	b.WriteByte('\n')
 	return b.String()
 }
 

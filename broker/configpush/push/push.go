@@ -1,18 +1,3 @@
-// Package push is the client's side of KIP-1324 for franz-go: it tells the broker what a [kgo.Client] is configured with.
-//
-// A [Hook] belongs to one client. When the client is made, the hook reads its options, gives them Kafka's names and types,
-// and takes out what may be a secret. The first connection that is ready, which is after SASL, is held back until the
-// broker has said whether it knows PushConfig, and if so has answered one; so are others that become ready meanwhile. Then
-// the client's first request goes out. That was all: a client pushes once in its life, to no second broker and after no
-// failure.
-//
-// kgo tells nobody what a broker's ApiVersions said, so the hook asks again: one small request and the push are what it
-// adds to a client's first call, and [Result] says how long they took. What becomes of the push changes nothing about the
-// client's own requests, with one exception: a broker that is silent for longer than a SASL session lasts
-// (connections.max.reauth.ms) can fail the call that waits, so the time for a push is to be clearly shorter than that. After a
-// time-out or an answer that makes no sense the hook closes the connection, since it cannot know what will still come on it;
-// kgo then makes another, and its caller notices the time alone. So it does, before it sends anything, with a connection that
-// can have no deadline.
 package push
 
 import (
