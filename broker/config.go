@@ -107,7 +107,7 @@ type ListenerConfig struct {
 
 // PropertyError is one problem of a configuration.
 type PropertyError struct {
-	Where string // "server.properties:12", "-o", or "" when nothing was given
+	Where string // "server.properties:12", "--set", or "" when nothing was given
 	Key   string
 	Err   error
 }

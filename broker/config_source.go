@@ -59,10 +59,10 @@ func (l *loading) readOverrides(overrides []string) {
 	for i, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
 		if key = strings.TrimSpace(key); !ok || key == "" {
-			l.problems = append(l.problems, &PropertyError{Where: "-o", Key: o, Err: errors.New("expected key=value")})
+			l.problems = append(l.problems, &PropertyError{Where: "--set", Key: o, Err: errors.New("expected key=value")})
 			continue
 		}
-		l.settings[key] = setting{value: value, where: "-o", line: afterAllLines + i}
+		l.settings[key] = setting{value: value, where: "--set", line: afterAllLines + i}
 	}
 }
 

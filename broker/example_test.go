@@ -46,8 +46,8 @@ func ExampleLoadConfig() {
 	_, err := broker.LoadConfig("", []string{"kernel.accounting=maybe", "metrics.listener=9404"}, true)
 	fmt.Println(err)
 	// Output:
-	// -o: kernel.accounting: "maybe" is not one of auto, require, off, lab:<socket>
-	// -o: metrics.listener: invalid address "9404" (expected host:port)
+	// --set: kernel.accounting: "maybe" is not one of auto, require, off, lab:<socket>
+	// --set: metrics.listener: invalid address "9404" (expected host:port)
 }
 
 // Run a shared engine for brokers 1 to 3. Each broker then sets engine.bootstrap.servers to the address given to Ready.

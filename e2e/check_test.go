@@ -145,7 +145,7 @@ func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
 func TestInitDoesNotGuessAValueFromAConfigProvider(t *testing.T) {
 	properties := writeFile(t, t.TempDir(), "server.properties", "listeners=SASL_SSL://:9093\nconfig.providers=env\nsuper.users=User:${env:BOSS}\n")
 	args := []string{"lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", properties}
-	if r := brokerlab(t, args...); r.code != 2 || !strings.Contains(r.stderr, "--override super.users=") {
+	if r := brokerlab(t, args...); r.code != 2 || !strings.Contains(r.stderr, "--set super.users=") {
 		t.Errorf("lab init = %d, %s, want 2 and the key", r.code, r.stderr)
 	}
 	if out := mustRun(t, "", path(t), append(args, "--override", "super.users=User:boss")...); !strings.Contains(out, `"User:boss;User:lab-admin"`) {

@@ -35,7 +35,7 @@ func notPasted() map[string]string {
 	}
 }
 
-// What --help gives as an example works as it is pasted, in the root of the tree, but for the broker's address.
+// What --help gives as an example works as it is pasted, in an empty directory, but for the broker's address.
 func TestTheExamplesOfHelpWork(t *testing.T) {
 	needKcat(t)
 	b := startBroker(t, authorized()...)
@@ -82,7 +82,7 @@ func pasteExamples(t *testing.T, bin, name, examples string) {
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash", "-euxo", "pipefail", "-c", examples)
-	shell.Dir = ".."
+	shell.Dir = t.TempDir()
 	shell.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	if out, err := shell.CombinedOutput(); err != nil {
 		t.Errorf("examples of %s: %v\n%s", name, err, kit.Last(string(out), kit.Told))

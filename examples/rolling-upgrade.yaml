@@ -6,9 +6,9 @@
 #   files=/run/brokerlab/rolling-upgrade/properties/sasl_ssl
 #   admin="--bootstrap-server kafka1:9095,kafka2:9095,kafka3:9095 --command-config $files/admin.properties"
 #   echo hello | $shell kcat -F $files/admin.kcat -P -t orders
-#   brokerlab lab restart rolling-upgrade kafka1 --version 4.4.0
-#   brokerlab lab restart rolling-upgrade kafka2 --version 4.4.0
-#   brokerlab lab restart rolling-upgrade kafka3 --version 4.4.0
+#   brokerlab lab restart rolling-upgrade kafka1 --kafka-version 4.4.0
+#   brokerlab lab restart rolling-upgrade kafka2 --kafka-version 4.4.0
+#   brokerlab lab restart rolling-upgrade kafka3 --kafka-version 4.4.0
 #   rule="--add --allow-principal User:alice --allow-host 10.1.0.0/24 --operation Read --topic orders"
 #   ! $shell brokerlab acls $admin $rule
 #   $shell brokerlab features $admin upgrade --release-version 4.4

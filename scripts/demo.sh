@@ -9,7 +9,7 @@ trap '[ -z "${SUDO_UID:-}" ] || [ ! -d reports ] || chown -R "$SUDO_UID:${SUDO_G
 
 echo "Connection listing, a CIDR ACL, max.ssl.connections and configuration push, each in its own lab:"
 status=0
-"$brokerlab" run --label-filter demo --report-dir "$report" || status=$?
+"$brokerlab" run --label-filter demo --report "$report" || status=$?
 if [ "$status" = 3 ]; then # no spec failed, and the summary names those that this kernel cannot run
 	echo "To see what this kernel lacks: sudo $brokerlab doctor"
 	status=0

@@ -103,7 +103,7 @@ func (k *KafkaUsers) warnings(rules []acl.Binding) (warnings []string) {
 		}
 		warnings = append(warnings, fmt.Sprintf("the input has no KafkaUser for %s, so only their ACLs are known. Applied to existing users, the output "+
 			"makes Strimzi delete their SCRAM credentials, Secrets, quotas and other ACLs. To keep those, give the output of "+
-			"`kubectl get kafkausers -o yaml` as a further --acls file. With --bootstrap-server, first export the cluster's ACLs to a "+
+			"`kubectl get kafkausers -o yaml` as a further input file. With --bootstrap-server, first export the cluster's ACLs to a "+
 			"file with --to jsonl", &names))
 	}
 	if _, foreign := k.split(); len(foreign) > 0 {

@@ -206,7 +206,7 @@ func TestWhatAFileDoesNotShowIsRefusedWithANextStep(t *testing.T) {
 	t.Parallel()
 	doubling := "A=" + secret + "\n" + strings.Repeat("A=$A$A\n", 60)
 	for want, files := range map[string][]string{
-		"f:10: super.users: the value decides access and is not known: kafka-configs.sh --describe hides it; supply the value with --override": {"f", described},
+		"f:10: super.users: the value decides access and is not known: kafka-configs.sh --describe hides it; supply the value with --set": {"f", described},
 		"only a part of the output":         {"f", "All configs for broker 1 are:\n  listeners=SSL://:1 sensitive=false synonyms={}\n"},
 		"f:2: the entry is cut off":         {"f", "All configs for broker 1 are:\n  super.users=null sensitive=true synonyms={STATIC_BR\nOKER_CONFIG:super.users=null}\n"},
 		"described twice":                   {"f", described + described},

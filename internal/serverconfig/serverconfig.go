@@ -40,7 +40,7 @@ type Listener struct {
 }
 
 // overrideFlag is the place of a value that is not from the file.
-const overrideFlag = "--override"
+const overrideFlag = "--set"
 
 // Load reads a broker's configuration (see [Parse]) and key=value overrides, which win. The path "" is no file. The error for a
 // file of another kind is a [*NotBrokerError]; other errors join one problem for each key.
@@ -103,7 +103,7 @@ func (c *Config) Listener(name string) (Listener, error) {
 	return Listener{}, fmt.Errorf("no listener %q for clients (listeners: %s)", name, strings.Join(names, ", "))
 }
 
-// Where is the place that sets a key: "file:line", "--override", or "" if it is not known.
+// Where is the place that sets a key: "file:line", "--set", or "" if it is not known.
 func (c *Config) Where(key string) string { return c.where[key] }
 
 // reading is a Config under construction, and its problems.

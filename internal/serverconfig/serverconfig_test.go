@@ -108,7 +108,7 @@ func TestAValueThatDecidesAccessIsNeverGuessed(t *testing.T) {
 	} {
 		key, _, _ := strings.Cut(line, "=")
 		_, err := load(t, "node.id=1\n"+line)
-		for _, want := range []string{"s.properties:2: " + key + ": ", what, "--override " + key + "=VALUE"} {
+		for _, want := range []string{"s.properties:2: " + key + ": ", what, "--set " + key + "=VALUE"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: error %v, want %q", line, err, want)
 			}

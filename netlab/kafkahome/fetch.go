@@ -66,10 +66,10 @@ func log4j2For(libs string) string {
 // once. progress, unless nil, is told what happens, from this call. Under sudo Maven runs as who called it, and the home is
 // theirs.
 func Fetch(ctx context.Context, dir, version string, progress func(string)) (Home, error) {
-	if err := CheckVersion(version); err != nil {
-		return Home{}, err
-	}
 	dir, err := filepath.Abs(dir)
+	if err == nil {
+		version, err = parseIn(dir, version)
+	}
 	if err != nil {
 		return Home{}, err
 	}

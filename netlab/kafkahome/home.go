@@ -55,7 +55,7 @@ func Dir() (string, error) {
 // Whether there is such a release only Maven knows.
 func CheckVersion(text string) error {
 	if !regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}(-[A-Za-z0-9.-]{1,32})?$`).MatchString(text) {
-		return fmt.Errorf("invalid Kafka version %.100q (example: %s)", text, Default)
+		return fmt.Errorf("invalid Kafka version %.100q (examples: 3.9, %s)", text, Default)
 	}
 	if Before(text, 3, 7) {
 		return fmt.Errorf("version %s is too old: brokerlab runs Kafka 3.7.0 or later, in KRaft mode", text)
@@ -71,7 +71,8 @@ func Before(version string, major, minor int) bool {
 
 // Find is the home of a version in [Dir]. Where it is not there the error has [ErrNotFetched] and says how to get it.
 func Find(version string) (Home, error) {
-	if err := CheckVersion(version); err != nil {
+	version, err := ParseVersion(version)
+	if err != nil {
 		return Home{}, err
 	}
 	dir, err := Dir()
@@ -107,6 +108,10 @@ func List() ([]Home, error) {
 	if err != nil {
 		return nil, err
 	}
+	return listIn(dir)
+}
+
+func listIn(dir string) ([]Home, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -53,12 +53,12 @@ type FileNode struct {
 	Kind string `json:"kind,omitempty" jsonschema:"enum=broker,enum=engine,enum=kafka,enum=exec"`
 	// The node's IPv4 and IPv6 addresses. Default: one from 198.18.0.0/15 and one from fd00:6c61:62::/64.
 	Addresses Strings `json:"addresses,omitempty"`
-	// For kafka: the release to run, 3.7.0 or later. lab up fetches it with Maven if it is missing. Default: 4.4.0.
-	Version string `json:"version,omitempty"`
+	// For kafka: the release to run, such as 3.9 or 3.9.1; 3.7 or later. lab up fetches it with Maven if it is missing. Default: 4.4.0.
+	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
 	// For kafka, instead of version: a directory with a Kafka release, relative to the lab file.
 	Home string `json:"home,omitempty"`
 	// For kafka: the metadata.version to format its storage with, such as 4.3 or 4.4-IV1. Default: the version's latest.
-	Release string `json:"release,omitempty"`
+	Release string `json:"release,omitempty" jsonschema:"oneof_type=string;number"`
 	// For broker, engine and kafka: the name of the node's cluster. Each kafka node of a cluster is a broker and a controller. Each brokerlab broker stands in front of the engine node or Kafka node with the same node.id. Default: a cluster of its own.
 	Cluster string `json:"cluster,omitempty"`
 	// For broker and kafka: server.properties keys. They override config-file and the lab's defaults.

@@ -17,8 +17,8 @@ func ofKafka(n FileNode) map[string]bool {
 func (r *resolver) kafka(path string, n FileNode, node *Node, ids *ids) {
 	r.refuse(path, Kafka, map[string]bool{"cmd": len(n.Cmd) > 0, "ports": len(n.Ports) > 0})
 	r.server(path, n, node, ids)
-	node.Version = cmp.Or(n.Version, kafkahome.Default)
-	if err := kafkahome.CheckVersion(node.Version); err != nil {
+	var err error
+	if node.Version, err = kafkahome.ParseVersion(cmp.Or(n.Version, kafkahome.Default)); err != nil {
 		r.at(path+".version", "%v", err)
 	}
 	if n.Home != "" {

@@ -72,7 +72,7 @@ func (r *resolver) appLibrary(path string, f *FileClients, a *App) {
 	}
 	if !a.Java() {
 		r.at(path+".version", "version chooses a release of the Java client: %s uses the installed confluent-kafka", a.Name)
-	} else if err = kafkahome.CheckVersion(f.Version); err != nil {
+	} else if a.Version, err = kafkahome.ParseVersion(f.Version); err != nil {
 		r.at(path+".version", "%v", err)
 	}
 }

@@ -8,8 +8,8 @@ type FileClients struct {
 	App string `json:"app,omitempty" jsonschema:"enum=java-producer,enum=java-consumer,enum=librdkafka-producer,enum=librdkafka-consumer"`
 	// true: run the library of app itself, instead of a model of it. Default: false.
 	Real Text `json:"real,omitempty"`
-	// The release of Apache Kafka whose client a real Java application uses. Default: 4.4.0.
-	Version string `json:"version,omitempty"`
+	// The release of Apache Kafka whose client a real Java application uses, such as 3.9 or 3.9.1. Default: 4.4.0.
+	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
 	// The group.id of a consumer application. Default: the name of this client group.
 	Group string `json:"group,omitempty"`
 	// Client configs of an application, by the library's names. A model takes only those that it implements.

@@ -259,7 +259,7 @@ func TestAdvertisedListenersAreNotDroppedSilently(t *testing.T) {
 		_, err := Plan(Source{Name: "x", Rules: []acl.Binding{rule("User:ann", "*", "a")}, Properties: map[string]string{
 			"advertised.listeners": "APPS://kafka:9093", "listener.security.protocol.map": protocols,
 		}})
-		if err == nil || !strings.Contains(err.Error(), "--override listeners=") {
+		if err == nil || !strings.Contains(err.Error(), "--set listeners=") {
 			t.Errorf("%s: %v, want an error that asks for listeners", protocols, err)
 		}
 	}

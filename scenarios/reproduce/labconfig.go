@@ -25,7 +25,7 @@ func (s *Setup) takeConfig(config *serverconfig.Config) error {
 		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
 		if advertised != "" && (!strings.HasPrefix(advertised, "PLAINTEXT://") || strings.Count(advertised, "://") > 1) {
 			return errors.New("advertised.listeners names listeners, but listeners is not set (a container image may derive it): " +
-				"give it with --override listeners=NAME://:PORT,…")
+				"give it with --set listeners=NAME://:PORT,…")
 		}
 		s.note("listeners is not set: the lab has Kafka's default, one PLAINTEXT listener")
 	}

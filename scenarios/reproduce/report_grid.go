@@ -50,7 +50,7 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 			cellUnchecked: {Label: "not checked", Symbol: "–", Colour: "grey"},
 		},
 		FilterNote: "Only the names that were checked have rows. An ACL with a prefix, * or User:* is checked with sample names, and also " +
-			"applies to names that are not shown. brokerlab acls matrix --html covers every name.",
+			"applies to names that are not shown. brokerlab acls matrix --report covers every name.",
 	}
 	for i := range sheets {
 		s := &sheets[i]

@@ -29,21 +29,23 @@ type Product struct {
 }
 
 // ErrTarget is returned for a text that names no product.
-var ErrTarget = errors.New("want broker, kafka or kafka:VERSION, such as kafka:4.3.0")
+var ErrTarget = errors.New("want brokerlab, kafka or kafka:VERSION, such as kafka:3.9")
 
-// ParseTarget reads a product: broker, kafka (the release that brokerlab is made after) or kafka:VERSION.
+// ParseTarget reads a product: brokerlab (or broker), kafka (the release that brokerlab is made after) or kafka:VERSION, as
+// [kafkahome.ParseVersion] reads it.
 func ParseTarget(text string) (Product, error) {
 	kind, version, given := strings.Cut(text, ":")
 	switch {
-	case kind == topology.Broker && !given, text == "":
+	case text == "brokerlab", text == topology.Broker, text == "":
 		return Product{}, nil
 	case kind == topology.Kafka && !given:
 		return Product{Kafka: kafkahome.Default}, nil
 	case kind == topology.Kafka:
-		if err := kafkahome.CheckVersion(version); err != nil {
+		release, err := kafkahome.ParseVersion(version)
+		if err != nil {
 			return Product{}, fmt.Errorf("invalid target %q: %w: %w", text, err, ErrTarget)
 		}
-		return Product{Kafka: version}, nil
+		return Product{Kafka: release}, nil
 	}
 	return Product{}, fmt.Errorf("invalid target %q: %w", text, ErrTarget)
 }

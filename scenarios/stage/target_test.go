@@ -4,12 +4,17 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 func TestATargetIsNamedAsItIsGiven(t *testing.T) {
+	t.Setenv(kafkahome.Variable, t.TempDir())
 	for text, want := range map[string]struct{ name, title string }{
 		"":             {"broker", "brokerlab's broker"},
 		"broker":       {"broker", "brokerlab's broker"},
+		"brokerlab":    {"broker", "brokerlab's broker"},
+		"kafka:3.7":    {"kafka:3.7.2", "Apache Kafka 3.7.2"},
 		"kafka":        {"kafka:4.4.0", "Apache Kafka 4.4.0"},
 		"kafka:4.3.0":  {"kafka:4.3.0", "Apache Kafka 4.3.0"},
 		"kafka:4.10.1": {"kafka:4.10.1", "Apache Kafka 4.10.1"},
@@ -22,7 +27,7 @@ func TestATargetIsNamedAsItIsGiven(t *testing.T) {
 			t.Errorf("ParseTarget(%q) = %v, %v, want %v", p, again, err, p)
 		}
 	}
-	for _, text := range []string{"redpanda", "kafka:", "kafka:4", "kafka:4.4.x", "kafka:../4.4.0", "broker:1", "Kafka", "kafka:3.6.2"} {
+	for _, text := range []string{"redpanda", "kafka:", "kafka:4", "kafka:4.4.x", "kafka:../4.4.0", "broker:1", "brokerlab:1", "kafka:3.6", "Kafka", "kafka:3.6.2"} {
 		if p, err := ParseTarget(text); !errors.Is(err, ErrTarget) {
 			t.Errorf("ParseTarget(%q) = %v, %v, want an error", text, p, err)
 		}

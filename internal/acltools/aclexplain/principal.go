@@ -35,7 +35,7 @@ func Identify(c *serverconfig.Config, who, listener string) (Identity, error) {
 	var chosen []serverconfig.Listener
 	if listener != "" {
 		if !c.ListenersSet {
-			return Identity{}, fmt.Errorf("listener %q is unknown: give --properties or --override with the broker's listeners", listener)
+			return Identity{}, fmt.Errorf("listener %q is unknown: give --properties or --set with the broker's listeners", listener)
 		}
 		l, err := c.Listener(listener)
 		if err != nil {

@@ -54,18 +54,18 @@ Exit status with --connections: 0 no client loses a permission, 1 some do, 2 tha
 is incomplete, if it has no client with a known principal and a permission, if an unchecked connection has a listed address, if an
 exact host decides for a link-local client, or if the cluster's metadata.version is too low for the new CIDR ACLs. Nor is it proven
 if the result depends on an assumed allow.everyone.if.no.acl.found, or on a Kafka version that is assumed or not the snapshot's.`,
-		Example: `  brokerlab acls fold --acls examples/acls/acls.txt > /tmp/folded.txt
-  brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt
-  brokerlab acls diff --upgrade examples/acls/acls.txt || true
-  brokerlab acls diff --bootstrap-server localhost:9092 examples/acls/acls.txt || true
-  brokerlab connections list --bootstrap-server localhost:9092 --format json > /tmp/clients.json
-  brokerlab acls diff examples/acls/acls.txt /tmp/folded.txt --connections /tmp/clients.json || true`,
-		Args: cobra.ArbitraryArgs,
+		Example: withExampleFiles(`  brokerlab acls fold acls.txt > folded.txt
+  brokerlab acls diff acls.txt folded.txt
+  brokerlab acls diff --upgrade acls.txt || true
+  brokerlab acls diff --bootstrap-server localhost:9092 acls.txt || true
+  brokerlab connections list --bootstrap-server localhost:9092 --format json > clients.json
+  brokerlab acls diff acls.txt folded.txt --connections clients.json || true`),
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c.Context(), env, args) },
 	}
 	addACLSource(c, &o.aclSource)
 	f := c.Flags()
-	f.Lookup("acls").Usage = "with --upgrade: read the ACLs from this `file`, the same as an argument; may be repeated"
+	c.PreRun = nil // the arguments are two sets of ACLs
+	f.Lookup("acls").Usage, f.Lookup("acls").Hidden = "with --upgrade: a further `file` of the same set of ACLs; may be repeated", false
 	f.BoolVar(&o.upgrade, "upgrade", false, "compare one set of ACLs on Kafka before 4.4 and on 4.4")
 	f.StringArrayVar(&o.connections, "connections", nil, "name the clients of this `snapshot` that would lose a permission, - is standard input; may be repeated")
 	f.BoolVar(&o.all, "all", false, "list each change instead of groups; with --connections, every client and loss")

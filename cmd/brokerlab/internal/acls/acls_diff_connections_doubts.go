@@ -37,7 +37,7 @@ func (o *aclsDiffOptions) assumedSettings(s *aclsource.Setup, r *impactReport) [
 		assumed = append(assumed, allowEveryoneKey+"=false")
 		others = append(others, alternative{
 			when:   "with " + allowEveryoneKey + "=true",
-			remedy: "give the cluster's value with --properties, --allow-everyone or --override " + allowEveryoneKey + "=false",
+			remedy: "give the cluster's value with --properties, --allow-everyone or --set " + allowEveryoneKey + "=false",
 			apply: func(p *audit.Policy) *audit.Policy {
 				return &audit.Policy{Rules: p.Rules, SuperUsers: p.SuperUsers, AllowEveryone: true}
 			},

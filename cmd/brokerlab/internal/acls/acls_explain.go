@@ -28,10 +28,10 @@ type explainOptions struct {
 func newACLsExplain(env cli.Env) *cobra.Command {
 	var o explainOptions
 	c := &cobra.Command{
-		Use:   "explain --principal NAME --host ADDRESS --operation OP --topic NAME",
+		Use:   "explain [FILE …] --principal NAME --host IP --operation OP --topic NAME",
 		Short: "Show whether a request is allowed, and which ACL decides",
 		Long: `Show whether a principal may perform an operation on a resource from an address, which ACL decides, and why the other
-ACLs do not apply. The ACLs come from a cluster or from files. Nothing is changed, and the request is not sent.
+ACLs do not apply. The ACLs come from a cluster or from files (- is standard input). Nothing is changed, and the request is not sent.
 
 --principal is Type:name or the subject of a client certificate, as in RFC 2253 or keytool (CN=ann, O=Example) or as for openssl
 -subj (/O=Example/CN=ann). A subject gets the principal that Kafka gives it on --listener, by that listener's ssl.client.auth and
@@ -46,15 +46,14 @@ optionally, listener. Their order and case and the separator do not matter. Othe
 
 Needs DESCRIBE on the cluster, if one is given. Exit status: 0 allowed (in a batch: all), 1 denied, 2 the request or the ACLs
 cannot be read, or no such client can connect.`,
-		Example: `  brokerlab acls explain --acls examples/acls/acls.txt \
+		Example: withExampleFiles(`  brokerlab acls explain acls.txt \
     --principal User:billing --host 10.20.30.7 --operation Read --topic orders
-  brokerlab acls explain --acls examples/acls/acls.txt \
-    --properties examples/acls/server.properties --listener MACHINES \
+  brokerlab acls explain acls.txt \
+    --properties server.properties --listener MACHINES \
     --principal CN=billing,OU=Services,O=Example \
     --host 2001:db8:20:30::7 --operation Describe --topic audit-1
-  brokerlab acls explain --acls examples/acls/acls.txt --kafka-version 3.9.1 \
-    --batch examples/acls/questions.csv || true`,
-		Args: cobra.NoArgs,
+  brokerlab acls explain acls.txt --kafka-version 3.9.1 \
+    --batch questions.csv || true`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	f := c.Flags()

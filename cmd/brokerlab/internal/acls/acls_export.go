@@ -28,9 +28,9 @@ type exportOptions struct {
 func newACLsExport(env cli.Env) *cobra.Command {
 	var o exportOptions
 	c := &cobra.Command{
-		Use:   "export --to FORMAT",
+		Use:   "export [FILE …] --to FORMAT",
 		Short: "Write the ACLs of a cluster or of files in another format",
-		Long: `Write the ACLs of a cluster or of files in another format. These formats are written:
+		Long: `Write the ACLs of a cluster or of files (- is standard input) in another format. These formats are written:
 
   kafka-acls  the output of kafka-acls.sh --list
   strimzi     Strimzi KafkaUser resources
@@ -54,12 +54,11 @@ Strimzi 1.0 serves only the API version v1, and creates a user only if it has th
 
 Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL or the
 file cannot be written, 2 the ACLs cannot be read or --output is refused.`,
-		Example: `  brokerlab acls export --acls examples/acls/acls.txt --to jsonl
-  brokerlab acls export --acls examples/acls/acls.txt --to ksm-csv --output /tmp/acls.csv
-  grep -v -e 'User:\*' -e auditor examples/acls/acls.txt |
-    brokerlab acls export --acls - --to strimzi --strimzi-api-version v1 --strimzi-cluster main
-  brokerlab acls export --bootstrap-server localhost:9092 --to terraform`,
-		Args: cobra.NoArgs,
+		Example: withExampleFiles(`  brokerlab acls export acls.txt --to jsonl
+  brokerlab acls export acls.txt --to ksm-csv --output acls.csv
+  grep -v -e 'User:\*' -e auditor acls.txt |
+    brokerlab acls export - --to strimzi --strimzi-api-version v1 --strimzi-cluster main
+  brokerlab acls export --bootstrap-server localhost:9092 --to terraform`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	addACLSource(c, &o.aclSource)

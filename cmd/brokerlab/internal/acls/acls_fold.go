@@ -27,7 +27,7 @@ type aclsFoldOptions struct {
 func newACLsFold(env cli.Env) *cobra.Command {
 	var o aclsFoldOptions
 	c := &cobra.Command{
-		Use:   "fold",
+		Use:   "fold [FILE …]",
 		Short: "Rewrite ACLs with the fewest CIDR ranges that cover the same hosts",
 		Long: `Rewrite each group of ACLs that differ only in their host with the fewest hosts and CIDR ranges that cover exactly the same
 addresses. Before anything is printed, both versions are evaluated for every address at or next to the end of a range; standard
@@ -36,10 +36,9 @@ error shows how many. Hosts that never match stay as they are ("acls lint" lists
 CIDR hosts match nobody before Kafka 4.4, so fold refuses to run for such a version. To create the result, a cluster needs
 metadata.version 4.4-IV1.
 
-The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
-		Example: `  brokerlab acls fold --acls examples/acls/acls.txt
-  brokerlab acls fold --acls examples/acls/acls.txt --to jsonl > /tmp/folded.jsonl`,
-		Args: cobra.NoArgs,
+The ACLs come from a cluster or from files (- is standard input), and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
+		Example: withExampleFiles(`  brokerlab acls fold acls.txt
+  brokerlab acls fold acls.txt --to jsonl > folded.jsonl`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, foldFor) },
 	}
 	o.flags(c)
@@ -49,7 +48,7 @@ The ACLs come from a cluster or from files, and are printed in the format --to. 
 func newACLsExpand(env cli.Env) *cobra.Command {
 	var o aclsFoldOptions
 	c := &cobra.Command{
-		Use:   "expand",
+		Use:   "expand [FILE …]",
 		Short: "Rewrite CIDR ranges as exact hosts, for Kafka before 4.4",
 		Long: `Rewrite every CIDR range as the exact hosts in it, in the text that Java prints. Use it for Kafka before 4.4, where CIDR
 hosts match nobody, and for clusters below metadata.version 4.4-IV1, which refuse them. It refuses to write more than --limit
@@ -58,10 +57,9 @@ ACLs, and ranges of addresses that clients have with a zone.
 The result decides on every version as the input does on Kafka 4.4. As with "acls fold", both are evaluated for every address at
 or next to the end of a range, and standard error shows how many.
 
-The ACLs come from a cluster or from files, and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
-		Example: `  brokerlab acls fold --acls examples/acls/acls.txt --to jsonl > /tmp/folded.jsonl
-  brokerlab acls expand --acls /tmp/folded.jsonl --limit 100 || true`,
-		Args: cobra.NoArgs,
+The ACLs come from a cluster or from files (- is standard input), and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
+		Example: withExampleFiles(`  brokerlab acls fold acls.txt --to jsonl > folded.jsonl
+  brokerlab acls expand folded.jsonl --limit 100 || true`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, o.expandFor) },
 	}
 	o.flags(c)

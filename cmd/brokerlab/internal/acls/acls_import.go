@@ -28,7 +28,7 @@ type importOptions struct {
 func newACLsImport(env cli.Env) *cobra.Command {
 	var o importOptions
 	c := &cobra.Command{
-		Use:   "import --bootstrap-server host:port --acls FILE",
+		Use:   "import FILE … --bootstrap-server host:port",
 		Short: "Import ACLs from files into a cluster, with a preview",
 		Long: `Create the ACLs that are in the files but not in the cluster. Without --yes, only show a preview. The cluster's other
 ACLs are kept and counted. Hosts are kept byte for byte.
@@ -39,14 +39,13 @@ not work. Kafka before 4.4 stores CIDR hosts, but they match nobody. Kafka 4.4 r
 
 Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview was shown or the cluster has all the ACLs,
 1 a request failed or an ACL was refused, 2 the files cannot be read.`,
-		Example: `  brokerlab acls import --bootstrap-server localhost:9092 --acls examples/acls/acls.txt
-  brokerlab acls import --bootstrap-server localhost:9092 --acls examples/acls/acls.txt --yes`,
-		Args: cobra.NoArgs,
+		Example: withExampleFiles(`  brokerlab acls import acls.txt --bootstrap-server localhost:9092
+  brokerlab acls import acls.txt --bootstrap-server localhost:9092 --yes`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
-	f.StringArrayVar(&o.files, "acls", nil, "a `file` of ACLs, - is standard input; may be repeated")
+	addACLFiles(c, &o.files)
 	addACLFormat(c, &o.from, "from", "input")
 	f.BoolVar(&o.yes, "yes", false, "create the ACLs instead of showing a preview")
 	cli.AddFormat(c, &o.format)
@@ -71,7 +70,7 @@ type jsonRefused struct {
 
 func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if len(o.files) == 0 {
-		return cli.Usage("missing ACLs: give --acls FILE")
+		return cli.Usage("missing ACLs: give their files as arguments; - is standard input")
 	}
 	entries, warnings, err := aclsource.ReadFiles(o.files, o.from, env.Stdin)
 	if err != nil {

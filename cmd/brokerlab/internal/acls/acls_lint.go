@@ -33,10 +33,10 @@ type aclsLintOptions struct {
 func newACLsLint(env cli.Env) *cobra.Command {
 	var o aclsLintOptions
 	c := &cobra.Command{
-		Use:   "lint",
+		Use:   "lint [FILE …]",
 		Short: "Find ACLs that never match, have no effect or are misleading",
 		Long: `Find ACLs that never match, have no effect or are misleading, and show what to write instead. The ACLs come from a
-cluster or from files. It reports:
+cluster or from files (- is standard input). It reports:
 
 - hosts that never match: host names, globs, IPv6 addresses that Java prints differently, invalid ranges, and CIDR ranges on
 Kafka before 4.4
@@ -50,9 +50,8 @@ The text output shows 10 findings of each kind; --all and --format json show all
 for --producer and --consumer gets one remark, which is not a finding.
 
 Exit status: 0 no findings, 1 findings, 2 the ACLs cannot be read.`,
-		Example: `  brokerlab acls lint --acls examples/acls/acls.txt || true
-  brokerlab acls lint --acls examples/acls/acls.txt --kafka-version 3.9.1 --format json || true`,
-		Args: cobra.NoArgs,
+		Example: withExampleFiles(`  brokerlab acls lint acls.txt || true
+  brokerlab acls lint acls.txt --kafka-version 3.9.1 --format json || true`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	c.Flags().BoolVar(&o.dualStack, "dual-stack", false, "clients may connect over IPv6 as well as IPv4")

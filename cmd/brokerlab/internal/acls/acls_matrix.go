@@ -1,6 +1,7 @@
 package acls
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 type aclsMatrixOptions struct {
@@ -22,22 +24,23 @@ type aclsMatrixOptions struct {
 	topic, group, transactionalID string
 	cluster                       bool
 	html                          bool
+	report                        string
 	format                        cli.Format
 }
 
 func newACLsMatrix(env cli.Env) *cobra.Command {
 	var o aclsMatrixOptions
 	c := &cobra.Command{
-		Use:   "matrix",
+		Use:   "matrix [FILE …]",
 		Short: "List each principal's permissions by resource and address",
 		Long: `Show which operations each principal may perform on which resources, and from which addresses. The ACLs are those of
-a cluster or of files. The matrix holds for every client address.
+a cluster or of files (- is standard input). The matrix holds for every client address.
 
 The text lists what is allowed; everything else is denied. Resources with the same permissions share an
 entry. A prefix (orders-*) or * is listed once, and a name under it only if its permissions differ. Of a principal's entries,
 the most specific one applies.
 
---html prints one offline page: a grid of resources and networks for each principal, with filters. A cell shows its deciding
+--report writes one offline page: a grid of resources and networks for each principal, with filters. A cell shows its deciding
 ACLs, and the page names the ACLs that decide no cell.
 
 --format json is not grouped. It has a row for each principal, resource and set of allowed operations, also an empty set.
@@ -48,12 +51,11 @@ the permissions before 4.4.
 
 The limit is 1,000,000 rows, or cells of the page. Beyond it, select a principal or a resource.
 
-Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit.`,
-		Example: `  brokerlab acls matrix --acls examples/acls/acls.txt --principal User:billing
-  brokerlab acls matrix --acls examples/acls/acls.txt --topic orders --kafka-version 3.9
-  brokerlab acls matrix --acls examples/acls/acls.txt --topic orders --format json
-  brokerlab acls matrix --acls examples/acls/acls.txt --html > /tmp/matrix.html`,
-		Args: cobra.NoArgs,
+Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page cannot be written.`,
+		Example: withExampleFiles(`  brokerlab acls matrix acls.txt --principal User:billing
+  brokerlab acls matrix acls.txt --topic orders --kafka-version 3.9
+  brokerlab acls matrix acls.txt --topic orders --format json
+  brokerlab acls matrix acls.txt --report matrix.html`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	f := c.Flags()
@@ -63,7 +65,9 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit.`,
 	f.StringVar(&o.group, "group", "", "only the group of this `name`")
 	f.StringVar(&o.transactionalID, "transactional-id", "", "only this transactional `id`")
 	f.BoolVar(&o.cluster, "cluster", false, "only the cluster")
-	f.BoolVar(&o.html, "html", false, "print an HTML page with a filterable grid instead of text")
+	f.StringVar(&o.report, "report", "", "write an HTML page with a filterable grid to `FILE`, instead of printing text")
+	f.BoolVar(&o.html, "html", false, "print the page of --report")
+	f.Lookup("html").Hidden = true
 	addACLSource(c, &o.aclSource)
 	cli.AddFormat(c, &o.format)
 	return c
@@ -100,6 +104,14 @@ func (o *aclsMatrixOptions) want(env cli.Env, s *aclsource.Setup) (audit.Want, e
 }
 
 func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
+	asJSON := o.format == cli.FormatJSON
+	if o.report != "" && (asJSON || o.html) {
+		return cli.Usage("--report cannot be combined with --format json or --html: run the command once for each")
+	}
+	err := cmp.Or(cli.CheckNotInput("--report", o.report, []string{o.properties, o.Config}, o.files...), cli.CheckOutputPath("--report", o.report))
+	if err != nil {
+		return &cli.ExitError{Code: 2, Err: err}
+	}
 	s, err := o.load(ctx, env)
 	if err != nil {
 		return err
@@ -108,14 +120,13 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	asJSON := o.format == cli.FormatJSON
 	var cells []audit.Cell
 	var summary *audit.Summary
 	var page []byte
 	err = withProgress(ctx, env, "resources evaluated", func(tell func(done, of int)) (err error) {
 		options := audit.MatrixOptions{Want: want, Before44: !s.Version.Known, Progress: tell}
 		switch {
-		case o.html:
+		case o.html, o.report != "":
 			page, err = matrixPage(s, options)
 		case asJSON:
 			cells, err = audit.MatrixWith(s.Policy(), options)
@@ -124,11 +135,18 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		}
 		return err
 	})
+	if err == nil && o.report != "" {
+		err = cli.WriteOutput("--report", o.report, page)
+	}
 	if errors.Is(err, audit.ErrTooMany) {
 		err = fmt.Errorf("%w: select a part with --principal, --topic or --group", err)
 	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: err}
+	}
+	if o.report != "" {
+		_, err = fmt.Fprintln(env.Stderr, "report:", textfmt.Shown(o.report))
+		return err
 	}
 	if o.html {
 		_, err = env.Stdout.Write(page)

@@ -36,15 +36,29 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 	f := c.Flags()
 	f.StringVar(&s.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
 	f.StringVar(&s.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
-	f.StringArrayVar(&s.files, "acls", nil, "read the ACLs from this `file`, - is standard input; may be repeated")
+	addACLFiles(c, &s.files)
 	addACLFormat(c, &s.from, "from", "input")
 	f.StringVar(&s.properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file or kafka-configs.sh output")
 	f.StringVar(&s.service, "service", "", "the Compose service or broker ID to read, by `name`, if --properties has several brokers")
-	f.StringArrayVar(&s.overrides, "override", nil, "set a broker property, `KEY=VALUE`, in place of the value in --properties; may be repeated")
+	f.StringArrayVar(&s.overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
+	cli.Alias(c, "set", "override", "")
 	f.StringVar(&s.superUsers, "super-users", "", "the super `users`, as in super.users: Type:name;Type:name")
 	f.BoolVar(&s.allowEveryone, "allow-everyone", false, "allow access to resources without ACLs, as allow.everyone.if.no.acl.found=true does")
-	f.StringVar(&s.kafkaVersion, "kafka-version", "", "the Apache Kafka `release` that evaluates the ACLs, such as 3.9.1; CIDR hosts match only from 4.4 on "+
+	f.StringVar(&s.kafkaVersion, "kafka-version", "", "the Apache Kafka `VERSION` that evaluates the ACLs, such as 3.9 or 3.9.1; CIDR hosts match only from 4.4 on "+
 		"(default: that of the cluster, else what --properties implies, else 4.4)")
+}
+
+// addACLFiles makes the arguments of c its ACL files. The hidden flag --acls names one, too.
+func addACLFiles(c *cobra.Command, files *[]string) {
+	c.Flags().StringArrayVar(files, "acls", nil, "read the ACLs from this `file`, the same as an argument; may be repeated")
+	c.Flags().Lookup("acls").Hidden = true
+	c.Args = cobra.ArbitraryArgs
+	c.PreRun = func(_ *cobra.Command, args []string) { *files = append(*files, args...) }
+}
+
+// withExampleFiles puts the command that writes acls.txt, server.properties and questions.csv before the examples that read them.
+func withExampleFiles(examples string) string {
+	return "  brokerlab lab init --example acls\n" + examples
 }
 
 func addACLFormat(c *cobra.Command, format *string, flag, what string) {
@@ -63,7 +77,7 @@ func addACLFormat(c *cobra.Command, format *string, flag, what string) {
 // load reads the setup and prints its warnings. Any failure ends the command with status 2.
 func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, error) {
 	if (s.Servers == "") == (len(s.files) == 0) {
-		return nil, cli.Usage("give exactly one source of ACLs: --bootstrap-server host:port or --acls FILE")
+		return nil, cli.Usage("give exactly one source of ACLs: files as arguments, or --bootstrap-server host:port")
 	}
 	setup, err := s.read(ctx, env)
 	if err != nil {

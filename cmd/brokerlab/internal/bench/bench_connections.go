@@ -86,11 +86,11 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
       --pid $(pgrep -f server.properties) --steps 100,1000,5000 --report run.html --save run.json
   brokerlab bench connections --bootstrap-server localhost:9093 --max 20000 --at-limit
   sudo brokerlab bench connections --lab quickstart --listener SSL --max 2000
-  sudo brokerlab bench connections --target broker --target kafka --listener SSL --max 1000 \
+  sudo brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
       --gc --report run.html
-  sudo brokerlab bench connections --target kafka --config max.connections=200 --at-limit
+  sudo brokerlab bench connections --target kafka --set max.connections=200 --at-limit
   brokerlab bench connections --compare before.json --compare after.json
-  sudo brokerlab bench connections --target broker --listener SSL --max 1000 \
+  sudo brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
       --assert 'connected=1000' --assert 'admission.p99<10s'
   brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%`,
 		Args: cobra.NoArgs,
@@ -185,7 +185,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	case len(o.targets) > 0:
 		return o.runProducts(ctx, env, others)
 	case len(o.configs) > 0:
-		return cli.Usage("--config needs --target: it does not change a running broker")
+		return cli.Usage("--set needs --target: it does not change a running broker")
 	}
 	options, release, err := o.open(ctx, env, slices.Max(steps), o.yes)
 	if err != nil {

@@ -33,8 +33,9 @@ type benchProducts struct {
 
 func (o *benchProducts) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringArrayVar(&o.targets, "target", nil, "start this `PRODUCT` in a temporary lab: broker, kafka or kafka:VERSION; may be repeated")
-	f.StringArrayVar(&o.configs, "config", nil, "with --target: a `KEY=VALUE` for its server.properties; may be repeated")
+	f.StringArrayVar(&o.targets, "target", nil, "start this `PRODUCT` in a temporary lab: brokerlab, kafka or kafka:VERSION; may be repeated")
+	f.StringArrayVar(&o.configs, "set", nil, "with --target: set a broker config, as `KEY=VALUE`; may be repeated")
+	cli.Alias(c, "set", "config", "")
 }
 
 // products reads the flags.
@@ -62,7 +63,7 @@ func (o *benchProducts) lab(name string, p stage.Product) (*topology.Lab, error)
 	for _, property := range o.configs {
 		key, value, ok := strings.Cut(property, "=")
 		if !ok {
-			return nil, cli.Usage(fmt.Sprintf("--config %q: want KEY=VALUE", property))
+			return nil, cli.Usage(fmt.Sprintf("--set %q: want KEY=VALUE", property))
 		}
 		config[key] = topology.Text(value)
 	}
@@ -78,7 +79,7 @@ func (o *benchProducts) lab(name string, p stage.Product) (*topology.Lab, error)
 	return file.Resolve("")
 }
 
-// checkConfigs prints the warnings about --config, and refuses what a product would refuse, before anything is measured.
+// checkConfigs prints the warnings about --set, and refuses what a product would refuse, before anything is measured.
 func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) error {
 	for _, p := range products {
 		lab, err := o.lab("bench", p)
@@ -87,7 +88,7 @@ func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) erro
 		}
 		if source := lab.Nodes[0].ConfigSource; source != nil {
 			for key := range source.Places {
-				source.Places[key] = "--config"
+				source.Places[key] = "--set"
 			}
 		}
 		warnings, err := labconfig.Check(lab)

@@ -28,7 +28,7 @@ Protect the topic with ACLs: anyone who can write to it can make the workers con
 the clients' credentials. Workers and the coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and
 TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
-  brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --target localhost:9092`,
+  brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --brokers localhost:9092`,
 		Args: cobra.NoArgs,
 	}
 	c.AddCommand(newFleetWait(env), newFleetRun(env))

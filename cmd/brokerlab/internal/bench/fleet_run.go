@@ -47,7 +47,7 @@ type fleetRunOptions struct {
 func newFleetRun(env cli.Env) *cobra.Command {
 	var o fleetRunOptions
 	c := &cobra.Command{
-		Use:   "run --bootstrap-server host:port --topic TOPIC --target host:port",
+		Use:   "run --bootstrap-server host:port --topic TOPIC --brokers host:port",
 		Short: "Assign clients to workers and collect their results",
 		Long: `Assign clients to the workers on a topic (see brokerlab fleet worker). The workers open their clients at the same time, hold
 them for --hold and close them. The command then shows each worker's results.
@@ -56,16 +56,16 @@ Each partition of the topic is one assignment. A topic that brokerlab creates ha
 one run uses a topic at a time; another waits up to --wait for it to end. If a worker dies, its assignments are reported as
 LOST and are not reassigned. A worker that joins during a run takes part in the next one.
 
-Clients are divided evenly between the servers of --target. The coordinator resolves their names and verifies their
+Clients are divided evenly between the servers of --brokers. The coordinator resolves their names and verifies their
 certificates once; workers connect to those addresses and accept only those certificates. It also reads their configs: a run
 that could make a broker disconnect its other clients needs --allow-eviction.
 
 Exit status: 0 every client connected and stayed connected; 1 some did not, or an assignment was lost; 2 the run could not
 start.`,
 		Example: `  brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --workers 3 \
-      --target localhost:9092 --connections 900 --hold 10s
+      --brokers localhost:9092 --connections 900 --hold 10s
   brokerlab fleet run --bootstrap-server kafka:9092 --topic fleet --workers 4 \
-      --target broker1:9093,broker2:9093 --target-config client.properties \
+      --brokers broker1:9093,broker2:9093 --brokers-config client.properties \
       --connections 40000 --rate 2000 --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
@@ -74,19 +74,21 @@ start.`,
 	f := c.Flags()
 	f.IntVar(&o.workers, "workers", 1, "`number` of workers to wait for")
 	f.DurationVar(&o.wait, "wait", time.Minute, "how long to wait for workers, and for the end of another run")
-	f.StringVar(&o.target, "target", "", "`host:port` of the brokers to connect to, separated by commas")
-	f.StringVar(&o.targetConfig, "target-config", "", "client.properties `file` with the clients' TLS and SASL settings")
+	f.StringVar(&o.target, "brokers", "", "`host:port` of the brokers to connect to, separated by commas")
+	f.StringVar(&o.targetConfig, "brokers-config", "", "client.properties `file` with the clients' TLS and SASL settings")
+	cli.Alias(c, "brokers", "target", "")
+	cli.Alias(c, "brokers-config", "target-config", "")
 	f.IntVar(&o.connections, "connections", 100, "total `number` of clients")
 	f.Float64Var(&o.rate, "rate", 0, "total `number` of connections to start per second; 0: as fast as possible, which can overflow the accept queue (socket.listen.backlog.size, 50)")
 	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long to hold the clients after all have connected")
 	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: idle, metadata, produce or silent")
 	f.DurationVar(&o.every, "every", time.Second, "time between a client's Metadata or Produce requests")
-	f.StringVar(&o.records, "records-topic", "", "the `topic` of --target that clients produce to or request metadata for")
+	f.StringVar(&o.records, "records-topic", "", "the `topic` of --brokers that clients produce to or request metadata for")
 	f.StringVar(&o.clientID, "client-id", "", "the clients' `id`")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not on loopback")
 	o.eviction.flags(c)
 	cli.AddFormat(c, &o.format)
-	if err := c.MarkFlagRequired("target"); err != nil {
+	if err := c.MarkFlagRequired("brokers"); err != nil {
 		panic(err) // the flag was added above
 	}
 	return c

@@ -17,7 +17,7 @@ func namesInput(f *pflag.Flag) bool {
 	return !slices.Contains([]string{
 		// how results are shown, and where they go
 		"format", "from", "to", "group-by", "subnet-prefix", "strimzi-api-version", "strimzi-cluster",
-		"output", "junit", "report", "report-dir", "save", "listen",
+		"output", "junit", "report", "save", "listen",
 		// amounts and modes
 		"behaviour", "idle-timeout", "jitter", "loss", "memory", "rtt", "wait",
 	}, f.Name)
@@ -53,7 +53,7 @@ func RefuseRepeatedInputs(root *cobra.Command) {
 
 func watchInputs(c *cobra.Command) {
 	watch := func(f *pflag.Flag) {
-		if _, done := f.Value.(*singleValue); !done && namesInput(f) {
+		if _, done := f.Value.(*singleValue); !done && CurrentName(f) == f.Name && namesInput(f) {
 			f.Value = &singleValue{Value: f.Value}
 		}
 	}

@@ -60,7 +60,7 @@ func TestExplainNamesTheVersionWhenACIDRHostDecides(t *testing.T) {
 	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.4", 1, "Kafka 4.4 (from --kafka-version)", "!before 4.4")
 	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.3.0", 0, "CIDR hosts match nobody", "from 4.4 DENIED by DENY", "diff --upgrade", "!(no match")
 	checkACLCommand(t, explain+"10.20.99.1 --properties "+old, 0, "Kafka 3.7 (from inter.broker.protocol.version)")
-	checkACLCommand(t, explain+"10.20.99.1 --override zookeeper.connect=zk:2181", 0, "before 4.0")
+	checkACLCommand(t, explain+"10.20.99.1 --set zookeeper.connect=zk:2181", 0, "before 4.0")
 	checkACLCommand(t, explain+"10.20.1.1", 0, "!version")
 	checkACLCommand(t, explain+"10.20.99.1 --format json", 1, `"known": false`, `"before44": { "allowed": true`)
 	checkACLCommand(t, explain+"10.20.99.1 --format json --kafka-version 3.9", 0, `"cidr": false`, `"from44": { "allowed": false`)
@@ -95,8 +95,8 @@ func TestExplainDoesNotGuessAProvidersValue(t *testing.T) {
 	t.Parallel()
 	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:alice --host ::1 --operation Write --topic orders --properties " +
 		fileOfLines(t, "server.properties", "super.users=User:${env:BOSS}")
-	checkACLCommand(t, explain, 2, "--override super.users=")
-	checkACLCommand(t, explain+" --override super.users=User:alice", 0, "SuperUser")
+	checkACLCommand(t, explain, 2, "--set super.users=")
+	checkACLCommand(t, explain+" --set super.users=User:alice", 0, "SuperUser")
 }
 
 func TestLintFailsForCIDRHostsBeforeKafka44(t *testing.T) {

@@ -25,7 +25,7 @@ func TestABadConfigValueIsRefusedBeforeAnythingIsBuilt(t *testing.T) {
 	}{
 		{[]string{"lab", "validate", file}, file + ":2"},
 		{[]string{"lab", "up", file}, file + ":2"},
-		{[]string{"bench", "connections", "--target", "broker", "--config", "max.connections=many"}, "--config"},
+		{[]string{"bench", "connections", "--target", "broker", "--set", "max.connections=many"}, "--set"},
 	} {
 		code, _, errs := commandLine(t, "", c.args...)
 		if code != 2 || !strings.Contains(errs, c.where+": max.connections: many: Not a number") {

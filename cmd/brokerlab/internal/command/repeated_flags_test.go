@@ -32,7 +32,7 @@ func parseOnly(t *testing.T, path string, flags ...string) (*cobra.Command, erro
 
 func TestNoCommandDropsARepeatedInput(t *testing.T) {
 	t.Parallel()
-	input := regexp.MustCompile(`^(pid|lab|node|node-id|batch|shard|target|bootstrap-.*|.*config|properties|acls|connections|baseline|principal|listener|client-.*|topic|.*-file)$`)
+	input := regexp.MustCompile(`^(pid|lab|node|node-id|batch|shard|target|brokers|bootstrap-.*|.*config|properties|acls|connections|baseline|principal|listener|client-.*|topic|.*-file)$`)
 	checked := 0
 	var visit func(path string, c *cobra.Command)
 	visit = func(path string, c *cobra.Command) {
@@ -51,7 +51,7 @@ func TestNoCommandDropsARepeatedInput(t *testing.T) {
 			if value := parsed.Flag(f.Name).Value.String(); err == nil && value == "[1,2]" {
 				return
 			}
-			if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != 2 || !strings.Contains(err.Error(), "--"+f.Name+` takes one value, but has "1" and "2"`) {
+			if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != 2 || !strings.Contains(err.Error(), "--"+cli.CurrentName(f)+` takes one value, but has "1" and "2"`) {
 				t.Errorf("%s with --%s twice = %v, want both values or status 2", path, f.Name, err)
 			}
 		})

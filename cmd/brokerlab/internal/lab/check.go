@@ -53,12 +53,12 @@ default in a pipe or file, adds a line for every decision.
 With --bootstrap-server a running cluster is checked instead of a lab, as one principal and from this machine. Only requests
 that change nothing are sent, and the decisions that they do not show are unproven.
 
-With --report-dir the directory gets report.html, report.json and junit.xml. The page has the verdict, the failures, the
+With --report DIR the directory gets report.html, report.json and junit.xml. The page has the verdict, the failures, the
 coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, a decision could not be
 checked, no decision was proven, or --require-coverage is set and an ACL was not exercised.`,
-		Example: `  sudo brokerlab check reproduced.yaml --report-dir report
+		Example: `  sudo brokerlab check reproduced.yaml --report report
   sudo brokerlab check reproduced.yaml --target kafka --require-coverage
   brokerlab check reproduced.yaml --bootstrap-server kafka1:9094 --command-config alice.properties`,
 		Args: cobra.ExactArgs(1),
@@ -70,8 +70,9 @@ checked, no decision was proven, or --require-coverage is set and an ACL was not
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.folder, "report-dir", "", "write the report into `DIR`")
-	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `product`: broker, kafka or kafka:VERSION (default: as in the lab file)")
+	f.StringVar(&o.folder, "report", "", "write the reports to the directory `DIR`")
+	cli.Alias(c, "report", "report-dir", "")
+	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `PRODUCT`: brokerlab, kafka or kafka:VERSION (default: as in the lab file)")
 	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was exercised")
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab running")

@@ -36,7 +36,8 @@ func newKafkaFetch(env cli.Env) *cobra.Command {
 		Short: "Download Kafka releases with Maven",
 		Long: `Download the Apache Kafka server, its tools and their dependencies with Maven (mvn), from the repositories that Maven is
 configured for. A version that is already present is not downloaded again. Versions from 3.7.0 on are supported, and the
-default is ` + kafkahome.Default + `.
+default is ` + kafkahome.Default + `. A version such as 3.9 means its newest patch on this machine, or else the newest that brokerlab
+knows.
 
 Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
 		Example: "  brokerlab kafka fetch\n  brokerlab kafka fetch 3.9.1 4.4.0 --dir build/kafka",
@@ -50,7 +51,7 @@ Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
 // versions wants versions of Kafka only.
 func versions(_ *cobra.Command, args []string) error {
 	for _, v := range args {
-		if err := kafkahome.CheckVersion(v); err != nil {
+		if _, err := kafkahome.ParseVersion(v); err != nil {
 			return &cli.ExitError{Code: 2, Err: err}
 		}
 	}

@@ -43,12 +43,12 @@ type labInitOptions struct {
 func newLabInit(env cli.Env) *cobra.Command {
 	var o labInitOptions
 	c := &cobra.Command{
-		Use:   "init (--example NAME | --list | --from-acls FILE | --from-connections FILE)",
+		Use:   "init (--example NAME | --list | --acls FILE | --from-connections FILE)",
 		Short: "Write an example lab file, or one that reproduces a cluster's ACLs or clients",
 		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
 schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.
 
-With --from-acls, write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
+With --acls, write a lab file from a cluster's ACLs and the server.properties of one of its brokers. The ACLs come from
 files (the output of kafka-acls.sh --list, or another format that acls import reads) or from the cluster itself. The lab has:
 
 - the broker's listeners, with their protocols, client authentication and principal mapping rules. Passwords replace Kerberos
@@ -68,14 +68,14 @@ files.
 With --from-connections, write a scenario file for brokerlab run. A snapshot is the saved output of brokerlab connections list
 --format json: one file for all brokers, or one for each. The scenario has an idle client for each connection, with its address,
 principal, listener and software. The clients connect, the busiest broker restarts, and all must come back. --properties adds the
-broker's listeners and connection limits, and --from-acls the ACLs. Above --max-brokers or --max-clients, the least busy brokers
+broker's listeners and connection limits, and --acls the ACLs. Above --max-brokers or --max-clients, the least busy brokers
 are left out, and then the clients are sampled. The notes, on standard error and in the file, say what is not reproduced.
 
 Exit status: 0 if the files were written, 2 if the input is invalid or a file would be replaced.`, reproduce.MaxACLs, reproduce.MaxPrincipals),
 		Example: `  brokerlab lab init --list
   brokerlab lab init --example quickstart
   brokerlab lab init --example acls
-  brokerlab lab init --from-acls acls.txt --properties server.properties`,
+  brokerlab lab init --acls acls.txt --properties server.properties`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 && len(o.connections) > 0 {
 				return cli.Usage("too many files: --from-connections takes one snapshot, so repeat it for each")
@@ -94,7 +94,8 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.BoolVar(&o.list, "list", false, "list the examples")
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "the output format of --list"
-	f.StringArrayVar(&o.source.Files, "from-acls", nil, "read the ACLs from `FILE`, - is standard input; may be repeated")
+	f.StringArrayVar(&o.source.Files, "acls", nil, "read the ACLs from `FILE`, - is standard input; may be repeated")
+	cli.Alias(c, "acls", "from-acls", "")
 	f.StringArrayVar(&o.connections, "from-connections", nil, "write a scenario with the clients of this `SNAPSHOT`, - is standard input; may be repeated")
 	f.IntVar(&o.population.MaxClients, "max-clients", 15_000, "with --from-connections: the most clients of the scenario")
 	f.IntVar(&o.population.MaxBrokers, "max-brokers", 5, "with --from-connections: the most brokers of the scenario")
@@ -103,8 +104,9 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")
 	f.StringVar(&o.source.Properties, "properties", "", "a broker's configuration `FILE`: server.properties, KAFKA_* variables, a Compose file or kafka-configs.sh output")
 	f.StringVar(&o.source.Service, "service", "", "the Compose service or broker ID to read, by `name`, if --properties has several brokers")
-	f.StringArrayVar(&o.source.Overrides, "override", nil, "replace a property, `KEY=VALUE`, such as one from a config provider; may be repeated")
-	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `release` that the cluster runs, such as 3.9.1")
+	f.StringArrayVar(&o.source.Overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
+	cli.Alias(c, "set", "override", "")
+	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `VERSION` that the cluster runs, such as 3.9 or 3.9.1")
 	f.StringVarP(&o.output, "output", "o", "", "write the lab file to `FILE` instead of standard output")
 	f.StringVar(&o.name, "name", "", "the lab's `name` (default: that of the output file, or reproduced)")
 	f.BoolVar(&o.force, "force", false, "replace the output files if they exist")
@@ -139,12 +141,15 @@ func (o *labInitOptions) checkSources(c *cobra.Command) error {
 	switch {
 	case !replay && (c.Flags().Changed("max-clients") || c.Flags().Changed("max-brokers")):
 		return errors.New("--max-clients and --max-brokers work only with --from-connections")
-	case !replay && o.source.Properties == "":
+	case !replay && !o.hasACLs() && o.source.Properties == "":
 		return errors.New("give --example NAME (--list shows the names), --from-connections SNAPSHOT, or a cluster's ACLs and --properties FILE")
 	case o.Servers != "" && len(o.source.Files) > 0, !replay && !o.hasACLs():
-		return errors.New("give the ACLs with either --from-acls FILE or --bootstrap-server HOST:PORT")
+		return errors.New("give the ACLs with either --acls FILE or --bootstrap-server HOST:PORT")
+	case !replay && o.source.Properties == "":
+		return errors.New("--properties FILE is missing: the lab needs a broker's listeners and super users. Give its server.properties, " +
+			"or the saved output of brokerlab configs --describe --all --entity-type brokers --entity-name ID")
 	case !o.hasACLs() && (o.source.KafkaVersion != "" || o.source.Format != "" || o.Config != ""):
-		return errors.New("--kafka-version, --from and --command-config are about ACLs: add --from-acls FILE, or choose a Kafka release with brokerlab run --target")
+		return errors.New("--kafka-version, --from and --command-config are about ACLs: add --acls FILE, or choose a Kafka release with brokerlab run --target")
 	case slices.Contains(o.connections, "-") && slices.Contains(o.source.Files, "-"):
 		return errors.New("only one of the ACLs and the snapshot can be standard input")
 	case o.population.MaxClients < 1:
@@ -160,7 +165,7 @@ func (o *labInitOptions) hasACLs() bool { return o.Servers != "" || len(o.source
 // onlyFlags returns an error if a flag other than mode and its option was given.
 func onlyFlags(c *cobra.Command, mode, option string) (err error) {
 	c.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name != mode && f.Name != option && c.LocalFlags().Lookup(f.Name) != nil {
+		if f.Name != mode && f.Name != option && cli.CurrentName(f) == f.Name && c.LocalFlags().Lookup(f.Name) != nil {
 			err = fmt.Errorf("--%s cannot be combined with --%s", mode, f.Name)
 		}
 	})

@@ -83,12 +83,12 @@ func nextSteps(e *examples.Example) (heading string, commands []string) {
 		return "Try it, as root", e.Commands()
 	case e.Name == "acls":
 		return "Try it", []string{
-			"brokerlab acls lint --acls acls.txt --properties server.properties",
-			"brokerlab lab init --from-acls acls.txt --properties server.properties --output lab.yaml",
+			"brokerlab acls lint acls.txt --properties server.properties",
+			"brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml",
 		}
 	case e.Name == "push_config":
 		return "Try it, each command in its own terminal", []string{
-			"brokerlab broker -o listeners=PLAINTEXT://127.0.0.1:9092 -o client.config.policy.class.name=store",
+			"brokerlab broker --set listeners=PLAINTEXT://127.0.0.1:9092 --set client.config.policy.class.name=store",
 			"./push_config.py 127.0.0.1:9092 orders-1 acks=1 linger.ms=5",
 			"brokerlab clients show --bootstrap-server 127.0.0.1:9092",
 		}

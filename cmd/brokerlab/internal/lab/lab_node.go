@@ -71,11 +71,12 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 	}
 	c.Flags().DurationVar(&wait, "wait", 3*time.Minute, "how long to wait")
 	if op.verb == "restart" {
-		c.Long += "\n\n--version and --home restart a node of kind kafka with another release and the same data. A missing version is\n" +
+		c.Long += "\n\n--kafka-version and --home restart a node of kind kafka with another release and the same data. A missing version is\n" +
 			"fetched with Maven. For a rolling upgrade, see lab init --example rolling-upgrade."
-		c.Flags().StringVar(&other.version, "version", "", "the `VERSION` of Kafka to run from now on")
+		c.Flags().StringVar(&other.version, "kafka-version", "", "the `VERSION` of Kafka to run from now on, such as 3.9 or 3.9.1")
+		cli.Alias(c, "kafka-version", "version", "")
 		c.Flags().StringVar(&other.home, "home", "", "a `DIRECTORY` with the Kafka release to run from now on")
-		c.MarkFlagsMutuallyExclusive("version", "home")
+		c.MarkFlagsMutuallyExclusive("kafka-version", "home")
 	}
 	return c
 }

@@ -66,7 +66,7 @@ what the clients, the broker and the kernel report. Without a SUITE, all suites 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/guide-scenarios.md). Each file runs as one spec, and
 --target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs.
 
---report-dir writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
+--report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed), its connections, the kernel's counts and the clients' records. --keep leaves the lab of
 a failed spec running: examine it with lab exec and remove it with lab down.
 
@@ -87,10 +87,10 @@ the run starts. If a worker dies, the spec fails and names it.
 Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 nothing could run, or the run was
 interrupted; 3 no spec failed, but some were skipped because this kernel lacks a feature. For files: 0 all passed; 1 one
 failed; 2 one is invalid, could not run or could not be measured.`,
-		Example: `  sudo brokerlab run --report-dir report
+		Example: `  sudo brokerlab run --report report
   sudo brokerlab run listing --scale 0.1
   sudo brokerlab run --focus 'max.ssl.connections' --repeat 10 --keep
-  sudo brokerlab run --shard 1/4 --report-dir report --pcap
+  sudo brokerlab run --shard 1/4 --report report --pcap
   sudo brokerlab run limits --target kafka --scale 0.5
   brokerlab lab init --example reconnect-storm
   sudo brokerlab run reconnect-storm.yaml --ui
@@ -125,15 +125,16 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f := c.Flags()
 	f.StringVar(&o.focus, "focus", "", "run only specs whose name contains `TEXT` (plain text; case is ignored)")
 	f.StringVar(&o.filter, "label-filter", "", "run only specs whose labels match, such as \"cluster && !long\"")
-	f.StringVar(&o.folder, "report-dir", "", "write the reports to `DIR`")
+	f.StringVar(&o.folder, "report", "", "write the reports to the directory `DIR`")
+	cli.Alias(c, "report", "report-dir", "")
 	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
 	f.BoolVar(&o.list, "list", false, "list the specs without running them")
-	f.StringVar(&o.target, "target", "broker", "the `PRODUCT` to test: broker, kafka or kafka:VERSION, such as kafka:4.3.0")
+	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka or kafka:VERSION, such as kafka:3.9")
 	f.StringVar(&o.shard, "shard", "", "run one of several equal parts, as `PART/OF`, such as 1/4")
 	f.IntVar(&o.repeat, "repeat", 1, "run each spec up to `N` times; stop at its first failure")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab of a failed spec running")
-	f.BoolVar(&o.pcap, "pcap", false, "save the first 256 bytes of the broker's packets for each failed spec, up to 64 MiB; needs --report-dir")
+	f.BoolVar(&o.pcap, "pcap", false, "save the first 256 bytes of the broker's packets for each failed spec, up to 64 MiB; needs --report")
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
@@ -160,7 +161,7 @@ func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Optio
 	case o.workers == "" && o.workersConfig != "":
 		return options, errors.New("--workers-config needs --workers")
 	case o.pcap && o.folder == "":
-		return options, errors.New("--pcap needs --report-dir")
+		return options, errors.New("--pcap needs --report")
 	}
 	var err error
 	if options.Target, err = stage.ParseTarget(o.target); err != nil {
@@ -176,7 +177,7 @@ func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Optio
 func (o *runOptions) check(ctx context.Context, target stage.Product) error {
 	if o.folder != "" {
 		if err := report.Reset(o.folder); err != nil {
-			return fmt.Errorf("--report-dir %s: %w", o.folder, err)
+			return fmt.Errorf("--report %s: %w", o.folder, err)
 		}
 	}
 	if err := target.Find(); err != nil {
@@ -248,7 +249,7 @@ func (o *runOptions) addRerun(r *report.Report) {
 	flags := []string{"--seed", strconv.FormatInt(r.Seed, 10)}
 	for _, f := range []struct{ name, value, usual string }{
 		{"--scale", strconv.FormatFloat(o.scale, 'g', -1, 64), "1"},
-		{"--target", o.target, "broker"},
+		{"--target", o.target, "brokerlab"},
 		{"--repeat", strconv.Itoa(o.repeat), "1"},
 		{"--workers", o.workers, ""},
 		{"--workers-config", o.workersConfig, ""},

@@ -31,7 +31,7 @@ type brokerOptions struct {
 func NewBroker(env cli.Env) *cobra.Command {
 	var o brokerOptions
 	c := &cobra.Command{
-		Use:   "broker [--config server.properties] [-o key=value …]",
+		Use:   "broker [--properties server.properties] [--set KEY=VALUE …]",
 		Short: "Run a Kafka broker",
 		Long: `Run a Kafka broker until it receives SIGINT, SIGTERM or SIGHUP, or the pipe of its log closes.
 
@@ -42,18 +42,20 @@ and directory config providers, and reads the JAAS file that KAFKA_OPTS names wi
 
 If the configuration is invalid, the broker prints every problem with its file and line, and does
 not start. It also refuses a file that is not a broker configuration, such as client properties or
-an empty file without -o. The log goes to standard error.
+an empty file without --set. The log goes to standard error.
 
 Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not start.`,
-		Example: `  brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092
-  brokerlab broker --config server.properties -o log.dirs=/var/lib/brokerlab`,
+		Example: `  brokerlab broker --set node.id=1 --set listeners=PLAINTEXT://127.0.0.1:9092
+  brokerlab broker --properties server.properties --set log.dirs=/var/lib/brokerlab`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBroker(c.Context(), env, o) },
 	}
 	f := c.Flags()
-	f.StringVarP(&o.config, "config", "c", "", "read the configuration from this `file`, such as server.properties")
+	f.StringVar(&o.config, "properties", "", "read the configuration from this `file`, such as server.properties")
+	cli.Alias(c, "properties", "config", "c")
 	f.StringVar(&o.service, "service", "", "the Compose service or broker ID to read, by `name`, if the file has several brokers")
-	f.StringArrayVarP(&o.overrides, "override", "o", nil, "override a property with `key=value`; may be repeated")
+	f.StringArrayVar(&o.overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
+	cli.Alias(c, "set", "override", "o")
 	f.BoolVar(&o.strict, "strict", false, "treat unknown properties as errors instead of warnings")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
 	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
@@ -62,11 +64,11 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 
 func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	if o.service != "" && o.config == "" {
-		return cli.Usage("--service needs --config")
+		return cli.Usage("--service needs --properties")
 	}
 	cfg, err := broker.LoadServiceConfig(o.config, o.service, o.overrides, o.strict) //nolint:contextcheck // the start waits for names of hosts, for a while
 	if err == nil && cfg.EmptyFile && len(o.overrides) == 0 {
-		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --config if you want the defaults", o.config)
+		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --properties if you want the defaults", o.config)
 	}
 	if err != nil {
 		return &cli.ExitError{Code: 2, Err: listed("invalid configuration", err)}

@@ -39,20 +39,20 @@ The engine keeps one copy of each partition. Replica lists and the ISR are nomin
 replicated, and no other broker takes over a partition whose broker is down. To test replication or
 failover, use Apache Kafka (kind: kafka nodes in a lab file).
 
-Topics inherit their defaults from -o and from the brokers' dynamic cluster-wide configs, not from
+Topics inherit their defaults from --set and from the brokers' dynamic cluster-wide configs, not from
 the brokers' properties files.
 
 The engine has no authentication: anyone who reaches its ports has full access. Listen on an address
 that only the brokers can reach.
 
 With --data, storage is as durable as in a standalone broker. Acknowledged records survive a process
-crash and, with -o log.flush.interval.messages=1, a power failure. Acknowledged metadata changes
+crash and, with --set log.flush.interval.messages=1, a power failure. Acknowledged metadata changes
 survive both, unless --metadata is empty.
 
 Exit status: 0 after a clean stop, 1 if the engine failed, 2 if the command line is invalid.`,
 		Example: `  brokerlab engine --nodes 3 --data /var/lib/brokerlab-engine
-  brokerlab broker -o node.id=1 -o listeners=PLAINTEXT://127.0.0.1:9092 \
-    -o engine.bootstrap.servers=127.0.0.1:9192 -o metadata.bootstrap.servers=127.0.0.1:9191`,
+  brokerlab broker --set node.id=1 --set listeners=PLAINTEXT://127.0.0.1:9092 \
+    --set engine.bootstrap.servers=127.0.0.1:9192 --set metadata.bootstrap.servers=127.0.0.1:9191`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runEngine(c.Context(), env, o) },
 	}
@@ -63,7 +63,8 @@ Exit status: 0 after a clean stop, 1 if the engine failed, 2 if the command line
 	f.StringVar(&o.cfg.Advertised, "advertised", "", "`host` to advertise to brokers, if it differs from that of --listen")
 	f.StringVar(&o.cfg.Dir, "data", "", "data `directory`; without it, data is kept in memory and lost on exit")
 	f.StringVar(&o.cfg.ClusterID, "cluster-id", "", "`id` of a new cluster; random by default")
-	f.StringArrayVarP(&o.overrides, "override", "o", nil, "set a broker property for topics and groups, as `key=value`; may be repeated")
+	f.StringArrayVar(&o.overrides, "set", nil, "set a broker config for topics and groups, as `KEY=VALUE`; may be repeated")
+	cli.Alias(c, "set", "override", "o")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
 	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
 	return c
@@ -74,7 +75,7 @@ func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 	for _, pair := range o.overrides {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {
-			return cli.Usage(fmt.Sprintf("invalid --override %q (expected key=value)", pair))
+			return cli.Usage(fmt.Sprintf("invalid --set %q (expected KEY=VALUE)", pair))
 		}
 		o.cfg.Properties[key] = value
 	}

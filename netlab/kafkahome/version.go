@@ -1,0 +1,32 @@
+package kafkahome
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// newestPatch has the newest patch of each minor release that has any.
+var newestPatch = map[string]string{"3.7": "2", "3.8": "1", "3.9": "2", "4.0": "2", "4.1": "2", "4.2": "2", "4.3": "2"}
+
+// ParseVersion returns the release that text names, with all three numbers. A minor release such as 3.9 means its newest patch
+// in [Dir] or, if there is none, the newest patch that brokerlab knows.
+func ParseVersion(text string) (string, error) {
+	dir, _ := Dir() // without a directory no release is present; Find says why
+	return parseIn(dir, text)
+}
+
+func parseIn(dir, text string) (string, error) {
+	if !regexp.MustCompile(`^\d{1,4}\.\d{1,4}$`).MatchString(text) {
+		return text, CheckVersion(text)
+	}
+	present, _ := listIn(dir) // as in ParseVersion
+	for _, h := range slices.Backward(present) {
+		if strings.HasPrefix(h.Version, text+".") && !strings.Contains(h.Version, "-") {
+			return h.Version, nil
+		}
+	}
+	version := text + "." + cmp.Or(newestPatch[text], "0")
+	return version, CheckVersion(version)
+}
