@@ -14,7 +14,7 @@ import (
 )
 
 // The calibration runs each model beside its library on Apache Kafka. Each group has a subnet of its own, in which the kernel counts
-// its connections and attempts. With -v it prints the table of docs/applications.md.
+// its connections and attempts. With -v it prints the table of docs/benchmarks.md.
 
 // calibrated is the number of applications in each group.
 const calibrated = 10

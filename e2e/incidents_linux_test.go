@@ -93,7 +93,7 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 }
 
 func TestIncidentsAreValidAndDocumented(t *testing.T) {
-	page := read(t, "../docs/incidents.md")
+	page := read(t, "../docs/scenarios.md")
 	for _, i := range incidents(t) {
 		mustRun(t, "", path(t), "lab", "validate", "../examples/incidents/"+i.name+".yaml")
 		onKafka := "yes"
@@ -105,7 +105,7 @@ func TestIncidentsAreValidAndDocumented(t *testing.T) {
 		}
 		row := regexp.MustCompile(`(?m)^\| \[` + regexp.QuoteMeta(i.name) + `\].*\| ` + onKafka + `\b[^|]*\|$`)
 		if !row.MatchString(page) {
-			t.Errorf("docs/incidents.md has no row for %s with %q in the column for Kafka", i.name, onKafka)
+			t.Errorf("docs/scenarios.md has no row for %s with %q in the column for Kafka", i.name, onKafka)
 		}
 	}
 }

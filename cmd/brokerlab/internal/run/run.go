@@ -63,7 +63,7 @@ func New(env cli.Env) *cobra.Command {
 		Long: `Run the built-in suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
 
-A FILE is a scenario file: a lab file with the keys clients and steps (docs/guide-scenarios.md). Each file runs as one spec, and
+A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
 --target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs.
 
 --report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
