@@ -8,15 +8,16 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// guides returns the pages that have commands: those of the manual, and the walkthroughs that are only tests.
+// guides returns the pages that have commands: those of the manual and the examples, and the walkthroughs that are only tests.
 func guides(t *testing.T) (pages []string) {
 	t.Helper()
-	for _, pattern := range []string{"../README.md", "../docs/*.md", "testdata/walkthroughs/*.md"} {
+	for _, pattern := range []string{"../README.md", "../docs/*.md", "../examples/*/README.md", "testdata/walkthroughs/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -40,6 +41,10 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
+	// The test is root already, and the real sudo would not search this PATH.
+	if err := os.WriteFile(filepath.Join(bin, "sudo"), []byte("#!/bin/sh\nexec \"$@\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	port := regexp.MustCompile(`\b(?:1[89]|2\d)\d{3}\b`)
 	user := map[string]string{}
 	for _, guide := range guides {
@@ -51,7 +56,11 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside
 		}
 	}
 	for _, guide := range guides {
-		t.Run(filepath.Base(guide), func(t *testing.T) {
+		name := filepath.Base(guide)
+		if example, ok := strings.CutPrefix(guide, "../examples/"); ok {
+			name = filepath.Dir(example)
+		}
+		t.Run(name, func(t *testing.T) {
 			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
 			if mark := long.FindStringSubmatch(read(t, guide)); mark != nil {
 				kit.Long(t, mark[1])
