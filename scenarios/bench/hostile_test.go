@@ -17,7 +17,7 @@ func BenchmarkHostile(b *testing.B) {
 	}
 	binary, dir := brokerBinary(b), b.TempDir()
 	for b.Loop() {
-		args := append([]string{"run", "hostile", "--report-dir", dir}, sized(nil, []string{"--focus", "garbage"})...)
+		args := append([]string{"run", "hostile", "--report", dir}, sized(nil, []string{"--focus", "garbage"})...)
 		if out, err := exec.CommandContext(b.Context(), binary, args...).CombinedOutput(); err != nil {
 			b.Errorf("brokerlab %v: %v\n%s", args, err, out)
 		}
