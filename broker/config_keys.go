@@ -7,14 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agnivade/levenshtein"
-
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // classify goes through the keys that nothing has read. Those of Kafka without
@@ -202,11 +201,5 @@ func nearestName(name string) string {
 	for c := range kafkaconfig.All() {
 		candidates = append(candidates, c.Name)
 	}
-	nearest, least := "", len(name)/3+1
-	for _, c := range candidates {
-		if d := levenshtein.ComputeDistance(name, c); d < least {
-			nearest, least = c, d
-		}
-	}
-	return nearest
+	return textfmt.Nearest(name, candidates, len(name)/3)
 }

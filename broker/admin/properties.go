@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/agnivade/levenshtein"
 	"github.com/twmb/franz-go/pkg/kgo"
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // ClientConfig is a Kafka client.properties file as a kgo client understands it.
@@ -317,8 +317,8 @@ func (r *reader) unread(protocol string) []string {
 			continue
 		}
 		hint := ""
-		if i := slices.IndexFunc(known, func(k string) bool { return levenshtein.ComputeDistance(key, k) <= near }); i >= 0 {
-			hint = "; did you mean " + known[i] + "?"
+		if meant := textfmt.Nearest(key, known, near); meant != "" {
+			hint = "; did you mean " + meant + "?"
 		}
 		// librdkafka reads its Kerberos and OAuth settings only for those mechanisms, which are refused.
 		unused := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agnivade/levenshtein"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Scope is the names that conditions may use.
@@ -145,15 +145,6 @@ func Unknown(kind, name string, known []string) error {
 
 // nearest is the known name that a few typing errors make name of, or "".
 func nearest(name string, known []string) string {
-	const maxLength, maxErrors = 200, 3
-	if len(name) > maxLength {
-		return ""
-	}
-	best, least := "", min(maxErrors, len(name)/2)+1
-	for _, k := range known {
-		if d := levenshtein.ComputeDistance(strings.ToLower(name), strings.ToLower(k)); d < least {
-			best, least = k, d
-		}
-	}
-	return best
+	const maxErrors = 3
+	return textfmt.NearestFold(name, known, min(maxErrors, len(name)/2))
 }

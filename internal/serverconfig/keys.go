@@ -5,9 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agnivade/levenshtein"
-
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // DefaultPrincipalBuilder is Kafka's default of principal.builder.class.
@@ -54,12 +53,7 @@ func misspelled(name string) string {
 	if IsBrokerKey(name) {
 		return ""
 	}
-	for _, key := range accessKeys() {
-		if len(name) <= len(key)+near && levenshtein.ComputeDistance(strings.ToLower(name), key) <= near {
-			return key
-		}
-	}
-	return ""
+	return textfmt.NearestFold(name, accessKeys(), near)
 }
 
 // IsBrokerKey tells whether a broker knows the key: Apache Kafka, with KRaft or ZooKeeper, or brokerlab.

@@ -17,3 +17,15 @@ func TestWrapIndentsFollowingLinesAndKeepsLongWords(t *testing.T) {
 		t.Errorf("Wrap = %q, want %q", got, want)
 	}
 }
+
+func TestNearestSuggestsTheFirstWordWithTheFewestEdits(t *testing.T) {
+	known := []string{"notes", "nodes", "modes", "SSL"}
+	for word, want := range map[string]string{"nodes": "nodes", "node": "nodes", "noxes": "notes", "nodesää": "nodes", "nodes123": "", "ssl": ""} {
+		if got := Nearest(word, known, 2); got != want {
+			t.Errorf("Nearest(%q) = %q, want %q", word, got, want)
+		}
+	}
+	if got := NearestFold("sSl", known, 0); got != "SSL" {
+		t.Errorf("NearestFold(sSl) = %q, want SSL", got)
+	}
+}

@@ -11,10 +11,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/agnivade/levenshtein"
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Limits that keep a hostile file from costing more than it weighs.
@@ -441,12 +442,7 @@ func kindOf(n ast.Node) string {
 // nearest suggests the known word that was probably meant, or lists them all.
 func nearest(word string, known []string) string {
 	slices.Sort(known)
-	best, distance := "", len(word)/2+1
-	for _, k := range known {
-		if n := levenshtein.ComputeDistance(word, k); n < distance {
-			best, distance = k, n
-		}
-	}
+	best := textfmt.Nearest(word, known, len(word)/2)
 	if best == "" {
 		return ": want one of " + strings.Join(known, ", ")
 	}

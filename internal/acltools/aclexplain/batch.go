@@ -8,9 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agnivade/levenshtein"
-
 	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
@@ -94,7 +93,7 @@ func readHeader(header []string) (columns, error) {
 		key := texttable.Key(text)
 		at := columnIndex(key)
 		if at < 0 {
-			if strings.Contains(key, "listen") || levenshtein.ComputeDistance(key, "listener") <= 2 {
+			if strings.Contains(key, "listen") || textfmt.Nearest(key, []string{"listener"}, 2) != "" {
 				return nil, fmt.Errorf("unknown column %.40q", text)
 			}
 			continue
