@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // Limits of what a lab file may say about rules.
 const (
-	maxTopicName  = 249 // Kafka's own
 	maxPartitions = 1000
 	maxTextField  = 4096 // bytes of a principal, host or resource name
 )
@@ -60,8 +60,8 @@ func (r *resolver) topics(f *File) []Topic {
 	var all []Topic
 	for _, name := range natural(f.Topics) {
 		path, t := "topics."+name, f.Topics[name]
-		if !regexp.MustCompile(`^[a-zA-Z0-9._-]+$`).MatchString(name) || name == "." || name == ".." || len(name) > maxTopicName {
-			r.at(path, "topic %.300q: want at most %d letters, digits and . _ -", name, maxTopicName)
+		if kafkaconfig.CheckTopicName(name) != "" {
+			r.at(path, "topic %.300q: want at most %d letters, digits and . _ -", name, kafkaconfig.MaxTopicName)
 		}
 		if t.Partitions < 0 || t.Partitions > maxPartitions {
 			r.at(path+".partitions", "partitions is %d: want 1 to %d", t.Partitions, maxPartitions)

@@ -1,10 +1,10 @@
 package reproduce
 
 import (
-	"regexp"
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // patterns is the set of resource patterns that ACLs have.
@@ -12,12 +12,9 @@ type patterns map[acl.Pattern]bool
 
 const nameCharacters = "1234567890abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-._"
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
-
 // validName reports whether a resource can have a name.
 func validName(t acl.ResourceType, name string) bool {
-	const longestTopic = 249
-	return name != "" && (t != acl.Topic || len(name) <= longestTopic && name != "." && name != ".." && topicName.MatchString(name))
+	return name != "" && (t != acl.Topic || kafkaconfig.CheckTopicName(name) == "")
 }
 
 // fresh returns a valid name that begins with prefix and that no narrower pattern covers; "" if there is none.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // describeMetadata returns the brokers, the controller and the topics. It first creates missing topics if that is allowed.
@@ -140,7 +141,7 @@ func (q *call) completeMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRe
 	resp.AuthorizedOperations = q.clusterOperations(req.IncludeClusterAuthorizedOperations)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code && engine.CheckTopicName(*t.Topic) != "" {
+		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code && kafkaconfig.CheckTopicName(*t.Topic) != "" {
 			t.ErrorCode = kerr.InvalidTopicException.Code
 		}
 		for j := range t.Partitions {
@@ -165,7 +166,7 @@ func (q *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.Internal(*t.Topic) && q.server.o.Engine.Kafka() {
 			continue
 		}
-		if engine.CheckTopicName(*t.Topic) == "" && !q.server.hidden(*t.Topic) {
+		if kafkaconfig.CheckTopicName(*t.Topic) == "" && !q.server.hidden(*t.Topic) {
 			missing = append(missing, *t.Topic)
 		}
 	}

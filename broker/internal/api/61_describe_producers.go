@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // describeProducers lists the producers that write to partitions.
@@ -41,7 +41,7 @@ func describeProducers() through[*kmsg.DescribeProducersRequest, *kmsg.DescribeP
 func (q *call) validTopics(req *kmsg.DescribeProducersRequest) bool {
 	refused := kmsg.NewPtrDescribeProducersResponse()
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeProducersRequestTopic) bool {
-		why := engine.CheckTopicName(t.Topic)
+		why := kafkaconfig.CheckTopicName(t.Topic)
 		if why == "" {
 			return false
 		}

@@ -185,18 +185,6 @@ func TestSoftwareNamesAreThoseOfKIP511(t *testing.T) {
 	}
 }
 
-func TestTopicNamesAreKafkas(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string]bool{
-		"": false, ".": false, "..": false, "...": true, "a.b_c-D9": true, "a b": false, "ä": false,
-		strings.Repeat("x", 249): true, strings.Repeat("x", 250): false,
-	} {
-		if got := engine.CheckTopicName(name) == ""; got != want {
-			t.Errorf("a topic may be called %.20q: %v, want %v", name, got, want)
-		}
-	}
-}
-
 func TestAnErrorResponseSpeaksOfEachPartOfItsRequest(t *testing.T) {
 	t.Parallel()
 	produce := kmsg.NewPtrProduceRequest()

@@ -2,10 +2,11 @@ package engine
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // admitCreateTopics checks what the data plane takes on trust (names, counts, assignments, configs) and follows which
@@ -107,7 +108,7 @@ func (e *Engine) tooManyPartitions() verdict {
 }
 
 func (e *Engine) checkNewTopic(t *kmsg.CreateTopicsRequestTopic) verdict {
-	if why := CheckTopicName(t.Topic); why != "" {
+	if why := kafkaconfig.CheckTopicName(t.Topic); why != "" {
 		return verdict{kerr.InvalidTopicException, why}
 	}
 	if t.Topic == ClusterMetadata {
@@ -138,26 +139,6 @@ func (e *Engine) checkNewTopic(t *kmsg.CreateTopicsRequestTopic) verdict {
 
 // ClusterMetadata is the topic of Kafka's own log, which nobody can make.
 const ClusterMetadata = "__cluster_metadata"
-
-// CheckTopicName says, in Kafka's words, what is wrong with a topic's name; "" when nothing is.
-func CheckTopicName(name string) string {
-	const longest = 249
-	switch {
-	case name == "":
-		return "Topic name is invalid: the empty string is not allowed"
-	case name == "." || name == "..":
-		return fmt.Sprintf("Topic name is invalid: '%s' is not allowed", name)
-	case len(name) > longest:
-		return fmt.Sprintf("Topic name is invalid: the length of '%s' is longer than the max allowed length %d", name, longest)
-	}
-	legal := func(c rune) bool {
-		return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
-	}
-	if strings.ContainsFunc(name, func(c rune) bool { return !legal(c) }) {
-		return fmt.Sprintf("Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
-	}
-	return ""
-}
 
 // admitDeleteTopics refuses what names a topic twice, or in no way, and follows which topics there are. It goes to the
 // controller.

@@ -119,7 +119,7 @@ func admitResource(t kmsg.ConfigResourceType, name string, names []string, value
 	case name == "": // of all topics or groups, which there are no configs of
 		return verdict{kerr.InvalidRequest, fmt.Sprintf("Default %s resources are not allowed.", kind)}
 	}
-	if why := CheckTopicName(name); t == kmsg.ConfigResourceTypeTopic && why != "" {
+	if why := kafkaconfig.CheckTopicName(name); t == kmsg.ConfigResourceTypeTopic && why != "" {
 		return verdict{kerr.InvalidTopicException, why}
 	}
 	for _, n := range names {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
 // admitMetadata never creates topics (that is CreateTopics' work, by the front door), answers unknown topic ids, of
@@ -87,7 +88,7 @@ func (e *Engine) knownTopics(asked []kmsg.MetadataRequestTopic, version int16) (
 
 // invalidName is 17 for an unknown topic that no topic could be called.
 func invalidName(code int16, name *string) int16 {
-	if code == kerr.UnknownTopicOrPartition.Code && name != nil && CheckTopicName(*name) != "" {
+	if code == kerr.UnknownTopicOrPartition.Code && name != nil && kafkaconfig.CheckTopicName(*name) != "" {
 		return kerr.InvalidTopicException.Code
 	}
 	return code

@@ -57,7 +57,7 @@ func (e *Engine) describeResource(r *kmsg.DescribeConfigsResponseResource, req *
 	)
 	switch topic := r.ResourceType == kmsg.ConfigResourceTypeTopic; {
 	case r.ErrorCode != 0:
-		if why := CheckTopicName(r.ResourceName); topic && why != "" {
+		if why := kafkaconfig.CheckTopicName(r.ResourceName); topic && why != "" {
 			r.ErrorCode, r.ErrorMessage = kerr.InvalidTopicException.Code, &why
 		}
 		return

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,8 +124,8 @@ func (o *configsOptions) printHead(env cli.Env, kind, name string) error {
 // isMissing tells whether there is no entity of that name. With --all Kafka does not look, and lets the broker say so.
 func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, kind, name string) (bool, error) {
 	if kind == typeTopics {
-		if err := checkTopicName(name); err != nil {
-			return false, err
+		if why := kafkaconfig.CheckTopicName(name); why != "" {
+			return false, errors.New(why)
 		}
 	}
 	if o.all || name == "" && kind == typeBrokers {
@@ -134,23 +133,6 @@ func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, kind
 	}
 	there, err := listEntities(ctx, cl, kind, false)
 	return !slices.Contains(there, name), err
-}
-
-// checkTopicName refuses what cannot be a topic's name (Topic.java).
-//
-//nolint:staticcheck // ST1005: Kafka's texts
-func checkTopicName(name string) error {
-	switch {
-	case name == "":
-		return errors.New("Topic name is invalid: the empty string is not allowed")
-	case name == "." || name == "..":
-		return fmt.Errorf("Topic name is invalid: '%s' is not allowed", name)
-	case len(name) > 249:
-		return fmt.Errorf("Topic name is invalid: the length of '%s' is longer than the max allowed length 249", name)
-	case !regexp.MustCompile(`^[a-zA-Z0-9._-]+$`).MatchString(name):
-		return fmt.Errorf("Topic name is invalid: '%s' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'", name)
-	}
-	return nil
 }
 
 // listEntities are the names of what there is of a kind; of brokers, when all are to be described, the default as well.
