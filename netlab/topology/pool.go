@@ -3,6 +3,8 @@ package topology
 import (
 	"net/netip"
 	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
 // claim is a prefix and what uses it.
@@ -41,27 +43,17 @@ func (t *table) cut(pool netip.Prefix, from netip.Addr, bits int) (netip.Prefix,
 	for from.IsValid() && pool.Contains(from) {
 		p := netip.PrefixFrom(from, bits).Masked()
 		if p.Addr() != from { // from is in the middle of a block: go to the next
-			from = last(p).Next()
+			from = cidr.Last(p).Next()
 			continue
 		}
 		by, taken := t.overlap(p)
 		if !taken {
 			return p, true
 		}
-		from = last(p).Next()
-		if end := last(by.prefix); end.Compare(last(p)) > 0 { // a larger claim: step over all of it
+		from = cidr.Last(p).Next()
+		if end := cidr.Last(by.prefix); end.Compare(cidr.Last(p)) > 0 { // a larger claim: step over all of it
 			from = end.Next()
 		}
 	}
 	return netip.Prefix{}, false
-}
-
-// last is the highest address of p.
-func last(p netip.Prefix) netip.Addr {
-	b := p.Addr().AsSlice()
-	for i := p.Bits(); i < len(b)*8; i++ {
-		b[i/8] |= 1 << (7 - i%8)
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return a
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
 // Limits of a lab.
@@ -294,7 +296,7 @@ func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
 			}
 			r.taken.add(p, "subnet "+all[i].Name)
 			all[i].Prefixes = append(all[i].Prefixes, p)
-			next = last(p).Next()
+			next = cidr.Last(p).Next()
 		}
 	}
 	return all

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -84,7 +85,7 @@ func (l *land) within(p netip.Prefix) []class {
 	}
 	start, _ := slices.BinarySearchFunc(l.classes, p.Addr(), byExample)
 	rest := l.classes[start:]
-	return rest[:len(rest)-len(after(rest, lastOf(p)))]
+	return rest[:len(rest)-len(after(rest, cidr.Last(p)))]
 }
 
 func byExample(c class, a netip.Addr) int { return c.example.Compare(a) }
@@ -263,7 +264,7 @@ func (l *land) cover(p netip.Prefix, avoid []netip.Prefix) {
 		l.plots = append(l.plots, plot{"clients", p})
 	case !p.IsSingleIP():
 		l.cover(netip.PrefixFrom(p.Addr(), p.Bits()+1), avoid)
-		l.cover(netip.PrefixFrom(lastOf(p), p.Bits()+1).Masked(), avoid)
+		l.cover(netip.PrefixFrom(cidr.Last(p), p.Bits()+1).Masked(), avoid)
 	}
 }
 
@@ -340,7 +341,7 @@ func (s *span) free(others []netip.Prefix) (netip.Addr, bool) {
 	a := s.prefix.Addr()
 	for _, p := range avoid {
 		if p.Contains(a) {
-			a = lastOf(p).Next()
+			a = cidr.Last(p).Next()
 		}
 	}
 	if next := a.Next(); a == s.prefix.Addr() && s.prefix.Bits() < a.BitLen()-1 &&
@@ -383,16 +384,6 @@ func prefixesOf(spans []*span) []netip.Prefix {
 
 func overlapsAny(p netip.Prefix, all []netip.Prefix) bool {
 	return slices.ContainsFunc(all, p.Overlaps)
-}
-
-// lastOf is the highest address of p.
-func lastOf(p netip.Prefix) netip.Addr {
-	b := p.Addr().AsSlice()
-	for i := p.Bits(); i < len(b)*8; i++ {
-		b[i/8] |= 1 << (7 - i%8)
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return a
 }
 
 // nameOf makes a subnet's name of its prefix, or of its number where that would be too long.

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -122,7 +123,7 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 		}
 		// Whatever address a client could have is like one of the examples.
 		for _, p := range append(slices.Collect(maps.Keys(prefixSet(hosts))), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("2a00::/16")) {
-			for _, a := range []netip.Addr{p.Masked().Addr(), lastOf(p.Masked()), p.Masked().Addr().Prev(), lastOf(p.Masked()).Next()} {
+			for _, a := range []netip.Addr{p.Masked().Addr(), cidr.Last(p.Masked()), p.Masked().Addr().Prev(), cidr.Last(p.Masked()).Next()} {
 				if !a.IsValid() || overlapsAny(netip.PrefixFrom(a, a.BitLen()), reserved(a.Is6())) {
 					continue
 				}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
 // finder finds for an ACL a request that exercises it, or the reason why there is none. It belongs to one goroutine.
@@ -181,7 +182,7 @@ func (s *search) anyAddress(r request) (request, bool) {
 		if ok || !skip.IsValid() {
 			return r, ok
 		}
-		rest = after(rest, lastOf(skip))
+		rest = after(rest, cidr.Last(skip))
 	}
 	return r, false
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
 // Range is a run of addresses of one family, both ends included.
@@ -21,7 +22,7 @@ func (r Range) String() string {
 		return acl.HostText(r.First)
 	case single && prefix.Bits() == 0 && r.First.Is4():
 		return "every IPv4 address"
-	case r.First == netip.IPv6Unspecified() && r.Last == lastOf(netip.PrefixFrom(r.First, 0)):
+	case r.First == netip.IPv6Unspecified() && r.Last == cidr.Last(netip.PrefixFrom(r.First, 0)):
 		return "every IPv6 address"
 	case single:
 		return prefix.String()
@@ -47,30 +48,19 @@ func (r Range) Prefixes() []netip.Prefix {
 		length := at.BitLen()
 		for length > 0 {
 			wider := netip.PrefixFrom(at, length-1)
-			if wider.Masked().Addr() != at || lastOf(wider).Compare(r.Last) > 0 {
+			if wider.Masked().Addr() != at || cidr.Last(wider).Compare(r.Last) > 0 {
 				break
 			}
 			length--
 		}
 		p := netip.PrefixFrom(at, length)
 		all = append(all, p)
-		at = lastOf(p).Next()
+		at = cidr.Last(p).Next()
 	}
 	return all
 }
 
-func lastOf(p netip.Prefix) netip.Addr {
-	b := p.Addr().As16()
-	for i, free := 15, p.Addr().BitLen()-p.Bits(); free > 0; i, free = i-1, free-8 {
-		b[i] |= 0xff >> max(8-free, 0)
-	}
-	if p.Addr().Is4() {
-		return netip.AddrFrom4([4]byte(b[12:]))
-	}
-	return netip.AddrFrom16(b)
-}
-
-func rangeOf(p netip.Prefix) Range { return Range{p.Masked().Addr(), lastOf(p)} }
+func rangeOf(p netip.Prefix) Range { return Range{p.Masked().Addr(), cidr.Last(p)} }
 
 // union sorts ranges, IPv4 first, and joins those that overlap or touch.
 func union(ranges []Range) []Range {
@@ -163,7 +153,7 @@ type class struct {
 // their own. No client has an IPv4-mapped address, so that those are in no class.
 func classes(hosts []host) []class {
 	mapped := mappedPrefix()
-	starts := []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified(), mapped.Addr(), lastOf(mapped).Next()}
+	starts := []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified(), mapped.Addr(), cidr.Last(mapped).Next()}
 	var zoned []class
 	for _, h := range hosts {
 		if h.kind != exact && h.kind != ranged {
@@ -185,7 +175,7 @@ func classes(hosts []host) []class {
 	starts = slices.Compact(starts)
 	all := make([]class, 0, len(starts)+len(zoned))
 	for i, first := range starts {
-		last := lastOf(netip.PrefixFrom(first, 0))
+		last := cidr.Last(netip.PrefixFrom(first, 0))
 		if i+1 < len(starts) && starts[i+1].BitLen() == first.BitLen() {
 			last = starts[i+1].Prev()
 		}

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
 // Proof is what an equality was checked with: every address at and next to an end of a host, before and after, for every group of
@@ -143,7 +144,7 @@ func expand(texts []string) []string {
 			add(text)
 			continue
 		}
-		last := lastOf(h.prefix)
+		last := cidr.Last(h.prefix)
 		for a := h.prefix.Addr(); ; a = a.Next() {
 			add(acl.HostText(a))
 			if a == last {
@@ -210,7 +211,7 @@ func endsOf(lists ...[]string) map[netip.Addr]struct{} {
 			if h.kind != exact && h.kind != ranged {
 				continue
 			}
-			first, last := h.prefix.Addr(), lastOf(h.prefix)
+			first, last := h.prefix.Addr(), cidr.Last(h.prefix)
 			for _, end := range []netip.Addr{first, last, first.Prev(), last.Next(), h.addr} {
 				if !end.IsValid() || end.Is4In6() {
 					continue
