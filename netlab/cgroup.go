@@ -14,6 +14,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 )
 
 // cgroup is a folder of the unified hierarchy.
@@ -185,16 +187,5 @@ func (c cgroup) remove(ctx context.Context) error {
 
 // until asks done again and again, ever more slowly, until it says yes or fails or ctx ends.
 func until(ctx context.Context, done func() (bool, error)) error {
-	const slowest = 50 * time.Millisecond
-	for pause := time.Millisecond; ; pause = min(2*pause, slowest) {
-		ok, err := done()
-		if ok || err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(pause):
-		}
-	}
+	return wait.Until(ctx, time.Millisecond, 50*time.Millisecond, done)
 }

@@ -1,7 +1,6 @@
 package netlab
 
 import (
-	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -68,7 +68,7 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
-		wait(t, time.Duration(random.Int64N(int64(700*time.Millisecond))))
+		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(700*time.Millisecond)))) // the moment of the kill is what varies
 		switch victim {
 		case "up", "up, then up":
 			_ = command.Process.Kill()
@@ -113,7 +113,7 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
-		wait(t, time.Duration(random.Int64N(int64(200*time.Millisecond))))
+		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(200*time.Millisecond)))) // the moment of the kill is what varies
 		_ = command.Process.Kill()
 		_ = command.Wait()
 		if err := Down(bounded(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
@@ -121,14 +121,6 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 		}
 		noLeaks(t, file.Name)
 	}
-}
-
-// wait lets time pass: the moment of a kill is the point of the test, not a condition.
-func wait(t *testing.T, d time.Duration) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	defer cancel()
-	<-ctx.Done()
 }
 
 func cgroupOf(t *testing.T, name string) cgroup {

@@ -10,6 +10,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 )
 
 // The name of the agent's thread shows from outside that it is in a JVM.
@@ -166,17 +168,11 @@ func (a *Agent) withTimeout(ctx context.Context) (context.Context, context.Cance
 
 // await polls until done returns true while the process is alive.
 func (p *process) await(ctx context.Context, done func() bool) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, 10*time.Millisecond) {
+	return wait.Until(ctx, time.Millisecond, 10*time.Millisecond, func() (bool, error) {
 		finished := done()
 		if p.exited() {
-			return ErrExited
-		} else if finished {
-			return nil
+			return false, ErrExited
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(pause):
-		}
-	}
+		return finished, nil
+	})
 }

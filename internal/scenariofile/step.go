@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -196,9 +197,7 @@ func poll(ctx context.Context, limit time.Duration, done func() (bool, error)) (
 		if ok, err := done(); ok || err != nil || last {
 			return ok, err
 		}
-		select {
-		case <-time.After(min(pollEvery, time.Until(deadline))):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, min(pollEvery, time.Until(deadline))) != nil {
 			return false, context.Cause(ctx)
 		}
 	}

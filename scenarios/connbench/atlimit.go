@@ -10,6 +10,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -272,14 +273,5 @@ func (r *run) freeOne(ctx context.Context, queue *fleet.Fleet) (time.Duration, e
 
 // until looks every millisecond whether is has become true.
 func until(ctx context.Context, is func() bool) error {
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
-	return nil
+	return wait.Until(ctx, time.Millisecond, time.Millisecond, func() (bool, error) { return is(), nil })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -82,7 +83,7 @@ func retryClosed(ctx context.Context, try func() error) error {
 		if client, ok := errors.AsType[*fleet.ClientError](err); ok {
 			closed = client.Outcome == fleet.ClosedByBroker || client.Outcome == fleet.Reset
 		}
-		if !closed || sleep(ctx, pause) != nil {
+		if !closed || wait.Sleep(ctx, pause) != nil {
 			break
 		}
 		err = try()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -69,7 +70,7 @@ func (r *run) rates(ctx context.Context) (*RateAccuracy, error) {
 		return nil, err
 	}
 	if err = (&visits{}).visit(ctx, plan, 3*round, time.Now()); err == nil {
-		err = sleep(ctx, round+r.windows.Size)
+		err = wait.Sleep(ctx, round+r.windows.Size)
 	}
 	if err != nil {
 		return nil, err
@@ -160,17 +161,6 @@ func (v *visits) visit(ctx context.Context, plan fleet.Plan, timeout time.Durati
 		}
 	}
 	return errors.Join(err, f.Close())
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 func perSecond(times []time.Duration, seconds int) []int {

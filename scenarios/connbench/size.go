@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -180,7 +181,7 @@ func (s *sizing) while(ctx context.Context, kind string, base *Memory, change fu
 	most := s.memory(ctx, true)
 	deadline := time.Now().Add(activeFor)
 	for most != nil && time.Now().Before(deadline) {
-		if err := sleep(ctx, sampleEvery); err != nil {
+		if err := wait.Sleep(ctx, sampleEvery); err != nil {
 			return KindSize{}, err
 		}
 		if now := s.memory(ctx, false); now != nil && now.Growing > most.Growing {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -53,7 +54,7 @@ func distant(t *testing.T, target netip.AddrPort, delay time.Duration) netip.Add
 		defer client.Close()
 		from := netip.MustParseAddrPort(client.RemoteAddr().String()).Addr()
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
-		_ = sleep(t.Context(), delay)
+		_ = wait.Sleep(t.Context(), delay)
 		server, err := d.DialContext(t.Context(), "tcp", target.String())
 		if err != nil {
 			return

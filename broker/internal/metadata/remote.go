@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 )
 
 // Remote says where a log is that several brokers share: in a cluster that speaks Kafka's protocol.
@@ -68,14 +70,7 @@ func (l *topicLog) untilReached(ctx context.Context, log *slog.Logger, do func(c
 const retryPause = 250 * time.Millisecond
 
 // pause waits, or less when ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
+func pause(ctx context.Context, d time.Duration) { _ = wait.Sleep(ctx, d) }
 
 // logSettings are those of the log and of its snapshots: it is shortened by us alone, behind a snapshot.
 func logSettings() map[string]string {

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 )
 
 // Options are what workers and coordinators have in common.
@@ -183,19 +185,11 @@ func (m *meeting) stands(ctx context.Context) error {
 
 // await tries until try has no error, or ctx ends.
 func await(ctx context.Context, try func() error) error {
-	tick := time.NewTicker(look / 4)
-	defer tick.Stop()
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-tick.C:
-		}
+	var last error
+	if err := wait.Until(ctx, look/4, look/4, func() (bool, error) { last = try(); return last == nil, nil }); err != nil {
+		return fmt.Errorf("%w: %w", err, last)
 	}
+	return nil
 }
 
 func (m *meeting) own(partitions map[string][]int32, now bool) {
