@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
@@ -482,4 +483,18 @@ func produce(version int16, topic string, partition int32, records []byte) *kmsg
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	return req
+}
+
+// count tells how many links are open.
+func (p *kfakePlane) count() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.links)
+}
+
+// idleLinks counts the links without a lessee.
+func (p *leases) idleLinks() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.idle)
 }

@@ -132,13 +132,6 @@ func (p *kfakePlane) forget(l *memLink) {
 	p.gone.Done()
 }
 
-// count tells how many links are open.
-func (p *kfakePlane) count() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.links)
-}
-
 func (p *kfakePlane) Close() error {
 	p.calls.Lock()
 	p.mu.Lock()

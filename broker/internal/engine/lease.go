@@ -257,10 +257,3 @@ func (p *leases) close() {
 		p.timer.Stop()
 	}
 }
-
-// idleLinks counts the links without a lessee.
-func (p *leases) idleLinks() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.idle)
-}
