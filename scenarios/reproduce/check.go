@@ -59,8 +59,9 @@ func (r *Result) String() string {
 	return fmt.Sprintf("%s %s on %s from %s", r.Principal, r.Operation, r.Resource, r.From)
 }
 
-// CheckLab asks every cell of the file in a lab that is up and was given its rules ([Seed]). progress, unless nil, is told how
-// many cells are done, of how many.
+// CheckLab opens the file and calls [Book.CheckLab].
+//
+// Deprecated: Use [Open] and [Book.CheckLab].
 func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress func(done, of int)) ([]Result, error) {
 	book, err := Open(file)
 	if err != nil {
@@ -69,7 +70,8 @@ func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress
 	return book.CheckLab(ctx, lab, progress)
 }
 
-// CheckLab is the function [CheckLab] for a file that is open.
+// CheckLab asks every cell of the file in a lab that is up and was given its rules ([Seed]). progress, unless nil, is told how
+// many cells are done, of how many.
 func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done, of int)) ([]Result, error) {
 	broker, err := lab.Node(b.Node.Name)
 	if err != nil {
@@ -93,8 +95,9 @@ type Cluster struct {
 	Principal string // whom the cluster takes the client for
 }
 
-// CheckCluster asks those cells of the file that are about the client's own principal and an address like this machine's. It
-// asks nothing that changes anything.
+// CheckCluster opens the file and calls [Book.CheckCluster].
+//
+// Deprecated: Use [Open] and [Book.CheckCluster].
 func CheckCluster(ctx context.Context, c Cluster, file *topology.Lab, progress func(done, of int)) ([]Result, error) {
 	book, err := Open(file)
 	if err != nil {
@@ -103,7 +106,8 @@ func CheckCluster(ctx context.Context, c Cluster, file *topology.Lab, progress f
 	return book.CheckCluster(ctx, c, progress)
 }
 
-// CheckCluster is the function [CheckCluster] for a file that is open.
+// CheckCluster asks those cells of the file that are about the client's own principal and an address like this machine's. It
+// asks nothing that changes anything.
 func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, of int)) ([]Result, error) {
 	self, err := localAddress(ctx, c.Servers)
 	if err != nil {

@@ -64,7 +64,7 @@ func omittedGap(b acl.Binding) Gap {
 	return unmatchable(reason).of(0, b)
 }
 
-// Coverage counts the ACLs that the results of [CheckLab] or [CheckCluster] exercised, and explains each of the others.
+// Coverage counts the ACLs that the results of [Book.CheckLab] or [Book.CheckCluster] exercised, and explains each of the others.
 func (b *Book) Coverage(results []Result) Coverage {
 	exercised, missed := b.exercised(results)
 	c := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}

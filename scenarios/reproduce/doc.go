@@ -2,7 +2,7 @@
 //
 // [Plan] takes ACLs and broker properties. For each ACL it plans a request that the ACL decides and the nearest requests that
 // the ACL does not match, with the subnets, users and listeners that they need. [Setup.Files] is the lab file and its side
-// files. [Seed] gives a running lab its topics, ACLs and SCRAM users. [CheckLab] and [CheckCluster] send one request per
+// files. [Seed] gives a running lab its topics, ACLs and SCRAM users. [Book.CheckLab] and [Book.CheckCluster] send one request per
 // expected decision over real connections and return a [Result] for each. [Book.Coverage] counts the ACLs that those results
 // exercised, and explains the rest.
 //
