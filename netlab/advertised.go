@@ -12,22 +12,11 @@ import (
 
 // advertised is the address that a broker advertises for a listener unless its config says otherwise.
 func advertised(n *topology.Node, l topology.Listener) string {
-	host := n.Name
-	switch {
-	case slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedName(e) == l.Name }):
+	host := serverconfig.AdvertisedHost(l.Host, n.Name)
+	if slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedName(e) == l.Name }) {
 		host = "127.0.0.1"
-	case !wildcard(l.Host):
-		host = l.Host
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(l.Port)))
-}
-
-func wildcard(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" }
-
-// configuredEndpoints returns the valid entries of the node's own advertised.listeners. The broker reports the others.
-func configuredEndpoints(n *topology.Node) []serverconfig.Endpoint {
-	endpoints, _ := serverconfig.ParseEndpoints(entries(n.Config["advertised.listeners"]))
-	return endpoints
 }
 
 // nodeAt returns the node that has host as its name or address, or nil.
@@ -52,7 +41,7 @@ func ownHosts(n *topology.Node) []string {
 // bootstrap is where clients connect for a listener: at the node that the config advertises, such as a load balancer, or else at
 // the broker. Any other advertised host cannot be reached from inside a lab.
 func bootstrap(lab *topology.Lab, n *topology.Node, l topology.Listener) string {
-	for _, e := range configuredEndpoints(n) {
+	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
 		if e.Name == l.Name && nodeAt(lab, e.Host) != nil {
 			return net.JoinHostPort(e.Host, strconv.Itoa(e.Port))
 		}
@@ -64,13 +53,13 @@ func bootstrap(lab *topology.Lab, n *topology.Node, l topology.Listener) string 
 // it advertises, and the name and addresses of each node among those.
 func certificateHosts(lab *topology.Lab, n *topology.Node) []string {
 	hosts := append(ownHosts(n), "localhost", "127.0.0.1", "::1")
-	for _, e := range configuredEndpoints(n) {
+	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
 		more := []string{strings.ToLower(e.Host)}
 		if front := nodeAt(lab, e.Host); front != nil {
 			more = ownHosts(front)
 		}
 		for _, host := range more {
-			if !wildcard(host) && !slices.Contains(hosts, host) {
+			if !serverconfig.Wildcard(host) && !slices.Contains(hosts, host) {
 				hosts = append(hosts, host)
 			}
 		}

@@ -111,11 +111,12 @@ func (s *Scenario) warnOfRoute(c *topology.Clients) {
 
 // advertisedAt returns the address that a broker advertises for a listener.
 func advertisedAt(n *topology.Node, listener string) (host string, port int) {
-	configured, _ := serverconfig.ParseEndpoints(strings.Split(strings.ReplaceAll(n.Config["advertised.listeners"], " ", ""), ","))
-	for _, e := range configured {
-		if strings.EqualFold(e.Name, listener) {
-			return e.Host, e.Port
-		}
+	endpoints := serverconfig.AdvertisedEndpoints(n.Config)
+	for _, l := range n.Listeners {
+		endpoints = append(endpoints, serverconfig.Endpoint{Name: l.Name, Host: serverconfig.AdvertisedHost(l.Host, n.Name), Port: int(l.Port)})
 	}
-	return n.Name, int(clientPorts(n)[strings.ToUpper(listener)])
+	if i := slices.IndexFunc(endpoints, func(e serverconfig.Endpoint) bool { return strings.EqualFold(e.Name, listener) }); i >= 0 {
+		return endpoints[i].Host, endpoints[i].Port
+	}
+	return n.Name, 0
 }

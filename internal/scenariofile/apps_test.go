@@ -51,6 +51,7 @@ func TestAGroupThatStaysWhereApplicationsWouldNotGetsAWarning(t *testing.T) {
 	for _, c := range []struct{ config, group, want string }{
 		{"", "to: lb, behaviour: produce, topic: t", "group a stays at lb, but real clients would go on to broker1:9092"},
 		{wrong, "behaviour: metadata", "group a stays at broker1, but real clients would go on to localhost:9092"},
+		{`listeners: "PLAINTEXT://127.0.0.1:9092"`, "to: lb, behaviour: idle", "real clients would go on to 127.0.0.1:9092"},
 		{viaLB, "to: lb, behaviour: produce, topic: t", ""},
 		{wrong, "behaviour: produce, topic: t", ""},
 		{"", "to: lb, app: java-producer, topic: t", ""},

@@ -44,6 +44,27 @@ func ParseEndpoints(entries []string) (endpoints []Endpoint, problems []error) {
 	return endpoints, problems
 }
 
+// AdvertisedEndpoints returns the valid entries of a config's advertised.listeners. The broker reports the others.
+func AdvertisedEndpoints(config map[string]string) []Endpoint {
+	entries := strings.Split(config["advertised.listeners"], ",")
+	for i := range entries {
+		entries[i] = strings.TrimSpace(entries[i])
+	}
+	endpoints, _ := ParseEndpoints(entries)
+	return endpoints
+}
+
+// AdvertisedHost returns the host that a lab's broker advertises for a listener that advertised.listeners does not name.
+func AdvertisedHost(bound, hostname string) string {
+	if Wildcard(bound) {
+		return hostname
+	}
+	return bound
+}
+
+// Wildcard reports whether a listener with this host is bound to all addresses.
+func Wildcard(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" }
+
 // ParseProtocolMap reads listener.security.protocol.map into protocols by listener name, both in upper case. It returns the
 // valid entries, and a problem for each of the others.
 func ParseProtocolMap(text string) (protocols map[string]string, problems []error) {

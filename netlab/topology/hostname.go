@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
 // readsAsAddress reports whether the C library or Java takes a name for an IPv4 address, and so never looks it up. Names have no
@@ -28,7 +30,7 @@ func addressNameText(name string) string {
 // hostNames refuses the brokers that no client can use because they advertise only a name that reads as an address. A lab with
 // expectations is still of use: brokerlab check connects without a resolver.
 func (r *resolver) hostNames(lab *Lab) {
-	ownHost := func(l Listener) bool { return l.Host != "" && l.Host != "0.0.0.0" && l.Host != "::" }
+	ownHost := func(l Listener) bool { return !serverconfig.Wildcard(l.Host) }
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		usable := !n.Serves() || len(n.Expose) > 0 || n.Config["advertised.listeners"] != "" || slices.ContainsFunc(n.Listeners, ownHost)
