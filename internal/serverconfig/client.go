@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/serverconfig/container"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 const useClientProperties = "use the client's properties (key=value lines such as security.protocol=…)"
@@ -26,7 +27,7 @@ var (
 // KAFKA_* variables, which may refer to this process's. The keys keep their names. An empty file has no settings; a file of
 // another kind is an error.
 func ParseClient(name string, content []byte) (*File, error) {
-	text := javaprops.Text(content)
+	text := texttable.Text(content)
 	switch {
 	case isEnvironmentFile(text, clientKey.MatchString):
 		return parseClientEnvironment(name, text)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/serverconfig/container"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // File is the properties of a file, whatever its format.
@@ -65,7 +66,7 @@ func Parse(name string, content []byte, o Options) (*File, error) {
 	if o.ServiceFlag == "" {
 		o.ServiceFlag = "--service"
 	}
-	text := javaprops.Text(content)
+	text := texttable.Text(content)
 	switch {
 	case composeLine.MatchString(text) && !otherYAML.MatchString(text):
 		return parseCompose(name, text, o)

@@ -1,14 +1,12 @@
 package snapshot
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"unicode/utf8"
 
-	"golang.org/x/text/encoding/unicode"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // MaxBytes is the size of the largest file.
@@ -52,33 +50,16 @@ func readFile(path string, stdin io.Reader) ([]*document, error) {
 
 // readText returns a file as UTF-8. It converts UTF-16, which Windows PowerShell writes.
 func readText(name string, in io.Reader) ([]byte, error) {
-	tooLarge := fmt.Errorf("%s: the snapshot is larger than the limit of %d MiB: save one file per broker (--node)", name, MaxBytes>>20)
-	var buffer bytes.Buffer
-	if file, ok := in.(fs.File); ok {
-		if info, err := file.Stat(); err == nil {
-			if info.Size() > MaxBytes {
-				return nil, tooLarge
-			}
-			buffer.Grow(int(info.Size()) + bytes.MinRead)
-		}
-	}
-	_, err := buffer.ReadFrom(io.LimitReader(in, MaxBytes+1))
-	text := buffer.Bytes()
-	if len(text) > MaxBytes {
-		return nil, tooLarge
-	}
-	if err == nil && (bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff"))) {
-		text, err = unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Bytes(text)
-	}
-	if err != nil {
+	content, err := texttable.ReadAll(in, MaxBytes)
+	if errors.Is(err, texttable.ErrTooLarge) {
+		return nil, fmt.Errorf("%s: the snapshot is larger than the limit of %d MiB: save one file per broker (--node)", name, MaxBytes>>20)
+	} else if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	number := 0
-	for line := range bytes.Lines(text) {
-		number++
-		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 { // the JSON decoder would change a name without an error
-			return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, number)
-		}
+	text := texttable.UTF8(content)
+	// The JSON decoder would change an invalid name without an error. A client ID may contain U+FFFD.
+	if line, _ := texttable.Check(text, false); line > 0 {
+		return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, line)
 	}
 	return text, nil
 }

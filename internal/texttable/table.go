@@ -4,6 +4,8 @@
 // [Find] locates the header by the column names that its caller knows. Below the header, only borders and blank rows are skipped.
 // A CSV row counts as blank if the caller's columns are. A row that cannot be split into the header's columns, or that a
 // terminal shortened, is an error.
+//
+// [ReadText] decodes saved text. Readers with other limits or messages use its parts: [ReadAll], [UTF8] and [Check].
 package texttable
 
 import (

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // config merges a broker's properties: those of the file that it names, then its own keys.
@@ -45,7 +46,7 @@ func (r *resolver) configFile(n FileNode, node *Node) error {
 	if err != nil {
 		return err
 	}
-	if isUTF16(content) {
+	if texttable.IsUTF16(content) {
 		var line int
 		if content, line, err = decodeText(content); err != nil {
 			return fmt.Errorf("%s:%d: %w", name, line, err)

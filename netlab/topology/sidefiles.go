@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // Limits of one JSON-lines file.
@@ -52,8 +54,10 @@ func readLines[T any](r *resolver, key, path string, limit int, use func(at *res
 	}
 	defer file.Close() //nolint:errcheck // it is only read
 	at := &resolver{report: &report{file: path, places: map[string]place{}}}
-	in := newTextReader(file)
-	lines := bufio.NewScanner(in)
+	in := bufio.NewReader(file)
+	start, _ := in.Peek(2) // a later read returns the error again
+	utf16 := texttable.IsUTF16(start)
+	lines := bufio.NewScanner(texttable.NewReader(in))
 	lines.Buffer(nil, maxLineBytes)
 	line, entries := 1, 0
 	for ; lines.Scan() && len(at.problems) <= maxProblems; line++ {
@@ -67,7 +71,7 @@ func readLines[T any](r *resolver, key, path string, limit int, use func(at *res
 			at.at("", "%s has more than %d entries", key, limit)
 			break
 		}
-		if err := in.check(text); err != nil {
+		if _, err := checkText(text, utf16); err != nil {
 			at.at("", "%v", err)
 			break
 		}

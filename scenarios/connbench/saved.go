@@ -8,8 +8,7 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // maxSavedBytes bounds a saved run. A run grows by about 3 MB an hour.
@@ -22,7 +21,7 @@ func Read(path string) (*Result, error) {
 		return nil, fmt.Errorf("read a result: %w", err)
 	}
 	defer f.Close() //nolint:errcheck // only read
-	text, err := io.ReadAll(io.LimitReader(transform.NewReader(f, unicode.BOMOverride(transform.Nop)), maxSavedBytes+1))
+	text, err := io.ReadAll(io.LimitReader(texttable.NewReader(f), maxSavedBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read result %s: %w", path, err)
 	}

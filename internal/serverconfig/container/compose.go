@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
 // Service is a service of a Compose file.
@@ -53,7 +54,7 @@ type compose struct {
 
 const merge = "merge the files with docker compose config, and use its output"
 
-// ParseCompose reads the services of a Compose file, sorted by name. text is from [javaprops.Text]. The files that it refers
+// ParseCompose reads the services of a Compose file, sorted by name. text is from [texttable.Text]. The files that it refers
 // to, and .env, are read from dir.
 func ParseCompose(name, dir, text string, lookup Lookup) ([]Service, error) {
 	c := &compose{scope: newScope(lookup), name: name, dir: dir}
@@ -118,7 +119,7 @@ func (c *compose) overrides() (name string, services map[string]yaml.Node) {
 	}
 	for _, name := range []string{m[1] + ".override.yml", m[1] + ".override.yaml"} {
 		if content, err := javaprops.ReadFile(filepath.Join(c.dir, name)); err == nil {
-			services, _ = c.services(javaprops.Text(content)) // Compose starts nothing with an invalid one
+			services, _ = c.services(texttable.Text(content)) // Compose starts nothing with an invalid one
 			return name, services
 		}
 	}
@@ -236,7 +237,7 @@ func (c *compose) envFile(name string, raw bool) ([]Variable, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.parseEnv(name, javaprops.Text(content), raw)
+	return c.parseEnv(name, texttable.Text(content), raw)
 }
 
 // environment reads the map or the list of NAME=value.

@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 )
 
-// ParseEnv reads an environment file whose text is from [javaprops.Text]: NAME=value lines with optional export, quotes and
+// ParseEnv reads an environment file whose text is from [texttable.Text]: NAME=value lines with optional export, quotes and
 // comments. The variables are in the file's order. The error is a [*javaprops.SyntaxError].
 func ParseEnv(name, text string, lookup Lookup) ([]Variable, error) {
 	return newScope(lookup).parseEnv(name, text, false)
