@@ -134,3 +134,6 @@ func (u Unit) format(v float64, digits int) string {
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'f', decimals, 64), 64) // it is a number
 	return strconv.FormatFloat(rounded, 'f', -1, 64) + suffix
 }
+
+// Overdue is how long a produce, fetch or commit may be unfinished in an application that the metric working counts.
+const Overdue = 2 * time.Second

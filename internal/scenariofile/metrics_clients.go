@@ -104,7 +104,7 @@ func (g *group) notWorking() int {
 // why returns the group's latest error. Applications that do not work without one are too slow.
 func (g *group) why() string {
 	if g.LastError == "" && g.notWorking() > 0 {
-		return "a produce, fetch or commit has been unfinished for more than 2s"
+		return "a produce, fetch or commit has been unfinished for more than " + condition.Overdue.String()
 	}
 	return g.LastError
 }

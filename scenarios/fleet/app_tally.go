@@ -5,12 +5,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
 )
 
 // The methods in this file turn what happens to an application into its group's tally. Their callers hold the population's lock.
-
-// overdue is how long a record, a fetch or a commit may wait before its application no longer counts as working.
-const overdue = 2 * time.Second
 
 // work is what decides whether an application works.
 type work struct {
@@ -99,7 +98,7 @@ func (a *application) doubt(match func(Target) bool, now time.Time) {
 func (a *application) addWork(t *Tally, now time.Time) {
 	w, since := &a.work, a.population.working
 	switch {
-	case a.state == gone, !w.due.IsZero() && now.Sub(w.due) > overdue, w.failed.After(since):
+	case a.state == gone, !w.due.IsZero() && now.Sub(w.due) > condition.Overdue, w.failed.After(since):
 	case w.succeeded.After(since):
 		t.Working++
 	default:

@@ -2,9 +2,6 @@ package realapp
 
 import "time"
 
-// overdueAfter is how long a produce, fetch or commit may be due and unfinished in an application that works.
-const overdueAfter = 2 * time.Second
-
 // instant is a reading of CLOCK_MONOTONIC, which the programs share with this process.
 type instant = time.Duration
 

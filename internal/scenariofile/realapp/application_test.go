@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -33,7 +34,7 @@ func TestAnApplicationWorksOnlyWithRecentSuccessesAndNothingOverdue(t *testing.T
 		"one leader unreachable":    {application{next: 21 * s, periodic: recent, fetches: []fetch{good(19 * s), good(17 * s)}}, notWorking},
 		"one partition with errors": {application{next: 21 * s, periodic: recent, fetches: []fetch{good(19 * s), {result{19 * s, false}, 19 * s}}}, notWorking},
 	} {
-		if got := c.app.judge(at, forgotten, overdueAfter); got != c.want {
+		if got := c.app.judge(at, forgotten, condition.Overdue); got != c.want {
 			t.Errorf("%s: judge = %d, want %d", name, got, c.want)
 		}
 	}

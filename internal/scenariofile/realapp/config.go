@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -129,5 +130,5 @@ func (s *Spec) patience() time.Duration {
 			longest = max(longest, ms)
 		}
 	}
-	return overdueAfter + time.Duration(longest*float64(time.Millisecond))
+	return condition.Overdue + time.Duration(longest*float64(time.Millisecond))
 }
