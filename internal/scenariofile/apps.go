@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -30,11 +31,10 @@ func (s *Scenario) pinned(c *topology.Clients) bool {
 
 // round returns the time in which each of a group's applications sends a request to every leader. A producer takes the partitions in turn.
 func (s *Scenario) round(c *topology.Clients) time.Duration {
-	topic := slices.IndexFunc(s.lab.Topics, func(t topology.Topic) bool { return t.Name == c.Topic })
-	if c.App == nil || c.App.Consumer() || topic < 0 || len(s.lab.ClientBrokers()) == 1 {
+	if c.App == nil || c.App.Consumer() || len(s.lab.ClientBrokers()) == 1 {
 		return c.Every
 	}
-	return c.Every * time.Duration(s.lab.Topics[topic].Partitions)
+	return c.Every * time.Duration(realapp.Partitions(s.lab, c.Topic))
 }
 
 // checkApps refuses what a model would ignore, and warns of plain groups that do not go where applications would.
@@ -61,14 +61,9 @@ func (s *Scenario) checkApps() error {
 func checkModel(c *topology.Clients) error {
 	var problems []error
 	app := c.App
-	const overhead = 100 // of a batch with one record, rounded up
-	limit, config := 1_000_000, "message.max.bytes"
-	if app.Java() {
-		limit, config = 1<<20, "max.request.size"
-	}
-	if c.RecordSize > limit-overhead {
+	if limit, config := modelOf(c).MaxRecordSize(); c.RecordSize > limit {
 		problems = append(problems, fmt.Errorf("%s: record-size is %d bytes, and the default %s of %s leaves room for %d: "+
-			"use smaller records, or real: true with that property", c.At, c.RecordSize, config, app.Name, limit-overhead))
+			"use smaller records, or real: true with that property", c.At, c.RecordSize, config, app.Name, limit))
 	}
 	if app.Version != "" {
 		problems = append(problems, fmt.Errorf("%s: version chooses the release of a real library: add real: true, or remove version", app.Places["version"]))

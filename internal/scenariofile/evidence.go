@@ -87,7 +87,7 @@ func (all groups) lostInOutage() map[string][]time.Duration {
 	return lost
 }
 
-func (g *group) isReal() bool { return g.spec.App != nil && g.spec.App.Real }
+func (g *group) isReal() bool { return isReal(g.spec) }
 
 // running returns how many clients are due, and have neither given up nor been disconnected.
 func (g *group) running() int {

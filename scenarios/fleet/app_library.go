@@ -36,6 +36,13 @@ func (a *App) Connections(count, brokers int) (all, toOne int) {
 	return count*brokers + bootstrap + coordinator, count + (bootstrap+brokers-1)/brokers + coordinator
 }
 
+// MaxRecordSize returns the bytes of the largest record that the library sends by default, and the config that limits them.
+func (a *App) MaxRecordSize() (size int, config string) {
+	const overhead = 100 // of a batch with one record, rounded up
+	l := libraries()[a.Name]
+	return l.maxBatch - overhead, l.maxBatchConfig
+}
+
 // applyApp gives the cohort what its application decides, and returns the library; nil if it has no application.
 func (c *Cohort) applyApp() (*library, error) {
 	if c.App == nil {
@@ -58,6 +65,8 @@ type library struct {
 	consumer          bool
 	idempotent        bool // it needs a producer ID before its first record
 	reconnect         Reconnect
+	maxBatch          int // bytes; the default of maxBatchConfig
+	maxBatchConfig    string
 
 	// bootstraps is how many bootstrap servers it connects to at the start, one for each of its first requests. It keeps those connections
 	// until they are idle. With 0, it opens one and closes it as soon as it has metadata.
@@ -87,11 +96,11 @@ const (
 
 func libraries() map[string]library {
 	java := library{
-		software: javaSoftware, release: "4.4.0", reconnect: Preset("java"),
+		software: javaSoftware, release: "4.4.0", reconnect: Preset("java"), maxBatch: 1 << 20, maxBatchConfig: "max.request.size",
 		bootstraps: 2, rebootstraps: true, metadataAge: 5 * time.Minute, idle: 9 * time.Minute,
 	}
 	rd := library{
-		software: "librdkafka", release: "2.16.0", reconnect: Preset("librdkafka"),
+		software: "librdkafka", release: "2.16.0", reconnect: Preset("librdkafka"), maxBatch: 1_000_000, maxBatchConfig: "message.max.bytes",
 		rebootstraps: true, restarts: true, scan: time.Second, metadataAge: 5 * time.Minute,
 	}
 	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd

@@ -23,8 +23,9 @@ type Spec struct {
 
 func (s *Spec) sasl() bool { return strings.HasPrefix(s.Listener.Protocol, "SASL") }
 
-func (s *Spec) partitions() int {
-	return s.Lab.Topics[slices.IndexFunc(s.Lab.Topics, func(t topology.Topic) bool { return t.Name == s.Topic })].Partitions
+// Partitions returns the number of partitions of a topic that the lab has.
+func Partitions(lab *topology.Lab, topic string) int {
+	return lab.Topics[slices.IndexFunc(lab.Topics, func(t topology.Topic) bool { return t.Name == topic })].Partitions
 }
 
 // reserved returns why a group cannot have a property, or "".

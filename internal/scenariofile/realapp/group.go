@@ -108,9 +108,9 @@ func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
 	}
 	for i := range p.apps {
 		if g.spec.App.Consumer() {
-			p.apps[i].fetches = make([]fetch, g.spec.partitions())
+			p.apps[i].fetches = make([]fetch, Partitions(g.spec.Lab, g.spec.Topic))
 		} else if len(g.spec.Lab.ClientBrokers()) > 1 {
-			p.apps[i].records = make([]result, g.spec.partitions())
+			p.apps[i].records = make([]result, Partitions(g.spec.Lab, g.spec.Topic))
 		}
 	}
 	return p

@@ -67,7 +67,7 @@ func (s *Spec) startProcess(ctx context.Context, config map[string]string, l lis
 	if s.App.Consumer() {
 		role = "consumer"
 	}
-	p.send("prepare", role, s.Topic, s.partitions(), int64(s.Every), s.RecordSize)
+	p.send("prepare", role, s.Topic, Partitions(s.Lab, s.Topic), int64(s.Every), s.RecordSize)
 	return p, nil
 }
 
