@@ -26,7 +26,7 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 		return nil, err
 	}
 	named := *given
-	named.Name = labName(os.Getpid(), number.Add(1))
+	named.Name = specLabs.Name(os.Getpid(), number.Add(1))
 	o := netlab.Options{Binary: binary, Temporary: true, Progress: progress}
 	s := &Stage{scene: &scene{}}
 	if s.lab, err = netlab.Up(ctx, &named, o); err != nil {

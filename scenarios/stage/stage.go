@@ -185,7 +185,7 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	GinkgoHelper()
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
-	name := labName(os.Getpid(), number.Add(1))
+	name := specLabs.Name(os.Getpid(), number.Add(1))
 	nodes, brokers := p.nodes()
 	lab, err := p.file(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab"
 )
@@ -63,10 +64,16 @@ func Prepare(ctx context.Context, waiting func()) (release func() error, err err
 	}
 	return func() error {
 		// A second interrupt ends a spec without its clean-up.
-		err := sweep(context.WithoutCancel(ctx), func(pid int) bool { return pid == os.Getpid() })
+		err := specLabs.Remove(context.WithoutCancel(ctx), func(pid int) bool { return pid == os.Getpid() })
 		return errors.Join(err, giveUp())
 	}, nil
 }
+
+const specLabs templab.Kind = "spec"
+
+// Sweep removes labs of specs whose process was killed before it could. Those that were left standing on purpose stay. It is
+// called when the turn is taken.
+func Sweep(ctx context.Context) error { return specLabs.Remove(ctx, templab.Exited) }
 
 // TakeTurn waits until no other process of this user runs scenarios, and returns what gives the turn up: suites that run
 // at the same time, as `go test ./...` has it, would measure each other. While it waits, it writes the other process and the time

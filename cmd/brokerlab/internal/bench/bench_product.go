@@ -7,17 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -102,31 +100,7 @@ func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) erro
 	return nil
 }
 
-// benchLab is the name of a lab that a process made for its measurement.
-func benchLab(pid, i int) string { return fmt.Sprintf("bench-%d-%d", pid, i) }
-
-// sweepBenches removes the labs of measurements whose process was killed before it could.
-func sweepBenches(ctx context.Context) error {
-	names, err := netlab.List(netlab.Options{})
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, name := range names {
-		match := regexp.MustCompile(`^bench-(\d+)-\d+$`).FindStringSubmatch(name)
-		if match == nil {
-			continue
-		}
-		pid, _ := strconv.Atoi(match[1]) // digits
-		if !errors.Is(unix.Kill(pid, 0), unix.ESRCH) {
-			continue
-		}
-		if err := netlab.Down(ctx, name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
-			errs = append(errs, fmt.Errorf("remove lab %s of an earlier run: %w", name, err))
-		}
-	}
-	return errors.Join(errs...)
-}
+const benchLabs templab.Kind = "bench"
 
 // runProducts measures products one after another and lays them side by side.
 func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []connbench.Named) error {
@@ -143,7 +117,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 	if err := netlab.Privileges(); err != nil {
 		return err
 	}
-	if err := sweepBenches(ctx); err != nil {
+	if err := benchLabs.Remove(ctx, templab.Exited); err != nil {
 		return err
 	}
 	var runs []connbench.Named
@@ -165,7 +139,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 // inLab measures one product. Its lab is removed whatever happens.
 func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, i int) (result *connbench.Result, err error) {
 	const upTime, downTime = 5 * time.Minute, time.Minute
-	name := benchLab(os.Getpid(), i+1)
+	name := benchLabs.Name(os.Getpid(), int64(i+1))
 	topo, err := o.benchProducts.lab(name, p)
 	if err != nil {
 		return nil, err

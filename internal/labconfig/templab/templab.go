@@ -1,0 +1,48 @@
+// Package templab names the labs that a process builds for one run, and removes those that it left behind.
+package templab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/netlab"
+)
+
+// Kind is the first word of a lab's name, such as spec or bench.
+type Kind string
+
+// Name returns the name of the nth lab of a process.
+func (k Kind) Name(pid int, n int64) string { return fmt.Sprintf("%s-%d-%d", k, pid, n) }
+
+// Exited reports whether no process has this ID.
+func Exited(pid int) bool { return errors.Is(unix.Kill(pid, 0), unix.ESRCH) }
+
+// Remove removes the labs of the processes for which ended is true. Labs that were kept stay.
+func (k Kind) Remove(ctx context.Context, ended func(pid int) bool) error {
+	names, err := netlab.List(netlab.Options{})
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, name := range names {
+		match := regexp.MustCompile(`^` + string(k) + `-(\d+)-\d+$`).FindStringSubmatch(name)
+		if match == nil {
+			continue
+		}
+		if pid, err := strconv.Atoi(match[1]); err != nil || !ended(pid) {
+			continue
+		}
+		if lab, err := netlab.Open(name, netlab.Options{}); err == nil && lab.Kept() {
+			continue
+		}
+		if err := netlab.Down(ctx, name, netlab.Options{}); err != nil && !errors.Is(err, netlab.ErrNoLab) {
+			errs = append(errs, fmt.Errorf("remove leftover lab %s: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
