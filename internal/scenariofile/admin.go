@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -104,13 +103,4 @@ func (r *run) changeClusters(ctx context.Context, change func(*adminConn) error,
 		}
 		return a.applied(ctx, func() (bool, error) { return has(a) })
 	})
-}
-
-// refusal returns the error of a response, with the broker's message.
-func refusal(code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil || message == nil {
-		return err
-	}
-	return fmt.Errorf("%s: %s", kerr.TypedErrorForCode(code).Message, *message)
 }

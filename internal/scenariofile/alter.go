@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
@@ -19,59 +17,32 @@ import (
 // alterConfigs makes those changes that are for the node, in one request.
 func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.ConfigChange) error {
 	a := r.admins[node]
-	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: a.node.Config["node.id"]}
+	var configs []labclient.Config
 	for _, c := range changes {
-		one := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.Key, Op: kmsg.IncrementalAlterConfigOpDelete}
+		one := labclient.Config{Key: c.Key}
 		if c.Value != "" {
-			one.Op, one.Value = kmsg.IncrementalAlterConfigOpSet, new(r.own.adjust(c.Key, c.Value))
+			one.Value = new(r.own.adjust(c.Key, c.Value))
 		}
 		if c.Node == node {
-			resource.Configs = append(resource.Configs, one)
+			configs = append(configs, one)
 		}
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, a)
+	refusal, err := labclient.AlterConfigs(ctx, a, a.node, configs)
+	if refusal.Code != 0 {
+		return fmt.Errorf("%s refused the config change: %w", node, refusal.Err())
+	}
 	if err != nil {
 		return err
-	}
-	for _, one := range resp.Resources {
-		if err := refusal(one.ErrorCode, one.ErrorMessage); err != nil {
-			return fmt.Errorf("%s refused the config change: %w", node, err)
-		}
 	}
 	for _, c := range changes {
 		if c.Node == node {
 			r.sampler.Configure(node, c.Key, c.Value)
 		}
 	}
-	for _, c := range resource.Configs {
-		labfeed.SetConfig(r.live.Name(), node, c.Name, c.Value)
+	for _, c := range configs {
+		labfeed.SetConfig(r.live.Name(), node, c.Key, c.Value)
 	}
-	return a.applied(ctx, func() (bool, error) { return a.hasConfigs(ctx, &resource) })
-}
-
-func (a *adminConn) hasConfigs(ctx context.Context, want *kmsg.IncrementalAlterConfigsRequestResource) (bool, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: want.ResourceType, ResourceName: want.ResourceName})
-	resp, err := req.RequestWith(ctx, a)
-	if err != nil || len(resp.Resources) == 0 {
-		return false, err
-	}
-	dynamic := map[string]*string{}
-	for _, c := range resp.Resources[0].Configs {
-		if c.Source == kmsg.ConfigSourceDynamicBrokerConfig {
-			dynamic[c.Name] = c.Value
-		}
-	}
-	for _, c := range want.Configs {
-		config, _ := kafkaconfig.Resolve(c.Name)
-		value, set := dynamic[c.Name] // nil for a sensitive config
-		if set != (c.Value != nil) || value != nil && config.Canonical(*value) != config.Canonical(*c.Value) {
-			return false, nil
-		}
-	}
-	return true, refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+	return a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) })
 }
 
 func (r *run) alterACLs(ctx context.Context, s *topology.Step) error {
@@ -119,54 +90,12 @@ func (a *adminConn) deleteACLs(ctx context.Context, acls []acl.Binding) error {
 }
 
 func (r *run) alterQuota(ctx context.Context, q *topology.Quota) error {
-	var entry kmsg.AlterClientQuotasRequestEntry
-	describe := kmsg.NewPtrDescribeClientQuotasRequest()
-	describe.Strict = true
-	for kind, name := range q.Entity {
-		component := kmsg.DescribeClientQuotasRequestComponent{EntityType: kind, MatchType: kmsg.QuotasMatchTypeDefault}
-		if name != topology.DefaultEntity {
-			component.MatchType, component.Match = kmsg.QuotasMatchTypeExact, &name
+	change := func(a *adminConn) error {
+		refusal, err := labclient.AlterQuota(ctx, a, q)
+		if refusal.Code != 0 {
+			return fmt.Errorf("%s refused the quota: %w", a.node.Name, refusal.Err())
 		}
-		describe.Components = append(describe.Components, component)
-		entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: component.Match})
-	}
-	for key, value := range q.Set {
-		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: value})
-	}
-	for _, key := range q.Remove {
-		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Remove: true})
-	}
-	return r.changeClusters(ctx,
-		func(a *adminConn) error { return a.setQuota(ctx, entry) },
-		func(a *adminConn) (bool, error) { return a.hasQuota(ctx, describe, entry.Ops) })
-}
-
-func (a *adminConn) setQuota(ctx context.Context, entry kmsg.AlterClientQuotasRequestEntry) error {
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.Entries = append(req.Entries, entry)
-	resp, err := req.RequestWith(ctx, a)
-	if err != nil {
 		return err
 	}
-	for _, one := range resp.Entries {
-		if err := refusal(one.ErrorCode, one.ErrorMessage); err != nil {
-			return fmt.Errorf("%s refused the quota: %w", a.node.Name, err)
-		}
-	}
-	return nil
-}
-
-func (a *adminConn) hasQuota(ctx context.Context, req *kmsg.DescribeClientQuotasRequest, ops []kmsg.AlterClientQuotasRequestEntryOp) (bool, error) {
-	resp, err := req.RequestWith(ctx, a)
-	if err != nil {
-		return false, err
-	}
-	values := map[string]float64{}
-	for _, entry := range resp.Entries {
-		for _, v := range entry.Values {
-			values[v.Key] = v.Value
-		}
-	}
-	differs := slices.ContainsFunc(ops, func(op kmsg.AlterClientQuotasRequestEntryOp) bool { return values[op.Key] != op.Value })
-	return !differs, refusal(resp.ErrorCode, resp.ErrorMessage)
+	return r.changeClusters(ctx, change, func(a *adminConn) (bool, error) { return labclient.HasQuota(ctx, a, q) })
 }

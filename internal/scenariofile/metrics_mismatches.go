@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
@@ -112,7 +114,7 @@ func (r *run) listedConnections(ctx context.Context, n *topology.Node) ([]connec
 		return nil, err
 	}
 	list := resp.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the request's response kind
-	if err := refusal(list.ErrorCode, nil); err != nil {
+	if err := kerr.ErrorForCode(list.ErrorCode); err != nil {
 		return nil, fmt.Errorf("list the connections: %w", err)
 	}
 	ports := clientPorts(n)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/labclient"
 )
 
 // What is asked of a broker beside the helpers of a stage, which fail a spec where there is no answer: a refusal is a code here, and no
@@ -63,19 +64,8 @@ func setUser(ctx context.Context, at kmsg.Requestor, name string, salt []byte) (
 
 // setQuota asks for a rate at which a user may produce, in bytes a second.
 func setQuota(ctx context.Context, at kmsg.Requestor, user string, rate float64) (code int16, err error) {
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	entry := kmsg.NewAlterClientQuotasRequestEntry()
-	entity := kmsg.NewAlterClientQuotasRequestEntryEntity()
-	entity.Type, entity.Name = "user", &user
-	op := kmsg.NewAlterClientQuotasRequestEntryOp()
-	op.Key, op.Value = "producer_byte_rate", rate
-	entry.Entity, entry.Ops = append(entry.Entity, entity), append(entry.Ops, op)
-	req.Entries = append(req.Entries, entry)
-	resp, err := req.RequestWith(ctx, at)
-	if err != nil {
-		return 0, err
-	}
-	return resp.Entries[0].ErrorCode, nil
+	refused, err := labclient.AlterQuota(ctx, at, labclient.Quota("user", user, "producer_byte_rate", rate))
+	return refused.Code, err
 }
 
 // refusal is a code that a broker answered, as an error: nil for 0.

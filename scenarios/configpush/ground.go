@@ -2,20 +2,16 @@ package configpush
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -100,46 +96,23 @@ func textOf(text *string) string {
 func client(s *stage.Stage, listener, user string, r *recorder, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
 	network := s.Network(clientNet)
-	g := s.Group(clientNet, listener, user, 1)
 	dial := network.Dialer(network.Addr(0))
-	all := []kgo.Opt{
-		kgo.SeedBrokers(fmt.Sprintf("broker:%d", g.Target.Port())), kgo.ClientID("of " + listener), kgo.AllowAutoTopicCreation(),
-		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dial(ctx, network, address)
-			if err == nil && g.Protocol.TLS() {
-				host, _, _ := strings.Cut(address, ":")
-				conn, err = shake(ctx, conn, g.TLS, host)
-			}
-			if err != nil {
-				return nil, err
-			}
-			return r.record(conn), nil
-		}),
+	if g := s.Group(clientNet, listener, user, 1); g.Protocol.TLS() {
+		owner := user
+		if g.TLS.Certificate == "" {
+			owner = stage.Nobody
+		}
+		var err error
+		dial, err = labclient.OverTLS(dial, s.Lab(), owner)
+		Expect(err).NotTo(HaveOccurred())
 	}
-	if g.Protocol.SASL() {
-		all = append(all, kgo.SASL(plain.Auth{User: g.Username, Pass: g.Password}.AsMechanism()))
-	}
-	c, err := kgo.NewClient(append(all, options...)...)
-	Expect(err).NotTo(HaveOccurred())
-	DeferCleanup(c.Close)
-	return c
-}
-
-func shake(ctx context.Context, conn net.Conn, t fleet.TLS, host string) (net.Conn, error) {
-	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: host, MinVersion: tls.VersionTLS12}
-	if !config.RootCAs.AppendCertsFromPEM([]byte(t.CA)) {
-		return nil, fmt.Errorf("no certificate in %q", t.CA)
-	}
-	if t.Certificate != "" {
-		pair, err := tls.X509KeyPair([]byte(t.Certificate), []byte(t.Key))
+	recording := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		config.Certificates = []tls.Certificate{pair}
-	}
-	c := tls.Client(conn, config)
-	if err := c.HandshakeContext(ctx); err != nil {
-		return nil, err
-	}
-	return c, nil
+		return r.record(conn), nil
+	})
+	all := append([]kgo.Opt{recording, kgo.ClientID("of " + listener), kgo.AllowAutoTopicCreation()}, options...)
+	return s.Client(clientNet, network.Addr(0).String(), listener, user, all...)
 }

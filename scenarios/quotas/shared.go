@@ -74,7 +74,7 @@ func shareQuota(ctx SpecContext, c crowd, options ...stage.Option) {
 	Expect(otherRate).To(BeNumerically(">", 0), "rate of the other user")
 
 	By("removing the quota frees the open connections")
-	t.setQuota(ctx, produceQuota, 0)
+	t.setQuota(ctx, produceQuota, -1)
 	Eventually(ctx, func() int {
 		t.reset()
 		t.await(ctx, limited, fleet.CountResponses, 3*count)

@@ -7,8 +7,8 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -105,13 +105,8 @@ func (t *tenants) watch(ctx context.Context, d time.Duration, groups ...string) 
 	}).WithTimeout(d).WithPolling(poll).Should(Succeed())
 }
 
-// setQuota sets a quota of the limited user, in bytes per second. Zero removes it. Apache Kafka applies it a moment later.
+// setQuota sets a quota of the limited user, in bytes per second. -1 removes it. Apache Kafka applies it a moment later.
 func (t *tenants) setQuota(ctx context.Context, name string, rate float64) {
 	GinkgoHelper()
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	req.Entries = []kmsg.AlterClientQuotasRequestEntry{{
-		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new(limited)}},
-		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: name, Value: rate, Remove: rate == 0}},
-	}}
-	Expect(t.Ask(ctx, req)).To(HaveField("Entries", ConsistOf(HaveField("ErrorCode", BeZero()))))
+	Expect(labclient.AlterQuota(ctx, t.Of(nil), labclient.Quota("user", limited, name, rate))).To(HaveField("Code", BeZero()))
 }

@@ -77,10 +77,7 @@ func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done
 	if err != nil {
 		return nil, err
 	}
-	p, err := newLabPlace(lab, broker, b.listeners)
-	if err != nil {
-		return nil, err
-	}
+	p := newLabPlace(lab, broker, b.listeners)
 	release, _, _ := strings.Cut(b.Node.Version, "-")
 	if version, wrong := kafkaversion.ForFiles(release, nil); wrong == nil {
 		b.observeVersion(version)

@@ -24,6 +24,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -193,7 +194,7 @@ func (k *original) connect(l generatedListener, c client, from netip.Addr) ([]kg
 			}
 			config.Certificates = []tls.Certificate{pair}
 		}
-		dial = withTLS(dial, config)
+		dial = tlsparams.Over(dial, config)
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(k.lab.Nodes()[0].Addr(from.Is6()), l.port).String()), kgo.Dialer(dial)}
 	if strings.HasPrefix(l.protocol, "SASL") && c.user != "" {

@@ -2,13 +2,10 @@ package reproduce
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
@@ -18,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -37,17 +35,10 @@ type labPlace struct {
 	lab    *netlab.Lab
 	broker *netlab.Node
 	logins logins
-	roots  *x509.CertPool
 }
 
-func newLabPlace(lab *netlab.Lab, broker *netlab.Node, listeners []principal.Listener) (*labPlace, error) {
-	ca, err := os.ReadFile(lab.CAFile())
-	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca)
-	return &labPlace{lab: lab, broker: broker, logins: loginsOf(listeners, lab.Topology().Users), roots: roots}, nil
+func newLabPlace(lab *netlab.Lab, broker *netlab.Node, listeners []principal.Listener) *labPlace {
+	return &labPlace{lab: lab, broker: broker, logins: loginsOf(listeners, lab.Topology().Users)}
 }
 
 func (*labPlace) changes() bool { return true }
@@ -81,15 +72,13 @@ func (p *labPlace) connect(l login, from netip.Addr) ([]kgo.Opt, error) {
 	}
 	dial := subnet.Dialer(from)
 	if l.listener.TLS() {
-		config := &tls.Config{RootCAs: p.roots, MinVersion: tls.VersionTLS12}
+		user := ""
 		if l.user != nil {
-			pair, err := tls.LoadX509KeyPair(p.lab.UserPEM(l.user.Name), p.lab.UserPEM(l.user.Name))
-			if err != nil {
-				return nil, err
-			}
-			config.Certificates = []tls.Certificate{pair}
+			user = l.user.Name
 		}
-		dial = withTLS(dial, config)
+		if dial, err = labclient.OverTLS(dial, p.lab, user); err != nil {
+			return nil, err
+		}
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(target, port).String()), kgo.Dialer(dial)}
 	if l.listener.SASL() {
@@ -110,30 +99,6 @@ func mechanism(name, user, password string) sasl.Mechanism {
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
 	}
 	return plain.Auth{User: user, Pass: password}.AsMechanism()
-}
-
-// dialer connects to host:port.
-type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
-
-// withTLS adds a TLS handshake to a dialer: kgo takes a dialer or a TLS configuration, not both.
-func withTLS(dial dialer, config *tls.Config) dialer {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			return nil, err
-		}
-		raw, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		own := config.Clone()
-		own.ServerName = host
-		c := tls.Client(raw, own)
-		if err := c.HandshakeContext(ctx); err != nil {
-			return nil, errors.Join(err, raw.Close())
-		}
-		return c, nil
-	}
 }
 
 func subnetOf(lab *netlab.Lab, a netip.Addr) *netlab.Subnet {

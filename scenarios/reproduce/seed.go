@@ -69,10 +69,7 @@ func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node,
 			return err
 		}
 	}
-	p, err := newLabPlace(lab, node, own.listeners)
-	if err != nil {
-		return err
-	}
+	p := newLabPlace(lab, node, own.listeners)
 	client, err := p.administer(own)
 	if err != nil {
 		return err

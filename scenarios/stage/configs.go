@@ -1,20 +1,16 @@
 package stage
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
-)
-
-// setTo and deleted are operations of IncrementalAlterConfigs.
-const (
-	setTo   = kmsg.IncrementalAlterConfigOpSet
-	deleted = kmsg.IncrementalAlterConfigOpDelete
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Set alters configs of the broker while it runs, as key=value, and has to succeed.
@@ -26,13 +22,11 @@ func (s *Stage) Set(ctx context.Context, properties ...string) {
 // TrySet is [Stage.Set] where a refusal is one of the answers.
 func (s *Stage) TrySet(ctx context.Context, properties ...string) Refusal {
 	GinkgoHelper()
-	var all []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	var all []labclient.Config
 	for _, property := range properties {
 		key, value, ok := strings.Cut(property, "=")
 		Expect(ok).To(BeTrue(), "%q is not key=value", property)
-		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op, c.Value = key, setTo, &value
-		all = append(all, c)
+		all = append(all, labclient.Config{Key: key, Value: &value})
 	}
 	return s.alter(ctx, all)
 }
@@ -40,38 +34,28 @@ func (s *Stage) TrySet(ctx context.Context, properties ...string) Refusal {
 // Unset takes back what [Stage.Set] has set.
 func (s *Stage) Unset(ctx context.Context, keys ...string) {
 	GinkgoHelper()
-	var all []kmsg.IncrementalAlterConfigsRequestResourceConfig
+	var all []labclient.Config
 	for _, key := range keys {
-		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op = key, deleted
-		all = append(all, c)
+		all = append(all, labclient.Config{Key: key})
 	}
 	Expect(s.alter(ctx, all)).To(Equal(Refusal{}), "delete %s", strings.Join(keys, ", "))
 }
 
-func (s *Stage) alter(ctx context.Context, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) Refusal {
+func (s *Stage) alter(ctx context.Context, changes []labclient.Config) Refusal {
 	GinkgoHelper()
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.Configs = kmsg.ConfigResourceTypeBroker, s.node.Config["node.id"], changes
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, s.self())
+	refusal, err := labclient.AlterConfigs(ctx, s.self(), &s.node.Node, changes)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.Resources).To(HaveLen(1))
-	if resp.Resources[0].ErrorCode == 0 {
+	if refusal.Code == 0 {
 		for i := range changes {
-			s.timeline.Configure(s.node.Name, changes[i].Name, textOf(changes[i].Value))
+			s.timeline.Configure(s.node.Name, changes[i].Key, textOf(changes[i].Value))
 		}
 		s.settle(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
 		for i := range changes {
-			labfeed.SetConfig(s.lab.Name(), s.node.Name, changes[i].Name, changes[i].Value)
+			labfeed.SetConfig(s.lab.Name(), s.node.Name, changes[i].Key, changes[i].Value)
 		}
 	}
-	return Refusal{Code: resp.Resources[0].ErrorCode, Text: textOf(resp.Resources[0].ErrorMessage)}
+	return Refusal(refusal)
 }
-
-// connectionRate is the quota of an address.
-const connectionRate = "connection_creation_rate"
 
 // EachIP is what [Stage.SetIPRate] takes for all addresses that have no rate of their own.
 const EachIP = ""
@@ -80,44 +64,11 @@ const EachIP = ""
 // quota away.
 func (s *Stage) SetIPRate(ctx context.Context, address string, rate float64) {
 	GinkgoHelper()
-	req := kmsg.NewPtrAlterClientQuotasRequest()
-	entry := kmsg.NewAlterClientQuotasRequestEntry()
-	entity := kmsg.NewAlterClientQuotasRequestEntryEntity()
-	entity.Type = "ip"
-	if address != EachIP {
-		entity.Name = &address
-	}
-	entry.Entity = append(entry.Entity, entity)
-	op := kmsg.NewAlterClientQuotasRequestEntryOp()
-	op.Key, op.Value, op.Remove = connectionRate, rate, rate < 0
-	entry.Ops = append(entry.Ops, op)
-	req.Entries = append(req.Entries, entry)
-	resp, err := req.RequestWith(ctx, s.self())
-	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.Entries).To(HaveLen(1))
-	Expect(resp.Entries[0].ErrorCode).To(BeZero(), textOf(resp.Entries[0].ErrorMessage))
-	s.settleQuotas(ctx, func() bool { return s.hasIPRate(ctx, entity.Name, rate) })
-}
-
-// hasIPRate tells whether the broker says that an address (nil: all that have no rate of their own) has just this rate; negative: none.
-func (s *Stage) hasIPRate(ctx context.Context, address *string, rate float64) bool {
-	GinkgoHelper()
-	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	component := kmsg.NewDescribeClientQuotasRequestComponent()
-	component.EntityType, component.MatchType, component.Match = "ip", kmsg.QuotasMatchTypeExact, address
-	if address == nil {
-		component.MatchType = kmsg.QuotasMatchTypeDefault
-	}
-	req.Components, req.Strict = append(req.Components, component), true
-	resp, err := req.RequestWith(ctx, s.self())
-	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.ErrorCode).To(BeZero(), textOf(resp.ErrorMessage))
-	for i := range resp.Entries {
-		for _, v := range resp.Entries[i].Values {
-			if v.Key == connectionRate {
-				return v.Value == rate
-			}
-		}
-	}
-	return rate < 0
+	quota := labclient.Quota("ip", cmp.Or(address, topology.DefaultEntity), "connection_creation_rate", rate)
+	Expect(labclient.AlterQuota(ctx, s.self(), quota)).To(HaveField("Code", BeZero()))
+	s.settleQuotas(ctx, func() bool {
+		has, err := labclient.HasQuota(ctx, s.self(), quota)
+		Expect(err).NotTo(HaveOccurred())
+		return has
+	})
 }

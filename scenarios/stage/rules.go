@@ -2,10 +2,7 @@ package stage
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"net"
 	"net/netip"
 	"strings"
 
@@ -18,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -140,52 +138,22 @@ func (s *Stage) LogText() string {
 // subnet. It knows all brokers of the stage, and is closed when the spec ends.
 func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
-	l := s.listener(listener)
-	dial := s.Network(prefix).Dialer(netip.MustParseAddr(addr))
-	if protocol := fleet.Protocol(l.Protocol); protocol.TLS() {
-		dial = overTLS(dial, s.tlsOf(user, protocol))
-	}
-	all := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Bootstrap(listener), ",")...), kgo.Dialer(dial)}
-	if fleet.Protocol(l.Protocol).SASL() {
+	protocol, dial := fleet.Protocol(s.listener(listener).Protocol), s.Network(prefix).Dialer(netip.MustParseAddr(addr))
+	all := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Bootstrap(listener), ",")...)}
+	if protocol.SASL() {
 		all = append(all, kgo.SASL(plain.Auth{User: user, Pass: s.password(user)}.AsMechanism()))
+		user = Nobody // no client certificate
 	}
+	if protocol.TLS() {
+		var err error
+		dial, err = labclient.OverTLS(dial, s.lab, user)
+		Expect(err).NotTo(HaveOccurred())
+	}
+	all = append(all, kgo.Dialer(dial))
 	c, err := kgo.NewClient(append(all, options...)...)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(c.Close)
 	return c
-}
-
-// tlsOf is how a user speaks TLS in the lab.
-func (s *Stage) tlsOf(user string, protocol fleet.Protocol) *tls.Config {
-	GinkgoHelper()
-	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool()}
-	Expect(config.RootCAs.AppendCertsFromPEM([]byte(readFile(s.lab.CAFile())))).To(BeTrue())
-	if user != Nobody && !protocol.SASL() {
-		pair, err := tls.LoadX509KeyPair(s.lab.UserPEM(user), s.lab.UserPEM(user))
-		Expect(err).NotTo(HaveOccurred())
-		config.Certificates = []tls.Certificate{pair}
-	}
-	return config
-}
-
-// dialFunc is what kgo.Dialer takes.
-type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
-
-// overTLS shakes hands on what dial connects to.
-func overTLS(dial dialFunc, config *tls.Config) dialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		own := config.Clone()
-		own.ServerName, _, _ = net.SplitHostPort(address) // what cannot be split was not dialed
-		secure := tls.Client(c, own)
-		if err := secure.HandshakeContext(ctx); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
-		return secure, nil
-	}
 }
 
 // Every is a source of each address of a prefix within the network: the first is Addr(0), the last is not left out.

@@ -2,7 +2,6 @@ package stage
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/labclient"
 )
 
 // Our broker answers a change when it acts by it. Apache Kafka answers when its controller has stored it, and the broker learns of it
@@ -42,32 +42,11 @@ func (s *Stage) hasRules(ctx context.Context, f acl.Filter) bool {
 }
 
 // hasConfigs tells whether the broker says of itself that these keys are set as they were just altered.
-func (s *Stage) hasConfigs(ctx context.Context, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+func (s *Stage) hasConfigs(ctx context.Context, changes []labclient.Config) bool {
 	GinkgoHelper()
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, s.node.Config["node.id"]
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, s.self())
+	has, err := labclient.HasConfigs(ctx, s.self(), &s.node.Node, changes)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(resp.Resources).To(HaveLen(1))
-	Expect(resp.Resources[0].ErrorCode).To(BeZero(), textOf(resp.Resources[0].ErrorMessage))
-	for i := range changes {
-		change := &changes[i]
-		at := slices.IndexFunc(resp.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == change.Name })
-		dynamic := at >= 0 && resp.Resources[0].Configs[at].Source == kmsg.ConfigSourceDynamicBrokerConfig
-		if change.Op == deleted {
-			if dynamic {
-				return false
-			}
-			continue
-		}
-		// A value of a key that Kafka calls sensitive is not told.
-		if !dynamic || resp.Resources[0].Configs[at].Value != nil && *resp.Resources[0].Configs[at].Value != *change.Value {
-			return false
-		}
-	}
-	return true
+	return has
 }
 
 // settleQuotas waits until the broker acts by quotas that were stored just now. It tells of quotas as soon as it begins to take a batch of
