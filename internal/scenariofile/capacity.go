@@ -156,12 +156,9 @@ func (s *Scenario) workerRoom(free int) int {
 	return room
 }
 
-// acceptMargin returns how far below its descriptor limit a broker stops accepting.
-func acceptMargin(limit int) int { return serverconfig.DescriptorReserve(limit) }
-
 // brokerRoom returns how many clients a broker can hold under a descriptor limit.
 func brokerRoom(limit int) int {
-	return max(limit-acceptMargin(limit)-brokerFiles, 1)
+	return max(limit-serverconfig.DescriptorReserve(limit)-brokerFiles, 1)
 }
 
 // limitFor returns the lowest descriptor limit under which a broker can hold n clients.

@@ -8,9 +8,10 @@ import (
 	"os"
 	"slices"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -59,17 +60,11 @@ func (r *run) readDescriptors(ctx context.Context, name string) {
 
 // countDescriptors notes a broker that has paused, or has too many descriptors open to accept a client. It is cheap.
 func (r *run) countDescriptors(name string, pid int, paused bool) {
-	process, err := procfs.NewProc(pid)
+	open, limit, err := proc.PID(pid).Files()
 	if err != nil || !slices.Contains(r.lab.ClientBrokers(), name) {
-		return
+		return // inspect reports a process that has ended
 	}
-	open, errOpen := process.FileDescriptorsLen()
-	limits, errLimits := process.Limits()
-	if errOpen != nil || errLimits != nil {
-		return // it has ended, which inspect reports
-	}
-	limit := int(min(limits.OpenFiles, unlimited))
-	margin := acceptMargin(limit)
+	margin := serverconfig.DescriptorReserve(limit)
 	if r.lab.NodeNamed(name).Kind == topology.Kafka {
 		margin = kafkaMargin
 	}

@@ -1,15 +1,16 @@
 package scenariofile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -86,22 +87,11 @@ func (r *run) readInSubnet(name string, read func() (int, error)) (n int, err er
 
 // activeOpens returns the TCP connections, IPv4 and IPv6, that were begun in the thread's namespace. A repeated SYN does not count.
 func activeOpens() (int, error) {
-	const path = "/proc/thread-self/net/snmp"
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return 0, err
+	snmp, err := proc.Read(proc.Thread(), "TCP counters", procfs.Proc.Snmp)
+	if snmp.ActiveOpens == nil {
+		return 0, cmp.Or(err, errors.New("the kernel has no ActiveOpens counter"))
 	}
-	column := -1
-	for line := range strings.Lines(string(text)) { // a line of names, then a line of values
-		switch fields := strings.Fields(line); {
-		case !strings.HasPrefix(line, "Tcp:"):
-		case column < 0:
-			column = slices.Index(fields, "ActiveOpens")
-		case column < len(fields):
-			return strconv.Atoi(fields[column])
-		}
-	}
-	return 0, fmt.Errorf("%s has no ActiveOpens", path)
+	return int(*snmp.ActiveOpens), err
 }
 
 // outgoingConnections returns the TCP connections that were begun in the thread's namespace, and that neither side has closed.

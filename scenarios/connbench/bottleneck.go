@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -63,7 +64,7 @@ func lastAdmission(records []fleet.Record, begin time.Time, clocks []clock) (tim
 func cpuOf(pids []int) time.Duration {
 	sum := time.Duration(0)
 	for _, pid := range pids {
-		spent, err := process(pid).cpu()
+		spent, err := proc.PID(pid).CPU()
 		if err != nil {
 			return -1
 		}

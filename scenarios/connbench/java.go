@@ -10,22 +10,23 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 )
 
 // jcmdTimeout bounds a collection and the question after it.
 const jcmdTimeout = 30 * time.Second
 
 // liveHeap lets a Java process collect its garbage and returns what is left in its heap. All its threads stop meanwhile.
-func (p process) liveHeap(ctx context.Context) (int64, error) {
+func liveHeap(ctx context.Context, p proc.PID) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, jcmdTimeout)
 	defer cancel()
 	if err := kafkaagent.CheckHandshake(int(p)); err != nil {
 		return 0, err
 	}
-	if _, err := p.jcmd(ctx, "GC.run"); err != nil {
+	if _, err := jcmd(ctx, p, "GC.run"); err != nil {
 		return 0, err
 	}
-	text, err := p.jcmd(ctx, "GC.heap_info")
+	text, err := jcmd(ctx, p, "GC.heap_info")
 	if err != nil {
 		return 0, err
 	}
@@ -36,7 +37,7 @@ func (p process) liveHeap(ctx context.Context) (int64, error) {
 	return used, nil
 }
 
-func (p process) jcmd(ctx context.Context, what string) (string, error) {
+func jcmd(ctx context.Context, p proc.PID, what string) (string, error) {
 	out, err := exec.CommandContext(ctx, "jcmd", strconv.Itoa(int(p)), what).CombinedOutput() //nolint:gosec // a number and a word of ours
 	if err != nil {
 		return "", fmt.Errorf("jcmd %d %s: %w: %.200s", p, what, err, strings.TrimSpace(string(out)))

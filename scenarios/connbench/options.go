@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -119,7 +120,7 @@ func (o *Options) Validate() error {
 		note(!t.Addr.IsValid(), "target %s has no address", t.Name)
 		note(o.Protocol.TLS() && t.Pin == "", "target %s: no certificate was verified", t.Name)
 		if t.PID != 0 {
-			if err := process(t.PID).alive(); err != nil {
+			if err := proc.PID(t.PID).Alive(); err != nil {
 				errs = append(errs, err)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -99,22 +100,22 @@ func otherSockets(t *Target, l *Limits, own iter.Seq2[string, *fleet.Record]) *o
 // loopback target. Any other program there may be a tunnel or a published port, which sees only some of the broker's clients.
 func acceptedBy(t *Target) kernelsource.Accepted {
 	if t.PID != 0 {
-		return process(t.PID).accepted()
+		return socketsOf(proc.PID(t.PID))
 	}
 	if !t.Addr.Addr().IsLoopback() {
 		return kernelsource.Accepted{}
 	}
-	own, _ := process(os.Getpid()).network()
+	own, _ := proc.PID(os.Getpid()).Network()
 	all, _ := procfs.AllProcs()
-	for _, proc := range all {
-		p := process(proc.PID)
-		if !p.java() {
+	for _, one := range all {
+		p := proc.PID(one.PID)
+		if !p.IsJava() {
 			continue
 		}
-		if network, err := p.network(); err != nil || network != own {
+		if network, err := p.Network(); err != nil || network != own {
 			continue
 		}
-		if sockets := p.accepted(); slices.ContainsFunc(sockets.Listeners, func(s sockdiag.Socket) bool {
+		if sockets := socketsOf(p); slices.ContainsFunc(sockets.Listeners, func(s sockdiag.Socket) bool {
 			return s.Local == t.Addr || s.Local.Port() == t.Addr.Port() && s.Local.Addr().IsUnspecified()
 		}) {
 			return sockets
@@ -123,7 +124,7 @@ func acceptedBy(t *Target) kernelsource.Accepted {
 	return kernelsource.Accepted{}
 }
 
-func (p process) accepted() (sockets kernelsource.Accepted) {
+func socketsOf(p proc.PID) (sockets kernelsource.Accepted) {
 	if source, err := kernelsource.OpenSockets(int(p)); err == nil {
 		sockets, _ = source.Read() // empty after an error
 		_ = source.Close()         // only read

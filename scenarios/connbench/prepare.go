@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -95,7 +96,7 @@ func retryClosed(ctx context.Context, try func() error) error {
 func (r *run) probe(ctx context.Context, t *Target) error {
 	// A SASL listener responds to ApiVersions before authentication, so only another request shows that a client is admitted.
 	var unserved error
-	accepted, served := process(t.PID).watchSockets(), true
+	accepted, served := proc.PID(t.PID).WatchSockets(), true
 	err := r.once(ctx, t, func(f *fleet.Fleet) {
 		served = accepted()
 		_, unserved = f.Call(ctx, 0, brokersRequest())
@@ -110,7 +111,7 @@ func (r *run) probe(ctx context.Context, t *Target) error {
 		return fmt.Errorf("the first connection to %s failed: %w", t.Name, err)
 	case !served:
 		return fmt.Errorf("%w: %d (%s) does not serve %s: it opened no socket for a test connection",
-			ErrWrongProcess, t.PID, process(t.PID).program(), t.Name)
+			ErrWrongProcess, t.PID, proc.PID(t.PID).Program(), t.Name)
 	case unserved == nil:
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -98,7 +99,7 @@ func newRun(o *Options) *run {
 		}
 		if t.PID != 0 && !slices.Contains(info.PIDs, t.PID) {
 			info.PIDs = append(info.PIDs, t.PID)
-			info.Programs = append(info.Programs, process(t.PID).program())
+			info.Programs = append(info.Programs, proc.PID(t.PID).Program())
 		}
 	}
 	if len(info.PIDs) == 0 {
@@ -363,9 +364,9 @@ func (r *run) memory(ctx context.Context, collect bool) *Memory {
 	m := &Memory{}
 	heap, known := int64(0), true
 	for _, pid := range pids {
-		p := process(pid)
-		if collect && r.o.Collect && p.java() {
-			used, err := p.liveHeap(ctx)
+		p := proc.PID(pid)
+		if collect && r.o.Collect && p.IsJava() {
+			used, err := liveHeap(ctx, p)
 			if err != nil {
 				r.unknown("live heap of the target: " + err.Error())
 			}
@@ -373,12 +374,12 @@ func (r *run) memory(ctx context.Context, collect bool) *Memory {
 		} else {
 			known = false
 		}
-		now, err := p.memory()
+		now, err := p.Memory()
 		if err != nil {
 			r.unknown("memory of the target: " + err.Error())
 			return nil
 		}
-		m.Resident, m.Growing = m.Resident+now.all, m.Growing+now.growing
+		m.Resident, m.Growing = m.Resident+now.Resident, m.Growing+now.Growing
 	}
 	if known {
 		m.Heap = &heap
@@ -433,7 +434,7 @@ func (r *run) overflows() int64 {
 	if len(r.result.Target.PIDs) == 0 || r.proxied() {
 		return -1
 	}
-	n, err := process(r.result.Target.PIDs[0]).overflows()
+	n, _, err := proc.PID(r.result.Target.PIDs[0]).Overflows()
 	if err != nil {
 		r.unknown("accept queue overflows: " + err.Error())
 		return -1
@@ -492,8 +493,8 @@ func (r *run) sample(ctx context.Context) {
 		wall := float64(now.Sub(last))
 		resident := int64(0)
 		for _, pid := range pids {
-			if m, err := process(pid).memory(); err == nil {
-				resident += m.all
+			if m, err := proc.PID(pid).Memory(); err == nil {
+				resident += m.Resident
 			}
 		}
 		r.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -109,7 +110,7 @@ func (s *sizing) measureAll(ctx context.Context) error {
 		return errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
 	}
 	s.size.Base = *base
-	if open, _, err := process(s.o.Targets[0].PID).files(); err == nil {
+	if open, _, err := proc.PID(s.o.Targets[0].PID).Files(); err == nil {
 		s.files = open
 	}
 	idle, err := s.idle(ctx, base)
@@ -242,8 +243,8 @@ func (s *sizing) propose(ctx context.Context) {
 	room := free - float64(z.Base.Resident)
 	z.say("of %s, %.0f %% is reserved and the idle broker uses %s, which leaves %s for connections",
 		sizeText(z.Memory), 100*s.o.Reserve, sizeText(z.Base.Resident), sizeText(int64(max(0, room))))
-	p := process(s.o.Targets[0].PID)
-	if p.java() {
+	p := proc.PID(s.o.Targets[0].PID)
+	if p.IsJava() {
 		s.proposeJava(ctx, p, room, worst, heap, kernel)
 	} else {
 		z.say("a connection is largest while %s: %s bytes%s", worst.Kind, number(int(worst.Bytes)), withKernel(kernel))
@@ -281,7 +282,7 @@ func (z *Size) worst() (resident KindSize, heap *KindSize) {
 
 // proposeJava bounds by live heap, which is all that can be told of a Java process: its resident memory holds garbage, and never
 // shrinks.
-func (s *sizing) proposeJava(ctx context.Context, p process, room float64, worst KindSize, heap *KindSize, kernel float64) {
+func (s *sizing) proposeJava(ctx context.Context, p proc.PID, room float64, worst KindSize, heap *KindSize, kernel float64) {
 	z := s.size
 	if heap == nil || z.Base.Heap == nil {
 		s.unknown("live heap of the target: resident memory was used instead, which includes garbage and overstates the cost")
@@ -292,7 +293,7 @@ func (s *sizing) proposeJava(ctx context.Context, p process, room float64, worst
 	// A collector needs room beside what is live.
 	const collector = 0.3
 	z.say("%.0f %% of the heap is reserved for the garbage collector", 100*collector)
-	if limit := p.heapLimit(ctx); limit > 0 {
+	if limit := heapLimit(ctx, p); limit > 0 {
 		left := float64(limit)*(1-collector) - float64(*z.Base.Heap)
 		z.bound("the heap that it has", left/(*heap.Heap), fmt.Sprintf("-Xmx is %s, %s of it live without connections", sizeText(limit), sizeText(*z.Base.Heap)))
 	} else {
@@ -304,13 +305,13 @@ func (s *sizing) proposeJava(ctx context.Context, p process, room float64, worst
 		fmt.Sprintf("%s minus %s outside the live heap", sizeText(int64(float64(z.Memory)*(1-s.o.Reserve))), sizeText(int64(outside))))
 }
 
-func (s *sizing) boundFiles(p process) {
-	_, limit, err := p.files()
+func (s *sizing) boundFiles(p proc.PID) {
+	_, limit, err := p.Files()
 	if err != nil {
 		s.unknown("the target's file descriptor limit: " + err.Error())
 		return
 	}
-	if limit == 0 {
+	if limit == proc.Unlimited {
 		return
 	}
 	spare := max(256, serverconfig.DescriptorReserve(limit)) // what a broker needs beside connections
@@ -358,8 +359,8 @@ func roundDown(n int) int {
 func sizeText(bytes int64) string { return FormatSize(float64(bytes)) }
 
 // heapLimit is the most that a Java process's heap may grow to; 0: unknown.
-func (p process) heapLimit(ctx context.Context) int64 {
-	args, err := readProc(p, "command line", procfs.Proc.CmdLine)
+func heapLimit(ctx context.Context, p proc.PID) int64 {
+	args, err := proc.Read(p, "command line", procfs.Proc.CmdLine)
 	if err != nil {
 		return 0
 	}
@@ -368,7 +369,7 @@ func (p process) heapLimit(ctx context.Context) int64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, jcmdTimeout)
 	defer cancel()
-	flags, err := p.jcmd(ctx, "VM.flags")
+	flags, err := jcmd(ctx, p, "VM.flags")
 	if err != nil {
 		return 0
 	}

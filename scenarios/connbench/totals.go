@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -67,8 +68,8 @@ func (r *run) total(ctx context.Context, records []fleet.Record) {
 		t.Listed = r.listed(ctx)
 	}
 	if pids := r.result.Target.PIDs; len(pids) == 1 {
-		theirs, err := process(pids[0]).network()
-		ours, _ := process(os.Getpid()).network() // readable wherever theirs is
+		theirs, err := proc.PID(pids[0]).Network()
+		ours, _ := proc.PID(os.Getpid()).Network() // readable wherever theirs is
 		t.OwnNetwork = err == nil && theirs != ours
 	}
 	r.result.Totals = t

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -243,7 +244,7 @@ func (r *run) gone(v *Verdict, first *Failure) bool {
 		if t.PID == 0 {
 			continue
 		}
-		if err := process(t.PID).alive(); err != nil {
+		if err := proc.PID(t.PID).Alive(); err != nil {
 			v.Kind, v.Certain = EndGone, true
 			v.Text = fmt.Sprintf("the process behind %s (%d) ended at %s connections: check its log and the kernel's OOM messages", t.Name, t.PID, number(v.Connections))
 			return true
@@ -319,12 +320,12 @@ func (r *run) outOfFiles() string {
 		if t.PID == 0 {
 			continue
 		}
-		open, limit, err := process(t.PID).files()
+		open, limit, err := proc.PID(t.PID).Files()
 		spare := serverconfig.DescriptorReserve(limit)
-		if process(t.PID).java() { // Apache Kafka uses all of them
+		if proc.PID(t.PID).IsJava() { // Apache Kafka uses all of them
 			spare = serverconfig.DescriptorReserve(0)
 		}
-		if err == nil && limit > 0 && open >= limit-spare {
+		if err == nil && open >= limit-spare {
 			return fmt.Sprintf("the process behind %s uses %s of its %s file descriptors", t.Name, number(open), number(limit))
 		}
 	}

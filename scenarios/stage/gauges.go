@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,6 +11,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -20,9 +19,9 @@ import (
 // CPU is the processor time that the broker's process has used since it began.
 func (s *Stage) CPU(ctx context.Context) time.Duration {
 	GinkgoHelper()
-	stat, err := s.proc(ctx).Stat()
+	spent, err := proc.PID(s.pid(ctx)).CPU()
 	Expect(err).NotTo(HaveOccurred())
-	return time.Duration(stat.CPUTime() * float64(time.Second))
+	return spent
 }
 
 // Overflows is how many connections the broker's machine has turned away because an accept queue was full, and how many it dropped
@@ -31,27 +30,11 @@ func (s *Stage) Overflows(context.Context) (overflows, drops int64) {
 	GinkgoHelper()
 	ns, err := s.node.Netns()
 	Expect(err).NotTo(HaveOccurred())
-	text := readIn(ns, "netstat")
-	var names []string
-	for line := range strings.Lines(text) {
-		fields := strings.Fields(line)
-		switch {
-		case len(fields) == 0 || fields[0] != "TcpExt:":
-		case names == nil:
-			names = fields
-		default:
-			value := func(name string) int64 {
-				i := slices.Index(names, name)
-				Expect(i).To(And(BeNumerically(">", 0), BeNumerically("<", len(fields))), "TcpExt has no %s", name)
-				n, err := strconv.ParseInt(fields[i], 10, 64)
-				Expect(err).NotTo(HaveOccurred())
-				return n
-			}
-			return value("ListenOverflows"), value("ListenDrops")
-		}
-	}
-	Fail("the broker's namespace has no TcpExt counters")
-	return 0, 0
+	Expect(ns.Do(func() (err error) {
+		overflows, drops, err = proc.Thread().Overflows()
+		return err
+	})).To(Succeed())
+	return overflows, drops
 }
 
 // TimeWait counts the sockets in TIME_WAIT that a listener's connections have left on the broker's side, and on the side of the
@@ -105,10 +88,9 @@ type Memory struct {
 // Memory is what the broker's process holds.
 func (s *Stage) Memory(ctx context.Context) Memory {
 	GinkgoHelper()
-	status, err := s.proc(ctx).NewStatus()
+	m, err := proc.PID(s.pid(ctx)).Memory()
 	Expect(err).NotTo(HaveOccurred())
-	Expect(status.VmRSS).NotTo(BeZero(), "the broker process has exited")
-	return Memory{Resident: int64(status.VmRSS), Peak: int64(status.VmHWM)}
+	return Memory{Resident: m.Resident, Peak: m.Peak}
 }
 
 // ResetPeak makes the peak of the broker's memory what it holds now, and returns that.

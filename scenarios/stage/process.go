@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 	"github.com/brokerlab/brokerlab/netlab"
 )
@@ -25,14 +25,6 @@ func (s *Stage) pid(ctx context.Context) int {
 	pid, err := s.running(ctx)
 	Expect(err).NotTo(HaveOccurred(), "the broker is not running")
 	return pid
-}
-
-// proc is the broker's process in /proc.
-func (s *Stage) proc(ctx context.Context) procfs.Proc {
-	GinkgoHelper()
-	p, err := procfs.NewProc(s.pid(ctx))
-	Expect(err).NotTo(HaveOccurred())
-	return p
 }
 
 // Freeze stops the broker's process in the middle of what it does (SIGSTOP), so that nothing is accepted or answered,
@@ -74,12 +66,13 @@ func busy(pid int) []string {
 // many sockets.
 func (s *Stage) BrokerFiles(ctx context.Context) int {
 	GinkgoHelper()
+	p := proc.PID(s.pid(ctx))
 	if s.outside != nil {
-		targets, err := s.proc(ctx).FileDescriptorTargets()
+		sockets, err := p.Sockets()
 		Expect(err).NotTo(HaveOccurred())
-		return len(slices.DeleteFunc(targets, func(target string) bool { return !strings.HasPrefix(target, "socket:") }))
+		return len(sockets)
 	}
-	n, err := s.proc(ctx).FileDescriptorsLen()
+	n, _, err := p.Files()
 	Expect(err).NotTo(HaveOccurred())
 	return n
 }
