@@ -15,14 +15,21 @@ import (
 
 func connect(t *testing.T) *kgo.Client {
 	t.Helper()
-	cfg, errConfig := broker.LoadConfig("", []string{"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "max.connections=50"}, true)
+	cfg, err := broker.LoadConfig("", []string{"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "max.connections=50"}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
 	b, err := broker.New(cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
-	if err := errors.Join(errConfig, err); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
 	go func() { served <- b.Serve(t.Context()) }()
-	t.Cleanup(func() { <-served })
+	t.Cleanup(func() {
+		if errServe := <-served; errServe != nil {
+			t.Error(errServe)
+		}
+	})
 	<-b.Ready()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("PLAINTEXT").String()))
 	if err != nil {

@@ -23,7 +23,7 @@ func (d Dial) TLS(config *tls.Config) Dial { return tlsparams.Over(d, config) }
 // Verify connects to name (host:port) once, at addr, and returns the certificate that was verified as PEM. config is a client's own.
 func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (pin string, err error) {
 	var c *tls.Conn
-	err = retryClosed(ctx, func() error {
+	err = retryClosed(ctx, func() (err error) {
 		raw, err := d(ctx, "tcp", addr.String())
 		if err == nil {
 			c, err = tlsparams.Handshake(ctx, raw, config, name)

@@ -49,7 +49,8 @@ func TestOnlyANewSocketIsReported(t *testing.T) {
 	if _ = old.Close(); opened() {
 		t.Error("opened() = true after a close, want false")
 	}
-	if listen(); !opened() {
+	listen()
+	if !opened() {
 		t.Error("opened() = false after a new socket, want true")
 	}
 	if !PID(-1).WatchSockets()() {
