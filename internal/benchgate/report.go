@@ -67,13 +67,12 @@ func (r *Report) Abort(cause error) {
 }
 
 func (r *Report) conclude() {
-	switch {
-	case r.count(condition.Failed) > 0:
-		r.Outcome = condition.Failed
-	case r.count(condition.NotMeasured) > 0 || len(r.Checks) == 0:
+	r.Outcome = condition.Passed
+	if len(r.Checks) == 0 {
 		r.Outcome = condition.NotMeasured
-	default:
-		r.Outcome = condition.Passed
+	}
+	for i := range r.Checks {
+		r.Outcome = condition.Worst(r.Outcome, r.Checks[i].Outcome)
 	}
 }
 

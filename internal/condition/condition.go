@@ -46,6 +46,18 @@ const (
 	NoEvidence  Outcome = "no evidence" // it holds for an [Observation.Empty]
 )
 
+// Worst returns failed if any outcome is, else the first that is not passed, else passed. Each report has its own word for what
+// could not be decided, and all share the words of [Passed] and [Failed].
+func Worst[O ~string](outcomes ...O) O {
+	worst := O(Passed)
+	for _, o := range outcomes {
+		if o == O(Failed) || worst == O(Passed) {
+			worst = o
+		}
+	}
+	return worst
+}
+
 // Result is the outcome of a condition and what it rests on.
 type Result struct {
 	Outcome  Outcome

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -263,7 +264,7 @@ func (r *run) closePrograms(ctx context.Context) {
 	}
 	for i := checked; i < len(s.Checks); i++ {
 		if c := &s.Checks[i]; c.Outcome != Passed {
-			s.Outcome, lines = Worst(s.Outcome, c.Outcome), append(lines, c.problem(r.Result.File))
+			s.Outcome, lines = condition.Worst(s.Outcome, c.Outcome), append(lines, c.problem(r.Result.File))
 		}
 	}
 	if len(lines) > 0 {

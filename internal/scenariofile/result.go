@@ -2,7 +2,6 @@ package scenariofile
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -124,16 +123,6 @@ func (c *CheckResult) problem(file string) string {
 	return text + " (" + c.Note + ")"
 }
 
-// Worst returns failed if any outcome is, else inconclusive if any is, else passed.
-func Worst(outcomes ...Outcome) Outcome {
-	for _, o := range []Outcome{Failed, Inconclusive} {
-		if slices.Contains(outcomes, o) {
-			return o
-		}
-	}
-	return Passed
-}
-
 // worstOf returns the outcome of conditions. Those without evidence count only if none has evidence.
 func worstOf(checks []CheckResult) Outcome {
 	var outcomes []Outcome
@@ -145,7 +134,7 @@ func worstOf(checks []CheckResult) Outcome {
 	if len(outcomes) == 0 && len(checks) > 0 {
 		return Inconclusive
 	}
-	return Worst(outcomes...)
+	return condition.Worst(outcomes...)
 }
 
 // Unchecked describes the conditions without evidence in the steps that passed.

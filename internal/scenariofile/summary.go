@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -30,7 +31,7 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 		}
 		spec := result.SpecIn(r.Specs)
 		result.join(spec, dir)
-		s.Scenarios, s.Outcome = append(s.Scenarios, result), Worst(s.Outcome, result.Outcome)
+		s.Scenarios, s.Outcome = append(s.Scenarios, result), condition.Worst(s.Outcome, result.Outcome)
 		if !slices.Contains(targets, result.Target) {
 			targets = append(targets, result.Target)
 		}

@@ -60,7 +60,9 @@ if the result depends on an assumed allow.everyone.if.no.acl.found, or on a Kafk
   brokerlab acls diff --bootstrap-server localhost:9092 acls.txt || true
   brokerlab connections list --bootstrap-server localhost:9092 --format json > clients.json
   brokerlab acls diff acls.txt folded.txt --connections clients.json || true`),
-		RunE: func(c *cobra.Command, args []string) error { return o.run(c.Context(), env, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, args))
+		},
 	}
 	addACLSource(c, &o.aclSource)
 	f := c.Flags()
@@ -83,7 +85,7 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 	}
 	report, err := compare(ctx, env, args)
 	if errors.Is(err, audit.ErrTooMany) {
-		return &cli.ExitError{Code: 2, Err: fmt.Errorf("%w: compare a part of the ACLs at a time", err)}
+		return fmt.Errorf("%w: compare a part of the ACLs at a time", err)
 	}
 	if err != nil {
 		return err
@@ -95,7 +97,7 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 		err = report.print(env.Stdout)
 	}
 	if err == nil && len(report.changes) > 0 {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return err
 }
@@ -111,7 +113,7 @@ func evaluate(ctx context.Context, env cli.Env, what string, diff func(tell func
 		return err
 	})
 	if err != nil {
-		return nil, &cli.ExitError{Code: 2, Err: err}
+		return nil, err
 	}
 	return changes, nil
 }
@@ -127,7 +129,7 @@ func (o *aclsDiffOptions) loadOne(ctx context.Context, env cli.Env, args []strin
 		return nil, err
 	}
 	if len(s.ACLs) == 0 && o.Servers == "" {
-		return nil, &cli.ExitError{Code: 2, Err: errNothingCompared}
+		return nil, errNothingCompared
 	}
 	return s, nil
 }
@@ -155,7 +157,7 @@ func (o *aclsDiffOptions) compareSets(ctx context.Context, env cli.Env, args []s
 	r := &diffReport{same: "Every decision is the same."}
 	if len(before.ACLs)+len(after.ACLs) == 0 {
 		if o.Servers == "" {
-			return nil, &cli.ExitError{Code: 2, Err: errNothingCompared}
+			return nil, errNothingCompared
 		}
 		r.same = "Neither the cluster nor the file has any ACLs."
 	}
@@ -195,7 +197,7 @@ func (o *aclsDiffOptions) loadBoth(ctx context.Context, env cli.Env, args []stri
 	}
 	entries, warnings, err := aclsource.ReadFiles(args[len(args)-1:], o.from, env.Stdin)
 	if err != nil {
-		return nil, nil, &cli.ExitError{Code: 2, Err: err}
+		return nil, nil, err
 	}
 	second := *before
 	second.Entries, second.ACLs = entries, aclsource.Bindings(entries)

@@ -8,6 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -22,15 +23,15 @@ type impactReport struct {
 	notes    []string     // what the result assumes
 }
 
-// outcome returns the result as a word, and the exit status.
-func (r *impactReport) outcome() (string, int) {
+// outcome returns the result as a word.
+func (r *impactReport) outcome() condition.Outcome {
 	switch {
 	case r.Losing > 0:
-		return "failed", 1
+		return condition.Failed
 	case len(r.Unproven) > 0:
-		return "inconclusive", 2
+		return "inconclusive"
 	}
-	return "passed", 0
+	return condition.Passed
 }
 
 // runImpact is --connections.
@@ -46,7 +47,7 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 	s, err := snapshot.Read(o.connections, env.Stdin)
 	p.Stop()
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	r, check := &impactReport{snapshot: s, all: o.all}, o.checkSets
 	if o.upgrade {
@@ -63,10 +64,7 @@ func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []str
 	} else {
 		err = r.print(env.Stdout)
 	}
-	if _, code := r.outcome(); err == nil && code != 0 {
-		return &cli.ExitError{Code: code}
-	}
-	return err
+	return cli.Verdict(r.outcome(), err)
 }
 
 // checkUpgrade evaluates one set of ACLs before Kafka 4.4 and on 4.4.
@@ -91,7 +89,7 @@ func (o *aclsDiffOptions) checkSets(ctx context.Context, env cli.Env, args []str
 		return err
 	}
 	if len(before.ACLs)+len(after.ACLs) == 0 {
-		return &cli.ExitError{Code: 2, Err: errNothingCompared}
+		return errNothingCompared
 	}
 	version, warning := r.snapshot.Version(before.Version)
 	before.Version, after.Version = version, version
@@ -126,7 +124,7 @@ func checkImpact(ctx context.Context, env cli.Env, before, after *audit.Policy, 
 		return err
 	})
 	if err != nil {
-		return nil, &cli.ExitError{Code: 2, Err: err}
+		return nil, err
 	}
 	return result, nil
 }

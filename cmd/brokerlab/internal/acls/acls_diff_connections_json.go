@@ -64,7 +64,7 @@ func (r *impactReport) printJSON(out io.Writer) error {
 		Unproven: append([]string{}, r.Unproven...), Groups: []jsonImpactGroup{}, AtRisk: []jsonAtRisk{}, Absent: append([]string{}, r.Absent...),
 		KafkaVersion: r.version, Notes: append([]string{"Clients that are not in the snapshot are not covered."}, r.notes...),
 	}
-	doc.Outcome, _ = r.outcome()
+	doc.Outcome = string(r.outcome())
 	for _, g := range r.Groups {
 		doc.Groups = append(doc.Groups, impactGroupOf(g))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -146,10 +147,10 @@ func (r *impactReport) printAddresses(w wrapped, title string, all []aclimpact.A
 
 func (r *impactReport) printSummary(w wrapped) {
 	checked := textfmt.Plural(r.Checked, "checked connection")
-	switch _, code := r.outcome(); code {
-	case 0:
+	switch r.outcome() {
+	case condition.Passed:
 		w.line("", "PASSED: 0 of "+checked+" would lose a permission.")
-	case 1:
+	case condition.Failed:
 		w.line("", fmt.Sprintf("FAILED: %d of %s would lose a permission.", r.Losing, checked))
 	default:
 		w.line("", "INCONCLUSIVE: 0 of "+checked+" would lose a permission, but:")

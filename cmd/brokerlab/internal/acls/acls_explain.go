@@ -54,7 +54,9 @@ cannot be read, or no such client can connect.`,
     --host 2001:db8:20:30::7 --operation Describe --topic audit-1
   brokerlab acls explain acls.txt --kafka-version 3.9.1 \
     --batch questions.csv || true`),
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
+		},
 	}
 	f := c.Flags()
 	f.StringVar(&o.principal, "principal", "", "the `principal`: Type:name, or the distinguished name of a certificate")
@@ -84,13 +86,13 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	answers, err := o.answer(aclexplain.New(setup))
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if err := o.print(env, setup, answers); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(answers, func(a aclexplain.Answer) bool { return !a.Allowed }) {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return nil
 }

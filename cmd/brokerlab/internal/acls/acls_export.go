@@ -82,7 +82,7 @@ func (o *exportOptions) format() (to aclfile.Format, err error) {
 		}
 	}
 	if err = errors.Join(err, o.options.Validate()); err != nil {
-		return "", &cli.ExitError{Code: 2, Err: err}
+		return "", cli.NotRun(err)
 	}
 	if to != aclfile.Strimzi && o.options != (aclfile.Options{}) {
 		return "", cli.Usage("--strimzi-api-version and --strimzi-cluster need --to strimzi")

@@ -39,7 +39,9 @@ metadata.version 4.4-IV1.
 The ACLs come from a cluster or from files (- is standard input), and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
 		Example: withExampleFiles(`  brokerlab acls fold acls.txt
   brokerlab acls fold acls.txt --to jsonl > folded.jsonl`),
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, foldFor) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, foldFor))
+		},
 	}
 	o.flags(c)
 	return c
@@ -60,7 +62,9 @@ or next to the end of a range, and standard error shows how many.
 The ACLs come from a cluster or from files (- is standard input), and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
 		Example: withExampleFiles(`  brokerlab acls fold acls.txt --to jsonl > folded.jsonl
   brokerlab acls expand folded.jsonl --limit 100 || true`),
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env, o.expandFor) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, o.expandFor))
+		},
 	}
 	o.flags(c)
 	c.Flags().IntVar(&o.limit, "limit", 10_000, "the maximum `number` of ACLs to write")
@@ -143,7 +147,7 @@ func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*ac
 		r.warnings = append(r.warnings, warnings...)
 	}
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if err := warn(env, r.warnings...); err != nil {
 		return err

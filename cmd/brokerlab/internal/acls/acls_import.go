@@ -74,12 +74,12 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	entries, warnings, err := aclsource.ReadFiles(o.files, o.from, env.Stdin)
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	rules := unique(aclsource.Bindings(entries))
 	cl, err := o.Open(env)
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	defer cl.Kgo.Close()
 	present, err := kafkatools.ACLs(cl).Describe(ctx, acl.AnyFilter())
@@ -120,7 +120,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		fmt.Fprintf(env.Stderr, "brokerlab: %v\n", r)
 	}
 	if err == nil && len(failures) > 0 {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return err
 }

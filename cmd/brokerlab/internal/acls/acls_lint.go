@@ -52,7 +52,9 @@ for --producer and --consumer gets one remark, which is not a finding.
 Exit status: 0 no findings, 1 findings, 2 the ACLs cannot be read.`,
 		Example: withExampleFiles(`  brokerlab acls lint acls.txt || true
   brokerlab acls lint acls.txt --kafka-version 3.9.1 --format json || true`),
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
+		},
 	}
 	c.Flags().BoolVar(&o.dualStack, "dual-stack", false, "clients may connect over IPv6 as well as IPv4")
 	c.Flags().BoolVar(&o.all, "all", false, "show every finding, not only the first 10 of each kind")
@@ -100,7 +102,7 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 		err = textfmt.PrintHanging(notes, "", result.VersionNote)
 	}
 	if err == nil && result.Count() > 0 {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return err
 }

@@ -56,7 +56,9 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page
   brokerlab acls matrix acls.txt --topic orders --kafka-version 3.9
   brokerlab acls matrix acls.txt --topic orders --format json
   brokerlab acls matrix acls.txt --report matrix.html`),
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
+		},
 	}
 	f := c.Flags()
 	f.StringVar(&o.principal, "principal", "", "only this `Type:name`, or the distinguished name of a certificate")
@@ -97,7 +99,7 @@ func (o *aclsMatrixOptions) want(env cli.Env, s *aclsource.Setup) (audit.Want, e
 	}
 	id, err := aclexplain.Identify(s.Config, o.principal, o.listener)
 	if err != nil {
-		return want, &cli.ExitError{Code: 2, Err: err}
+		return want, err
 	}
 	want.Principal = id.Principal
 	return want, warn(env, id.Notes...)
@@ -110,7 +112,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	err := cmp.Or(cli.CheckNotInput("--report", o.report, []string{o.properties, o.Config}, o.files...), cli.CheckOutputPath("--report", o.report))
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	s, err := o.load(ctx, env)
 	if err != nil {
@@ -142,7 +144,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		err = fmt.Errorf("%w: select a part with --principal, --topic or --group", err)
 	}
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if o.report != "" {
 		_, err = fmt.Fprintln(env.Stderr, "report:", textfmt.Shown(o.report))

@@ -81,7 +81,7 @@ func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, er
 	}
 	setup, err := s.read(ctx, env)
 	if err != nil {
-		return nil, &cli.ExitError{Code: 2, Err: err}
+		return nil, cli.NotRun(err)
 	}
 	return setup, warn(env, setup.Warnings...)
 }

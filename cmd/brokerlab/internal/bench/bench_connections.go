@@ -94,7 +94,9 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
       --assert 'connected=1000' --assert 'admission.p99<10s'
   brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return runBenchConnections(c.Context(), env, &o) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusFailed, runBenchConnections(c.Context(), env, &o))
+		},
 	}
 	o.benchTarget.flags(c)
 	o.benchProducts.flags(c)
@@ -179,7 +181,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	steps, err := o.ramp()
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	switch {
 	case len(o.targets) > 0:
@@ -204,7 +206,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		return o.notStarted(err)
 	}
 	if err == nil && result.Verdict.Kind == connbench.EndInterrupted {
-		err = &cli.ExitError{Code: 1}
+		err = cli.Failed(nil)
 	}
 	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
 }

@@ -60,7 +60,7 @@ func (o *benchGate) runGated(env cli.Env, run func() error) error {
 	pending := &benchgate.Report{}
 	pending.Abort(errors.New("it is still running, or was killed"))
 	if err := o.writeJUnit(pending); err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	err := o.checkGateFlags()
 	if err == nil {
@@ -76,13 +76,7 @@ func (o *benchGate) runGated(env cli.Env, run func() error) error {
 	if err != nil {
 		final.Abort(err)
 	}
-	switch err = errors.Join(err, o.writeJUnit(final)); {
-	case final.Outcome == condition.Failed:
-		return &cli.ExitError{Code: 1, Err: err}
-	case final.Outcome != condition.Passed || err != nil:
-		return &cli.ExitError{Code: 2, Err: err}
-	}
-	return nil
+	return cli.Verdict(final.Outcome, errors.Join(err, o.writeJUnit(final)))
 }
 
 // explained gives a text to the bare exit status of an interrupted run.

@@ -42,7 +42,7 @@ func (o *benchProducts) products() ([]stage.Product, error) {
 	for _, text := range o.targets {
 		p, err := stage.ParseTarget(text)
 		if err != nil {
-			return nil, &cli.ExitError{Code: 2, Err: fmt.Errorf("--target: %w", err)}
+			return nil, cli.NotRun(fmt.Errorf("--target: %w", err))
 		}
 		if slices.Contains(all, p) {
 			return nil, cli.Usage(fmt.Sprintf("--target %s is given twice: name each product once", p))
@@ -94,7 +94,7 @@ func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) erro
 			fmt.Fprintf(env.Stderr, "brokerlab: warning: --target %s: %s\n", p, textfmt.Shown(w))
 		}
 		if err != nil {
-			return &cli.ExitError{Code: 2, Err: fmt.Errorf("--target %s cannot start:\n%w", p, err)}
+			return cli.NotRun(fmt.Errorf("--target %s cannot start:\n%w", p, err))
 		}
 	}
 	return nil
@@ -130,7 +130,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 			return o.finish(env, runs, others, err)
 		}
 		if result.Verdict.Kind == connbench.EndInterrupted {
-			return o.finish(env, runs, others, &cli.ExitError{Code: 1})
+			return o.finish(env, runs, others, cli.Failed(nil))
 		}
 	}
 	return o.finish(env, runs, others, nil)

@@ -186,7 +186,7 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 	what := fmt.Sprintf("%s is not in a lab or on loopback, and would get up to %d connections",
 		strings.Join(outside, ", "), most)
 	if !cli.IsTerminal(env.Stderr) {
-		return &cli.ExitError{Code: 2, Err: errors.New(what + ": give --yes to confirm")}
+		return cli.NotRun(errors.New(what + ": give --yes to confirm"))
 	}
 	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", what); err != nil {
 		return err
@@ -195,7 +195,7 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 	if err == nil && strings.EqualFold(strings.TrimSpace(answer), "y") {
 		return nil
 	}
-	return &cli.ExitError{Code: 1, Err: errors.New("not started")}
+	return errors.New("not started")
 }
 
 // from sets where connections come from, and how many ports there are for them.

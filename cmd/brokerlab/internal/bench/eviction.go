@@ -37,5 +37,5 @@ func (*evictionGuard) explain(err error) error {
 	if !errors.Is(err, connbench.ErrEviction) {
 		return err
 	}
-	return &cli.ExitError{Code: 2, Err: fmt.Errorf("not started: %w. Use another listener, or give --allow-eviction", err)}
+	return cli.NotRun(fmt.Errorf("not started: %w. Use another listener, or give --allow-eviction", err))
 }

@@ -68,7 +68,9 @@ start.`,
       --brokers broker1:9093,broker2:9093 --brokers-config client.properties \
       --connections 40000 --rate 2000 --yes`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
+		},
 	}
 	o.flags(c)
 	f := c.Flags()
@@ -155,21 +157,18 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	plan, err := o.plan(ctx, env, p)
 	if err != nil {
-		if _, ok := errors.AsType[*cli.ExitError](err); ok {
-			return err
-		}
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	result, err := o.drive(ctx, options, plan, p)
 	stop()
 	if result == nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if printed := o.print(env, result); printed != nil {
 		return printed
 	}
 	if err != nil || result.Up < o.connections || result.Lost > 0 {
-		return &cli.ExitError{Code: 1, Err: err}
+		return cli.Failed(err)
 	}
 	return nil
 }

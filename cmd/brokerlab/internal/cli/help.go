@@ -40,7 +40,7 @@ func StyleHelp(c *cobra.Command) {
 			err = args(c, given)
 		}
 		if err == nil {
-			err = c.ValidateRequiredFlags() // cobra would look later, and end with 1
+			err = errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups()) // cobra would look later, and end with 1
 		}
 		if err != nil {
 			return Misused(c, err)
@@ -54,7 +54,7 @@ func StyleHelp(c *cobra.Command) {
 
 // Misused is the error for an invalid command line of c: exit status 2, and a pointer to its help.
 func Misused(c *cobra.Command, err error) error {
-	return &ExitError{Code: 2, Err: errors.New(strings.TrimSpace(err.Error()) + " (see " + c.CommandPath() + " --help)")}
+	return Usage(strings.TrimSpace(err.Error()) + " (see " + c.CommandPath() + " --help)")
 }
 
 // UnknownCommand is the argument check of a command that does nothing itself: a word that is left over is none of its own.

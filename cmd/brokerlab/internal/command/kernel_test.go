@@ -453,7 +453,7 @@ func TestDoctorsExitStatusSaysWhetherAllWorks(t *testing.T) {
 	got := run(t, "brokerlab", "doctor", "--format", "json")
 	d := decoded[lab.Diagnosis](t, got)
 	missing := slices.ContainsFunc(d.Features, func(f lab.Finding) bool { return !f.Works })
-	if want := map[bool]int{false: 0, true: lab.ExitDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features())+1 { // and links
+	if want := map[bool]int{false: 0, true: cli.StatusDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features())+1 { // and links
 		t.Errorf("doctor = %d of %d features, want %d of %d", got.code, len(d.Features), want, len(kernel.Features())+1)
 	}
 	for _, f := range d.Features {
@@ -464,7 +464,7 @@ func TestDoctorsExitStatusSaysWhetherAllWorks(t *testing.T) {
 
 	t.Setenv(kernel.EnvOff, "accounting")
 	got = run(t, "brokerlab", "doctor")
-	if got.code != lab.ExitDegraded || got.errout != "" {
+	if got.code != cli.StatusDegraded || got.errout != "" {
 		t.Errorf("doctor without accounting = %+v, want exit status 3", got)
 	}
 	for _, want := range []string{"\naccounting: forced off\n  unset " + kernel.EnvOff, "\nseeding: forced off\n", "as lower bounds\n"} {

@@ -35,8 +35,7 @@ func Main() int {
 	return Run(ctx, os.Args, env)
 }
 
-// Run executes the command line args (args[0] is the name the binary was called by) and returns the exit code:
-// 0 done, 1 failed, 2 could not run; commands document codes of their own.
+// Run executes the command line args (args[0] is the name the binary was called by) and returns the exit status.
 func Run(ctx context.Context, args []string, env cli.Env) int {
 	name := filepath.Base(args[0])
 	env.Args = args[1:]
@@ -47,9 +46,12 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 	root.SetArgs(args[1:])
 	err := root.ExecuteContext(ctx)
 	if err == nil {
-		return 0
+		return cli.StatusOK
 	}
-	code := 1
+	code := cli.StatusFailed
+	if cannotRun(err) {
+		code = cli.StatusNotRun
+	}
 	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
 		code, err = exit.Code, exit.Err
 	}

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/bench"
@@ -8,7 +10,13 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	runsuites "github.com/brokerlab/brokerlab/cmd/brokerlab/internal/run"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/serve"
+	"github.com/brokerlab/brokerlab/netlab"
 )
+
+// cannotRun reports whether err says that a command lacks root or its lab.
+func cannotRun(err error) bool {
+	return errors.Is(err, netlab.ErrPrivileges) || errors.Is(err, netlab.ErrNoLab)
+}
 
 // systemCommands are the subcommands that need Linux.
 func systemCommands() []func(cli.Env) *cobra.Command {

@@ -3,13 +3,15 @@
 package command
 
 import (
-	"errors"
 	"runtime"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
+
+// cannotRun is false, because there are no labs here.
+func cannotRun(error) bool { return false }
 
 // systemCommands stand for the subcommands that need Linux, and say so.
 func systemCommands() []func(cli.Env) *cobra.Command {
@@ -37,7 +39,7 @@ func needsLinux(name, short string) *cobra.Command {
 		Short:              short + " (needs Linux)",
 		Long:               linuxOnly(name),
 		DisableFlagParsing: true,
-		RunE:               func(*cobra.Command, []string) error { return &cli.ExitError{Code: 2, Err: errors.New(linuxOnly(name))} },
+		RunE:               func(*cobra.Command, []string) error { return cli.Usage(linuxOnly(name)) },
 	}
 }
 

@@ -117,7 +117,7 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 // failACLs says an error as Kafka's tool does, on standard output, and ends with status 1.
 func failACLs(env cli.Env, text string) error {
 	_, err := fmt.Fprintf(env.Stdout, "Error while executing ACL command: %s\n", text)
-	return &cli.ExitError{Code: 1, Err: err}
+	return cli.Failed(err)
 }
 
 // illegal is what Kafka's tool throws, rather than refuses with its usage.

@@ -92,14 +92,11 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 	}
 	if err == nil {
 		if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
-			return &cli.ExitError{Code: 1, Err: fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results))}
+			return cli.Failed(fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results)))
 		}
 		err = run.Inconclusive()
 	}
-	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
-	}
-	return nil
+	return cli.DefaultStatus(cli.StatusNotRun, err)
 }
 
 // check fills in the run and writes its report.

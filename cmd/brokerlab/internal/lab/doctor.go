@@ -18,9 +18,6 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-// ExitDegraded is doctor's exit code when something is missing.
-const ExitDegraded = 3
-
 // NewDoctor returns the command brokerlab doctor.
 func NewDoctor(env cli.Env) *cobra.Command {
 	var f cli.Format
@@ -67,7 +64,7 @@ func (d Diagnosis) works(f kernel.Feature) bool {
 func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 	off, err := kernel.FromEnv()
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	d, degraded := diagnose(append(kernel.Probe(ctx, off), probeLinks()))
 	if f == cli.FormatJSON {
@@ -79,7 +76,7 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 		return err
 	}
 	if degraded {
-		return &cli.ExitError{Code: ExitDegraded}
+		return &cli.ExitError{Code: cli.StatusDegraded}
 	}
 	return nil
 }

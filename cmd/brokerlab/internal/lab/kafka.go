@@ -52,7 +52,7 @@ Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
 func versions(_ *cobra.Command, args []string) error {
 	for _, v := range args {
 		if _, err := kafkahome.ParseVersion(v); err != nil {
-			return &cli.ExitError{Code: 2, Err: err}
+			return cli.NotRun(err)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
 	}
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
+		return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
 	}
 	return nil
 }

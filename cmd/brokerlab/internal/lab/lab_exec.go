@@ -55,29 +55,35 @@ func splitExec(args []string) (where, program []string) {
 
 // labExec returns only if the program could not be started.
 func labExec(env cli.Env, where, program []string) error {
+	lab, place, err := openPlace(env, where, program)
+	if err == nil {
+		if err = lab.ReplaceProcess(place, program); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+			return &cli.ExitError{Code: cli.StatusNotFound, Err: err}
+		}
+	}
+	return &cli.ExitError{Code: cli.StatusCannotExecute, Err: err}
+}
+
+func openPlace(env cli.Env, where, program []string) (*netlab.Lab, string, error) {
 	if err := netlab.Privileges(); err != nil {
-		return &cli.ExitError{Code: 126, Err: err}
+		return nil, "", err
 	}
 	if len(where) == 1 {
 		name, err := onlyLab(nil)
 		if err != nil {
-			return &cli.ExitError{Code: 126, Err: err}
+			return nil, "", err
 		}
 		where = []string{name, where[0]}
 	}
 	if len(where) != 2 || len(program) == 0 {
-		return &cli.ExitError{Code: 126, Err: errors.New("want a lab, a node or subnet, then -- and a command")}
+		return nil, "", errors.New("want a lab, a node or subnet, then -- and a command")
 	}
 	lab, err := target.OpenLab(where[0])
 	if err != nil {
-		return &cli.ExitError{Code: 126, Err: err}
+		return nil, "", err
 	}
 	if env.Stdout != os.Stdout { // the command runs inside another program, which must not be replaced
-		return &cli.ExitError{Code: 126, Err: errors.New("lab exec needs a process of its own")}
+		return nil, "", errors.New("lab exec needs a process of its own")
 	}
-	err = lab.ReplaceProcess(where[1], program)
-	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
-		return &cli.ExitError{Code: 127, Err: err}
-	}
-	return &cli.ExitError{Code: 126, Err: err}
+	return lab, where[1], nil
 }

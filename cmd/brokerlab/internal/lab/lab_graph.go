@@ -87,7 +87,7 @@ func topologyOf(arg string) (*topology.Lab, error) {
 	}
 	lab, err := topology.Load(arg)
 	if err != nil {
-		return nil, &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
+		return nil, cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
 	}
 	return lab, nil
 }

@@ -83,10 +83,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 			return cobra.NoArgs(c, args)
 		},
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := o.run(c, env); err != nil {
-				return &cli.ExitError{Code: 2, Err: err}
-			}
-			return nil
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(c, env))
 		},
 	}
 	f := c.Flags()

@@ -66,7 +66,7 @@ Exit status: 0 on success, 1 if the lab has no such link or refuses the change, 
 func (o *labLinkOptions) run(ctx context.Context, env cli.Env, args []string) error {
 	change, err := o.link.Change()
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	lab, subnet, err := openLinks(args)
 	if err != nil {

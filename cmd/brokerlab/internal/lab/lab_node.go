@@ -4,7 +4,6 @@ package lab
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -60,7 +59,7 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 			if other.asked() {
 				kafka, err := other.get(c.Context(), env)
 				if err != nil {
-					return err
+					return cli.NotRun(err)
 				}
 				op.do = func(n *netlab.Node, ctx context.Context) error { return n.RestartKafka(ctx, kafka) }
 			}
@@ -135,7 +134,7 @@ func openNode(args []string) (*netlab.Lab, *netlab.Node, error) {
 		return nil, nil, err
 	}
 	node, err := lab.Node(args[len(args)-1])
-	return lab, node, err
+	return lab, node, cli.DefaultStatus(cli.StatusNotRun, err)
 }
 
 // onlyLab is the lab that args name, or the only one that is up.
@@ -148,7 +147,7 @@ func onlyLab(args []string) (string, error) {
 		return "", err
 	}
 	if len(names) != 1 {
-		return "", errors.New("name the lab" + target.UpLabs())
+		return "", cli.Usage("name the lab" + target.UpLabs())
 	}
 	return names[0], nil
 }

@@ -30,7 +30,7 @@ Exit status: 0 if the file is valid, 2 if it is not.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			lab, err := topology.Load(args[0])
 			if err != nil {
-				return &cli.ExitError{Code: 2, Err: fmt.Errorf("lab file cannot be used:\n%w", err)}
+				return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
 			}
 			err = checkConfigs(env, lab)
 			if err != nil {

@@ -30,15 +30,13 @@ func isFile(arg string) bool { return strings.ContainsAny(arg, "./") }
 // runFiles runs scenario files. Its exit status is 1 if one failed, and 2 for anything else that is not a pass.
 func runFiles(ctx context.Context, env cli.Env, files []string, o *runOptions, flags *pflag.FlagSet) error {
 	outcome, err := o.runFiles(ctx, env, files, flags)
-	switch {
-	case err != nil:
-		return &cli.ExitError{Code: 2, Err: err}
-	case outcome == scenariofile.Failed:
-		return &cli.ExitError{Code: 1, Err: errors.New("a scenario failed")}
-	case outcome != scenariofile.Passed:
-		return &cli.ExitError{Code: 2, Err: errors.New("a scenario could not run or could not be measured")}
+	if err != nil {
+		return cli.NotRun(err)
 	}
-	return nil
+	return cli.Verdict(outcome, map[scenariofile.Outcome]error{
+		scenariofile.Failed:       errors.New("a scenario failed"),
+		scenariofile.Inconclusive: errors.New("a scenario could not run or could not be measured"),
+	}[outcome])
 }
 
 func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) (scenariofile.Outcome, error) {

@@ -119,7 +119,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if o.real {
 				return cli.Usage("--real needs a scenario file with app groups, such as storm.yaml")
 			}
-			return runSuites(c.Context(), env, suites, &o)
+			return cli.DefaultStatus(cli.StatusNotRun, runSuites(c.Context(), env, suites, &o))
 		},
 	}
 	f := c.Flags()
@@ -192,11 +192,11 @@ func (o *runOptions) check(ctx context.Context, target stage.Product) error {
 func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions) error {
 	options, err := o.runnerOptions(suites, env.Stdout)
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	promises, err := runner.List(options)
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if o.list {
 		if o.format == cli.FormatJSON {
@@ -205,22 +205,22 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		return printPromises(env.Stdout, promises)
 	}
 	if len(promises) == 0 {
-		return &cli.ExitError{Code: 2, Err: fmt.Errorf("no spec matches the label filter %q", o.filter)}
+		return fmt.Errorf("no spec matches the label filter %q", o.filter)
 	}
 	if err = o.check(ctx, options.Target); err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if err = o.ui.start(ctx, env); err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	release, err := prepare(ctx, env)
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	defer release() //nolint:errcheck // nothing was written
 	r, err := runner.Run(options)
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	o.addRerun(r)
 	err = printSummary(env.Stdout, r)
@@ -228,18 +228,18 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		err = errors.Join(err, r.Write(o.folder))
 	}
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	if err := printBroken(env.Stdout, r, o.folder); err != nil {
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	}
 	switch err := runner.Verdict(r); {
 	case errors.Is(err, runner.ErrNothingTried), errors.Is(err, runner.ErrInterrupted):
-		return &cli.ExitError{Code: 2, Err: err}
+		return err
 	case errors.Is(err, runner.ErrKernelLacks):
-		return &cli.ExitError{Code: 3, Err: err}
+		return &cli.ExitError{Code: cli.StatusDegraded, Err: err}
 	case err != nil:
-		return &cli.ExitError{Code: 1, Err: err}
+		return cli.Failed(err)
 	}
 	return nil
 }

@@ -71,12 +71,12 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --properties if you want the defaults", o.config)
 	}
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: listed("invalid configuration", err)}
+		return cli.NotRun(listed("invalid configuration", err))
 	}
 	log := processLog(env, o.level, o.json)
 	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // Shutdown ends it, not a context
 	if err != nil {
-		return &cli.ExitError{Code: 2, Err: listed("broker cannot start", err)}
+		return cli.NotRun(listed("broker cannot start", err))
 	}
 	defer memory.Watch(ctx, memory.Server)()
 	return b.Serve(ctx)

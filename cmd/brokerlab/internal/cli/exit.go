@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+)
+
+// Exit statuses. A command's help lists those that it uses.
+const (
+	StatusOK            = 0
+	StatusFailed        = 1   // the command ran, and a check or an operation failed
+	StatusNotRun        = 2   // it could not run or could not decide, or its command line is invalid
+	StatusDegraded      = 3   // nothing failed, but the kernel lacks a feature
+	StatusCannotExecute = 126 // lab exec, as in a shell
+	StatusNotFound      = 127 // lab exec, as in a shell
+)
+
+// ExitError ends the process with a status of its own. Err is nil if everything was printed already.
+type ExitError struct {
+	Code int
+	Err  error
+
+	Reported error // the errors of brokers that were printed already
+}
+
+func (e *ExitError) Error() string {
+	if e.Err == nil {
+		return fmt.Sprintf("exit status %d", e.Code)
+	}
+	return e.Err.Error()
+}
+
+func (e *ExitError) Unwrap() error { return e.Err }
+
+// Failed ends the command with [StatusFailed], also if err is nil.
+func Failed(err error) error { return &ExitError{Code: StatusFailed, Err: err} }
+
+// NotRun ends the command with [StatusNotRun], also if err is nil.
+func NotRun(err error) error { return &ExitError{Code: StatusNotRun, Err: err} }
+
+// Usage is the error of an invalid command line.
+func Usage(text string) error { return NotRun(errors.New(text)) }
+
+// DefaultStatus gives err a status, unless it has one or is nil.
+func DefaultStatus(status int, err error) error {
+	if _, has := errors.AsType[*ExitError](err); has || err == nil {
+		return err
+	}
+	return &ExitError{Code: status, Err: err}
+}
+
+// Verdict ends a command whose checks had this outcome. A failed check outranks err, and only a pass without an error is success.
+func Verdict[O ~string](outcome O, err error) error {
+	switch {
+	case outcome == O(condition.Failed):
+		return Failed(err)
+	case outcome != O(condition.Passed) || err != nil:
+		return NotRun(err)
+	}
+	return nil
+}
