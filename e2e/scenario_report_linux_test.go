@@ -18,7 +18,7 @@ type (
 		Failed              bool
 	}
 	reportTimeline struct {
-		Series []struct {
+		Series, Groups []struct {
 			Name           string
 			Points         []reportPoint
 			UnknownAtNanos []float64
@@ -54,6 +54,8 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 			g.Expect(s.Points).To(gomega.ContainElement(gomega.HaveField("Value", 5.0)), s.Name)
 		}
 	}
+	g.Expect(timeline.Groups[0].Name).To(gomega.Equal("apps"))
+	g.Expect(timeline.Groups[0].Points).To(gomega.Equal(timeline.Series[0].Points))
 	kill := timeline.Steps[2]
 	g.Expect(timeline.Series[0].UnknownAtNanos).To(gomega.ContainElement(gomega.And(
 		gomega.BeNumerically(">", timeline.Steps[1].AtNanos), gomega.BeNumerically("<", kill.UntilNanos))), "the clients' gap during kill")

@@ -106,34 +106,45 @@ func compare(runs []*Result) report.Table {
 	return t
 }
 
-// overlay puts the connected clients of each run in one chart, with the runs' limits and the steps that did not pass.
+// overlay puts the connected clients of each run in one chart, with the runs' limits and the steps that did not pass. A limit of some
+// listeners comes with the brokers' count of those.
 func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Comparison {
 	c := report.Comparison{Table: table, Timeline: report.Timeline{Name: "Connected clients in each run of " + report.Clean(runs[0].File)}}
-	var timelines []report.Timeline
-	for _, r := range runs {
-		one := report.Timeline{Name: report.Clean(r.Set)}
-		line := report.Series{Name: one.Name, Source: string(r.Outcome)}
+	timelines := make([]report.Timeline, len(runs))
+	for i, r := range runs {
+		timelines[i].Series = []report.Series{{}}
 		if spec := r.SpecIn(specs); spec != nil && len(spec.Timelines) > 0 && spec.Timelines[0].Series[0].Name == connectedSeries {
-			t := &spec.Timelines[0]
-			c.Specs, line.Points, one.Limits, one.Steps = append(c.Specs, spec.Name), t.Series[0].Points, t.Limits, t.Steps
+			c.Specs, timelines[i] = append(c.Specs, spec.Name), spec.Timelines[0]
 		}
-		c.Timeline.Series, timelines = append(c.Timeline.Series, line), append(timelines, one)
 	}
 	for i, t := range timelines {
-		for _, l := range t.Limits {
-			switch shared := !slices.ContainsFunc(timelines, func(other report.Timeline) bool { return !slices.Contains(other.Limits, l) }); {
-			case !shared:
-				l.Name = fmt.Sprintf("run %d: %s", i+1, l.Name)
-			case i > 0:
-				continue
+		name := fmt.Sprintf("run %d: %s", i+1, report.Clean(runs[i].Set))
+		c.Timeline.Series = append(c.Timeline.Series, report.Series{Name: name, Source: string(runs[i].Outcome), Points: t.Series[0].Points})
+		for _, s := range t.Series {
+			if s.Scope != "" {
+				c.Timeline.Series = append(c.Timeline.Series, report.Series{Name: name, Source: "broker", Scope: s.Scope, Points: s.Points})
 			}
-			c.Timeline.Limits = append(c.Timeline.Limits, l)
 		}
-		c.Timeline.Series[i].Name = fmt.Sprintf("run %d: %s", i+1, t.Name)
+		for _, l := range t.Limits {
+			shared := !slices.ContainsFunc(timelines, func(other report.Timeline) bool { return !slices.Contains(other.Limits, l) })
+			counted := slices.IndexFunc(t.Series, func(s report.Series) bool { return s.Name == l.Series })
+			if l.Series = ""; counted >= 0 {
+				l.Scope = t.Series[counted].Scope
+			}
+			if !shared {
+				l.Name = fmt.Sprintf("run %d: %s", i+1, l.Name)
+			}
+			if !shared && counted >= 0 {
+				l.Series = name
+			}
+			if !shared || i == 0 {
+				c.Timeline.Limits = append(c.Timeline.Limits, l)
+			}
+		}
 		if n := len(t.Steps); n > 0 && t.Steps[n-1].Failed {
 			s := t.Steps[n-1] // marked where the run ended, because its span would cover the other runs
-			name := fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name)
-			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: name, At: s.Until, Failed: true, Inconclusive: s.Inconclusive})
+			end := fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name)
+			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: end, At: s.Until, Failed: true, Inconclusive: s.Inconclusive})
 		}
 	}
 	return c

@@ -2,6 +2,7 @@ package scenariofile
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -37,6 +38,7 @@ type sampler struct {
 	arrivals  arrivals
 
 	connected, waiting report.Series
+	groups             groupLines
 	steps              []report.Step
 }
 
@@ -171,12 +173,16 @@ func (r *run) sampleClients(groups tallies, now bool) {
 		connected.Value, waiting.Value = connected.Value+float64(t.Connected), waiting.Value+float64(t.Waiting)
 	}
 	s.connected.Points, s.waiting.Points = append(s.connected.Points, connected), append(s.waiting.Points, waiting)
+	r.sampleGroups(at, groups)
 }
 
 // skipClients begins a gap in the clients' lines, which are not sampled while a node stops or starts.
 func (s *sampler) skipClients() {
 	gap := report.Point{At: s.connected.Points[len(s.connected.Points)-1].At, Unknown: true}
 	s.connected.Points, s.waiting.Points = append(s.connected.Points, gap), append(s.waiting.Points, gap)
+	for i := range s.groups.lines {
+		s.groups.lines[i].Points = append(s.groups.lines[i].Points, gap)
+	}
 }
 
 // markStep adds a step that has just ended, and the counts at its end.
@@ -190,6 +196,7 @@ func (r *run) markStep(ctx context.Context, step *StepResult, began time.Time) {
 		Number: step.Number, Name: step.Name, At: s.At(began), Until: s.At(time.Now()),
 		Failed: step.Outcome != Passed, Inconclusive: step.Outcome == Inconclusive,
 	})
+	r.publish()
 }
 
 // attachTimeline ends the sampling.
@@ -206,7 +213,14 @@ func (r *run) attachTimeline() {
 	if slices.ContainsFunc(r.lab.ClientBrokers(), func(name string) bool { return r.lab.NodeNamed(name).Kind != topology.Broker }) {
 		source = "Apache Kafka is not asked"
 	}
-	t := s.Timeline("Clients over time", source, 2*s.every+sampleTime, clients...)
-	t.Steps = s.steps
+	silence := 2*s.every + sampleTime
+	t := s.Timeline("Clients over time", source, silence, clients...)
+	t.Steps, t.Groups = s.steps, s.groups.lines
+	for i := range t.Groups {
+		t.Groups[i].Points = conntimeline.WithGaps(t.Groups[i].Points, silence)
+	}
+	if n := len(r.lab.Scenario.Clients); n > groupsShown {
+		t.Note += fmt.Sprintf(" Only the first %d of %d groups have a line.", groupsShown, n)
+	}
 	report.Attach(t)
 }

@@ -56,18 +56,22 @@ func roundStep(span float64) float64 {
 	}
 }
 
-// valueTicks labels the values from 0 to top, which is round and above peak.
+// valueTicks labels the values from 0 to top, which is above peak. Small whole numbers get no fractions.
 func valueTicks(peak float64) (ticks []tick, top float64) {
-	const headroom = 1.1
-	step := roundStep(peak)
-	top = max(peak*headroom, 1)
-	if next := math.Ceil(top/step) * step; next-top < step*0.75 {
+	const headroom, finest = 1.1, 1e4
+	scale := 1.0
+	for peak != math.Trunc(peak) && peak*scale < mostIntervals/2 && scale < finest {
+		scale *= 10
+	}
+	step := roundStep(peak * scale * headroom)
+	top = max(peak*scale*headroom, 1)
+	if next := math.Ceil(top/step) * step; next-top < step/2 {
 		top = next
 	}
 	for v := 0.0; v <= top; v += step {
-		ticks = append(ticks, tick{percent(top-v, top), measure(v)})
+		ticks = append(ticks, tick{percent(top-v, top), measure(v / scale)})
 	}
-	return ticks, top
+	return ticks, top / scale
 }
 
 // percent is part in hundredths of whole, to two decimals.

@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
@@ -31,7 +35,7 @@ func save(t *testing.T, page interface{ HTML() ([]byte, error) }) string {
 const helpers = `var all = s => [...document.querySelectorAll(s)], box = e => e.getBoundingClientRect(),
 	middle = e => ({x: box(e).x + box(e).width / 2, y: box(e).y + box(e).height / 2}),
 	at = (p, f) => { const q = p.getPointAtLength(f * p.getTotalLength()); return new DOMPoint(q.x, q.y).matrixTransform(p.getScreenCTM()) },
-	text = s => all('svg text').find(e => e.textContent === s);`
+	text = s => all('svg text, .bars span').find(e => e.textContent === s);`
 
 func eval[T any](b *browsertest.Browser, expression string) T {
 	return browsertest.Eval[T](b, helpers+expression)
@@ -60,7 +64,8 @@ func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	}
 	b.Open(save(t, r), width)
 	b.CheckFits("report")
-	g.Expect(eval[[]string](b, `all('main > *').slice(0, 3).map(e => e.className)`)).To(Equal([]string{"verdict failed", "failure failed", "card lead"}))
+	g.Expect(eval[[]string](b, `all('main > *').slice(0, 4).map(e => e.className)`)).To(Equal([]string{"verdict failed", "scroll", "failure failed", "card lead"}))
+	g.Expect(eval[string](b, `all('.suites tbody')[0].innerText`)).To(MatchRegexp(`^listing\s+43\s+41.passed \(1 in part\), 1 did not pass, 1 skipped`))
 	g.Expect(eval[int](b, `all('.timeline, .histogram').filter(e => e.checkVisibility()).length`)).To(Equal(1))
 	g.Expect(eval[[]string](b, `all('a').map(a => a.getAttribute('href')).filter(h => !document.getElementById(h.slice(1)))`)).To(BeEmpty())
 	g.Expect(eval[string](b, `document.body.innerText`)).NotTo(ContainSubstring("brokerlab run again"))
@@ -93,8 +98,7 @@ func checkHistogram(t *testing.T, b *browsertest.Browser, width int64) {
 	}}
 	b.Open(save(t, &report.Page{Sections: []report.Section{{Latencies: []report.Latency{l}}}}), width)
 	beside := func(label string) float64 { // the length of the bar at the label's height
-		return eval[float64](b, `all('.histogram path').filter(p => getComputedStyle(p).fill !== 'none' && box(p).height < 30).map(box)
-			.find(r => r.top < middle(text('`+label+`')).y && middle(text('`+label+`')).y < r.bottom).width`)
+		return eval[float64](b, `all('.bars i').map(box).find(r => r.top < middle(text('`+label+`')).y && middle(text('`+label+`')).y < r.bottom).width`)
 	}
 	for label, count := range counts {
 		NewWithT(t).Expect(100*beside(label)/beside("≤ 200 ms")).To(BeNumerically("~", count, 1.5), label)
@@ -112,7 +116,7 @@ func checkTimeline(t *testing.T, b *browsertest.Browser, width int64) {
 	}}}}), width)
 	b.CheckFits("timeline")
 	g.Expect(eval[[]string](b, `all('text.time').map(e => e.textContent)`)).To(Equal([]string{"0 s", "2 s", "4 s", "6 s", "8 s"}))
-	widths := eval[[]float64](b, `all('path.series').map(p => parseFloat(getComputedStyle(p).strokeWidth))`)
+	widths := eval[[]float64](b, `all('.plot path.series').map(p => parseFloat(getComputedStyle(p).strokeWidth))`)
 	g.Expect(widths).To(HaveLen(3))
 	g.Expect([]float64{widths[0] - widths[1], widths[1] - widths[2]}).To(HaveEach(BeNumerically(">=", 2)), "each line shows beside the next")
 	for _, distance := range []string{
@@ -121,6 +125,17 @@ func checkTimeline(t *testing.T, b *browsertest.Browser, width int64) {
 		`at(all('path.limit')[0], 0).y - middle(text('80')).y`, `at(all('path.limit')[0], 1).y - middle(text('40')).y`,
 		`middle(text('✗ 2')).x - middle(text('4 s')).x`, `box(all('rect.failure')[0]).right - middle(text('6 s')).x`,
 	} {
-		g.Expect(eval[float64](b, distance)).To(BeNumerically("~", 0, 2), distance)
+		g.Expect(eval[float64](b, strings.ReplaceAll(distance, "'path.", "'.plot path."))).To(BeNumerically("~", 0, 2), distance)
 	}
+	g.Expect(eval[float64](b, `box(text('limit 40')).left - box(all('.plot')[0]).right`)).To(BeNumerically(">", 0), "the label is outside the lines")
+
+	const shown = `all('.readings input').map(e => getComputedStyle(e, '::after').content).filter(c => c !== 'none').join()`
+	g.Expect(eval[string](b, shown)).To(BeEmpty())
+	g.Expect(chromedp.Do(b.Context(), chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.ArrowRight))).To(Succeed())
+	g.Expect(eval[string](b, shown)).To(MatchRegexp(`^"8.0.s.*broker: 60.*max.connections: 40"$`), "with the keyboard")
+	first := eval[struct{ X, Y float64 }](b, `middle(all('.readings input')[0])`)
+	g.Expect(chromedp.Do(b.Context(), chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, first.X, first.Y))).To(Succeed())
+	g.Expect(eval[string](b, shown)).To(MatchRegexp(`^"2.0.s.*broker: 20.*max.connections: 80"$`), "with the pointer")
+	b.CheckFits("timeline-hover")
+	g.Expect(chromedp.Do(b.Context(), chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 0, 0))).To(Succeed())
 }

@@ -1,143 +1,220 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/go-analyze/charts"
+	"time"
 )
 
-// Plots and histograms are drawn for about the width of a phone. They shrink to fit, and never grow.
+// chart.gohtml draws timelines and plots. Positions are in hundredths of a panel, so it fills any width while text and lines keep their
+// size. Colours are classes of style.css.
+
 const (
-	chartWidth  = 480
-	chartHeight = 260
-	// fontSize only decides the room of a text. The style sheet makes it smaller, because a browser's font may be wider.
-	fontSize = 14
-	// barHeight is the room of one bar of a histogram and its label.
-	barHeight = 28
+	// otherColours is how many colours style.css has for lines without a role.
+	otherColours = 8
+	// The room of a step's number in a narrow and in a wide chart.
+	narrowBadge, wideBadge = 14, 4.5
 )
 
-// addLimits draws each limit as the mark line of a series with one point. The series gives it a colour and a legend entry, and extends
-// the axis to it.
-func addLimits(opt *charts.LineChartOption, limits []Limit) {
-	if len(limits) == 0 {
-		return
-	}
-	var colors []charts.Color
-	for i := range opt.SeriesList {
-		colors = append(colors, opt.Theme.GetSeriesColor(i))
-	}
-	dark := []string{"#c02b2b", "#1c2430", "#7b3fa0"}
-	for i, l := range limits {
-		colors = append(colors, charts.ColorFromHex(dark[i%len(dark)]))
-		values := slices.Repeat([]float64{charts.GetNullValue()}, len(opt.XAxis.Labels))
-		values[0] = l.Value
-		opt.SeriesList = append(opt.SeriesList, charts.LineSeries{Values: values, MarkLine: charts.NewMarkLine(charts.SeriesMarkTypeMax)})
-		opt.Legend.SeriesNames = append(opt.Legend.SeriesNames, strings.TrimSuffix(l.Name+", "+l.Scope, ", "))
-	}
-	opt.Theme = opt.Theme.WithSeriesColors(colors)
+// chart is one or more panels over the same horizontal axis.
+type chart struct {
+	Timeline
+	Ticks       []tick
+	Panels      []*panel
+	Markers     []marker
+	Badges      map[string][]label // by the class of the windows that show them
+	Left, Right int                // characters of the longest labels beside the panels
+	Dots        bool               // each point is marked
+
+	end    time.Duration
+	span   func(from, to time.Duration) string // names a part of the horizontal axis
+	others []string                            // the names of the lines without a role
 }
 
-// plotChart draws p as lines over its labels.
+type label struct {
+	At          float64
+	Text, Class string
+}
+
+type marker struct {
+	Step
+	X, Width float64
+}
+
+// Class is the style of a step that did not pass.
+func (m marker) Class() State {
+	if m.Inconclusive {
+		return Skipped
+	}
+	return Failed
+}
+
+// Mark is the sign of a step that did not pass.
+func (m marker) Mark() string {
+	if m.Inconclusive {
+		return "?"
+	}
+	return "✗"
+}
+
+// Chart draws t with its legend, for a page that uses [Style]. It needs no script, and is empty if there is nothing to draw.
+func (t Timeline) Chart() (template.HTML, error) {
+	end := t.end()
+	if len(t.Series)+len(t.Groups) == 0 || end == 0 {
+		return "", nil
+	}
+	c := chart{Timeline: t, Ticks: timeTicks(end), end: end, span: timeSpan}
+	return c.draw()
+}
+
+// plotChart draws p as a timeline in which each label has the same time, with its point in the middle.
 func plotChart(p Plot) (template.HTML, error) {
 	if len(p.Labels) == 0 || len(p.Lines) == 0 {
 		return "", nil
 	}
-	values, names := make([][]float64, len(p.Lines)), make([]string, len(p.Lines))
-	for i, line := range p.Lines {
-		names[i] = line.Name
-		values[i] = make([]float64, len(p.Labels))
-		for k := range values[i] {
-			values[i][k] = charts.GetNullValue()
-			if k < len(line.Values) && line.Values[k] != nil {
-				values[i][k] = *line.Values[k]
+	const each = time.Second
+	middle := func(i int) time.Duration { return time.Duration(i)*each + each/2 }
+	c := chart{Timeline: Timeline{Name: p.Name, Limits: p.Limits, Note: p.Note}, Dots: true, end: time.Duration(len(p.Labels)) * each}
+	c.span = func(from, to time.Duration) string { return between(p.Labels[from/each], p.Labels[to/each]) }
+	for i := 0; i < len(p.Labels); i += (len(p.Labels) + mostIntervals - 2) / (mostIntervals - 1) {
+		c.Ticks = append(c.Ticks, tick{c.x(middle(i)), p.Labels[i]})
+	}
+	for _, line := range p.Lines {
+		s := Series{Name: line.Name, Role: line.Role}
+		for i := range p.Labels {
+			if s.Points = append(s.Points, Point{At: middle(i), Unknown: true}); i < len(line.Values) && line.Values[i] != nil {
+				s.Points[i] = Point{At: middle(i), Value: *line.Values[i]}
 			}
 		}
+		c.Series = append(c.Series, s)
 	}
-	opt := charts.NewLineChartOptionWithData(values)
-	var colors []charts.Color
-	for _, hex := range []string{"#0b62a4", "#e08a00", "#111111", "#00845f", "#7b3fa0", "#9ccbee"} {
-		colors = append(colors, charts.ColorFromHex(hex))
-	}
-	opt.Theme = opt.Theme.WithSeriesColors(colors)
-	shapes := []charts.SymbolShape{charts.SymbolSquare, charts.SymbolDiamond, charts.SymbolCircle, charts.SymbolDot}
-	for i := range opt.SeriesList {
-		opt.SeriesList[i].Symbol = charts.Symbol{Shape: shapes[i%len(shapes)], Size: float64(max(6-i, 3))}
-	}
-	opt.XAxis.Labels = p.Labels
-	opt.Legend.SeriesNames = names
-	opt.Legend.FontStyle.FontSize = fontSize
-	opt.XAxis.LabelFontStyle.FontSize = fontSize
-	counting(opt.YAxis)
-	opt.Padding, opt.ValueFormatter = room(), measure
-	addLimits(&opt, p.Limits)
-	return draw(chartHeight, func(painter *charts.Painter) error { return painter.LineChart(opt) })
+	return c.draw()
 }
 
-// latencyChart draws l's buckets as horizontal bars, so that each has room for its own label and count.
-func latencyChart(l Latency) (template.HTML, error) {
-	if len(l.Buckets) == 0 {
-		return "", nil
+func (c *chart) draw() (template.HTML, error) {
+	c.split()
+	for _, p := range c.Panels {
+		p.draw()
+		for _, v := range p.Values {
+			c.Left = max(c.Left, len(v.Label))
+		}
+		for _, l := range p.LimitLabels {
+			c.Right = max(c.Right, len(l.Text))
+		}
 	}
-	values, labels := make([]float64, len(l.Buckets)), make([]string, len(l.Buckets))
-	for i, b := range l.Buckets {
-		k := len(labels) - 1 - i // the first is drawn lowest
-		values[k], labels[k] = float64(b.Count), "≤ "+Micros(b.UpTo)
+	for _, s := range c.Steps {
+		c.Markers = append(c.Markers, marker{Step: s, X: c.x(s.At), Width: c.x(s.Until - s.At)})
 	}
-	opt := charts.NewBarChartOptionWithData([][]float64{values})
-	opt.Horizontal = true
-	opt.CategoryAxis.Labels = labels
-	opt.CategoryAxis.LabelCount = len(labels)
-	opt.CategoryAxis.LabelFontStyle.FontSize = fontSize
-	const roomForCounts = 1.15
-	opt.ValueAxis[0].Show, opt.ValueAxis[0].Min, opt.ValueAxis[0].Max = new(false), new(0.0), new(roomForCounts*slices.Max(values))
-	opt.SeriesList[0].Label = charts.SeriesLabel{Show: new(true), FontStyle: charts.FontStyle{FontSize: fontSize}, ValueFormatter: number}
-	opt.Padding, opt.ValueFormatter = room(), number
-	return draw(barHeight*(len(labels)+1), func(p *charts.Painter) error { return p.BarChart(opt) })
-}
-
-// counting makes axes of numbers of connections or clients: from zero, in round steps.
-func counting(axes []charts.ValueAxisOption) {
-	for i := range axes {
-		axes[i].Min = new(0.0)
-		axes[i].PreferNiceIntervals = new(true)
-		axes[i].LabelFontStyle.FontSize = fontSize
+	c.Badges = map[string][]label{"narrow": c.badges(narrowBadge), "wide": c.badges(wideBadge)}
+	page, err := template.New("chart.gohtml").Funcs(template.FuncMap{
+		"since": func(at time.Duration) string { return timeSpan(at, at) },
+	}).ParseFS(pages, "chart.gohtml")
+	var out strings.Builder
+	if err == nil {
+		err = page.Execute(&out, c)
 	}
-}
-
-// room leaves some on the right, for the half of the last label that stands beside its tick.
-func room() charts.Box {
-	const all, right = 10, 36
-	return charts.Box{Top: all, Left: all, Bottom: all, Right: right, IsSet: true}
-}
-
-func draw(height int, chart func(*charts.Painter) error) (template.HTML, error) {
-	p := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: chartWidth, Height: height})
-	if err := chart(p); err != nil {
-		return "", fmt.Errorf("draw a chart: %w", err)
-	}
-	svg, err := p.Bytes()
 	if err != nil {
 		return "", fmt.Errorf("draw a chart: %w", err)
 	}
-	return template.HTML(svg), nil //nolint:gosec // the library escapes text, which a test holds it to
+	return template.HTML(out.String()), nil //nolint:gosec // html/template has escaped it
 }
 
-// number prints a tick of a counting axis; there is no half of a connection.
-func number(v float64) string {
-	if v != math.Trunc(v) {
-		return ""
+// split makes a panel for the groups and one for each scope, and gives each limit to the panel of the count that it limits.
+func (c *chart) split() {
+	total := &panel{chart: c}
+	c.Panels = []*panel{total}
+	of := func(scope string) int {
+		return slices.IndexFunc(c.Panels, func(p *panel) bool { return p.Title == scope })
 	}
-	return strconv.FormatFloat(v, 'f', -1, 64)
+	for _, s := range c.Series {
+		if s.Scope != "" && s.peak() == 0 {
+			continue
+		}
+		if of(s.Scope) < 0 {
+			c.Panels = append(c.Panels, &panel{chart: c, Title: s.Scope})
+		}
+		c.Panels[of(s.Scope)].add(s)
+	}
+	for _, l := range c.Limits {
+		p := c.Panels[max(of(l.Scope), 0)]
+		p.limits = append(p.limits, l)
+	}
+	groups := &panel{chart: c, Title: "clients by group"}
+	for _, s := range c.Groups {
+		groups.add(s)
+	}
+	repeats := func(group Series) bool { // as the only group does
+		return slices.ContainsFunc(total.series, func(s Series) bool { return slices.Equal(s.Points, group.Points) })
+	}
+	if slices.ContainsFunc(groups.series, func(s Series) bool { return !repeats(s) }) {
+		c.Panels = slices.Insert(c.Panels, 0, groups)
+	}
+	if len(c.Panels) > 1 {
+		total.Title = "total"
+	}
+	c.Panels = slices.DeleteFunc(c.Panels, func(p *panel) bool { return len(p.series) == 0 })
 }
 
-// measure prints a tick of an axis of anything.
+// colour is the class of a line. Lines without a role have the same colour if they have the same name.
+func (c *chart) colour(s Series) string {
+	if s.Role != "" {
+		return string(s.Role)
+	}
+	if !slices.Contains(c.others, s.Name) {
+		c.others = append(c.others, s.Name)
+	}
+	i := slices.Index(c.others, s.Name)
+	if i >= otherColours {
+		return fmt.Sprintf("other%d again", i%otherColours)
+	}
+	return fmt.Sprintf("other%d", i)
+}
+
+func (c *chart) x(at time.Duration) float64 {
+	return percent(float64(min(max(at, 0), c.end)), float64(c.end))
+}
+
+// badges numbers the steps that did not fail. Those closer than room share a label, such as "2–4".
+func (c *chart) badges(room float64) []label {
+	var all []label
+	first := 0
+	for _, m := range c.Markers {
+		switch n := len(all); {
+		case m.Failed:
+		case n > 0 && m.X-all[n-1].At < room:
+			all[n-1].Text = fmt.Sprintf("%d–%d", first, m.Number)
+		default:
+			first, all = m.Number, append(all, label{At: m.X, Text: strconv.Itoa(m.Number)})
+		}
+	}
+	return all
+}
+
+// barWidth is the length of a histogram's bar, in hundredths of the longest.
+func barWidth(l Latency, b Bar) float64 {
+	longest := slices.MaxFunc(l.Buckets, func(a, b Bar) int { return cmp.Compare(a.Count, b.Count) })
+	return percent(float64(b.Count), float64(max(longest.Count, 1)))
+}
+
+func timeSpan(from, to time.Duration) string {
+	return between(fmt.Sprintf("%.1f", from.Seconds()), fmt.Sprintf("%.1f", to.Seconds())) + "\u00a0s"
+}
+
+func between(from, to string) string {
+	if from == to {
+		return from
+	}
+	return from + "–" + to
+}
+
+// measure prints a value of a chart.
 func measure(v float64) string {
-	if v == math.Trunc(v) || math.Abs(v) >= 1000 {
+	if v == math.Trunc(v) || math.Abs(v) >= 100 {
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64)

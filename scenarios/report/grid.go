@@ -30,7 +30,7 @@ type Grid struct {
 type GridResult struct {
 	Label  string
 	Symbol string
-	Colour string // green, blue, red, amber or grey
+	Colour string // green (allowed), slate or blue (denied; both look alike), red (a failure), amber or grey
 	First  bool   // the principals that have it come first
 }
 

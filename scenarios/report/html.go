@@ -37,7 +37,7 @@ func fill(name string, data any, script template.JS) ([]byte, error) {
 		"script":     func() template.JS { return script },
 		"scriptHash": func() string { return scriptHash(script) },
 		"timeline":   Timeline.Chart,
-		"latency":    latencyChart,
+		"barWidth":   barWidth,
 		"plot":       plotChart,
 		"breakable":  breakable,
 		"micros":     Micros,

@@ -15,6 +15,8 @@ const (
 	messageLines = 8
 	// A histogram needs histogramCount times in histogramBars bars to say more than its percentiles. A spec shows histogramsShown.
 	histogramCount, histogramBars, histogramsShown = 200, 3, 3
+	// suitesNamed is how many suites the heading names.
+	suitesNamed = 4
 	// figuresShown is how many figures the row of a spec has.
 	figuresShown = 3
 )
@@ -51,10 +53,16 @@ type suite struct {
 type counts struct {
 	Totals
 	Inconclusive int
+	Partial      int // of the passed ones, those that left out a check
+	Seconds      float64
 }
 
 func (c *counts) count(s *Spec) {
 	c.add(s.State)
+	c.Seconds += s.Seconds
+	if s.State == Passed && len(s.Unchecked) > 0 {
+		c.Partial++
+	}
 	if s.Inconclusive {
 		c.Failed, c.Inconclusive = c.Failed-1, c.Inconclusive+1
 	}
@@ -95,8 +103,7 @@ func (r *Report) overview() *overview {
 func newRow(s *Spec, index int) *row {
 	r := &row{Spec: s, ID: fmt.Sprintf("spec-%d", index)}
 	r.Charts = slices.DeleteFunc(slices.Clone(s.Timelines), func(t Timeline) bool {
-		end, _ := t.extent()
-		return end == 0 || s.State != Failed && len(s.Checks) == 0 && t.flat()
+		return t.end() == 0 || s.State != Failed && len(s.Checks) == 0 && t.flat()
 	})
 	for _, l := range slices.Backward(s.Latencies) { // those of the fleets come last, after the spec's own
 		same := func(other Latency) bool { return slices.Equal(other.Buckets, l.Buckets) }
@@ -108,27 +115,37 @@ func newRow(s *Spec, index int) *row {
 	return r
 }
 
-// lead chooses the spec whose chart opens the report: the first failure that has one, or the spec with the most connections if none
-// failed. Overlaid runs take its place, unless a failure is not among them.
+// lead chooses the spec whose chart is at the top: the only one, or the first failure that has a chart and is not among overlaid runs.
 func (o *overview) lead(rows []*row) *row {
-	if o.Totals.Failed > 0 {
-		i := slices.IndexFunc(rows, func(r *row) bool { return r.State == Failed && len(r.Charts) > 0 && !o.compared(r.Spec) })
-		if i < 0 {
-			return nil
-		}
-		return rows[i]
-	}
-	var best *row
-	most := -1.0
 	for _, r := range rows {
-		if len(r.Charts) == 0 || len(o.Comparisons) > 0 {
-			continue
-		}
-		if _, peak := r.Charts[0].extent(); peak > most {
-			best, most = r, peak
+		if (r.State == Failed || len(rows) == 1) && len(r.Charts) > 0 && !o.compared(r.Spec) {
+			return r
 		}
 	}
-	return best
+	return nil
+}
+
+// Heading says what ran, and against what.
+func (o *overview) Heading() string {
+	var names []string
+	for _, s := range o.Suites {
+		names = append(names, s.Name)
+	}
+	what := o.Title
+	switch n := len(names); {
+	case o.Noun() == "scenario" && len(o.Specs) == 1:
+		what, _, _ = strings.Cut(o.Specs[0].Name, " (") // without its file
+	case o.Noun() == "scenario":
+		what = fmt.Sprintf("%d scenarios", len(o.Specs))
+	case n == 0 || slices.Contains(names, ""):
+	case n == 1:
+		what = "Suite " + names[0]
+	case n <= suitesNamed:
+		what = "Suites " + strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	default:
+		what = fmt.Sprintf("%d suites", n)
+	}
+	return strings.TrimSuffix(what+" on "+o.Target, " on ")
 }
 
 func (o *overview) compared(s *Spec) bool {

@@ -58,6 +58,7 @@ type Plot struct {
 type Line struct {
 	Name   string
 	Values []*float64
+	Role   Role
 }
 
 // HTML is the page.

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -25,32 +23,11 @@ func TestAPageEscapesWhatOthersWroteAndLeavesOutWhatIsNotKnown(t *testing.T) {
 	if strings.Contains(page, "<script") {
 		t.Error("a name is a script in the page")
 	}
-	if n := strings.Count(page, "</h4><svg") + strings.Count(page, "<figure"); n != 2 {
+	if n := strings.Count(page, "<figure"); n != 2 {
 		t.Errorf("the page has %d charts, want the plot and the timeline", n)
 	}
 	if n := strings.Count(page, "&lt;script&gt;"); n < 8 {
 		t.Errorf("the page shows the name %d times", n)
-	}
-}
-
-func TestEveryBarOfAHistogramHasItsLabelAndCount(t *testing.T) {
-	var l Latency
-	for next := steps(); len(l.Buckets) < 20; {
-		l.Buckets = append(l.Buckets, Bar{UpTo: next(), Count: int64(1000 + len(l.Buckets))})
-	}
-	svg, err := latencyChart(l)
-	if err != nil {
-		t.Fatal(err)
-	}
-	height := map[string]int{}
-	for _, m := range regexp.MustCompile(`<text [^>]*\by="(\d+)"[^>]*>([^<]*)<`).FindAllStringSubmatch(string(svg), -1) {
-		height[m[2]], _ = strconv.Atoi(m[1])
-	}
-	for _, b := range l.Buckets {
-		label, count := height["≤ "+Micros(b.UpTo)], height[strconv.FormatInt(b.Count, 10)]
-		if label == 0 || max(label-count, count-label) >= barHeight/2 {
-			t.Errorf("the label of %+v is at height %d and its count at %d, want them in one line", b, label, count)
-		}
 	}
 }
 

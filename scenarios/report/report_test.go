@@ -150,7 +150,7 @@ func TestThePageIsOneSafeFile(t *testing.T) {
 			}
 		}
 	}
-	g.Expect(svgs).To(Equal(2))
+	g.Expect(svgs).To(Equal(1))
 }
 
 func TestAnEmptyRunStillMakesAReport(t *testing.T) {

@@ -13,6 +13,7 @@ type Timeline struct {
 	Name   string   `json:"name"`
 	Unit   string   `json:"unit,omitempty"`
 	Series []Series `json:"series"`
+	Groups []Series `json:"groups,omitempty"` // the clients by group, drawn above the series
 	Limits []Limit  `json:"limits,omitempty"`
 	Steps  []Step   `json:"steps,omitempty"` // in the order of their times
 	Note   string   `json:"note,omitempty"`  // how to read it
@@ -23,9 +24,22 @@ type Series struct {
 	Name   string  `json:"name"`
 	Source string  `json:"source,omitempty"` // who says so: clients, broker, kernel (exact) …
 	Points []Point `json:"points"`
-	// Secondary draws the line after the others, and not at all if it is always 0.
+	// Scope says what the series counts, if not everything. Each scope has its own panel, unless it is always 0.
+	Scope string `json:"scope,omitempty"`
+	Role  Role   `json:"-"`
+	// Secondary draws the line dotted, and not at all if it is always 0. Without a role, it has the colour of the line before it.
 	Secondary bool `json:"-"`
 }
+
+// Role gives a line the colour that it has on every page. A line without one, such as a group or a run, gets a colour that no role has.
+type Role string
+
+// The roles.
+const (
+	RoleClients Role = "of-clients"
+	RoleBroker  Role = "of-broker"
+	RoleKernel  Role = "of-kernel"
+)
 
 // Point is a value at a time since the timeline's beginning.
 type Point struct {
@@ -35,13 +49,16 @@ type Point struct {
 	Unknown bool `json:"-"`
 }
 
-// Limit is a dashed horizontal line in a chart. A limit that changes is several with one name.
+// Limit is a dashed horizontal line in a chart. A limit that changes is several with one name. It is drawn in the panel of its scope or
+// of its series. If the chart has neither, only the legend names it.
 type Limit struct {
 	Name  string        `json:"name"`
 	Value float64       `json:"value"`
 	Scope string        `json:"scope,omitempty"` // what it counts, if not all that the lines show
 	From  time.Duration `json:"fromNanos,omitempty"`
 	Until time.Duration `json:"untilNanos,omitempty"` // 0: to the end
+	// Series names the line that it limits, whose colour it gets. It may be "".
+	Series string `json:"series,omitempty"`
 }
 
 // Step is a marker in a timeline.
@@ -88,11 +105,30 @@ func (s Series) extremes() (low, high float64) {
 	return low, high
 }
 
-// stretches returns the runs of known points in the order of time. Of those in each period of the given length it keeps only the first,
+func (s Series) peak() float64 {
+	_, high := s.extremes()
+	return high
+}
+
+// during returns the range of the values in a period. Between two points, it is the earlier value. The points must be in order.
+func (s Series) during(from, to time.Duration) (low, high float64, known bool) {
+	search := func(at time.Duration) int {
+		i, _ := slices.BinarySearchFunc(s.Points, at, func(p Point, at time.Duration) int { return cmp.Compare(p.At, at) })
+		return i
+	}
+	first, end := search(from), search(to+1)
+	if first == end && first > 0 && end < len(s.Points) && !s.Points[end].unknown() {
+		first--
+	}
+	s.Points = s.Points[first:end]
+	low, high = s.extremes()
+	return low, high, slices.ContainsFunc(s.Points, func(p Point) bool { return !p.unknown() })
+}
+
+// stretches returns the runs of known points, which must be in order. Of those in each period of the given length it keeps only the first,
 // the lowest, the highest and the last, so no peak is lost.
 func (s Series) stretches(period time.Duration) [][]Point {
-	points := slices.Clone(s.Points)
-	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.At, b.At) })
+	points := s.Points
 	byValue := func(a, b Point) int { return cmp.Compare(a.Value, b.Value) }
 	all := [][]Point{nil}
 	for len(points) > 0 {
@@ -111,19 +147,17 @@ func (s Series) stretches(period time.Duration) [][]Point {
 	return slices.DeleteFunc(all, func(stretch []Point) bool { return len(stretch) == 0 })
 }
 
-// extent returns the time of the last point or step, and the highest value.
-func (t Timeline) extent() (end time.Duration, peak float64) {
-	for _, s := range t.Series {
+// end returns the time of the last point or step.
+func (t Timeline) end() (end time.Duration) {
+	for _, s := range slices.Concat(t.Series, t.Groups) {
 		for _, p := range s.Points {
 			end = max(end, p.At)
 		}
-		_, high := s.extremes()
-		peak = max(peak, high)
 	}
 	for _, s := range t.Steps {
 		end = max(end, s.At, s.Until)
 	}
-	return end, peak
+	return end
 }
 
 // flat reports whether a chart would say nothing: it has no limit, and no line moves by more than an admin client's few connections.
@@ -138,12 +172,14 @@ func (t Timeline) flat() bool {
 // cleaned is a copy of t without control characters.
 func (t Timeline) cleaned() Timeline {
 	t.Name, t.Unit, t.Note = Clean(t.Name), Clean(t.Unit), Clean(t.Note)
-	t.Series, t.Limits, t.Steps = slices.Clone(t.Series), slices.Clone(t.Limits), slices.Clone(t.Steps)
-	for i := range t.Series {
-		t.Series[i].Name, t.Series[i].Source = Clean(t.Series[i].Name), Clean(t.Series[i].Source)
+	t.Series, t.Groups, t.Limits, t.Steps = slices.Clone(t.Series), slices.Clone(t.Groups), slices.Clone(t.Limits), slices.Clone(t.Steps)
+	for _, all := range [][]Series{t.Series, t.Groups} {
+		for i, s := range all {
+			all[i].Name, all[i].Source, all[i].Scope = Clean(s.Name), Clean(s.Source), Clean(s.Scope)
+		}
 	}
-	for i := range t.Limits {
-		t.Limits[i].Name, t.Limits[i].Scope = Clean(t.Limits[i].Name), Clean(t.Limits[i].Scope)
+	for i, l := range t.Limits {
+		t.Limits[i].Name, t.Limits[i].Scope, t.Limits[i].Series = Clean(l.Name), Clean(l.Scope), Clean(l.Series)
 	}
 	for i := range t.Steps {
 		t.Steps[i].Name = Clean(t.Steps[i].Name)

@@ -31,8 +31,8 @@ func TestALongLineKeepsASinglePeakAndItsGap(t *testing.T) {
 		s.Points = append(s.Points, Point{At: time.Duration(i) * time.Second, Value: float64(50 + i%7)})
 	}
 	s.Points[33_333].Value, s.Points[70_001] = 100, Point{At: 70_001 * time.Second, Unknown: true}
-	d := drawing{end: 100_000 * time.Second, top: 125}
-	path := d.path(s)
+	p := panel{chart: &chart{end: 100_000 * time.Second}, top: 125}
+	path, _ := p.path(s)
 	if !strings.Contains(path, "L33.33 20L") || strings.Count(path, "M") != 2 || strings.Contains(path, " 100L") || len(path) > 30_000 {
 		t.Errorf("path() = %d bytes, %.200s…, want a short one with the peak, one gap and no zero", len(path), path)
 	}

@@ -46,7 +46,7 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 			cellFailed:    {Label: "could not be checked", Symbol: "!", Colour: "amber", First: true},
 			cellUnproven:  {Label: "unproven", Symbol: "?", Colour: "amber"},
 			cellAllowed:   {Label: "allowed as expected", Symbol: "✓", Colour: "green"},
-			cellDenied:    {Label: "denied as expected", Symbol: "✓", Colour: "blue"},
+			cellDenied:    {Label: "denied as expected", Symbol: "✓", Colour: "slate"},
 			cellUnchecked: {Label: "not checked", Symbol: "–", Colour: "grey"},
 		},
 		FilterNote: "Only the names that were checked have rows. An ACL with a prefix, * or User:* is checked with sample names, and also " +

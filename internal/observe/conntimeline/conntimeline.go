@@ -65,7 +65,10 @@ func (r *Recorder) Timeline(name, brokerSource string, silence time.Duration, cl
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := report.Timeline{Name: name, Series: slices.Clone(clients)}
-	kernel := report.Series{Name: "kernel", Source: r.source}
+	for i := range t.Series {
+		t.Series[i].Role = report.RoleClients
+	}
+	kernel := report.Series{Name: "kernel", Source: r.source, Role: report.RoleKernel}
 	for _, s := range r.samples {
 		p := report.Point{At: s.at, Unknown: s.Kernel == nil}
 		if s.Kernel != nil {
@@ -76,23 +79,31 @@ func (r *Recorder) Timeline(name, brokerSource string, silence time.Duration, cl
 	broker := r.brokerSeries("broker", func(string) bool { return true })
 	broker.Source = brokerSource
 	t.Series = append(t.Series, broker, kernel)
-	notes := []string{"Counts are samples; in a gap they are unknown. The kernel also counts waiting connections, so it may be above a limit."}
+	notes := []string{"Counts are samples; in a gap they are unknown. " +
+		"Limits apply to the broker's count. The kernel also counts waiting connections, so it may be above a limit."}
 	for _, key := range r.keys() {
 		limits, note := r.limits(key)
-		t.Limits, notes = append(t.Limits, limits...), append(notes, note...)
-		if part, ok := r.part(key); ok && len(limits) > 0 && !slices.Equal(part.Points, broker.Points) {
-			t.Series = append(t.Series, part)
+		limited := r.limited(key)
+		if limited.Name != "" && slices.Equal(limited.Points, broker.Points) {
+			limited = broker
 		}
+		if limited.Scope != "" && len(limits) > 0 {
+			t.Series = append(t.Series, limited)
+		}
+		for i := range limits {
+			limits[i].Series = limited.Name
+		}
+		t.Limits, notes = append(t.Limits, limits...), append(notes, note...)
 	}
 	for i := range t.Series {
-		t.Series[i].Points = withGaps(t.Series[i].Points, silence)
+		t.Series[i].Points = WithGaps(t.Series[i].Points, silence)
 	}
 	t.Note = strings.Join(notes, " ")
 	return t
 }
 
 func (r *Recorder) brokerSeries(name string, counts func(listener string) bool) report.Series {
-	series := report.Series{Name: name}
+	series := report.Series{Name: name, Role: report.RoleBroker}
 	for _, s := range r.samples {
 		p := report.Point{At: s.at, Unknown: s.Listeners == nil}
 		for listener, n := range s.Listeners {
@@ -105,7 +116,8 @@ func (r *Recorder) brokerSeries(name string, counts func(listener string) bool) 
 	return series
 }
 
-func withGaps(points []report.Point, silence time.Duration) []report.Point {
+// WithGaps returns points with a gap wherever two are more than silence apart.
+func WithGaps(points []report.Point, silence time.Duration) []report.Point {
 	all := make([]report.Point, 0, len(points))
 	for i, p := range points {
 		if i > 0 && p.At-points[i-1].At > silence {

@@ -31,10 +31,10 @@ func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {
 		const name = "max.connections, sum of the running brokers"
 		got := r.Timeline("", "", time.Minute)
 		g.Expect(got.Limits).To(gomega.Equal([]report.Limit{
-			{Name: name, Value: 200, Until: 2 * time.Second},
-			{Name: name, Value: 20, From: 2 * time.Second, Until: 4 * time.Second},
-			{Name: name, Value: 110, From: 4 * time.Second, Until: 6 * time.Second},
-			{Name: name, Value: 100, From: 6 * time.Second},
+			{Name: name, Series: "broker", Value: 200, Until: 2 * time.Second},
+			{Name: name, Series: "broker", Value: 20, From: 2 * time.Second, Until: 4 * time.Second},
+			{Name: name, Series: "broker", Value: 110, From: 4 * time.Second, Until: 6 * time.Second},
+			{Name: name, Series: "broker", Value: 100, From: 6 * time.Second},
 		}))
 		g.Expect(got.Note).To(gomega.And(gomega.ContainSubstring("10/s from 0.0 s"), gomega.ContainSubstring("max.ssl.connections is not drawn")))
 	})
@@ -50,10 +50,19 @@ func TestMissingCountsAreGapsAndALimitOfSomeListenersHasTheirLine(t *testing.T) 
 		r.Add(known)
 		got := r.Timeline("", "", time.Second)
 		g.Expect(got.Series).To(gomega.HaveLen(3))
+		g.Expect(got.Limits).To(gomega.ConsistOf(report.Limit{Name: "max.ssl.connections", Value: 4, Scope: got.Series[2].Scope, Series: got.Series[2].Name}))
 		for i, value := range []float64{11, 12, 4} {
 			g.Expect(got.Series[i].Points).To(gomega.Equal([]report.Point{
 				{Value: value}, {Unknown: true}, {At: 2 * time.Second, Unknown: true}, {At: 4 * time.Second, Value: value},
 			}), got.Series[i].Name)
 		}
 	})
+}
+
+func TestALimitNamesTheTotalOnlyIfItLimitsAllOfIt(t *testing.T) {
+	g, r := gomega.NewWithT(t), New([]*topology.Node{broker("one", map[string]string{"listener.name.b.max.connections": "4", "max.connections.per.ip": "2"})})
+	r.Add(Sample{Listeners: map[string]int64{"B": 4}})
+	got := r.Timeline("", "", time.Second)
+	g.Expect(got.Series).To(gomega.HaveLen(2))
+	g.Expect(got.Limits).To(gomega.HaveExactElements(gomega.HaveField("Series", "broker"), gomega.HaveField("Series", "")))
 }

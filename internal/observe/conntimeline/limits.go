@@ -164,18 +164,17 @@ func sumOf(brokers []*topology.Node, key string, dynamic map[string]string) (sum
 	return sum, having
 }
 
-// part returns the brokers' count of the listeners that a limit is about. ok is false for a limit of all listeners.
-func (r *Recorder) part(key string) (series report.Series, ok bool) {
-	switch listener, _ := split(key); {
-	case listener != "":
-		series = r.brokerSeries("broker, "+scope(key), func(name string) bool { return strings.EqualFold(name, listener) })
-	case key == maxSSL:
-		series = r.brokerSeries("broker, "+scope(key), r.isTLS)
-	default:
-		return series, false
+// limited returns the brokers' count that a limit applies to. It has no name if that count is not recorded.
+func (r *Recorder) limited(key string) report.Series {
+	if key == maxPerIP {
+		return report.Series{}
 	}
-	series.Secondary = true
-	return series, true
+	listener, _ := split(key)
+	series := r.brokerSeries("broker, "+scope(key), func(name string) bool {
+		return key == maxConnections || key == maxSSL && r.isTLS(name) || strings.EqualFold(name, listener)
+	})
+	series.Scope = scope(key)
+	return series
 }
 
 func (r *Recorder) isTLS(listener string) bool {

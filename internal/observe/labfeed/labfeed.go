@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // State is what a run is doing. Its maps are replaced, never changed.
@@ -18,6 +19,53 @@ type State struct {
 	Configs map[string]map[string]string `json:"configs"` // by node: the dynamic configs that the run has set
 	Counts  map[string]Counts            `json:"counts"`  // by node
 	Waiting string                       `json:"-"`       // the run's wait for another run; "" if there is none
+	// Scenario outlasts its lab, until the next one is up. It is nil in a suite.
+	Scenario *Scenario `json:"scenario"`
+}
+
+// Scenario is how far a scenario file has come. It does not change.
+type Scenario struct {
+	At      time.Duration `json:"at"`      // since the first step began
+	Ended   []report.Step `json:"ended"`   // the steps that have run
+	Planned []string      `json:"planned"` // the names of the others
+	Groups  []Group       `json:"groups"`
+	Omitted int           `json:"omitted"` // how many more groups there are
+}
+
+// Group is the clients of a group at one time.
+type Group struct {
+	Name  string `json:"name"`
+	Count int    `json:"count"`
+	// Real says that a client library runs them. Connected then counts the working applications, and nothing else is known.
+	Real      bool `json:"real"`
+	Connected int  `json:"connected"`
+	Waiting   int  `json:"waiting"`
+	GaveUp    int  `json:"gaveUp"`
+	// The latencies are those that finished in the latest step that had any.
+	Admission Latency `json:"admission"`
+	Request   Latency `json:"request"`
+}
+
+// Latency is percentiles in microseconds. Both are 0 without samples.
+type Latency struct {
+	P50 int64 `json:"p50"`
+	P99 int64 `json:"p99"`
+}
+
+// Record adds a point for each group to lines, which has two for each: its connected and its waiting clients.
+func Record(lines []report.Series, at time.Duration, groups []Group) []report.Series {
+	for i, g := range groups {
+		if len(lines) == 2*i {
+			lines = append(lines, report.Series{Name: g.Name}, report.Series{Name: g.Name + ", waiting", Secondary: true})
+		}
+		if g.Real {
+			lines[2*i].Source = "working applications"
+		}
+		for k, n := range []int{g.Connected, g.Waiting} {
+			lines[2*i+k].Points = append(lines[2*i+k].Points, report.Point{At: at, Value: float64(n), Unknown: g.Real && k > 0})
+		}
+	}
+	return lines
 }
 
 // Counts is what a broker last told the run about its listeners.
@@ -47,6 +95,7 @@ func LabUp(name string) (down func()) {
 	return func() {
 		current.mu.Lock()
 		defer current.mu.Unlock()
+		before.Scenario = current.state.Scenario
 		current.state = before
 	}
 }
@@ -56,6 +105,11 @@ func SetWaiting(text string) {
 	current.mu.Lock()
 	defer current.mu.Unlock()
 	current.state.Waiting = text
+}
+
+// SetScenario records how far the scenario in a lab has come.
+func SetScenario(lab string, scenario *Scenario) {
+	change(lab, func(s *State) { s.Scenario = scenario })
 }
 
 // SetConfig records a dynamic config that a node of a lab has accepted. A nil value deletes it.

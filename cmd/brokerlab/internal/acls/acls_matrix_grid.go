@@ -49,7 +49,7 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
 		Sheets: sheets, Covered: "ACLs that decide a cell", Uncovered: "ACLs that decide no cell",
 		Results: []report.GridResult{
 			cellAllowed:   {Label: "allowed", Symbol: "✓", Colour: "green"},
-			cellDenied:    {Label: "denied by an ACL", Symbol: "✗", Colour: "red"},
+			cellDenied:    {Label: "denied by an ACL", Symbol: "✗", Colour: "slate"},
 			cellUnmatched: {Label: "denied (no ACL matches)", Symbol: "–", Colour: "grey"},
 		},
 		Others: audit.SomebodyElse,

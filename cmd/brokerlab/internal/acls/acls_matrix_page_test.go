@@ -83,7 +83,7 @@ func TestTheFilteredGridAgreesWithTheAuthorizer(t *testing.T) {
 			typed = append(typed, []string{q.Name, q.Principal, q.Client.String(), q.Type.String() + ":" + q.Name, q.Operation.String()})
 			switch reason := m.authorizer.Reason(q); {
 			case reason.Deciding != nil:
-				want = append(want, fmt.Sprintf("%s #%d", map[bool]string{true: "green", false: "red"}[reason.Allowed], m.numbers[*reason.Deciding]))
+				want = append(want, fmt.Sprintf("%s #%d", map[bool]string{true: "green", false: "slate"}[reason.Allowed], m.numbers[*reason.Deciding]))
 			case m.authorizer.Authorize(q):
 				want = append(want, "green ")
 			default:

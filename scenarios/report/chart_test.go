@@ -1,0 +1,103 @@
+package report
+
+import (
+	"html"
+	"regexp"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+)
+
+// ramp is a line that has each value for one second.
+func ramp(s Series, values ...float64) Series {
+	for i, v := range values {
+		s.Points = append(s.Points, Point{At: time.Duration(i) * time.Second, Value: v, Unknown: v < 0})
+	}
+	return s
+}
+
+func drawn(t *testing.T, timeline Timeline) []*panel {
+	t.Helper()
+	c := chart{Timeline: timeline, end: timeline.end(), span: timeSpan}
+	if _, err := c.draw(); err != nil {
+		t.Fatal(err)
+	}
+	return c.Panels
+}
+
+func TestALimitIsDrawnOnlyBesideTheCountThatItLimits(t *testing.T) {
+	g := NewWithT(t)
+	panels := drawn(t, Timeline{
+		Groups: []Series{ramp(Series{Name: "web"}, 0, 250), ramp(Series{Name: "web, waiting", Secondary: true}, 0, 150), ramp(Series{Name: "orders"}, 50, 50)},
+		Series: []Series{
+			ramp(Series{Name: "broker", Role: RoleBroker}, 50, 300),
+			ramp(Series{Name: "ssl", Scope: "listener SSL", Role: RoleBroker}, 0, 250),
+			ramp(Series{Name: "idle", Scope: "listener IDLE", Role: RoleBroker}, 0, 0),
+		},
+		Limits: []Limit{
+			{Name: "all", Value: 400, Series: "broker"},
+			{Name: "own", Value: 250, Scope: "listener SSL", Series: "ssl"},
+			{Name: "unused", Value: 5, Scope: "listener IDLE", Series: "idle"},
+			{Name: "per.ip", Value: 100, Scope: "each address"},
+		},
+	})
+	got := map[string][]string{}
+	for _, p := range panels {
+		for _, l := range p.Lines {
+			if l.Path == "" {
+				l.Class = l.Note
+			}
+			got[p.Title] = append(got[p.Title], l.Name+": "+l.Class)
+		}
+	}
+	g.Expect(got).To(Equal(map[string][]string{
+		"clients by group": {"web: series other0", "web, waiting: series other0 secondary", "orders: series other1"},
+		"total":            {"broker: series of-broker", "all = 400: limit of-broker", "unused = 5: listener IDLE; not drawn", "per.ip = 100: each address; not drawn"},
+		"listener SSL":     {"ssl: series of-broker", "own = 250: limit of-broker"},
+	}))
+}
+
+func TestReadingsHaveEveryPeakAndNoValueInAGap(t *testing.T) {
+	g, values := NewWithT(t), make([]float64, 1001)
+	values[505] = 77
+	g.Expect(drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, values...)}})[0].Readings).To(HaveExactElements(
+		HaveField("Text", "0.0–499.0\u00a0s\nn: 0"), HaveField("Text", "500.0–519.0\u00a0s\nn: 0–77"), HaveField("Text", "520.0–1000.0\u00a0s\nn: 0")))
+
+	ended := ramp(Series{Name: "ended"}, 1)
+	g.Expect(drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, 5, -1, 7), ended}})[0].Readings).To(HaveExactElements(
+		HaveField("Text", HaveSuffix("n: 5\nended: 1")), HaveField("Text", HaveSuffix("n: not measured\nended: not measured")),
+		HaveField("Text", HaveSuffix("n: 7\nended: not measured"))))
+}
+
+func TestAPlotHasAReadingForEachLabelAndAnAxisForSmallValues(t *testing.T) {
+	g := NewWithT(t)
+	page, err := plotChart(Plot{Labels: []string{"100", "1,000", "5,000"}, Lines: []Line{{Name: "p50", Values: []*float64{new(0.25), nil, new(0.25)}}}})
+	g.Expect(err).NotTo(HaveOccurred())
+	var readings []string
+	for _, m := range regexp.MustCompile(`<input [^>]*aria-label="([^"]*)"`).FindAllStringSubmatch(string(page), -1) {
+		readings = append(readings, html.UnescapeString(m[1]))
+	}
+	g.Expect(readings).To(Equal([]string{"100\np50: 0.25", "1,000\np50: not measured", "5,000\np50: 0.25"}))
+	g.Expect(string(page)).To(ContainSubstring(">0.2</text>"))
+}
+
+func TestTheHeadingNamesWhatRanAndTheTarget(t *testing.T) {
+	g, moving := NewWithT(t), []Timeline{{Series: []Series{ramp(Series{}, 0, 10)}}}
+	for want, suites := range map[string][]string{
+		"title":                 {""},
+		"Suite acl":             {"acl", "acl"},
+		"Suites acl and limits": {"acl", "limits"},
+		"5 suites":              {"a", "b", "c", "d", "e"},
+		"storm":                 {"scenario"},
+		"2 scenarios":           {"scenario", "scenario"},
+	} {
+		r := Report{Title: "title", Target: "Apache Kafka 4.4.0"}
+		for _, name := range suites {
+			r.Specs = append(r.Specs, Spec{Suite: name, Name: "storm (storm.yaml)", State: Passed, Timelines: moving})
+		}
+		o := r.overview()
+		g.Expect(o.Heading()).To(Equal(want + " on Apache Kafka 4.4.0"))
+		g.Expect(o.Lead != nil).To(Equal(len(suites) == 1), "%s: only a single spec that passed has its chart at the top", want)
+	}
+}
