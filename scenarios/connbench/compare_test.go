@@ -77,11 +77,11 @@ func TestThePageOfSeveralRunsOpensWithTheirComparisonAndDrawsTheLimit(t *testing
 	if plot := p.Sections[1].Plots[0]; len(plot.Lines) != 2 || len(plot.Limits) != 1 || plot.Limits[0].Value != 40 {
 		t.Errorf("the first plot is %+v, want both runs and a line at 40", plot)
 	}
-	if got := sharedLimits(runs, [][]report.Limit{{{Value: 1}, {Value: 2}}, {{Value: 1}}}); got[0].Scope != "" || got[1].Scope != "only "+runs[0].Name {
+	if got := sharedLimits(runs, [][]report.Limit{{{Value: 1}, {Value: 2}}, {{Value: 1}}}); got[0].Series != "" || got[1].Series != runs[0].Name {
 		t.Errorf("sharedLimits() = %+v, want the second limit named as the first run's", got)
 	}
 	page, err := p.HTML()
-	if text := string(page); err != nil || strings.Contains(text, "<script") || !strings.Contains(text, "stroke-dasharray") {
+	if text := string(page); err != nil || strings.Contains(text, "<script") || !strings.Contains(text, `<path class="limit"`) {
 		t.Errorf("HTML() = %d bytes, %v, want a dashed line and no script", len(page), err)
 	}
 }

@@ -62,7 +62,7 @@ func TestARampEndsWithAllUpAndTellsWhatConnectionsCost(t *testing.T) {
 				t.Fatalf("Read() = %+v, %v", saved, err)
 			}
 			page, err := r.HTML([]Named{{"before", saved}})
-			if err != nil || strings.Count(string(page), "<svg") < 4 || !strings.Contains(string(page), "Side by side") {
+			if err != nil || strings.Count(string(page), "<figure") < 4 || !strings.Contains(string(page), "Side by side") {
 				t.Errorf("HTML() = %d bytes, %v", len(page), err)
 			}
 			rows := Compare([]Named{{"a", r}, {"b", saved}})
@@ -105,6 +105,9 @@ func TestTheLimitThatARampComesToIsNamed(t *testing.T) {
 			}
 			if v.Kind != EndLimit || v.Limit == nil || v.Limit.Key != c.want || !v.Certain || v.Side != "target" {
 				t.Fatalf("verdict = %+v, want the limit %s", v, c.want)
+			}
+			if got := r.Steps[len(r.Steps)-1].Bottleneck; !strings.HasPrefix(got, "the limit "+c.want) {
+				t.Errorf("bottleneck of the last step = %q, want the limit", got)
 			}
 			if v.Connections != c.up {
 				t.Errorf("up = %d, want %d", v.Connections, c.up)

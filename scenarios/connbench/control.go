@@ -399,7 +399,7 @@ func (b brokerConfigs) listenerOf(port uint16) (name string, beside bool) {
 }
 
 func (b brokerConfigs) windows() Windows {
-	w := Windows{Samples: 11, Size: time.Second} // Kafka's defaults
+	w := defaultWindows()
 	if n, ok := b.Number("quota.window.num"); ok {
 		w.Samples = int(n)
 	}

@@ -68,8 +68,8 @@ func (r *Result) sections() []report.Section {
 		verdict.Tables = append(verdict.Tables, t)
 	}
 	steps := report.Section{Name: "Steps", Collapsed: true, Text: bottlenecks(r.Steps), Plots: r.plots()}
-	if all := r.timelines(); len(all) > 0 {
-		verdict.Chart, steps.Timelines = &all[0], all[1:]
+	if len(r.Samples) > 0 {
+		verdict.Chart, verdict.Timelines, steps.Timelines = new(r.connectionsChart()), r.rateCharts(), r.resourceCharts()
 	}
 	if len(rows) > 0 {
 		steps.Tables = []report.Table{{Name: "per step", Columns: rows[0], Rows: rows[1:]}}
@@ -82,45 +82,6 @@ func (r *Result) sections() []report.Section {
 		sections = append(sections, a.section())
 	}
 	return append(sections, report.Section{Name: "Notes", Collapsed: true, Text: r.Findings()})
-}
-
-// drawnLimits are the lines for charts of connections and of connections per second. A limit far above the run is left out, because
-// it would flatten the chart. The limits of several servers add up.
-func (r *Result) drawnLimits() (connections, rates []report.Limit) {
-	const headroom = 3
-	most, fastest := 0.0, 0.0
-	for i := range r.Steps {
-		most, fastest = max(most, float64(r.Steps[i].Want)), max(fastest, r.Steps[i].PerSecond)
-	}
-	for _, l := range r.Limits {
-		line, servers := report.Limit{Name: l.Key}, 0
-		for _, same := range r.Limits {
-			if same.Key == l.Key {
-				line.Value, servers = line.Value+same.Value, servers+1
-			}
-		}
-		switch {
-		case servers != len(r.Target.Servers):
-		case (l.Name == MaxConnections || l.Name == MaxSSLConnections) && line.Value <= headroom*most:
-			connections = addLimits(connections, line)
-		case l.Name == CreationRate && line.Value <= headroom*fastest:
-			rates = addLimits(rates, line)
-		}
-	}
-	if l := r.Verdict.Limit; l != nil && l.Name == MaxPerIP { // its value is per address, so draw where it ended the ramp
-		connections = append(connections, report.Limit{Name: "reached " + MaxPerIP, Value: float64(r.Verdict.Connections)})
-	}
-	return connections, rates
-}
-
-// addLimits appends those of more that are not in all yet.
-func addLimits(all []report.Limit, more ...report.Limit) []report.Limit {
-	for _, l := range more {
-		if !slices.Contains(all, l) {
-			all = append(all, l)
-		}
-	}
-	return all
 }
 
 // bottlenecks says of each step what kept it from being faster.
@@ -142,7 +103,9 @@ func (s *Step) shown() []report.Latency {
 	}
 	all = slices.DeleteFunc(all, func(l report.Latency) bool { return l.Count == 0 })
 	for i := range all {
-		all[i].Name += fmt.Sprintf(", last %s connections", number(s.New))
+		if all[i].Name += fmt.Sprintf(" in the step to %s connections", number(s.Want)); all[i].Count > int64(s.New) {
+			all[i].Name += ", including clients that then failed"
+		}
 	}
 	return all
 }
@@ -153,8 +116,8 @@ func (r *Result) plots() []report.Plot {
 	for i := range r.Steps {
 		labels[i] = number(r.Steps[i].Connections)
 	}
-	line := func(name string, of func(*Step) float64) report.Line {
-		l := report.Line{Name: name}
+	line := func(name string, role report.Role, of func(*Step) float64) report.Line {
+		l := report.Line{Name: name, Role: role}
 		for i := range r.Steps {
 			v := of(&r.Steps[i])
 			if math.IsNaN(v) {
@@ -176,25 +139,24 @@ func (r *Result) plots() []report.Plot {
 			return of(s.CPU)
 		}
 	}
-	_, rates := r.drawnLimits()
 	plots := []report.Plot{
-		{Name: "first response over connections", Unit: "ms", Lines: []report.Line{
-			line("p50", millis(func(s *Step) int64 { return s.First.P50 })),
-			line("p99", millis(func(s *Step) int64 { return s.First.P99 })),
+		{Name: "time to the first response", Unit: "ms", Lines: []report.Line{
+			line("p50", "", millis(func(s *Step) int64 { return s.First.P50 })),
+			line("p99", "", millis(func(s *Step) int64 { return s.First.P99 })),
 		}},
-		{Name: "connections per second", Limits: rates, Lines: []report.Line{line("connected", func(s *Step) float64 { return s.PerSecond })}},
+		{Name: "new connections per second", Lines: []report.Line{line("clients", report.RoleClients, func(s *Step) float64 { return s.PerSecond })}},
 		{Name: "memory per connection", Unit: "bytes", Lines: []report.Line{
-			line("right after the storm", pointed(func(s *Step) *float64 { return s.StormBytes })),
-			line("idle", pointed(func(s *Step) *float64 { return s.SettledBytes })),
-			line("kernel", pointed(func(s *Step) *float64 { return s.KernelBytes })),
-		}, Note: "Growth of the target's resident memory since before the first step. Kernel memory covers both ends if both are on this machine."},
+			line("broker, right after the step", "", pointed(func(s *Step) *float64 { return s.StormBytes })),
+			line("broker, idle", report.RoleBroker, pointed(func(s *Step) *float64 { return s.SettledBytes })),
+			line("kernel", report.RoleKernel, pointed(func(s *Step) *float64 { return s.KernelBytes })),
+		}, Note: "Growth of the broker's resident memory since before the first step. Kernel memory covers both ends if both are on this machine."},
 		{Name: "CPU time per connection", Unit: "µs", Lines: []report.Line{
-			line("target", micros(func(c *CPU) float64 { return c.TargetMicros })),
-			line("clients", micros(func(c *CPU) float64 { return c.ClientMicros })),
+			line("broker", report.RoleBroker, micros(func(c *CPU) float64 { return c.TargetMicros })),
+			line("clients", report.RoleClients, micros(func(c *CPU) float64 { return c.ClientMicros })),
 		}},
 	}
 	for i := range plots {
-		plots[i].Labels = labels
+		plots[i].Labels, plots[i].Note = labels, strings.TrimSpace("By the connections at the end of each step. "+plots[i].Note)
 		plots[i].Lines = slices.DeleteFunc(plots[i].Lines, empty)
 	}
 	return slices.DeleteFunc(plots, func(p report.Plot) bool { return len(p.Lines) == 0 || len(p.Labels) == 0 })
@@ -203,37 +165,6 @@ func (r *Result) plots() []report.Plot {
 // empty tells whether l has no value at all.
 func empty(l report.Line) bool {
 	return !slices.ContainsFunc(l.Values, func(v *float64) bool { return v != nil })
-}
-
-// timelines are how the run went on.
-func (r *Result) timelines() []report.Timeline {
-	connections := report.Timeline{Name: "Connections over time", Series: []report.Series{{Name: "connected", Source: "clients"}}}
-	connections.Limits, _ = r.drawnLimits()
-	cores := report.Timeline{Name: "CPU usage", Unit: "% of one core", Series: []report.Series{{Name: "clients", Source: "kernel"}}}
-	resident := report.Timeline{Name: "resident memory of the target", Unit: "MiB", Series: []report.Series{{Name: "rss", Source: "kernel"}}}
-	target := report.Series{Name: "target", Source: "kernel"}
-	const percent = 100
-	for _, s := range r.Samples {
-		at := func(v float64) report.Point { return report.Point{At: s.At, Value: v} }
-		connections.Series[0].Points = append(connections.Series[0].Points, at(float64(s.Connections)))
-		cores.Series[0].Points = append(cores.Series[0].Points, at(percent*s.ClientCores))
-		if s.Resident > 0 {
-			resident.Series[0].Points = append(resident.Series[0].Points, at(float64(s.Resident)/(1<<20)))
-			target.Points = append(target.Points, at(percent*s.TargetCores))
-		}
-	}
-	if len(r.Samples) == 0 {
-		return nil
-	}
-	if !slices.ContainsFunc(r.Samples, func(s Sample) bool { return s.Connections >= r.Verdict.Connections }) { // it ended between two samples
-		up := &connections.Series[0]
-		up.Points = append(up.Points, report.Point{At: r.Samples[len(r.Samples)-1].At + sampleEvery, Value: float64(r.Verdict.Connections)})
-	}
-	if len(target.Points) == 0 {
-		return []report.Timeline{connections, cores}
-	}
-	cores.Series = append(cores.Series, target)
-	return []report.Timeline{connections, cores, resident}
 }
 
 func (a *AtLimit) section() report.Section {
@@ -251,7 +182,7 @@ func (a *AtLimit) section() report.Section {
 	if a.Rate == nil {
 		return s
 	}
-	plot := report.Plot{Name: "admitted per second, " + a.Rate.Limit.Key, Lines: []report.Line{{Name: "measured"}, {Name: "Kafka's rule"}}}
+	plot := report.Plot{Name: "admitted per second, " + a.Rate.Limit.Key, Lines: []report.Line{{Name: "measured", Role: report.RoleClients}, {Name: "Kafka's rule"}}}
 	for i := range a.Rate.Admitted {
 		plot.Labels = append(plot.Labels, fmt.Sprintf("%d s", i))
 		plot.Lines[0].Values = append(plot.Lines[0].Values, new(float64(a.Rate.Admitted[i])))

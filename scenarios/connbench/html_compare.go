@@ -34,10 +34,16 @@ func comparisonPage(runs []Named) *report.Page {
 		}
 		overview.Tables = append(overview.Tables, t)
 	}
-	sideBySide, overTime := overlaid(runs, c)
-	if len(overTime.Series) > 0 {
-		overview.Chart = &overTime
+	connections := overTime(runs, false, (*Result).connected)
+	connections.Name, connections.Note = "Connections over time", "Each run begins with its warm-up. Its result below marks its phases."
+	if slices.ContainsFunc(runs, func(r Named) bool { return len(r.Result.Samples) > 0 }) {
+		overview.Chart = &connections
 	}
+	if rates := overTime(runs, true, (*Result).rate); len(rates.Limits) > 0 {
+		rates.Name, rates.Unit, rates.Note = "Connection creation rate", "per second", rateNote
+		overview.Timelines = []report.Timeline{rates}
+	}
+	sideBySide := overlaid(runs, c, connections.Limits)
 	p := &report.Page{Title: "Connections: " + strings.Join(names, " vs. "), Verdict: verdict, Sections: []report.Section{overview, sideBySide}}
 	for _, r := range runs {
 		sections := r.Result.sections()
@@ -78,35 +84,40 @@ func headlines(runs []Named) []report.Headline {
 	return all
 }
 
-// overlaid returns the plots with a line for each run and the table of all figures, and the runs' connections over time.
-func overlaid(runs []Named, c *Comparison) (report.Section, report.Timeline) {
-	s := report.Section{Name: "Side by side", Collapsed: true, Text: []string{"Each point is a step of the ramp, labelled with its requested connection count."}}
-	overTime := report.Timeline{Name: "Connections over time"}
-	connections, perSecond := make([][]report.Limit, len(runs)), make([][]report.Limit, len(runs))
+// overTime has a line for each run, and their limits on rates or on numbers.
+func overTime(runs []Named, rates bool, points func(*Result) []report.Point) (t report.Timeline) {
+	limits := make([][]report.Limit, len(runs))
 	for i, r := range runs {
-		connections[i], perSecond[i] = r.Result.drawnLimits()
-		if lines := r.Result.timelines(); len(lines) > 0 {
-			overTime.Series = append(overTime.Series, report.Series{Name: r.Name, Source: "clients", Points: lines[0].Series[0].Points})
+		limits[i], t.Series = r.Result.drawnLimits(rates), append(t.Series, report.Series{Name: r.Name})
+		if len(r.Result.Samples) > 0 {
+			t.Series[i].Points = points(r.Result)
 		}
 	}
-	overTime.Limits = sharedLimits(runs, connections)
-	limits := map[string][]report.Limit{"connected": overTime.Limits, "rate": sharedLimits(runs, perSecond)}
+	t.Limits = sharedLimits(runs, limits)
+	return t
+}
+
+// overlaid returns the plots with a line for each run, and the table of all figures. limits are those on the number of connections.
+func overlaid(runs []Named, c *Comparison, limits []report.Limit) report.Section {
+	s := report.Section{Name: "Side by side", Collapsed: true, Text: []string{"Each point is a step of the ramp, above its requested connection count."}}
 	plotted := []string{"connected", "rate", "response.p50", "response.p99", "handshake.p99", "sasl.p99", "broker.cpu", "broker.rss", "bytes.idle"}
 	all := figures()
 	for _, name := range plotted {
 		f := all[slices.IndexFunc(all, func(f *figure) bool { return f.name == name })]
-		if p := overlay(runs, f); len(p.Lines) > 1 {
-			p.Limits = limits[name]
+		if p := overlay(runs, f); len(slices.DeleteFunc(slices.Clone(p.Lines), empty)) > 1 {
+			if name == "connected" {
+				p.Limits = limits
+			}
 			s.Plots = append(s.Plots, p)
 		}
 	}
 	rows := c.Rows()
 	rows[0][0], rows[0][1] = "connections", "figure"
 	s.Tables = []report.Table{{Name: "all figures", Columns: rows[0], Rows: rows[1:]}}
-	return s, overTime
+	return s
 }
 
-// sharedLimits joins the limits of each run. One that not all runs have has its runs as its scope.
+// sharedLimits joins the limits of each run. One that not all runs have names its runs.
 func sharedLimits(runs []Named, limits [][]report.Limit) []report.Limit {
 	all := addLimits(nil, slices.Concat(limits...)...)
 	for i := range all {
@@ -117,7 +128,10 @@ func sharedLimits(runs []Named, limits [][]report.Limit) []report.Limit {
 			}
 		}
 		if len(having) < len(runs) {
-			all[i].Scope = "only " + strings.Join(having, ", ")
+			all[i].Name = strings.Join(having, ", ") + ": " + all[i].Name
+		}
+		if len(having) == 1 && all[i].Scope == "" {
+			all[i].Series = having[0]
 		}
 	}
 	return all
@@ -143,9 +157,7 @@ func overlay(runs []Named, f *figure) report.Plot {
 				l.Values[i] = new(*v / divisor)
 			}
 		}
-		if !empty(l) {
-			p.Lines = append(p.Lines, l)
-		}
+		p.Lines = append(p.Lines, l) // also an empty one, so that each run keeps its colour
 	}
 	return p
 }

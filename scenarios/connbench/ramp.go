@@ -29,6 +29,8 @@ const (
 	settleAtMost = 30 * time.Second
 	// busyShare is the share of a machine's processors above which it is what keeps a storm from being faster.
 	busyShare = 0.85
+
+	connecting, settling, closing = "connecting", "settling", "closed, settling" // names of phases
 )
 
 // run is a ramp under way. Its methods are called by one goroutine, but for those that say otherwise.
@@ -73,12 +75,15 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 	if ended := r.end(context.WithoutCancel(ctx)); ctx.Err() == nil {
 		err = errors.Join(err, ended)
 	}
-	r.result.Seconds = time.Since(r.started).Seconds()
+	r.result.Seconds, r.result.Windows = time.Since(r.started).Seconds(), &r.windows
 	return r.result, err
 }
 
+// defaultWindows are Kafka's.
+func defaultWindows() Windows { return Windows{Samples: 11, Size: time.Second} }
+
 func newRun(o *Options) *run {
-	r := &run{o: o, started: time.Now(), known: map[string]*known{}, used: map[route]int{}, windows: Windows{Samples: 11, Size: time.Second}}
+	r := &run{o: o, started: time.Now(), known: map[string]*known{}, used: map[route]int{}, windows: defaultWindows()}
 	r.result = &Result{
 		Schema: Schema, Started: r.started, Host: report.ThisHost(), Limits: []LimitValue{}, Steps: []Step{}, Samples: []Sample{}, Unknown: []string{},
 		Target: TargetInfo{Product: o.Product, Protocol: string(o.Protocol), MutualTLS: o.TLS.Certificate != "" && o.Protocol == fleet.SSL, Mechanism: o.Mechanism},
@@ -162,7 +167,7 @@ func (r *run) ramp(ctx context.Context) error {
 			return err
 		}
 	}
-	r.result.Baseline = r.settled(ctx, "settling")
+	r.result.Baseline = r.settled(ctx, settling)
 	for _, want := range r.o.Steps {
 		if more, err := r.step(ctx, want); err != nil || !more || ctx.Err() != nil {
 			return err
@@ -242,7 +247,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return true, nil
 	}
 	s := Step{Want: want}
-	r.doing("connecting", want)
+	r.doing(connecting, want)
 	failed := r.progress().Failed
 	overflows := r.overflows()
 	began := r.clock()
@@ -287,7 +292,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	s.Bottleneck = r.bottleneck(&s)
-	s.Settled = r.settled(ctx, "settling")
+	s.Settled = r.settled(ctx, settling)
 	s.Listing = r.listing(ctx)
 	s.perConnection(r.result.Baseline, r.inside.count())
 	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
@@ -463,6 +468,7 @@ func (r *run) doing(what string, want int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.live.Doing = what
+	r.result.Phases = append(r.result.Phases, Phase{what, want, time.Since(r.started), r.told.Up + r.inside.count()})
 	if want > 0 {
 		r.live.Want, r.live.PerSecond = want, 0
 	}
@@ -518,7 +524,7 @@ func (r *run) sample(ctx context.Context) {
 func (r *run) end(ctx context.Context) error {
 	err := errors.Join(r.closeAll(), r.inside.close())
 	if r.result.Verdict.Kind != EndInterrupted && r.result.Verdict.Kind != EndGone && err == nil {
-		r.result.After = r.settled(ctx, "closed, settling")
+		r.result.After = r.settled(ctx, closing)
 	}
 	return errors.Join(err, r.workers.Close()) //nolint:contextcheck // closing waits by its own clock
 }

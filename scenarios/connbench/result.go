@@ -28,7 +28,17 @@ type Result struct {
 	AtLimit  *AtLimit     `json:"atLimit,omitempty"`
 	After    *Memory      `json:"after,omitempty"` // once all connections were closed
 	Samples  []Sample     `json:"samples"`
+	Phases   []Phase      `json:"phases,omitempty"`       // absent in older runs
+	Windows  *Windows     `json:"quotaWindows,omitempty"` // absent in older runs
 	Unknown  []string     `json:"unknown"`
+}
+
+// Phase is the moment at which the run began to do something.
+type Phase struct {
+	Name        string        `json:"name"`           // as in [Live.Doing]
+	Want        int           `json:"want,omitempty"` // the connections that it was to reach
+	At          time.Duration `json:"atNanos"`
+	Connections int           `json:"connections"` // up at that moment
 }
 
 // TargetInfo says what was measured.

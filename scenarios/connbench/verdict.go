@@ -103,7 +103,12 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	case s == nil:
 		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was run"}
 	case s.Failed > 0 || s.Connections < s.Want:
-		*v = r.ended(ctx, records, r.batches[0].begin)
+		switch *v = r.ended(ctx, records, r.batches[0].begin); {
+		case v.Kind == EndLimit:
+			s.Bottleneck = "the limit " + v.Limit.String()
+		case v.Kind != EndSlow:
+			s.Bottleneck = "unknown, because the step did not complete"
+		}
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
 		*v = r.tooSlow(up, s, rates)
 	case len(rates.reached)+len(rates.possible) > 0:
