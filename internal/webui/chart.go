@@ -8,12 +8,18 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
+const runnerListener = "LAB_RUNNER"
+
+// drawCharts draws the listeners and totals that are not idle.
 func drawCharts(sample *observe.Sample, history []moment) map[chartKey]template.HTML {
 	charts := map[chartKey]template.HTML{}
 	for _, b := range sample.Brokers {
 		rows := b.Rows()
 		for i := range rows {
 			key := chartKey{b.Name, rows[i].Name}
+			if idle(history, key) {
+				continue
+			}
 			chart, err := timeline(history, key).Chart()
 			if err != nil {
 				chart = errorHTML(err)
@@ -24,14 +30,19 @@ func drawCharts(sample *observe.Sample, history []moment) map[chartKey]template.
 	return charts
 }
 
+// idle reports whether a listener has had no client. The one connection of a scenario's runner is none.
+func idle(history []moment, key chartKey) bool {
+	return key.listener == runnerListener || !slices.ContainsFunc(history, func(m moment) bool {
+		l := m.listeners[key]
+		return l.Broker.N+l.Kernel.N+l.Waiting.N+l.Refused.N > 0
+	})
+}
+
 // timeline is the history of one listener. A moment without a value is a gap.
 func timeline(history []moment, key chartKey) report.Timeline {
-	t := report.Timeline{Name: key.listener, Limits: slices.Concat(
-		limitLines(history, func(m moment) observe.Limit { return m.listeners[key].Limit }),
-		limitLines(history, func(m moment) observe.Limit { return m.tlsLimits[key] }),
-	)}
-	add := func(name string, secondary bool, count func(*observe.Listener) observe.Count) {
-		s := report.Series{Name: name, Secondary: secondary, Points: make([]report.Point, len(history))}
+	t := report.Timeline{Name: key.listener, Limits: limitLines(history, key)}
+	add := func(name string, role report.Role, secondary bool, count func(*observe.Listener) observe.Count) {
+		s := report.Series{Name: name, Role: role, Secondary: secondary, Points: make([]report.Point, len(history))}
 		known := false
 		for i, m := range history {
 			l := m.listeners[key]
@@ -45,18 +56,18 @@ func timeline(history []moment, key chartKey) report.Timeline {
 			t.Series = append(t.Series, s)
 		}
 	}
-	add("broker", false, func(l *observe.Listener) observe.Count { return l.Broker })
-	add("kernel", false, func(l *observe.Listener) observe.Count { return l.Kernel })
-	add("waiting", true, func(l *observe.Listener) observe.Count { return l.Waiting })
-	add("refused/min", true, func(l *observe.Listener) observe.Count { return l.Refused })
+	add("broker", report.RoleBroker, false, func(l *observe.Listener) observe.Count { return l.Broker })
+	add("kernel", report.RoleKernel, false, func(l *observe.Listener) observe.Count { return l.Kernel })
+	add("waiting", report.RoleClients, true, func(l *observe.Listener) observe.Count { return l.Waiting })
+	add("refused/min", report.RoleBroker, true, func(l *observe.Listener) observe.Count { return l.Refused })
 	return t
 }
 
 // limitLines returns a line for each period in which the limit had one value.
-func limitLines(history []moment, of func(moment) observe.Limit) (lines []report.Limit) {
+func limitLines(history []moment, key chartKey) (lines []report.Limit) {
 	var before observe.Limit
 	for _, m := range history {
-		limit, at := of(m), m.at.Sub(history[0].at)
+		limit, at := m.listeners[key].Limit, m.at.Sub(history[0].at)
 		if limit == before || limit.Name == "" { // a gap is not a change
 			continue
 		}
@@ -64,7 +75,7 @@ func limitLines(history []moment, of func(moment) observe.Limit) (lines []report
 			lines[len(lines)-1].Until = at
 		}
 		if before = limit; limit.Set() {
-			lines = append(lines, report.Limit{Name: limit.Name, Value: float64(limit.Value), From: at})
+			lines = append(lines, report.Limit{Name: limit.Name, Value: float64(limit.Value), From: at, Series: "broker"})
 		}
 	}
 	return lines

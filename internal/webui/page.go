@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 
@@ -44,6 +43,7 @@ type brokerView struct {
 	Stale string // the age of its values; "" if they are current
 	Open  bool   // its charts are shown at first
 	Rows  []listenerView
+	Idle  []string // the listeners that Rows leaves out
 }
 
 type listenerView struct {
@@ -93,7 +93,12 @@ func (p *page) addBroker(b *observe.Broker) {
 		if !row.Total && b.Fields >= observe.RunFields {
 			row.Link = link(url.Values{"listener": {row.Name}, "node": {b.Node()}})
 		}
-		v.Rows = append(v.Rows, row)
+		switch {
+		case b.Fields != observe.RunFields || !idle(p.state.history, chartKey{b.Name, row.Name}): // the page of a run hides idle ones
+			v.Rows = append(v.Rows, row)
+		case !row.Total:
+			v.Idle = append(v.Idle, row.Name)
+		}
 	}
 	switch {
 	case b.Err == nil:
@@ -155,9 +160,19 @@ func (p *page) Status() string {
 	return ""
 }
 
-// Counted reports whether a listener has a count to draw.
-func (v brokerView) Counted() bool {
-	return slices.ContainsFunc(v.Listeners, func(l observe.Listener) bool { return l.Broker.Known || l.Kernel.Known })
+// Charts returns the rows that have a chart. A total needs a limit, or more than one listener to add up.
+func (v brokerView) Charts() (all []listenerView) {
+	listeners := 0
+	for i := range v.Rows {
+		row := &v.Rows[i]
+		if row.Chart == "" || row.Total && !row.Limit.Set() && (listeners < 2 || row.Limit.Name == observe.TLSLimit) {
+			continue
+		}
+		if all = append(all, *row); !row.Total {
+			listeners++
+		}
+	}
+	return all
 }
 
 // Shared names the tightest limit if that is not the row's own.

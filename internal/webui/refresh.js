@@ -45,6 +45,7 @@ async function refresh() {
   }
   notice.hidden = !notice.textContent;
   document.body.classList.toggle("lost", lost);
+  if (document.querySelector("[data-ended]")) return; // the server ends too, and the page stays as it is
   setTimeout(refresh, Math.max(interval - (Date.now() - started), interval / 4));
 }
 

@@ -138,7 +138,9 @@ func TestAChangedLimitIsDrawnAsItWas(t *testing.T) {
 	got := sampleEach(t, using(8, 10), using(3, 4))
 	chart := timeline(got.history, chartKey{"b", "L"})
 	changed := chart.Series[0].Points[1].At
-	want := []report.Limit{{Name: "max.connections", Value: 10, Until: changed}, {Name: "max.connections", Value: 4, From: changed}}
+	want := []report.Limit{
+		{Name: "max.connections", Value: 10, Until: changed, Series: "broker"}, {Name: "max.connections", Value: 4, From: changed, Series: "broker"},
+	}
 	if !slices.Equal(chart.Limits, want) {
 		t.Errorf("limits = %+v, want %+v", chart.Limits, want)
 	}
@@ -155,15 +157,15 @@ func TestTheHistoryKeepsOnlyTheLatestSamples(t *testing.T) {
 	}
 }
 
-func TestChartsAreLeftOutForABrokerWithoutCounts(t *testing.T) {
+func TestChartsAreLeftOutForABrokerWithoutConnections(t *testing.T) {
 	s, err := Listen(DefaultAddress, DefaultInterval)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
 	limitsOnly := &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Limit: observe.Limit{"max.connections", 10}}}}
-	for b, want := range map[*observe.Broker]bool{using(0, 10): true, limitsOnly: false} {
-		page, err := newPage(Target{Source: &scripted{}}, sampleEach(t, b), DefaultInterval, nil).overview(s.templates)
+	for b, want := range map[*observe.Broker]bool{using(1, 10): true, using(0, 10): false, limitsOnly: false} {
+		page, err := newPage(Target{Source: &scripted{}}, sampleEach(t, b, b), DefaultInterval, nil).overview(s.templates)
 		if got := strings.Contains(string(page), "Connections over time"); err != nil || got != want {
 			t.Errorf("the page of %+v has charts = %v, %v, want %v", b, got, err, want)
 		}
@@ -182,7 +184,7 @@ func TestAListenerShowsTheLimitWithTheLeastRoom(t *testing.T) {
 	})
 	p := newPage(Target{Source: &scripted{}}, got, DefaultInterval, nil)
 	p.addBroker(got.sample.Brokers[0])
-	for i, want := range []string{"400 100 max.ssl.connections 2", "600 1  1", "600 10  1", "400 100  1"} {
+	for i, want := range []string{"400 100 max.ssl.connections 1", "600 1  1", "600 10  1", "400 100  1"} {
 		row := p.Brokers[0].Rows[i]
 		lines := len(timeline(got.history, chartKey{"b", row.Name}).Limits)
 		if got := fmt.Sprintf("%s %s %s %d", row.LimitText(), row.Used(), row.Shared(), lines); got != want {

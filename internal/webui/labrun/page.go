@@ -42,9 +42,10 @@ type greeting struct {
 type update struct {
 	labfeed.State
 
-	Note  string `json:"note"` // the spec, or how the run has ended
-	Step  string `json:"step"`
-	Ended bool   `json:"ended"`
+	Note  string   `json:"note"`  // the spec, or how the run has ended
+	Step  string   `json:"step"`  // what the latest step is doing
+	Steps []string `json:"steps"` // those of a spec, so far
+	Ended bool     `json:"ended"`
 }
 
 // Page is the run's end of the page. Safe for concurrent use.
@@ -122,7 +123,8 @@ func (p *Page) Close(verdict string) error {
 	_ = p.pipe.SetWriteDeadline(time.Now().Add(childTime)) // a pipe has deadlines
 	close(p.stop)
 	p.sending.Wait()
-	_ = json.NewEncoder(p.pipe).Encode(update{Note: "The run has ended: " + verdict, Ended: true}) //nolint:errchkjson // wait reports a dead child
+	last := update{State: labfeed.Current(), Note: "The run has ended: " + verdict, Ended: true}
+	_ = json.NewEncoder(p.pipe).Encode(last) //nolint:errchkjson // wait reports a dead child
 	return p.wait()
 }
 
@@ -156,8 +158,9 @@ func (p *Page) update() update {
 	if name := strings.TrimSpace(spec.FullText()); name != "" && !spec.State.Is(types.SpecStateSkipped) {
 		u.Note += ": " + name
 	}
-	if steps := spec.SpecEvents.WithType(types.SpecEventByStart); u.Step == "" && len(steps) > 0 {
-		u.Step = steps[len(steps)-1].Message
+	steps := spec.SpecEvents.WithType(types.SpecEventByStart)
+	for i := range steps {
+		u.Steps = append(u.Steps, steps[i].Message)
 	}
 	return u
 }

@@ -5,7 +5,6 @@ package labrun
 import (
 	"context"
 	"encoding/json"
-	"html/template"
 	"io"
 	"net/url"
 	"sync/atomic"
@@ -38,13 +37,14 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tab
 		return err
 	}
 	var latest atomic.Pointer[update]
+	b := &banner{}
 	for updates := json.NewDecoder(in); ; {
 		u := &update{}
 		if updates.Decode(u) != nil {
 			return nil // the run was killed
 		}
-		if u.Ended {
-			server.Show(webui.Target{Title: "brokerlab run", Note: u.Note})
+		if b.add(u); u.Ended {
+			server.Show(webui.Target{Title: "brokerlab run", Banner: b})
 			select {
 			case <-time.After(lingerTime):
 			case <-ctx.Done():
@@ -52,27 +52,17 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tab
 			return nil
 		}
 		if before := latest.Swap(u); before == nil || before.Lab != u.Lab {
-			server.Show(target(u.Lab, &latest, tables))
+			server.Show(target(u.Lab, &latest, tables, b))
 		}
 	}
 }
 
-func target(lab string, latest *atomic.Pointer[update], tables Tables) webui.Target {
-	t := webui.Target{Title: "brokerlab run", Note: "No lab is up.", Banner: banner{latest}}
+func target(lab string, latest *atomic.Pointer[update], tables Tables, b *banner) webui.Target {
+	t := webui.Target{Title: "brokerlab run", Note: "No lab is up.", Banner: b}
 	if lab != "" {
 		t.Note = "Lab " + lab + ". To leave the run undisturbed, this page does not connect to the brokers. " +
 			"It cannot show principals, client IDs, refused connections, timelines or pushed configurations."
 		t.Source, t.Section = &source{lab: lab, latest: latest, tables: tables}, labview.NewSection(lab)
 	}
 	return t
-}
-
-// banner says what the run is doing.
-type banner struct{ latest *atomic.Pointer[update] }
-
-// Render implements [webui.Section].
-func (b banner) Render(context.Context, *observe.Sample) (template.HTML, error) {
-	u := b.latest.Load()
-	text := `<p id="run" class="lab-run"><b>` + template.HTMLEscapeString(u.Note) + `</b> <span>` + template.HTMLEscapeString(u.Step) + `</span></p>`
-	return template.HTML(text), nil //nolint:gosec // escaped here
 }
