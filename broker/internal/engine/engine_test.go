@@ -17,7 +17,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
-	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
