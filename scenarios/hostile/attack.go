@@ -163,7 +163,7 @@ func (f *field) suffer(ctx context.Context, a attack) {
 
 // ending is called before an attack; what it returns waits until each connection of the attack has ended, for its reason if the broker
 // tells that.
-func (f *field) ending(ctx context.Context, a *attack) (wait func()) {
+func (f *field) ending(ctx context.Context, a *attack) func() {
 	GinkgoHelper()
 	if !stage.Has(stage.Metrics) {
 		return func() {

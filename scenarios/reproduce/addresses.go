@@ -149,11 +149,11 @@ func rangeOf(host string) (p netip.Prefix, note string) {
 	case host == "*":
 		return p, ""
 	case acl.IsCIDR(host):
-		cidr, err := acl.ParseCIDR(host)
+		hosts, err := acl.ParseCIDR(host)
 		if err != nil {
 			return p, fmt.Sprintf("host %q matches no client: %v", host, err)
 		}
-		return cidr.Masked(), ""
+		return hosts.Masked(), ""
 	}
 	a, err := netip.ParseAddr(host)
 	if err != nil {
