@@ -6,11 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -302,10 +302,9 @@ func quote(s string) string {
 
 // handOver gives keys and properties to the person who called sudo: clients on the machine are theirs.
 func (h home) handOver() error {
-	uid, errU := strconv.Atoi(os.Getenv("SUDO_UID"))
-	gid, errG := strconv.Atoi(os.Getenv("SUDO_GID"))
-	if errU != nil || errG != nil {
-		return nil //nolint:nilerr // nobody called sudo
+	uid, gid, sudo := outfile.SudoUser()
+	if !sudo {
+		return nil
 	}
 	for _, part := range []string{"tls", "properties"} {
 		err := filepath.WalkDir(h.path(part), func(path string, _ os.DirEntry, err error) error {

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
 // ErrNoRelease is in the error of [Fetch] for a version that no repository has that Maven asks.
@@ -95,7 +97,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	if err != nil {
 		return err
 	}
-	err = who.makeFolder(dir)
+	err = outfile.MkdirAll(dir)
 	if err != nil {
 		return err
 	}
@@ -246,10 +248,9 @@ type owner struct {
 // caller is who called sudo.
 func caller() (owner, error) {
 	none := owner{uid: -1}
-	uid, errU := strconv.Atoi(os.Getenv("SUDO_UID"))
-	gid, errG := strconv.Atoi(os.Getenv("SUDO_GID"))
-	if os.Geteuid() != 0 || errU != nil || errG != nil || uid == 0 {
-		return none, nil //nolint:nilerr // nobody called sudo
+	uid, gid, sudo := outfile.SudoUser()
+	if !sudo {
+		return none, nil
 	}
 	u, err := user.LookupId(strconv.Itoa(uid))
 	if err != nil {
@@ -264,26 +265,6 @@ func (o owner) give(file string) error {
 		return nil
 	}
 	return os.Lchown(file, o.uid, o.gid)
-}
-
-// makeFolder makes a folder and those above it that are missing, and gives them away.
-func (o owner) makeFolder(dir string) error {
-	var missing []string
-	for at := dir; ; at = filepath.Dir(at) {
-		if _, err := os.Stat(at); err == nil || at == filepath.Dir(at) {
-			break
-		}
-		missing = append(missing, at)
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // jars that everybody may have
-		return err
-	}
-	for _, m := range missing {
-		if err := o.give(m); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // become makes cmd run as o.

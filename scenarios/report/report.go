@@ -296,7 +296,7 @@ const (
 // Reset makes folder if it is missing, and removes an earlier report from it. A run that ends without a report then leaves
 // none that could be taken for its own. It fails if folder is not writable.
 func Reset(folder string) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
+	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)
 	}
 	for _, name := range []string{JSONFile, JUnitFile, HTMLFile} {
@@ -321,7 +321,7 @@ func discard(path string) error {
 
 // Write makes the three files in folder, which is made if it is missing.
 func (r *Report) Write(folder string) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
+	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)
 	}
 	text, err := json.MarshalIndent(r, "", "  ")

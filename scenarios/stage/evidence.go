@@ -80,7 +80,7 @@ func folderName(text, lab string) string {
 
 // save writes all that can be had into folder. What cannot be had is written down there, and returned if that is impossible.
 func (s *Stage) save(folder string) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // a report is for everyone to read
+	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the evidence directory: %w", err)
 	}
 	var missing []error

@@ -17,13 +17,15 @@ import (
 )
 
 // Write writes content to path, following symbolic links. A regular file is replaced whole or not at all, and keeps its mode and,
-// where permitted, its owner. A new file gets perm without the umask. A stream (see [IsStream]) is written to.
+// where permitted, its owner. A new file gets perm without the umask, and under sudo belongs to the user who ran sudo.
+// A stream (see [IsStream]) is written to.
 // If path is a link, it must belong to root, the effective user or the user who ran sudo.
 func Write(path string, content []byte, perm fs.FileMode) error {
 	return write(path, content, perm, true)
 }
 
 // Replace is [Write] for a file that another process may have open. It fails where Write would overwrite the file in place.
+// That process may be another user's, so the sudo user gets a new file only in a directory of their own.
 func Replace(path string, content []byte, perm fs.FileMode) error {
 	return write(path, content, perm, false)
 }
@@ -40,7 +42,8 @@ func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 	if descriptor >= 0 || old != nil && !old.Mode().IsRegular() {
 		return writeStream(path, descriptor, content)
 	}
-	err = replace(target, content, perm, old)
+	toUser := old == nil && mayGive(path) && (inPlace || inOwnDirectory(target))
+	err = replace(target, content, perm, old, toUser)
 	// The directory is read-only, the file is a mount point as in a container, or the temporary name is too long.
 	for _, cannotRename := range []error{fs.ErrPermission, syscall.EROFS, syscall.EBUSY, syscall.ENAMETOOLONG} {
 		if !errors.Is(err, cannotRename) {
@@ -49,7 +52,7 @@ func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 		if old != nil && !inPlace {
 			return fmt.Errorf("the file may be in use and cannot be replaced atomically (%w): choose another name", cannotRename)
 		}
-		return overwrite(target, content, perm)
+		return overwrite(target, content, perm, toUser)
 	}
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		cause.Path = path // not the temporary file
@@ -105,7 +108,7 @@ func checkLinkOwner(link string) error {
 	return nil
 }
 
-func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
+func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo, toUser bool) error {
 	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
 	if err != nil {
 		return err
@@ -116,6 +119,9 @@ func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) err
 			_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may give a file away
 		}
 	}
+	if toUser {
+		give(f.File)
+	}
 	if _, err = f.Write(content); err != nil {
 		return err
 	}
@@ -123,12 +129,19 @@ func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) err
 }
 
 // overwrite writes a file in place. It first extends the file, so that a full disk leaves the old content.
-func overwrite(path string, content []byte, perm fs.FileMode) (err error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW, perm)
+func overwrite(path string, content []byte, perm fs.FileMode, toUser bool) (err error) {
+	flags := os.O_WRONLY | os.O_CREATE | syscall.O_NOFOLLOW
+	if toUser {
+		flags |= os.O_EXCL
+	}
+	f, err := os.OpenFile(path, flags, perm)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	if toUser {
+		give(f)
+	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
