@@ -74,6 +74,9 @@ func parseTolerance(text string) (figure string, percent float64, _ error) {
 	if name, rest, named := strings.Cut(value, "="); named {
 		figure, value = strings.TrimSpace(name), strings.TrimSpace(rest)
 		if !slices.Contains(connbench.FigureNames(), figure) {
+			if hasMetric(totals(), figure) {
+				return "", 0, fmt.Errorf("%s is not compared with a baseline: check it with --assert", figure)
+			}
 			return "", 0, condition.Unknown("figure", figure, connbench.FigureNames())
 		}
 		if value == "off" {

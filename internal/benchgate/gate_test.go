@@ -123,6 +123,14 @@ func TestAssertionsPassOnlyOnWhatWasMeasured(t *testing.T) {
 		{"kernel.overflows>0", nil, unmeasured},
 		{"kernel.overflows=0", func(r *connbench.Result) { stuck(r); r.Totals.OwnNetwork = true }, failed},
 		{"kernel.served.max<100", stuck, unmeasured},
+		{"response.p99<10s", complete, passed},
+		{"response.p99<1us", complete, failed},
+		{"response.p99<10s", nil, unmeasured},
+		{"response.p99<1us", nil, failed},
+		{"sasl.p99<10s", complete, unmeasured},
+		{"bytes.storm<1GiB", func(r *connbench.Result) { r.Steps[0].StormBytes, r.Steps[1].StormBytes = new(9.0), nil }, unmeasured},
+		{"unconnected=0", complete, passed},
+		{"unconnected=0", nil, failed},
 		{"denied=0", stuck, unmeasured},
 		{"request.p99<1s", stuck, unmeasured},
 		{"connected>1", ended(connbench.EndInterrupted), unmeasured},
@@ -131,6 +139,15 @@ func TestAssertionsPassOnlyOnWhatWasMeasured(t *testing.T) {
 	} {
 		if got := check(t, &Options{Assertions: []string{c.assertion}}, run(t, c.run)).Checks[0]; got.Outcome != c.want {
 			t.Errorf("%s = %+v, want %s", c.assertion, got, c.want)
+		}
+	}
+}
+
+func TestEveryFigureOfABaselineCanBeAsserted(t *testing.T) {
+	for _, name := range connbench.FigureNames() {
+		unit := map[string]string{"microseconds": "s", "bytes": "B"}[connbench.FigureUnit(name)]
+		if _, err := New(&Options{Assertions: []string{name + "<1" + unit}}); err != nil {
+			t.Error(err)
 		}
 	}
 }
@@ -229,11 +246,11 @@ func TestABaselineWithOtherTLSParametersIsNotComparable(t *testing.T) {
 func TestAllMistakesInTheOptionsAreRefusedTogether(t *testing.T) {
 	_, err := New(&Options{
 		Assertions: []string{"rat>1", "limit=max.ssl.connection"}, Baseline: save(t, run(t, ended(connbench.EndInterrupted))),
-		Tolerances: []string{"25", "NaN%", "-1%", "off", "respons.p99=5%"}, AllowChanges: []string{"limit"},
+		Tolerances: []string{"25", "NaN%", "-1%", "off", "respons.p99=5%", "waiting=5%"}, AllowChanges: []string{"limit"},
 	})
 	for _, want := range []string{
 		"did you mean rate?", "did you mean max.ssl.connections?", "cannot be a baseline: the run was interrupted", `"25": want a percentage`,
-		`"NaN%"`, `"-1%"`, `"off"`, "did you mean response.p99?", "did you mean limits?",
+		`"NaN%"`, `"-1%"`, `"off"`, "did you mean response.p99?", "did you mean limits?", "waiting is not compared",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("New() = %v, want an error with %q", err, want)

@@ -16,8 +16,24 @@ const (
 	notRecorded = "the run does not record it (older releases did not); run the benchmark again"
 )
 
-// metrics are the shared ones, and the benchmark's own.
+// metrics are the totals, and every other figure that a baseline compares.
 func metrics() []condition.Metric {
+	all := totals()
+	units := map[string]condition.Unit{"microseconds": condition.Duration, "bytes": condition.Bytes, "perSecond": condition.PerSecond}
+	for _, name := range connbench.FigureNames() {
+		if !hasMetric(all, name) {
+			all = append(all, condition.Metric{Name: name, Unit: units[connbench.FigureUnit(name)]})
+		}
+	}
+	return all
+}
+
+func hasMetric(all []condition.Metric, name string) bool {
+	return slices.ContainsFunc(all, func(m condition.Metric) bool { return m.Name == name })
+}
+
+// totals are the metrics of a whole run: the shared ones, and the benchmark's own.
+func totals() []condition.Metric {
 	return append(condition.Metrics(),
 		condition.Metric{Name: "rate", Unit: condition.PerSecond},
 		condition.Metric{Name: "limit", Names: []string{
@@ -55,10 +71,39 @@ func observe(r *connbench.Result, m *condition.Metric) condition.Observation {
 		return rate(r)
 	case "broker.rss":
 		return resident(r)
-	case "kernel.overflows":
+	case "kernel.overflows", "overflows":
 		return overflows(r)
 	}
+	if !hasMetric(totals(), m.Name) {
+		return highestStep(r, m)
+	}
 	return counter(r.Totals, m.Name)
+}
+
+// highestStep is the highest value of a figure of the steps. It is a lower bound if a step lacks the figure, or has a latency that
+// leaves out clients without a response.
+func highestStep(r *connbench.Result, m *condition.Metric) condition.Observation {
+	var values []float64
+	for _, f := range connbench.NewComparison([]connbench.Named{{Result: r}}).Figures {
+		if f.Name == m.Name {
+			values = append(values, *f.Values[0])
+		}
+	}
+	if len(values) == 0 {
+		return condition.Unavailable("no step has this figure")
+	}
+	highest := slices.Max(values)
+	if m.Unit == condition.Duration {
+		highest /= 1e6
+	}
+	percentile := strings.HasSuffix(m.Name, ".p50") || strings.HasSuffix(m.Name, ".p99")
+	switch {
+	case percentile && slices.ContainsFunc(r.Steps, func(s connbench.Step) bool { return s.Failed > 0 }):
+		return condition.AtLeast(highest, "the highest step, without the clients that did not connect")
+	case len(values) < len(r.Steps):
+		return condition.AtLeast(highest, fmt.Sprintf("only %d of %d steps have this figure", len(values), len(r.Steps)))
+	}
+	return condition.Exactly(highest, "the highest step")
 }
 
 func connected(r *connbench.Result) int {

@@ -99,6 +99,16 @@ func FigureNames() []string {
 	return names
 }
 
+// FigureUnit is the [ComparedFigure.Unit] of one of [FigureNames], and "" for another name.
+func FigureUnit(name string) string {
+	for _, f := range figures() {
+		if f.name == name {
+			return f.unit
+		}
+	}
+	return ""
+}
+
 // at is the figure in the step that asked for want connections, or for want 0 in the whole run; nil where it is not known.
 func (f *figure) at(r *Result, want int) *float64 {
 	v := math.NaN()

@@ -74,7 +74,8 @@ clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/be
 --compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
 waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
-kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or .max. See docs/ci.md.
+kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or .max. Every other figure of --tolerance, such
+as response.p99 or broker.cpu, stands for its highest step. See docs/ci.md.
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
