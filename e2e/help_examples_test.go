@@ -53,12 +53,15 @@ func TestTheExamplesOfHelpWork(t *testing.T) {
 			return
 		}
 		help := mustRun(t, "", path(t), append(command[1:], "--help")...)
-		if examples := section(help, "Examples"); examples != "" {
+		commands := section(help, "Available Commands")
+		if len(command) == 1 { // its commands are in groups, and its examples have a test of their own
+			_, commands, _ = strings.Cut(help, section(help, "Examples"))
+		} else if examples := section(help, "Examples"); examples != "" {
 			pasted++
 			examples = needsLab.ReplaceAllString(examples, "")
 			pasteExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.address("PLAINTEXT")))
 		}
-		for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z-]+) `).FindAllStringSubmatch(section(help, "Available Commands"), -1) {
+		for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z][a-z-]*) `).FindAllStringSubmatch(commands, -1) {
 			if m[1] != "help" && m[1] != "completion" {
 				paste(append(slices.Clip(command), m[1]))
 			}
@@ -68,6 +71,20 @@ func TestTheExamplesOfHelpWork(t *testing.T) {
 	if pasted < 15 {
 		t.Errorf("only %d commands have examples", pasted)
 	}
+}
+
+func TestTheThreeJobsOfRootHelpWorkAndTheirFilesBelongToTheSudoUser(t *testing.T) {
+	kit.Long(t, "it runs a spec, a benchmark and a check")
+	needRoot(t)
+	bin := t.TempDir()
+	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+		t.Fatal(err)
+	}
+	const sudo = `sudo() { SUDO_UID=1234 SUDO_GID=1234 "$@" --report "out/$2"; }` + "\n"
+	const owners = `
+		test -f out/run/report.html -a -f out/bench -a -f out/check/junit.xml
+		test -z "$(find out ! -uid 1234)"`
+	pasteExamples(t, bin, "brokerlab", sudo+section(mustRun(t, "", path(t), "--help"), "Examples")+owners)
 }
 
 // section is a part of what --help prints.

@@ -279,3 +279,22 @@ func TestVersionsFrom37OnAreSupported(t *testing.T) {
 		}
 	}
 }
+
+func TestAMinorReleaseMeansItsNewestPatchHereOrElseTheNewestKnown(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv(Variable, dir)
+	for _, version := range []string{"3.9.0", "3.9.1", "3.9.7-rc1", "4.10.3"} {
+		libs := filepath.Join(dir, version, "libs")
+		if err := errors.Join(os.MkdirAll(libs, 0o700), os.WriteFile(filepath.Join(libs, "kafka_2.13-"+version+".jar"), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for text, want := range map[string]string{"3.9": "3.9.1", "3.9.0": "3.9.0", "4.1": "4.1.2", "4.10": "4.10.3", "4.11": "4.11.0", "3.6": "", "4": "", "4.": ""} {
+		if got, err := ParseVersion(text); (err != nil) != (want == "") || err == nil && got != want {
+			t.Errorf("ParseVersion(%q) = %q, %v, want %q", text, got, err, want)
+		}
+	}
+	if h, err := Fetch(t.Context(), dir, "3.9", nil); err != nil || h.Version != "3.9.1" {
+		t.Errorf("Fetch(3.9) = %v, %v, want the 3.9.1 that is present", h, err)
+	}
+}

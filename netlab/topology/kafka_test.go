@@ -46,7 +46,7 @@ func TestAHomeIsRelativeToTheLabFileAndHasItsVersion(t *testing.T) {
 
 func TestWhatIsWrongWithAKafkaNodeIsToldAtItsPlace(t *testing.T) {
 	for _, c := range []struct{ nodes, want string }{
-		{"{k: {kind: kafka, version: 4.x}}", `lab.yaml:2:26: invalid Kafka version "4.x" (example: 4.4.0)`},
+		{"{k: {kind: kafka, version: 4.x}}", `lab.yaml:2:26: invalid Kafka version "4.x" (examples: 3.9, 4.4.0)`},
 		{"{k: {kind: kafka, version: 3.6.2}}", "lab.yaml:2:26: version 3.6.2 is too old: brokerlab runs Kafka 3.7.0 or later"},
 		{"{k: {kind: kafka, home: /nowhere}}", "lab.yaml:2:26: not a Kafka release: open /nowhere/libs"},
 		{"{k: {kind: kafka, version: 4.3.0, home: /nowhere}}", "lab.yaml:2:42: home and version are both set"},

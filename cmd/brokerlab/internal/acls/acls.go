@@ -15,7 +15,7 @@ func aclsCommands() []func(cli.Env) *cobra.Command {
 // New is kafka-acls.sh under brokerlab's name, and the parent of what Kafka has no tool for.
 func New(env cli.Env) *cobra.Command {
 	c := kafkatools.NewACLsScript(env)
-	c.Use = "acls"
+	c.Use, c.Short = "acls", "Explain, lint, compare and convert ACLs, or change them as kafka-acls.sh does"
 	c.Example = cli.UnderOurName(c.Example)
 	c.SuggestionsMinimumDistance = 2
 	c.Args = func(c *cobra.Command, args []string) error {

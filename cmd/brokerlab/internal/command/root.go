@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -72,18 +73,39 @@ func newRoot(env cli.Env, name string) *cobra.Command {
 		Long: `Test and inspect Kafka connections, connection limits and ACLs.
 
 brokerlab builds network labs on one Linux machine, runs its own broker or Apache Kafka in them, and connects thousands of
-clients. It checks what a broker reports against the kernel's own counts. To get started, see brokerlab lab --help.
+clients. It checks what a broker reports against the kernel's own counts. It has three jobs: run test suites, benchmark
+connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka.
 
-Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a command's help says otherwise.`,
+Exit status: 0 on success, 1 on failure, 2 if the command line is invalid or the command could not run, unless its help says
+otherwise.`,
 		Version: version(),
-		Example: `  brokerlab connections list --bootstrap-server localhost:9092
-  brokerlab run --list`,
+		Example: rootExample,
 	}
 	for _, add := range commands() {
 		root.AddCommand(add(env))
 	}
+	groupCommands(root)
 	cli.StyleHelp(root)
 	return finish(root, env)
+}
+
+// groupCommands sorts the commands of root into the sections of its help, the three jobs first.
+func groupCommands(root *cobra.Command) {
+	for _, group := range [][]string{
+		{"Run test suites and scenarios", "run"},
+		{"Benchmark connection limits", "bench", "fleet"},
+		{"Reproduce and check ACLs", "acls", "check"},
+		{"Inspect a running cluster", "clients", "cluster", "connections", "kernel", "limits", "ui"},
+		{"Change a running cluster", "configs", "features"},
+		{"Build labs and run brokers", "broker", "doctor", "engine", "kafka", "lab"},
+	} {
+		root.AddGroup(&cobra.Group{ID: group[0], Title: group[0] + ":"})
+		for _, c := range root.Commands() {
+			if slices.Contains(group[1:], c.Name()) {
+				c.GroupID = group[0]
+			}
+		}
+	}
 }
 
 func finish(c *cobra.Command, env cli.Env) *cobra.Command {

@@ -13,6 +13,16 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
+// rootExample shows each of the three jobs.
+const rootExample = `  # Run the specs of a suite; run --list shows all
+  sudo brokerlab run acl --focus '256 addresses'
+  # Open connections until a limit stops them
+  sudo brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
+  # Build a lab from a cluster's ACLs, and test them over real connections
+  brokerlab lab init --example acls
+  brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml
+  sudo brokerlab check lab.yaml`
+
 // cannotRun reports whether err says that a command lacks root or its lab.
 func cannotRun(err error) bool {
 	return errors.Is(err, netlab.ErrPrivileges) || errors.Is(err, netlab.ErrNoLab)

@@ -10,6 +10,11 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
+// rootExample has only commands that work without Linux.
+const rootExample = `  # The three jobs need Linux; brokerlab run --help says how to get it. These work here:
+  brokerlab limits show --bootstrap-server localhost:9092
+  brokerlab acls lint --bootstrap-server localhost:9092`
+
 // cannotRun is false, because there are no labs here.
 func cannotRun(error) bool { return false }
 

@@ -1,0 +1,128 @@
+package command
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+)
+
+// ownCommands returns the commands that help shows, without Kafka's scripts, which keep Kafka's flags.
+func ownCommands(c *cobra.Command) []*cobra.Command {
+	var all []*cobra.Command
+	if _, script := scripts()["kafka-"+c.Name()+".sh"]; !script {
+		all = append(all, c)
+	}
+	for _, sub := range c.Commands() {
+		if !sub.Hidden {
+			all = append(all, ownCommands(sub)...)
+		}
+	}
+	return all
+}
+
+func TestEachInputHasOneSpelling(t *testing.T) {
+	t.Parallel()
+	// A flag that has one of these names, or whose help matches, must be called name and have such help.
+	rules := []struct{ name, otherNames, usage string }{
+		{"set", `config|overrides?|property`, "`(?i:key=value)`"},
+		{"properties", `config|server-properties|(broker|server)-config`, "`(?i:file)`.*server.properties"},
+		{"kafka-version", `version|release|kafka-release`, "`VERSION`.*such as 3.9 or 3.9.1"},
+		{"target", `product`, "`PRODUCT`.*: brokerlab, kafka or kafka:VERSION"},
+		{"report", `report-.*|html.*|page`, "^write .*(report|HTML).* to .*`(FILE|DIR)`"},
+		{"acls", `.*-acls|acls?-file`, "ACLs from `FILE`|`file` of .*ACLs"},
+	}
+	seen := map[string]int{}
+	for _, c := range ownCommands(newRoot(cli.Env{}, "brokerlab")) {
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			for _, rule := range rules {
+				named, described := f.Name == rule.name, regexp.MustCompile(rule.usage).MatchString(f.Usage)
+				switch {
+				case f.Hidden:
+				case named && described:
+					seen[rule.name]++
+				case named:
+					t.Errorf("%s --%s: the help %q does not match %s", c.CommandPath(), f.Name, f.Usage, rule.usage)
+				case described, regexp.MustCompile("^(" + rule.otherNames + ")$").MatchString(f.Name):
+					t.Errorf("%s --%s: call it --%s, and keep a released name with cli.Alias", c.CommandPath(), f.Name, rule.name)
+				}
+			}
+		})
+		if f := c.Flags().Lookup("acls"); f != nil && f.Hidden && !strings.Contains(c.Use, "FILE") {
+			t.Errorf("%s takes neither --acls nor a FILE", c.CommandPath())
+		}
+	}
+	if len(seen) != len(rules) {
+		t.Errorf("flags by rule = %v, want some for each of %d rules", seen, len(rules))
+	}
+}
+
+func TestHelpUsesNoHiddenSpelling(t *testing.T) {
+	t.Parallel()
+	root := newRoot(cli.Env{}, "brokerlab")
+	check := func(where string, c *cobra.Command, text string) {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			spelling := "--" + f.Name
+			if f.Shorthand != "" {
+				spelling += "|-" + f.Shorthand
+			}
+			if old := regexp.MustCompile(`(^|\s)(` + spelling + `|--target broker)($|[^\w-])`).FindString(text); f.Hidden && old != "" {
+				t.Errorf("the help of %s has the old spelling %q of %s", where, old, c.CommandPath())
+			}
+		})
+	}
+	for _, c := range ownCommands(root) {
+		check(c.CommandPath(), c, c.Use+"\n"+c.Long+"\n"+c.LocalFlags().FlagUsages())
+		for _, m := range regexp.MustCompile(`brokerlab ([^|\n]*)`).FindAllStringSubmatch(strings.ReplaceAll(c.Example, "\\\n", ""), -1) {
+			if used, _, err := root.Find(strings.Fields(m[1])); err == nil {
+				check(c.CommandPath(), used, m[1])
+			}
+		}
+	}
+}
+
+func TestOldSpellingsSetTheCurrentFlag(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ path, flags, name, want string }{
+		{"broker", "-o a=1 --set b=2 --override c=3", "set", "[a=1,b=2,c=3]"},
+		{"broker", "-c f --config f --properties f", "properties", "f"},
+		{"engine", "-o a=1", "set", "[a=1]"},
+		{"bench connections", "--config a=1", "set", "[a=1]"},
+		{"run", "--report a --report-dir b", "report", "b"},
+		{"check", "--report-dir b", "report", "b"},
+		{"lab init", "--from-acls a --acls b", "acls", "[a,b]"},
+		{"lab restart", "--version 4.4", "kafka-version", "4.4"},
+		{"fleet run", "--target a:1", "brokers", "a:1"},
+	} {
+		parsed, err := parseOnly(t, "brokerlab "+c.path, strings.Fields(c.flags)...)
+		if f := parsed.Flag(c.name); err != nil || !f.Changed || f.Value.String() != c.want {
+			t.Errorf("%s %s: --%s = %s, %v, want %s", c.path, c.flags, c.name, f.Value, err, c.want)
+		}
+	}
+	const want = `--properties takes one value, but has "a" and "b"`
+	if _, err := parseOnly(t, "brokerlab broker", "-c", "a", "--properties", "b"); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("broker -c a --properties b = %v, want %s", err, want)
+	}
+}
+
+func TestRootHelpGroupsEveryCommandWithTheJobsFirst(t *testing.T) {
+	t.Parallel()
+	for _, c := range newRoot(cli.Env{}, "brokerlab").Commands() {
+		if c.GroupID == "" && !c.Hidden && c.Name() != "version" {
+			t.Errorf("%s is in no group: add it to groupCommands", c.CommandPath())
+		}
+	}
+	help := run(t, "brokerlab", "--help").out
+	var names []string
+	for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z]+) {2}`).FindAllStringSubmatch(help, 5) {
+		names = append(names, m[1])
+	}
+	if want := []string{"run", "bench", "fleet", "acls", "check"}; !slices.Equal(names, want) {
+		t.Errorf("the first commands = %v, want %v, in\n%s", names, want, help)
+	}
+}
