@@ -88,7 +88,7 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 	}
 	for _, want := range []string{
 		"✗ Topic:orders", "check-wrong.yaml:" + strconv.Itoa(line) + ": User:billing READ on Topic:orders from 10.20.30.1\n  expected deny, seen allow",
-		"decided by 3: ALLOW User:billing READ on Topic:orders from 10.20.30.0/24", "1 NOT as expected",
+		"check-wrong.yaml:58:", "ALLOW User:billing from 10.20.30.0/24: READ on TOPIC orders", "1 NOT as expected",
 	} {
 		if !strings.Contains(r.stdout, want) {
 			t.Errorf("check prints no %q:\n%s", want, r.stdout)

@@ -23,6 +23,8 @@ type Lab struct {
 	OmittedACLs    []ACL  `json:"omittedAcls,omitempty"`    // match no client; not created
 	OmittedACLFile string `json:"omittedAclFile,omitempty"` // the path of a file with more of those
 
+	// ACLPositions has the position of each of ACLs, and then of each of OmittedACLs.
+	ACLPositions []Position `json:"-"`
 	// Notes are what brokerlab check repeats in its reports.
 	Notes []string `json:"-"`
 	// Expect is what brokerlab check asks for, in the order of the file. It changes nothing in what is built.

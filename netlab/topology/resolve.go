@@ -59,6 +59,7 @@ func (f *File) resolve(r *report, folder string) *Lab {
 	lab.ACLs = res.acls("acls", f.ACLs)
 	lab.ACLFile = res.sideFile("acl-file", f.ACLFile)
 	lab.OmittedACLs = res.acls("omitted-acls", f.OmittedACLs)
+	lab.ACLPositions = append(res.positions("acls", len(f.ACLs)), res.positions("omitted-acls", len(f.OmittedACLs))...)
 	lab.OmittedACLFile = res.sideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
 	lab.Expect = res.expect(f, lab)

@@ -71,6 +71,15 @@ func (r *resolver) topics(f *File) []Topic {
 	return all
 }
 
+// positions returns the positions of the n items of a list.
+func (r *resolver) positions(key string, n int) []Position {
+	var all []Position
+	for i := range n {
+		all = append(all, r.position(fmt.Sprintf("%s[%d]", key, i)))
+	}
+	return all
+}
+
 func (r *resolver) acls(key string, given []FileACL) []ACL {
 	var all []ACL
 	for i := range given {

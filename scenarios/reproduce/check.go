@@ -70,6 +70,16 @@ func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress
 	return book.CheckLab(ctx, lab, progress)
 }
 
+// DecidedBy is Rule for people: an ACL has its place instead of its number, as brokerlab acls lint prints it.
+func (r *Result) DecidedBy() string {
+	if p := r.policy; p != nil {
+		if b := p.reason(r.query).Deciding; b != nil && p.number[*b] > 0 {
+			return p.entries[p.number[*b]-1].Text()
+		}
+	}
+	return r.Rule
+}
+
 // CheckLab asks every cell of the file in a lab that is up and was given its rules ([Seed]). progress, unless nil, is told how
 // many cells are done, of how many.
 func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done, of int)) ([]Result, error) {

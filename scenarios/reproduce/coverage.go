@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
 // Coverage says how many of a lab file's ACLs a run exercised. An ACL is exercised when a request that it matches was observed
@@ -35,7 +36,34 @@ type Gap struct {
 	ACL    string  `json:"acl"`
 	Kind   GapKind `json:"kind"`
 	Reason string  `json:"reason"`
+	File   string  `json:"file,omitempty"` // that has the ACL
+	Line   int     `json:"line,omitempty"`
+
+	binding acl.Binding
 }
+
+// Text is the ACL for people: with its place, as brokerlab acls lint prints it.
+func (g Gap) Text() string {
+	e := aclsource.Entry{File: g.File}
+	e.Binding, e.Line = g.binding, g.Line
+	return e.Text()
+}
+
+// locate gives each gap the place of the first entry with its ACL.
+func locate(gaps []Gap, entries []aclsource.Entry) {
+	first := make(map[acl.Binding]*aclsource.Entry, len(entries))
+	for i := range slices.Backward(entries) {
+		first[entries[i].Binding] = &entries[i]
+	}
+	for i := range gaps {
+		if e := first[gaps[i].binding]; e != nil {
+			gaps[i].File, gaps[i].Line = e.File, e.Line
+		}
+	}
+}
+
+// Locate gives the gaps the places of their ACLs in the files that the setup was planned from.
+func (s *Setup) Locate(entries []aclsource.Entry) { locate(s.Gaps, entries) }
 
 // Title is the ACL with its number.
 func (g Gap) Title() string {
@@ -50,7 +78,7 @@ func unobservable(reason string) *Gap { return &Gap{Kind: Unobservable, Reason: 
 
 // of applies a reason to one ACL.
 func (g Gap) of(number int, b acl.Binding) Gap {
-	g.Number, g.ACL = number, short(b)
+	g.Number, g.ACL, g.binding = number, short(b), b
 	return g
 }
 
@@ -93,6 +121,7 @@ func (b *Book) Coverage(results []Result) Coverage {
 	for _, one := range b.omitted {
 		c.NotExercised = append(c.NotExercised, omittedGap(one))
 	}
+	locate(c.NotExercised, b.entries)
 	return c
 }
 

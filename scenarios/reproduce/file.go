@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -37,13 +38,15 @@ func Open(lab *topology.Lab) (*Book, error) {
 		return nil, errors.New("the lab has no broker")
 	}
 	b := &Book{Node: &lab.Nodes[i]}
-	var errRules, errPolicy error
-	b.Rules, errRules = bindings(lab.ACLs, lab.ACLFile)
-	omitted, errOmitted := bindings(lab.OmittedACLs, lab.OmittedACLFile)
-	b.policy, errPolicy = policyOf(lab, b.Node, b.Rules, omitted)
+	rules, errRules := entries(lab.ACLs, lab.ACLPositions, lab.ACLFile)
+	omitted, errOmitted := entries(lab.OmittedACLs, lab.ACLPositions[min(len(lab.ACLs), len(lab.ACLPositions)):], lab.OmittedACLFile)
+	b.Rules = aclsource.Bindings(rules)
+	var errPolicy error
+	b.policy, errPolicy = policyOf(lab, b.Node, b.Rules, aclsource.Bindings(omitted))
 	if err := errors.Join(errRules, errOmitted, errPolicy); err != nil {
 		return nil, err
 	}
+	b.entries = slices.Concat(rules, omitted)
 	var errs []error
 	for i := 0; i < len(lab.Expect) && len(errs) < mostProblems; i++ {
 		e := &lab.Expect[i]
@@ -76,16 +79,17 @@ func policyOf(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Bindin
 	return newPolicy(config, acls, omitted)
 }
 
-// bindings returns the ACLs of a lab file's list, and then those of a file.
-func bindings(listed []topology.ACL, path string) ([]acl.Binding, error) {
-	var all []acl.Binding
-	var errs []error
+// entries returns the ACLs of a lab file's list, with the positions that are known, and then those of a file.
+func entries(listed []topology.ACL, positions []topology.Position, path string) ([]aclsource.Entry, error) {
+	all, errs := make([]aclsource.Entry, len(listed)), make([]error, len(listed))
 	for i := range listed {
-		b, err := binding(&listed[i])
-		all, errs = append(all, b), append(errs, err)
+		all[i].Binding, errs[i] = binding(&listed[i])
+		if i < len(positions) {
+			all[i].File, all[i].Line = positions[i].File, positions[i].Line
+		}
 	}
 	if path != "" {
-		more, err := ReadRules(path)
+		more, err := readEntries(path)
 		all, errs = append(all, more...), append(errs, err)
 	}
 	return all, errors.Join(errs...)

@@ -5,15 +5,17 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// policy is everything that decides access on one broker. It is not modified after newPolicy.
+// policy is everything that decides access on one broker. It is not modified once it is in use.
 type policy struct {
 	acls       []acl.Binding
 	omitted    []acl.Binding       // match no client, and only count for allow.everyone.if.no.acl.found
 	number     map[acl.Binding]int // in acls, from 1; that of the first of equal ACLs
+	entries    []aclsource.Entry   // acls and omitted with their places; only of a lab file
 	super      map[string]struct{}
 	listeners  []principal.Listener
 	authorizer *acl.Authorizer // nil: the broker has none, and allows everything
@@ -114,7 +116,7 @@ func (p *policy) bypassedBy(q acl.Query, obscured string) string {
 	return ""
 }
 
-// short is an ACL in a few words.
+// short is an ACL as JSON and JUnit name it. Text for people has [aclsource.Text].
 func short(b acl.Binding) string {
 	name := resourceText(b.Type, b.Name)
 	if b.Kind == acl.Prefixed {

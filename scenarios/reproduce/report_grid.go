@@ -72,12 +72,12 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 
 func (r *Run) gridACLs(p *policy) []report.GridACL {
 	all := make([]report.GridACL, 0, len(p.acls))
-	for i, b := range p.acls {
-		all = append(all, report.GridACL{Number: i + 1, Text: short(b)})
+	for i := range p.acls {
+		all = append(all, report.GridACL{Number: i + 1, Text: p.entries[i].Text()})
 	}
 	for _, g := range r.Coverage.NotExercised {
 		if g.Number == 0 {
-			all = append(all, report.GridACL{Text: g.Title(), Gap: g.Reason})
+			all = append(all, report.GridACL{Text: "omitted: " + g.Text(), Gap: g.Reason})
 		} else {
 			all[g.Number-1].Gap = g.Reason
 		}

@@ -85,7 +85,7 @@ func (r *Run) failures(all int) []string {
 
 // failure describes a result that is not as expected or could not be checked.
 func (r *Result) failure(labFile string) string {
-	rule := "decided by ACL #" + r.Rule
+	rule := "decided by " + r.DecidedBy()
 	if d := r.gridDecision(); len(d.ACLs) == 0 {
 		rule, _, _ = strings.Cut(d.Why, "\n")
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -226,7 +227,7 @@ func (p *policy) seedRules(ctx context.Context, client *kgo.Client) error {
 		for i, err := range refused {
 			number++
 			if err != nil && len(errs) < mostProblems {
-				errs = append(errs, fmt.Errorf("ACL %d (%s): %w", number, short(rules[i]), err))
+				errs = append(errs, fmt.Errorf("ACL %d (%s): %w", number, aclsource.Text(rules[i]), err))
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
@@ -211,7 +212,7 @@ func (s *search) gap() *Gap {
 	case len(numbers) == 0:
 		return unobservable("found no request that it matches")
 	case len(numbers) == 1:
-		return &Gap{Kind: Overridden, Reason: fmt.Sprintf("always overridden by ACL %d: %s", numbers[0], short(s.acls[numbers[0]-1]))}
+		return &Gap{Kind: Overridden, Reason: fmt.Sprintf("always overridden by ACL %d: %s", numbers[0], aclsource.Text(s.acls[numbers[0]-1]))}
 	}
 	text := strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers[:min(len(numbers), listed)]), "[]"), " ", ", ")
 	if len(numbers) > listed {

@@ -107,11 +107,7 @@ func (r *impactReport) noteInvalidCIDR(entries []aclsource.Entry) {
 		if !acl.IsCIDR(e.Host) || e.HasRange() {
 			continue
 		}
-		text := ruleText(e.Binding)
-		if e.File != "" {
-			text += fmt.Sprintf(" (%s:%d)", textfmt.Shown(e.File), e.Line)
-		}
-		invalid = append(invalid, text)
+		invalid = append(invalid, e.Text())
 	}
 	if len(invalid) > 0 {
 		r.notes = append(r.notes, "ACLs with an invalid CIDR host match nobody, and Kafka 4.4 refuses to create them: "+r.some(invalid, strings.Clone)+".")

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -42,7 +43,7 @@ func queryText(q acl.Query) string {
 func decidedBy(r acl.Reason) string {
 	switch r.Rule {
 	case acl.MatchingRule:
-		return ruleText(*r.Deciding)
+		return aclsource.Text(*r.Deciding)
 	case acl.SuperUser:
 		return "SuperUser: ACLs do not apply"
 	case acl.DefaultAllow:
@@ -139,7 +140,7 @@ func printExplanation(w io.Writer, v kafkaversion.Version, a *aclexplain.Answer,
 		rows = append(rows, textRow{}, textRow{"", "The ACLs for the resource, then the principal's other ACLs for its type, in Kafka's order:"})
 	}
 	for _, c := range a.Candidates {
-		rows = append(rows, textRow{"  ", ruleText(c.Binding)}, textRow{"      ", candidateText(c, a.Reason)})
+		rows = append(rows, textRow{"  ", aclsource.Text(c.Binding)}, textRow{"      ", candidateText(c, a.Reason)})
 	}
 	if a.More > 0 {
 		rows = append(rows, textRow{"  ", "and " + strconv.Itoa(a.More) + " more"})

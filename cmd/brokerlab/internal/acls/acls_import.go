@@ -131,7 +131,7 @@ func lockoutWarnings(present, rules []acl.Binding) []string {
 	onCluster := func(b acl.Binding) bool { return b.Type == acl.Cluster }
 	for _, b := range rules {
 		if onCluster(b) && b.Permission == acl.Deny && (b.Operation == acl.ClusterAction || b.Operation == acl.All) && !slices.Contains(present, b) {
-			return []string{ruleText(b) + ". " + effect}
+			return []string{aclsource.Text(b) + ". " + effect}
 		}
 	}
 	if slices.ContainsFunc(rules, onCluster) && !slices.ContainsFunc(present, onCluster) {
@@ -158,7 +158,7 @@ func (*importOptions) create(ctx context.Context, cl *target.Cluster, rules []ac
 				continue
 			}
 			err := kafkatools.AsJava(refused[i])
-			failures = append(failures, fmt.Errorf("%s: %w", ruleText(b), err))
+			failures = append(failures, fmt.Errorf("%s: %w", aclsource.Text(b), err))
 			done.Refused = append(done.Refused, jsonRefused{aclRowOf(b), err.Error()})
 		}
 	}
@@ -167,7 +167,7 @@ func (*importOptions) create(ctx context.Context, cl *target.Cluster, rules []ac
 
 func (o *importOptions) print(env cli.Env, created []acl.Binding, done *jsonImport) error {
 	for _, b := range created {
-		if err := textfmt.PrintHanging(env.Stdout, "+ ", ruleText(b)); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "+ ", aclsource.Text(b)); err != nil {
 			return err
 		}
 	}

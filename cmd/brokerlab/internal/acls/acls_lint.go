@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -121,7 +120,7 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 			continue
 		}
 		if f.Rule != previous {
-			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])})
+			rows = append(rows, textRow{"", s.Entries[f.Rule].Text()})
 		}
 		previous = f.Rule
 		rows = append(rows, textRow{"    " + textfmt.Pad(string(f.Code), 16), textfmt.Shown(f.Text)})
@@ -131,7 +130,7 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 	}
 	for _, f := range result.Findings {
 		if f.Code.IsRemark() {
-			rows = append(rows, textRow{"", o.placed(s.Entries[f.Rule])}, textRow{"    " + textfmt.Pad("remark", 16), f.Text})
+			rows = append(rows, textRow{"", s.Entries[f.Rule].Text()}, textRow{"    " + textfmt.Pad("remark", 16), f.Text})
 		}
 	}
 	rows = append(rows, textRow{"", fmt.Sprintf("Findings: %d in %s.", result.Count(), textfmt.Plural(len(s.ACLs), "ACL"))})
@@ -144,17 +143,4 @@ func (o *aclsLintOptions) printFindings(w io.Writer, s *aclsource.Setup, result 
 			textRow{"", fmt.Sprintf("Only the first %d of each kind are shown: --all or --format json shows the other %d.", findingsPerKind, omitted)})
 	}
 	return printRows(w, rows)
-}
-
-// placed is an ACL after its place: file:line, only the line if there is one file, and nothing for the ACLs of a cluster.
-func (o *aclsLintOptions) placed(e aclsource.Entry) string {
-	text := ruleText(e.Binding)
-	if e.Line == 0 {
-		return text
-	}
-	text = strconv.Itoa(e.Line) + ": " + text
-	if len(o.files) > 1 {
-		text = textfmt.Shown(e.File) + ":" + text
-	}
-	return text
 }

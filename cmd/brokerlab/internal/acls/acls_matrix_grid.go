@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -67,7 +68,7 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
 	}
 	for i, b := range m.policy.Rules {
 		if m.numbers[b] == i+1 && selects(want, b) {
-			g.ACLs = append(g.ACLs, report.GridACL{Number: i + 1, Text: ruleText(b.AsStored()), Gap: m.gap(b)})
+			g.ACLs = append(g.ACLs, report.GridACL{Number: i + 1, Text: aclsource.Text(b.AsStored()), Gap: m.gap(b)})
 		}
 	}
 	return g

@@ -2,7 +2,6 @@ package acls
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -122,17 +121,4 @@ func aclRowOf(b acl.Binding) kafkatools.ACLRow {
 		ResourceType: b.Type.String(), Name: b.Name, PatternType: b.Kind.String(),
 		Principal: b.Principal, Host: b.Host, Operation: b.Operation.String(), Permission: b.Permission.String(),
 	}
-}
-
-// ruleText is a rule on one line, as people say it.
-func ruleText(b acl.Binding) string {
-	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, patternText(b.Pattern))
-}
-
-func patternText(p acl.Pattern) string {
-	text := p.Type.String() + " " + textfmt.Shown(p.Name)
-	if p.Kind == acl.Prefixed {
-		text += "… (prefixed)"
-	}
-	return text
 }

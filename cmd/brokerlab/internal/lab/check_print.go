@@ -38,7 +38,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	text, most := bufio.NewWriter(w), briefly
 	if o.details {
 		most = math.MaxInt
-		addResults(text, run.Results)
+		addResults(text, run.Results, filepath.Dir(run.File)+"/")
 	}
 	addFailures(text, run, most)
 	if gaps := run.Coverage.NotExercised; len(gaps) > 0 {
@@ -101,7 +101,7 @@ func addGaps(w io.Writer, gaps []reproduce.Gap, most int, rest string) {
 	for _, reason := range reasons[:min(len(reasons), most)] {
 		same := byReason[reason]
 		for _, g := range same[:min(len(same), each)] {
-			hang(w, "  ", g.Title())
+			hang(w, "  ", g.Text())
 			listed++
 		}
 		if len(same) > each {
@@ -128,15 +128,15 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 		}
 		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, textfmt.Shown(r.String()))
 		hang(w, "  ", fmt.Sprintf("expected %s, seen %s: %s", r.Expected, cmp.Or(r.Seen, "nothing"), r.Why))
-		hang(w, "  ", "decided by "+r.Rule)
+		hang(w, "  ", "decided by "+r.DecidedBy())
 	}
 	if failures > most {
 		fmt.Fprintf(w, "\nand %d more failures; --details lists all\n", failures-most)
 	}
 }
 
-// addResults writes a table for each principal and address.
-func addResults(w io.Writer, results []reproduce.Result) {
+// addResults writes a table for each principal and address. To save width, file names leave out dir.
+func addResults(w io.Writer, results []reproduce.Result, dir string) {
 	mark := map[reproduce.Outcome]string{reproduce.Kept: "✓", reproduce.Mismatch: "✗", reproduce.Unproven: "–", reproduce.Failed: "!"}
 	const resourceWidth, operationWidth = 26, 16
 	sorted := make([]*reproduce.Result, len(results))
@@ -157,7 +157,7 @@ func addResults(w io.Writer, results []reproduce.Result) {
 			fmt.Fprintf(w, "\n%s\n", textfmt.Truncate(textfmt.Shown(h), cli.SummaryWidth))
 			fmt.Fprintf(w, "  %-*s %-*s %-8s %-8s %s\n", resourceWidth, "RESOURCE", operationWidth, "OPERATION", "EXPECTED", "SEEN", "DECIDED BY")
 		}
-		rule := r.Rule
+		rule := strings.TrimPrefix(r.DecidedBy(), dir)
 		if r.Outcome == reproduce.Unproven {
 			rule = "unproven: " + r.Why
 		}

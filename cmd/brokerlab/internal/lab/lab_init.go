@@ -229,6 +229,7 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 	if err != nil {
 		return nil, nil, err
 	}
+	setup.Locate(loaded.Entries)
 	p.Set("writing the lab file")
 	files, err := setup.Files(filepath.Base(cmp.Or(o.output, source.Name+".yaml")))
 	return setup, files, err

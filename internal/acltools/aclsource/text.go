@@ -1,0 +1,30 @@
+package aclsource
+
+import (
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// Text is an ACL on one line, as every command prints it. Control characters are escaped.
+func Text(b acl.Binding) string {
+	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, PatternText(b.Pattern))
+}
+
+// PatternText is the resources of an ACL, as in [Text].
+func PatternText(p acl.Pattern) string {
+	text := p.Type.String() + " " + textfmt.Shown(p.Name)
+	if p.Kind == acl.Prefixed {
+		text += "… (prefixed)"
+	}
+	return text
+}
+
+// Text is the ACL after its place, file:line, if it has one.
+func (e *Entry) Text() string {
+	if e.Line == 0 {
+		return Text(e.Binding)
+	}
+	return fmt.Sprintf("%s:%d: %s", textfmt.Shown(e.File), e.Line, Text(e.Binding))
+}
