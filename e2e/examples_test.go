@@ -123,7 +123,7 @@ func needProgram(t *testing.T, name string) {
 // kafkaVersions are the versions of Apache Kafka that an example or a guide names.
 func kafkaVersions(text string) []string {
 	var all []string
-	for _, m := range regexp.MustCompile(`(?:[ {]version: |--version |kafka (?:path|fetch) |--target kafka:)(\d+\.\d+(?:\.\d+)?)`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`(?:[ {]version: |restart .*--(?:kafka-)?version |kafka (?:path|fetch) |--target kafka:)(\d+\.\d+(?:\.\d+)?)`).FindAllStringSubmatch(text, -1) {
 		all = append(all, m[1])
 	}
 	slices.Sort(all)

@@ -109,6 +109,7 @@ func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			setup, book := opened(t, test.properties, test.acls...)
 			c := book.Coverage(asExpected(book))
+			setup.Locate(book.entries)
 			if !slices.Equal(setup.Gaps, c.NotExercised) || c.ACLs != len(test.acls) || c.Exercised+len(c.NotExercised) != c.ACLs {
 				t.Errorf("lab init names %v, but check has %+v", setup.Gaps, c)
 			}
@@ -239,7 +240,7 @@ func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
 		text := string(must(os.ReadFile(filepath.Join(dir, name)))(t))
 		gap := "not exercised: 2: ALLOW Group:developers"
 		if name == report.HTMLFile {
-			gap = `not exercised: 1 of 2</h3></summary><ul><li id="acl-2">#2 ALLOW Group:developers`
+			gap = `not exercised: 1 of 2</h3></summary><ul><li id="acl-2">#2 ` + book.entries[1].File + fmt.Sprintf(":%d: ALLOW Group:developers", book.entries[1].Line)
 		}
 		if !strings.Contains(text, "1 of 2 ACLs exercised") || !strings.Contains(text, gap) {
 			t.Errorf("%s lacks the coverage", name)
