@@ -11,20 +11,26 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("An ACL change", Label("acl"), stage.Needs(stage.Ranges), func() {
+var _ = Describe("An ACL change", Label("acl"), func() {
 	It("applies to the next request on open connections", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
 		inside := []string{"10.1.7.0", "10.1.7.255"}
-		for range 20 {
-			Expect(p.allowed(ctx, read("orders"))).To(BeEmpty())
-			s.Grant(ctx, "allow alice ALL Topic:orders from 10.1.7.0/24")
-			Expect(p.allowed(ctx, read("orders"))).To(Equal(inside))
-			Expect(p.allowed(ctx, write("orders"))).To(Equal(inside))
-			s.Grant(ctx, "deny alice READ Topic:orders from 10.1.7.255")
-			Expect(p.allowed(ctx, read("orders"))).To(Equal([]string{"10.1.7.0"}))
-			s.RevokeAll(ctx)
+		change := func(allow ...string) {
+			for range 20 {
+				Expect(p.allowed(ctx, read("orders"))).To(BeEmpty(), "%v", allow)
+				s.Grant(ctx, allow...)
+				Expect(p.allowed(ctx, read("orders"))).To(Equal(inside), "%v", allow)
+				Expect(p.allowed(ctx, write("orders"))).To(Equal(inside), "%v", allow)
+				s.Grant(ctx, "deny alice READ Topic:orders from 10.1.7.255")
+				Expect(p.allowed(ctx, read("orders"))).To(Equal([]string{"10.1.7.0"}), "%v", allow)
+				s.RevokeAll(ctx)
+			}
+		}
+		change("allow alice ALL Topic:orders from 10.1.7.0", "allow alice ALL Topic:orders from 10.1.7.255")
+		if stage.Checks("changes of CIDR ACLs", stage.Ranges) {
+			change("allow alice ALL Topic:orders from 10.1.7.0/24")
 		}
 		stage.AllUp(p.fleet)
 		Expect(s.Connections(ctx)).To(HaveLen(3), "no connection was closed")
@@ -33,7 +39,7 @@ var _ = Describe("An ACL change", Label("acl"), stage.Needs(stage.Ranges), func(
 	It("applies to the next fetch of an existing fetch session", stage.Needs(stage.FetchSessions), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
+		const rule = "allow alice READ Topic:orders from 10.1.7.1"
 		s.Grant(ctx, rule)
 		p := from(ctx, s, net4, "alice", "10.1.7.1")
 		first := fetch("orders", 0)
@@ -54,7 +60,7 @@ var _ = Describe("An ACL change", Label("acl"), stage.Needs(stage.Ranges), func(
 	It("keeps the connection of a waiting fetch open, and denies the next fetch", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		const rule = "allow alice READ Topic:orders from 10.1.7.0/24"
+		const rule = "allow alice READ Topic:orders from 10.1.7.1"
 		s.Grant(ctx, rule, "allow bob WRITE Topic:orders")
 		p, producer := from(ctx, s, net4, "alice", "10.1.7.1"), from(ctx, s, net4, "bob", "10.1.9.1")
 		answer := make(chan error, 1)

@@ -4,4 +4,7 @@
 // Importing the package registers its specs; `brokerlab run acl` and `go test` run them. A spec creates ACLs, sends requests
 // that need a permission, and compares the broker's decisions with the expected ones. honesty.go checks that the suite
 // detects a broker that decides wrongly.
+//
+// A spec uses exact hosts, so that it runs on Kafka before 4.4, unless CIDR ranges are its subject. requests.go checks that
+// both kinds of host apply to each kind of request.
 package acl

@@ -31,14 +31,14 @@ var _ = Describe("This suite", Label("acl"), func() {
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
-	It("detects a broker that denies every request, one that ignores addresses, and a wrong expectation", stage.Needs(stage.Ranges), func(ctx SpecContext) {
+	It("detects a broker that denies every request, one that ignores addresses, and a wrong expectation", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, q := range everyQuestion() {
 			Expect(wrongly(ctx, p, q, "10.1.7.0")).NotTo(BeEmpty(), "%T", q.request)
 		}
-		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice WRITE Topic:orders")
+		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0", "allow alice WRITE Topic:orders")
 		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
 			Expect(wrongly(ctx, p, read("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
 		}

@@ -25,7 +25,7 @@ func listing() question {
 	return question{protocol.NewPtrListClientConnectionsRequest(), answerOf(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode })}
 }
 
-var _ = Describe("Listing connections", Label("acl"), stage.Needs(stage.Ranges), func() {
+var _ = Describe("Listing connections", Label("acl"), func() {
 	It("needs DESCRIBE on the cluster from the client's address; others get CLUSTER_AUTHORIZATION_FAILED (31) and an empty list", stage.Needs(stage.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
@@ -39,10 +39,10 @@ var _ = Describe("Listing connections", Label("acl"), stage.Needs(stage.Ranges),
 		}{
 			{"nothing", nil, nil},
 			{"DESCRIBE", []string{"allow alice DESCRIBE Cluster"}, both},
-			{"DESCRIBE for a range", []string{"allow alice DESCRIBE Cluster from 10.1.7.0/24"}, []string{"10.1.7.0"}},
-			{"ALTER implies it", []string{"allow alice ALTER Cluster from 10.1.8.0/24"}, []string{"10.1.8.0"}},
+			{"DESCRIBE for one host", []string{"allow alice DESCRIBE Cluster from 10.1.7.0"}, []string{"10.1.7.0"}},
+			{"ALTER implies it", []string{"allow alice ALTER Cluster from 10.1.8.0"}, []string{"10.1.8.0"}},
 			{"ALL", []string{"allow alice ALL Cluster"}, both},
-			{"DENY DESCRIBE overrides ALTER", []string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0/24"}, []string{"10.1.8.0"}},
+			{"DENY DESCRIBE overrides ALTER", []string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0"}, []string{"10.1.8.0"}},
 			{"DENY ALTER leaves DESCRIBE", []string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"}, both},
 			{"CREATE does not imply it", []string{"allow alice CREATE Cluster"}, nil},
 			{"DESCRIBE for another principal", []string{"allow bob DESCRIBE Cluster"}, nil},
@@ -69,7 +69,7 @@ var _ = Describe("Listing connections", Label("acl"), stage.Needs(stage.Ranges),
 	It("is allowed for a super user from any address despite DENY ACLs, like every other request", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin; "+stage.Anonymous), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		s.Grant(ctx, "deny * ALL Topic:* from 0.0.0.0/0", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",
+		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",
 			"allow alice ALL Topic:orders")
 		admin, alice := from(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0"), from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, q := range everyQuestion() {

@@ -12,8 +12,23 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("CreateAcls", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("accepts or refuses each ACL separately, with Kafka's error messages", func(ctx SpecContext) {
+var _ = Describe("CreateAcls", Label("acl"), func() {
+	It("accepts or refuses each ACL separately, and stores any host without a slash as it is written", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Authorizer())
+		cluster := stage.Rule("allow alice DESCRIBE Cluster")
+		cluster.Name = "cluster"
+		good := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
+		results := s.Create(ctx, append([]acl.Binding{cluster}, hosts(good...)...)...)
+		Expect(results[0]).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
+		Expect(results[1:]).To(HaveEach(stage.Refusal{}))
+		Expect(s.Create(ctx, hosts(good[0], good[0])...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+		for _, host := range good {
+			Expect(find(ctx, s, host)).To(Equal([]string{host}))
+		}
+		Expect(find(ctx, s, "*")).To(BeEmpty(), "the refused ACL is not stored")
+	}, SpecTimeout(stage.Within(time.Minute)))
+
+	It("accepts or refuses each CIDR notation, with Kafka's error messages", stage.Needs(stage.Ranges), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		refusals := map[string]string{
 			"0010.0.0.0/8": "Could not parse [0010.0.0.0/8]", "10.0.0.0/33": "Value [33] not in range [0,32]", "10.0.0.0/-1": "Could not parse [10.0.0.0/-1]",
@@ -32,11 +47,8 @@ var _ = Describe("CreateAcls", Label("acl"), stage.Needs(stage.Ranges), func() {
 		for i, r := range s.Create(ctx, hosts(good...)...) {
 			Expect(r).To(Equal(stage.Refusal{}), good[i])
 		}
-		cluster := stage.Rule("allow alice DESCRIBE Cluster")
-		cluster.Name = "cluster"
-		Expect(s.Create(ctx, cluster)[0]).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
 		nobody := stage.Rule("allow alice READ Topic:orders")
-		nobody.Principal = "alice"
+		nobody.Principal = "alice" // checked here because Kafka 3.7 accepts a principal without a type
 		Expect(s.Create(ctx, nobody)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 
 		By("each spelling of a CIDR range is a separate ACL, found only by that spelling")

@@ -59,25 +59,4 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 		d.check(ctx, "no ACL", v4, read("orders"))
 		asked(len(d.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))
-
-	It("a DENY overrides an ALLOW for producing, consuming, describing and producer IDs", func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
-		s.CreateTopic(ctx, "orders", 1)
-		s.Grant(ctx,
-			"allow alice ALL Topic:orders from 10.1.0.0/16", "deny alice ALL Topic:orders from 10.1.7.0/24",
-			"allow alice ALL Group:g from 10.1.0.0/16", "deny alice ALL Group:g from 10.1.7.0/24",
-			"allow alice ALL TransactionalId:t from 10.1.0.0/16", "deny alice ALL TransactionalId:t from 10.1.7.0/24",
-		)
-		p := from(ctx, s, net4, "alice", "10.1.6.255", "10.1.7.0", "10.1.7.255", "10.1.8.0")
-		may := []string{"10.1.6.255", "10.1.8.0"}
-		var d decisions
-		defer d.attach()
-		d.check(ctx, "Produce", p, write("orders"), may...)
-		d.check(ctx, "Fetch", p, read("orders"), may...)
-		d.check(ctx, "Metadata", p, describe("orders"), may...)
-		d.check(ctx, "JoinGroup", p, join("g"), may...)
-		d.check(ctx, "DescribeGroups", p, describeGroup("g"), may...)
-		d.check(ctx, "InitProducerId", p, idempotent(), may...)
-		d.check(ctx, "InitProducerId of a transactional id", p, transactional("t"), may...)
-	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -8,6 +8,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -66,6 +67,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			want []string
 		}{
 			{"10.1.7.5/32", []string{"10.1.7.5"}},
+			{"10.1.7.05/32", []string{"10.1.7.5"}},
 			{"10.1.7.5/31", []string{"10.1.7.4", "10.1.7.5"}},
 			{"10.1.7.4/30", []string{"10.1.7.4", "10.1.7.5", "10.1.7.6"}},
 			{"10.1.7.5/24", within},
@@ -78,6 +80,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			{"0.0.0.0/0", every4},
 			{"255.255.255.255/00", every4},
 			{"fd00:1::5/128", []string{"fd00:1::5"}},
+			{"FD00:1::5/128", []string{"fd00:1::5"}},
 			{"FD00:0001::5/127", []string{"fd00:1::4", "fd00:1::5"}},
 			{"fd00:1::/120", []string{"fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff"}},
 			{"[fd00:1::9]/064", near6.addresses},
@@ -100,6 +103,20 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			s.Revoke(ctx, "allow alice READ Topic:orders from "+test.host)
 		}
 		asked(len(d.rows), "one per group of connections, which stay open")
+	}, SpecTimeout(stage.Within(time.Minute)))
+
+	It("lets a transactional producer and a consumer group work from its range", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
+		s.CreateTopic(ctx, "orders", 1)
+		s.Grant(ctx, "allow alice WRITE Topic:orders from 10.1.7.0/24", "allow alice WRITE TransactionalId:pay* from 10.1.7.0/24",
+			"allow bob READ Topic:orders from 10.1.0.0/16", "allow bob READ Group:billing from 10.1.8.0/24")
+		producer := s.Client(net4, "10.1.7.9", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
+		Expect(producer.BeginTransaction()).To(Succeed())
+		Expect(producer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
+		Expect(producer.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
+		consumer := s.Client(net4, "10.1.8.9", "SASL_PLAINTEXT", "bob", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
+		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("matches IPv4 clients as IPv4 on both dual-stack and single-family listeners", Label("kafka"), func(ctx SpecContext) {

@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("An exact host", Label("acl"), stage.Needs(stage.Ranges), func() {
-	It("matches only as Java prints it: a compressed IPv6 address never matches, but its /128 does", func(ctx SpecContext) {
+var _ = Describe("An exact host", Label("acl"), func() {
+	It("matches only as Java prints it: a compressed IPv6 address never matches", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		v4 := from(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")
@@ -24,13 +24,10 @@ var _ = Describe("An exact host", Label("acl"), stage.Needs(stage.Ranges), func(
 		}{
 			{"2001:db8::1", false, v6},
 			{"2001:db8:0:0:0:0:0:1", true, v6},
-			{"2001:db8::1/128", true, v6},
 			{"2001:DB8:0:0:0:0:0:1", false, v6},
 			{"2001:0db8:0:0:0:0:0:1", false, v6},
-			{"2001:DB8::1/128", true, v6},
 			{"10.0.0.5", true, v4},
 			{"10.0.0.05", false, v4},
-			{"10.0.0.05/32", true, v4},
 			{"::ffff:10.0.0.5", false, v4},
 			{"10.0.0.1-10.0.0.100", false, v4},
 			{"10.0.0.*", false, v4},

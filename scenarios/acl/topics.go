@@ -11,11 +11,11 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-var _ = Describe("A missing topic", Label("acl"), stage.Needs(stage.Ranges), func() {
+var _ = Describe("A missing topic", Label("acl"), func() {
 	It("is auto-created or created by CreateTopics only with CREATE from the client's address", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("auto.create.topics.enable=true"), stage.Subnet(net4))
-		s.Grant(ctx, "allow alice DESCRIBE Topic:new* from 10.1.0.0/16", "allow alice CREATE Topic:new* from 10.1.7.0/24",
-			"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from 10.1.8.0/24")
+		s.Grant(ctx, "allow alice DESCRIBE Topic:new*", "allow alice CREATE Topic:new* from 10.1.7.0",
+			"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from 10.1.8.0")
 		alice := from(ctx, s, net4, "alice", "10.1.8.0", "10.1.7.0")
 		bob := from(ctx, s, net4, "bob", "10.1.7.0", "10.1.8.0")
 		exists := func(topic string) int16 {
@@ -46,7 +46,7 @@ var _ = Describe("A missing topic", Label("acl"), stage.Needs(stage.Ranges), fun
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "there", 1)
 		s.CreateTopic(ctx, "mine", 1)
-		s.Grant(ctx, "allow alice DESCRIBE Topic:mine from 10.1.7.0/24", "allow alice DESCRIBE Topic:gone from 10.1.7.0/24")
+		s.Grant(ctx, "allow alice DESCRIBE Topic:mine from 10.1.7.0", "allow alice DESCRIBE Topic:gone from 10.1.7.0")
 		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, q := range []question{describe("there"), describe("missing"), write("there"), write("missing"), read("there"), read("missing")} {
 			Expect(p.codes(ctx, q)).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))

@@ -1,0 +1,58 @@
+package acl
+
+import (
+	"reflect"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("For topics, groups, transactional IDs and the cluster", Label("acl"), func() {
+	It("an ALLOW admits only its exact hosts, and a DENY for them overrides an ALLOW for all hosts", func(ctx SpecContext) {
+		checkRequests(ctx, "*", []string{"10.1.7.0", "10.1.7.255"})
+	}, SpecTimeout(stage.Within(time.Minute)))
+
+	It("an ALLOW admits only its CIDR range, and a DENY for it overrides an ALLOW for a wider range", stage.Needs(stage.Ranges), func(ctx SpecContext) {
+		checkRequests(ctx, "10.1.0.0/16", []string{"10.1.7.0/24"}, member("g", "orders"))
+	}, SpecTimeout(stage.Within(time.Minute)))
+})
+
+// checkRequests sends each kind of request from four addresses. The ACL host wide must match all of them, and narrow only
+// 10.1.7.0 and 10.1.7.255.
+func checkRequests(ctx SpecContext, wide string, narrow []string, more ...question) {
+	s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin;"+stage.Anonymous), stage.Subnet(net4))
+	s.CreateTopic(ctx, "orders", 1)
+	inside, outside := []string{"10.1.7.0", "10.1.7.255"}, []string{"10.1.6.255", "10.1.8.0"}
+	alice := from(ctx, s, net4, "alice", append(inside, outside...)...)
+	admin := from(ctx, s, net4, "admin", inside...)
+	grant := func(who string, hosts ...string) {
+		for _, host := range hosts {
+			var rules []string
+			for _, resource := range []string{"Topic:orders", "Topic:new*", "Group:g", "TransactionalId:t*", "Cluster"} {
+				rules = append(rules, who+" ALL "+resource+" from "+host)
+			}
+			s.Grant(ctx, rules...)
+		}
+	}
+	questions := append(everyQuestion(), heartbeat("g"), offsets("g"), metadata("new-1", true))
+	questions = append(questions, more...)
+	var d decisions
+	defer d.attach()
+	check := func(acls string, want []string) {
+		for _, q := range questions {
+			d.check(ctx, acls+", "+reflect.TypeOf(q.request).Elem().Name(), alice, q, want...)
+		}
+	}
+	grant("allow alice", narrow...)
+	check("ALLOW", inside)
+	s.RevokeAll(ctx)
+	grant("allow alice", wide)
+	grant("deny *", narrow...)
+	check("DENY inside a wider ALLOW", outside)
+	for _, q := range questions {
+		Expect(admin.allowed(ctx, q)).To(Equal(inside), "a super user's %T", q.request)
+	}
+}
