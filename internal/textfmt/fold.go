@@ -47,3 +47,21 @@ func PrintHanging(w io.Writer, lead, text string) error {
 
 // HelpWidth is how many columns --help and docs/commands.md have.
 const HelpWidth = 100
+
+// Hanging returns lead and text in lines of a table's width, indented by the width of lead. Unlike [textfmt.PrintHanging], it keeps
+// the spaces within a line and splits long words by display width.
+func Hanging(lead, text string) string {
+	var lines strings.Builder
+	for text != "" {
+		line := text
+		if room := TableWidth - len(lead); Width(text) > room {
+			line = strings.TrimSuffix(Truncate(text, room), "…")
+			if space := strings.LastIndexByte(line, ' '); space > len(line)/2 {
+				line = line[:space+1]
+			}
+		}
+		lines.WriteString(lead + strings.TrimRight(line, " ") + "\n")
+		lead, text = strings.Repeat(" ", len(lead)), text[len(line):]
+	}
+	return lines.String()
+}

@@ -2,12 +2,16 @@ package textfmt
 
 import (
 	"fmt"
+	"math/bits"
+	"net/netip"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Unknown is printed for what a broker does not know.
@@ -66,4 +70,62 @@ func Plural(n int, what string) string {
 // PadGap appends spaces to s up to width, and at least one.
 func PadGap(s string, width int) string {
 	return s + strings.Repeat(" ", max(width-Width(s), 1))
+}
+
+// Age prints a duration in two units at most.
+func Age(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Second:
+		return d.Round(time.Millisecond).String()
+	case d < time.Minute:
+		return d.Round(100 * time.Millisecond).String()
+	case d < time.Hour:
+		return d.Round(time.Second).String()
+	case d < day:
+		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
+	}
+	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
+}
+
+// Micros prints a number of microseconds in two units at most.
+func Micros(n int64) string {
+	d := time.Duration(n) * time.Microsecond
+	if d < time.Millisecond {
+		return d.String()
+	}
+	return Age(d)
+}
+
+// Time prints milliseconds since 1970 to the second, as KIP-1329's table does; 0 is not known.
+func Time(millis int64) string {
+	if millis == 0 {
+		return Unknown
+	}
+	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
+}
+
+// Bytes formats a size in binary units, from 1 KiB up with one decimal.
+func Bytes(n uint64) string {
+	if n < humanize.KiByte {
+		return humanize.IBytes(n)
+	}
+	whole := n >> ((bits.Len64(n) - 1) / 10 * 10)
+	return humanize.IBytesN(n, len(strconv.FormatUint(whole, 10))+1)
+}
+
+// ShownName is [textfmt.Shown] for a name that a client chose. It quotes one that would look like no name, or like another name.
+func ShownName(name string) string {
+	if name == Unknown || name != strings.Trim(name, ` "`) {
+		return strconv.Quote(name)
+	}
+	return Shown(name)
+}
+
+// ShortAddress is an address in its shortest notation. Other text is returned as it is.
+func ShortAddress(address string) string {
+	if a, err := netip.ParseAddr(address); err == nil {
+		return a.Unmap().String()
+	}
+	return address
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -114,16 +115,16 @@ func (o *clientsOptions) printList(env cli.Env, rows []pusher, asked error) erro
 		r := &rows[i]
 		latest := r.latest()
 		table = append(table, []string{
-			strconv.Itoa(int(r.node)), textfmt.Shown(r.Principal), shownName(r.ClientID), textfmt.Shown(r.ClientAddress), textfmt.Shown(r.ListenerName),
-			software(r.SoftwareName, r.SoftwareVersion), openCount(r.Connections), r.configurations(),
-			byteCount(uint64(max(latest.Bytes, 0))), age(time.Duration(r.now-latest.LastPushed)*time.Millisecond) + " ago",
+			strconv.Itoa(int(r.node)), textfmt.Shown(r.Principal), textfmt.ShownName(r.ClientID), textfmt.Shown(r.ClientAddress), textfmt.Shown(r.ListenerName),
+			view.Software(r.SoftwareName, r.SoftwareVersion), openCount(r.Connections), r.configurations(),
+			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(r.now-latest.LastPushed)*time.Millisecond) + " ago",
 		})
 	}
-	l := layout{
-		cutMiddle: []string{"CLIENT-ID"}, cutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"},
-		movable: [][]string{{"LISTENER", "SOFTWARE"}, {"BYTES"}},
+	l := textfmt.Layout{
+		CutMiddle: []string{"CLIENT-ID"}, CutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"},
+		Movable: [][]string{{"LISTENER", "SOFTWARE"}, {"BYTES"}},
 	}
-	return l.print(env.Stdout, table)
+	return l.Print(env.Stdout, table)
 }
 
 func openCount(n int32) string {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -78,7 +79,7 @@ func (o *clientsShowOptions) print(env cli.Env, rows []pusher, asked error) erro
 // title names a client.
 func (p *pusher) title() string {
 	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.node, textfmt.Shown(p.Principal), textfmt.Shown(p.ClientID), textfmt.Shown(p.ClientAddress),
-		textfmt.Shown(p.ListenerName), textfmt.Shown(p.SecurityProtocol), software(p.SoftwareName, p.SoftwareVersion))
+		textfmt.Shown(p.ListenerName), textfmt.Shown(p.SecurityProtocol), view.Software(p.SoftwareName, p.SoftwareVersion))
 }
 
 func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.DescribeClientConfigsResponseConfiguration) error {
@@ -86,7 +87,7 @@ func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.Descri
 	if k.Open {
 		state = "connection open"
 	}
-	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", age(time.Duration(r.now-k.LastPushed)*time.Millisecond), textfmt.Plural(int(k.Pushes), "time"), state)
+	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(r.now-k.LastPushed)*time.Millisecond), textfmt.Plural(int(k.Pushes), "time"), state)
 	if err != nil {
 		return err
 	}

@@ -372,14 +372,14 @@ func (o *connectionsOptions) printClients(env cli.Env, rows []clientRow, s *clie
 		if r.assumed {
 			bound = "~" + bound
 		}
-		row := []string{shownName(r.id), textfmt.Shown(r.principal), textfmt.Shown(shortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
+		row := []string{textfmt.ShownName(r.id), textfmt.Shown(r.principal), textfmt.Shown(textfmt.ShortAddress(r.address)), strconv.Itoa(r.actual), bound, strconv.Itoa(r.excess())}
 		table = append(table, append(row, s.bounds.cells(&r.trend)...))
 	}
-	l := layout{
-		cutMiddle: []string{"CLIENT-ID"}, cutEnd: []string{"PRINCIPAL"}, least: 16, movable: [][]string{{"FIRST-SEEN"}, {"PRINCIPAL"}},
-		below: func(i int) string { return rows[i].details() },
+	l := textfmt.Layout{
+		CutMiddle: []string{"CLIENT-ID"}, CutEnd: []string{"PRINCIPAL"}, Least: 16, Movable: [][]string{{"FIRST-SEEN"}, {"PRINCIPAL"}},
+		Below: func(i int) string { return rows[i].details() },
 	}
-	if err := l.print(env.Stdout, table); err != nil {
+	if err := l.Print(env.Stdout, table); err != nil {
 		return err
 	}
 	if err := s.printSum(env); err != nil {
@@ -394,7 +394,7 @@ func (r *clientRow) details() string {
 	for _, node := range slices.Sorted(maps.Keys(r.byNode)) {
 		nodes = append(nodes, fmt.Sprintf("%d:%d", node, r.byNode[node]))
 	}
-	return hanging("  ", "software "+textfmt.Shown(r.software)+"  role "+textfmt.Shown(r.role)+"  by node "+strings.Join(nodes, " "))
+	return textfmt.Hanging("  ", "software "+textfmt.Shown(r.software)+"  role "+textfmt.Shown(r.role)+"  by node "+strings.Join(nodes, " "))
 }
 
 func (s *clientSurvey) printSum(env cli.Env) error {

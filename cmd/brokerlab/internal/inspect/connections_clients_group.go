@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // clientGroup is the sum of the clients that have one thing in common.
@@ -82,7 +83,7 @@ func (o *connectionsOptions) printClientGroups(env cli.Env, all []clientGroup, t
 	table := [][]string{{strings.ToUpper(o.groupBy), "CLIENTS", "ACTUAL", "BOUND", "EXCESS", "FIRST-SEEN", "GROWTH/MIN"}}
 	for i := range all {
 		g := &all[i]
-		row := []string{shownName(g.name), strconv.Itoa(g.clients), strconv.Itoa(g.actual), strconv.Itoa(g.bound), strconv.Itoa(g.excess)}
+		row := []string{textfmt.ShownName(g.name), strconv.Itoa(g.clients), strconv.Itoa(g.actual), strconv.Itoa(g.bound), strconv.Itoa(g.excess)}
 		table = append(table, append(row, s.bounds.cells(&g.trend)...))
 	}
 	if err := o.printGroupTable(env.Stdout, table); err != nil {

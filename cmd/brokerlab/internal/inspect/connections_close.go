@@ -18,6 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -294,12 +295,12 @@ func (o *closeOptions) printClosing(env cli.Env, r *closeResult, err error) erro
 		outcomes[d.outcome(o.yes)]++
 		client := &ended{DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{ClientAddress: d.ClientAddress, ClientPort: d.ClientPort}}
 		rows = append(rows, []string{
-			strconv.Itoa(int(d.node)), clientOf(client), textfmt.Shown(d.Principal), textfmt.Shown(d.ListenerName), software(d.SoftwareName, d.SoftwareVersion),
-			age(time.Duration(d.IdleMillis) * time.Millisecond), d.outcome(o.yes),
+			strconv.Itoa(int(d.node)), clientOf(client), textfmt.Shown(d.Principal), textfmt.Shown(d.ListenerName), view.Software(d.SoftwareName, d.SoftwareVersion),
+			textfmt.Age(time.Duration(d.IdleMillis) * time.Millisecond), d.outcome(o.yes),
 		})
 	}
-	l := layout{cutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"}, movable: [][]string{{"LISTENER", "SOFTWARE"}}}
-	if err := l.print(env.Stdout, rows); err != nil {
+	l := textfmt.Layout{CutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"}, Movable: [][]string{{"LISTENER", "SOFTWARE"}}}
+	if err := l.Print(env.Stdout, rows); err != nil {
 		return err
 	}
 	return o.noteClosing(env, r, outcomes)

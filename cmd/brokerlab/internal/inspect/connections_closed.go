@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -165,15 +166,15 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []ended) error {
 	for i := range rows {
 		r := &rows[i]
 		table = append(table, []string{
-			age(r.ago()), age(r.lifetime()), textfmt.Shown(r.Reason), textfmt.Shown(r.Principal), clientOf(r), textfmt.Shown(r.ListenerName),
-			byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))),
+			textfmt.Age(r.ago()), textfmt.Age(r.lifetime()), textfmt.Shown(r.Reason), textfmt.Shown(r.Principal), clientOf(r), textfmt.Shown(r.ListenerName),
+			textfmt.Bytes(uint64(max(r.BytesIn, 0))), textfmt.Bytes(uint64(max(r.BytesOut, 0))),
 		})
 	}
-	l := layout{
-		cutEnd: []string{"PRINCIPAL", "LISTENER"}, least: 12, movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
-		below: func(i int) string { return failureLines(failureOf(rows[i].Reason, rows[i].Failure)) },
+	l := textfmt.Layout{
+		CutEnd: []string{"PRINCIPAL", "LISTENER"}, Least: 12, Movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
+		Below: func(i int) string { return view.FailureLines(failureOf(rows[i].Reason, rows[i].Failure)) },
 	}
-	return l.print(env.Stdout, table)
+	return l.Print(env.Stdout, table)
 }
 
 // writeEnded writes all that is remembered of one connection. The writer keeps the first error for Flush.
@@ -186,11 +187,11 @@ func writeEnded(w *bufio.Writer, r *ended) {
 		client = textfmt.Shown(*r.ClientID)
 	}
 	fmt.Fprintf(w, "node %-4d %s  %s\n", r.node, id, textfmt.Shown(r.Principal))
-	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", since(r.ClosedAt), textfmt.Shown(r.Reason), age(r.lifetime()),
-		byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))))
-	fmt.Fprint(w, failureLines(failureOf(r.Reason, r.Failure)))
+	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", textfmt.Time(r.ClosedAt), textfmt.Shown(r.Reason), textfmt.Age(r.lifetime()),
+		textfmt.Bytes(uint64(max(r.BytesIn, 0))), textfmt.Bytes(uint64(max(r.BytesOut, 0))))
+	fmt.Fprint(w, view.FailureLines(failureOf(r.Reason, r.Failure)))
 	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol),
-		software(r.SoftwareName, r.SoftwareVersion), client, since(r.ConnectedSince))
+		view.Software(r.SoftwareName, r.SoftwareVersion), client, textfmt.Time(r.ConnectedSince))
 }
 
 // clientOf is the client's end in the short form of an address.
@@ -200,20 +201,4 @@ func clientOf(r *ended) string {
 		return textfmt.Shown(r.ClientAddress) + ":" + strconv.Itoa(int(r.ClientPort))
 	}
 	return textfmt.Shown(netip.AddrPortFrom(a, uint16(r.ClientPort)).String())
-}
-
-// age prints a duration in two units at most.
-func age(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Second:
-		return d.Round(time.Millisecond).String()
-	case d < time.Minute:
-		return d.Round(100 * time.Millisecond).String()
-	case d < time.Hour:
-		return d.Round(time.Second).String()
-	case d < day:
-		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
-	}
-	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
 }

@@ -102,7 +102,7 @@ func (o *connectionsOptions) printClosedGroups(env cli.Env, all []closedGroup, c
 		g := &all[i]
 		refusals := tallied{o.seesRefusals(g.name), count.lower}
 		rows = append(rows, []string{
-			shownName(g.name), count.number(g.closed), refusals.number(g.refused), g.shownMedian(), age(g.last.ago()), textfmt.Shown(g.topReason()),
+			textfmt.ShownName(g.name), count.number(g.closed), refusals.number(g.refused), g.shownMedian(), textfmt.Age(g.last.ago()), textfmt.Shown(g.topReason()),
 		})
 	}
 	return o.printGroupTable(env.Stdout, rows)

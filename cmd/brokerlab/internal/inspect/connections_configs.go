@@ -79,7 +79,7 @@ func (l configLinks) text(r *admin.Connection) string {
 	if exact {
 		where = "over this connection"
 	}
-	return fmt.Sprintf("%s pushed %s ago %s", byteCount(uint64(max(k.Bytes, 0))), age(time.Duration(p.now-k.LastPushed)*time.Millisecond), where)
+	return fmt.Sprintf("%s pushed %s ago %s", textfmt.Bytes(uint64(max(k.Bytes, 0))), textfmt.Age(time.Duration(p.now-k.LastPushed)*time.Millisecond), where)
 }
 
 // jsonConfigLink is where brokerlab clients has the configuration of a connection's client.

@@ -1,10 +1,7 @@
 package inspect
 
 import (
-	"strings"
-
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // failureOf returns a connection's failure, or nil if it has none. The cause is "unknown" where only an older broker
@@ -38,42 +35,4 @@ func jsonOfFailure(f *protocol.ConnectionFailure) *jsonFailure {
 		doc.UnverifiedUser = &f.ClaimedName
 	}
 	return doc
-}
-
-// failureLines returns the indented lines that explain a failure, or "" for nil. The name is quoted to show its spaces.
-func failureLines(f *protocol.ConnectionFailure) string {
-	if f == nil {
-		return ""
-	}
-	cause := textfmt.Shown(f.Cause)
-	if f.Detail != "" {
-		cause += ": " + textfmt.Shown(f.Detail)
-	}
-	text := hanging("  cause   ", cause)
-	if f.ClaimedType == "" {
-		return text
-	}
-	name := ""
-	if f.ClaimedName != "" {
-		name = textfmt.Shown(f.ClaimedName)
-	}
-	return text + hanging("  claims  ", "unverified "+textfmt.Shown(f.ClaimedType)+` "`+name+`"`)
-}
-
-// hanging returns lead and text in lines of a table's width, indented by the width of lead. Unlike [textfmt.PrintHanging], it keeps
-// the spaces within a line and splits long words by display width.
-func hanging(lead, text string) string {
-	var lines strings.Builder
-	for text != "" {
-		line := text
-		if room := textfmt.TableWidth - len(lead); textfmt.Width(text) > room {
-			line = strings.TrimSuffix(textfmt.Truncate(text, room), "…")
-			if space := strings.LastIndexByte(line, ' '); space > len(line)/2 {
-				line = line[:space+1]
-			}
-		}
-		lines.WriteString(lead + strings.TrimRight(line, " ") + "\n")
-		lead, text = strings.Repeat(" ", len(lead)), text[len(line):]
-	}
-	return lines.String()
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,7 +60,7 @@ func (g *group) median() (d time.Duration, ok bool) {
 
 func (g *group) shownMedian() string {
 	if d, ok := g.median(); ok {
-		return age(d)
+		return textfmt.Age(d)
 	}
 	return textfmt.Unknown
 }
@@ -89,7 +88,7 @@ func (o *connectionsOptions) grouping() (func(*member) string, error) {
 	case groupListener:
 		return func(r *member) string { return r.ListenerName }, nil
 	case groupAddress:
-		return func(r *member) string { return shortAddress(r.ClientAddress) }, nil
+		return func(r *member) string { return textfmt.ShortAddress(r.ClientAddress) }, nil
 	case groupClientID:
 		return func(r *member) string { return r.clientID }, nil
 	case groupSubnet:
@@ -115,22 +114,14 @@ func (o *connectionsOptions) seesRefusals(name string) bool {
 	return name == "" || o.groupBy != groupPrincipal && o.groupBy != groupClientID && o.groupBy != groupSoftware
 }
 
-// shortAddress is an address in its shortest notation. Other text is returned as it is.
-func shortAddress(address string) string {
-	if a, err := netip.ParseAddr(address); err == nil {
-		return a.Unmap().String()
-	}
-	return address
-}
-
 func (o *connectionsOptions) subnetGrouping() (func(*member) string, error) {
 	bits := [2]int{cli.PrefixBits4, cli.PrefixBits6}
 	if o.subnetPrefix == "" {
 		known := o.lab.subnets
 		if o.lab.name == "" {
-			known = labSubnets(o.Servers)
+			known = target.SubnetsAt(o.Servers)
 		}
-		return func(r *member) string { return subnetIn(r.ClientAddress, known, bits) }, nil
+		return func(r *member) string { return target.SubnetIn(r.ClientAddress, known, bits) }, nil
 	}
 	parts := strings.Split(o.subnetPrefix, ",")
 	if len(parts) > len(bits) {
@@ -144,46 +135,7 @@ func (o *connectionsOptions) subnetGrouping() (func(*member) string, error) {
 		}
 		bits[i] = n
 	}
-	return func(r *member) string { return subnetOf(r.ClientAddress, bits) }, nil
-}
-
-// labSubnet is a named address range of a lab.
-type labSubnet struct {
-	name     string
-	prefixes []netip.Prefix
-}
-
-// subnetIn is the prefix and name of the lab's subnet that an address is in, else as subnetOf.
-func subnetIn(address string, known []labSubnet, bits [2]int) string {
-	if a, err := netip.ParseAddr(address); err == nil {
-		a = a.Unmap().WithZone("")
-		for _, s := range known {
-			for _, p := range s.prefixes {
-				if p.Contains(a) {
-					return p.String() + " " + s.name
-				}
-			}
-		}
-	}
-	return subnetOf(address, bits)
-}
-
-// subnetOf is the prefix that an address is in; what is no address is its own.
-func subnetOf(address string, bits [2]int) string {
-	a, err := netip.ParseAddr(address)
-	if err != nil {
-		return address
-	}
-	a = a.Unmap().WithZone("")
-	n := bits[1]
-	if a.Is4() {
-		n = bits[0]
-	}
-	p, err := a.Prefix(n)
-	if err != nil {
-		return address
-	}
-	return p.String()
+	return func(r *member) string { return target.SubnetOf(r.ClientAddress, bits) }, nil
 }
 
 // groups counts by name the open connections, and those that were opened, closed and refused within groupWindow. The largest
@@ -363,7 +315,7 @@ func (o *connectionsOptions) groupRows(all []group, count tallied) [][]string {
 		}
 		refusals := tallied{count.known && o.seesRefusals(g.name), count.lower}
 		rows = append(rows, []string{
-			shownName(g.name), strconv.Itoa(g.connections), count.number(g.opened), count.number(g.closed), g.shownMedian(), refusals.number(g.refused),
+			textfmt.ShownName(g.name), strconv.Itoa(g.connections), count.number(g.opened), count.number(g.closed), g.shownMedian(), refusals.number(g.refused),
 		})
 	}
 	return rows

@@ -7,12 +7,13 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 func TestAgesHaveTwoUnits(t *testing.T) {
 	t.Parallel()
 	for millis, want := range map[int64]string{0: "0s", 12: "12ms", 1234: "1.2s", 61_000: "1m1s", 3_720_000: "1h2m", 90_000_000: "1d1h"} {
-		if got := age((&ended{
+		if got := textfmt.Age((&ended{
 			now: millis, DescribeClosedConnectionsResponseConnection: new(protocol.DescribeClosedConnectionsResponseConnection),
 		}).ago()); got != want {
 			t.Errorf("age(%d ms) = %s, want %s", millis, got, want)

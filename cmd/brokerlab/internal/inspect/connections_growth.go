@@ -68,7 +68,7 @@ func (b trendBounds) cells(t *trend) []string {
 	if !b.known {
 		return []string{textfmt.Unknown, textfmt.Unknown}
 	}
-	first, growth := age(t.age)+" ago", "0"
+	first, growth := textfmt.Age(t.age)+" ago", "0"
 	if t.growth != 0 {
 		growth = fmt.Sprintf("%+d", t.growth)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // groupWindow is the period of rates and of growth. It ends with each broker's response, on that broker's clock.
@@ -102,7 +103,7 @@ func noteDropped(env cli.Env, answers []*protocol.DescribeClosedConnectionsRespo
 			continue
 		}
 		_, err := fmt.Fprintf(env.Stderr, "brokerlab: broker %d keeps only the last %d of %d closed connections; %s complete since %s\n",
-			a.NodeID, a.Capacity, a.Sequence, what, since(a.CompleteSince))
+			a.NodeID, a.Capacity, a.Sequence, what, textfmt.Time(a.CompleteSince))
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -131,7 +132,7 @@ func (r *kafkaRow) counters() (idle, in, out, rtt string) {
 	if d > time.Second {
 		d = d.Truncate(time.Second)
 	}
-	return d.String(), byteCount(r.Kernel.BytesIn), byteCount(r.Kernel.BytesOut), roundTrip(r.Kernel.RTTMicros)
+	return d.String(), textfmt.Bytes(r.Kernel.BytesIn), textfmt.Bytes(r.Kernel.BytesOut), view.RoundTrip(r.Kernel.RTTMicros)
 }
 
 // noteSources names the source of each column on standard error.
@@ -169,11 +170,11 @@ func writeKafkaBlock(w *bufio.Writer, r *kafkaRow) {
 	line("node "+node, textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
 	if r.of.Agent {
 		line("  agent", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
-			"software "+software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Shown(r.PrincipalSource))
+			"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Shown(r.PrincipalSource))
 		writeSecurity(line, &r.Connection)
 	}
 	idle, in, out, rtt := r.counters()
 	line("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
 		"to "+r.LocalAddress+" port "+strconv.Itoa(int(r.LocalPort)))
-	line("", "since "+since(r.ConnectedSince), "idle "+idle, "carries "+textfmt.Shown(r.Kernel.Protocol), "rtt "+rtt, "in "+in, "out "+out)
+	line("", "since "+textfmt.Time(r.ConnectedSince), "idle "+idle, "carries "+textfmt.Shown(r.Kernel.Protocol), "rtt "+rtt, "in "+in, "out "+out)
 }

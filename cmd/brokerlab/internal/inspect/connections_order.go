@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 )
 
 // orderOptions are the flags --sort and --limit.
@@ -60,7 +61,7 @@ func listColumns[T any](of func(*T) admin.ClientConnection) []column[T] {
 		by("port", func(r *T) int32 { return of(r).ClientPort }),
 		by("listener", func(r *T) string { return of(r).ListenerName }),
 		by("protocol", func(r *T) string { return of(r).SecurityProtocol }),
-		by("software", func(r *T) string { return software(of(r).SoftwareName, of(r).SoftwareVersion) }),
+		by("software", func(r *T) string { return view.Software(of(r).SoftwareName, of(r).SoftwareVersion) }),
 		by("connected-since", func(r *T) int64 { return of(r).ConnectedSince }),
 	}
 }

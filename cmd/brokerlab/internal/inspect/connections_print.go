@@ -2,17 +2,15 @@ package inspect
 
 import (
 	"bufio"
-	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -64,7 +62,7 @@ func listTable(rows []admin.ClientConnection, withNode bool) [][]string {
 		r := &rows[i]
 		table = append(table, []string{
 			strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal), textfmt.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
-			textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol), software(r.SoftwareName, r.SoftwareVersion), since(r.ConnectedSince),
+			textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol), view.Software(r.SoftwareName, r.SoftwareVersion), textfmt.Time(r.ConnectedSince),
 		})
 	}
 	if !withNode {
@@ -229,17 +227,17 @@ func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
 		client = textfmt.Shown(*r.ClientID)
 	}
 	line("  broker", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
-		"software "+software(r.SoftwareName, r.SoftwareVersion), "client-id "+client)
-	line("", "since "+since(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
-		"in "+byteCount(uint64(max(r.BytesIn, 0))), "out "+byteCount(uint64(max(r.BytesOut, 0))))
+		"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "client-id "+client)
+	line("", "since "+textfmt.Time(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
+		"in "+textfmt.Bytes(uint64(max(r.BytesIn, 0))), "out "+textfmt.Bytes(uint64(max(r.BytesOut, 0))))
 	writeSecurity(line, r)
 	if config != "" {
 		line("  config", config)
 	}
 	switch k := r.Kernel; {
 	case k != nil:
-		line("  kernel", textfmt.Shown(k.State), "carries "+textfmt.Shown(k.Protocol), "rtt "+roundTrip(k.RTTMicros), "in "+byteCount(k.BytesIn),
-			"out "+byteCount(k.BytesOut), "(accounting: "+textfmt.Shown(r.KernelSource)+")")
+		line("  kernel", textfmt.Shown(k.State), "carries "+textfmt.Shown(k.Protocol), "rtt "+view.RoundTrip(k.RTTMicros), "in "+textfmt.Bytes(k.BytesIn),
+			"out "+textfmt.Bytes(k.BytesOut), "(accounting: "+textfmt.Shown(r.KernelSource)+")")
 	case r.KernelWhy != "":
 		line("  kernel", textfmt.Unknown, "("+textfmt.Shown(r.KernelWhy)+")")
 	default:
@@ -258,37 +256,12 @@ func writeSecurity(line func(source string, facts ...string), r *admin.Connectio
 	if t := r.TLS; t != nil {
 		line("  tls", textfmt.Shown(t.ProtocolVersion), textfmt.Shown(t.CipherSuite), "server-name "+textfmt.Shown(t.ServerName))
 		if t.PeerSubject != "" {
-			line("", "peer "+textfmt.Shown(t.PeerSubject), "serial "+textfmt.Shown(t.PeerSerial), "until "+since(t.PeerNotAfter))
+			line("", "peer "+textfmt.Shown(t.PeerSubject), "serial "+textfmt.Shown(t.PeerSerial), "until "+textfmt.Time(t.PeerNotAfter))
 		}
 	}
 	if s := r.SASL; s != nil {
-		line("  sasl", textfmt.Shown(s.Mechanism), "since "+since(s.AuthenticatedSince))
+		line("  sasl", textfmt.Shown(s.Mechanism), "since "+textfmt.Time(s.AuthenticatedSince))
 	}
-}
-
-func roundTrip(micros int64) string {
-	if micros <= 0 {
-		return textfmt.Unknown
-	}
-	return (time.Duration(micros) * time.Microsecond).String()
-}
-
-func software(name, version string) string {
-	switch {
-	case name == "":
-		return textfmt.Unknown
-	case version == "":
-		return textfmt.Shown(name)
-	}
-	return textfmt.Shown(name) + "/" + textfmt.Shown(version)
-}
-
-// since prints milliseconds since 1970 to the second, as KIP-1329's table does; 0 is not known.
-func since(millis int64) string {
-	if millis == 0 {
-		return textfmt.Unknown
-	}
-	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
 }
 
 func orNull(s string) *string {
@@ -296,13 +269,4 @@ func orNull(s string) *string {
 		return nil
 	}
 	return &s
-}
-
-// byteCount formats a size in binary units, from 1 KiB up with one decimal.
-func byteCount(n uint64) string {
-	if n < humanize.KiByte {
-		return humanize.IBytes(n)
-	}
-	whole := n >> ((bits.Len64(n) - 1) / 10 * 10)
-	return humanize.IBytesN(n, len(strconv.FormatUint(whole, 10))+1)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -164,7 +165,7 @@ func (o *timelineOptions) printTimelines(env cli.Env, answers []*protocol.Descri
 		case len(a.Connections) == 0:
 			note = "has no matching connection"
 			if a.CompleteSince != 0 {
-				note += "; its history of closed connections is complete since " + since(a.CompleteSince)
+				note += "; its history of closed connections is complete since " + textfmt.Time(a.CompleteSince)
 			}
 		case a.Matched > int64(len(a.Connections)):
 			note = fmt.Sprintf("has %d matching connections; showing the last %d (--limit)", a.Matched, len(a.Connections))
@@ -229,7 +230,7 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 		line("id " + textfmt.Shown(c.ConnectionID))
 	}
 	if c.SoftwareName != "" || c.ClientID != nil {
-		line("software " + software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + clientID)
+		line("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + clientID)
 	}
 	if len(c.Events) == 0 {
 		return
@@ -244,52 +245,13 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 	before := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		line(scale.row(before, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), happening(c, e, before)))
+		line(scale.row(before, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), view.Happening(c, e, before)))
 		before = e.At
 	}
-	text.WriteString(failureLines(failureOf(c.Reason, c.Failure)))
+	text.WriteString(view.FailureLines(failureOf(c.Reason, c.Failure)))
 	if open {
-		line(scale.row(before, last, protocol.CountedByBroker, "now", "idle "+micros(last-before)))
+		line(scale.row(before, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-before)))
 	}
-}
-
-// happening is what there is to say of an event beside when it was.
-func happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, before int64) string {
-	bound := ""
-	if e.Exactness != protocol.ExactnessExact {
-		bound = textfmt.Shown(e.Exactness) + ", "
-	}
-	switch e.Name {
-	case protocol.EventAccepted:
-		if before < e.At {
-			return bound + micros(e.At-before) + " in the accept queue"
-		}
-	case protocol.EventWaitedRate, protocol.EventWaitedSlot:
-		return bound + micros(e.Micros) + " for " + limitPhrase(e.Limit, e.Scope)
-	case protocol.EventClosed:
-		who := "the " + c.ClosedBy
-		if c.ClosedFor != "" {
-			who = c.ClosedFor
-		}
-		said := bound + "by " + textfmt.Shown(who) + ": " + textfmt.Shown(c.Reason)
-		if e.Micros > 0 {
-			said += ", held " + micros(e.Micros)
-		}
-		return said
-	}
-	if e.Limit != "" {
-		return bound + limitPhrase(e.Limit, e.Scope)
-	}
-	return strings.TrimSuffix(bound, ", ")
-}
-
-// micros prints a number of microseconds in two units at most.
-func micros(n int64) string {
-	d := time.Duration(n) * time.Microsecond
-	if d < time.Millisecond {
-		return d.String()
-	}
-	return age(d)
 }
 
 // waterfall draws spans of time to scale, one below the other. The moments are microseconds.
@@ -303,7 +265,7 @@ const (
 
 // row is a line with the span from one moment to another; what does not fit it stands below.
 func (w *waterfall) row(from, to int64, source, event, said string) string {
-	line := "  " + textfmt.PadGap("+"+micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallWidth+2)
+	line := "  " + textfmt.PadGap("+"+textfmt.Micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallWidth+2)
 	folded := strings.Split(textfmt.Fold(said, textfmt.TableWidth-waterfallText), "\n")
 	return line + strings.Join(folded, "\n"+strings.Repeat(" ", waterfallText))
 }

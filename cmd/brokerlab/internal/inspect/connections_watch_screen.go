@@ -66,7 +66,7 @@ func (s *connectionsScreen) draw(o *connectionsOptions, ch *change, all []group,
 	}
 	rows := [][]string{{strings.ToUpper(o.groupBy), "CONNECTIONS"}}
 	for i := range all {
-		rows = append(rows, []string{shownName(all[i].name), strconv.Itoa(all[i].connections)})
+		rows = append(rows, []string{textfmt.ShownName(all[i].name), strconv.Itoa(all[i].connections)})
 	}
 	text.WriteByte('\n')
 	if err := o.printGroupTable(&text, rows); err != nil {

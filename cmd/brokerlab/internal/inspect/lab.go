@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // labHelp describes --lab and the command's own connections, in the help of the commands that have the flag.
@@ -27,7 +28,7 @@ by default it waits at max.connections too.`
 type labOptions struct {
 	name    string
 	nodes   nodeFlag
-	subnets []labSubnet
+	subnets []target.Subnet
 
 	kafkaHandled   bool     // the command lists the Kafka nodes, or --node has excluded them
 	kafkaListeners []string // of the Kafka nodes that the command lists beside the brokers
@@ -55,16 +56,6 @@ func (f *nodeFlag) Set(list string) error {
 	return nil
 }
 
-// labConnection is an open lab that a command's client connects through.
-type labConnection struct {
-	name        string
-	listener    string
-	interBroker bool              // listener is the inter-broker listener
-	credentials string            // as a phrase, such as "as User:admin"
-	advertised  map[string]string // by node: its address on the listener
-	close       func() error
-}
-
 // add gives c the flag --lab as an alternative to --bootstrap-server, and the notes of [brokerCheck] and [explain]. c must
 // already have RunE, --bootstrap-server, --listener and --node.
 func (o *labOptions) add(c *cobra.Command, to *cli.BootstrapOptions) {
@@ -79,13 +70,13 @@ func (o *labOptions) add(c *cobra.Command, to *cli.BootstrapOptions) {
 		if err := o.validate(c); err != nil {
 			return err
 		}
-		var lab *labConnection
+		var lab *target.LabConnection
 		if o.name != "" {
 			var err error
 			if lab, err = o.connect(c.Context(), c.ErrOrStderr(), to); err != nil {
 				return err
 			}
-			defer lab.close() //nolint:errcheck // it only entered namespaces
+			defer lab.Close() //nolint:errcheck // it only entered namespaces
 		}
 		to.ReuseSeed, to.Check = true, o.newBrokerCheck(c).run
 		return explain(run(c, args), lab)

@@ -33,7 +33,7 @@ func (o *connectionsOptions) kafkaOfLab(env cli.Env) (*kafkaSource, error) {
 		k.addNode(opened, n)
 		o.lab.kafkaListeners = append(o.lab.kafkaListeners, netlab.KafkaListenerNames(n)...)
 	}
-	o.lab.subnets = subnetsOf(opened.Topology())
+	o.lab.subnets = target.SubnetsOf(opened.Topology())
 	return k, nil
 }
 

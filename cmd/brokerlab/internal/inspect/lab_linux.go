@@ -1,18 +1,11 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
@@ -21,11 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// labDialTimeout bounds a connect and its TLS handshake. kgo applies its own timeout only to its default dialer.
-const labDialTimeout = 10 * time.Second
-
 // connect opens the lab and points target at one of its clusters.
-func (o *labOptions) connect(ctx context.Context, stderr io.Writer, to *cli.BootstrapOptions) (_ *labConnection, err error) {
+func (o *labOptions) connect(ctx context.Context, stderr io.Writer, to *cli.BootstrapOptions) (_ *target.LabConnection, err error) {
 	if err = netlab.Privileges(); err != nil {
 		return nil, fmt.Errorf("--lab: %w", err)
 	}
@@ -46,33 +36,33 @@ func (o *labOptions) connect(ctx context.Context, stderr io.Writer, to *cli.Boot
 		}
 		protocol = config.Protocol
 	}
-	access, err := chooseAccess(plan, brokers, protocol)
+	access, err := target.ChooseAccess(plan, brokers, protocol)
 	if err != nil {
 		return nil, err
 	}
-	if to.Servers, err = runningServers(ctx, opened, access.routes); err != nil {
+	if to.Servers, err = target.RunningServers(ctx, opened, access.Routes); err != nil {
 		return nil, err
 	}
 	credentials := "with " + to.Config
 	if to.Config == "" {
-		to.Config = opened.Properties(access.listener, access.user)
-		credentials = "as " + access.principal + " (--command-config gives other credentials)"
+		to.Config = opened.Properties(access.Listener, access.User)
+		credentials = "as " + access.Principal + " (--command-config gives other credentials)"
 	}
-	d := &labDialer{lab: opened, routes: access.routes}
-	to.More = d.options
-	o.subnets = subnetsOf(plan)
+	d := &target.LabDialer{Lab: opened, Routes: access.Routes}
+	to.More = d.Options
+	o.subnets = target.SubnetsOf(plan)
 	if brokers[0].Kind == topology.Kafka {
-		o.kafkaPIDs = func(ctx context.Context) ([]int, error) { return runningPIDs(ctx, opened, brokers) }
+		o.kafkaPIDs = func(ctx context.Context) ([]int, error) { return target.RunningPIDs(ctx, opened, brokers) }
 	} else {
 		o.noteKafka(stderr, plan)
 	}
 	advertised := map[string]string{}
-	for _, r := range access.routes {
-		advertised[r.node] = r.advertised
+	for _, r := range access.Routes {
+		advertised[r.Node] = r.Advertised
 	}
-	return &labConnection{
-		name: plan.Name, listener: access.listener, interBroker: access.drawbacks&takesSlot == 0,
-		credentials: credentials, advertised: advertised, close: opened.Close,
+	return &target.LabConnection{
+		Name: plan.Name, Listener: access.Listener, InterBroker: access.Drawbacks&target.TakesSlot == 0,
+		Credentials: credentials, Advertised: advertised, Close: opened.Close,
 	}, nil
 }
 
@@ -108,7 +98,7 @@ func (o *labOptions) selectCluster(plan *topology.Lab) ([]*topology.Node, error)
 			return nil, cli.Usage(fmt.Sprintf("--node: lab %s has no %s %q (it has %s)", plan.Name, what, name, strings.Join(names, ", ")))
 		}
 		selected = append(selected, all[i])
-		if err := o.nodes.Value.Set(configuredID(all[i])); err != nil {
+		if err := o.nodes.Value.Set(target.ConfiguredID(all[i])); err != nil {
 			return nil, fmt.Errorf("node.id of %s: %w", name, err)
 		}
 	}
@@ -133,89 +123,4 @@ func (o *labOptions) noteKafka(stderr io.Writer, plan *topology.Lab) {
 			fmt.Fprintf(stderr, "brokerlab: %s runs Apache Kafka and is not shown (%s)\n", n.Name, next)
 		}
 	}
-}
-
-// runningServers returns the advertised addresses of the brokers that run, as a list of bootstrap servers.
-func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) (string, error) {
-	status, err := target.Inspect(ctx, opened)
-	if err != nil {
-		return "", err
-	}
-	var servers, down []string
-	for _, r := range routes {
-		i := slices.IndexFunc(status.Nodes, func(n netlab.NodeStatus) bool { return n.Name == r.node })
-		if status.State == netlab.LabUp && i >= 0 && status.Nodes[i].State != netlab.StateRunning {
-			down = append(down, r.node+": "+status.Nodes[i].State)
-		} else {
-			servers = append(servers, r.advertised)
-		}
-	}
-	if len(servers) == 0 {
-		return "", fmt.Errorf("no broker of that cluster of lab %s is running (%s)", opened.Name(), strings.Join(down, ", "))
-	}
-	return strings.Join(servers, ","), nil
-}
-
-func runningPIDs(ctx context.Context, opened *netlab.Lab, nodes []*topology.Node) ([]int, error) {
-	status, err := target.Inspect(ctx, opened)
-	if err != nil {
-		return nil, err
-	}
-	var pids []int
-	for i := range status.Nodes {
-		if s := &status.Nodes[i]; s.State == netlab.StateRunning && slices.ContainsFunc(nodes, func(n *topology.Node) bool { return n.Name == s.Name }) {
-			pids = append(pids, s.PID)
-		}
-	}
-	return pids, nil
-}
-
-// labDialer connects to each broker from inside that broker's network namespace. So a cut does not stop it, and it uses up no
-// client's per-IP limit. Safe for concurrent use.
-type labDialer struct {
-	lab    *netlab.Lab
-	routes []labRoute
-}
-
-func (d *labDialer) options(config *admin.ClientConfig) []kgo.Opt {
-	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-		return d.dial(ctx, address, config.Security.TLS)
-	}
-	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
-}
-
-func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {
-	i := slices.IndexFunc(d.routes, func(r labRoute) bool { return strings.EqualFold(r.advertised, address) })
-	if i < 0 {
-		return nil, fmt.Errorf("no broker in the file of lab %s advertises %s", d.lab.Name(), address)
-	}
-	node, err := d.lab.Node(d.routes[i].node)
-	if err != nil {
-		return nil, err
-	}
-	ns, err := node.Netns()
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, labDialTimeout)
-	defer cancel()
-	err = ns.Do(func() (err error) { // with one literal address the socket is created on the calling thread
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", d.routes[i].bound.String())
-		return err
-	})
-	if err != nil || config == nil {
-		return conn, err
-	}
-	config = config.Clone()
-	config.ServerName = cmp.Or(config.ServerName, node.Name) // the lab's certificates have no other advertised name
-	secure := tls.Client(conn, config)
-	if err := secure.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", node.Name, err), conn.Close())
-	}
-	return secure, nil
-}
-
-// configuredID is a broker's ID as its config has it.
-func configuredID(n *topology.Node) string {
-	return cmp.Or(n.Config["node.id"], n.Config["broker.id"], "1")
 }

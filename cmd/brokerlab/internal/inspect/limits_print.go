@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -235,7 +236,7 @@ func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsRespon
 		if i > 0 {
 			text.WriteByte('\n')
 		}
-		fmt.Fprintf(text, "broker %d, %s: %s\n", a.NodeID, since(a.Time), limitSources(a))
+		fmt.Fprintf(text, "broker %d, %s: %s\n", a.NodeID, textfmt.Time(a.Time), limitSources(a))
 		for _, table := range []struct {
 			rows     [][]string
 			flexible []int
@@ -358,24 +359,13 @@ func heldRows(a *protocol.DescribeLimitsResponse) [][]string {
 		if h == nil {
 			continue
 		}
-		waits := limitPhrase(h.WaitsFor, h.Scope)
+		waits := observe.LimitPhrase(h.WaitsFor, h.Scope)
 		if h.DelayMillis > 0 {
-			waits += ", " + age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
+			waits += ", " + textfmt.Age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
 		}
-		rows = append(rows, []string{textfmt.Shown(l.ListenerName), textfmt.Shown(h.Address), age(time.Duration(a.Time-h.Since) * time.Millisecond), waits})
+		rows = append(rows, []string{textfmt.Shown(l.ListenerName), textfmt.Shown(h.Address), textfmt.Age(time.Duration(a.Time-h.Since) * time.Millisecond), waits})
 	}
 	return rows
-}
-
-// limitPhrase names a limit and whose it is.
-func limitPhrase(name, scope string) string {
-	if name == "" {
-		return textfmt.Unknown
-	}
-	if scope == "" {
-		return textfmt.Shown(name)
-	}
-	return textfmt.Shown(name) + " of the " + textfmt.Shown(scope)
 }
 
 func nextRows(a *protocol.DescribeLimitsResponse) [][]string {
@@ -384,21 +374,9 @@ func nextRows(a *protocol.DescribeLimitsResponse) [][]string {
 		return rows
 	}
 	for i := range a.Listeners {
-		rows = append(rows, []string{textfmt.Shown(a.Listeners[i].ListenerName), nextPhrase(&a.Listeners[i].Next)})
+		rows = append(rows, []string{textfmt.Shown(a.Listeners[i].ListenerName), observe.NextPhrase(&a.Listeners[i].Next)})
 	}
 	return rows
-}
-
-// nextPhrase says what happens to a connection, for how long and because of which limit.
-func nextPhrase(n *protocol.DescribeLimitsResponseNext) string {
-	text := textfmt.Shown(n.Outcome)
-	if n.Millis > 0 {
-		text += ", " + age(time.Duration(n.Millis)*time.Millisecond) + " or more"
-	}
-	if n.Limit != "" {
-		text += ": " + limitPhrase(n.Limit, n.Scope)
-	}
-	return text
 }
 
 // nextOf is nextPhrase for an address. The broker considers only the address's own limits, so it may still have to wait.
@@ -408,7 +386,7 @@ func nextOf(n *protocol.DescribeLimitsResponseNext) string {
 	}
 	short := *n
 	short.Scope = ""
-	return nextPhrase(&short)
+	return observe.NextPhrase(&short)
 }
 
 func addressRows(a *protocol.DescribeLimitsResponse) [][]string {

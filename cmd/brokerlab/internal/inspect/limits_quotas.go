@@ -94,7 +94,7 @@ func writeQuotas(text *strings.Builder, all *protocol.DescribeLimitsResponseClie
 	throttled := [][]string{{"THROTTLED USER", "CLIENT ID", "BY", "CONNECTIONS", "TIME LEFT"}}
 	for _, t := range all.Throttled {
 		throttled = append(throttled, []string{
-			shownName(t.User), shownName(t.ClientID), textfmt.Shown(t.Cause), strconv.Itoa(int(t.Connections)), age(time.Duration(t.RemainingMillis) * time.Millisecond),
+			textfmt.ShownName(t.User), textfmt.ShownName(t.ClientID), textfmt.Shown(t.Cause), strconv.Itoa(int(t.Connections)), textfmt.Age(time.Duration(t.RemainingMillis) * time.Millisecond),
 		})
 	}
 	if err := writeFirstRows(text, quotas, all.QuotaCount, "quotas"); err != nil {
@@ -110,8 +110,8 @@ func writeFirstRows(text *strings.Builder, rows [][]string, total int32, what st
 		return nil
 	}
 	text.WriteByte('\n')
-	l := layout{cutEnd: []string{"USER", "THROTTLED USER"}, cutMiddle: []string{"CLIENT ID", "BUSIEST"}}
-	if err := l.print(text, rows[:1+shown]); err != nil {
+	l := textfmt.Layout{CutEnd: []string{"USER", "THROTTLED USER"}, CutMiddle: []string{"CLIENT ID", "BUSIEST"}}
+	if err := l.Print(text, rows[:1+shown]); err != nil {
 		return err
 	}
 	if shown < int(total) {
@@ -129,7 +129,7 @@ func entityName(name string, isDefault bool) string {
 	case name == byDefault:
 		return strconv.Quote(name)
 	}
-	return shownName(name)
+	return textfmt.ShownName(name)
 }
 
 func quotaValue(q *protocol.DescribeLimitsResponseQuota) string {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -151,25 +152,15 @@ func writeLimitLines(text *strings.Builder, a *protocol.DescribeLimitsResponse) 
 		}
 		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%s max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
 			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%s queued=%s blocked=%s next=%q\n",
-			since(a.Time), a.NodeID, textfmt.Shown(l.ListenerName), countText(l.Connections), maxOf(a, "max.connections", l.ListenerName),
+			textfmt.Time(a.Time), a.NodeID, textfmt.Shown(l.ListenerName), countText(l.Connections), maxOf(a, "max.connections", l.ListenerName),
 			useOf(a, "max.connections"), maxOf(a, "max.connections", ""), useOf(a, "max.ssl.connections"), maxOf(a, "max.ssl.connections", ""),
 			strings.ReplaceAll(queueLength(&l.AcceptQueue), " of ", "/"), overflows(&l.AcceptQueue), heldCount(a, l), address,
-			countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute), nextPhrase(&l.Next))
+			countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute), observe.NextPhrase(&l.Next))
 	}
-}
-
-// limitOf finds a limit of the broker, or of a listener when that is not ""; nil where there is none.
-func limitOf(a *protocol.DescribeLimitsResponse, name, listener string) *protocol.DescribeLimitsResponseLimit {
-	for i := range a.Limits {
-		if l := &a.Limits[i]; l.Name == name && l.ListenerName == listener {
-			return l
-		}
-	}
-	return nil
 }
 
 func maxOf(a *protocol.DescribeLimitsResponse, name, listener string) string {
-	l := limitOf(a, name, listener)
+	l := observe.LimitOf(a, name, listener)
 	if l == nil || l.Value == protocol.NoLimit {
 		return textfmt.Unknown
 	}
@@ -177,7 +168,7 @@ func maxOf(a *protocol.DescribeLimitsResponse, name, listener string) string {
 }
 
 func useOf(a *protocol.DescribeLimitsResponse, name string) string {
-	l := limitOf(a, name, "")
+	l := observe.LimitOf(a, name, "")
 	if l == nil {
 		return textfmt.Unknown
 	}

@@ -2,24 +2,20 @@ package inspect
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -86,7 +82,7 @@ func (k *brokerCheck) noteEvictions(ctx context.Context, cl *target.Cluster, a *
 		return
 	}
 	note := func(name, reason string) {
-		l := limitOf(a, name, "")
+		l := observe.LimitOf(a, name, "")
 		if l == nil || l.Value == protocol.NoLimit || l.InUse <= float64(l.Value) && !k.evicted(ctx, cl.Admin, a.NodeID, reason) {
 			return
 		}
@@ -111,15 +107,15 @@ func (k *brokerCheck) evicted(ctx context.Context, cl *admin.Client, node int32,
 }
 
 // explain adds the likely cause to the error that a command ends with. lab is nil without --lab.
-func explain(err error, lab *labConnection) error {
+func explain(err error, lab *target.LabConnection) error {
 	cause := err
 	exit, ok := errors.AsType[*cli.ExitError](err)
 	if ok {
 		cause = exit.Reported
 	}
-	hint := addressHint(cause)
+	hint := target.AddressHint(cause)
 	if lab != nil {
-		hint = lab.hint(cause)
+		hint = lab.Hint(cause)
 	}
 	switch {
 	case hint == "":
@@ -128,52 +124,4 @@ func explain(err error, lab *labConnection) error {
 		return &cli.ExitError{Code: exit.Code, Err: errors.New(hint)}
 	}
 	return fmt.Errorf("%w\nbrokerlab: %s", err, hint)
-}
-
-// addressHint is the hint for a failure with --bootstrap-server, or "".
-func addressHint(err error) string {
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		return ""
-	}
-	if timedOut(err) && target.Nobody(err) {
-		return "a listener that is at a connection limit, such as max.connections, accepts a connection but does not respond. " +
-			"If the broker is running, try its inter-broker listener, or stop a client"
-	}
-	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !target.Nobody(err) {
-		return "the bootstrap connection succeeded, so this address may have reached max.connections.per.ip. " +
-			"With the broker's advertised address in --bootstrap-server, the command needs one connection less"
-	}
-	return ""
-}
-
-// hint is the hint for a failure with --lab, or "".
-func (l *labConnection) hint(err error) string {
-	switch {
-	case timedOut(err) && !l.interBroker:
-		return fmt.Sprintf("listener %s did not respond, probably because it or the broker is at a connection limit. "+
-			"It is not the inter-broker listener, so the command waits like any client. Count the connections with "+
-			"brokerlab kernel show --lab %s. Then stop a client, or raise max.connections in the lab file", l.listener, l.name)
-	case timedOut(err):
-		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
-			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+
-			"Then stop a client, or raise listener.name.%s.max.connections in the lab file", l.listener, l.name, strings.ToLower(l.listener))
-	case refusedCredentials(err):
-		return fmt.Sprintf("--lab %s used listener %s %s", l.name, l.listener, l.credentials)
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		return fmt.Sprintf("listener %s closed the connection: the broker's own address may have reached max.connections.per.ip, "+
-			"or the broker may be fenced (see brokerlab lab logs %s)", l.listener, l.name)
-	}
-	return ""
-}
-
-func timedOut(err error) bool {
-	timeout, ok := errors.AsType[net.Error](err)
-	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)
-}
-
-func refusedCredentials(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return ok && op.Op == "remote error" || untrusted || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
-		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }

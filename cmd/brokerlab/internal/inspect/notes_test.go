@@ -12,10 +12,11 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 func TestALabHintFitsTheFailure(t *testing.T) {
-	lab := &labConnection{name: "demo", listener: "SSL", interBroker: true, credentials: "as User:admin"}
+	lab := &target.LabConnection{Name: "demo", Listener: "SSL", InterBroker: true, Credentials: "as User:admin"}
 	reported := func(err error) error {
 		return &cli.ExitError{Code: 1, Reported: &admin.BrokerError{NodeID: 1, Err: err}}
 	}
@@ -29,7 +30,7 @@ func TestALabHintFitsTheFailure(t *testing.T) {
 			t.Errorf("explain(%v) = %v, want %q", err, got, want)
 		}
 	}
-	clients := &labConnection{name: "demo", listener: "PLAINTEXT"}
+	clients := &target.LabConnection{Name: "demo", Listener: "PLAINTEXT"}
 	if got := explain(context.DeadlineExceeded, clients); !strings.Contains(got.Error(), "not the inter-broker listener") {
 		t.Errorf("explain on a clients' listener = %v, want it told from the inter-broker listener", got)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
@@ -83,10 +84,10 @@ func detailOf(sample *observe.Sample, query url.Values) (*detail, error) {
 		return nil, errors.New("the URL names no connection of a broker that is shown: follow a link in the connection table")
 	}
 	d := &detail{broker: sample.Brokers[i], id: query.Get("id"), address: query.Get("client-address"), port: int32(port)}
-	d.Title = net.JoinHostPort(textfmt.Shown(shortAddress(d.address)), strconv.Itoa(int(port))) + " to " + d.broker.Name
+	d.Title = net.JoinHostPort(textfmt.Shown(textfmt.ShortAddress(d.address)), strconv.Itoa(int(port))) + " to " + d.broker.Name
 	d.Parts = []webui.Part{{ID: "facts", Title: "Connection"}, {ID: "timeline", Title: "Timeline"}, {ID: "config", Title: "Pushed configuration"}}
 	if d.broker.Err != nil {
-		d.note(factsPart, fmt.Sprintf("%s is stale: this is as of %s.", d.broker.Name, since(d.broker.Time.UnixMilli())))
+		d.note(factsPart, fmt.Sprintf("%s is stale: this is as of %s.", d.broker.Name, textfmt.Time(d.broker.Time.UnixMilli())))
 	}
 	for k := range d.broker.Connections {
 		if r := &d.broker.Connections[k]; r.ConnectionID == d.id && r.ClientAddress == d.address && r.ClientPort == d.port {
@@ -110,9 +111,9 @@ func factsOf(r *kafkalist.Row) [][]string {
 		{"Listener", textfmt.Shown(r.ListenerName)},
 		{"Protocol", textfmt.Shown(r.SecurityProtocol)},
 		{"Local address", r.Local.String()},
-		{"Software", software(r.SoftwareName, r.SoftwareVersion)},
+		{"Software", view.Software(r.SoftwareName, r.SoftwareVersion)},
 		{"Client ID", shownClientID(r.ClientID)},
-		{"Connected since", since(r.ConnectedSince)},
+		{"Connected since", textfmt.Time(r.ConnectedSince)},
 		{"Idle", counters[0]},
 		{"In", counters[1]},
 		{"Out", counters[2]},
@@ -121,7 +122,7 @@ func factsOf(r *kafkalist.Row) [][]string {
 	if t := r.TLS; t != nil {
 		facts = append(facts, []string{"TLS", textfmt.Shown(t.ProtocolVersion) + " " + textfmt.Shown(t.CipherSuite)},
 			[]string{"Server name", textfmt.Shown(t.ServerName)},
-			[]string{"Certificate", textfmt.Shown(t.PeerSubject)}, []string{"Certificate until", since(t.PeerNotAfter)})
+			[]string{"Certificate", textfmt.Shown(t.PeerSubject)}, []string{"Certificate until", textfmt.Time(t.PeerNotAfter)})
 	}
 	if r.SASL != nil {
 		facts = append(facts, []string{"SASL", textfmt.Shown(r.SASL.Mechanism)})
@@ -186,14 +187,14 @@ func (d *detail) addTimeline(a *protocol.DescribeConnectionTimelineResponse, c *
 	before := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		p.Rows = append(p.Rows, []string{"+" + micros(max(e.At-first, 0)), textfmt.Shown(e.Name), textfmt.Shown(e.CountedBy), happening(c, e, before)})
+		p.Rows = append(p.Rows, []string{"+" + textfmt.Micros(max(e.At-first, 0)), textfmt.Shown(e.Name), textfmt.Shown(e.CountedBy), view.Happening(c, e, before)})
 		p.Spans = append(p.Spans, webui.Span{Start: float64(before-first) * scale, Width: float64(max(e.At-before, 0)) * scale})
 		before = e.At
 	}
 	if c.ClosedBy == "" {
-		p.Notes[0] += " Still open; the last event was " + micros(max(a.Time-last, 0)) + " ago."
+		p.Notes[0] += " Still open; the last event was " + textfmt.Micros(max(a.Time-last, 0)) + " ago."
 	}
-	if text := failureLines(failureOf(c.Reason, c.Failure)); text != "" {
+	if text := view.FailureLines(failureOf(c.Reason, c.Failure)); text != "" {
 		p.Notes = append(p.Notes, "Failure: "+strings.TrimSpace(text))
 	}
 }

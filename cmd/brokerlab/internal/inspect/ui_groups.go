@@ -26,7 +26,7 @@ func (q *tableQuery) groupTable() (*webui.Table, error) {
 	h, _ := q.history()
 	count := q.tallied(h.cutRecently)
 	cells := []uiCell[group]{
-		textCell(q.groupTitle(), "group", func(g *group) string { return shownName(g.name) }),
+		textCell(q.groupTitle(), "group", func(g *group) string { return textfmt.ShownName(g.name) }),
 		numberCell("Connections", "connections", func(g *group) string { return strconv.Itoa(g.connections) }),
 	}
 	if count.known {
@@ -47,11 +47,11 @@ func (q *tableQuery) closedGroupTable() (*webui.Table, error) {
 	h, _ := q.history()
 	count := q.tallied(h.cut)
 	cells := []uiCell[closedGroup]{
-		textCell(q.groupTitle(), "group", func(g *closedGroup) string { return shownName(g.name) }),
+		textCell(q.groupTitle(), "group", func(g *closedGroup) string { return textfmt.ShownName(g.name) }),
 		numberCell("Closed", "closed", func(g *closedGroup) string { return count.number(g.closed) }),
 		numberCell("Refused", "refused", func(g *closedGroup) string { return tallied{q.seesRefusals(g.name), count.lower}.number(g.refused) }),
 		numberCell("Median lifetime", "lifetime", (*closedGroup).shownMedian),
-		textCell("Last closed at", "closed-at", func(g *closedGroup) string { return since(g.last.ClosedAt) }),
+		textCell("Last closed at", "closed-at", func(g *closedGroup) string { return textfmt.Time(g.last.ClosedAt) }),
 		textCell("Top reason", "reason", func(g *closedGroup) string { return textfmt.Shown(g.topReason()) }),
 	}
 	return sortedTable(q, "group", closedGroups(name, h), closedGroupColumns(), cells, func(g *closedGroup) webui.Row { return q.groupRow(g.name) })

@@ -17,17 +17,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // brokerLink is the connection that the page holds to one broker. Each broker has its own client, so that none depends on another.
 type brokerLink struct {
 	address string // "" in a lab
 	// locate completes the options of a client, whose only bootstrap server is the broker.
-	locate func(context.Context, *cli.BootstrapOptions) (*labConnection, error)
+	locate func(context.Context, *cli.BootstrapOptions) (*target.LabConnection, error)
 
 	mu      sync.Mutex // guards the fields below
 	session *session   // nil while there is no connection
-	lab     *labConnection
+	lab     *target.LabConnection
 }
 
 // session is an open client.
@@ -86,7 +87,7 @@ func (l *brokerLink) close() {
 		l.session = nil
 	}
 	if l.lab != nil {
-		_ = l.lab.close() // it only entered namespaces
+		_ = l.lab.Close() // it only entered namespaces
 	}
 }
 
@@ -94,11 +95,11 @@ func (l *brokerLink) close() {
 func (l *brokerLink) explain(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	hint := addressHint(err)
+	hint := target.AddressHint(err)
 	if l.lab != nil {
-		hint = l.lab.hint(err)
+		hint = l.lab.Hint(err)
 	}
-	if timedOut(err) && l.session != nil && l.session.checked {
+	if target.TimedOut(err) && l.session != nil && l.session.checked {
 		hint = "" // the connection was admitted, so no limit is the cause
 	}
 	if hint == "" {
@@ -133,7 +134,7 @@ func (l *brokerLink) read(ctx context.Context, o *uiOptions, processes []kafkali
 		s.check.stderr = &notes
 		_ = s.Call(ctx, func(ctx context.Context) error { s.check.noteEvictions(ctx, s.Cluster, r.limits); return nil })
 		for line := range strings.Lines(notes.String()) {
-			s.evictions = append(s.evictions, "At "+since(r.limits.Time)+", "+strings.TrimSpace(strings.TrimPrefix(line, "brokerlab:"))+".")
+			s.evictions = append(s.evictions, "At "+textfmt.Time(r.limits.Time)+", "+strings.TrimSpace(strings.TrimPrefix(line, "brokerlab:"))+".")
 		}
 		l.mu.Lock()
 		s.checked = true

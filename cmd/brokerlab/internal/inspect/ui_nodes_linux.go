@@ -29,7 +29,7 @@ func (s *uiSource) openLab() (t webui.Target, _ error) {
 		return t, err
 	}
 	plan, kafka := opened.Topology(), &kafkaSource{stderr: io.Discard, release: []func() error{opened.Close}}
-	s.findSubnets = func() []labSubnet { return subnetsOfLab(plan.Name) }
+	s.findSubnets = func() []target.Subnet { return target.SubnetsOfLab(plan.Name) }
 	s.release = append(s.release, func() error { kafka.close(); return nil })
 	nodes, err := s.selectNodes(plan)
 	if err != nil {
@@ -48,16 +48,6 @@ func (s *uiSource) openLab() (t webui.Target, _ error) {
 		t.Source = s
 	}
 	return t, nil
-}
-
-// subnetsOfLab returns the subnets that a lab has now, or nil if it is down.
-func subnetsOfLab(name string) []labSubnet {
-	opened, err := netlab.Open(name, netlab.Options{})
-	if err != nil {
-		return nil
-	}
-	defer opened.Close() //nolint:errcheck // only read
-	return subnetsOf(opened.Topology())
 }
 
 // selectNodes leaves out Kafka behind a proxy broker unless --node names it, as connections list does.
@@ -88,13 +78,13 @@ func (s *uiSource) selectNodes(plan *topology.Lab) (nodes []*topology.Node, _ er
 }
 
 func brokerID(n *topology.Node) int32 {
-	id, _ := strconv.ParseInt(configuredID(n), 10, 32) // the lab has validated it
+	id, _ := strconv.ParseInt(target.ConfiguredID(n), 10, 32) // the lab has validated it
 	return int32(id)
 }
 
 // linkToNode connects as the other commands do with --lab and --node.
 func linkToNode(name string, n *topology.Node) *brokerLink {
-	return &brokerLink{locate: func(ctx context.Context, to *cli.BootstrapOptions) (*labConnection, error) {
+	return &brokerLink{locate: func(ctx context.Context, to *cli.BootstrapOptions) (*target.LabConnection, error) {
 		flags := &cobra.Command{}
 		cli.AddNodes(flags, new([]int32))
 		o := labOptions{
@@ -102,7 +92,7 @@ func linkToNode(name string, n *topology.Node) *brokerLink {
 		}
 		connection, err := o.connect(ctx, io.Discard, to)
 		if err == nil {
-			to.Servers, connection.close = connection.advertised[n.Name], sync.OnceValue(connection.close)
+			to.Servers, connection.Close = connection.Advertised[n.Name], sync.OnceValue(connection.Close)
 		}
 		return connection, err
 	}}

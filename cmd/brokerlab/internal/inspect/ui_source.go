@@ -18,6 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
 
@@ -35,8 +36,8 @@ type uiSource struct {
 	notes   []string
 	links   sync.Map // from a broker's name to its *brokerLink, for Detail
 
-	findSubnets func() []labSubnet          // may be nil, and returns nil if no lab is up
-	subnets     atomic.Pointer[[]labSubnet] // the last that were found, for Table
+	findSubnets func() []target.Subnet          // may be nil, and returns nil if no lab is up
+	subnets     atomic.Pointer[[]target.Subnet] // the last that were found, for Table
 }
 
 // probe reads one broker through requests, through its process, or both.
@@ -45,14 +46,14 @@ type probe struct {
 	id   int32
 
 	link     *brokerLink // may be nil
-	requests poll[*reading]
+	requests observe.Poll[*reading]
 	process  *kafkaProcess // may be nil
-	listings poll[kafkaListing]
+	listings observe.Poll[kafkaListing]
 }
 
 func newUISource(ctx context.Context, env cli.Env, o *uiOptions) *uiSource {
 	s := &uiSource{env: env, o: o}
-	s.subnets.Store(new([]labSubnet))
+	s.subnets.Store(new([]target.Subnet))
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
@@ -84,13 +85,13 @@ func (s *uiSource) open(ctx context.Context) (webui.Target, error) {
 		for _, address := range seeds {
 			s.probes = append(s.probes, &probe{link: linkTo(address)})
 		}
-		t.Title, s.findSubnets = "Cluster at "+strings.Join(seeds, ", "), func() []labSubnet { return labSubnets(s.o.Servers) }
+		t.Title, s.findSubnets = "Cluster at "+strings.Join(seeds, ", "), func() []target.Subnet { return target.SubnetsAt(s.o.Servers) }
 	}
 	return t, nil
 }
 
 func linkTo(address string) *brokerLink {
-	return &brokerLink{address: address, locate: func(_ context.Context, to *cli.BootstrapOptions) (*labConnection, error) {
+	return &brokerLink{address: address, locate: func(_ context.Context, to *cli.BootstrapOptions) (*target.LabConnection, error) {
 		to.Servers = address
 		return nil, nil //nolint:nilnil // there is no lab
 	}}
@@ -162,7 +163,7 @@ func (s *uiSource) close() {
 
 // Sample implements [webui.Source].
 func (s *uiSource) Sample(ctx context.Context) *observe.Sample {
-	lost := !slices.ContainsFunc(s.probes, func(p *probe) bool { return p.name != "" && p.requests.value != nil && p.requests.err == nil })
+	lost := !slices.ContainsFunc(s.probes, func(p *probe) bool { return p.name != "" && p.requests.Value != nil && p.requests.Err == nil })
 	s.read(ctx, slices.DeleteFunc(slices.Clone(s.probes), func(p *probe) bool { return p.name == "" && !lost }))
 	if s.o.Servers != "" {
 		s.read(ctx, s.discover())
@@ -172,8 +173,8 @@ func (s *uiSource) Sample(ctx context.Context) *observe.Sample {
 	var unreachable []error
 	for _, p := range s.probes {
 		if p.name == "" {
-			if p.requests.err != nil {
-				unreachable = append(unreachable, fmt.Errorf("%s: %w", p.link.address, p.link.explain(p.requests.err)))
+			if p.requests.Err != nil {
+				unreachable = append(unreachable, fmt.Errorf("%s: %w", p.link.address, p.link.explain(p.requests.Err)))
 			}
 			continue
 		}
@@ -203,21 +204,21 @@ func (s *uiSource) readSubnets() {
 func (s *uiSource) read(ctx context.Context, probes []*probe) {
 	for _, p := range probes {
 		if link := p.link; link != nil {
-			p.requests.start(&s.running, func() (*reading, error) { return link.read(s.ctx, s.o, s.process) })
+			p.requests.Start(&s.running, func() (*reading, error) { return link.read(s.ctx, s.o, s.process) })
 		}
 		if p.process != nil {
-			p.listings.start(&s.running, func() (kafkaListing, error) { return p.process.list(s.ctx) })
+			p.listings.Start(&s.running, func() (kafkaListing, error) { return p.process.list(s.ctx) })
 		}
 	}
 	for _, p := range probes {
-		p.requests.wait(ctx)
-		p.listings.wait(ctx)
+		p.requests.Wait(ctx)
+		p.listings.Wait(ctx)
 	}
 }
 
 // discover follows the brokers that the latest reading names. It returns the probes that have a new address.
 func (s *uiSource) discover() (added []*probe) {
-	latest := slices.MaxFunc(s.probes, func(a, b *probe) int { return a.requests.at.Compare(b.requests.at) }).requests.value
+	latest := slices.MaxFunc(s.probes, func(a, b *probe) int { return a.requests.At.Compare(b.requests.At) }).requests.Value
 	if latest == nil {
 		return nil
 	}
@@ -229,7 +230,7 @@ func (s *uiSource) discover() (added []*probe) {
 		if i < 0 {
 			i, s.probes = len(s.probes), append(s.probes, &probe{name: brokerName(id), id: id})
 		}
-		if p := s.probes[i]; (p.link == nil || !strings.EqualFold(p.link.address, address)) && p.requests.done == nil && s.move(p, address) {
+		if p := s.probes[i]; (p.link == nil || !strings.EqualFold(p.link.address, address)) && p.requests.Done == nil && s.move(p, address) {
 			added = append(added, p)
 		}
 	}
@@ -243,7 +244,7 @@ func (s *uiSource) move(p *probe, address string) (connect bool) {
 	}
 	i := slices.IndexFunc(s.probes, func(p *probe) bool { return p.name == "" && strings.EqualFold(p.link.address, address) })
 	if i < 0 {
-		p.link, p.requests = linkTo(address), poll[*reading]{}
+		p.link, p.requests = linkTo(address), observe.Poll[*reading]{}
 		return true
 	}
 	p.link, p.requests = s.probes[i].link, s.probes[i].requests
@@ -254,7 +255,7 @@ func (s *uiSource) move(p *probe, address string) (connect bool) {
 // broker converts a probe's last readings.
 func (s *uiSource) broker(p *probe) *observe.Broker {
 	b := &observe.Broker{Name: p.name, ID: p.id}
-	r, err := p.requests.value, p.requests.err
+	r, err := p.requests.Value, p.requests.Err
 	switch {
 	case p.link == nil:
 	case err != nil:
@@ -266,13 +267,13 @@ func (s *uiSource) broker(p *probe) *observe.Broker {
 	case p.process == nil && err != nil:
 		b.Err = err
 	case p.process == nil:
-		b.Time = p.requests.at
+		b.Time = p.requests.At
 		describeBroker(b, r)
-	case p.listings.err != nil:
-		b.Err = p.listings.err
+	case p.listings.Err != nil:
+		b.Err = p.listings.Err
 	default:
-		b.Time = p.listings.at
-		describeKafka(b, &p.listings.value.Result, r)
+		b.Time = p.listings.At
+		describeKafka(b, &p.listings.Value.Result, r)
 		s.noteLimits(b, p, r, err)
 	}
 	return b
@@ -290,7 +291,7 @@ func (s *uiSource) noteLimits(b *observe.Broker, p *probe, r *reading, err error
 	case r == nil || r.limits == nil:
 		b.Warnings = append(b.Warnings, "Its limits are unknown: "+err.Error())
 	default:
-		b.Warnings = append(b.Warnings, fmt.Sprintf("Its limits are from %s: %v", since(p.requests.at.UnixMilli()), err))
+		b.Warnings = append(b.Warnings, fmt.Sprintf("Its limits are from %s: %v", textfmt.Time(p.requests.At.UnixMilli()), err))
 	}
 }
 

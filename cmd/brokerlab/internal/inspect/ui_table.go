@@ -18,6 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
@@ -45,7 +47,7 @@ func SampleTable(sample *observe.Sample, query url.Values) (*webui.Table, error)
 	return tableOf(sample, query, nil)
 }
 
-func tableOf(sample *observe.Sample, query url.Values, subnets []labSubnet) (*webui.Table, error) {
+func tableOf(sample *observe.Sample, query url.Values, subnets []target.Subnet) (*webui.Table, error) {
 	if !slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool { return b.Fields != observe.NotListed }) {
 		return nil, nil //nolint:nilnil // no table; each broker says why
 	}
@@ -118,7 +120,7 @@ func (q *tableQuery) selectBrokers(sample *observe.Sample, lists []string) error
 			q.notes = append(q.notes, "The connections of "+b.Name+" are unknown and not included.")
 			continue
 		case b.Err != nil:
-			q.notes = append(q.notes, fmt.Sprintf("%s is stale: this includes its connections as of %s.", b.Name, since(b.Time.UnixMilli())))
+			q.notes = append(q.notes, fmt.Sprintf("%s is stale: this includes its connections as of %s.", b.Name, textfmt.Time(b.Time.UnixMilli())))
 		}
 		q.brokers, q.fields = append(q.brokers, b), max(q.fields, b.Fields)
 	}
@@ -275,17 +277,17 @@ func (q *tableQuery) openCells() []uiCell[sampled] {
 	}
 	type row = kafkalist.Row
 	text, number, named, own := textCell[sampled], numberCell[sampled], q.fields >= observe.AgentFields, q.fields == observe.BrokerFields
-	add(true, text, "Client address", "client-address", func(r *row) string { return textfmt.Shown(shortAddress(r.ClientAddress)) })
+	add(true, text, "Client address", "client-address", func(r *row) string { return textfmt.Shown(textfmt.ShortAddress(r.ClientAddress)) })
 	add(true, number, "Port", "port", func(r *row) string { return strconv.Itoa(int(r.ClientPort)) })
-	add(!named, text, "Local address", "local-address", func(r *row) string { return shortAddress(r.LocalAddress) })
+	add(!named, text, "Local address", "local-address", func(r *row) string { return textfmt.ShortAddress(r.LocalAddress) })
 	add(!named, number, "Local port", "local-port", func(r *row) string { return strconv.Itoa(int(r.LocalPort)) })
 	add(named, text, "Principal", "principal", func(r *row) string { return textfmt.Shown(r.Principal) })
 	add(q.fields >= observe.RunFields, text, "Listener", "listener", func(r *row) string { return textfmt.Shown(r.ListenerName) })
 	add(q.fields >= observe.RunFields, text, "Protocol", "protocol", func(r *row) string { return textfmt.Shown(r.SecurityProtocol) })
-	add(named, text, "Software", "software", func(r *row) string { return software(r.SoftwareName, r.SoftwareVersion) })
+	add(named, text, "Software", "software", func(r *row) string { return view.Software(r.SoftwareName, r.SoftwareVersion) })
 	add(own, text, "Client ID", "client-id", func(r *row) string { return shownClientID(r.ClientID) })
 	add(named, text, "State", "state", func(r *row) string { return textfmt.Shown(r.State) })
-	add(own || q.kafka.lab, text, "Connected since", "connected-since", func(r *row) string { return since(r.ConnectedSince) })
+	add(own || q.kafka.lab, text, "Connected since", "connected-since", func(r *row) string { return textfmt.Time(r.ConnectedSince) })
 	for i, name := range []string{"Idle", "In", "Out"} {
 		add(true, number, name, strings.ToLower(name), func(r *row) string { return countersOf(r)[i] })
 	}
@@ -296,8 +298,8 @@ func (q *tableQuery) openCells() []uiCell[sampled] {
 // countersOf returns the idle time, the bytes in and out, and the RTT.
 func countersOf(r *kafkalist.Row) [4]string {
 	if r.Kernel == nil {
-		idle := age(time.Duration(r.IdleMillis) * time.Millisecond)
-		return [4]string{idle, byteCount(uint64(max(r.BytesIn, 0))), byteCount(uint64(max(r.BytesOut, 0))), textfmt.Unknown}
+		idle := textfmt.Age(time.Duration(r.IdleMillis) * time.Millisecond)
+		return [4]string{idle, textfmt.Bytes(uint64(max(r.BytesIn, 0))), textfmt.Bytes(uint64(max(r.BytesOut, 0))), textfmt.Unknown}
 	}
 	idle, in, out, rtt := (&kafkaRow{Row: *r}).counters()
 	return [4]string{idle, in, out, rtt}
@@ -307,7 +309,7 @@ func shownClientID(id *string) string {
 	if id == nil {
 		return textfmt.Unknown
 	}
-	return shownName(*id)
+	return textfmt.ShownName(*id)
 }
 
 // history returns the closed connections that match, and the broker of each.
@@ -324,7 +326,7 @@ func (q *tableQuery) history() (*history, map[*protocol.DescribeClosedConnection
 			of[&b.Closed.Connections[i]] = b
 		}
 		if q.closed && b.Closed.CompleteSince != 0 {
-			q.notes = append(q.notes, fmt.Sprintf("The history of %s is complete since %s.", b.Name, since(b.Closed.CompleteSince)))
+			q.notes = append(q.notes, fmt.Sprintf("The history of %s is complete since %s.", b.Name, textfmt.Time(b.Closed.CompleteSince)))
 		}
 	}
 	h := historyOf(answers)
@@ -346,14 +348,14 @@ func (q *tableQuery) closedTable() (*webui.Table, error) {
 	})
 	cells := []uiCell[ended]{
 		textCell("Node", "node", func(e *ended) string { return broker(e).Node() }),
-		textCell("Client address", "client-address", func(e *ended) string { return textfmt.Shown(shortAddress(e.ClientAddress)) }),
+		textCell("Client address", "client-address", func(e *ended) string { return textfmt.Shown(textfmt.ShortAddress(e.ClientAddress)) }),
 		numberCell("Port", "port", func(e *ended) string { return strconv.Itoa(int(e.ClientPort)) }),
 		textCell("Reason", "reason", func(e *ended) string { return textfmt.Shown(e.Reason) }),
 		textCell("Principal", "principal", func(e *ended) string { return textfmt.Shown(e.Principal) }),
 		textCell("Listener", "listener", func(e *ended) string { return textfmt.Shown(e.ListenerName) }),
-		textCell("Software", "software", func(e *ended) string { return software(e.SoftwareName, e.SoftwareVersion) }),
-		textCell("Closed at", "closed-at", func(e *ended) string { return since(e.ClosedAt) }),
-		numberCell("Lasted", "lasted", func(e *ended) string { return age(e.lifetime()) }),
+		textCell("Software", "software", func(e *ended) string { return view.Software(e.SoftwareName, e.SoftwareVersion) }),
+		textCell("Closed at", "closed-at", func(e *ended) string { return textfmt.Time(e.ClosedAt) }),
+		numberCell("Lasted", "lasted", func(e *ended) string { return textfmt.Age(e.lifetime()) }),
 	}
 	if len(q.brokers) == 1 {
 		cells = cells[1:]

@@ -97,7 +97,7 @@ func (r *reading) listener(b *observe.Broker, l *protocol.DescribeLimitsResponse
 	case protocol.NextWaitsForSlot:
 		row.Full = fullAt(r.limits, l.Next.Limit, l.Next.Scope, l.ListenerName)
 	default:
-		b.Warnings = append(b.Warnings, "The next connection to "+name+" from a new address: "+nextPhrase(&l.Next)+".")
+		b.Warnings = append(b.Warnings, "The next connection to "+name+" from a new address: "+observe.NextPhrase(&l.Next)+".")
 	}
 	if k := r.kernel; k != nil && k.Exactness != protocol.ExactnessUnknown {
 		if i := slices.IndexFunc(k.Ports, func(p protocol.DescribeKernelResponsePort) bool { return p.ListenerName == l.ListenerName }); i >= 0 {
@@ -122,7 +122,7 @@ func refusedOn(closed *protocol.DescribeClosedConnectionsResponse, listener stri
 }
 
 func uiLimit(a *protocol.DescribeLimitsResponse, name, listener string) observe.Limit {
-	if l := limitOf(a, name, listener); l != nil {
+	if l := observe.LimitOf(a, name, listener); l != nil {
 		return observe.Limit{Name: name, Value: l.Value}
 	}
 	return observe.Limit{}
@@ -133,7 +133,7 @@ func fullAt(a *protocol.DescribeLimitsResponse, name, scope, listener string) st
 	if scope != protocol.ScopeListener {
 		listener = ""
 	}
-	return limitPhrase(name+"="+maxOf(a, name, listener), scope)
+	return observe.LimitPhrase(name+"="+maxOf(a, name, listener), scope)
 }
 
 // addTotals sums the listeners for each broker-wide limit. A sum that would only repeat a listener's row is left out.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -103,12 +104,12 @@ func sparkline(counts []int64) string {
 func tightestLimit(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) *protocol.DescribeLimitsResponseLimit {
 	var limits []*protocol.DescribeLimitsResponseLimit
 	if !l.Protected {
-		limits = append(limits, limitOf(a, kafkalimits.MaxConnections, ""))
+		limits = append(limits, observe.LimitOf(a, kafkalimits.MaxConnections, ""))
 		if l.TLS {
-			limits = append(limits, limitOf(a, kafkalimits.MaxSSLConnections, ""))
+			limits = append(limits, observe.LimitOf(a, kafkalimits.MaxSSLConnections, ""))
 		}
 	}
-	limits = slices.DeleteFunc(append(limits, limitOf(a, kafkalimits.MaxConnections, l.ListenerName)),
+	limits = slices.DeleteFunc(append(limits, observe.LimitOf(a, kafkalimits.MaxConnections, l.ListenerName)),
 		func(limit *protocol.DescribeLimitsResponseLimit) bool {
 			return limit == nil || limit.Value == protocol.NoLimit
 		})

@@ -1,0 +1,66 @@
+package target
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/netlab"
+)
+
+// labDialTimeout bounds a connect and its TLS handshake. kgo applies its own timeout only to its default dialer.
+const labDialTimeout = 10 * time.Second
+
+// LabDialer connects to each broker from inside that broker's network namespace. So a cut does not stop it, and it uses up no
+// client's per-IP limit. Safe for concurrent use.
+type LabDialer struct {
+	Lab    *netlab.Lab
+	Routes []labRoute
+}
+
+func (d *LabDialer) Options(config *admin.ClientConfig) []kgo.Opt {
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+		return d.dial(ctx, address, config.Security.TLS)
+	}
+	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
+}
+
+func (d *LabDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {
+	i := slices.IndexFunc(d.Routes, func(r labRoute) bool { return strings.EqualFold(r.Advertised, address) })
+	if i < 0 {
+		return nil, fmt.Errorf("no broker in the file of lab %s advertises %s", d.Lab.Name(), address)
+	}
+	node, err := d.Lab.Node(d.Routes[i].Node)
+	if err != nil {
+		return nil, err
+	}
+	ns, err := node.Netns()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, labDialTimeout)
+	defer cancel()
+	err = ns.Do(func() (err error) { // with one literal address the socket is created on the calling thread
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", d.Routes[i].bound.String())
+		return err
+	})
+	if err != nil || config == nil {
+		return conn, err
+	}
+	config = config.Clone()
+	config.ServerName = cmp.Or(config.ServerName, node.Name) // the lab's certificates have no other advertised name
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", node.Name, err), conn.Close())
+	}
+	return secure, nil
+}

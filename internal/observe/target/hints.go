@@ -1,0 +1,73 @@
+package target
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// LabConnection is an open lab that a command's client connects through.
+type LabConnection struct {
+	Name        string
+	Listener    string
+	InterBroker bool              // listener is the inter-broker listener
+	Credentials string            // as a phrase, such as "as User:admin"
+	Advertised  map[string]string // by node: its address on the listener
+	Close       func() error
+}
+
+// Hint is the hint for a failure with --lab, or "".
+func (l *LabConnection) Hint(err error) string {
+	switch {
+	case TimedOut(err) && !l.InterBroker:
+		return fmt.Sprintf("listener %s did not respond, probably because it or the broker is at a connection limit. "+
+			"It is not the inter-broker listener, so the command waits like any client. Count the connections with "+
+			"brokerlab kernel show --lab %s. Then stop a client, or raise max.connections in the lab file", l.Listener, l.Name)
+	case TimedOut(err):
+		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
+			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+
+			"Then stop a client, or raise listener.name.%s.max.connections in the lab file", l.Listener, l.Name, strings.ToLower(l.Listener))
+	case refusedCredentials(err):
+		return fmt.Sprintf("--lab %s used listener %s %s", l.Name, l.Listener, l.Credentials)
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
+		return fmt.Sprintf("listener %s closed the connection: the broker's own address may have reached max.connections.per.ip, "+
+			"or the broker may be fenced (see brokerlab lab logs %s)", l.Listener, l.Name)
+	}
+	return ""
+}
+
+// AddressHint is the hint for a failure with --bootstrap-server, or "".
+func AddressHint(err error) string {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return ""
+	}
+	if TimedOut(err) && Nobody(err) {
+		return "a listener that is at a connection limit, such as max.connections, accepts a connection but does not respond. " +
+			"If the broker is running, try its inter-broker listener, or stop a client"
+	}
+	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !Nobody(err) {
+		return "the bootstrap connection succeeded, so this address may have reached max.connections.per.ip. " +
+			"With the broker's advertised address in --bootstrap-server, the command needs one connection less"
+	}
+	return ""
+}
+
+func TimedOut(err error) bool {
+	timeout, ok := errors.AsType[net.Error](err)
+	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)
+}
+
+func refusedCredentials(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && op.Op == "remote error" || untrusted || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
+		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+}

@@ -1,0 +1,42 @@
+package target
+
+import "net/netip"
+
+// Subnet is a named address range of a lab.
+type Subnet struct {
+	Name     string
+	Prefixes []netip.Prefix
+}
+
+// SubnetIn is the prefix and name of the lab's subnet that an address is in, else as subnetOf.
+func SubnetIn(address string, known []Subnet, bits [2]int) string {
+	if a, err := netip.ParseAddr(address); err == nil {
+		a = a.Unmap().WithZone("")
+		for _, s := range known {
+			for _, p := range s.Prefixes {
+				if p.Contains(a) {
+					return p.String() + " " + s.Name
+				}
+			}
+		}
+	}
+	return SubnetOf(address, bits)
+}
+
+// SubnetOf is the prefix that an address is in; what is no address is its own.
+func SubnetOf(address string, bits [2]int) string {
+	a, err := netip.ParseAddr(address)
+	if err != nil {
+		return address
+	}
+	a = a.Unmap().WithZone("")
+	n := bits[1]
+	if a.Is4() {
+		n = bits[0]
+	}
+	p, err := a.Prefix(n)
+	if err != nil {
+		return address
+	}
+	return p.String()
+}
