@@ -23,7 +23,7 @@ generator    scenarios/bench                  GeneratorMemory/./mTLS    1x     1
 scale        scenarios/bench                  AdmissionAtScale          1x     1  8
 applications scenarios/bench                  Applications              1x     1  8
 proxy        scenarios/bench                  FrontDoor                 1x     1  10
-ui           cmd/brokerlab/internal/inspect   UIRefresh                 10x    3  2
+ui           internal/webui                   UIRefresh                 10x    3  2
 quotas       scenarios/bench                  QuotasBesideKafka         1x     1  5
 list-kafka   cmd/brokerlab/internal/command   ListKafka                 3x     3  5
 acls         scenarios/bench                  KafkaAuthorizer           1x     1  3

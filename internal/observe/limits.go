@@ -1,9 +1,14 @@
 package observe
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -38,4 +43,114 @@ func NextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 		text += ": " + LimitPhrase(n.Limit, n.Scope)
 	}
 	return text
+}
+
+// limitOf converts a limit of the broker, or of a listener, which inherits the broker's value unless it has its own.
+func limitOf(a *protocol.DescribeLimitsResponse, name, listener string) Limit {
+	l := LimitOf(a, name, listener)
+	if l == nil {
+		return Limit{}
+	}
+	if listener != "" {
+		name = cmp.Or(l.SetBy, name)
+	}
+	return Limit{Name: textfmt.Shown(name), Value: l.Value}
+}
+
+// Shares reports whether the limit of a total applies to l.
+func (l *Listener) Shares(total *Listener) bool {
+	return !l.Exempt && l.Limit.Name != "" && total.Limit.Set() && l.countsFor(total.Limit.Name)
+}
+
+// countsFor reports whether l's connections use up a broker-wide limit. Those of an exempt listener do.
+func (l *Listener) countsFor(limit string) bool { return limit != TLSLimit || l.UsesTLS() }
+
+// Tightest returns the row whose limit leaves the least room for l: its own, or a total that it shares. With equal room, a total
+// comes before a limit that l only inherits.
+func Tightest(l *Listener, totals []Listener) *Listener {
+	best := l
+	for i := range totals {
+		total := &totals[i]
+		inherited := best == l && l.Limit.Name == kafkalimits.MaxConnections
+		if l.Shares(total) && (!best.Limit.Set() || total.room() < best.room() || inherited && total.room() == best.room()) {
+			best = total
+		}
+	}
+	return best
+}
+
+func (l *Listener) room() int64 { return l.Limit.Value - l.Open().N }
+
+func (l *Listener) reached() bool { return l.Broker.Known && l.Limit.Set() && l.room() <= 0 }
+
+// markFull marks the rows that have no free slot. waits has the listeners of which the broker itself says so.
+func (b *Broker) markFull(waits map[string]bool) {
+	phrase := func(l *Listener, scope string) string {
+		if strings.HasPrefix(l.Limit.Name, "listener.name.") {
+			scope = ""
+		}
+		return LimitPhrase(fmt.Sprintf("%s=%d", l.Limit.Name, l.Limit.Value), scope)
+	}
+	for i := range b.Totals {
+		if total := &b.Totals[i]; total.reached() {
+			total.Full = phrase(total, protocol.ScopeBroker)
+		}
+	}
+	for i := range b.Listeners {
+		l := &b.Listeners[i]
+		switch tightest := Tightest(l, b.Totals); {
+		case !tightest.reached() && (!waits[l.Name] || !tightest.Limit.Set()):
+		case tightest == l:
+			l.Full = phrase(l, protocol.ScopeListener)
+		default:
+			l.Full = phrase(tightest, protocol.ScopeBroker)
+		}
+	}
+}
+
+// findHeld corrects counts of accepted sockets. An acceptor holds one socket while it waits for a slot, so a count that exceeds its
+// limit by no more than the number of acceptors includes such sockets. They move to Waiting, on their listener if that is known.
+func (b *Broker) findHeld() {
+	held := map[*Listener]bool{}
+	hold := func(l *Listener, counts func(total *Listener) bool) {
+		for i := range b.Totals {
+			if total := &b.Totals[i]; counts(total) {
+				total.Broker.N, total.Waiting.N = total.Broker.N-1, total.Waiting.N+1
+			}
+		}
+		if l != nil {
+			held[l], l.Broker.N, l.Waiting.N = true, l.Broker.N-1, l.Waiting.N+1
+		}
+	}
+	holdOn := func(l *Listener) { hold(l, func(total *Listener) bool { return l.countsFor(total.Limit.Name) }) }
+	for i := range b.Listeners {
+		if l := &b.Listeners[i]; l.reached() && l.room() == -1 {
+			holdOn(l)
+		}
+	}
+	for k := range slices.Backward(b.Totals) { // the narrower limit first
+		total := &b.Totals[k]
+		var acceptors, queued []*Listener
+		for i := range b.Listeners {
+			if l := &b.Listeners[i]; l.Shares(total) && !held[l] && l.Broker.N > 0 {
+				if acceptors = append(acceptors, l); l.Waiting.N > 0 {
+					queued = append(queued, l)
+				}
+			}
+		}
+		over := int(-total.room())
+		switch {
+		case !total.reached() || over > len(acceptors): // a limit that was lowered closes no connection
+			continue
+		case over == len(acceptors):
+			queued = acceptors
+		}
+		for i := range over {
+			if len(queued) == over {
+				holdOn(queued[i])
+			} else {
+				hold(nil, func(wider *Listener) bool { return wider == total || wider.Limit.Name != TLSLimit })
+			}
+		}
+	}
 }

@@ -12,14 +12,14 @@ const (
 	retryWait   = 500 * time.Millisecond
 )
 
-// Poll repeats a reading in the background, so that one that hangs delays a single sample. One goroutine calls its methods.
-type Poll[T any] struct {
-	Done    chan polled[T] // nil if no reading is under way
+// poll repeats a reading in the background, so that one that hangs delays a single sample. One goroutine calls its methods.
+type poll[T any] struct {
+	done    chan polled[T] // nil if no reading is under way
 	started time.Time
 
-	Value T // of the last reading that succeeded
-	At    time.Time
-	Err   error // why value is not current
+	value T // of the last reading that succeeded
+	at    time.Time
+	err   error // why value is not current
 }
 
 type polled[T any] struct {
@@ -37,44 +37,44 @@ func (e silenceError) Error() string {
 
 func (silenceError) Unwrap() error { return context.DeadlineExceeded }
 
-// Start begins a reading, unless the result of the last one has not been taken.
-func (p *Poll[T]) Start(running *sync.WaitGroup, read func() (T, error)) {
-	if p.Done != nil {
+// start begins a reading, unless the result of the last one has not been taken.
+func (p *poll[T]) start(running *sync.WaitGroup, read func() (T, error)) {
+	if p.done != nil {
 		return
 	}
 	done := make(chan polled[T], 1)
-	p.Done, p.started = done, time.Now()
+	p.done, p.started = done, time.Now()
 	running.Go(func() {
 		value, err := read()
 		done <- polled[T]{value, time.Now(), err}
 	})
 }
 
-// Wait takes the result of the reading that is under way, if it comes in time.
-func (p *Poll[T]) Wait(ctx context.Context) {
-	if p.Done == nil {
+// wait takes the result of the reading that is under way, if it comes in time.
+func (p *poll[T]) wait(ctx context.Context) {
+	if p.done == nil {
 		return
 	}
 	limit := readingWait
-	if p.Err != nil {
+	if p.err != nil {
 		limit = retryWait
 	}
 	ctx, cancel := context.WithDeadline(ctx, p.started.Add(limit))
 	defer cancel()
 	select {
-	case r := <-p.Done:
+	case r := <-p.done:
 		p.take(r)
 	case <-ctx.Done():
-		if len(p.Done) > 0 {
-			p.take(<-p.Done)
-		} else if waited := time.Since(p.started); p.Err == nil || waited >= readingWait {
-			p.Err = silenceError(waited)
+		if len(p.done) > 0 {
+			p.take(<-p.done)
+		} else if waited := time.Since(p.started); p.err == nil || waited >= readingWait {
+			p.err = silenceError(waited)
 		}
 	}
 }
 
-func (p *Poll[T]) take(r polled[T]) {
-	if p.Done, p.Err = nil, r.err; r.err == nil {
-		p.Value, p.At = r.value, r.at
+func (p *poll[T]) take(r polled[T]) {
+	if p.done, p.err = nil, r.err; r.err == nil {
+		p.value, p.at = r.value, r.at
 	}
 }

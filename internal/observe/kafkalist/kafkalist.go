@@ -10,8 +10,6 @@ package kafkalist
 import (
 	"fmt"
 	"net/netip"
-
-	"github.com/brokerlab/brokerlab/broker/admin"
 )
 
 // UnknownNode is the node ID of a process whose ID could not be read.
@@ -75,20 +73,3 @@ type Listener struct {
 	Queue          int    // connections in the accept queue; they have no rows
 	Backlog        int    // capacity of the accept queue; 0 if unknown
 }
-
-// Row is one connection. Unknown strings are "", and unknown times are 0. Bytes and idle time are the kernel's, and are valid
-// only if [Row.HasCounters].
-type Row struct {
-	admin.Connection
-
-	Local, Remote netip.AddrPort // IPv4 is never mapped to IPv6
-	// PrincipalSource is principal-builder if Principal is the one that Kafka authorizes. It is certificate-subject or sasl-name
-	// if a custom principal builder was not called, and "" without a principal.
-	PrincipalSource string
-
-	// Inode identifies the socket from one listing to the next.
-	Inode uint32
-}
-
-// HasCounters reports whether the row's bytes, RTT and idle time are known.
-func (r *Row) HasCounters() bool { return r.KernelSource != KernelSourceProc }

@@ -68,7 +68,7 @@ func (l *Lister) List(ctx context.Context) (Result, error) {
 	}
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		row.NodeID = r.NodeID
+		row.NodeID, row.Process, row.Agent = r.NodeID, true, r.Agent
 		if at := listenerAt(r.Listeners, row.Local); at != nil {
 			at.Connections++
 		}

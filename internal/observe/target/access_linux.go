@@ -17,32 +17,32 @@ import (
 
 // labAccess is a listener that all brokers of a cluster have, and the user to connect as.
 type labAccess struct {
-	Listener  string
-	User      string // of the lab; "" if it has none
-	Principal string
-	Routes    []labRoute
-	Drawbacks int // the access with the lowest value is used
+	listener  string
+	user      string // of the lab; "" if it has none
+	principal string
+	routes    []labRoute
+	drawbacks int // the access with the lowest value is used
 }
 
 // labRoute maps the address that a broker advertises to the socket in its network namespace.
 type labRoute struct {
-	Node       string
-	Advertised string
+	node       string
+	advertised string
 	bound      netip.AddrPort
 }
 
 // The drawbacks of an access, as bits from the least to the most serious.
 const (
 	takesTLSSlot   = 1 << iota // max.ssl.connections may make it wait
-	TakesSlot                  // the broker's limits exempt only the inter-broker listener
+	takesSlot                  // the broker's limits exempt only the inter-broker listener
 	isAnonymous                // there is an authorizer, and ACLs on the cluster are seldom for User:ANONYMOUS
 	isNoSuperUser              // there is an authorizer
 	needsSCRAMUser             // a lab creates no SCRAM credentials
 )
 
-// ChooseAccess returns the access to brokers that is most likely to be admitted and authorized. A protocol other than "" is that
+// chooseAccess returns the access to brokers that is most likely to be admitted and authorized. A protocol other than "" is that
 // of the caller's own credentials, and restricts the listeners.
-func ChooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string) (labAccess, error) {
+func chooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string) (labAccess, error) {
 	first := brokers[0]
 	config, err := serverconfig.FromMap(netlab.BrokerProperties(plan, first))
 	if err != nil {
@@ -63,8 +63,8 @@ func ChooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string)
 		if !ok && protocol == "" {
 			continue
 		}
-		a.Listener, a.Routes = l.Name, routes
-		a.Drawbacks |= listenerDrawbacks(config, first, l.Listener)
+		a.listener, a.routes = l.Name, routes
+		a.drawbacks |= listenerDrawbacks(config, first, l.Listener)
 		all = append(all, a)
 	}
 	switch {
@@ -75,7 +75,7 @@ func ChooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string)
 	case len(all) == 0:
 		return labAccess{}, fmt.Errorf("no user of lab %s can authenticate on %s: give credentials with --command-config", plan.Name, strings.Join(seen, ", "))
 	}
-	return slices.MinFunc(all, func(a, b labAccess) int { return cmp.Compare(a.Drawbacks, b.Drawbacks) }), nil
+	return slices.MinFunc(all, func(a, b labAccess) int { return cmp.Compare(a.drawbacks, b.drawbacks) }), nil
 }
 
 func listenerDrawbacks(config *serverconfig.Config, n *topology.Node, l principal.Listener) (drawbacks int) {
@@ -84,7 +84,7 @@ func listenerDrawbacks(config *serverconfig.Config, n *topology.Node, l principa
 		properties = n.Config
 	}
 	if !strings.EqualFold(l.Name, cmp.Or(properties["inter.broker.listener.name"], properties["security.inter.broker.protocol"])) {
-		drawbacks |= TakesSlot
+		drawbacks |= takesSlot
 	}
 	if l.TLS() {
 		drawbacks |= takesTLSSlot
@@ -110,12 +110,12 @@ func bestUser(config *serverconfig.Config, l principal.Listener, users []topolog
 		if err != nil {
 			continue
 		}
-		a := labAccess{User: u.Name, Principal: who}
+		a := labAccess{user: u.Name, principal: who}
 		if config.Authorizer == "" || slices.ContainsFunc(superUsers, func(s string) bool { return strings.TrimSpace(s) == who }) {
 			return a, true
 		}
-		if a.Drawbacks = isNoSuperUser; who == principal.Anonymous {
-			a.Drawbacks |= isAnonymous
+		if a.drawbacks = isNoSuperUser; who == principal.Anonymous {
+			a.drawbacks |= isAnonymous
 		}
 		if !ok {
 			best, ok = a, true
@@ -132,7 +132,7 @@ func routesTo(plan *topology.Lab, brokers []*topology.Node, listener string) []l
 		bound, listens := endpointOf(properties["listeners"], listener)
 		advertised, advertises := endpointOf(properties["advertised.listeners"], listener)
 		address := net.JoinHostPort(advertised.Host, strconv.Itoa(advertised.Port))
-		if !listens || !advertises || slices.ContainsFunc(routes, func(r labRoute) bool { return r.Advertised == address }) {
+		if !listens || !advertises || slices.ContainsFunc(routes, func(r labRoute) bool { return r.advertised == address }) {
 			return nil
 		}
 		routes = append(routes, labRoute{n.Name, address, netip.AddrPortFrom(boundAddress(n, bound.Host), uint16(bound.Port))})

@@ -28,10 +28,10 @@ func TestTheLabFlagChoosesAListenerAndAUserThatWork(t *testing.T) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		var got string
-		if a, err := ChooseAccess(plan, []*topology.Node{&plan.Nodes[0]}, tt.protocol); err != nil {
+		if a, err := chooseAccess(plan, []*topology.Node{&plan.Nodes[0]}, tt.protocol); err != nil {
 			got = err.Error()
 		} else {
-			got = strings.Join([]string{a.Listener, a.Principal, a.Routes[0].Advertised, a.Routes[0].bound.String()}, " ")
+			got = strings.Join([]string{a.listener, a.principal, a.routes[0].advertised, a.routes[0].bound.String()}, " ")
 		}
 		if !strings.HasPrefix(got, tt.want) {
 			t.Errorf("%s: access = %q, want %q", tt.name, got, tt.want)
@@ -46,9 +46,9 @@ func TestAKafkaListenerIsInterBrokerOnlyIfTheLabFileSaysSo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, err := ChooseAccess(plan, []*topology.Node{&plan.Nodes[0]}, "")
-		if got := a.Drawbacks&TakesSlot == 0; err != nil || got != want {
-			t.Errorf("config %s: %s is inter-broker = %v, %v, want %v", config, a.Listener, got, err, want)
+		a, err := chooseAccess(plan, []*topology.Node{&plan.Nodes[0]}, "")
+		if got := a.drawbacks&takesSlot == 0; err != nil || got != want {
+			t.Errorf("config %s: %s is inter-broker = %v, %v, want %v", config, a.listener, got, err, want)
 		}
 	}
 }

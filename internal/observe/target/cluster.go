@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
 // How the commands introduce themselves to brokers (KIP-511).
@@ -44,13 +46,17 @@ type Options struct {
 	Check func(context.Context, *Cluster) error
 }
 
+// Client is [LoadClient] for these options.
+func (o *Options) Client(stderr io.Writer) (seeds []string, config *admin.ClientConfig, err error) {
+	if seeds, config, err = LoadClient(stderr, cmp.Or(o.Servers, o.Controllers), o.Config); err == nil && o.More != nil {
+		config.Options = append(config.Options, o.More(config)...)
+	}
+	return seeds, config, err
+}
+
 // Dial returns a client of the cluster. bounds add options that limit how long it waits.
 func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Duration) []kgo.Opt) (*Cluster, error) {
-	servers := o.Servers
-	if servers == "" && o.Controllers != "" {
-		servers = o.Controllers
-	}
-	seeds, config, err := LoadClient(stderr, servers, o.Config)
+	seeds, config, err := o.Client(stderr)
 	if err != nil {
 		return nil, err
 	}
@@ -69,9 +75,6 @@ func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Dura
 		admin.Versions(keys),
 	}
 	options = append(options, config.Options...)
-	if o.More != nil {
-		options = append(options, o.More(config)...)
-	}
 	for _, bound := range bounds {
 		options = append(options, bound(config.RequestTimeout)...)
 	}
@@ -234,7 +237,12 @@ func (o *OwnConnections) Reached(port int32) bool {
 	return o.reached[port]
 }
 
-// Has reports whether a listed connection is one of this command's own.
+// Is reports whether a listed connection is one of this command's own.
+func (o *OwnConnections) Is(row *kafkalist.Row) bool {
+	return row.SoftwareName == SoftwareName && o.Has(row.ClientPort)
+}
+
+// Has reports whether one of the connections is from this port.
 func (o *OwnConnections) Has(port int32) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -20,26 +20,26 @@ import (
 // labDialTimeout bounds a connect and its TLS handshake. kgo applies its own timeout only to its default dialer.
 const labDialTimeout = 10 * time.Second
 
-// LabDialer connects to each broker from inside that broker's network namespace. So a cut does not stop it, and it uses up no
+// labDialer connects to each broker from inside that broker's network namespace. So a cut does not stop it, and it uses up no
 // client's per-IP limit. Safe for concurrent use.
-type LabDialer struct {
-	Lab    *netlab.Lab
-	Routes []labRoute
+type labDialer struct {
+	lab    *netlab.Lab
+	routes []labRoute
 }
 
-func (d *LabDialer) Options(config *admin.ClientConfig) []kgo.Opt {
+func (d *labDialer) options(config *admin.ClientConfig) []kgo.Opt {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return d.dial(ctx, address, config.Security.TLS)
 	}
 	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
 }
 
-func (d *LabDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {
-	i := slices.IndexFunc(d.Routes, func(r labRoute) bool { return strings.EqualFold(r.Advertised, address) })
+func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {
+	i := slices.IndexFunc(d.routes, func(r labRoute) bool { return strings.EqualFold(r.advertised, address) })
 	if i < 0 {
-		return nil, fmt.Errorf("no broker in the file of lab %s advertises %s", d.Lab.Name(), address)
+		return nil, fmt.Errorf("no broker in the file of lab %s advertises %s", d.lab.Name(), address)
 	}
-	node, err := d.Lab.Node(d.Routes[i].Node)
+	node, err := d.lab.Node(d.routes[i].node)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (d *LabDialer) dial(ctx context.Context, address string, config *tls.Config
 	ctx, cancel := context.WithTimeout(ctx, labDialTimeout)
 	defer cancel()
 	err = ns.Do(func() (err error) { // with one literal address the socket is created on the calling thread
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", d.Routes[i].bound.String())
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", d.routes[i].bound.String())
 		return err
 	})
 	if err != nil || config == nil {

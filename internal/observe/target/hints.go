@@ -14,38 +14,43 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// LabConnection is an open lab that a command's client connects through.
-type LabConnection struct {
-	Name        string
-	Listener    string
-	InterBroker bool              // listener is the inter-broker listener
-	Credentials string            // as a phrase, such as "as User:admin"
-	Advertised  map[string]string // by node: its address on the listener
-	Close       func() error
+// labConnection says how a client connects to a lab's brokers.
+type labConnection struct {
+	name        string
+	listener    string
+	interBroker bool   // listener is the inter-broker listener
+	credentials string // as a phrase, such as "as User:admin"
 }
 
-// Hint is the hint for a failure with --lab, or "".
-func (l *LabConnection) Hint(err error) string {
+// Hint returns the likely cause of an error of a request, with the next step, or "".
+func (s *Selection) Hint(err error) string {
+	if s.connection != nil {
+		return s.connection.hint(err)
+	}
+	return addressHint(err)
+}
+
+func (l *labConnection) hint(err error) string {
 	switch {
-	case TimedOut(err) && !l.InterBroker:
+	case TimedOut(err) && !l.interBroker:
 		return fmt.Sprintf("listener %s did not respond, probably because it or the broker is at a connection limit. "+
 			"It is not the inter-broker listener, so the command waits like any client. Count the connections with "+
-			"brokerlab kernel show --lab %s. Then stop a client, or raise max.connections in the lab file", l.Listener, l.Name)
+			"brokerlab kernel show --lab %s. Then stop a client, or raise max.connections in the lab file", l.listener, l.name)
 	case TimedOut(err):
 		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
 			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+
-			"Then stop a client, or raise listener.name.%s.max.connections in the lab file", l.Listener, l.Name, strings.ToLower(l.Listener))
+			"Then stop a client, or raise listener.name.%s.max.connections in the lab file", l.listener, l.name, strings.ToLower(l.listener))
 	case refusedCredentials(err):
-		return fmt.Sprintf("--lab %s used listener %s %s", l.Name, l.Listener, l.Credentials)
+		return fmt.Sprintf("--lab %s used listener %s %s", l.name, l.listener, l.credentials)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
 		return fmt.Sprintf("listener %s closed the connection: the broker's own address may have reached max.connections.per.ip, "+
-			"or the broker may be fenced (see brokerlab lab logs %s)", l.Listener, l.Name)
+			"or the broker may be fenced (see brokerlab lab logs %s)", l.listener, l.name)
 	}
 	return ""
 }
 
-// AddressHint is the hint for a failure with --bootstrap-server, or "".
-func AddressHint(err error) string {
+// addressHint is the hint for a failure with --bootstrap-server, or "".
+func addressHint(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return ""
 	}
@@ -60,6 +65,7 @@ func AddressHint(err error) string {
 	return ""
 }
 
+// TimedOut reports whether err means that no response came in time.
 func TimedOut(err error) bool {
 	timeout, ok := errors.AsType[net.Error](err)
 	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)

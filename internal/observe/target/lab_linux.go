@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -91,42 +93,32 @@ func WatchThere(socket, path string, ports []uint16) (*kernelsource.Client, erro
 	return client, nil
 }
 
-// RunningServers returns the advertised addresses of the brokers that run, as a list of bootstrap servers.
-func RunningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) (string, error) {
+// NodeID returns the broker ID of a node.
+func NodeID(n *topology.Node) int32 {
+	id, err := strconv.ParseInt(cmp.Or(n.Config["node.id"], n.Config["broker.id"], "1"), 10, 32)
+	if err != nil {
+		return kafkalist.UnknownNode
+	}
+	return int32(id)
+}
+
+// runningServers returns the advertised addresses of the brokers that run, as a list of bootstrap servers.
+func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) (string, error) {
 	status, err := Inspect(ctx, opened)
 	if err != nil {
 		return "", err
 	}
 	var servers, down []string
 	for _, r := range routes {
-		i := slices.IndexFunc(status.Nodes, func(n netlab.NodeStatus) bool { return n.Name == r.Node })
+		i := slices.IndexFunc(status.Nodes, func(n netlab.NodeStatus) bool { return n.Name == r.node })
 		if status.State == netlab.LabUp && i >= 0 && status.Nodes[i].State != netlab.StateRunning {
-			down = append(down, r.Node+": "+status.Nodes[i].State)
+			down = append(down, r.node+": "+status.Nodes[i].State)
 		} else {
-			servers = append(servers, r.Advertised)
+			servers = append(servers, r.advertised)
 		}
 	}
 	if len(servers) == 0 {
 		return "", fmt.Errorf("no broker of that cluster of lab %s is running (%s)", opened.Name(), strings.Join(down, ", "))
 	}
 	return strings.Join(servers, ","), nil
-}
-
-func RunningPIDs(ctx context.Context, opened *netlab.Lab, nodes []*topology.Node) ([]int, error) {
-	status, err := Inspect(ctx, opened)
-	if err != nil {
-		return nil, err
-	}
-	var pids []int
-	for i := range status.Nodes {
-		if s := &status.Nodes[i]; s.State == netlab.StateRunning && slices.ContainsFunc(nodes, func(n *topology.Node) bool { return n.Name == s.Name }) {
-			pids = append(pids, s.PID)
-		}
-	}
-	return pids, nil
-}
-
-// ConfiguredID is a broker's ID as its config has it.
-func ConfiguredID(n *topology.Node) string {
-	return cmp.Or(n.Config["node.id"], n.Config["broker.id"], "1")
 }

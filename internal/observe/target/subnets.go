@@ -8,7 +8,7 @@ type Subnet struct {
 	Prefixes []netip.Prefix
 }
 
-// SubnetIn is the prefix and name of the lab's subnet that an address is in, else as subnetOf.
+// SubnetIn returns the prefix and name of the known subnet that has an address, or else its prefix of this length for IPv4 or IPv6.
 func SubnetIn(address string, known []Subnet, bits [2]int) string {
 	if a, err := netip.ParseAddr(address); err == nil {
 		a = a.Unmap().WithZone("")
@@ -20,11 +20,11 @@ func SubnetIn(address string, known []Subnet, bits [2]int) string {
 			}
 		}
 	}
-	return SubnetOf(address, bits)
+	return subnetOf(address, bits)
 }
 
-// SubnetOf is the prefix that an address is in; what is no address is its own.
-func SubnetOf(address string, bits [2]int) string {
+// subnetOf is the prefix that an address is in; what is no address is its own.
+func subnetOf(address string, bits [2]int) string {
 	a, err := netip.ParseAddr(address)
 	if err != nil {
 		return address

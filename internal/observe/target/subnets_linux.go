@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// SubnetsAt are the address ranges of the lab that servers are of: the lab in which this process runs, or the one
+// subnetsAt are the address ranges of the lab that servers are of: the lab in which this process runs, or the one
 // that forwards a port of this machine to its broker. Nil: servers are of no lab, or of one that this user may not see.
-func SubnetsAt(servers string) []Subnet {
+func subnetsAt(servers string) []Subnet {
 	names, err := netlab.List(netlab.Options{})
 	if err != nil {
 		return nil
@@ -30,16 +30,16 @@ func SubnetsAt(servers string) []Subnet {
 		}
 		plan := lab.Topology()
 		_ = lab.Close()
-		if RunsIn(string(cgroups), name) || Exposes(plan, addrs) {
-			return SubnetsOf(plan)
+		if runsIn(string(cgroups), name) || exposes(plan, addrs) {
+			return subnetsOf(plan)
 		}
 	}
 	return nil
 }
 
-// SubnetsOf names the addresses of a lab: its nodes, its client subnets, and the ranges that every lab uses itself. The first
+// subnetsOf names the addresses of a lab: its nodes, its client subnets, and the ranges that every lab uses itself. The first
 // match counts.
-func SubnetsOf(plan *topology.Lab) []Subnet {
+func subnetsOf(plan *topology.Lab) []Subnet {
 	var subnets []Subnet
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
@@ -57,8 +57,8 @@ func SubnetsOf(plan *topology.Lab) []Subnet {
 		Subnet{"(loopback)", []netip.Prefix{cidr("127.0.0.0/8"), cidr("::1/128")}})
 }
 
-// RunsIn tells whether a process whose /proc/self/cgroup says cgroups is one of the lab's.
-func RunsIn(cgroups, lab string) bool {
+// runsIn tells whether a process whose /proc/self/cgroup says cgroups is one of the lab's.
+func runsIn(cgroups, lab string) bool {
 	for line := range strings.Lines(cgroups) {
 		if path, ok := strings.CutPrefix(line, "0::"); ok {
 			return strings.Contains(path, "/brokerlab/"+lab+"/")
@@ -67,8 +67,8 @@ func RunsIn(cgroups, lab string) bool {
 	return false
 }
 
-// Exposes tells whether one of the servers is a port of this machine that the lab forwards to a broker.
-func Exposes(lab *topology.Lab, servers []string) bool {
+// exposes tells whether one of the servers is a port of this machine that the lab forwards to a broker.
+func exposes(lab *topology.Lab, servers []string) bool {
 	for _, server := range servers {
 		host, port, err := net.SplitHostPort(server)
 		if err != nil {
@@ -88,12 +88,15 @@ func Exposes(lab *topology.Lab, servers []string) bool {
 	return false
 }
 
-// SubnetsOfLab returns the subnets that a lab has now, or nil if it is down.
-func SubnetsOfLab(name string) []Subnet {
-	opened, err := netlab.Open(name, netlab.Options{})
+// CurrentSubnets is [Selection.Subnets] for a lab that may have been built again. It returns nil while the lab is down.
+func (s *Selection) CurrentSubnets() []Subnet {
+	if s.Lab == "" {
+		return subnetsAt(s.Servers)
+	}
+	opened, err := netlab.Open(s.Lab, netlab.Options{})
 	if err != nil {
 		return nil
 	}
 	defer opened.Close() //nolint:errcheck // only read
-	return SubnetsOf(opened.Topology())
+	return subnetsOf(opened.Topology())
 }

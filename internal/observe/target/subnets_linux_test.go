@@ -16,7 +16,7 @@ func TestConnectionsAreGroupedByTheSubnetsOfALab(t *testing.T) {
 		"127.0.0.1:29192": true, "localhost:29195": true, "[::1]:29192": true,
 		"127.0.0.1:9092": false, "broker1:29192": false, "10.0.0.1:29192": false,
 	} {
-		if got := Exposes(lab, []string{servers}); got != want {
+		if got := exposes(lab, []string{servers}); got != want {
 			t.Errorf("exposes(quickstart, %s) = %v, want %v", servers, got, want)
 		}
 	}
@@ -24,12 +24,12 @@ func TestConnectionsAreGroupedByTheSubnetsOfALab(t *testing.T) {
 		"8:pids:/\n0::/brokerlab/quickstart/.exec\n": true, "0::/x/brokerlab/quickstart/broker1/1\n": true,
 		"0::/brokerlab/quickstart2/.exec\n": false, "0::/\n": false, "": false,
 	} {
-		if got := RunsIn(cgroups, "quickstart"); got != want {
+		if got := runsIn(cgroups, "quickstart"); got != want {
 			t.Errorf("runsIn(%q) = %v, want %v", cgroups, got, want)
 		}
 	}
 	subnet := lab.Subnets[0]
-	known := SubnetsOf(lab)
+	known := subnetsOf(lab)
 	node := lab.Nodes[0].Addresses[0].String()
 	inside := subnet.Prefixes[0].Addr().Next().String()
 	for address, want := range map[string]string{

@@ -59,6 +59,7 @@ func FailureLines(f *protocol.ConnectionFailure) string {
 	return text + textfmt.Hanging("  claims  ", "unverified "+textfmt.Shown(f.ClaimedType)+` "`+name+`"`)
 }
 
+// Software returns name/version, as far as they are known.
 func Software(name, version string) string {
 	switch {
 	case name == "":
@@ -69,6 +70,7 @@ func Software(name, version string) string {
 	return textfmt.Shown(name) + "/" + textfmt.Shown(version)
 }
 
+// RoundTrip formats a round-trip time in microseconds, of which 0 is unknown.
 func RoundTrip(micros int64) string {
 	if micros <= 0 {
 		return textfmt.Unknown

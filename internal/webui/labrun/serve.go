@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net/url"
 	"sync/atomic"
 	"time"
 
@@ -18,16 +17,10 @@ import (
 // lingerTime is how long the end of a run is served: long enough for an open page to fetch it.
 const lingerTime = webui.DefaultInterval + time.Second
 
-// Tables makes the connection table and a connection's page from a sample, as the methods of [webui.Source] do.
-type Tables struct {
-	Table  func(*observe.Sample, url.Values) (*webui.Table, error)
-	Detail func(*observe.Sample, url.Values) (*webui.Detail, error)
-}
-
 // Serve serves the page of the run that called [Start], until its input ends. The run prints an error of the address.
 //
 //nolint:contextcheck // the samplers end with the server
-func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tables Tables) error {
+func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) error {
 	server, err := webui.Listen(address, webui.DefaultInterval)
 	if err != nil {
 		return json.NewEncoder(out).Encode(greeting{Error: err.Error()})
@@ -52,17 +45,17 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer, tab
 			return nil
 		}
 		if before := latest.Swap(u); before == nil || before.Lab != u.Lab {
-			server.Show(target(u.Lab, &latest, tables, b))
+			server.Show(targetOf(u.Lab, &latest, b))
 		}
 	}
 }
 
-func target(lab string, latest *atomic.Pointer[update], tables Tables, b *banner) webui.Target {
+func targetOf(lab string, latest *atomic.Pointer[update], b *banner) webui.Target {
 	t := webui.Target{Title: "brokerlab run", Note: "No lab is up.", Banner: b}
 	if lab != "" {
 		t.Note = "Lab " + lab + ". To leave the run undisturbed, this page does not connect to the brokers. " +
 			"It cannot show principals, client IDs, refused connections, timelines or pushed configurations."
-		t.Source, t.Section = &source{lab: lab, latest: latest, tables: tables}, labview.NewSection(lab)
+		t.Source, t.Section = webui.Brokers{Read: (&source{lab, latest}).Sample}, labview.NewSection(lab)
 	}
 	return t
 }

@@ -33,7 +33,7 @@ type aclSource struct {
 // addACLSource gives c the flags.
 func addACLSource(c *cobra.Command, s *aclSource) {
 	f := c.Flags()
-	f.StringVar(&s.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
+	cli.AddServers(f, &s.BootstrapOptions, "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
 	f.StringVar(&s.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	addACLFiles(c, &s.files)
 	addACLFormat(c, &s.from, "from", "input")

@@ -62,7 +62,7 @@ func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, e
 	if !topicName.MatchString(o.topic) {
 		return crew.Options{}, cli.Usage(fmt.Sprintf("invalid --topic %q: want up to 200 letters, digits, '.', '_' or '-', not starting with '.' or '-'", o.topic))
 	}
-	seeds, config, err := target.LoadClient(env.Stderr, o.Servers, o.Config)
+	seeds, config, err := o.Client(env.Stderr)
 	if err != nil {
 		return crew.Options{}, err
 	}

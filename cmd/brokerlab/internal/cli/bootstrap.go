@@ -8,24 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
-
-// BootstrapOptions are the flags of every command that sends requests to a cluster.
-type BootstrapOptions struct{ target.Options }
-
-// AddBootstrap gives c the flags --bootstrap-server, which is required, and --command-config.
-func AddBootstrap(c *cobra.Command, o *BootstrapOptions) {
-	f := c.Flags()
-	f.StringVar(&o.Servers, "bootstrap-server", "", "comma-separated `host:port` list of brokers; IPv6 addresses in brackets")
-	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
-	if err := c.MarkFlagRequired("bootstrap-server"); err != nil {
-		panic(err) // the flag was added two lines above
-	}
-}
 
 // WithCluster calls f with a client of the cluster, whose calls end when the time of a call is over. What the properties
 // file says in vain goes to standard error.

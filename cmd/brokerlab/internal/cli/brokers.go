@@ -3,8 +3,6 @@ package cli
 import (
 	"fmt"
 
-	"github.com/spf13/cobra"
-
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
@@ -12,12 +10,6 @@ import (
 // How a command asks all brokers of a cluster. Package admin asks those that the cluster names at the same time, and returns what
 // they said beside a joined error of those that did not answer. A command shows the first, names the others on standard error and in
 // its JSON, and ends with exit status 1.
-
-// AddNodes gives c the flag --node, which narrows a question to some brokers.
-func AddNodes(c *cobra.Command, nodes *[]int32) {
-	c.Flags().Int32SliceVar(nodes, "node", nil, "query only the broker with this `id`; repeatable")
-	c.Flags().Lookup("node").DefValue = "" // all
-}
 
 // Printed prints what brokers answered, then their errors. When no broker could be asked at all, only that is said.
 func Printed(env Env, asked error, show func() error) error {

@@ -65,10 +65,11 @@ func (w *Watching) Run(ctx context.Context, ask func(context.Context) (answered 
 		answered, err := ask(ctx)
 		failed, wasSilent := err != nil && !answered, silent
 		_, final := errors.AsType[*ExitError](err)
+		_, misused := errors.AsType[target.UsageError](err)
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // interrupted, which is no error
-		case final, failed && (!sampled || w.outage == nil):
+		case final, misused, failed && (!sampled || w.outage == nil):
 			return BrokerErrors(w.Env, err)
 		case failed:
 			silent = true

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -84,7 +85,7 @@ func TestEachClientIsHeldAgainstWhatOneOfItsKindMakes(t *testing.T) {
 	if first := doc.Clients[0]; *first.ClientID != "producer-7" || first.Actual != 7 || first.Bound != 4 || first.Excess != 3 || first.ByNode[1] != 3 || first.ByNode[2] != 2 {
 		t.Errorf("the first = %+v, want the one with an excess of 3", first)
 	}
-	if second := doc.Clients[1]; *second.Role != inspect.RoleConsumer || second.Actual != 5 || second.Bound != 5 {
+	if second := doc.Clients[1]; *second.Role != history.RoleConsumer || second.Actual != 5 || second.Bound != 5 {
 		t.Errorf("the second = %+v, want a consumer", second)
 	}
 	got = run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--limit", "1")

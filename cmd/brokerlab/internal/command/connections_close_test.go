@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
 // silentClients connects n times to a listener and waits until the broker lists them.
@@ -108,7 +109,7 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 // What is closed is what was shown: each broker is told the ids of its own, in pieces, and what has gone meanwhile is told apart.
 func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	t.Parallel()
-	const many = inspect.CloseAtOnce + 3
+	const many = observe.CloseAtOnce + 3
 	var mu sync.Mutex // guards told
 	told := map[int32][]*protocol.CloseConnectionsRequest{}
 	broker := func(node int32, n int) *admintest.Broker {
@@ -139,7 +140,7 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	if got.code != 0 || !strings.Contains(got.errout, fmt.Sprint("brokerlab: ", many, " connections closed")) || strings.Count(got.out, "gone before") != 1 || strings.Contains(got.out, "\x1b") {
 		t.Errorf("close = %d %s", got.code, got.errout)
 	}
-	if len(told[1]) != 3 || len(told[1][1].ConnectionIDs) != inspect.CloseAtOnce || len(told[1][2].ConnectionIDs) != 3 || len(told[2]) != 2 || !slices.Equal(told[2][1].ConnectionIDs, []string{"2-0"}) {
+	if len(told[1]) != 3 || len(told[1][1].ConnectionIDs) != observe.CloseAtOnce || len(told[1][2].ConnectionIDs) != 3 || len(told[2]) != 2 || !slices.Equal(told[2][1].ConnectionIDs, []string{"2-0"}) {
 		t.Errorf("told to close: %d and %d times", len(told[1]), len(told[2]))
 	}
 	if r := told[1][1]; r.ValidateOnly || r.All || r.PrincipalFilter != nil {

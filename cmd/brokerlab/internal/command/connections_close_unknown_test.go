@@ -10,7 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
 func TestAnOutcomeThatNoBrokerConfirmedIsUnknown(t *testing.T) {
@@ -28,7 +28,7 @@ func TestAnOutcomeThatNoBrokerConfirmedIsUnknown(t *testing.T) {
 			return resp
 		})
 	}
-	const twoRequests = inspect.CloseAtOnce + 1
+	const twoRequests = observe.CloseAtOnce + 1
 	c := admintest.Start(t,
 		broker(1, twoRequests, func(r *protocol.CloseConnectionsResponse) {
 			r.ErrorCode, r.Connections = kerr.ClusterAuthorizationFailed.Code, nil

@@ -76,7 +76,7 @@ func TestARealBrokerIsWatchedWhileConnectionsComeAndGo(t *testing.T) {
 			}
 			open = doc.Connections
 			if doc.Opened != nil {
-				opened, closed = opened+*doc.Opened, closed+*doc.Closed
+				opened, closed = opened+int(*doc.Opened), closed+int(*doc.Closed)
 			}
 		}
 		return opened, closed, open

@@ -13,10 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/bench"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -55,6 +57,8 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 	}
 	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
 		code, err = exit.Code, exit.Err
+	} else if _, ok := errors.AsType[target.UsageError](err); ok {
+		code = 2
 	}
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "brokerlab: %s\n", textfmt.ShownLines(err.Error()))
@@ -85,6 +89,7 @@ otherwise.`,
 		root.AddCommand(add(env))
 	}
 	groupCommands(root)
+	cli.OfferLab(root)
 	cli.StyleHelp(root)
 	return finish(root, env)
 }
@@ -122,8 +127,16 @@ func finish(c *cobra.Command, env cli.Env) *cobra.Command {
 func commands() []func(cli.Env) *cobra.Command {
 	return append([]func(cli.Env) *cobra.Command{
 		acls.New, inspect.NewClients, inspect.NewCluster, kafkatools.NewConfigs, inspect.NewConnections, kafkatools.NewFeatures,
-		lab.NewKafka, inspect.NewLimits, inspect.NewUI, newVersion,
+		lab.NewKafka, newLimits, inspect.NewUI, newVersion,
 	}, systemCommands()...)
+}
+
+func newLimits(env cli.Env) *cobra.Command {
+	c := inspect.NewLimits(env)
+	for _, add := range bench.LimitsOfSystem() {
+		c.AddCommand(add(env))
+	}
+	return c
 }
 
 // scripts maps the name of one of Kafka's scripts to the command that a link of that name is.

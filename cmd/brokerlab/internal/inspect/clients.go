@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -9,6 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 )
 
 // NewClients returns the command brokerlab clients.
@@ -34,65 +38,36 @@ ambiguous: all configurations are shown, but it is not known which connection us
 type clientsOptions struct {
 	cli.BootstrapOptions
 
-	principal string
-	address   string
-	clientID  string
-	listener  string
-	software  string
-	ambiguous bool
-	nodes     []int32
-	format    cli.Format
+	filter admin.ClientConfigsFilter
+	format cli.Format
 }
 
 func (o *clientsOptions) add(c *cobra.Command) {
 	cli.AddBootstrap(c, &o.BootstrapOptions)
-	f := c.Flags()
-	f.StringVar(&o.principal, "principal", "", "only clients with this `principal`, such as User:alice")
-	f.StringVar(&o.address, "client-address", "", "only clients at this IP `address` or CIDR range, such as 10.0.0.0/8")
-	f.StringVar(&o.clientID, "client-id", "", "only clients with this client `id`")
-	f.StringVar(&o.listener, "listener", "", "only clients on the listener with this `NAME`")
-	f.StringVar(&o.software, "software", "", "only clients with this software `name`, such as franz-go")
-	f.BoolVar(&o.ambiguous, "ambiguous", false, "only clients that cannot be told apart")
-	cli.AddNodes(c, &o.nodes)
+	o.Kafka = target.NoKafka
+	addFilter(c, &o.filter.Principal, "principal", "only clients with this `principal`, such as User:alice")
+	addFilter(c, &o.filter.Address, "client-address", "only clients at this IP `address` or CIDR range, such as 10.0.0.0/8")
+	addFilter(c, &o.filter.ClientID, "client-id", "only clients with this client `id`")
+	addFilter(c, &o.filter.Listener, "listener", "only clients on the listener with this `NAME`")
+	addFilter(c, &o.filter.Software, "software", "only clients with this software `name`, such as franz-go")
+	c.Flags().BoolVar(&o.filter.Ambiguous, "ambiguous", false, "only clients that cannot be told apart")
+	cli.AddNodes(c, &o.BootstrapOptions)
 	cli.AddFormat(c, &o.format)
 }
 
-// pusher is what was pushed by clients that look the same, and the broker that keeps it.
-type pusher struct {
-	node int32
-	now  int64 // of that broker, when it answered
-	*protocol.DescribeClientConfigsResponseClient
-}
-
-func (p *pusher) ambiguous() bool { return len(p.Configurations) > 1 }
-
-// latest is the configuration that came last; a broker keeps one at least.
-func (p *pusher) latest() *protocol.DescribeClientConfigsResponseConfiguration {
-	if len(p.Configurations) == 0 {
-		return &protocol.DescribeClientConfigsResponseConfiguration{}
-	}
-	return &p.Configurations[0]
-}
-
 // run asks for clients and hands them to show, sorted by node and id; show writes them whether or not some broker failed.
-func (o *clientsOptions) run(c *cobra.Command, env cli.Env, entries bool, show func(rows []pusher, asked error) error) error {
-	if err := checkAddress(c, o.address); err != nil {
-		return err
-	}
-	if err := checkSoftware(o.software); err != nil {
+func (o *clientsOptions) run(c *cobra.Command, env cli.Env, entries bool, show func(rows []observe.Pusher, asked error) error) error {
+	f := o.filter
+	if err := cmp.Or(view.CheckAddress(f.Address), view.CheckSoftware(f.Software)); err != nil {
 		return cli.Usage(err.Error())
 	}
-	f := admin.ClientConfigsFilter{
-		Principal: given(c, "principal", o.principal), Address: given(c, "client-address", o.address), ClientID: given(c, "client-id", o.clientID),
-		Listener: given(c, "listener", o.listener), Software: given(c, "software", o.software),
-		Ambiguous: o.ambiguous, Entries: entries, Nodes: o.nodes,
-	}
+	f.Entries, f.Nodes = entries, o.IDs
 	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 		answers, err := cl.DescribeClientConfigs(ctx, f)
-		var rows []pusher
+		var rows []observe.Pusher
 		for _, a := range answers {
 			for i := range a.Clients {
-				rows = append(rows, pusher{a.NodeID, a.Time, &a.Clients[i]})
+				rows = append(rows, observe.Pusher{Node: a.NodeID, Now: a.Time, DescribeClientConfigsResponseClient: &a.Clients[i]})
 			}
 		}
 		return cli.Printed(env, err, func() error { return show(rows, err) })

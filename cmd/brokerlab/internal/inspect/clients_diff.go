@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -42,7 +43,7 @@ func (*applicationKey) Type() string { return "principal|client-id|group|softwar
 func newClientsDiff(env cli.Env) *cobra.Command {
 	o := clientsDiffOptions{by: "principal"}
 	c := &cobra.Command{
-		Use:   "diff --bootstrap-server host:port",
+		Use:   "diff (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show the settings that differ between instances of an application",
 		Long: `Show the settings that differ between instances of an application. For each such key, the output has the values, the
 number of instances with each value, and some of those instances. Redacted values are left out, and so are client.id,
@@ -56,7 +57,7 @@ Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, otherwise 1.`,
   brokerlab clients diff --bootstrap-server localhost:9092 --by group --principal User:orders`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, true, func(rows []pusher, asked error) error { return o.print(env, rows, asked) })
+			return o.run(c, env, true, func(rows []observe.Pusher, asked error) error { return o.print(env, rows, asked) })
 		},
 	}
 	o.add(c)
@@ -72,7 +73,7 @@ type application struct {
 
 // instance is one configuration, and who has pushed it.
 type instance struct {
-	*pusher
+	*observe.Pusher
 
 	configuration *protocol.DescribeClientConfigsResponseConfiguration
 }
@@ -82,7 +83,7 @@ func (i instance) name() string {
 }
 
 // applications are the clients by what they have in common, in the order of their names.
-func (o *clientsDiffOptions) applications(rows []pusher) []application {
+func (o *clientsDiffOptions) applications(rows []observe.Pusher) []application {
 	found := map[string]*application{}
 	for i := range rows {
 		r := &rows[i]
@@ -189,7 +190,7 @@ func pushedValue(v *string) string {
 	return textfmt.Shown(*v)
 }
 
-func (o *clientsDiffOptions) print(env cli.Env, rows []pusher, asked error) error {
+func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, asked error) error {
 	differ := []jsonDifference{} // an empty list, not null
 	for _, a := range o.applications(rows) {
 		differ = append(differ, a.differences()...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/advice"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -20,7 +21,7 @@ type clientsLintOptions struct {
 func newClientsLint(env cli.Env) *cobra.Command {
 	var o clientsLintOptions
 	c := &cobra.Command{
-		Use:   "lint --bootstrap-server host:port",
+		Use:   "lint (--bootstrap-server host:port | --lab LAB)",
 		Short: "Find known problems in client configurations",
 		Long: `Find known problems in the configurations that clients have pushed: settings that lose or duplicate records, contradict
 each other, get consumers removed from their group, or overload brokers. Each finding gives the reason and Kafka's
@@ -36,7 +37,7 @@ Needs DESCRIBE on the cluster. Exit status: 0 without findings, otherwise 1.`,
 			if o.processing < 0 {
 				return cli.Usage(fmt.Sprintf("--processing-time must be at least 0, not %v", o.processing))
 			}
-			return o.run(c, env, true, func(rows []pusher, asked error) error { return o.print(env, rows, asked) })
+			return o.run(c, env, true, func(rows []observe.Pusher, asked error) error { return o.print(env, rows, asked) })
 		},
 	}
 	o.add(c)
@@ -56,21 +57,21 @@ type jsonAdvice struct {
 	Default       string `json:"default"`
 }
 
-func (o *clientsLintOptions) print(env cli.Env, rows []pusher, asked error) error {
+func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, asked error) error {
 	all := []jsonAdvice{} // an empty list, not null
 	for i := range rows {
 		r := &rows[i]
 		found := 0
 		for j := range r.Configurations {
 			for _, f := range advice.Check(entriesOf(&r.Configurations[j]), advice.Options{Processing: o.processing}) {
-				all = append(all, jsonAdvice{r.node, r.Principal, r.ClientAddress, r.ClientID, f.Key, f.Value, f.Reason, f.Default})
+				all = append(all, jsonAdvice{r.Node, r.Principal, r.ClientAddress, r.ClientID, f.Key, f.Value, f.Reason, f.Default})
 				found++
 			}
 		}
 		if o.format == cli.FormatJSON || found == 0 {
 			continue
 		}
-		if err := textfmt.PrintHanging(env.Stdout, "", r.title()); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(r)); err != nil {
 			return err
 		}
 		if err := printAdvice(env, all[len(all)-found:]); err != nil {

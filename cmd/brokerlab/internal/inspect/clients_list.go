@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -14,7 +15,7 @@ import (
 func newClientsList(env cli.Env) *cobra.Command {
 	var o clientsOptions
 	c := &cobra.Command{
-		Use:   "list --bootstrap-server host:port",
+		Use:   "list (--bootstrap-server host:port | --lab LAB)",
 		Short: "List the clients that have pushed a configuration",
 		Long: `List the clients that have pushed a configuration, including disconnected ones that a broker still keeps.
 
@@ -27,7 +28,7 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond.
   brokerlab clients list --bootstrap-server localhost:9092 --ambiguous --format json`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, false, func(rows []pusher, asked error) error { return o.printList(env, rows, asked) })
+			return o.run(c, env, false, func(rows []observe.Pusher, asked error) error { return o.printList(env, rows, asked) })
 		},
 	}
 	o.add(c)
@@ -52,7 +53,7 @@ type jsonClient struct {
 	SoftwareVersion  *string      `json:"softwareVersion"`
 	Connections      *int32       `json:"connections"` // null where the broker does not know
 	Ambiguous        bool         `json:"ambiguous"`
-	More             int32        `json:"more"` // configurations that are not kept
+	More             int32        `json:"more"` // configurationCount that are not kept
 	Configurations   []jsonPushed `json:"configurations"`
 }
 
@@ -74,15 +75,15 @@ type jsonEntry struct {
 	Redacted bool   `json:"redacted"`
 }
 
-func jsonOfClients(rows []pusher, asked error) JSONClients {
+func jsonOfClients(rows []observe.Pusher, asked error) JSONClients {
 	doc := JSONClients{Clients: make([]jsonClient, len(rows)), Errors: cli.JSONErrors(asked)}
 	for i := range rows {
 		r := &rows[i]
 		one := jsonClient{
-			NodeID: r.node, ID: r.ID, Principal: r.Principal, ClientAddress: r.ClientAddress, ClientID: r.ClientID,
+			NodeID: r.Node, ID: r.ID, Principal: r.Principal, ClientAddress: r.ClientAddress, ClientID: r.ClientID,
 			ListenerName: r.ListenerName, SecurityProtocol: r.SecurityProtocol,
 			SoftwareName: orNull(r.SoftwareName), SoftwareVersion: orNull(r.SoftwareVersion),
-			Ambiguous: r.ambiguous(), More: r.More, Configurations: make([]jsonPushed, len(r.Configurations)),
+			Ambiguous: r.Ambiguous(), More: r.More, Configurations: make([]jsonPushed, len(r.Configurations)),
 		}
 		if r.Connections >= 0 {
 			one.Connections = &r.Connections
@@ -103,7 +104,7 @@ func jsonOfClients(rows []pusher, asked error) JSONClients {
 	return doc
 }
 
-func (o *clientsOptions) printList(env cli.Env, rows []pusher, asked error) error {
+func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, asked error) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, jsonOfClients(rows, asked))
 	}
@@ -113,11 +114,11 @@ func (o *clientsOptions) printList(env cli.Env, rows []pusher, asked error) erro
 	table := [][]string{{"NODE", "PRINCIPAL", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "CONNS", "CONFIGS", "BYTES", "PUSHED"}}
 	for i := range rows {
 		r := &rows[i]
-		latest := r.latest()
+		latest := r.Latest()
 		table = append(table, []string{
-			strconv.Itoa(int(r.node)), textfmt.Shown(r.Principal), textfmt.ShownName(r.ClientID), textfmt.Shown(r.ClientAddress), textfmt.Shown(r.ListenerName),
-			view.Software(r.SoftwareName, r.SoftwareVersion), openCount(r.Connections), r.configurations(),
-			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(r.now-latest.LastPushed)*time.Millisecond) + " ago",
+			strconv.Itoa(int(r.Node)), textfmt.Shown(r.Principal), textfmt.ShownName(r.ClientID), textfmt.Shown(r.ClientAddress), textfmt.Shown(r.ListenerName),
+			view.Software(r.SoftwareName, r.SoftwareVersion), openCount(r.Connections), configurationCount(r),
+			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(r.Now-latest.LastPushed)*time.Millisecond) + " ago",
 		})
 	}
 	l := textfmt.Layout{
@@ -134,8 +135,8 @@ func openCount(n int32) string {
 	return strconv.Itoa(int(n))
 }
 
-// configurations is how many there are; a + says that not all are kept.
-func (p *pusher) configurations() string {
+// configurationCount is how many there are; a + says that not all are kept.
+func configurationCount(p *observe.Pusher) string {
 	n := strconv.Itoa(len(p.Configurations))
 	if p.More > 0 {
 		n += "+"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -26,7 +27,7 @@ type clientsShowOptions struct {
 func newClientsShow(env cli.Env) *cobra.Command {
 	var o clientsShowOptions
 	c := &cobra.Command{
-		Use:   "show --bootstrap-server host:port",
+		Use:   "show (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show the configurations that clients have pushed",
 		Long: `Show the keys that clients have set. --all adds the keys that have their default value. The broker redacts values that
 look like secrets, even if the client did not.
@@ -36,7 +37,7 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
   brokerlab clients show --bootstrap-server localhost:9092 --principal User:alice --all`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, true, func(rows []pusher, asked error) error {
+			return o.run(c, env, true, func(rows []observe.Pusher, asked error) error {
 				if err := o.print(env, rows, asked); err != nil {
 					return err
 				}
@@ -52,16 +53,16 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
 	return c
 }
 
-func (o *clientsShowOptions) print(env cli.Env, rows []pusher, asked error) error {
+func (o *clientsShowOptions) print(env cli.Env, rows []observe.Pusher, asked error) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, jsonOfClients(rows, asked))
 	}
 	for i := range rows {
 		r := &rows[i]
-		if err := textfmt.PrintHanging(env.Stdout, "", r.title()); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "", clientTitle(r)); err != nil {
 			return err
 		}
-		if r.ambiguous() {
+		if r.Ambiguous() {
 			text := fmt.Sprintf("AMBIGUOUS: %s came from clients with the same identity", textfmt.Plural(len(r.Configurations)+int(r.More), "configuration"))
 			if _, err := fmt.Fprintf(env.Stdout, "  %s\n", text); err != nil {
 				return err
@@ -76,18 +77,18 @@ func (o *clientsShowOptions) print(env cli.Env, rows []pusher, asked error) erro
 	return nil
 }
 
-// title names a client.
-func (p *pusher) title() string {
-	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.node, textfmt.Shown(p.Principal), textfmt.Shown(p.ClientID), textfmt.Shown(p.ClientAddress),
+// clientTitle names a client.
+func clientTitle(p *observe.Pusher) string {
+	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.Node, textfmt.Shown(p.Principal), textfmt.Shown(p.ClientID), textfmt.Shown(p.ClientAddress),
 		textfmt.Shown(p.ListenerName), textfmt.Shown(p.SecurityProtocol), view.Software(p.SoftwareName, p.SoftwareVersion))
 }
 
-func (o *clientsShowOptions) printOne(w io.Writer, r *pusher, k *protocol.DescribeClientConfigsResponseConfiguration) error {
+func (o *clientsShowOptions) printOne(w io.Writer, r *observe.Pusher, k *protocol.DescribeClientConfigsResponseConfiguration) error {
 	state := "connection closed"
 	if k.Open {
 		state = "connection open"
 	}
-	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(r.now-k.LastPushed)*time.Millisecond), textfmt.Plural(int(k.Pushes), "time"), state)
+	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(r.Now-k.LastPushed)*time.Millisecond), textfmt.Plural(int(k.Pushes), "time"), state)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -44,7 +45,7 @@ type clusterOptions struct {
 func newClusterShow(env cli.Env) *cobra.Command {
 	var o clusterOptions
 	c := &cobra.Command{
-		Use:   "show --bootstrap-server host:port",
+		Use:   "show (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show each broker with its state, metadata offset and hash",
 		Long: `Show the brokers of a cluster with their advertised listeners and supported levels of metadata.version. STATE is one of:
 
@@ -69,6 +70,7 @@ including fenced ones, go to standard error, and the results of the others are s
 			})
 		},
 	}
+	o.Kafka = target.NoKafka
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	c.Flags().BoolVar(&o.hash, "hash", true, "request a hash of each broker's metadata (about a second per million ACLs)")
 	cli.AddFormat(c, &o.format)

@@ -2,42 +2,24 @@ package inspect
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/netip"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 )
 
 // connectionsOptions are the flags of brokerlab connections list.
 type connectionsOptions struct {
 	cli.BootstrapOptions
-	orderOptions
 
-	lab           labOptions
-	pid           int
-	attach        bool
-	kafka         *kafkaSource // what --pid or --lab selects of Apache Kafka; nil for nothing
-	principal     string
-	clientAddress string
-	listener      string
-	protocol      string
-	software      string
-	nodes         []int32
-	wide          bool
-	closed        bool
-	reason        string // with closed
-	groupBy       string
-	subnetPrefix  string
-	format        cli.Format
-	script        bool // the table is to be the KIP's, whatever brokers there are
+	q      view.Query
+	wide   bool
+	format cli.Format
+	script bool // the table is to be the KIP's, whatever brokers there are
 }
 
 // NewConnections returns the command brokerlab connections.
@@ -76,15 +58,15 @@ The default list uses the ListClientConnections request of KIP-1329. These flags
 - --closed with --group-by counts that whole history, and also takes the keys reason and cause. A count with ≥ is a
   lower bound.
 
-The brokers apply the filters, and all filters must match. --protocol, --software and a CIDR range in --client-address
-need --wide, --closed or --group-by.
+The brokers apply the filters, and all filters must match. With --protocol, --software or a CIDR range in
+--client-address, the default list also uses brokerlab's own request.
 
 --sort takes the column names of the default list in lower case. --wide adds client-id, state, idle, in, out, rtt and
 certificate-until. --closed adds closed-at, lasted, reason, in and out. With --group-by the names are group,
 connections, opened, closed, refused and lifetime. With both they are group, closed, refused, lifetime, closed-at and reason.
 
 ` + kafkaHelp + ` For Kafka, all
-filters and sort columns work without --wide, and --sort also takes local-address, local-port and tcp-state.
+sort columns work without --wide, and --sort also takes local-address, local-port and tcp-state.
 
 ` + labHelp + `
 
@@ -100,166 +82,82 @@ Errors of single brokers go to standard error, and the results of the others are
   brokerlab connections list --bootstrap-server localhost:9092 --format json
   sudo brokerlab connections list --lab quickstart --group-by subnet`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return runConnectionsList(c, env, &o) },
+		RunE: func(c *cobra.Command, _ []string) error { return o.runList(c.Context(), env) },
 	}
-	cli.AddBootstrap(c, &o.BootstrapOptions)
-	addListFilters(c, &o)
-	addOwnFilters(c, &o, " (with --wide, --closed or --group-by)")
-	addOrder(c, &o.orderOptions, 0)
-	addGrouping(c, &o, "")
-	f := c.Flags()
-	f.BoolVar(&o.wide, "wide", false, "show all details of each connection, grouped by source")
-	f.BoolVar(&o.closed, "closed", false, "list recently closed connections with the reason")
-	f.StringVar(&o.reason, "reason", "", "only connections that closed for this `reason`, such as client_reset (with --closed)")
-	cli.AddFormat(c, &o.format)
-	o.addTargets(c, env)
+	o.addFlags(c)
+	o.addArrangement(c, "", 0)
+	o.addProcess(c)
+	c.Flags().BoolVar(&o.wide, "wide", false, "show all details of each connection, grouped by source")
+	c.Flags().BoolVar(&o.q.Closed, "closed", false, "list recently closed connections with the reason")
+	addFilter(c, &o.q.Reason, "reason", "only connections that closed for this `reason`, such as client_reset (with --closed)")
 	return c
 }
 
-// addListFilters gives c the filters of KIP-1329, and the key of its request.
-func addListFilters(c *cobra.Command, o *connectionsOptions) {
-	f := c.Flags()
-	f.StringVar(&o.principal, "principal", "", "only connections of this principal (`Type:name`), such as User:alice")
-	f.StringVar(&o.clientAddress, "client-address", "", "only connections from this IP `address`")
-	f.StringVar(&o.listener, "listener", "", "only connections to the listener with this `NAME`")
-	f.Int16Var(&o.ListKey, "api-key", 0, "API `key` of ListClientConnections, if the brokers set list.client.connections.api.key")
+// source returns what the command line names. Each read connects to the brokers anew.
+func (o *connectionsOptions) source(env cli.Env) *observe.Source {
+	return &observe.Source{
+		Selection: &o.Selection, Note: cli.Noting(env.Stderr),
+		Call: func(ctx context.Context, ask func(context.Context, *admin.Client) error) error {
+			return o.WithCluster(ctx, env, ask)
+		},
+	}
 }
 
-// addOwnFilters gives c the filters of brokerlab's own lists, with a note on when they can be used, and which broker to ask.
-func addOwnFilters(c *cobra.Command, o *connectionsOptions, note string) {
-	f := c.Flags()
-	f.Lookup("client-address").Usage = "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8"
-	f.StringVar(&o.protocol, "protocol", "", "only connections with this security `protocol`"+note)
-	f.StringVar(&o.software, "software", "", "only clients with this software `name`"+note)
-	cli.AddNodes(c, &o.nodes)
+// listed is the result of a listing.
+type listed struct {
+	rows   []*observe.Row
+	total  int // before --limit
+	pushed observe.Pushed
+	failed error // of single brokers
 }
 
-// widePage is how many connections a page of --wide asks for: each page costs the broker a look at every socket.
-const widePage = 10_000
-
-func runConnectionsList(c *cobra.Command, env cli.Env, o *connectionsOptions) error {
-	if err := o.validate(c); err != nil {
+func (o *connectionsOptions) runList(ctx context.Context, env cli.Env) error {
+	if err := o.validate(); err != nil {
 		return err
 	}
+	keys, f, read := view.ListKeys, o.q.DescribeFilter, observe.List
 	switch {
-	case o.closed:
-		return o.runClosed(c, env)
-	case o.groupBy != "":
-		return o.runGroups(c, env)
-	case o.kafka != nil:
-		return o.runKafka(c, env)
+	case o.q.GroupBy != "":
+		return o.runGroups(ctx, env)
+	case o.q.Closed:
+		return o.runClosed(ctx, env)
+	case len(o.Processes) > 0:
+		keys, f.Kernel, read = view.ProcessKeys, o.wide || o.format == cli.FormatJSON, observe.Describe
 	case o.wide:
-		return o.runWide(c, env)
+		keys, f.Kernel, read = view.WideKeys, true, observe.Describe
 	}
-	order, err := arrange(&o.orderOptions, listColumns(func(r *admin.ClientConnection) admin.ClientConnection { return *r }))
+	order, err := view.Connections().Pick(keys).Order(&o.q)
 	if err != nil {
 		return err
 	}
-	f := o.filter(c)
-	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-		rows, err := openConnections(ctx, cl, f)
-		total := len(rows)
-		rows = order(rows)
-		return cli.Printed(env, err, func() error { return o.printList(env, rows, total, err) })
+	var l listed
+	source := o.source(env)
+	l.rows, l.failed = source.Read(ctx, f, func(ctx context.Context, cl *admin.Client) (rows []*observe.Row, err error) {
+		if rows, err = read(ctx, cl, f); f.Kernel {
+			l.pushed = observe.ReadPushed(ctx, cl, f, err)
+		}
+		return rows, err
 	})
-}
-
-func (o *connectionsOptions) runWide(c *cobra.Command, env cli.Env) error {
-	order, err := arrange(&o.orderOptions, wideColumns())
-	if err != nil {
+	if err := o.q.RefuseCounters(l.rows); err != nil {
 		return err
 	}
-	f := o.filter(c)
-	f.Kernel, f.PageSize = true, widePage
-	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-		rows, err := cl.DescribeConnections(ctx, f)
-		total := len(rows)
-		rows = order(rows)
-		links := linkConfigs(ctx, cl, f, err)
-		return cli.Printed(env, err, func() error { return o.printWide(env, rows, links, total, err) })
-	})
+	l.total, l.rows = len(l.rows), order(l.rows)
+	return cli.Printed(env, l.failed, func() error { return o.printList(env, &l, source) })
 }
 
-// filter is what the command line asks for; what it does not have is nil.
-func (o *connectionsOptions) filter(c *cobra.Command) admin.DescribeFilter {
-	return admin.DescribeFilter{
-		Principal: given(c, "principal", o.principal),
-		Address:   given(c, "client-address", o.clientAddress),
-		Listener:  given(c, "listener", o.listener),
-		Protocol:  given(c, "protocol", o.protocol),
-		Software:  given(c, "software", o.software),
-		Nodes:     o.nodes,
-	}
-}
-
-// validate refuses filters that no connection can match by their form, and what only --wide can do.
-func (o *connectionsOptions) validate(c *cobra.Command) error {
-	var problems []error
-	if text := o.clientAddress; c.Flags().Changed("client-address") && text != "" {
-		_, address := netip.ParseAddr(text)
-		_, prefix := netip.ParsePrefix(text)
-		if address != nil && prefix != nil {
-			problems = append(problems, fmt.Errorf("--client-address: invalid IP address or CIDR range %q", text))
-		}
-	}
-	if o.principal != "" && !strings.Contains(o.principal, ":") {
-		problems = append(problems, fmt.Errorf("--principal: %q has no type: did you mean User:%s?", o.principal, o.principal))
-	}
-	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
-	if o.protocol != "" && !slices.Contains(protocols, strings.ToUpper(o.protocol)) {
-		problems = append(problems, fmt.Errorf("--protocol: invalid protocol %q: use one of %s", o.protocol, strings.Join(protocols, ", ")))
-	}
-	if o.reason != "" && !o.closed {
-		problems = append(problems, errors.New("--reason needs --closed"))
-	}
-	if c.Flags().Changed("reason") {
-		problems = append(problems, checkReason(o.reason))
-	}
-	problems = append(problems, checkSoftware(o.software))
-	if !o.wide && !o.closed && o.groupBy == "" && o.kafka == nil {
-		problems = append(problems, o.wideOnlyFilters(c))
-	}
-	return errors.Join(problems...)
-}
-
-func checkReason(reason string) error {
-	switch reasons := protocol.CloseReasons(); {
-	case slices.Contains(reasons, strings.ToLower(reason)):
-		return nil
-	case slices.Contains(protocol.FailureCauses(), strings.ToLower(reason)):
-		return fmt.Errorf("--reason: %s is a cause, not a reason: --closed shows the cause below each failed connection, "+
-			"and --closed --group-by cause counts them", reason)
-	default:
-		return fmt.Errorf("--reason: invalid reason %q: use one of %s", reason, strings.Join(reasons, ", "))
-	}
-}
-
-// checkSoftware refuses name/version, as the tables print it. No software name has a slash (KIP-511), so it would match nothing.
-func checkSoftware(software string) error {
-	if name, _, versioned := strings.Cut(software, "/"); versioned {
-		return fmt.Errorf("--software: %q has a version, and the filter takes only a name: use --software %s", software, textfmt.ShellQuote(name))
-	}
-	return nil
-}
-
-// wideOnlyFilters returns an error for each filter that ListClientConnections cannot express.
-func (o *connectionsOptions) wideOnlyFilters(c *cobra.Command) error {
-	var problems []error
-	for _, name := range []string{"protocol", "software"} {
-		if c.Flags().Changed(name) {
-			problems = append(problems, errors.New("--"+name+" needs --wide: ListClientConnections has no such filter"))
-		}
-	}
-	if strings.Contains(o.clientAddress, "/") {
-		problems = append(problems, errors.New("--client-address with a CIDR range needs --wide: ListClientConnections takes one address"))
-	}
-	return errors.Join(problems...)
-}
-
-// given is a flag's value, or nil when the command line does not have it: an empty filter is a filter.
-func given(c *cobra.Command, name, value string) *string {
-	if !c.Flags().Changed(name) {
+// noteCut says on standard error that a table is not all.
+func noteCut(env cli.Env, shown, total int, what string) error {
+	if shown == total {
 		return nil
 	}
-	return &value
+	_, err := fmt.Fprintf(env.Stderr, "brokerlab: %d of %d %s are shown (--limit)\n", shown, total, what)
+	return err
+}
+
+// cutTotal is how many rows there were before --limit, for JSON; nil when all are there.
+func cutTotal(shown, total int) *int {
+	if shown == total {
+		return nil
+	}
+	return &total
 }

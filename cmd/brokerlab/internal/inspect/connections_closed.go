@@ -2,91 +2,35 @@ package inspect
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
-	"slices"
-	"strconv"
-	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// ended is a connection that has ended and the broker that had it.
-type ended struct {
-	node int32
-	now  int64 // of that broker, when it answered
-	*protocol.DescribeClosedConnectionsResponseConnection
+// readClosed returns the brokers' histories of the closed connections that match.
+func (o *connectionsOptions) readClosed(ctx context.Context, env cli.Env) (responses []*protocol.DescribeClosedConnectionsResponse, _ error) {
+	err := o.WithCluster(ctx, env, func(ctx context.Context, cl *admin.Client) (err error) {
+		responses, err = cl.DescribeClosedConnections(ctx, o.q.ClosedFilter())
+		return err
+	})
+	return responses, err
 }
 
-func endedOf(a *protocol.DescribeClosedConnectionsResponse, i int) ended {
-	return ended{a.NodeID, a.Time, &a.Connections[i]}
-}
-
-// listed is the connection as a list had shown it.
-func (e *ended) listed() admin.ClientConnection {
-	return admin.ClientConnection{
-		NodeID: e.node,
-		ListClientConnectionsResponseConnection: protocol.ListClientConnectionsResponseConnection{
-			ConnectionID: e.ConnectionID, Principal: e.Principal, PrincipalType: e.PrincipalType, ClientAddress: e.ClientAddress,
-			ClientPort: e.ClientPort, ListenerName: e.ListenerName, SecurityProtocol: e.SecurityProtocol,
-			SoftwareName: e.SoftwareName, SoftwareVersion: e.SoftwareVersion, ConnectedSince: e.ConnectedSince,
-		},
-	}
-}
-
-func (e *ended) lifetime() time.Duration {
-	return time.Duration(e.ClosedAt-e.ConnectedSince) * time.Millisecond
-}
-
-// ago is how long the connection has been closed.
-func (e *ended) ago() time.Duration { return time.Duration(e.now-e.ClosedAt) * time.Millisecond }
-
-func closedColumns() []column[ended] {
-	return append(
-		listColumns((*ended).listed),
-		by("closed-at", func(e *ended) int64 { return e.ClosedAt }),
-		by("lasted", (*ended).lifetime),
-		by("reason", func(e *ended) string { return e.Reason }),
-		by("in", func(e *ended) int64 { return e.BytesIn }),
-		by("out", func(e *ended) int64 { return e.BytesOut }),
-	)
-}
-
-// closedFilter is a filter of open connections, for closed ones.
-func closedFilter(f admin.DescribeFilter) admin.ClosedFilter {
-	return admin.ClosedFilter{
-		Principal: f.Principal, Address: f.Address, Listener: f.Listener, Protocol: f.Protocol, Software: f.Software, Nodes: f.Nodes,
-	}
-}
-
-func (o *connectionsOptions) runClosed(c *cobra.Command, env cli.Env) error {
-	f := closedFilter(o.filter(c))
-	f.Reason = given(c, "reason", o.reason)
-	if o.groupBy != "" {
-		return o.runClosedGroups(c, env, f)
-	}
-	order, err := arrange(&o.orderOptions, closedColumns())
+func (o *connectionsOptions) runClosed(ctx context.Context, env cli.Env) error {
+	order, err := view.Connections().Pick(view.ClosedKeys).Order(&o.q)
 	if err != nil {
 		return err
 	}
-	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-		answers, err := cl.DescribeClosedConnections(ctx, f)
-		rows := historyOf(answers).rows
-		slices.SortStableFunc(rows, func(a, b ended) int { // the latest first
-			return cmp.Or(cmp.Compare(b.ClosedAt, a.ClosedAt), cmp.Compare(a.node, b.node), cmp.Compare(b.Sequence, a.Sequence))
-		})
-		total := len(rows)
-		rows = order(rows)
-		return cli.Printed(env, err, func() error { return o.printClosed(env, rows, total, answers, err) })
-	})
+	responses, err := o.readClosed(ctx, env)
+	rows := history.Of(responses...).Rows
+	return cli.Printed(env, err, func() error { return o.printClosed(env, order(rows), len(rows), responses, err) })
 }
 
 // JSONClosed is the document of --closed with --format json.
@@ -127,23 +71,12 @@ func jsonOfHistories(answers []*protocol.DescribeClosedConnectionsResponse) []js
 }
 
 func (o *connectionsOptions) printClosed(
-	env cli.Env, rows []ended, total int, answers []*protocol.DescribeClosedConnectionsResponse, err error,
+	env cli.Env, rows []*observe.Row, total int, answers []*protocol.DescribeClosedConnectionsResponse, err error,
 ) error {
 	if o.format == cli.FormatJSON {
-		doc := JSONClosed{
-			Connections: make([]jsonEnded, len(rows)), Total: cutTotal(len(rows), total),
-			Brokers: jsonOfHistories(answers), Errors: cli.JSONErrors(err),
-		}
-		for i := range rows {
-			r := &rows[i]
-			listed := r.listed()
-			doc.Connections[i] = jsonEnded{
-				JSONConnection: jsonOf(&listed), ClientID: r.ClientID, Sequence: r.Sequence, ClosedAt: textfmt.Timestamp(r.ClosedAt),
-				LifetimeMs: r.lifetime().Milliseconds(), Reason: r.Reason, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
-				Failure: jsonOfFailure(failureOf(r.Reason, r.Failure)),
-			}
-		}
-		return cli.PrintJSON(env.Stdout, doc)
+		return cli.PrintJSON(env.Stdout, JSONClosed{
+			Connections: each(rows, jsonEndedOf), Total: cutTotal(len(rows), total), Brokers: jsonOfHistories(answers), Errors: cli.JSONErrors(err),
+		})
 	}
 	if err := o.writeClosed(env, rows); err != nil {
 		return err
@@ -154,51 +87,74 @@ func (o *connectionsOptions) printClosed(
 	return noteCut(env, len(rows), total, "connections")
 }
 
-func (o *connectionsOptions) writeClosed(env cli.Env, rows []ended) error {
+func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error {
 	if o.wide {
 		w := bufio.NewWriter(env.Stdout)
 		for i := range rows {
-			writeEnded(w, &rows[i])
+			writeEnded(w, rows[i])
 		}
 		return w.Flush() // remembers the first error
 	}
-	table := [][]string{{"AGO", "LASTED", "REASON", "PRINCIPAL", "CLIENT", "LISTENER", "IN", "OUT"}}
-	for i := range rows {
-		r := &rows[i]
-		table = append(table, []string{
-			textfmt.Age(r.ago()), textfmt.Age(r.lifetime()), textfmt.Shown(r.Reason), textfmt.Shown(r.Principal), clientOf(r), textfmt.Shown(r.ListenerName),
-			textfmt.Bytes(uint64(max(r.BytesIn, 0))), textfmt.Bytes(uint64(max(r.BytesOut, 0))),
-		})
-	}
 	l := textfmt.Layout{
 		CutEnd: []string{"PRINCIPAL", "LISTENER"}, Least: 12, Movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
-		Below: func(i int) string { return view.FailureLines(failureOf(rows[i].Reason, rows[i].Failure)) },
+		Below: func(i int) string { return view.FailureLines(rows[i].End.Failure) },
 	}
-	return l.Print(env.Stdout, table)
+	return l.Print(env.Stdout, view.Connections().Pick(view.ClosedTable).Table(rows))
 }
 
 // writeEnded writes all that is remembered of one connection. The writer keeps the first error for Flush.
-func writeEnded(w *bufio.Writer, r *ended) {
-	id, client := textfmt.Shown(r.ConnectionID), textfmt.Unknown
-	if r.refused() {
-		id = clientOf(r) + " (refused)"
+func writeEnded(w *bufio.Writer, r *observe.Row) {
+	id := textfmt.Shown(r.ConnectionID)
+	if r.Refused() {
+		id = view.Client(r) + " (refused)"
 	}
-	if r.ClientID != nil {
-		client = textfmt.Shown(*r.ClientID)
-	}
-	fmt.Fprintf(w, "node %-4d %s  %s\n", r.node, id, textfmt.Shown(r.Principal))
-	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", textfmt.Time(r.ClosedAt), textfmt.Shown(r.Reason), textfmt.Age(r.lifetime()),
+	fmt.Fprintf(w, "node %-4d %s  %s\n", r.NodeID, id, textfmt.Shown(r.Principal))
+	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", textfmt.Time(r.End.At), textfmt.Shown(r.End.Reason), textfmt.Age(r.Lifetime()),
 		textfmt.Bytes(uint64(max(r.BytesIn, 0))), textfmt.Bytes(uint64(max(r.BytesOut, 0))))
-	fmt.Fprint(w, view.FailureLines(failureOf(r.Reason, r.Failure)))
+	fmt.Fprint(w, view.FailureLines(r.End.Failure))
 	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol),
-		view.Software(r.SoftwareName, r.SoftwareVersion), client, textfmt.Time(r.ConnectedSince))
+		view.Software(r.SoftwareName, r.SoftwareVersion), textfmt.Shown(r.Client()), textfmt.Time(r.ConnectedSince))
 }
 
-// clientOf is the client's end in the short form of an address.
-func clientOf(r *ended) string {
-	a, err := netip.ParseAddr(r.ClientAddress)
-	if err != nil || r.ClientPort < 0 || r.ClientPort > 65535 {
-		return textfmt.Shown(r.ClientAddress) + ":" + strconv.Itoa(int(r.ClientPort))
+func jsonEndedOf(r *observe.Row) jsonEnded {
+	return jsonEnded{
+		JSONConnection: jsonOf(r), ClientID: r.ClientID, Sequence: r.End.Sequence, ClosedAt: textfmt.Timestamp(r.End.At),
+		LifetimeMs: r.Lifetime().Milliseconds(), Reason: r.End.Reason, BytesIn: r.BytesIn, BytesOut: r.BytesOut, Failure: jsonOfFailure(r.End.Failure),
 	}
-	return textfmt.Shown(netip.AddrPortFrom(a, uint16(r.ClientPort)).String())
+}
+
+type jsonFailure struct {
+	Cause             string  `json:"cause"`
+	Detail            *string `json:"detail"`
+	UnverifiedSubject *string `json:"unverifiedSubject"`
+	UnverifiedUser    *string `json:"unverifiedUser"`
+}
+
+func jsonOfFailure(f *protocol.ConnectionFailure) *jsonFailure {
+	if f == nil {
+		return nil
+	}
+	doc := &jsonFailure{Cause: f.Cause, Detail: orNull(f.Detail)}
+	switch f.ClaimedType {
+	case protocol.ClaimedSubject:
+		doc.UnverifiedSubject = &f.ClaimedName
+	case protocol.ClaimedUser:
+		doc.UnverifiedUser = &f.ClaimedName
+	}
+	return doc
+}
+
+// noteDropped names the brokers whose history is incomplete. what is the subject of "complete since".
+func noteDropped(env cli.Env, answers []*protocol.DescribeClosedConnectionsResponse, what string) error {
+	for _, a := range answers {
+		if a.CompleteSince == 0 {
+			continue
+		}
+		_, err := fmt.Fprintf(env.Stderr, "brokerlab: broker %d keeps only the last %d of %d closed connections; %s complete since %s\n",
+			a.NodeID, a.Capacity, a.Sequence, what, textfmt.Time(a.CompleteSince))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

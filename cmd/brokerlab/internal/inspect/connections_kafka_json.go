@@ -4,8 +4,9 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
 // The sources of a field.
@@ -66,30 +67,18 @@ type jsonKafkaListener struct {
 	AcceptQueue      int     `json:"acceptQueue"`
 }
 
-func (k *kafkaSource) document(rows []kafkaRow, links configLinks, total int, asked error) jsonKafkaList {
-	doc := jsonKafkaList{
-		jsonList: jsonList[any]{Connections: make([]any, len(rows)), Total: cutTotal(len(rows), total), Errors: cli.JSONErrors(asked)},
-		Sources:  k.sources(), Processes: make([]jsonKafkaProcess, len(k.listed)),
-	}
-	for i := range rows {
-		r := &rows[i]
-		if r.of != nil {
-			doc.Connections[i] = jsonKafkaRowOf(r)
-			continue
+func processDocument(l *listed, source *observe.Source) jsonKafkaList {
+	return jsonKafkaList{Sources: sourcesOf(source), Processes: each(source.Listed, jsonKafkaProcessOf), jsonList: documentOf(l, func(r *observe.Row) any {
+		if r.Process {
+			return jsonKafkaRowOf(l.jsonWide(r), r)
 		}
-		row := jsonWideOf(&r.Connection)
-		row.Config = links.json(&r.Connection)
-		doc.Connections[i] = row
-	}
-	for i := range k.listed {
-		doc.Processes[i] = jsonKafkaProcessOf(&k.listed[i])
-	}
-	return doc
+		return l.jsonWide(r)
+	})}
 }
 
-func jsonKafkaRowOf(r *kafkaRow) *jsonKafkaRow {
+func jsonKafkaRowOf(wide JSONWide, r *observe.Row) *jsonKafkaRow {
 	row := &jsonKafkaRow{
-		JSONWide:     jsonWideOf(&r.Connection),
+		JSONWide:     wide,
 		ConnectionID: orNull(r.ConnectionID), ListenerName: orNull(r.ListenerName), SecurityProtocol: orNull(r.SecurityProtocol),
 		State: orNull(r.State), PrincipalSource: orNull(r.PrincipalSource),
 		Kernel: jsonKafkaCounted{State: r.Kernel.State, Protocol: r.Kernel.Protocol},
@@ -104,9 +93,9 @@ func jsonKafkaRowOf(r *kafkaRow) *jsonKafkaRow {
 	return row
 }
 
-func jsonKafkaProcessOf(l *kafkaListing) jsonKafkaProcess {
+func jsonKafkaProcessOf(l *target.Listing) jsonKafkaProcess {
 	p := jsonKafkaProcess{
-		NodeID: l.NodeID, NodeName: orNull(l.name), PID: l.process.PID, ClusterID: orNull(l.ClusterID), KafkaVersion: orNull(l.Version),
+		NodeID: l.NodeID, NodeName: orNull(l.Node), PID: l.Process.PID, ClusterID: orNull(l.ClusterID), KafkaVersion: orNull(l.Version),
 		Listeners: make([]jsonKafkaListener, len(l.Listeners)),
 	}
 	for i, at := range l.Listeners {
@@ -121,8 +110,8 @@ func jsonKafkaProcessOf(l *kafkaListing) jsonKafkaProcess {
 	return p
 }
 
-// sources returns the source of each field of Kafka's rows in the last listing.
-func (k *kafkaSource) sources() map[string]string {
+// sourcesOf returns the source of each field of Kafka's rows in the last listing.
+func sourcesOf(k *observe.Source) map[string]string {
 	all := map[string]string{}
 	set := func(from string, known bool, fields ...string) {
 		for _, field := range fields {
@@ -131,16 +120,16 @@ func (k *kafkaSource) sources() map[string]string {
 			}
 		}
 	}
-	some := func(has func(kafkaListing) bool) bool { return slices.ContainsFunc(k.listed, has) }
+	some := func(has func(*target.Listing) bool) bool { return slices.ContainsFunc(k.Listed, has) }
 	set(fromKernel, true, "clientAddress", "clientPort", "localAddress", "localPort", "kernel")
-	set(fromKernel, some(func(l kafkaListing) bool { return l.Counters }), "lastActive", "idleMs", "bytesIn", "bytesOut", "socketCookie")
-	set(fromKernel, some(func(l kafkaListing) bool {
+	set(fromKernel, some(func(l *target.Listing) bool { return l.Counters }), "lastActive", "idleMs", "bytesIn", "bytesOut", "socketCookie")
+	set(fromKernel, some(func(l *target.Listing) bool {
 		return slices.ContainsFunc(l.Rows, func(r kafkalist.Row) bool { return r.ConnectedSince != 0 })
 	}), "connectedSince")
-	set(fromAgent, k.agent, "nodeId", "connectionId", "principal", "principalType", "principalSource", "listenerName", "securityProtocol",
+	set(fromAgent, k.Attach, "nodeId", "connectionId", "principal", "principalType", "principalSource", "listenerName", "securityProtocol",
 		"softwareName", "softwareVersion", "state", "tls", "sasl")
-	if !k.agent {
-		set("meta.properties", some(func(l kafkaListing) bool { return l.NodeID != kafkalist.UnknownNode }), "nodeId")
+	if !k.Attach {
+		set("meta.properties", some(func(l *target.Listing) bool { return l.NodeID != kafkalist.UnknownNode }), "nodeId")
 	}
 	set("", false, "clientId", "config")
 	return all

@@ -2,142 +2,39 @@ package inspect
 
 import (
 	"bufio"
-	"cmp"
-	"context"
-	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// runKafka is connections list for Kafka processes, with the brokerlab brokers of a mixed lab.
-func (o *connectionsOptions) runKafka(c *cobra.Command, env cli.Env) error {
-	order, err := arrange(&o.orderOptions, kafkaColumns())
-	if err != nil {
-		return err
-	}
-	f := o.filter(c)
-	f.Kernel, f.PageSize = o.wide || o.format == cli.FormatJSON, widePage
-	var described []admin.Connection
-	var links configLinks
-	rows, err := o.source(env).read(c.Context(), f, func(ctx context.Context, cl *admin.Client) (err error) {
-		if described, err = cl.DescribeConnections(ctx, f); f.Kernel {
-			links = linkConfigs(ctx, cl, f, err)
-		}
-		return err
-	})
-	if len(rows) > 0 && !rows[0].HasCounters() && slices.ContainsFunc(o.sort, sortsByCounter) {
-		return cli.Usage("--sort: " + kafkalist.WhyNoCounters)
-	}
-	for i := range described {
-		rows = append(rows, kafkaRow{Row: kafkalist.Row{Connection: described[i]}})
-	}
-	slices.SortStableFunc(rows, func(a, b kafkaRow) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	total := len(rows)
-	rows = order(rows)
-	return cli.Printed(env, err, func() error { return o.printKafka(env, rows, links, total, err) })
-}
-
-func sortsByCounter(key string) bool {
-	name, _ := splitSortKey(key)
-	return slices.Contains([]string{"idle", "in", "out", "rtt"}, name)
-}
-
-func kafkaColumns() []column[kafkaRow] {
-	var all []column[kafkaRow]
-	for _, c := range wideColumns() {
-		all = append(all, column[kafkaRow]{c.name, func(a, b *kafkaRow) int { return c.compare(&a.Connection, &b.Connection) }})
-	}
-	return append(all,
-		byAddress("local-address", func(r *kafkaRow) string { return r.LocalAddress }),
-		by("local-port", func(r *kafkaRow) int32 { return r.LocalPort }),
-		by("tcp-state", func(r *kafkaRow) string {
-			if r.Kernel == nil {
-				return ""
-			}
-			return r.Kernel.State
-		}),
-	)
-}
-
-func (o *connectionsOptions) printKafka(env cli.Env, rows []kafkaRow, links configLinks, total int, asked error) error {
+// printProcessTable prints the default list for Kafka processes, with the brokerlab brokers of a mixed lab.
+func printProcessTable(env cli.Env, rows []*observe.Row, k *observe.Source) error {
+	names := view.ListColumns
+	fields := []string{"nodeId", "connectionId", "principal", "clientAddress", "clientPort", "listenerName", "securityProtocol", "softwareName", "connectedSince"}
 	switch {
-	case o.format == cli.FormatJSON:
-		return cli.PrintJSON(env.Stdout, o.kafka.document(rows, links, total, asked))
-	case len(rows) == 0 && asked != nil:
-		return nil //nolint:nilerr // the errors say all that there is
-	case o.wide:
-		w := bufio.NewWriter(env.Stdout)
-		for i := range rows {
-			if r := &rows[i]; r.of == nil {
-				writeBlock(w, &r.Connection, links.text(&r.Connection))
-			} else {
-				writeKafkaBlock(w, r)
-			}
-		}
-		if err := w.Flush(); err != nil {
-			return err
-		}
-		return noteCut(env, len(rows), total, "connections")
+	case !k.Attach:
+		names, fields = view.SocketTable, []string{"clientAddress", "clientPort", "localAddress", "localPort", "kernel", "idleMs", "bytesIn", "bytesOut", "bytesOut"}
+	case k.Mixed() || len(k.Processes) > 1:
+		names = view.ListKeys
+	default:
+		fields = fields[1:]
 	}
-	table, fields := o.kafka.table(rows)
+	table := view.Connections().Pick(names).Table(rows)
 	if err := textfmt.PrintTable(env.Stdout, table); err != nil {
 		return err
 	}
-	o.kafka.noteSources(table[0], fields)
-	return noteCut(env, len(rows), total, "connections")
+	noteSources(k, table[0], fields)
+	return nil
 }
 
-// table returns the default list, and for each of its columns the JSON field that it shows.
-func (k *kafkaSource) table(rows []kafkaRow) (table [][]string, fields []string) {
-	if !k.agent {
-		table = [][]string{{"CLIENT-ADDRESS", "PORT", "LOCAL-ADDRESS", "LOCAL-PORT", "TCP-STATE", "IDLE", "IN", "OUT", "RTT"}}
-		for i := range rows {
-			r := &rows[i]
-			idle, in, out, rtt := r.counters()
-			table = append(table, []string{
-				r.ClientAddress, strconv.Itoa(int(r.ClientPort)), r.LocalAddress, strconv.Itoa(int(r.LocalPort)), r.Kernel.State, idle, in, out, rtt,
-			})
-		}
-		return table, []string{"clientAddress", "clientPort", "localAddress", "localPort", "kernel", "idleMs", "bytesIn", "bytesOut", "bytesOut"}
-	}
-	listed := make([]admin.ClientConnection, len(rows))
-	for i := range rows {
-		if listed[i] = listedOf(&rows[i].Connection); rows[i].State == kafkalist.StateNoChannel {
-			listed[i].ConnectionID = kafkalist.StateNoChannel
-		}
-	}
-	fields = []string{
-		"nodeId", "connectionId", "principal", "clientAddress", "clientPort", "listenerName", "securityProtocol", "softwareName", "connectedSince",
-	}
-	table = listTable(listed, k.mixed || len(k.processes) > 1)
-	return table, fields[len(fields)-len(table[0]):]
-}
-
-// counters formats what the kernel has measured.
-func (r *kafkaRow) counters() (idle, in, out, rtt string) {
-	if !r.HasCounters() {
-		return textfmt.Unknown, textfmt.Unknown, textfmt.Unknown, textfmt.Unknown
-	}
-	d := time.Duration(r.IdleMillis) * time.Millisecond
-	if d > time.Second {
-		d = d.Truncate(time.Second)
-	}
-	return d.String(), textfmt.Bytes(r.Kernel.BytesIn), textfmt.Bytes(r.Kernel.BytesOut), view.RoundTrip(r.Kernel.RTTMicros)
-}
-
-// noteSources names the source of each column on standard error.
-func (k *kafkaSource) noteSources(columns, fields []string) {
-	sources := k.sources()
+// noteSources names the source of each column from the JSON field that it shows.
+func noteSources(k *observe.Source, columns, fields []string) {
+	sources := sourcesOf(k)
 	for _, from := range [][2]string{{fromKernel, "from the kernel"}, {fromAgent, "from the agent"}, {unavailable, "unavailable"}} {
 		var names []string
 		for i, field := range fields {
@@ -145,36 +42,37 @@ func (k *kafkaSource) noteSources(columns, fields []string) {
 				names = append(names, columns[i])
 			}
 		}
-		if k.mixed {
+		if k.Mixed() {
 			from[1] += " for Kafka"
 		}
 		if len(names) > 0 {
-			fmt.Fprintf(k.stderr, "brokerlab: %s: %s\n", from[1], strings.Join(names, ", "))
+			k.Note(from[1] + ": " + strings.Join(names, ", "))
 		}
 	}
-	if len(k.listed) == 1 && !k.listed[0].Counters {
-		fmt.Fprintln(k.stderr, "brokerlab: "+kafkalist.WhyNoCounters)
+	if len(k.Listed) == 1 && !k.Listed[0].Counters {
+		k.Note(kafkalist.WhyNoCounters)
 	}
-	if !k.agent && k.listed[0].process.Kafka {
-		fmt.Fprintln(k.stderr, "brokerlab: --attach adds the principal, listener, protocol and software")
+	if !k.Attach && k.Listed[0].Process.Kafka {
+		k.Note("--attach adds the principal, listener, protocol and software")
 	}
 }
 
 // writeKafkaBlock is [writeBlock] for a connection of Kafka.
-func writeKafkaBlock(w *bufio.Writer, r *kafkaRow) {
+func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
 	line := blockLines(w)
 	node := textfmt.Unknown
 	if r.NodeID != kafkalist.UnknownNode {
 		node = strconv.Itoa(int(r.NodeID))
 	}
 	line("node "+node, textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
-	if r.of.Agent {
+	if r.Agent {
 		line("  agent", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
 			"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Shown(r.PrincipalSource))
-		writeSecurity(line, &r.Connection)
+		writeSecurity(line, r)
 	}
-	idle, in, out, rtt := r.counters()
+	counters := view.Connections().Pick("idle rtt in out")
+	cell := func(i int) string { return counters[i].Name + " " + counters[i].Text(r) }
 	line("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
 		"to "+r.LocalAddress+" port "+strconv.Itoa(int(r.LocalPort)))
-	line("", "since "+textfmt.Time(r.ConnectedSince), "idle "+idle, "carries "+textfmt.Shown(r.Kernel.Protocol), "rtt "+rtt, "in "+in, "out "+out)
+	line("", "since "+textfmt.Time(r.ConnectedSince), cell(0), "carries "+textfmt.Shown(r.Kernel.Protocol), cell(1), cell(2), cell(3))
 }

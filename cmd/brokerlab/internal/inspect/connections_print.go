@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -36,44 +35,58 @@ type JSONConnection struct {
 	ConnectedSince   *string `json:"connectedSince"`
 }
 
-// printList prints the list of KIP-1329; where more than one broker was asked, with a column before it that names the broker, but for
-// the script, whose table is the KIP's.
-func (o *connectionsOptions) printList(env cli.Env, rows []admin.ClientConnection, total int, err error) error {
-	if o.format == cli.FormatJSON {
-		list := jsonList[JSONConnection]{Connections: make([]JSONConnection, len(rows)), Total: cutTotal(len(rows), total), Errors: cli.JSONErrors(err)}
-		for i := range rows {
-			list.Connections[i] = jsonOf(&rows[i])
+// printList prints the open connections. The table is that of KIP-1329, after a column that names the broker if several were queried.
+func (o *connectionsOptions) printList(env cli.Env, l *listed, source *observe.Source) error {
+	processes := len(o.Processes) > 0
+	var err error
+	switch asJSON := o.format == cli.FormatJSON; {
+	case asJSON && processes:
+		return cli.PrintJSON(env.Stdout, processDocument(l, source))
+	case asJSON && o.wide:
+		return cli.PrintJSON(env.Stdout, documentOf(l, l.jsonWide))
+	case asJSON:
+		return cli.PrintJSON(env.Stdout, documentOf(l, jsonOf))
+	case len(l.rows) == 0 && l.failed != nil:
+		return nil // the errors say all that there is
+	case o.wide:
+		w := bufio.NewWriter(env.Stdout)
+		for _, r := range l.rows {
+			if r.Process {
+				writeKafkaBlock(w, r)
+			} else {
+				writeBlock(w, r, l.pushed.Text(r))
+			}
 		}
-		return cli.PrintJSON(env.Stdout, list)
+		err = w.Flush() // remembers the first error
+	case processes:
+		err = printProcessTable(env, l.rows, source)
+	default:
+		names := view.ListColumns
+		if !o.script && (l.failed != nil || slices.ContainsFunc(l.rows, func(r *observe.Row) bool { return r.NodeID != l.rows[0].NodeID })) {
+			names = view.ListKeys
+		}
+		err = textfmt.PrintTable(env.Stdout, view.Connections().Pick(names).Table(l.rows))
 	}
-	if len(rows) == 0 && err != nil {
-		return nil //nolint:nilerr // the errors say all that there is
-	}
-	several := err != nil || slices.ContainsFunc(rows, func(r admin.ClientConnection) bool { return r.NodeID != rows[0].NodeID })
-	if err := textfmt.PrintTable(env.Stdout, listTable(rows, several && !o.script)); err != nil {
+	if err != nil {
 		return err
 	}
-	return noteCut(env, len(rows), total, "connections")
+	return noteCut(env, len(l.rows), l.total, "connections")
 }
 
-func listTable(rows []admin.ClientConnection, withNode bool) [][]string {
-	table := [][]string{{"NODE", "CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE", "CONNECTED-SINCE"}}
-	for i := range rows {
-		r := &rows[i]
-		table = append(table, []string{
-			strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal), textfmt.Shown(r.ClientAddress), strconv.Itoa(int(r.ClientPort)),
-			textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol), view.Software(r.SoftwareName, r.SoftwareVersion), textfmt.Time(r.ConnectedSince),
-		})
-	}
-	if !withNode {
-		for i := range table {
-			table[i] = table[i][1:]
-		}
-	}
-	return table
+func documentOf[T any](l *listed, convert func(*observe.Row) T) jsonList[T] {
+	return jsonList[T]{Connections: each(l.rows, convert), Total: cutTotal(len(l.rows), l.total), Errors: cli.JSONErrors(l.failed)}
 }
 
-func jsonOf(r *admin.ClientConnection) JSONConnection {
+// each converts rows for a JSON document, in which no rows are an empty list.
+func each[R, T any](rows []R, convert func(R) T) []T {
+	all := make([]T, len(rows))
+	for i, r := range rows {
+		all[i] = convert(r)
+	}
+	return all
+}
+
+func jsonOf(r *observe.Row) JSONConnection {
 	return JSONConnection{
 		NodeID:           r.NodeID,
 		ConnectionID:     r.ConnectionID,
@@ -133,72 +146,10 @@ type jsonKernel struct {
 	BytesOut  uint64 `json:"bytesOut"`
 }
 
-// printWide prints all that is known of each connection, one block each.
-func (o *connectionsOptions) printWide(env cli.Env, rows []admin.Connection, links configLinks, total int, err error) error {
-	if o.format == cli.FormatJSON {
-		list := jsonList[JSONWide]{Connections: make([]JSONWide, len(rows)), Total: cutTotal(len(rows), total), Errors: cli.JSONErrors(err)}
-		for i := range rows {
-			list.Connections[i] = jsonWideOf(&rows[i])
-			list.Connections[i].Config = links.json(&rows[i])
-		}
-		return cli.PrintJSON(env.Stdout, list)
-	}
-	w := bufio.NewWriter(env.Stdout)
-	for i := range rows {
-		writeBlock(w, &rows[i], links.text(&rows[i]))
-	}
-	if err := w.Flush(); err != nil { // remembers the first error
-		return err
-	}
-	return noteCut(env, len(rows), total, "connections")
-}
-
-// listedOf is a connection in the shape of KIP-1329.
-func listedOf(r *admin.Connection) admin.ClientConnection {
-	return admin.ClientConnection{
-		NodeID: r.NodeID,
-		ListClientConnectionsResponseConnection: protocol.ListClientConnectionsResponseConnection{
-			ConnectionID: r.ConnectionID, Principal: r.Principal, PrincipalType: r.PrincipalType, ClientAddress: r.ClientAddress,
-			ClientPort: r.ClientPort, ListenerName: r.ListenerName, SecurityProtocol: r.SecurityProtocol,
-			SoftwareName: r.SoftwareName, SoftwareVersion: r.SoftwareVersion, ConnectedSince: r.ConnectedSince,
-		},
-	}
-}
-
-// wideColumns are what --wide can be sorted by.
-func wideColumns() []column[admin.Connection] {
-	return append(
-		listColumns(listedOf),
-		by("client-id", func(r *admin.Connection) string {
-			if r.ClientID == nil {
-				return ""
-			}
-			return *r.ClientID
-		}),
-		by("state", func(r *admin.Connection) string { return r.State }),
-		by("idle", func(r *admin.Connection) int64 { return r.IdleMillis }),
-		by("in", func(r *admin.Connection) int64 { return r.BytesIn }),
-		by("out", func(r *admin.Connection) int64 { return r.BytesOut }),
-		by("rtt", func(r *admin.Connection) int64 {
-			if r.Kernel == nil {
-				return 0
-			}
-			return r.Kernel.RTTMicros
-		}),
-		by("certificate-until", func(r *admin.Connection) int64 {
-			if r.TLS == nil {
-				return 0
-			}
-			return r.TLS.PeerNotAfter
-		}),
-	)
-}
-
-func jsonWideOf(r *admin.Connection) JSONWide {
-	listed := listedOf(r)
+func (l *listed) jsonWide(r *observe.Row) JSONWide {
 	row := JSONWide{
-		JSONConnection: jsonOf(&listed),
-		LocalAddress:   r.LocalAddress, LocalPort: r.LocalPort, ClientID: r.ClientID, State: r.State,
+		JSONConnection: jsonOf(r), Config: jsonOfPushed(l.pushed, r),
+		LocalAddress: r.LocalAddress, LocalPort: r.LocalPort, ClientID: r.ClientID, State: r.State,
 		LastActive: textfmt.Timestamp(r.LastActive), IdleMillis: r.IdleMillis, BytesIn: r.BytesIn, BytesOut: r.BytesOut,
 		SocketCookie: r.SocketCookie, KernelSource: r.KernelSource, KernelWhy: r.KernelWhy,
 	}
@@ -219,15 +170,11 @@ func jsonWideOf(r *admin.Connection) JSONWide {
 
 // writeBlock writes one connection: a line that names it, then a line for each source with what that source knows. The
 // writer keeps the first error for Flush.
-func writeBlock(w *bufio.Writer, r *admin.Connection, config string) {
+func writeBlock(w *bufio.Writer, r *observe.Row, config string) {
 	line := blockLines(w)
 	line("node "+strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
-	client := textfmt.Unknown
-	if r.ClientID != nil {
-		client = textfmt.Shown(*r.ClientID)
-	}
 	line("  broker", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
-		"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "client-id "+client)
+		"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "client-id "+textfmt.Shown(r.Client()))
 	line("", "since "+textfmt.Time(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
 		"in "+textfmt.Bytes(uint64(max(r.BytesIn, 0))), "out "+textfmt.Bytes(uint64(max(r.BytesOut, 0))))
 	writeSecurity(line, r)
@@ -252,7 +199,7 @@ func blockLines(w *bufio.Writer) func(source string, facts ...string) {
 	}
 }
 
-func writeSecurity(line func(source string, facts ...string), r *admin.Connection) {
+func writeSecurity(line func(source string, facts ...string), r *observe.Row) {
 	if t := r.TLS; t != nil {
 		line("  tls", textfmt.Shown(t.ProtocolVersion), textfmt.Shown(t.CipherSuite), "server-name "+textfmt.Shown(t.ServerName))
 		if t.PeerSubject != "" {
@@ -269,4 +216,23 @@ func orNull(s string) *string {
 		return nil
 	}
 	return &s
+}
+
+// jsonConfigLink is where brokerlab clients has the configuration of a connection's client.
+type jsonConfigLink struct {
+	ID         int64   `json:"id"`
+	Ambiguous  bool    `json:"ambiguous"`
+	LastPushed *string `json:"lastPushed"` // null where it is ambiguous
+	Exact      bool    `json:"overThisConnection"`
+}
+
+func jsonOfPushed(l observe.Pushed, r *observe.Row) *jsonConfigLink {
+	p, k, exact := l.Of(r)
+	switch {
+	case p == nil || r.Process:
+		return nil
+	case !exact && p.Ambiguous():
+		return &jsonConfigLink{ID: p.ID, Ambiguous: true}
+	}
+	return &jsonConfigLink{ID: p.ID, LastPushed: textfmt.Timestamp(k.LastPushed), Exact: exact}
 }

@@ -22,12 +22,12 @@ func NewConnectionsScript(env cli.Env) *cobra.Command {
 			if !list {
 				return errors.New("command must include exactly one action: --list")
 			}
-			return runConnectionsList(c, env, &o)
+			return o.runList(c.Context(), env)
 		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
-	addListFilters(c, &o)
+	o.addListFilters(c)
 	c.Flags().BoolVar(&list, "list", false, "list the connections")
 	return c
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -20,13 +22,8 @@ import (
 type timelineOptions struct {
 	cli.BootstrapOptions
 
-	lab      labOptions
-	address  string
-	port     int32
-	listener string
-	limit    int32
-	nodes    []int32
-	format   cli.Format
+	filter admin.TimelineFilter
+	format cli.Format
 }
 
 func newConnectionsTimeline(env cli.Env) *cobra.Command {
@@ -55,22 +52,19 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error { return o.run(c, env, args) },
 	}
-	cli.AddBootstrap(c, &o.BootstrapOptions)
+	o.Kafka = target.NoKafka
+	observing(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(true))
 	f := c.Flags()
-	f.StringVar(&o.address, "client-address", "", "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8")
-	f.Int32Var(&o.port, "client-port", 0, "only connections from this `port` of the client; 0 for any")
-	f.StringVar(&o.listener, "listener", "", "only connections to the listener with this `NAME`")
-	f.Int32Var(&o.limit, "limit", 10, "show only the latest `N` connections of each broker")
-	cli.AddNodes(c, &o.nodes)
+	addFilter(c, &o.filter.Address, "client-address", "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8")
+	f.Int32Var(&o.filter.Port, "client-port", 0, "only connections from this `port` of the client; 0 for any")
+	addFilter(c, &o.filter.Listener, "listener", "only connections to the listener with this `NAME`")
+	f.Int32Var(&o.filter.Most, "limit", 10, "show only the latest `N` connections of each broker")
 	cli.AddFormat(c, &o.format)
-	o.lab.add(c, &o.BootstrapOptions)
 	return c
 }
 
 func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) error {
-	f := admin.TimelineFilter{
-		Address: given(c, "client-address", o.address), Port: o.port, Listener: given(c, "listener", o.listener), Most: o.limit, Nodes: o.nodes,
-	}
+	f := o.filter
 	if len(args) > 0 {
 		f.ID = &args[0]
 	}
@@ -78,13 +72,13 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 	switch {
 	case f.ID == nil && f.Address == nil && f.Listener == nil && f.Port == 0:
 		return cli.Usage("select a connection with its ID, --client-address, --client-port or --listener (see brokerlab connections timeline --help)")
-	case o.port < 0 || o.port >= ports:
-		return cli.Usage(fmt.Sprintf("--client-port: invalid port %d: use 1 to 65535, or 0 for any", o.port))
-	case o.limit < 1:
-		return cli.Usage(fmt.Sprintf("--limit must be at least 1, not %d", o.limit))
+	case o.filter.Port < 0 || o.filter.Port >= ports:
+		return cli.Usage(fmt.Sprintf("--client-port: invalid port %d: use 1 to 65535, or 0 for any", o.filter.Port))
+	case o.filter.Most < 1:
+		return cli.Usage(fmt.Sprintf("--limit must be at least 1, not %d", o.filter.Most))
 	}
-	if err := checkAddress(c, o.address); err != nil {
-		return err
+	if err := view.CheckAddress(f.Address); err != nil {
+		return cli.Usage(err.Error())
 	}
 	found := false
 	err := o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
@@ -191,7 +185,7 @@ func jsonOfTimelines(answers []*protocol.DescribeConnectionTimelineResponse, err
 				ClientPort: c.ClientPort, ListenerName: c.ListenerName, SecurityProtocol: c.SecurityProtocol,
 				SoftwareName: orNull(c.SoftwareName), SoftwareVersion: orNull(c.SoftwareVersion), ClientID: c.ClientID,
 				State: c.State, Reason: orNull(c.Reason), ClosedBy: orNull(c.ClosedBy), ClosedFor: orNull(c.ClosedFor),
-				Failure: jsonOfFailure(failureOf(c.Reason, c.Failure)), Events: make([]jsonEvent, len(c.Events)),
+				Failure: jsonOfFailure(kafkalist.FailureOf(c.Reason, c.Failure)), Events: make([]jsonEvent, len(c.Events)),
 			}
 			for k := range c.Events {
 				e := &c.Events[k]
@@ -218,19 +212,13 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 			text.WriteString(textfmt.Truncate(strings.TrimRight(one, " "), textfmt.TableWidth) + "\n")
 		}
 	}
-	client := &ended{DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{
-		ClientAddress: c.ClientAddress, ClientPort: c.ClientPort,
-	}}
-	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", clientOf(client), textfmt.Shown(c.ListenerName), textfmt.Shown(c.SecurityProtocol), a.NodeID, textfmt.Shown(c.Principal), textfmt.Shown(c.State)))
-	clientID := textfmt.Unknown
-	if c.ClientID != nil {
-		clientID = textfmt.Shown(*c.ClientID)
-	}
+	client := kafkalist.Traced(a.NodeID, c)
+	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Shown(c.ListenerName), textfmt.Shown(c.SecurityProtocol), a.NodeID, textfmt.Shown(c.Principal), textfmt.Shown(c.State)))
 	if c.ConnectionID != "" {
 		line("id " + textfmt.Shown(c.ConnectionID))
 	}
 	if c.SoftwareName != "" || c.ClientID != nil {
-		line("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + clientID)
+		line("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + textfmt.Shown(client.Client()))
 	}
 	if len(c.Events) == 0 {
 		return
@@ -248,7 +236,7 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 		line(scale.row(before, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), view.Happening(c, e, before)))
 		before = e.At
 	}
-	text.WriteString(view.FailureLines(failureOf(c.Reason, c.Failure)))
+	text.WriteString(view.FailureLines(kafkalist.FailureOf(c.Reason, c.Failure)))
 	if open {
 		line(scale.row(before, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-before)))
 	}

@@ -3,15 +3,17 @@ package inspect
 import (
 	"context"
 	"fmt"
-	"math"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -54,210 +56,78 @@ otherwise 0.`,
 			return o.runWatch(c, env, w)
 		},
 	}
-	cli.AddBootstrap(c, &o.BootstrapOptions)
-	addListFilters(c, &o)
-	addOwnFilters(c, &o, "")
-	addGrouping(c, &o, groupListener)
-	addOrder(c, &o.orderOptions, watchRows)
+	o.addFlags(c)
+	o.addArrangement(c, history.ByListener, watchRows)
+	o.addProcess(c)
 	w.AddFlags(c)
-	cli.AddFormat(c, &o.format)
-	o.addTargets(c, env)
 	return c
 }
 
-// tally follows the connections of brokers from one look to the next.
-type tally struct {
-	brokers map[int32]*seen
-	at      time.Time // of the last look
-}
-
-// seen is what the last look at a broker showed.
-type seen struct {
-	open        map[string]bool // by connection id
-	vanished    map[string]bool // gone from the list, and not yet told of as closed
-	incarnation int64
-	sequence    int64
-	remembers   bool // the broker told of closed connections
-}
-
-// change is what happened between two looks.
-type change struct {
-	open, opened, closed int
-	known                bool // there was a look before
-	lower                bool // opened and closed may have been more
-	elapsed              time.Duration
-}
-
-// after is what the brokers are asked for: only what closed since the last look.
-func (t *tally) after() map[int32]int64 {
-	all := map[int32]int64{}
-	for node, s := range t.brokers {
-		all[node] = s.sequence
-	}
-	return all
-}
-
-// look takes the lists of those brokers that answered, and what they told of closed connections. listed are nodes that
-// answered although they may have neither.
-func (t *tally) look(now time.Time, open []member, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) change {
-	ch := change{open: len(open), known: !t.at.IsZero(), elapsed: now.Sub(t.at)}
-	t.at = now
-	current := map[int32]map[string]bool{}
-	for _, node := range listed {
-		current[node] = map[string]bool{}
-	}
-	for i := range open {
-		ids := current[open[i].NodeID]
-		if ids == nil {
-			ids = map[string]bool{}
-			current[open[i].NodeID] = ids
-		}
-		ids[open[i].ConnectionID] = true
-	}
-	told := map[int32]*protocol.DescribeClosedConnectionsResponse{}
-	for _, a := range closed {
-		told[a.NodeID] = a
-		if current[a.NodeID] == nil {
-			current[a.NodeID] = map[string]bool{}
-		}
-	}
-	for node, ids := range current {
-		before := t.brokers[node]
-		if before != nil {
-			opened, ended, lower := before.until(ids, told[node])
-			ch.opened, ch.closed, ch.lower = ch.opened+opened, ch.closed+ended, ch.lower || lower
-		} else if ch.known {
-			ch.lower = true // a broker that was not there before
-		}
-		t.brokers[node] = before.next(ids, told[node])
-	}
-	return ch
-}
-
-// until counts what happened to a broker's connections until ids are open and answer tells of those that closed.
-func (s *seen) until(ids map[string]bool, answer *protocol.DescribeClosedConnectionsResponse) (opened, ended int, lower bool) {
-	gone := map[string]bool{}
-	if answer != nil {
-		for i := range answer.Connections {
-			if id := answer.Connections[i].ConnectionID; id != "" && !s.vanished[id] {
-				gone[id] = true
-			}
-		}
-		lower = answer.Incarnation != s.incarnation || answer.Sequence-s.sequence > int64(answer.Capacity)
-	}
-	for id := range s.open {
-		if !ids[id] {
-			gone[id] = true
-		}
-	}
-	for id := range ids {
-		if !s.open[id] {
-			opened++
-		}
-	}
-	for id := range gone {
-		if !s.open[id] && !ids[id] {
-			opened++
-		}
-	}
-	return opened, len(gone), lower || answer == nil
-}
-
-// next is what is kept for the next look. s may be nil.
-func (s *seen) next(ids map[string]bool, answer *protocol.DescribeClosedConnectionsResponse) *seen {
-	n := &seen{open: ids, vanished: map[string]bool{}}
-	if s != nil {
-		for id := range s.open {
-			if !ids[id] {
-				n.vanished[id] = true
-			}
-		}
-	}
-	if answer == nil {
-		return n
-	}
-	n.remembers, n.incarnation, n.sequence = true, answer.Incarnation, answer.Sequence
-	for i := range answer.Connections { // told of: neither open any more nor to be told of again
-		delete(n.open, answer.Connections[i].ConnectionID)
-		delete(n.vanished, answer.Connections[i].ConnectionID)
-	}
-	return n
-}
-
-// rate prints a number of a second.
-func (ch *change) rate(n int) string {
-	if !ch.known {
-		return textfmt.Unknown
-	}
-	text := strconv.FormatFloat(ch.perSecond(n), 'f', 1, 64)
-	if ch.lower {
-		return "≥" + text
-	}
-	return text
-}
-
-func (ch *change) perSecond(n int) float64 {
-	const tenth = 10
-	return math.Round(float64(n)/max(ch.elapsed.Seconds(), time.Millisecond.Seconds())*tenth) / tenth
-}
-
 func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching) error {
-	if err := o.validate(c); err != nil {
+	if len(o.PIDs) > 0 && !o.Attach && !c.Flags().Changed("group-by") {
+		o.q.GroupBy = history.BySubnet
+	}
+	if err := o.validate(); err != nil {
 		return err
 	}
-	name, err := o.grouping()
-	if err != nil {
-		return cli.Usage(err.Error())
-	}
-	order, err := arrange(&o.orderOptions, groupColumns())
+	grouping, order, err := o.grouped(view.GroupKeys)
 	if err != nil {
 		return err
 	}
-	src, screen := o.source(env), &connectionsScreen{w: w}
-	if src.brokers != nil { // one client for all samples
-		cl, err := o.Open(env, w)
-		if err != nil {
+	source, screen := o.source(env), &connectionsScreen{w: w}
+	if len(o.Processes) == 0 || source.Mixed() { // one client for all samples
+		if screen.cluster, err = o.Open(env, w); err != nil {
 			return err
 		}
-		defer cl.Kgo.Close()
-		screen.cluster = cl
-		src.brokers = func(ctx context.Context, ask askBrokers) error {
-			return cl.Call(ctx, func(ctx context.Context) error { return ask(ctx, cl.Admin) })
+		defer screen.cluster.Kgo.Close()
+		source.Call = func(ctx context.Context, ask func(context.Context, *admin.Client) error) error {
+			return screen.cluster.Call(ctx, func(ctx context.Context) error { return ask(ctx, screen.cluster.Admin) })
 		}
 	}
-	if src.brokers != nil || o.kafka.lab { // the process of --pid does not come back
+	if len(o.PIDs) == 0 { // a process does not come back
 		w.Outlast(o.format, cli.FailedSample)
 	}
-	f, t := o.filter(c), &tally{brokers: map[int32]*seen{}}
-	since := closedFilter(f)
-	var open []member
+	var tally history.Tally
+	var open []*observe.Row
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	onScreen := o.format != cli.FormatJSON && cli.IsTerminal(env.Stdout)
 	ask := func(ctx context.Context) (_ bool, err error) {
-		since.After = t.after()
-		open, closed, err = src.openAndClosed(ctx, f, since)
+		since := o.q.ClosedFilter()
+		since.After = tally.After()
+		open, closed, err = source.OpenAndClosed(ctx, o.q.DescribeFilter, since, o.q.GroupBy == history.ByClientID)
 		if onScreen && !target.Nobody(err) {
-			screen.readLimits(ctx, src, f, err)
+			screen.readLimits(ctx, source, o.q.DescribeFilter, err)
 		}
-		return len(open)+len(closed)+len(src.kafkaNodes()) > 0, err
+		return len(open)+len(closed)+len(source.Listed) > 0, err
 	}
 	return w.Run(c.Context(), ask, func(asked error) error {
-		ch := t.look(time.Now(), open, closed, src.kafkaNodes()...)
-		all := groups(name, open, historyOf(nil))
-		total := len(all)
+		ch := tally.Look(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
+		all := grouping.Open(open, history.Of(), true).All
 		if onScreen {
-			return screen.draw(o, &ch, order(all), total)
+			return screen.draw(o, &ch, order(all), len(all))
 		}
-		return o.printChange(env, &ch, order(all), total, asked)
+		return o.printChange(env, &ch, order(all), len(all), asked)
 	})
+}
+
+// rate formats opens or closes per second.
+func rate(ch *history.Change, n observe.Count) string {
+	switch perSecond := ch.PerSecond(n); {
+	case perSecond == nil:
+		return textfmt.Unknown
+	case n.Lower:
+		return fmt.Sprintf("≥%.1f", *perSecond)
+	default:
+		return fmt.Sprintf("%.1f", *perSecond)
+	}
 }
 
 // JSONChange is one line of watch with --format json.
 type JSONChange struct {
 	Time            time.Time        `json:"time"`
 	Connections     int              `json:"connections"`
-	Opened          *int             `json:"opened"` // since the line before; null on the first
-	Closed          *int             `json:"closed"`
+	Opened          *int64           `json:"opened"` // since the line before; null on the first
+	Closed          *int64           `json:"closed"`
 	OpenedPerSecond *float64         `json:"openedPerSecond"`
 	ClosedPerSecond *float64         `json:"closedPerSecond"`
 	Exactness       string           `json:"exactness"` // of what opened and closed: exact, lower bound or unavailable
@@ -272,24 +142,17 @@ type jsonGroupCount struct {
 	Connections int     `json:"connections"`
 }
 
-func (o *connectionsOptions) printChange(env cli.Env, ch *change, all []group, total int, asked error) error {
+func (o *connectionsOptions) printChange(env cli.Env, ch *history.Change, all []*history.Group, total int, asked error) error {
 	at := time.Now().UTC()
 	if o.format == cli.FormatJSON {
-		doc := JSONChange{
-			Time: at, Connections: ch.open, Exactness: tallied{ch.known, ch.lower}.exactness(), GroupBy: o.groupBy,
-			Groups: make([]jsonGroupCount, len(all)), Total: cutTotal(len(all), total), Errors: cli.JSONErrors(asked),
-		}
-		if ch.known {
-			doc.Opened, doc.Closed = &ch.opened, &ch.closed
-			doc.OpenedPerSecond, doc.ClosedPerSecond = new(ch.perSecond(ch.opened)), new(ch.perSecond(ch.closed))
-		}
-		for i := range all {
-			doc.Groups[i] = jsonGroupCount{orNull(all[i].name), all[i].connections}
-		}
-		return cli.PrintJSONLine(env.Stdout, doc)
+		return cli.PrintJSONLine(env.Stdout, JSONChange{
+			Time: at, Connections: ch.Open, Opened: ch.Opened.JSON(), Closed: ch.Closed.JSON(), OpenedPerSecond: ch.PerSecond(ch.Opened),
+			ClosedPerSecond: ch.PerSecond(ch.Closed), Exactness: ch.Opened.Exactness(), GroupBy: o.q.GroupBy,
+			Groups: each(all, func(g *history.Group) jsonGroupCount { return jsonGroupCount{orNull(g.Name), g.Connections} }),
+			Total:  cutTotal(len(all), total), Errors: cli.JSONErrors(asked),
+		})
 	}
-	count := tallied{ch.known, ch.lower}
 	_, err := fmt.Fprintf(env.Stdout, "time=%s connections=%d opened=%s closed=%s opened_per_s=%s closed_per_s=%s exactness=%q\n",
-		at.Format(time.RFC3339), ch.open, count.number(ch.opened), count.number(ch.closed), ch.rate(ch.opened), ch.rate(ch.closed), count.exactness())
+		at.Format(time.RFC3339), ch.Open, ch.Opened, ch.Closed, rate(ch, ch.Opened), rate(ch, ch.Closed), ch.Opened.Exactness())
 	return err
 }

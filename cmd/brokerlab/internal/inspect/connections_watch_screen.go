@@ -4,14 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -26,7 +28,7 @@ type connectionsScreen struct {
 }
 
 // readLimits reads the limits of the brokers that answered the listing. The counts are shown even if that fails.
-func (s *connectionsScreen) readLimits(ctx context.Context, src *source, f admin.DescribeFilter, listed error) {
+func (s *connectionsScreen) readLimits(ctx context.Context, src *observe.Source, f admin.DescribeFilter, listed error) {
 	s.limits, s.notes = nil, nil
 	if s.cluster != nil {
 		_ = s.cluster.Call(ctx, func(ctx context.Context) error {
@@ -38,38 +40,34 @@ func (s *connectionsScreen) readLimits(ctx context.Context, src *source, f admin
 			})
 		})
 	}
-	if src.kafka != nil {
-		s.notes = append(s.notes, kafkaQueues(src.kafka.listed)...)
+	if len(src.Processes) > 0 {
+		s.notes = append(s.notes, kafkaQueues(src.Listed)...)
 	}
 }
 
 // kafkaQueues describes the clients that wait at Kafka processes. Reading Kafka's limits needs a connection, which a listing does not make.
-func kafkaQueues(listed []kafkaListing) (notes []string) {
+func kafkaQueues(listed []*target.Listing) (notes []string) {
 	for i := range listed {
 		for _, l := range listed[i].Listeners {
 			if l.Queue > 0 {
-				notes = append(notes, fmt.Sprintf("%s: %d waiting in the accept queue of port %d (kernel)", cmp.Or(listed[i].name, "Kafka"), l.Queue, l.Address.Port()))
+				notes = append(notes, fmt.Sprintf("%s: %d waiting in the accept queue of port %d (kernel)", cmp.Or(listed[i].Node, "Kafka"), l.Queue, l.Address.Port()))
 			}
 		}
 	}
 	return append(notes, "For the limits of Apache Kafka, use brokerlab limits watch.")
 }
 
-func (s *connectionsScreen) draw(o *connectionsOptions, ch *change, all []group, total int) error {
+func (s *connectionsScreen) draw(o *connectionsOptions, ch *history.Change, all []*history.Group, total int) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "%s  %d connections  opened %s/s  closed %s/s\n", time.Now().UTC().Format(time.RFC3339), ch.open, ch.rate(ch.opened), ch.rate(ch.closed))
+	fmt.Fprintf(&text, "%s  %d connections  opened %s/s  closed %s/s\n", time.Now().UTC().Format(time.RFC3339), ch.Open, rate(ch, ch.Opened), rate(ch, ch.Closed))
 	for _, note := range s.notes {
 		text.WriteString(note + "\n")
 	}
 	if err := s.listeners.write(&text, s.limits); err != nil {
 		return err
 	}
-	rows := [][]string{{strings.ToUpper(o.groupBy), "CONNECTIONS"}}
-	for i := range all {
-		rows = append(rows, []string{textfmt.ShownName(all[i].name), strconv.Itoa(all[i].connections)})
-	}
 	text.WriteByte('\n')
-	if err := o.printGroupTable(&text, rows); err != nil {
+	if err := o.printGroupTable(&text, o.groupRows(view.GroupCounts, all)); err != nil {
 		return err
 	}
 	if len(all) < total {

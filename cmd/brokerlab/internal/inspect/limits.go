@@ -3,13 +3,13 @@ package inspect
 import (
 	"context"
 	"fmt"
-	"net/netip"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/bench"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 )
 
 // NewLimits returns the command brokerlab limits.
@@ -25,9 +25,6 @@ rate of an IP address is a client quota.`,
 		Args:    cobra.NoArgs,
 	}
 	c.AddCommand(newLimitsShow(env), newLimitsWatch(env))
-	for _, add := range bench.LimitsOfSystem() {
-		c.AddCommand(add(env))
-	}
 	return c
 }
 
@@ -35,13 +32,8 @@ rate of an IP address is a client quota.`,
 type limitsOptions struct {
 	cli.BootstrapOptions
 
-	lab       labOptions
-	listener  string
-	address   string
-	addresses int32
-	nodes     []int32
-	pids      []int
-	format    cli.Format
+	filter admin.LimitsFilter
+	format cli.Format
 }
 
 func newLimitsShow(env cli.Env) *cobra.Command {
@@ -83,12 +75,11 @@ Errors of single brokers go to standard error, and the results of the others are
   sudo brokerlab limits show --lab quickstart`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := o.filter(c)
-			if err != nil {
+			if err := o.validate(); err != nil {
 				return err
 			}
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-				answers, err := o.describe(ctx, cl, f)
+				answers, err := observe.Limits(ctx, cl, &o.Selection, o.filter)
 				return cli.Printed(env, err, func() error { return o.printLimits(env, answers, err) })
 			})
 		},
@@ -100,41 +91,21 @@ Errors of single brokers go to standard error, and the results of the others are
 
 // flags gives c the flags of both, with how many addresses are shown unless it is said.
 func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
-	cli.AddBootstrap(c, &o.BootstrapOptions)
+	observing(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(false))
+	addFilter(c, &o.filter.Listener, "listener", "only the listener with this `NAME`, and the broker-wide limits")
+	addFilter(c, &o.filter.Address, "client-address", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f := c.Flags()
-	f.StringVar(&o.listener, "listener", "", "only the listener with this `NAME`, and the broker-wide limits")
-	f.StringVar(&o.address, "client-address", "", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
-	f.Int32Var(&o.addresses, "addresses", addresses, "`number` of client addresses to show, the busiest first; at most 1000")
-	f.IntSliceVar(&o.pids, "pid", nil, "count the usage of the Apache Kafka broker with this process `ID` on this machine; repeatable")
-	cli.AddNodes(c, &o.nodes)
+	f.Int32Var(&o.filter.Addresses, "addresses", addresses, "`number` of client addresses to show, the busiest first; at most 1000")
+	f.IntSliceVar(&o.PIDs, "pid", nil, "count the usage of the Apache Kafka broker with this process `ID` on this machine; repeatable")
 	cli.AddFormat(c, &o.format)
-	o.lab.queriesKafka = true
-	o.lab.add(c, &o.BootstrapOptions)
-	c.MarkFlagsMutuallyExclusive("lab", "pid")
 }
 
-// filter is what the command line asks for.
-func (o *limitsOptions) filter(c *cobra.Command) (admin.LimitsFilter, error) {
-	if o.addresses < 1 {
-		return admin.LimitsFilter{}, cli.Usage(fmt.Sprintf("--addresses must be at least 1, not %d", o.addresses))
+func (o *limitsOptions) validate() error {
+	if o.filter.Addresses < 1 {
+		return cli.Usage(fmt.Sprintf("--addresses must be at least 1, not %d", o.filter.Addresses))
 	}
-	if err := checkAddress(c, o.address); err != nil {
-		return admin.LimitsFilter{}, err
-	}
-	return admin.LimitsFilter{
-		Listener: given(c, "listener", o.listener), Address: given(c, "client-address", o.address), Addresses: o.addresses, Nodes: o.nodes,
-	}, nil
-}
-
-// checkAddress refuses a --client-address that is neither an address nor a prefix before a broker does.
-func checkAddress(c *cobra.Command, text string) error {
-	if !c.Flags().Changed("client-address") {
-		return nil
-	}
-	_, address := netip.ParseAddr(text)
-	_, prefix := netip.ParsePrefix(text)
-	if address != nil && prefix != nil {
-		return cli.Usage(fmt.Sprintf("--client-address: invalid IP address or CIDR range %q", text))
+	if err := view.CheckAddress(o.filter.Address); err != nil {
+		return cli.Usage(err.Error())
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -130,8 +131,8 @@ func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 		l := &a.Listeners[i]
 		doc.Listeners[i] = jsonLimited{
 			ListenerName: l.ListenerName, SecurityProtocol: l.SecurityProtocol, Port: l.Port, TLS: l.TLS, Protected: l.Protected,
-			Connections: knownCount(l.Connections), AcceptQueue: jsonOfQueue(&l.AcceptQueue),
-			Throttled: knownCount(l.Throttled), Queued: knownCount(l.Queued), Next: jsonOfNext(&l.Next),
+			Connections: observe.CountOf(l.Connections).JSON(), AcceptQueue: jsonOfQueue(&l.AcceptQueue),
+			Throttled: observe.CountOf(l.Throttled).JSON(), Queued: observe.CountOf(l.Queued).JSON(), Next: jsonOfNext(&l.Next),
 			Blocked: jsonBlockedShare{number(l.Blocked), number(l.BlockedOneMinute), number(l.BlockedFiveMinutes), number(l.BlockedFifteenMinutes)},
 		}
 		doc.Listeners[i].CountedBy, doc.Listeners[i].Exactness = countedBy(a, l.Connections)
@@ -142,7 +143,7 @@ func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	for i := range a.Addresses {
 		p := &a.Addresses[i]
 		doc.Addresses[i] = jsonLimitedPlace{
-			Address: p.Address, Connections: knownCount(p.Connections), Max: limitValue(p.Max), MaxSource: p.MaxSource, MaxSetBy: orNull(p.MaxSetBy),
+			Address: p.Address, Connections: observe.CountOf(p.Connections).JSON(), Max: limitValue(p.Max), MaxSource: p.MaxSource, MaxSetBy: orNull(p.MaxSetBy),
 			Rate: limitValue(p.Rate), RateSource: p.RateSource, RateOwn: p.RateOwn, Next: jsonOfNext(&p.Next),
 		}
 		doc.Addresses[i].CountedBy, doc.Addresses[i].Exactness = countedBy(a, p.Connections)
@@ -308,8 +309,8 @@ func listenerRows(a *protocol.DescribeLimitsResponse) [][]string {
 	for i := range a.Listeners {
 		l := &a.Listeners[i]
 		rows = append(rows, []string{
-			textfmt.Shown(l.ListenerName), textfmt.Shown(l.SecurityProtocol), countText(l.Connections), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
-			heldCount(a, l), countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute),
+			textfmt.Shown(l.ListenerName), textfmt.Shown(l.SecurityProtocol), observe.CountOf(l.Connections).String(), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
+			heldCount(a, l), observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), percent(l.BlockedOneMinute),
 		})
 	}
 	return rows
@@ -404,7 +405,31 @@ func addressRows(a *protocol.DescribeLimitsResponse) [][]string {
 		if p.Rate != protocol.NoLimit {
 			rate = quantity(perSecond, p.InUseRate)
 		}
-		rows = append(rows, []string{textfmt.Shown(p.Address), countText(p.Connections), highest, rate, fastest, nextOf(&p.Next)})
+		rows = append(rows, []string{textfmt.Shown(p.Address), observe.CountOf(p.Connections).String(), highest, rate, fastest, nextOf(&p.Next)})
 	}
 	return rows
+}
+
+// limitSources says where a broker's numbers come from.
+func limitSources(a *protocol.DescribeLimitsResponse) string {
+	switch {
+	case !kafkalimits.FromConfigs(a):
+		return "counted by the broker, exact; accept queues by the kernel"
+	case slices.ContainsFunc(a.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Connections != kafkalimits.Unknown }),
+		a.Limits[0].CountedBy == protocol.CountedByKernel:
+		return "limits from its configs; usage from the kernel\n" +
+			"The kernel counts accepted sockets, including one per listener that may be waiting for a slot."
+	}
+	return "limits from its configs; for usage, add --pid on its host"
+}
+
+// countedBy returns the source and the exactness of a count of connections.
+func countedBy(a *protocol.DescribeLimitsResponse, n int64) (by, exactness string) {
+	switch {
+	case n == kafkalimits.Unknown:
+		return kafkalimits.CountedByNobody, protocol.ExactnessUnknown
+	case kafkalimits.FromConfigs(a):
+		return protocol.CountedByKernel, kafkalimits.ExactnessSockets
+	}
+	return protocol.CountedByBroker, protocol.ExactnessExact
 }

@@ -54,8 +54,7 @@ Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the
 }
 
 func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching) error {
-	f, err := o.filter(c)
-	if err != nil {
+	if err := o.validate(); err != nil {
 		return err
 	}
 	cl, err := o.Open(env, w)
@@ -66,12 +65,12 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching)
 	var answers []*protocol.DescribeLimitsResponse
 	ask := func(ctx context.Context) (bool, error) {
 		err := cl.Call(ctx, func(ctx context.Context) (err error) {
-			answers, err = o.describe(ctx, cl.Admin, f)
+			answers, err = observe.Limits(ctx, cl.Admin, &o.Selection, o.filter)
 			return err
 		})
 		return len(answers) > 0, err
 	}
-	if len(o.pids) == 0 { // a process does not come back
+	if len(o.PIDs) == 0 { // a process does not come back
 		w.Outlast(o.format, cli.FailedSample)
 	}
 	var screen listenerScreen
@@ -152,10 +151,10 @@ func writeLimitLines(text *strings.Builder, a *protocol.DescribeLimitsResponse) 
 		}
 		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%s max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
 			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%s queued=%s blocked=%s next=%q\n",
-			textfmt.Time(a.Time), a.NodeID, textfmt.Shown(l.ListenerName), countText(l.Connections), maxOf(a, "max.connections", l.ListenerName),
+			textfmt.Time(a.Time), a.NodeID, textfmt.Shown(l.ListenerName), observe.CountOf(l.Connections).String(), maxOf(a, "max.connections", l.ListenerName),
 			useOf(a, "max.connections"), maxOf(a, "max.connections", ""), useOf(a, "max.ssl.connections"), maxOf(a, "max.ssl.connections", ""),
 			strings.ReplaceAll(queueLength(&l.AcceptQueue), " of ", "/"), overflows(&l.AcceptQueue), heldCount(a, l), address,
-			countText(l.Throttled), countText(l.Queued), percent(l.BlockedOneMinute), observe.NextPhrase(&l.Next))
+			observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), percent(l.BlockedOneMinute), observe.NextPhrase(&l.Next))
 	}
 }
 

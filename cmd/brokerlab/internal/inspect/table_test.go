@@ -6,6 +6,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -33,11 +36,11 @@ func TestAClosedConnectionShowsItsWholeAddress(t *testing.T) {
 	for address, want := range map[string]string{"192.168.100.101": "192.168.100.101:54321", longIPv6: "[" + longIPv6 + "]:54321"} {
 		for _, reason := range protocol.CloseReasons() {
 			var text strings.Builder
-			row := ended{now: 3_599_000, DescribeClosedConnectionsResponseConnection: &protocol.DescribeClosedConnectionsResponseConnection{
+			rows := kafkalist.Closed(&protocol.DescribeClosedConnectionsResponse{Time: 3_599_000, Connections: []protocol.DescribeClosedConnectionsResponseConnection{{
 				Reason: reason, Principal: "User:" + longName, ClientAddress: address, ClientPort: 54321, ListenerName: "SASL_PLAINTEXT",
 				BytesIn: 1500, BytesOut: 2500,
-			}}
-			if err := new(connectionsOptions).writeClosed(cli.Env{Stdout: &text}, []ended{row}); err != nil {
+			}}})
+			if err := new(connectionsOptions).writeClosed(cli.Env{Stdout: &text}, rows); err != nil {
 				t.Fatal(err)
 			}
 			wantTable(t, text.String(), want, reason, "User:CN=pay", "SASL_PLAIN", "1.5 KiB", "2.4 KiB")
@@ -51,17 +54,17 @@ func TestALongClientIDKeepsItsStartAndItsEnd(t *testing.T) {
 	})
 	wantTable(t, tables, "  payments…", "Thread-1-producer")
 	var text strings.Builder
-	o := connectionsOptions{groupBy: groupClientID}
-	if err := o.printGroupTable(&text, o.groupRows([]group{{name: longID}, {name: strings.Repeat("日本", 50) + "語"}}, tallied{})); err != nil {
+	o := connectionsOptions{q: view.Query{GroupBy: history.ByClientID}}
+	if err := o.printGroupTable(&text, o.groupRows(view.GroupTable, []*history.Group{{Name: longID}, {Name: strings.Repeat("日本", 50) + "語"}})); err != nil {
 		t.Fatal(err)
 	}
 	wantTable(t, text.String(), "\npayments", "StreamThread-1-producer", "日本語")
 }
 
 func TestAClientIDThatLooksLikeAnotherIsQuoted(t *testing.T) {
-	o := connectionsOptions{groupBy: groupClientID}
+	o := connectionsOptions{q: view.Query{GroupBy: history.ByClientID}}
 	for name, want := range map[string]string{"": "-", "-": `"-"`, `"-"`: `"\"-\""`, "orders ": `"orders "`, " ": `" "`, "a b": "a b"} {
-		if got := o.groupRows([]group{{name: name}}, tallied{})[1][0]; got != want {
+		if got := o.groupRows(view.GroupTable, []*history.Group{{Name: name}})[1][0]; got != want {
 			t.Errorf("the group of %q = %s, want %s", name, got, want)
 		}
 	}

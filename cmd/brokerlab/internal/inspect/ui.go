@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/webui"
 )
@@ -24,10 +25,7 @@ const (
 type uiOptions struct {
 	cli.BootstrapOptions
 
-	lab      string
-	nodes    []string
 	pid      int
-	attach   bool
 	listen   string
 	interval time.Duration
 }
@@ -63,16 +61,19 @@ fails at the start, 2 for an invalid command line.`,
 			if err := o.validate(c); err != nil {
 				return cli.Misused(c, err)
 			}
+			if c.Flags().Changed("pid") {
+				o.PIDs = []int{o.pid}
+			}
 			return o.run(c.Context(), env)
 		},
 	}
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
 	delete(f.Lookup("bootstrap-server").Annotations, cobra.BashCompOneRequiredFlag)
-	f.StringVar(&o.lab, "lab", "", "show the brokers and the network of this `lab` (name or file)")
-	f.StringSliceVar(&o.nodes, "node", nil, "show only the broker with this `id`, or with --lab this node name; repeatable")
+	f.StringVar(&o.Lab, "lab", "", "show the brokers and the network of this `lab` (name or file)")
+	f.StringSliceVar(&o.Nodes, "node", nil, "show only the broker with this `id`, or with --lab this node name; repeatable")
 	f.IntVar(&o.pid, "pid", 0, "show the connections of the Apache Kafka process with this `ID` on this machine")
-	f.BoolVar(&o.attach, "attach", false, "with --pid, load a Java agent into Kafka to get principals, listeners and software")
+	f.BoolVar(&o.Attach, "attach", false, "with --pid, load a Java agent into Kafka to get principals, listeners and software")
 	f.StringVar(&o.listen, "listen", webui.DefaultAddress, "loopback `address:port` of the page; port 0 is any free port")
 	f.DurationVar(&o.interval, "interval", webui.DefaultInterval, "`time` between samples, from 100ms to 10s")
 	return c
@@ -81,24 +82,17 @@ fails at the start, 2 for an invalid command line.`,
 func (o *uiOptions) validate(c *cobra.Command) error {
 	has := c.Flags().Changed
 	switch {
-	case o.lab == "" && !has("bootstrap-server") && !has("pid"):
+	case o.Lab == "" && !has("bootstrap-server") && !has("pid"):
 		return errors.New("--bootstrap-server, --lab or --pid is required")
 	case has("lab") && (has("bootstrap-server") || has("pid")):
 		return errors.New("--lab cannot be used with --bootstrap-server or --pid")
-	case has("pid") && o.pid < 1:
-		return fmt.Errorf("--pid must be at least 1, not %d", o.pid)
-	case o.attach && !has("pid"):
+	case o.Attach && !has("pid"):
 		return errors.New("--attach needs --pid; --lab always uses the agent")
 	case has("pid") && !has("bootstrap-server") && (has("command-config") || has("node")):
 		return errors.New("--command-config and --node need --bootstrap-server or --lab")
 	case o.interval < shortestInterval || o.interval > longestInterval:
 		return fmt.Errorf("--interval must be from %v to %v, not %v", shortestInterval, longestInterval, o.interval)
 	case has("bootstrap-server"):
-		for _, node := range o.nodes {
-			if _, err := strconv.ParseInt(node, 10, 32); err != nil {
-				return fmt.Errorf("--node: invalid broker ID %q: node names need --lab", node)
-			}
-		}
 		_, err := target.ParseBootstrap(o.Servers)
 		return err
 	}
@@ -112,21 +106,43 @@ func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 	} else if err != nil {
 		return err
 	}
-	source := newUISource(ctx, env, o)
-	defer source.close()
 	defer server.Close() //nolint:errcheck,contextcheck // nothing is lost
-	target, err := source.open(ctx)
+	watcher, err := o.watch(ctx, env)
 	if err != nil {
 		return err
 	}
-	if err := source.check(ctx); err != nil {
-		return err
+	defer watcher.Close()
+	defer server.Close() //nolint:errcheck,contextcheck // its sampler must end before the watcher
+	page := webui.Target{Title: "Cluster at " + strings.ReplaceAll(o.Servers, ",", ", ")}
+	switch {
+	case o.Lab != "":
+		page.Title, page.Section = "Lab "+o.Lab, labSection(o.Lab)
+	case o.Servers == "":
+		page.Title = fmt.Sprintf("Process %d", o.pid)
 	}
-	server.Show(target) //nolint:contextcheck // the sampler ends with the server
+	if !watcher.Empty() {
+		page.Source = webui.Brokers{Read: watcher.Sample, Trace: watcher.Trace}
+		stop := cli.Showing(env.Stderr)("waiting for the first sample")
+		err = watcher.Check(ctx)
+		if stop(); err != nil {
+			return err
+		}
+	}
+	server.Show(page) //nolint:contextcheck // the sampler ends with the server
 	if _, err := fmt.Fprintln(env.Stdout, server.URL()); err != nil {
 		return err
 	}
 	fmt.Fprintln(env.Stderr, "brokerlab: open that URL in a browser; Ctrl-C stops the page")
 	<-ctx.Done()
 	return nil
+}
+
+func (o *uiOptions) watch(ctx context.Context, env cli.Env) (*observe.Watcher, error) {
+	if o.Config != "" { // prints the file's warnings once
+		if _, _, err := target.LoadClient(env.Stderr, "localhost:1", o.Config); err != nil {
+			return nil, err
+		}
+	}
+	o.Progress = cli.Showing(env.Stderr)
+	return observe.Watch(ctx, &o.Selection, cli.Noting(env.Stderr))
 }

@@ -1,9 +1,8 @@
 package inspect
 
 import (
-	"cmp"
+	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,8 +16,8 @@ import (
 // listenersHelp describes the table of [listenerScreen].
 const listenersHelp = `In a terminal, the screen is refreshed in place, and q quits. It begins with the listeners, full ones first. LIMIT is
 the usage and value of the limit with the least room: the listener's max.connections, the broker's, or
-max.ssl.connections (TLS). WAITING counts the accept queue and the socket that the acceptor holds. TREND shows the open
-connections of the last samples.`
+max.ssl.connections (TLS). WAITING counts the accept queue and the sockets that are held for a limit or a rate. TREND shows
+the open connections of the last samples.`
 
 // trendSamples is the width of a trend.
 const trendSamples = 12
@@ -38,12 +37,13 @@ func (s *listenerScreen) write(text *strings.Builder, answers []*protocol.Descri
 	s.record(answers)
 	var blocked, free [][]string
 	for _, a := range answers {
+		b := (&observe.Reading{Limits: a}).Broker()
 		for i := range a.Listeners {
 			l := &a.Listeners[i]
-			limit := tightestLimit(a, l)
-			state := listenerState(l, limit)
+			usage := &b.Listeners[i]
+			state := listenerState(l, usage)
 			row := []string{
-				strconv.Itoa(int(a.NodeID)), textfmt.Shown(l.ListenerName), countText(l.Connections), limitUsage(limit), waitingText(a, l),
+				strconv.Itoa(int(a.NodeID)), usage.Name, usage.Broker.String(), limitUsage(usage, b.Totals), usage.Waiting.String(),
 				textfmt.AtMost(overflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
 			}
 			if state == stateFull || state == stateRate {
@@ -99,41 +99,18 @@ func sparkline(counts []int64) string {
 	return line.String()
 }
 
-// tightestLimit returns the limit on l's connections that has the least room left, or nil if none is set. Without usage, that is the
-// smallest one.
-func tightestLimit(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) *protocol.DescribeLimitsResponseLimit {
-	var limits []*protocol.DescribeLimitsResponseLimit
-	if !l.Protected {
-		limits = append(limits, observe.LimitOf(a, kafkalimits.MaxConnections, ""))
-		if l.TLS {
-			limits = append(limits, observe.LimitOf(a, kafkalimits.MaxSSLConnections, ""))
-		}
-	}
-	limits = slices.DeleteFunc(append(limits, observe.LimitOf(a, kafkalimits.MaxConnections, l.ListenerName)),
-		func(limit *protocol.DescribeLimitsResponseLimit) bool {
-			return limit == nil || limit.Value == protocol.NoLimit
-		})
-	if len(limits) == 0 {
-		return nil
-	}
-	room := func(limit *protocol.DescribeLimitsResponseLimit) float64 {
-		if math.IsNaN(limit.InUse) {
-			return float64(limit.Value)
-		}
-		return float64(limit.Value) - limit.InUse
-	}
-	return slices.MinFunc(limits, func(x, y *protocol.DescribeLimitsResponseLimit) int { return cmp.Compare(room(x), room(y)) })
-}
-
-func limitUsage(limit *protocol.DescribeLimitsResponseLimit) string {
-	if limit == nil {
+// limitUsage is the usage and value of the limit with the least room, and whose limit that is.
+func limitUsage(l *observe.Listener, totals []observe.Listener) string {
+	tightest, scope := observe.Tightest(l, totals), protocol.ScopeBroker
+	switch {
+	case !tightest.Limit.Set():
 		return "unlimited"
-	}
-	scope := textfmt.Shown(limit.Scope)
-	if limit.Name == kafkalimits.MaxSSLConnections {
+	case tightest == l:
+		scope = protocol.ScopeListener
+	case tightest.Limit.Name == observe.TLSLimit:
 		scope = "TLS"
 	}
-	return quantity(limit, limit.InUse) + "/" + strconv.FormatInt(limit.Value, 10) + " " + scope
+	return fmt.Sprintf("%v/%d %s", tightest.Broker, tightest.Limit.Value, scope)
 }
 
 // The states of a listener that makes clients wait.
@@ -142,9 +119,9 @@ const (
 	stateRate = "AT RATE"
 )
 
-func listenerState(l *protocol.DescribeLimitsResponseListener, limit *protocol.DescribeLimitsResponseLimit) string {
+func listenerState(l *protocol.DescribeLimitsResponseListener, usage *observe.Listener) string {
 	switch {
-	case l.Next.Outcome == protocol.NextWaitsForSlot, limit != nil && limit.InUse >= float64(limit.Value):
+	case usage.Full != "":
 		return stateFull
 	case l.Next.Outcome == protocol.NextWaitsForRate:
 		return stateRate
@@ -152,21 +129,4 @@ func listenerState(l *protocol.DescribeLimitsResponseListener, limit *protocol.D
 		return "admits"
 	}
 	return textfmt.Unknown
-}
-
-// waitingText counts the clients that wait at a listener. It is a lower bound if a part is not known, or if the accept queue is full,
-// so that the kernel drops further clients.
-func waitingText(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) string {
-	q := &l.AcceptQueue
-	waiting := q.Length
-	if l.Held != nil {
-		waiting++
-	}
-	switch {
-	case q.Exactness == protocol.ExactnessUnknown && waiting == 0:
-		return textfmt.Unknown
-	case q.Exactness != protocol.ExactnessExact, q.Length > q.Backlog, kafkalimits.FromConfigs(a):
-		return "≥" + strconv.FormatInt(waiting, 10)
-	}
-	return strconv.FormatInt(waiting, 10)
 }

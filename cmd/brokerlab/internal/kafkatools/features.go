@@ -58,7 +58,7 @@ A change needs ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	f := c.PersistentFlags()
-	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
+	cli.AddServers(f, &o.BootstrapOptions, "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Controllers, "bootstrap-controller", "", "`host:port` of controllers, instead of brokers")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return featuresUsage(env, argparseText(err)) })

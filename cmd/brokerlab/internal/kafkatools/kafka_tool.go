@@ -13,7 +13,7 @@ import (
 // Flags that are wrong are refused with the texts of joptsimple, Kafka's parser.
 func addKafkaBootstrap(c *cobra.Command, o *cli.BootstrapOptions, env cli.Env) {
 	f := c.Flags()
-	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
+	cli.AddServers(f, o, "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Controllers, "bootstrap-controller", "", "`host:port` of controllers, instead of brokers")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return toolError(env, joptText(err)) })

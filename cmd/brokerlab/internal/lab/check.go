@@ -13,7 +13,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -24,8 +23,8 @@ import (
 )
 
 type checkOptions struct {
-	servers         string
-	config          string
+	cli.BootstrapOptions
+
 	principal       string
 	target          string
 	folder          string
@@ -77,8 +76,8 @@ checked, no decision was proven, or --require-coverage is set and an ACL was not
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab running")
 	f.DurationVar(&o.wait, "wait", 3*time.Minute, "timeout for all listeners of the lab to open")
-	f.StringVar(&o.servers, "bootstrap-server", "", "check this cluster: `host:port` of one or more brokers, separated by commas")
-	f.StringVar(&o.config, "command-config", "", "a client.properties `file` with the TLS and SASL settings for that cluster")
+	cli.AddServers(f, &o.BootstrapOptions, "check this cluster: `host:port` of one or more brokers, separated by commas")
+	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings for that cluster")
 	f.StringVar(&o.principal, "principal", "", "the client's principal at that cluster (default: the SASL user name of the file)")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -113,8 +112,8 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	tell := func(done, of int) { p.Set(fmt.Sprintf("%d of %d decisions checked", done, of)) }
-	if o.servers != "" {
-		run.Target = "the cluster at " + o.servers
+	if o.Servers != "" {
+		run.Target = "the cluster at " + o.Servers
 		run.Results, err = o.checkCluster(ctx, env, book, tell)
 	} else {
 		run.Target = stage.Product{Kafka: book.Node.Version}.Title()
@@ -134,9 +133,9 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 // open reads the lab file, and finds what is wrong before anything starts.
 func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*topology.Lab, *reproduce.Book, error) {
 	switch {
-	case o.servers == "" && o.config+o.principal != "":
+	case o.Servers == "" && o.Config+o.principal != "":
 		return nil, nil, errors.New("--command-config and --principal need --bootstrap-server")
-	case o.servers != "" && o.target != "":
+	case o.Servers != "" && o.target != "":
 		return nil, nil, errors.New("--target is for a lab and cannot be combined with --bootstrap-server")
 	}
 	product, err := stage.ParseTarget(o.target)
@@ -151,7 +150,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 	if err == nil {
 		book, err = reproduce.Open(file)
 	}
-	if err == nil && o.servers == "" {
+	if err == nil && o.Servers == "" {
 		err = book.LogIns(file.Users)
 	}
 	switch {
@@ -159,7 +158,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 		return nil, nil, fmt.Errorf("lab file cannot be used:\n%w", err)
 	case len(file.Expect) == 0:
 		return nil, nil, errors.New("the lab file has no expected decisions: add the key expect (brokerlab lab init writes it)")
-	case o.servers == "":
+	case o.Servers == "":
 		if err = checkConfigs(env, file); err == nil {
 			err = haveKafkas(ctx, env, file)
 		}
@@ -194,7 +193,7 @@ func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *r
 }
 
 func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *reproduce.Book, tell func(done, of int)) ([]reproduce.Result, error) {
-	seeds, config, err := target.LoadClient(env.Stderr, o.servers, o.config)
+	seeds, config, err := o.Client(env.Stderr)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +202,7 @@ func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *repr
 		return nil, err
 	}
 	if config.User != "" && name != "User:"+config.User {
-		hang(env.Stderr, "warning: ", fmt.Sprintf("--principal is %s, but %s logs in as %s", name, o.config, config.User))
+		hang(env.Stderr, "warning: ", fmt.Sprintf("--principal is %s, but %s logs in as %s", name, o.Config, config.User))
 	}
 	return book.CheckCluster(ctx, reproduce.Cluster{Servers: seeds, Config: config, Principal: name}, tell)
 }
@@ -215,7 +214,7 @@ func (o *checkOptions) whom(config *admin.ClientConfig) (string, error) {
 	}
 	name, err := principal.Listener{Protocol: config.Protocol}.Principal(principal.Credential{User: config.User})
 	if err != nil || config.Protocol == "SSL" && config.Subject != "" {
-		return "", fmt.Errorf("%s does not determine the client's principal: give it with --principal, such as User:alice", o.config)
+		return "", fmt.Errorf("%s does not determine the client's principal: give it with --principal, such as User:alice", o.Config)
 	}
 	return name, nil
 }

@@ -69,7 +69,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	if o.folder != "" {
 		fmt.Fprintf(text, "report: %s\n", filepath.Join(o.folder, report.HTMLFile))
 	}
-	if o.keep && o.servers == "" {
+	if o.keep && o.Servers == "" {
 		fmt.Fprintf(text, "the lab is up: brokerlab lab down %s removes it\n", shellPath(run.File))
 	}
 	return text.Flush()

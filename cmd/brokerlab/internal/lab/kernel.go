@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -223,14 +222,11 @@ func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
 }
 
 func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watching) (*counting, error) {
-	filter := admin.KernelFilter{Sources: true}
-	for _, node := range o.nodes {
-		id, err := strconv.ParseInt(node, 10, 32)
-		if err != nil {
-			return nil, cli.Usage(fmt.Sprintf("--node: invalid broker ID %q: node names need --lab", node))
-		}
-		filter.Nodes = append(filter.Nodes, int32(id))
+	ids, err := target.ParseIDs(o.nodes)
+	if err != nil {
+		return nil, err
 	}
+	filter := admin.KernelFilter{Sources: true, Nodes: ids}
 	cl, err := o.cluster.Open(env, watch...)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // beginLab counts on the brokers of a lab by asking its owner, who has counted since before they started. The brokers are
@@ -26,8 +27,9 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		return nil, err
 	}
 	var all labCounting
+	selected, unknown := target.SelectNodes(lab.Topology(), o.nodes)
 	for _, n := range lab.Nodes() {
-		if !n.Serves() || len(o.nodes) > 0 && !slices.Contains(o.nodes, n.Name) {
+		if !n.Serves() || len(o.nodes) > 0 && !slices.ContainsFunc(selected, func(s *topology.Node) bool { return s.Name == n.Name }) {
 			continue
 		}
 		client, err := target.WatchNode(lab, n)
@@ -36,10 +38,8 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		}
 		all = append(all, nodeCounting{n, client})
 	}
-	for _, name := range o.nodes {
-		if slices.ContainsFunc(all, func(c nodeCounting) bool { return c.node.Name == name }) {
-			continue
-		}
+	if len(unknown) > 0 {
+		name := unknown[0]
 		err := fmt.Errorf("node %s of lab %s is not a broker: count its ports with brokerlab lab exec %s %s -- brokerlab kernel show --port PORT", name, lab.Name(), lab.Name(), name)
 		if _, unknown := lab.Node(name); unknown != nil {
 			err = unknown

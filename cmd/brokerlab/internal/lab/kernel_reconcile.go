@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/reconcile"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -28,7 +29,6 @@ import (
 // reconcileOptions are the flags of brokerlab kernel reconcile.
 type reconcileOptions struct {
 	cluster cli.BootstrapOptions
-	nodes   []int32
 	pid     int
 	format  cli.Format
 	reads   int
@@ -38,7 +38,7 @@ type reconcileOptions struct {
 func newKernelReconcile(env cli.Env) *cobra.Command {
 	var o reconcileOptions
 	c := &cobra.Command{
-		Use:   "reconcile --bootstrap-server HOST:PORT",
+		Use:   "reconcile (--bootstrap-server HOST:PORT | --lab LAB)",
 		Short: "Compare each broker's connection list with the kernel's count",
 		Long: `Compare each broker's connection list with the kernel's count, per listener. Differences with a known cause get a
 column:
@@ -66,7 +66,8 @@ standard error, and the others are still compared); 2 if the comparison could no
 		RunE: func(c *cobra.Command, _ []string) error { return runReconcile(c.Context(), env, &o) },
 	}
 	cli.AddBootstrap(c, &o.cluster)
-	cli.AddNodes(c, &o.nodes)
+	cli.AddNodes(c, &o.cluster)
+	o.cluster.Kafka = target.NoKafka
 	addPID(c, &o.pid)
 	cli.AddFormat(c, &o.format)
 	c.Flags().IntVar(&o.reads, "reads", 5, "number of `readings` over which a difference must persist")
@@ -108,7 +109,7 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []reconcile.Broker, err error) {
 	if o.pid == 0 {
 		err = o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {
-			results, err = reconcile.Cluster(ctx, adm, o.reads, o.pause, o.nodes...)
+			results, err = reconcile.Cluster(ctx, adm, o.reads, o.pause, o.cluster.IDs...)
 			return err
 		})
 		return results, err
@@ -126,7 +127,7 @@ func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []
 		return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
 	}
 	err = o.cluster.WithCluster(ctx, env, func(ctx context.Context, adm *admin.Client) (err error) {
-		results, err = reconcile.Observed(ctx, adm, source, o.reads, o.pause, o.nodes...)
+		results, err = reconcile.Observed(ctx, adm, source, o.reads, o.pause, o.cluster.IDs...)
 		return err
 	})
 	if errors.Is(err, reconcile.ErrNotThere) {

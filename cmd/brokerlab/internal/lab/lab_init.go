@@ -97,7 +97,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.IntVar(&o.population.MaxClients, "max-clients", 15_000, "with --from-connections: the most clients of the scenario")
 	f.IntVar(&o.population.MaxBrokers, "max-brokers", 5, "with --from-connections: the most brokers of the scenario")
 	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
-	f.StringVar(&o.Servers, "bootstrap-server", "", "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
+	cli.AddServers(f, &o.BootstrapOptions, "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")
 	f.StringVar(&o.source.Properties, "properties", "", "a broker's configuration `FILE`: server.properties, KAFKA_* variables, a Compose file or kafka-configs.sh output")
 	f.StringVar(&o.source.Service, "service", "", "the Compose service or broker ID to read, by `name`, if --properties has several brokers")

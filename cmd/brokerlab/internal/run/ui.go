@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/internal/webui"
 	"github.com/brokerlab/brokerlab/internal/webui/labrun"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -61,7 +60,7 @@ func (u *uiOptions) start(ctx context.Context, env cli.Env) error {
 
 // servePage is the life of the process that start starts.
 func (u *uiOptions) servePage(ctx context.Context, env cli.Env) error {
-	return labrun.Serve(ctx, u.listen, env.Stdin, env.Stdout, labrun.Tables{Table: inspect.SampleTable, Detail: inspect.SampleDetail})
+	return labrun.Serve(ctx, u.listen, env.Stdin, env.Stdout)
 }
 
 // end shows how the run has ended, and stops the page. A page that has failed does not change the exit status.

@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+)
+
+// BootstrapOptions are the flags of every command that sends requests to a cluster.
+type BootstrapOptions struct {
+	target.Selection
+
+	// Observes marks a command that reports on connections. Its own connections may be what a limit refuses, so its errors get a hint.
+	// It ends with status 1 if a lab cannot be reached, as for any broker that does not respond.
+	Observes bool
+}
+
+// serversFlag is the value of --bootstrap-server. It leads [OfferLab] to the command's options.
+type serversFlag struct{ o *BootstrapOptions }
+
+func (f serversFlag) String() string        { return f.o.Servers }
+func (serversFlag) Type() string            { return "string" }
+func (f serversFlag) Set(list string) error { f.o.Servers = list; return nil }
+
+// AddServers adds the flag --bootstrap-server.
+func AddServers(f *pflag.FlagSet, o *BootstrapOptions, usage string) {
+	f.Var(serversFlag{o}, "bootstrap-server", usage)
+}
+
+// AddBootstrap gives c the flags --bootstrap-server, which is required unless --lab replaces it, and --command-config.
+func AddBootstrap(c *cobra.Command, o *BootstrapOptions) {
+	f := c.Flags()
+	AddServers(f, o, "comma-separated `host:port` list of brokers; IPv6 addresses in brackets")
+	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
+	if err := c.MarkFlagRequired("bootstrap-server"); err != nil {
+		panic(err) // the flag was added two lines above
+	}
+}
+
+// AddNodes gives c the flag --node, which narrows a command to some brokers.
+func AddNodes(c *cobra.Command, o *BootstrapOptions) {
+	c.Flags().StringSliceVar(&o.Nodes, "node", nil, "query only the broker with this `id`, or with --lab this node name; repeatable")
+}
+
+// OfferLab gives --lab to c and every command below it that has the flag of [AddServers] and no --lab of its own. Such a command finds
+// its options resolved when it runs.
+func OfferLab(c *cobra.Command) {
+	for _, sub := range c.Commands() {
+		OfferLab(sub)
+	}
+	flags, users := c.Flags(), []*cobra.Command{c}
+	if c.PersistentFlags().Lookup("bootstrap-server") != nil {
+		flags, users = c.PersistentFlags(), append(users, c.Commands()...)
+	}
+	servers := flags.Lookup("bootstrap-server")
+	if servers == nil || flags.Lookup("lab") != nil {
+		return
+	}
+	o := servers.Value.(serversFlag).o //nolint:forcetypeassert // every command uses AddServers
+	flags.StringVar(&o.Lab, "lab", "", "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root")
+	required, ownNodes := servers.Annotations[cobra.BashCompOneRequiredFlag] != nil, flags.Lookup("node") != nil
+	if delete(servers.Annotations, cobra.BashCompOneRequiredFlag); !ownNodes {
+		flags.StringSliceVar(&o.Nodes, "node", nil, "with --lab, a `node` of the cluster to use, if the lab has several")
+	}
+	for _, user := range users {
+		run := user.RunE
+		user.RunE = func(c *cobra.Command, args []string) error {
+			if err := o.validate(c, required, ownNodes); err != nil {
+				return Misused(c, err)
+			}
+			defer o.Close()
+			if err := o.resolve(c); err != nil {
+				return err
+			}
+			servers.Changed = servers.Changed || o.Servers != "" // Kafka's tools check that
+			return o.explain(run(c, args))
+		}
+	}
+}
+
+func (o *BootstrapOptions) validate(c *cobra.Command, required, ownNodes bool) error {
+	has := c.Flags().Changed
+	for _, other := range []string{"bootstrap-server", "bootstrap-controller", "pid"} {
+		if has("lab") && has(other) {
+			return fmt.Errorf("--lab and --%s cannot be used together", other)
+		}
+	}
+	switch {
+	case has("lab") && o.Lab == "":
+		return errors.New("--lab needs the name or file of a lab")
+	case has("lab"):
+	case has("node") && !ownNodes:
+		return errors.New("--node needs --lab")
+	case has("bootstrap-server") || !required:
+	case o.Kafka != target.KafkaProcesses:
+		return errors.New("--bootstrap-server or --lab is required")
+	case !has("pid"):
+		return errors.New("--bootstrap-server or --lab is required, or --pid for Apache Kafka")
+	}
+	return nil
+}
+
+func (o *BootstrapOptions) resolve(c *cobra.Command) error {
+	o.Progress = Showing(c.ErrOrStderr())
+	err := o.Resolve(c.Context())
+	if err != nil && !o.Observes {
+		return &ExitError{Code: 2, Err: err}
+	}
+	for _, text := range o.Notes {
+		Noting(c.ErrOrStderr())(text)
+	}
+	return err
+}
+
+// explain adds the likely cause to the error that a command ends with.
+func (o *BootstrapOptions) explain(err error) error {
+	cause := err
+	exit, ok := errors.AsType[*ExitError](err)
+	if ok {
+		cause = cmp.Or(exit.Reported, exit.Err)
+	}
+	switch hint := o.Hint(cause); {
+	case hint == "" || o.Lab == "" && !o.Observes:
+		return err
+	case !ok:
+		return fmt.Errorf("%w\nbrokerlab: %s", err, hint)
+	case exit.Err == nil:
+		return &ExitError{Code: exit.Code, Err: errors.New(hint)}
+	default:
+		return &ExitError{Code: exit.Code, Err: fmt.Errorf("%w\nbrokerlab: %s", exit.Err, hint)}
+	}
+}
+
+// Noting returns a function that prints a note as a line of w.
+func Noting(w io.Writer) func(text string) {
+	return func(text string) { fmt.Fprintf(w, "brokerlab: %s\n", text) }
+}
+
+// Showing returns a function that shows a text as the progress on w, until stop is called.
+func Showing(w io.Writer) func(text string) (stop func()) {
+	return func(text string) func() {
+		p := NewProgress(w)
+		p.Set(text)
+		return p.Stop
+	}
+}

@@ -1,0 +1,123 @@
+package inspect
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+)
+
+// labHelp describes --lab and the command's own connections, in the help of the commands that have the flag.
+const labHelp = `--lab replaces --bootstrap-server for a lab that is up on this machine, and needs root. The command connects to each
+broker from that broker's own address, as a super user if the lab has an authorizer. --command-config gives other
+credentials. In a lab with several clusters, --node NAME selects one.
+
+The command's own connection counts toward each broker's limits. On the inter-broker listener, which --lab prefers, it is
+admitted even at max.connections, and the broker then closes a client's connection, as Kafka does. On a full listener
+the command waits like any client. On Apache Kafka, --lab uses only the listeners of the lab file, not LAB_BROKERS, so
+by default it waits at max.connections too.`
+
+// kafkaHelp describes --pid, --attach and the Kafka nodes of --lab.
+const kafkaHelp = `Apache Kafka has no request that lists connections. Run the command on the broker's host with --pid, as root or as
+the broker's user. It reads from the kernel the connections that the process has accepted: addresses, ports, bytes,
+RTT and idle time. Connections in the accept queue are counted on standard error, and are not listed.
+
+--attach adds the connection ID, principal, listener, protocol, software, TLS and SASL details. It loads a read-only
+Java agent, which stays until the JVM ends, unless the JVM has it already (see brokerlab kafka agent --help). --lab
+does this for the lab's Kafka nodes, without credentials; those behind a proxy broker only if --node names them.
+Kafka keeps no connect time, client ID or closed connections. In a lab the connect time comes from eBPF.`
+
+// filterFlag is a text flag whose variable is nil unless it is given: an empty filter is a filter.
+type filterFlag struct{ value **string }
+
+func (f filterFlag) String() string        { return *cmp.Or(*f.value, new(string)) }
+func (filterFlag) Type() string            { return "string" }
+func (f filterFlag) Set(text string) error { *f.value = &text; return nil }
+
+func addFilter(c *cobra.Command, value **string, name, usage string) {
+	c.Flags().Var(filterFlag{value}, name, usage)
+}
+
+// observing prepares a command that reports on connections. It must have its RunE, which then gets the selected IDs in nodes.
+// listener is its filter. history says whether it shows closed connections, which can be of a listener that was removed.
+func observing(c *cobra.Command, o *cli.BootstrapOptions, nodes *[]int32, listener **string, history *bool) {
+	cli.AddBootstrap(c, o)
+	cli.AddNodes(c, o)
+	o.Observes, o.ReuseSeed = true, true
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		*nodes, o.Check = o.IDs, observe.Check(&o.Selection, *listener, o.Lab != "" && !*history, cli.Noting(c.ErrOrStderr()))
+		return run(c, args)
+	}
+}
+
+// addFlags gives c the flags that select brokers and connections.
+func (o *connectionsOptions) addFlags(c *cobra.Command) {
+	o.Kafka = target.NoKafka
+	observing(c, &o.BootstrapOptions, &o.q.Nodes, &o.q.Listener, &o.q.Closed)
+	o.addListFilters(c)
+	c.Flags().Lookup("client-address").Usage = "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8"
+	addFilter(c, &o.q.Protocol, "protocol", "only connections with this security `protocol`")
+	addFilter(c, &o.q.Software, "software", "only clients with this software `name`")
+	cli.AddFormat(c, &o.format)
+}
+
+// addListFilters gives c the filters of KIP-1329, and the key of its request.
+func (o *connectionsOptions) addListFilters(c *cobra.Command) {
+	addFilter(c, &o.q.Principal, "principal", "only connections of this principal (`Type:name`), such as User:alice")
+	addFilter(c, &o.q.Address, "client-address", "only connections from this IP `address`")
+	addFilter(c, &o.q.Listener, "listener", "only connections to the listener with this `NAME`")
+	c.Flags().Int16Var(&o.ListKey, "api-key", 0, "API `key` of ListClientConnections, if the brokers set list.client.connections.api.key")
+}
+
+// addArrangement gives c the flags that group, sort and limit rows, with these defaults.
+func (o *connectionsOptions) addArrangement(c *cobra.Command, groupBy string, limit int) {
+	f := c.Flags()
+	f.StringSliceVar(&o.q.Sort, "sort", nil, "sort by a comma-separated list of `COLUMN[:desc]`")
+	f.IntVar(&o.q.Limit, "limit", limit, "print only the first `N` rows, after sorting; 0 for all")
+	f.StringVar(&o.q.GroupBy, "group-by", groupBy, "count connections per `KEY`: principal, subnet, address, client-id, software or listener")
+	f.StringVar(&o.q.SubnetPrefix, "subnet-prefix", "", "prefix `lengths` for --group-by subnet, as IPv4[,IPv6]\n"+
+		"(default: the lab's subnets for a broker in a lab, otherwise 24,64)")
+}
+
+// addProcess gives c the alternative --pid, with --attach.
+func (o *connectionsOptions) addProcess(c *cobra.Command) {
+	o.Kafka = target.KafkaProcesses
+	f := c.Flags()
+	pid := f.Int("pid", 0, "list the connections of the Apache Kafka process with this `ID` on this machine")
+	f.BoolVar(&o.Attach, "attach", false, "with --pid, load a Java agent into Kafka to get principals, listeners and software")
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if o.History = o.q.Closed; !f.Changed("pid") {
+			if f.Changed("attach") && (!o.Attach || !f.Changed("lab")) {
+				return cli.Misused(c, errors.New("--attach needs --pid; --lab always uses the agent"))
+			}
+			return nil
+		}
+		for _, name := range []string{"bootstrap-server", "lab", "command-config", "api-key", "node"} {
+			if f.Changed(name) {
+				return cli.Misused(c, fmt.Errorf("--pid and --%s cannot be used together: --pid reads one process and sends no request", name))
+			}
+		}
+		o.PIDs = []int{*pid}
+		return nil
+	}
+}
+
+// validate refuses filters that nothing can match, and what is unknown if only Kafka's processes are selected.
+func (o *connectionsOptions) validate() error {
+	if len(o.Processes) > 0 && o.Servers == "" {
+		fields := observe.SocketFields
+		if o.Attach {
+			fields = observe.AgentFields
+		}
+		if err := o.q.RefuseUnknown(fields, o.Lab != ""); err != nil {
+			return err
+		}
+	}
+	return o.q.Validate()
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package inspect
+
+import "github.com/brokerlab/brokerlab/internal/webui"
+
+func labSection(string) webui.Section { return nil }

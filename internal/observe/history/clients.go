@@ -1,0 +1,200 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+)
+
+// The roles of clients.
+const (
+	RoleConsumer = "consumer"
+	roleProducer = "producer"
+)
+
+// Identity is what the connections of one client have in common.
+type Identity struct{ Principal, Address, ID, Software string }
+
+func identityOf(r *Row) Identity {
+	return Identity{principal(r), r.ClientAddress, protocol.Truncate(r.Client()), protocol.Truncate(r.SoftwareName)}
+}
+
+// Client is one client with the connections that it has and should have, or the sum of several.
+type Client struct {
+	Identity // of one client
+	Trend
+
+	Group                          string // of a sum
+	Clients, Actual, Bound, Excess int
+
+	Role    string // "" if the consumer groups are unknown
+	ByNode  map[int32]int
+	Assumed bool // the bound is that of another software
+
+	sample *Row
+}
+
+func (c *Client) add(other *Client) {
+	c.Clients, c.Actual, c.Bound, c.Excess = c.Clients+1, c.Actual+other.Actual, c.Bound+other.Bound, c.Excess+other.Excess
+}
+
+// boundOf is how many connections one client makes at most to so many brokers, and whether its software is known.
+func boundOf(software, role string, brokers int) (bound int, assumed bool) {
+	name := strings.ToLower(software)
+	bound = brokers + 1
+	switch {
+	case name == "kgo" || strings.Contains(name, "franz"):
+		bound = 2*brokers + 1
+	case strings.Contains(name, "java"), strings.Contains(name, "librdkafka"), strings.HasPrefix(name, "confluent-kafka"):
+	default:
+		assumed = true
+	}
+	if role != roleProducer {
+		bound++
+	}
+	return bound, assumed
+}
+
+// Survey is the clients of a cluster.
+type Survey struct {
+	Clients []*Client // the greatest excess first
+	Sum     Client
+	Bounds  TrendBounds
+	Brokers int
+	Failed  error // of single brokers
+	NoRoles error // why the consumer groups could not be described
+
+	open    []*Row
+	history *History
+}
+
+// SurveyClients queries the brokers. It fails only if there is nothing to show.
+func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilter) (*Survey, error) {
+	s := new(Survey)
+	var closed []*protocol.DescribeClosedConnectionsResponse
+	s.Failed = cl.Call(ctx, func(ctx context.Context) (err error) {
+		if s.open, err = observe.Describe(ctx, cl.Admin, f); !target.Nobody(err) {
+			closed, err = observe.ClosedBeside(ctx, cl.Admin, observe.ClosedFilter(f), err)
+		}
+		return err
+	})
+	if target.Nobody(s.Failed) {
+		return nil, s.Failed
+	}
+	s.open, s.history = slices.DeleteFunc(s.open, cl.Own.Is), Of(closed...)
+	var consumers map[[2]string]bool
+	s.NoRoles = cl.Call(ctx, func(ctx context.Context) (failed error) {
+		adm := kadm.NewClient(cl.Kgo)
+		all, failed := adm.ListBrokers(ctx) // a client connects to all of them, whichever are asked here
+		if failed != nil {
+			return failed
+		}
+		s.Brokers = len(all)
+		consumers, failed = membersOf(ctx, adm)
+		return failed
+	})
+	if s.Brokers == 0 {
+		return nil, cmp.Or(errors.Join(s.NoRoles, s.Failed), errors.New("the cluster's metadata lists no broker"))
+	}
+	known := len(closed) > 0 && s.history.covers(s.open)
+	s.Bounds = TrendBounds{Known: known, Earlier: s.history.Cut || !known, Smaller: s.history.CutRecently}
+	s.count(consumers)
+	return s, nil
+}
+
+// count counts connections by client. consumers is nil if the groups are unknown.
+func (s *Survey) count(consumers map[[2]string]bool) {
+	found, trendOf := map[Identity]*Client{}, trends(identityOf, s)
+	for _, r := range s.open {
+		id := identityOf(r)
+		if found[id] == nil {
+			found[id] = &Client{Identity: id, Trend: *trendOf[id], sample: r, ByNode: map[int32]int{}}
+		}
+		found[id].Actual++
+		found[id].ByNode[r.NodeID]++
+	}
+	for _, c := range found {
+		switch {
+		case consumers == nil:
+		case consumers[[2]string{c.ID, c.Address}]:
+			c.Role = RoleConsumer
+		default:
+			c.Role = roleProducer
+		}
+		c.Bound, c.Assumed = boundOf(c.Software, c.Role, s.Brokers)
+		c.Excess = max(0, c.Actual-c.Bound)
+		s.Sum.add(c)
+	}
+	s.Clients = slices.SortedFunc(maps.Values(found), byExcess)
+}
+
+func byExcess(a, b *Client) int {
+	return cmp.Or(cmp.Compare(b.Excess, a.Excess), cmp.Compare(b.Actual, a.Actual), cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID, b.ID),
+		cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Software, b.Software))
+}
+
+// Groups adds up the clients, the greatest excess first.
+func (s *Survey) Groups(g *Grouping) []*Client {
+	found, trendOf := map[string]*Client{}, trends(g.Name, s)
+	for _, c := range s.Clients {
+		name := g.Name(c.sample)
+		if found[name] == nil {
+			found[name] = &Client{Group: name, Trend: *trendOf[name]}
+		}
+		found[name].add(c)
+	}
+	return slices.SortedFunc(maps.Values(found), byExcess)
+}
+
+// membersOf are the members of all consumer groups, by client id and address.
+func membersOf(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error) {
+	listed, err := adm.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := map[[2]string]bool{}
+	add := func(id, host string) { found[[2]string{protocol.Truncate(id), strings.TrimPrefix(host, "/")}] = true }
+	var classic, consumer []string
+	for name, g := range listed {
+		if strings.EqualFold(g.GroupType, "consumer") {
+			consumer = append(consumer, name)
+		} else {
+			classic = append(classic, name)
+		}
+	}
+	var problems []error
+	if len(classic) > 0 {
+		all, err := adm.DescribeGroups(ctx, classic...)
+		problems = append(problems, err)
+		for name := range all {
+			members := all[name].Members
+			for i := range members {
+				add(members[i].ClientID, members[i].ClientHost)
+			}
+		}
+	}
+	if len(consumer) > 0 {
+		all, err := adm.DescribeConsumerGroups(ctx, consumer...)
+		problems = append(problems, err)
+		for name := range all {
+			members := all[name].Members
+			for i := range members {
+				add(members[i].ClientID, members[i].ClientHost)
+			}
+		}
+	}
+	if err := errors.Join(problems...); err != nil {
+		return nil, err
+	}
+	return found, nil
+}

@@ -1,0 +1,70 @@
+package history
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+)
+
+func TestATallyCountsEachConnectionOnce(t *testing.T) {
+	t.Parallel()
+	type look struct {
+		open, closed string // connection ids of one letter
+		want         string // opened, closed
+	}
+	for name, looks := range map[string][]look{
+		"open and close":             {{"ab", "", "0 0"}, {"abc", "", "1 0"}, {"c", "ab", "0 2"}, {"c", "", "0 0"}},
+		"between two looks":          {{"", "", "0 0"}, {"", "ab", "2 2"}},
+		"closed after it was listed": {{"a", "", "0 0"}, {"a", "a", "0 1"}, {"", "", "0 0"}},
+		"told of late":               {{"a", "", "0 0"}, {"", "", "0 1"}, {"", "a", "0 0"}},
+		"new, closed after listing":  {{"", "", "0 0"}, {"a", "a", "1 1"}, {"", "", "0 0"}},
+	} {
+		tl := &Tally{}
+		sequence := int64(0)
+		for i, l := range looks {
+			answer := &protocol.DescribeClosedConnectionsResponse{NodeID: 1, Capacity: 10}
+			for _, id := range l.closed {
+				sequence++
+				answer.Connections = append(answer.Connections, protocol.DescribeClosedConnectionsResponseConnection{ConnectionID: string(id), Sequence: sequence})
+			}
+			answer.Sequence = sequence
+			ch := tl.Look(timeOf(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{answer})
+			if got := fmt.Sprint(ch.Opened.N, " ", ch.Closed.N); got != l.want || ch.Closed.Lower || ch.Opened.Known != (i > 0) || ch.Open != len(l.open) {
+				t.Errorf("%s: look %d = %s (%+v), want %s", name, i, got, ch, l.want)
+			}
+		}
+	}
+}
+
+func TestATallySaysWhenItMayHaveMissedSome(t *testing.T) {
+	t.Parallel()
+	for name, second := range map[string]*protocol.DescribeClosedConnectionsResponse{
+		"more than it remembers": {NodeID: 1, Capacity: 2, Sequence: 3},
+		"restarted":              {NodeID: 1, Capacity: 2, Incarnation: 9},
+		"no answer":              nil,
+	} {
+		tl := &Tally{}
+		tl.Look(timeOf(0), rowsOf("a"), []*protocol.DescribeClosedConnectionsResponse{{NodeID: 1, Capacity: 2}})
+		var answers []*protocol.DescribeClosedConnectionsResponse
+		if second != nil {
+			answers = append(answers, second)
+		}
+		if ch := tl.Look(timeOf(1), rowsOf("a"), answers); !ch.Closed.Lower {
+			t.Errorf("%s: %+v is no lower bound", name, ch)
+		}
+	}
+}
+
+func timeOf(second int) time.Time { return time.Unix(1_790_000_000+int64(second), 0) }
+
+func rowsOf(ids string) []*Row {
+	var rows []*Row
+	for _, id := range ids {
+		row := new(Row)
+		row.NodeID, row.ConnectionID = 1, string(id)
+		rows = append(rows, row)
+	}
+	return rows
+}

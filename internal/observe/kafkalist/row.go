@@ -1,0 +1,155 @@
+package kafkalist
+
+import (
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+)
+
+// Window is the period of rates and of growth. It ends with each broker's response, on that broker's clock.
+const Window = time.Minute
+
+// Row is one connection of any broker, open or closed, from a process or from a response. Unknown strings are "", and unknown times
+// are 0. Bytes and idle time are valid only if [Row.HasCounters].
+type Row struct {
+	admin.Connection
+
+	Local, Remote netip.AddrPort // IPv4 is never mapped to IPv6
+	// PrincipalSource is principal-builder if Principal is the one that Kafka authorizes. It is certificate-subject or sasl-name
+	// if a custom principal builder was not called, and "" without a principal.
+	PrincipalSource string
+
+	Process bool   // it is from the listing of a process, whose bytes and idle time are the kernel's
+	Agent   bool   // that listing has the agent's fields
+	Inode   uint32 // identifies the socket from one such listing to the next
+
+	End *End // nil while it is open
+}
+
+// End is how a connection was closed or refused.
+type End struct {
+	Reason   string
+	Failure  *protocol.ConnectionFailure // nil if it did not fail
+	At       int64                       // on the broker's clock
+	Sequence int64
+	From     *protocol.DescribeClosedConnectionsResponse
+}
+
+// HasCounters reports whether the row's bytes, RTT and idle time are known.
+func (r *Row) HasCounters() bool { return r.KernelSource != KernelSourceProc }
+
+// Key identifies the connection among those of its broker. A socket of Kafka has an ID only while it has a channel.
+func (r *Row) Key() string {
+	if r.Process {
+		return "socket " + strconv.FormatUint(uint64(r.Inode), 10)
+	}
+	return r.ConnectionID
+}
+
+// Client returns the client ID, or "" if there is none.
+func (r *Row) Client() string {
+	if r.ClientID == nil {
+		return ""
+	}
+	return *r.ClientID
+}
+
+// Refused reports whether the broker closed the socket before admitting it.
+func (r *Row) Refused() bool { return r.End != nil && r.ConnectionID == "" }
+
+// Lifetime is how long a closed connection lasted.
+func (r *Row) Lifetime() time.Duration {
+	return time.Duration(r.End.At-r.ConnectedSince) * time.Millisecond
+}
+
+// Ago is how long the connection has been closed.
+func (e *End) Ago() time.Duration { return time.Duration(e.From.Time-e.At) * time.Millisecond }
+
+// Recent reports whether a time on the broker's clock is within [Window].
+func (e *End) Recent(millis int64) bool { return millis >= e.From.Time-Window.Milliseconds() }
+
+// Rows converts the connections of a response with one of the functions below.
+func Rows[T any](connections []T, convert func(*T) Row) []*Row {
+	all := make([]Row, len(connections))
+	for i := range all {
+		all[i] = convert(&connections[i])
+	}
+	return Pointers(all)
+}
+
+// Pointers returns a pointer to each row.
+func Pointers(rows []Row) []*Row {
+	all := make([]*Row, len(rows))
+	for i := range rows {
+		all[i] = &rows[i]
+	}
+	return all
+}
+
+func (r *Row) located() Row {
+	at := func(address string, port int32) netip.AddrPort {
+		if address == "" {
+			return netip.AddrPort{}
+		}
+		a, _ := netip.ParseAddr(address) // an invalid one matches no filter
+		return netip.AddrPortFrom(a.Unmap().WithZone(""), uint16(port))
+	}
+	r.Local, r.Remote = at(r.LocalAddress, r.LocalPort), at(r.ClientAddress, r.ClientPort)
+	return *r
+}
+
+// Described converts a connection of DescribeConnections.
+func Described(c *admin.Connection) Row { return (&Row{Connection: *c}).located() }
+
+// Listed converts a connection of ListClientConnections.
+func Listed(c *admin.ClientConnection) (r Row) {
+	r.NodeID, r.ConnectionID, r.Principal, r.PrincipalType = c.NodeID, c.ConnectionID, c.Principal, c.PrincipalType
+	r.ClientAddress, r.ClientPort, r.ListenerName, r.SecurityProtocol = c.ClientAddress, c.ClientPort, c.ListenerName, c.SecurityProtocol
+	r.SoftwareName, r.SoftwareVersion, r.ConnectedSince = c.SoftwareName, c.SoftwareVersion, c.ConnectedSince
+	return r.located()
+}
+
+// Closing converts a connection of CloseConnections.
+func Closing(node int32, c *protocol.CloseConnectionsResponseConnection) (r Row) {
+	r.ConnectionID, r.Principal, r.PrincipalType, r.ClientAddress = c.ConnectionID, c.Principal, c.PrincipalType, c.ClientAddress
+	r.ClientPort, r.ListenerName, r.SecurityProtocol, r.SoftwareName = c.ClientPort, c.ListenerName, c.SecurityProtocol, c.SoftwareName
+	r.SoftwareVersion, r.ConnectedSince, r.ClientID, r.IdleMillis = c.SoftwareVersion, c.ConnectedSince, c.ClientID, c.IdleMillis
+	r.NodeID = node
+	return r.located()
+}
+
+// Traced converts a connection of DescribeConnectionTimeline.
+func Traced(node int32, c *protocol.DescribeConnectionTimelineResponseConnection) (r Row) {
+	r.ConnectionID, r.Principal, r.ClientAddress, r.ClientPort = c.ConnectionID, c.Principal, c.ClientAddress, c.ClientPort
+	r.ListenerName, r.SecurityProtocol, r.SoftwareName, r.SoftwareVersion = c.ListenerName, c.SecurityProtocol, c.SoftwareName, c.SoftwareVersion
+	r.ClientID, r.State = c.ClientID, c.State
+	r.NodeID = node
+	return r.located()
+}
+
+// Closed converts the connections of DescribeClosedConnections.
+func Closed(a *protocol.DescribeClosedConnectionsResponse) []*Row {
+	return Rows(a.Connections, func(c *protocol.DescribeClosedConnectionsResponseConnection) (r Row) {
+		r.ConnectionID, r.Principal, r.PrincipalType, r.ClientAddress = c.ConnectionID, c.Principal, c.PrincipalType, c.ClientAddress
+		r.ClientPort, r.ListenerName, r.SecurityProtocol, r.SoftwareName = c.ClientPort, c.ListenerName, c.SecurityProtocol, c.SoftwareName
+		r.SoftwareVersion, r.ConnectedSince, r.ClientID, r.BytesIn = c.SoftwareVersion, c.ConnectedSince, c.ClientID, c.BytesIn
+		r.BytesOut = c.BytesOut
+		r.NodeID, r.End = a.NodeID, &End{c.Reason, FailureOf(c.Reason, c.Failure), c.ClosedAt, c.Sequence, a}
+		return r.located()
+	})
+}
+
+// FailureOf returns a connection's failure, or nil if it has none. The cause is "unknown" where only an older broker
+// reports none.
+func FailureOf(reason string, f *protocol.ConnectionFailure) *protocol.ConnectionFailure {
+	switch reason {
+	case "tls_failed", "authentication_failed", "plaintext_on_tls", "tls_on_plaintext", "oversize_frame":
+		if f == nil {
+			return &protocol.ConnectionFailure{Cause: "unknown", Detail: "this version of the broker does not report it"}
+		}
+	}
+	return f
+}

@@ -1,0 +1,194 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// link is the connection that a [Watcher] holds to one broker. Each broker has its own client, so that none depends on another.
+type link struct {
+	to target.Selection // of one address or one node, not resolved
+
+	mu       sync.Mutex // guards the fields below
+	session  *session   // nil while there is no connection
+	resolved *target.Selection
+}
+
+// session is an open client.
+type session struct {
+	*target.Cluster
+
+	address   string
+	started   time.Time
+	checked   bool     // only readings use this and evictions, one at a time
+	evictions []string // what the connection has displaced
+}
+
+// reading is what a broker returned for one sample.
+type reading struct {
+	Reading
+
+	node    int32            // negative if the address is only a bootstrap server
+	cluster map[int32]string // the address of each broker
+
+	own       *target.OwnConnections
+	evictions []string
+}
+
+func (l *link) current() *session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.session
+}
+
+func (l *link) connect(ctx context.Context) (*session, error) {
+	if s := l.current(); s != nil {
+		return s, nil
+	}
+	to := l.to
+	var cl *target.Cluster
+	err := to.Resolve(ctx)
+	if err == nil {
+		cl, err = to.Dial(io.Discard) // the file's warnings were printed at the start
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.resolved = &to; err == nil {
+		l.session = &session{Cluster: cl, address: to.Servers, started: time.Now()}
+	}
+	return l.session, err
+}
+
+func (l *link) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.session != nil {
+		l.session.Kgo.Close()
+		l.session = nil
+	}
+	if l.resolved != nil {
+		l.resolved.Close()
+	}
+}
+
+// explain adds the likely cause to an error.
+func (l *link) explain(err error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	hint := cmp.Or(l.resolved, &l.to).Hint(err)
+	if target.TimedOut(err) && l.session != nil && l.session.checked {
+		hint = "" // the connection was admitted, so no limit is the cause
+	}
+	if hint == "" {
+		return err
+	}
+	return errors.Join(err, errors.New(hint))
+}
+
+// read takes one reading. processes are listings of Kafka, which must be of the broker's cluster.
+func (l *link) read(ctx context.Context, selects func(int32) bool, processes []kafkalist.Result) (*reading, error) {
+	s, err := l.connect(ctx)
+	if err != nil {
+		l.close()
+		return nil, err
+	}
+	r := &reading{own: s.Own}
+	err = s.Call(ctx, func(ctx context.Context) (err error) {
+		r.node, r.cluster, err = s.Admin.PinSeed(ctx, s.address)
+		return err
+	})
+	if err != nil || r.node < 0 || !selects(r.node) {
+		l.close() // a lab may have been built again, with other namespaces and certificates
+		r.node = -1
+		return r, err
+	}
+	err = s.Call(ctx, func(ctx context.Context) error { return r.fill(ctx, s, processes) })
+	if err != nil {
+		return nil, withoutBroker(err)
+	}
+	if !s.checked {
+		_ = s.Call(ctx, func(ctx context.Context) error {
+			for _, text := range evictions(ctx, s.Cluster, r.Limits, s.started) {
+				s.evictions = append(s.evictions, "At "+textfmt.Time(r.Limits.Time)+", "+text+".")
+			}
+			return nil
+		})
+		l.mu.Lock()
+		s.checked = true
+		l.mu.Unlock()
+	}
+	r.evictions = s.evictions
+	return r, nil
+}
+
+// fill sends the requests of limits show, connections list --wide, connections list --closed and kernel show.
+func (r *reading) fill(ctx context.Context, s *session, processes []kafkalist.Result) (err error) {
+	nodes := []int32{r.node}
+	if r.Limits, err = only(kafkalimits.Describe(ctx, s.Admin, admin.LimitsFilter{Addresses: 1, Nodes: nodes}, processes)); err != nil {
+		return err
+	}
+	if kafkalimits.FromConfigs(r.Limits) {
+		return nil
+	}
+	if r.Kernel, r.KernelErr = only(s.Admin.DescribeKernel(ctx, admin.KernelFilter{Nodes: nodes})); r.KernelErr != nil {
+		if _, _, err = s.Admin.PinSeed(ctx, s.address); err != nil {
+			return err
+		}
+	}
+	if r.Connections, err = Describe(ctx, s.Admin, admin.DescribeFilter{Nodes: nodes}); err != nil {
+		return err
+	}
+	r.Closed, err = only(s.Admin.DescribeClosedConnections(ctx, admin.ClosedFilter{Nodes: nodes}))
+	return err
+}
+
+// Trace is the timeline of one connection, and what its client has pushed.
+type Trace struct {
+	Connection *protocol.DescribeConnectionTimelineResponseConnection
+	Now        int64  // on the broker's clock, in microseconds
+	Pushed     Pushed // nil if the broker keeps no pushed configurations
+}
+
+// Trace sends the requests of connections timeline and clients show to a broker of the last sample. It may run beside Sample. If
+// only the second request fails, it returns the timeline with the error.
+func (w *Watcher) Trace(ctx context.Context, broker string, f admin.TimelineFilter) (*Trace, error) {
+	stored, _ := w.links.Load(broker)
+	l, _ := stored.(*link)
+	cl := l.current()
+	if cl == nil {
+		return nil, errors.New("there is no connection to the broker")
+	}
+	node, _, err := cl.Admin.PinSeed(ctx, cl.address)
+	if err != nil {
+		return nil, err
+	}
+	f.Most, f.Nodes = 1, []int32{node}
+	a, err := only(cl.Admin.DescribeConnectionTimeline(ctx, f))
+	if err != nil {
+		return nil, err
+	}
+	if len(a.Connections) == 0 {
+		return nil, errors.New("the broker's history does not have this connection")
+	}
+	t := &Trace{Connection: &a.Connections[0], Now: a.Time}
+	configs, err := cl.Admin.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{Address: f.Address, Entries: true, Nodes: f.Nodes})
+	if err == nil {
+		t.Pushed = pushedOf(configs)
+	} else if !errors.Is(err, kerr.UnsupportedVersion) {
+		return t, withoutBroker(err)
+	}
+	return t, nil
+}

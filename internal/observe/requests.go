@@ -1,0 +1,101 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+)
+
+// PageSize is how many connections a page of DescribeConnections asks for. Each page costs the broker a look at every socket.
+const PageSize = 10_000
+
+// List returns the open connections by KIP-1329's request, or by brokerlab's own if a filter needs that.
+func List(ctx context.Context, cl *admin.Client, f admin.DescribeFilter) ([]*Row, error) {
+	if f.Protocol != nil || f.Software != nil || f.Address != nil && strings.Contains(*f.Address, "/") {
+		return Describe(ctx, cl, f)
+	}
+	listed, err := cl.ListClientConnections(ctx, admin.ListFilter{Principal: f.Principal, ClientAddress: f.Address, Listener: f.Listener, Nodes: f.Nodes})
+	for _, failed := range admin.BrokerErrors(err) {
+		if errors.Is(failed, admin.ErrNotOffered) {
+			failed.Err = fmt.Errorf("%w; if the broker sets list.client.connections.api.key, pass that number with --api-key", failed.Err)
+		}
+	}
+	return kafkalist.Rows(listed, kafkalist.Listed), err
+}
+
+// Describe returns the open connections with all their fields.
+func Describe(ctx context.Context, cl *admin.Client, f admin.DescribeFilter) ([]*Row, error) {
+	f.PageSize = PageSize
+	described, err := cl.DescribeConnections(ctx, f)
+	return kafkalist.Rows(described, kafkalist.Described), err
+}
+
+// ClosedFilter is a filter of open connections, for closed ones.
+func ClosedFilter(f admin.DescribeFilter) admin.ClosedFilter {
+	return admin.ClosedFilter{
+		Principal: f.Principal, Address: f.Address, Listener: f.Listener, Protocol: f.Protocol, Software: f.Software, Nodes: f.Nodes,
+	}
+}
+
+// ClosedBeside lists the closed connections of the brokers that an earlier error does not name, and adds to that error.
+func ClosedBeside(ctx context.Context, cl *admin.Client, f admin.ClosedFilter, earlier error) (
+	closed []*protocol.DescribeClosedConnectionsResponse, err error,
+) {
+	err = target.Beside(ctx, cl, f.Nodes, earlier, func(nodes []int32) (failed error) {
+		f.Nodes = nodes
+		closed, failed = cl.DescribeClosedConnections(ctx, f)
+		return failed
+	})
+	return closed, err
+}
+
+// Limits reads the limits of the selected brokers, with the usage of those whose process is selected. The usage of a lab's node that
+// is starting or stopping stays unknown.
+func Limits(ctx context.Context, cl *admin.Client, s *target.Selection, f admin.LimitsFilter) ([]*protocol.DescribeLimitsResponse, error) {
+	var processes []kafkalist.Result
+	for _, p := range s.Processes {
+		listing, err := p.List(ctx)
+		if err == nil && listing.NodeID == kafkalist.UnknownNode {
+			p.Close() // it may be starting
+			err = fmt.Errorf("%v is not a running Apache Kafka broker: it has no log directory with a meta.properties open", listing.Process)
+		}
+		if err == nil {
+			processes = append(processes, listing.Result)
+		} else if s.Lab == "" {
+			return nil, fmt.Errorf("--pid: %w", err)
+		}
+	}
+	all, err := kafkalimits.Describe(ctx, cl, f, processes)
+	for i, pid := range s.PIDs {
+		node := processes[i].NodeID
+		if err == nil && len(f.Nodes) == 0 && !slices.ContainsFunc(all, func(a *protocol.DescribeLimitsResponse) bool { return a.NodeID == node }) {
+			return nil, fmt.Errorf("--pid: process %d is node %d, which is not a broker of this cluster", pid, node)
+		}
+	}
+	return all, err
+}
+
+// only returns the response to a request that went to one broker.
+func only[T any](responses []*T, err error) (*T, error) {
+	if err != nil || len(responses) == 0 {
+		return nil, cmp.Or(withoutBroker(err), errors.New("the broker did not respond"))
+	}
+	return responses[0], nil
+}
+
+// withoutBroker removes the broker's name from its error.
+func withoutBroker(err error) error {
+	if failed := admin.BrokerErrors(err); len(failed) > 0 {
+		return failed[0].Err
+	}
+	return err
+}

@@ -1,0 +1,20 @@
+//go:build !linux
+
+package target
+
+import (
+	"context"
+	"runtime"
+)
+
+func (*Selection) resolveLab(context.Context) error {
+	return usage("--lab needs Linux, and this is %s: use --bootstrap-server", runtime.GOOS)
+}
+
+// EachNode needs Linux.
+func (s *Selection) EachNode(ctx context.Context) ([]Node, error) { return nil, s.resolveLab(ctx) }
+
+func subnetsAt(string) []Subnet { return nil }
+
+// CurrentSubnets returns nil: only Linux has labs.
+func (*Selection) CurrentSubnets() []Subnet { return nil }

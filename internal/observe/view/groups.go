@@ -1,0 +1,96 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// The columns of [Groups] and [Clients] that each table has, or can be sorted by.
+const (
+	GroupKeys        = "group connections opened closed refused lifetime"
+	GroupTable       = "group connections opened closed lifetime refused"
+	GroupCounts      = "group connections"
+	ClosedGroupTable = "group closed refused lifetime closed-at reason"
+	clientCounts     = " actual bound excess first-seen growth"
+	ClientKeys       = "client-id principal address software role" + clientCounts
+	ClientTable      = "client-id principal address" + clientCounts
+	ClientGroupTable = "group clients" + clientCounts
+)
+
+func groupTitle(key string) string {
+	if key == history.ByClientID || key == "" {
+		return "Client ID"
+	}
+	return strings.ToUpper(key[:1]) + key[1:]
+}
+
+// Groups returns the columns of the groups that a query makes.
+func Groups(q *Query) Columns[history.Group] {
+	type group = history.Group
+	per, lifetime := "/min", ""
+	if q.Closed {
+		per, lifetime = "", "LIFETIME"
+	}
+	return Columns[group]{
+		sorted("group", groupTitle(q.GroupBy), func(g *group) string { return g.Name }, textfmt.ShownName),
+		number("connections", "Connections", func(g *group) int { return g.Connections }),
+		count("opened", "Opened"+per, func(g *group) observe.Count { return g.Opened }),
+		count("closed", "Closed"+per, func(g *group) observe.Count { return g.Closed }),
+		count("refused", "Refused"+per, func(g *group) observe.Count { return g.Refused }),
+		number("lifetime", "Median lifetime", func(g *group) int64 { return int64(*cmp.Or(g.Median(), new(time.Duration))) }).
+			cell(func(g *group) string {
+				if d := g.Median(); d != nil {
+					return textfmt.Age(*d)
+				}
+				return textfmt.Unknown
+			}).inTerminal(lifetime, nil),
+		sorted("closed-at", "Last closed at", func(g *group) int64 { return g.Last.End.At }, textfmt.Time).
+			inTerminal("LAST", func(g *group) string { return textfmt.Age(g.Last.End.Ago()) }),
+		text("reason", "Top reason", (*group).TopReason),
+	}
+}
+
+// Clients returns the columns of clients, and of their sums by the query's key.
+func Clients(q *Query) Columns[history.Client] {
+	type client = history.Client
+	trend := func(c *client, bound bool, mark, text string) string {
+		switch {
+		case !c.Known:
+			return textfmt.Unknown
+		case bound:
+			return mark + text
+		}
+		return text
+	}
+	ip := address("address", "Address", func(c *client) string { return c.Address })
+	return Columns[client]{
+		sorted("group", groupTitle(q.GroupBy), func(c *client) string { return c.Group }, textfmt.ShownName),
+		number("clients", "Clients", func(c *client) int { return c.Clients }),
+		sorted("client-id", "Client ID", func(c *client) string { return c.ID }, textfmt.ShownName),
+		text("principal", "Principal", func(c *client) string { return c.Principal }),
+		ip.cell(ip.page),
+		text("software", "Software", func(c *client) string { return c.Software }),
+		text("role", "Role", func(c *client) string { return c.Role }),
+		number("actual", "Actual", func(c *client) int { return c.Actual }),
+		number("bound", "Bound", func(c *client) int { return c.Bound }).cell(func(c *client) string {
+			if c.Assumed {
+				return "~" + strconv.Itoa(c.Bound)
+			}
+			return strconv.Itoa(c.Bound)
+		}),
+		number("excess", "Excess", func(c *client) int { return c.Excess }),
+		number("first-seen", "First seen", func(c *client) int64 { return c.FirstSeen }).
+			cell(func(c *client) string { return trend(c, c.Earlier, "≥", textfmt.Age(c.Age)+" ago") }),
+		number("growth", "Growth/min", func(c *client) int { return c.Growth }).
+			cell(func(c *client) string {
+				return trend(c, c.Smaller, "≤", strings.Replace(fmt.Sprintf("%+d", c.Growth), "+0", "0", 1))
+			}),
+	}
+}

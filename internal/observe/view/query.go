@@ -1,0 +1,199 @@
+package view
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// Query selects, groups and sorts connections. The flags of connections list and the URL of a page both fill one.
+type Query struct {
+	admin.DescribeFilter // a filter that is not given is nil
+
+	Closed       bool
+	Reason       *string // with Closed
+	GroupBy      string
+	SubnetPrefix string
+	Sort         []string
+	Limit        int
+}
+
+// filters returns the text filters by the name of their flag.
+func (q *Query) filters() map[string]**string {
+	return map[string]**string{
+		"principal": &q.Principal, "client-address": &q.Address, "listener": &q.Listener, "protocol": &q.Protocol, "software": &q.Software,
+		"reason": &q.Reason,
+	}
+}
+
+// ParseQuery reads the parameters of a URL, which are named as the flags are. It skips node, whose values only the caller knows.
+func ParseQuery(values url.Values) (q *Query, err error) {
+	q = new(Query)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		for _, value := range values[key] {
+			switch filter := q.filters()[key]; {
+			case filter != nil:
+				*filter = &value
+			case key == "closed":
+				q.Closed, err = strconv.ParseBool(value)
+			case key == "group-by":
+				q.GroupBy = value
+			case key == "subnet-prefix":
+				q.SubnetPrefix = value
+			case key == "sort":
+				q.Sort = append(q.Sort, strings.Split(value, ",")...)
+			case key == "limit":
+				q.Limit, err = strconv.Atoi(value)
+			case key != "node":
+				return nil, fmt.Errorf("unknown filter %q: use a flag of brokerlab connections list", key)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("invalid argument %q for --%s: %w", value, key, errors.Unwrap(err))
+			}
+		}
+	}
+	return q, q.Validate()
+}
+
+// Validate refuses filters that no connection can match by their form.
+func (q *Query) Validate() error {
+	var problems []error
+	given := func(filter *string) bool { return filter != nil && *filter != "" }
+	if given(q.Address) {
+		problems = append(problems, CheckAddress(q.Address))
+	}
+	if given(q.Principal) && !strings.Contains(*q.Principal, ":") {
+		problems = append(problems, fmt.Errorf("--principal: %[1]q has no type: did you mean User:%[1]s?", *q.Principal))
+	}
+	protocols := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+	if given(q.Protocol) && !slices.Contains(protocols, strings.ToUpper(*q.Protocol)) {
+		problems = append(problems, fmt.Errorf("--protocol: invalid protocol %q: use one of %s", *q.Protocol, strings.Join(protocols, ", ")))
+	}
+	if given(q.Reason) && !q.Closed {
+		problems = append(problems, errors.New("--reason needs --closed"))
+	}
+	if q.Reason != nil {
+		problems = append(problems, checkReason(*q.Reason))
+	}
+	return errors.Join(append(problems, CheckSoftware(q.Software))...)
+}
+
+// CheckAddress refuses a filter that is neither an address nor a CIDR range.
+func CheckAddress(filter *string) error {
+	if _, err := kafkalist.Matcher(admin.DescribeFilter{Address: filter}); err != nil {
+		return fmt.Errorf("--client-address: invalid IP address or CIDR range %q", *filter)
+	}
+	return nil
+}
+
+func checkReason(reason string) error {
+	switch reasons := protocol.CloseReasons(); {
+	case slices.Contains(reasons, strings.ToLower(reason)):
+		return nil
+	case slices.Contains(protocol.FailureCauses(), strings.ToLower(reason)):
+		return fmt.Errorf("--reason: %s is a cause, not a reason: --closed shows the cause below each failed connection, "+
+			"and --closed --group-by cause counts them", reason)
+	default:
+		return fmt.Errorf("--reason: invalid reason %q: use one of %s", reason, strings.Join(reasons, ", "))
+	}
+}
+
+// CheckSoftware refuses name/version, as the tables print it. No software name has a slash (KIP-511), so it would match nothing.
+func CheckSoftware(filter *string) error {
+	software := *cmp.Or(filter, new(string))
+	if name, _, versioned := strings.Cut(software, "/"); versioned {
+		return fmt.Errorf("--software: %q has a version, and the filter takes only a name: use --software %s", software, textfmt.ShellQuote(name))
+	}
+	return nil
+}
+
+// ClosedFilter returns the filters for closed connections.
+func (q *Query) ClosedFilter() admin.ClosedFilter {
+	f := observe.ClosedFilter(q.DescribeFilter)
+	f.Reason = q.Reason
+	return f
+}
+
+// Grouping returns how the query groups connections. An error is a [target.UsageError].
+func (q *Query) Grouping(subnets func() []target.Subnet) (*history.Grouping, error) {
+	g, err := history.NewGrouping(q.GroupBy, q.SubnetPrefix, q.Closed, subnets)
+	if err != nil {
+		return nil, target.UsageError(err.Error())
+	}
+	g.Identified = q.Principal != nil && *q.Principal != "" || q.Software != nil && *q.Software != ""
+	return g, nil
+}
+
+// SortsBy reports whether one of the sort keys is among the names.
+func (q *Query) SortsBy(names ...string) bool {
+	return slices.ContainsFunc(q.Sort, func(key string) bool { name, _ := splitSortKey(key); return slices.Contains(names, name) })
+}
+
+// RefuseCounters refuses to sort by a counter if a row has none.
+func (q *Query) RefuseCounters(rows []*Row) error {
+	if q.SortsBy("idle", "in", "out", "rtt") && slices.ContainsFunc(rows, func(r *Row) bool { return !r.HasCounters() }) {
+		return target.UsageError("--sort: " + kafkalist.WhyNoCounters)
+	}
+	return nil
+}
+
+// RefuseUnknown returns a [target.UsageError] that names each flag that selects, groups or sorts by something that is unknown at this
+// level, and would otherwise match nothing. connectTimes says that those are known.
+func (q *Query) RefuseUnknown(fields observe.Fields, connectTimes bool) error {
+	var flags, problems []string
+	check := func(flag, field string) {
+		if why := whyUnknown(field, fields, connectTimes); why != "" {
+			flags, problems = append(flags, flag), append(problems, flag+": "+why)
+		}
+	}
+	for _, name := range []string{"principal", "listener", "protocol", "software", "closed", "reason"} {
+		if filter := q.filters()[name]; filter != nil && *filter != nil || filter == nil && q.Closed {
+			check("--"+name, name)
+		}
+	}
+	check("--group-by "+q.GroupBy, q.GroupBy)
+	for _, key := range q.Sort {
+		name, _ := splitSortKey(key)
+		check("--sort "+key, name)
+	}
+	switch {
+	case len(flags) == 0 || fields == observe.BrokerFields:
+		return nil
+	case fields == observe.RunFields:
+		return target.UsageError(strings.Join(flags, ", ") +
+			": unknown, because the page of a run does not connect to the brokers: use client-address, listener or protocol")
+	}
+	return target.UsageError(strings.Join(problems, "\n"))
+}
+
+// whyUnknown returns why no row has the field that a flag, key or column is named after, with the next step, or "".
+func whyUnknown(field string, fields observe.Fields, connectTimes bool) string {
+	switch field {
+	case "closed", "reason", "cause", "opened", "refused", "lifetime":
+		return "Apache Kafka keeps no history of connections: brokerlab connections watch counts opens and closes from now on"
+	case "client-id":
+		return "Apache Kafka keeps no client ID with a connection: use principal or software, with --attach"
+	case "connected-since":
+		if !connectTimes {
+			return "neither Apache Kafka nor the kernel keeps a connect time: sort by idle"
+		}
+	case "principal", "listener", "protocol", "software", "connection-id", "state", "certificate-until":
+		if fields < observe.AgentFields && (fields < observe.RunFields || field != "listener" && field != "protocol") {
+			return "the kernel does not know this field: add --attach, which loads a Java agent into Kafka"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,274 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// Watcher takes samples of all selected brokers, over connections that it keeps. A broker that hangs delays only one sample. One
+// goroutine calls Sample.
+type Watcher struct {
+	to      *target.Selection
+	ctx     context.Context //nolint:containedctx // readings outlive the sample that starts them
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	probes  []*probe
+	process []kafkalist.Result // of --pid, without rows
+	notes   []string
+	subnets []target.Subnet // the last that were found
+	links   sync.Map        // from a broker's name to its *link, for Trace
+}
+
+// probe reads one broker through requests, through its process, or both.
+type probe struct {
+	name string // "" for a bootstrap server that is not known to be a broker's advertised address
+	id   int32
+
+	link     *link // may be nil
+	requests poll[*reading]
+	process  *target.Process // may be nil
+	listings poll[*target.Listing]
+}
+
+// Watch prepares to sample a selection that has not been resolved. note is as for [NoteProcess]. Close also closes the selection.
+func Watch(ctx context.Context, to *target.Selection, note func(string)) (*Watcher, error) {
+	w := &Watcher{to: to}
+	w.ctx, w.cancel = context.WithCancel(ctx)
+	open := w.openLab
+	if to.Lab == "" {
+		open = func(ctx context.Context) error { return w.open(ctx, note) }
+	}
+	if err := open(ctx); err != nil {
+		w.Close()
+		return nil, err
+	}
+	if to.Progress = nil; to.Lab != "" || to.Servers != "" {
+		w.notes = []string{"This page holds one connection to each broker. It is listed, and counts toward the broker's limits."}
+	}
+	for _, text := range to.Notes {
+		w.notes = append(w.notes, text+".")
+	}
+	return w, nil
+}
+
+// Empty reports whether the selection is a lab without brokers.
+func (w *Watcher) Empty() bool { return len(w.probes) == 0 }
+
+func (w *Watcher) openLab(ctx context.Context) error {
+	nodes, err := w.to.EachNode(ctx)
+	for _, n := range nodes {
+		l := w.linkTo("")
+		l.to.Lab, l.to.Nodes, l.to.Alone = w.to.Lab, []string{n.Name}, true
+		w.probes = append(w.probes, &probe{name: n.Name, id: n.ID, link: l, process: n.Process})
+	}
+	return err
+}
+
+func (w *Watcher) open(ctx context.Context, note func(string)) error {
+	if err := w.to.Resolve(ctx); err != nil {
+		return err
+	}
+	for _, process := range w.to.Processes {
+		first, err := process.List(ctx)
+		if err != nil {
+			return err
+		}
+		NoteProcess(process.PID, first, note)
+		p := &probe{name: brokerName(first.NodeID), id: first.NodeID, process: process}
+		if first.NodeID == kafkalist.UnknownNode {
+			if w.to.Servers != "" {
+				return fmt.Errorf("--pid: %v is not a running Apache Kafka broker: use either --pid or --bootstrap-server", first.Process)
+			}
+			p.name = first.Process.String()
+		}
+		w.probes, w.process = append(w.probes, p), append(w.process, kafkalist.Result{NodeID: first.NodeID, ClusterID: first.ClusterID})
+	}
+	if w.to.Servers == "" {
+		return nil
+	}
+	seeds, err := target.ParseBootstrap(w.to.Servers)
+	for _, address := range seeds {
+		w.probes = append(w.probes, &probe{link: w.linkTo(address)})
+	}
+	return err
+}
+
+func (w *Watcher) linkTo(address string) *link {
+	return &link{to: target.Selection{Options: target.Options{Servers: address, Config: w.to.Config, ReuseSeed: true}}}
+}
+
+func (w *Watcher) selects(node int32) bool {
+	return len(w.to.IDs) == 0 || slices.Contains(w.to.IDs, node)
+}
+
+func brokerName(id int32) string { return fmt.Sprintf("broker %d", id) }
+
+// Check takes a first sample, and fails if every broker does. One that is only slow may be at a limit, which the page then says.
+func (w *Watcher) Check(ctx context.Context) error {
+	sample := w.Sample(ctx)
+	failed := []error{sample.Err}
+	for _, b := range sample.Brokers {
+		if b.Err == nil {
+			return nil
+		}
+		failed = append(failed, fmt.Errorf("%s: %w", b.Name, b.Err))
+	}
+	if err := errors.Join(failed...); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return nil
+}
+
+// Close ends all readings and connections.
+func (w *Watcher) Close() {
+	w.cancel()
+	w.running.Wait()
+	for _, p := range w.probes {
+		if p.link != nil {
+			p.link.close()
+		}
+	}
+	w.to.Close()
+}
+
+// Sample reads every broker. One that fails has only its name, ID and error.
+func (w *Watcher) Sample(ctx context.Context) *Sample {
+	lost := !slices.ContainsFunc(w.probes, func(p *probe) bool { return p.name != "" && p.requests.value != nil && p.requests.err == nil })
+	w.read(ctx, slices.DeleteFunc(slices.Clone(w.probes), func(p *probe) bool { return p.name == "" && !lost }))
+	if w.to.Servers != "" {
+		w.read(ctx, w.discover())
+	}
+	if found := w.to.CurrentSubnets(); found != nil { // a lab may be built again with other subnets
+		w.subnets = found
+	}
+	sample := &Sample{Notes: w.notes, Subnets: w.subnets}
+	var unreachable []error
+	for _, p := range w.probes {
+		if p.name == "" {
+			if p.requests.err != nil {
+				unreachable = append(unreachable, fmt.Errorf("%s: %w", p.link.to.Servers, p.link.explain(p.requests.err)))
+			}
+			continue
+		}
+		sample.Brokers = append(sample.Brokers, w.broker(p))
+		w.links.Store(p.name, p.link)
+	}
+	if !slices.ContainsFunc(w.probes, func(p *probe) bool { return p.name != "" && p.link != nil }) {
+		sample.Err = errors.Join(unreachable...)
+	}
+	if len(sample.Brokers) == 0 && sample.Err == nil {
+		sample.Err = errors.New("the cluster has no such broker")
+	}
+	slices.SortStableFunc(sample.Brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
+	return sample
+}
+
+func (w *Watcher) read(ctx context.Context, probes []*probe) {
+	for _, p := range probes {
+		if l := p.link; l != nil {
+			p.requests.start(&w.running, func() (*reading, error) { return l.read(w.ctx, w.selects, w.process) })
+		}
+		if p.process != nil {
+			p.listings.start(&w.running, func() (*target.Listing, error) { return p.process.List(w.ctx) })
+		}
+	}
+	for _, p := range probes {
+		p.requests.wait(ctx)
+		p.listings.wait(ctx)
+	}
+}
+
+// discover follows the brokers that the latest reading names. It returns the probes that have a new address.
+func (w *Watcher) discover() (added []*probe) {
+	latest := slices.MaxFunc(w.probes, func(a, b *probe) int { return a.requests.at.Compare(b.requests.at) }).requests.value
+	if latest == nil {
+		return nil
+	}
+	for id, address := range latest.cluster {
+		if !w.selects(id) {
+			continue
+		}
+		i := slices.IndexFunc(w.probes, func(p *probe) bool { return p.name != "" && p.id == id })
+		if i < 0 {
+			i, w.probes = len(w.probes), append(w.probes, &probe{name: brokerName(id), id: id})
+		}
+		if p := w.probes[i]; (p.link == nil || !strings.EqualFold(p.link.to.Servers, address)) && p.requests.done == nil && w.move(p, address) {
+			added = append(added, p)
+		}
+	}
+	return added
+}
+
+// move points a probe at an address. It takes over the bootstrap connection to that address, or else reports that it must connect.
+func (w *Watcher) move(p *probe, address string) (connect bool) {
+	if p.link != nil {
+		p.link.close()
+	}
+	i := slices.IndexFunc(w.probes, func(p *probe) bool { return p.name == "" && strings.EqualFold(p.link.to.Servers, address) })
+	if i < 0 {
+		p.link, p.requests = w.linkTo(address), poll[*reading]{}
+		return true
+	}
+	p.link, p.requests = w.probes[i].link, w.probes[i].requests
+	w.probes = slices.Delete(w.probes, i, i+1)
+	return false
+}
+
+// broker converts a probe's last readings.
+func (w *Watcher) broker(p *probe) *Broker {
+	r, err := p.requests.value, p.requests.err
+	switch {
+	case p.link == nil:
+	case err != nil:
+		err = p.link.explain(err)
+	case r == nil || r.node < 0 || w.to.Lab == "" && r.node != p.id:
+		r, err = nil, errors.New("another server responds at its advertised address")
+	}
+	b := new(Broker)
+	switch {
+	case p.process == nil && err != nil:
+		b.Err = err
+	case p.process == nil:
+		b = r.Broker()
+		b.Time, b.Warnings = p.requests.at, append(b.Warnings, r.evictions...)
+	case p.listings.err != nil:
+		b.Err = p.listings.err
+	default:
+		b = (&Reading{Limits: cmp.Or(r, new(reading)).Limits, Process: &p.listings.value.Result}).Broker()
+		b.Time = p.listings.at
+		w.noteLimits(b, p, r, err)
+	}
+	b.Name, b.ID = p.name, p.id
+	for _, row := range b.Connections {
+		if r != nil && r.own.Is(row) {
+			b.Own = append(b.Own, row)
+		}
+	}
+	return b
+}
+
+// noteLimits says where the limits of a Kafka process come from, or why they are unknown or old.
+func (w *Watcher) noteLimits(b *Broker, p *probe, r *reading, err error) {
+	switch {
+	case p.link == nil && w.to.Servers == "":
+		b.Sources = append(b.Sources, "Limits: unknown; add --bootstrap-server to read them.")
+	case p.link == nil:
+		b.Warnings = append(b.Warnings, "Its limits are unknown: it was not found among the brokers of --bootstrap-server.")
+	case err == nil:
+		b.Sources = append(b.Sources, "Limits: from its configs.")
+	case r == nil || r.Limits == nil:
+		b.Warnings = append(b.Warnings, "Its limits are unknown: "+err.Error())
+	default:
+		b.Warnings = append(b.Warnings, fmt.Sprintf("Its limits are from %s: %v", textfmt.Time(p.requests.at.UnixMilli()), err))
+	}
+}

@@ -1,0 +1,212 @@
+package webui
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/observe/view"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// Brokers is the [Source] of a function that samples brokers.
+type Brokers struct {
+	Read func(context.Context) *observe.Sample
+	// Trace is [observe.Watcher.Trace], or nil for a page that sends no requests.
+	Trace func(ctx context.Context, broker string, f admin.TimelineFilter) (*observe.Trace, error)
+}
+
+// Sample implements [Source].
+func (s Brokers) Sample(ctx context.Context) *observe.Sample { return s.Read(ctx) }
+
+// tableQuery is a query of the page, applied to a sample.
+type tableQuery struct {
+	*view.Query
+
+	sample  *observe.Sample
+	brokers []*observe.Broker // those selected whose connections are known
+	fields  observe.Fields    // the most that one of them has
+	of      map[*observe.Row]*observe.Broker
+	notes   []string
+}
+
+// Table implements [Source].
+func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) {
+	if !slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool { return b.Fields != observe.NotListed }) {
+		return nil, nil //nolint:nilnil // no table; each broker says why
+	}
+	query, err := view.ParseQuery(values)
+	q := &tableQuery{Query: query, sample: sample, of: map[*observe.Row]*observe.Broker{}}
+	if err = errors.Join(err, q.selectBrokers(values["node"])); err != nil {
+		return nil, err
+	}
+	var open []*observe.Row
+	for _, b := range q.brokers {
+		open = append(open, b.Connections...)
+	}
+	connectTimes := slices.ContainsFunc(open, func(r *observe.Row) bool { return r.ConnectedSince != 0 })
+	matches, err := kafkalist.Matcher(q.DescribeFilter)
+	if err = cmp.Or(err, q.RefuseUnknown(q.fields, connectTimes), q.RefuseCounters(open), q.refuseUnsampled()); err != nil {
+		return nil, err
+	}
+	open = slices.DeleteFunc(open, func(r *observe.Row) bool { return !matches(r) })
+	switch {
+	case q.GroupBy != "":
+		return q.groupTable(open, q.history(matches))
+	case q.Closed:
+		return q.connectionTable("closed connection", q.history(matches).Rows, view.ClosedKeys, view.ClosedPage)
+	}
+	for _, b := range q.brokers {
+		for _, r := range b.Connections {
+			q.of[r] = b
+		}
+	}
+	return q.connectionTable("connection", open, view.ProcessKeys, view.OpenPage(q.fields, connectTimes))
+}
+
+func (q *tableQuery) selectBrokers(lists []string) error {
+	nodes := strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' })
+	is := func(b *observe.Broker, node string) bool { return node == b.Node() || node == strconv.Itoa(int(b.ID)) }
+	for _, node := range nodes {
+		if !slices.ContainsFunc(q.sample.Brokers, func(b *observe.Broker) bool { return is(b, node) }) {
+			return fmt.Errorf("--node: the page has no broker %q", node)
+		}
+	}
+	for _, b := range q.sample.Brokers {
+		switch {
+		case len(nodes) > 0 && !slices.ContainsFunc(nodes, func(node string) bool { return is(b, node) }):
+			continue
+		case b.Fields == observe.NotListed:
+			q.notes = append(q.notes, "The connections of "+b.Name+" are unknown and not included.")
+			continue
+		case b.Err != nil:
+			q.notes = append(q.notes, fmt.Sprintf("%s is stale: this includes its connections as of %s.", b.Name, textfmt.Time(b.Time.UnixMilli())))
+		}
+		q.brokers, q.fields = append(q.brokers, b), max(q.fields, b.Fields)
+	}
+	if len(q.brokers) == 0 {
+		return errors.New(strings.Join(q.notes, " "))
+	}
+	return nil
+}
+
+func (q *tableQuery) refuseUnsampled() error {
+	if q.fields == observe.BrokerFields && q.SortsBy("rtt", "tcp-state") {
+		return fmt.Errorf("--sort %s: the page does not sample the kernel's details of each connection: use connections list --wide", strings.Join(q.Sort, ","))
+	}
+	if q.Listener == nil || q.Closed {
+		return nil
+	}
+	var names []string
+	for _, b := range q.brokers {
+		for i := range b.Listeners {
+			names = append(names, b.Listeners[i].Name)
+		}
+	}
+	return observe.CheckListener(*q.Listener, names)
+}
+
+// history returns the closed connections that match.
+func (q *tableQuery) history(matches func(*observe.Row) bool) *history.History {
+	var responses []*protocol.DescribeClosedConnectionsResponse
+	var of []*observe.Broker
+	for _, b := range q.brokers {
+		if b.Closed == nil {
+			q.notes = append(q.notes, b.Name+" keeps no history of closed and refused connections.")
+			continue
+		}
+		responses, of = append(responses, b.Closed), append(of, b)
+		if q.Closed && b.Closed.CompleteSince != 0 {
+			q.notes = append(q.notes, fmt.Sprintf("The history of %s is complete since %s.", b.Name, textfmt.Time(b.Closed.CompleteSince)))
+		}
+	}
+	h := history.Of(responses...)
+	h.Rows = slices.DeleteFunc(h.Rows, func(r *observe.Row) bool {
+		q.of[r] = of[slices.Index(responses, r.End.From)]
+		return !matches(r) || q.Reason != nil && !strings.EqualFold(*q.Reason, r.End.Reason)
+	})
+	return h
+}
+
+// sortedTable sorts rows as --sort does. Only the rows of the page that is shown are formatted.
+func sortedTable[T any](q *tableQuery, unit string, rows []*T, keys, shown view.Columns[T], links func(*T) Row) (*Table, error) {
+	order, err := keys.Order(q.Query)
+	if err != nil {
+		return nil, err
+	}
+	total := len(rows)
+	if rows = order(rows); len(rows) < total {
+		q.notes = append(q.notes, fmt.Sprintf("%d of %d are shown (limit).", len(rows), total))
+	}
+	t := &Table{Unit: unit, Total: len(rows), Omitted: total - len(rows), Notes: q.notes, Row: func(i int) Row {
+		row := links(rows[i])
+		for _, c := range shown {
+			row.Cells = append(row.Cells, c.OnPage(rows[i]))
+		}
+		return row
+	}}
+	for _, c := range shown {
+		t.Columns = append(t.Columns, Column{Title: c.Title, Sort: c.Name, Number: c.Number})
+	}
+	return t, nil
+}
+
+func (q *tableQuery) connectionTable(unit string, rows []*observe.Row, keys, names string) (*Table, error) {
+	shown := view.Connections().Pick(names)
+	if len(q.brokers) > 1 {
+		shown = slices.Insert(shown, 0, view.Column[observe.Row]{Name: "node", Title: "Node", Text: func(r *observe.Row) string { return q.of[r].Node() }})
+	}
+	return sortedTable(q, unit, rows, view.Connections().Pick(keys), shown, func(r *observe.Row) Row {
+		b := q.of[r]
+		return Row{Detail: detailQuery(b, r), Stale: b.Err != nil, Own: slices.Contains(b.Own, r)}
+	})
+}
+
+func (q *tableQuery) groupTable(open []*observe.Row, h *history.History) (*Table, error) {
+	grouping, err := q.Grouping(func() []target.Subnet { return q.sample.Subnets })
+	if err != nil {
+		return nil, err
+	}
+	partial := slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Closed == nil })
+	groups, keys, shown := grouping.Open(open, h, partial), view.GroupKeys, view.GroupTable
+	switch {
+	case q.Closed:
+		groups, keys, shown = grouping.Closed(h, partial), view.ClosedGroupTable, view.ClosedGroupTable
+	case !groups.Exactness.Known:
+		shown = view.GroupCounts
+	}
+	columns := view.Groups(q.Query)
+	return sortedTable(q, "group", groups.All, columns.Pick(keys), columns.Pick(shown), func(g *history.Group) Row { return q.groupRow(g.Name) })
+}
+
+// groupRow links a group to its connections, if a filter selects exactly those.
+func (q *tableQuery) groupRow(name string) Row {
+	row := Row{Stale: !slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Err == nil })}
+	if name == "" || protocol.Truncate(name+" ") != name+" " { // it may have been truncated
+		return row
+	}
+	switch q.GroupBy {
+	case history.ByPrincipal, history.ByListener, history.ByReason:
+		row.Filter = url.Values{q.GroupBy: {name}}
+	case history.ByAddress:
+		row.Filter = url.Values{"client-address": {name}}
+	case history.BySubnet:
+		prefix, _, _ := strings.Cut(name, " ")
+		if _, err := netip.ParsePrefix(prefix); err == nil && q.Address == nil {
+			row.Filter = url.Values{"client-address": {prefix}}
+		}
+	}
+	return row
+}
