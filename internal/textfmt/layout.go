@@ -57,30 +57,16 @@ func (l *Layout) Print(w io.Writer, rows [][]string) error {
 
 // widths returns the width of each column when the moved ones are left out, and whether the table then fits.
 func (l *Layout) widths(rows [][]string, moved []string) (widths []int, fits bool) {
-	const gap, least = 2, 8
-	widths = make([]int, len(rows[0]))
-	over := -gap - TableWidth
+	widths = columnWidths(rows)
 	var flexible []int
 	for k, name := range rows[0] {
 		if slices.Contains(moved, name) {
-			continue
-		}
-		for _, row := range rows {
-			widths[k] = max(widths[k], Width(row[k]))
-		}
-		over += gap + widths[k]
-		if slices.Contains(l.CutEnd, name) || slices.Contains(l.CutMiddle, name) {
+			widths[k] = -1
+		} else if slices.Contains(l.CutEnd, name) || slices.Contains(l.CutMiddle, name) {
 			flexible = append(flexible, k)
 		}
 	}
-	for ; over > 0 && len(flexible) > 0; over-- {
-		widest := slices.MaxFunc(flexible, func(a, b int) int { return cmp.Compare(widths[a], widths[b]) })
-		if widths[widest] <= cmp.Or(l.Least, least) {
-			break
-		}
-		widths[widest]--
-	}
-	return widths, over <= 0
+	return widths, fit(widths, flexible, cmp.Or(l.Least, leastWidth))
 }
 
 // cutMiddle shortens s to at most width columns, of which two thirds are its end.

@@ -18,11 +18,25 @@ const columnGap = 2
 
 // PrintTable prints rows as a table. If it is wider than [TableWidth], the flexible columns are truncated, the widest first.
 func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
-	const least = 8
 	widths := columnWidths(rows)
-	over := columnGap*(len(widths)-1) - TableWidth
+	fit(widths, flexible, leastWidth)
+	var text strings.Builder
+	writeRows(&text, rows, widths, false)
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
+// leastWidth is the width to which a column may be cut.
+const leastWidth = 8
+
+// fit narrows the flexible columns, the widest first, until the table fits or they have the least width. It reports whether the table
+// fits. A column with a width below zero is not shown.
+func fit(widths, flexible []int, least int) bool {
+	over := -columnGap - TableWidth
 	for _, n := range widths {
-		over += n
+		if n >= 0 {
+			over += columnGap + n
+		}
 	}
 	for ; over > 0 && len(flexible) > 0; over-- {
 		widest := slices.MaxFunc(flexible, func(a, b int) int { return cmp.Compare(widths[a], widths[b]) })
@@ -31,10 +45,7 @@ func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
 		}
 		widths[widest]--
 	}
-	var text strings.Builder
-	writeRows(&text, rows, widths, false)
-	_, err := io.WriteString(w, text.String())
-	return err
+	return over <= 0
 }
 
 // Columns appends rows to text as a table, and truncates nothing. flags is 0 or [AlignRight].

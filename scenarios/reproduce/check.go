@@ -116,7 +116,7 @@ func CheckCluster(ctx context.Context, c Cluster, file *topology.Lab, progress f
 // CheckCluster asks those cells of the file that are about the client's own principal and an address like this machine's. It
 // asks nothing that changes anything.
 func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, of int)) ([]Result, error) {
-	self, err := localAddress(ctx, c.Servers)
+	self, err := localAddress(ctx, c.Servers, c.Config.Options)
 	if err != nil {
 		return nil, err
 	}

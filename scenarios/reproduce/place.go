@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -132,11 +131,16 @@ func (p *clusterPlace) take(r *Row) (*seat, error) {
 }
 
 // localAddress returns the source address of a connection to the first reachable server.
-func localAddress(ctx context.Context, servers []string) (netip.Addr, error) {
-	d := net.Dialer{Timeout: 10 * time.Second}
+func localAddress(ctx context.Context, servers []string, options []kgo.Opt) (netip.Addr, error) {
+	cl, err := kgo.NewClient(options...) // for its dialer, which may connect from another network namespace
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer cl.Close()
+	dial, _ := cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
 	errs := []error{}
 	for _, server := range servers {
-		c, err := d.DialContext(ctx, "tcp", server)
+		c, err := dial(ctx, "tcp", server)
 		if err != nil {
 			errs = append(errs, err)
 			continue

@@ -136,3 +136,22 @@ func TestOnlyNetnsLocksThreads(t *testing.T) {
 		}
 	}
 }
+
+// Logic that two commands need belongs below internal.
+func TestCommandPackagesShareOnlyWhatIsMeantForIt(t *testing.T) {
+	const commands = "cmd/brokerlab/internal/"
+	for _, f := range tree(t) {
+		for _, dir := range f.imports() {
+			name, isCommand := strings.CutPrefix(dir, commands)
+			shared := slices.Contains([]string{"cli", "examples", "memory"}, name) || f.dir == commands+"acls" && name == "kafkatools"
+			if isCommand && !shared && strings.HasPrefix(f.dir, commands) && f.dir != commands+"command" {
+				t.Errorf("%s/%s imports %s", f.dir, f.name, dir)
+			}
+		}
+		for _, spec := range f.ast.Imports {
+			if strings.HasPrefix(importPath(spec), "github.com/spf13/") && !under(f.dir, "cmd") {
+				t.Errorf("%s/%s imports %s: only cmd knows flags", f.dir, f.name, importPath(spec))
+			}
+		}
+	}
+}

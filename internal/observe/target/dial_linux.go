@@ -1,10 +1,8 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -14,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -56,11 +55,9 @@ func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config
 	if err != nil || config == nil {
 		return conn, err
 	}
-	config = config.Clone()
-	config.ServerName = cmp.Or(config.ServerName, node.Name) // the lab's certificates have no other advertised name
-	secure := tls.Client(conn, config)
-	if err := secure.HandshakeContext(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("TLS handshake with %s: %w", node.Name, err), conn.Close())
+	secure, err := tlsparams.Handshake(ctx, conn, config, node.Name) // the lab's certificates have no other advertised name
+	if err != nil {
+		return nil, err
 	}
 	return secure, nil
 }

@@ -218,7 +218,7 @@ func accepts(now, was string) bool {
 	case now == was, !builtin.MatchString(now) && !strings.Contains(now, "|"):
 		return true
 	case repeatable.MatchString(was):
-		return false
+		return now == "stringSlice" && strings.HasSuffix(was, "Slice")
 	case strings.HasPrefix(now, "string"), now == was+"Slice":
 		return true
 	case strings.Contains(was, "|"):

@@ -212,8 +212,8 @@ func TestApacheKafkaIsListedByItsProcessAndInAMixedLab(t *testing.T) {
 	expectConnections(t, inLab, 0, "NODE CONNECTION-ID", "test-bob-client", "brokerlab/", "from the agent for Kafka")
 	expectConnections(t, inLab+" --group-by principal --listener LAB_CONTROLLERS", 0, "User:CN=kafka1")
 	expectConnections(t, inLab+" --node kafka1", 0, "test-bob-client", "!brokerlab/")
-	expectConnections(t, inLab+" --node 1", 0, "!test-bob-client", "brokerlab/", "!is not shown")
-	expectConnections(t, inLab+" --closed", 0, "kafka1 runs Apache Kafka and is not shown")
+	expectConnections(t, inLab+" --node 1", 0, "!test-bob-client", "brokerlab/", "!is left out")
+	expectConnections(t, inLab+" --closed", 0, "kafka1 runs Apache Kafka and is left out")
 	expectConnections(t, inLab+" --closed --node 2", 2, "keeps no history")
 	expectConnections(t, "watch --count 2 --interval 10ms --software test-bob-client --lab "+k.Name(), 0, "connections=2 opened=≥0 closed=≥0")
 

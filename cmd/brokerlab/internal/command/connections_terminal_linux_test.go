@@ -136,7 +136,7 @@ func TestWatchScreensOfALargeClusterKeepTheirHeadingAndNameMissingBrokers(t *tes
 func TestWatchingLimitsLeavesOutThoseThatAreNotSet(t *testing.T) {
 	t.Parallel()
 	c := admintest.Start(t, answering(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(1) }))
-	lines := watchOnScreen(t, "limits watch --bootstrap-server "+c.Addr(0), "127.0.0.5 1.5s", "SSL 2 2/2 listener 4 ≤7 FULL", "INSIDE 11 11/10 listener - -")
+	lines := watchOnScreen(t, "limits watch --bootstrap-server "+c.Addr(0), "127.0.0.5 1.5s", "SSL 2 2/2 listener 10 ≤7 FULL", "INSIDE 11 11/10 listener - -")
 	if strings.Contains(strings.Join(lines, "\n"), "max.connection.creation.rate") {
 		t.Error("the screen shows a limit that is not set")
 	}

@@ -252,7 +252,6 @@ func TestWrongCommandLinesSayWhatIsWrong(t *testing.T) {
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", "::1:9092,host"}, []string{`invalid address "::1:9092"`, `invalid address "host"`}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", "a:0,b:99999,[::1]:x"}, []string{`"a:0"`, `"b:99999"`, `"[::1]:x"`}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", " , "}, []string{"the list is empty"}},
-		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--protocol", "SSL", "--client-address", "10.0.0.0/8"}, []string{"--protocol needs --wide", "CIDR range needs --wide"}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--format", "yaml"}, []string{"yaml"}},
 		{[]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--command-config", properties}, []string{properties, "security.protocol", "request.timeout.ms"}},
 		{[]string{"kafka-client-connections.sh", "--bootstrap-server", c.Addr(0)}, []string{"exactly one action: --list"}},

@@ -298,7 +298,7 @@ func checkLiveChange(p livePage, clients string) {
 	p.counts("broker 1", "CLIENTS", `62 60 \S+ 0 1`)
 	hold(p.t, clients, 5)
 	p.shows("#alerts .full", "CLIENTS on broker 1 is full")
-	p.shows("#alerts .full", "max.connections=62 of the listener")
+	p.shows("#alerts .full", "listener.name.clients.max.connections=62")
 	p.counts("broker 1", "CLIENTS", `62 62 (-|≥?65) 3`) // the kernel's count needs privileges
 	p.Wait(`document.activeElement.value == "User:al" && scrollY >= 300`)
 	p.do(`getSelection().selectAllChildren(document.querySelector(".rows tbody tr")); window.selected = getSelection().toString()`)
