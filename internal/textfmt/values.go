@@ -129,3 +129,12 @@ func ShortAddress(address string) string {
 	}
 	return address
 }
+
+// Joined formats values as one list.
+func Joined[T fmt.Stringer](all []T) string {
+	texts := make([]string, len(all))
+	for i := range all {
+		texts[i] = all[i].String()
+	}
+	return strings.Join(texts, " ")
+}

@@ -19,7 +19,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
@@ -178,7 +177,7 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 		if !slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
 			continue
 		}
-		outside = append(outside, fmt.Sprintf("%s (%s)", name, lab.Joined(addrs)))
+		outside = append(outside, fmt.Sprintf("%s (%s)", name, textfmt.Joined(addrs)))
 	}
 	if len(outside) == 0 || yes {
 		return nil

@@ -117,7 +117,7 @@ func printNodes(b *strings.Builder, st *netlab.Status) {
 		if n.PID != 0 {
 			pid = strconv.Itoa(n.PID)
 		}
-		rows = append(rows, []string{n.Name, strings.TrimSpace(n.Kind + " " + n.Version), state, pid, Joined(n.Addresses), strings.TrimPrefix(n.Log, st.Folder+"/")})
+		rows = append(rows, []string{n.Name, strings.TrimSpace(n.Kind + " " + n.Version), state, pid, textfmt.Joined(n.Addresses), strings.TrimPrefix(n.Log, st.Folder+"/")})
 	}
 	section(b, rows)
 }
@@ -195,7 +195,7 @@ func printSubnets(b *strings.Builder, st *netlab.Status, wide bool) {
 		rows[0] = append(rows[0], "LINK")
 	}
 	for i := range shown {
-		row := []string{shown[i].Name, Joined(shown[i].Prefixes), cmp.Or(links[shown[i].Name], "-")}
+		row := []string{shown[i].Name, textfmt.Joined(shown[i].Prefixes), cmp.Or(links[shown[i].Name], "-")}
 		rows = append(rows, row[:len(rows[0])])
 	}
 	section(b, rows)
@@ -210,13 +210,4 @@ func section(b *strings.Builder, rows [][]string) {
 		b.WriteString("\n")
 		textfmt.Columns(b, rows, 0)
 	}
-}
-
-// Joined formats values as one list.
-func Joined[T fmt.Stringer](all []T) string {
-	texts := make([]string, len(all))
-	for i := range all {
-		texts[i] = all[i].String()
-	}
-	return strings.Join(texts, " ")
 }
