@@ -33,7 +33,7 @@ func BrokerErrors(env Env, err error) error {
 			return failed
 		}
 	}
-	return &ExitError{Code: 1, Reported: err}
+	return &ExitError{Code: StatusFailed, Reported: err}
 }
 
 // JSONError is a broker that did not answer, and why.

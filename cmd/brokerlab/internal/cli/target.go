@@ -110,7 +110,7 @@ func (o *BootstrapOptions) resolve(c *cobra.Command) error {
 	o.Progress = Showing(c.ErrOrStderr())
 	err := o.Resolve(c.Context())
 	if err != nil && !o.Observes {
-		return &ExitError{Code: 2, Err: err}
+		return NotRun(err)
 	}
 	for _, text := range o.Notes {
 		Noting(c.ErrOrStderr())(text)

@@ -82,7 +82,7 @@ func (w *Watching) Run(ctx context.Context, ask func(context.Context) (answered 
 		return show(err)
 	})
 	if err == nil && (silent || len(w.missing) > 0) {
-		return &ExitError{Code: 1}
+		return Failed(nil)
 	}
 	return err
 }

@@ -58,7 +58,7 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
 		code, err = exit.Code, exit.Err
 	} else if _, ok := errors.AsType[target.UsageError](err); ok {
-		code = 2
+		code = cli.StatusNotRun
 	}
 	if err != nil {
 		fmt.Fprintf(env.Stderr, "brokerlab: %s\n", textfmt.ShownLines(err.Error()))

@@ -205,7 +205,7 @@ func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, asked err
 		err = printDifferences(env, differ)
 	}
 	if err == nil && asked == nil && len(differ) > 0 {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return err
 }

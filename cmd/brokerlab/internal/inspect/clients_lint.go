@@ -88,7 +88,7 @@ func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, asked err
 		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(all), textfmt.Plural(len(rows), "client"))
 	}
 	if err == nil && asked == nil && len(all) > 0 {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return err
 }

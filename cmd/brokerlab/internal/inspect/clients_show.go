@@ -42,7 +42,7 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
 					return err
 				}
 				if len(rows) == 0 && asked == nil {
-					return &cli.ExitError{Code: 1, Err: errors.New("no matching client has pushed a configuration (see brokerlab clients list)")}
+					return cli.Failed(errors.New("no matching client has pushed a configuration (see brokerlab clients list)"))
 				}
 				return nil
 			})

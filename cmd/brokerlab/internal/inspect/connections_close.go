@@ -101,7 +101,7 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 		return failed
 	}
 	if len(result.NotFound) > 0 || result.Pending > 0 {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 		return cli.Printed(env, err, func() error { return o.printTimelines(env, answers, err) })
 	})
 	if err == nil && !found {
-		return &cli.ExitError{Code: 1}
+		return cli.Failed(nil)
 	}
 	return err
 }

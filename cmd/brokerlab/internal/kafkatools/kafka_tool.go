@@ -22,7 +22,7 @@ func addKafkaBootstrap(c *cobra.Command, o *cli.BootstrapOptions, env cli.Env) {
 // toolError says text on standard error, without a word around it, as Kafka's tools do, and ends with status 1.
 func toolError(env cli.Env, text string) error {
 	_, err := fmt.Fprintln(cli.Escaping(env.Stderr), text)
-	return &cli.ExitError{Code: 1, Err: err}
+	return cli.Failed(err)
 }
 
 // joptText is how joptsimple says what is wrong with a flag.

@@ -205,7 +205,7 @@ func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
 	}
 	observer, err := kernelsource.Observe(target, kernelsource.Options{WholeHierarchy: repeated})
 	if err != nil {
-		return nil, &cli.ExitError{Code: 2, Err: err}
+		return nil, cli.NotRun(err)
 	}
 	ask := func(ctx context.Context) ([]KernelCounts, error) {
 		seen, err := observer.Report(ctx)

@@ -81,7 +81,7 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	}
 	results, err := o.compare(ctx, env)
 	if err != nil && len(results) == 0 {
-		return &cli.ExitError{Code: 2, Err: err}
+		return cli.NotRun(err)
 	}
 	asked := err
 	if o.format == cli.FormatJSON {
@@ -98,10 +98,10 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	}
 	unheard := cli.BrokerErrors(env, asked)
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return r.Mode == broker.KernelModeOff }) {
-		return &cli.ExitError{Code: 2, Err: errors.New("a broker's sockets are not counted: set kernel.accounting=auto there, or use --pid")}
+		return cli.NotRun(errors.New("a broker's sockets are not counted: set kernel.accounting=auto there, or use --pid"))
 	}
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return !r.Explained }) {
-		return &cli.ExitError{Code: 1, Err: errors.New("there are unexplained differences")}
+		return cli.Failed(errors.New("there are unexplained differences"))
 	}
 	return unheard
 }
