@@ -9,13 +9,16 @@ import (
 
 // checkText returns an error, with the number of its line, if decoded text shows that the file has another encoding or is damaged.
 func checkText(text []byte, wasUTF16 bool) (line int, err error) {
-	switch line, fault := texttable.Check(text, wasUTF16); fault {
-	case texttable.NotUTF16:
-		return line, errors.New("the line is not valid UTF-16: the file is damaged or incomplete")
-	case texttable.NotUTF8:
-		return line, errors.New("the line is not UTF-8: save the file as UTF-8 text")
-	case texttable.HasNUL:
-		return line, errors.New("the line has a zero byte, as in UTF-32 or in UTF-16 without a byte order mark: save the file as UTF-8 text")
+	for one := range bytes.Lines(text) {
+		line++
+		switch _, fault := texttable.Check(one, wasUTF16); {
+		case fault == texttable.NotUTF16:
+			return line, errors.New("the line is not valid UTF-16: the file is damaged or incomplete")
+		case fault == texttable.NotUTF8:
+			return line, errors.New("the line is not UTF-8: save the file as UTF-8 text")
+		case bytes.IndexByte(one[:min(len(one), 2)], 0) >= 0: // a later one, as in a comment, says nothing about the encoding
+			return line, errors.New("the line has a zero byte, as in UTF-32 or in UTF-16 without a byte order mark: save the file as UTF-8 text")
+		}
 	}
 	return 0, nil
 }
