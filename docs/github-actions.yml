@@ -23,7 +23,7 @@ jobs:
         run: sudo bin/brokerlab doctor || [ $? = 3 ]
       - name: Run a quarter of the specs
         # Exit status 3: no spec failed, but some need a feature that this kernel lacks. Remove "|| ..." to fail on it.
-        run: sudo bin/brokerlab run --shard ${{ matrix.part }}/4 --scale 0.5 --report-dir report || [ $? = 3 ]
+        run: sudo bin/brokerlab run --shard ${{ matrix.part }}/4 --scale 0.5 --report report || [ $? = 3 ]
       - name: Upload the report and the evidence of failed specs
         if: always()
         uses: actions/upload-artifact@v4

@@ -7,9 +7,6 @@ import (
 	"strings"
 )
 
-// newestPatch has the newest patch of each minor release that has any.
-var newestPatch = map[string]string{"3.7": "2", "3.8": "1", "3.9": "2", "4.0": "2", "4.1": "2", "4.2": "2", "4.3": "2"}
-
 // ParseVersion returns the release that text names, with all three numbers. A minor release such as 3.9 means its newest patch
 // in [Dir] or, if there is none, the newest patch that brokerlab knows.
 func ParseVersion(text string) (string, error) {
@@ -27,6 +24,7 @@ func parseIn(dir, text string) (string, error) {
 			return h.Version, nil
 		}
 	}
+	newestPatch := map[string]string{"3.7": "2", "3.8": "1", "3.9": "2", "4.0": "2", "4.1": "2", "4.2": "2", "4.3": "2"}
 	version := text + "." + cmp.Or(newestPatch[text], "0")
 	return version, CheckVersion(version)
 }

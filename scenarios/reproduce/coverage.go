@@ -39,24 +39,20 @@ type Gap struct {
 	File   string  `json:"file,omitempty"` // that has the ACL
 	Line   int     `json:"line,omitempty"`
 
-	binding acl.Binding
+	text string // of [aclsource.Text]
 }
 
 // Text is the ACL for people: with its place, as brokerlab acls lint prints it.
-func (g Gap) Text() string {
-	e := aclsource.Entry{File: g.File}
-	e.Binding, e.Line = g.binding, g.Line
-	return e.Text()
-}
+func (g Gap) Text() string { return aclsource.Placed(g.File, g.Line, g.text) }
 
 // locate gives each gap the place of the first entry with its ACL.
 func locate(gaps []Gap, entries []aclsource.Entry) {
-	first := make(map[acl.Binding]*aclsource.Entry, len(entries))
+	first := make(map[string]*aclsource.Entry, len(entries))
 	for i := range slices.Backward(entries) {
-		first[entries[i].Binding] = &entries[i]
+		first[aclsource.Text(entries[i].Binding)] = &entries[i]
 	}
 	for i := range gaps {
-		if e := first[gaps[i].binding]; e != nil {
+		if e := first[gaps[i].text]; e != nil {
 			gaps[i].File, gaps[i].Line = e.File, e.Line
 		}
 	}
@@ -78,7 +74,7 @@ func unobservable(reason string) *Gap { return &Gap{Kind: Unobservable, Reason: 
 
 // of applies a reason to one ACL.
 func (g Gap) of(number int, b acl.Binding) Gap {
-	g.Number, g.ACL, g.binding = number, short(b), b
+	g.Number, g.ACL, g.text = number, short(b), aclsource.Text(b)
 	return g
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
@@ -81,9 +82,11 @@ func policyOf(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Bindin
 
 // entries returns the ACLs of a lab file's list, with the positions that are known, and then those of a file.
 func entries(listed []topology.ACL, positions []topology.Position, path string) ([]aclsource.Entry, error) {
-	all, errs := make([]aclsource.Entry, len(listed)), make([]error, len(listed))
+	var all []aclsource.Entry
+	var errs []error
 	for i := range listed {
-		all[i].Binding, errs[i] = binding(&listed[i])
+		b, err := binding(&listed[i])
+		all, errs = append(all, aclsource.Entry{Entry: aclfile.Entry{Binding: b}}), append(errs, err)
 		if i < len(positions) {
 			all[i].File, all[i].Line = positions[i].File, positions[i].Line
 		}

@@ -21,10 +21,13 @@ func PatternText(p acl.Pattern) string {
 	return text
 }
 
-// Text is the ACL after its place, file:line, if it has one.
-func (e *Entry) Text() string {
-	if e.Line == 0 {
-		return Text(e.Binding)
+// Text is the ACL after its place.
+func (e *Entry) Text() string { return Placed(e.File, e.Line, Text(e.Binding)) }
+
+// Placed puts file:line before the [Text] of an ACL, unless line is 0.
+func Placed(file string, line int, text string) string {
+	if line == 0 {
+		return text
 	}
-	return fmt.Sprintf("%s:%d: %s", textfmt.Shown(e.File), e.Line, Text(e.Binding))
+	return fmt.Sprintf("%s:%d: %s", textfmt.Shown(file), line, text)
 }

@@ -207,10 +207,12 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if len(promises) == 0 {
 		return fmt.Errorf("no spec matches the label filter %q", o.filter)
 	}
-	if err = o.check(ctx, options.Target); err != nil {
+	err = o.check(ctx, options.Target)
+	if err != nil {
 		return err
 	}
-	if err = o.ui.start(ctx, env); err != nil {
+	err = o.ui.start(ctx, env)
+	if err != nil {
 		return err
 	}
 	release, err := prepare(ctx, env)
