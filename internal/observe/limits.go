@@ -111,46 +111,39 @@ func (b *Broker) markFull(waits map[string]bool) {
 // findHeld corrects counts of accepted sockets. An acceptor holds one socket while it waits for a slot, so a count that exceeds its
 // limit by no more than the number of acceptors includes such sockets. They move to Waiting, on their listener if that is known.
 func (b *Broker) findHeld() {
-	held := map[*Listener]bool{}
-	hold := func(l *Listener, counts func(total *Listener) bool) {
-		for i := range b.Totals {
-			if total := &b.Totals[i]; counts(total) {
-				total.Broker.N, total.Waiting.N = total.Broker.N-1, total.Waiting.N+1
-			}
-		}
-		if l != nil {
-			held[l], l.Broker.N, l.Waiting.N = true, l.Broker.N-1, l.Waiting.N+1
-		}
-	}
-	holdOn := func(l *Listener) { hold(l, func(total *Listener) bool { return l.countsFor(total.Limit.Name) }) }
+	var free []*Listener // whose acceptor is not known to hold a socket
 	for i := range b.Listeners {
 		if l := &b.Listeners[i]; l.reached() && l.room() == -1 {
-			holdOn(l)
+			b.hold(l, nil)
+		} else if l.Broker.N > 0 {
+			free = append(free, l)
 		}
 	}
 	for k := range slices.Backward(b.Totals) { // the narrower limit first
 		total := &b.Totals[k]
-		var acceptors, queued []*Listener
-		for i := range b.Listeners {
-			if l := &b.Listeners[i]; l.Shares(total) && !held[l] && l.Broker.N > 0 {
-				if acceptors = append(acceptors, l); l.Waiting.N > 0 {
-					queued = append(queued, l)
-				}
-			}
-		}
-		over := int(-total.room())
-		switch {
-		case !total.reached() || over > len(acceptors): // a limit that was lowered closes no connection
+		acceptors, over := slices.DeleteFunc(slices.Clone(free), func(l *Listener) bool { return !l.Shares(total) }), int(-total.room())
+		if !total.reached() || over > len(acceptors) { // a limit that was lowered closes no connection
 			continue
-		case over == len(acceptors):
-			queued = acceptors
 		}
-		for i := range over {
-			if len(queued) == over {
-				holdOn(queued[i])
-			} else {
-				hold(nil, func(wider *Listener) bool { return wider == total || wider.Limit.Name != TLSLimit })
-			}
+		if over < len(acceptors) { // one with a queue behind it certainly holds a socket
+			acceptors = slices.DeleteFunc(acceptors, func(l *Listener) bool { return l.Waiting.N == 0 })
+		}
+		if len(acceptors) != over { // only the totals can be corrected
+			acceptors = slices.Repeat([]*Listener{{}}, over)
+		}
+		for _, l := range acceptors {
+			b.hold(l, total)
+		}
+		free = slices.DeleteFunc(free, func(l *Listener) bool { return slices.Contains(acceptors, l) })
+	}
+}
+
+// hold counts one of a listener's sockets as waiting, also in the totals that it counts for and in the one that it waits for.
+func (b *Broker) hold(l, waitsFor *Listener) {
+	l.Broker.N, l.Waiting.N = l.Broker.N-1, l.Waiting.N+1
+	for i := range b.Totals {
+		if total := &b.Totals[i]; total == waitsFor || l.countsFor(total.Limit.Name) {
+			total.Broker.N, total.Waiting.N = total.Broker.N-1, total.Waiting.N+1
 		}
 	}
 }

@@ -51,7 +51,8 @@ func (r *Reading) Broker() *Broker {
 			row := r.listener(b, l, &rest)
 			b.Listeners, waits[row.Name] = append(b.Listeners, row), l.Next.Outcome == protocol.NextWaitsForSlot
 		}
-		if r.addTotals(b); r.countsSockets() {
+		r.addTotals(b)
+		if r.countsSockets() {
 			b.findHeld()
 		}
 		b.markFull(waits)

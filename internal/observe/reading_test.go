@@ -41,14 +41,14 @@ func TestAListenerIsFullAtEveryLimitThatBlocksIt(t *testing.T) {
 		"max.connections=4 listener.name.ssl.max.connections=3": "SSL:listener.name.ssl.max.connections=3 ",
 		"max.connections=3 max.ssl.connections=3":               "PLAIN" + all3 + "SSL" + all3 + "SSL2" + all3,
 	} {
-		got := ""
+		var got strings.Builder
 		for _, l := range accepted(configs, [4]int{2: 4}, [4]int{}).Listeners {
 			if l.Full != "" {
-				got += l.Name + ":" + l.Full + " "
+				got.WriteString(l.Name + ":" + l.Full + " ")
 			}
 		}
-		if got != want {
-			t.Errorf("with %s, the full listeners are %q, want %q", configs, got, want)
+		if got.String() != want {
+			t.Errorf("with %s, the full listeners are %q, want %q", configs, got.String(), want)
 		}
 	}
 }

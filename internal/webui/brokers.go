@@ -49,7 +49,8 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 	}
 	query, err := view.ParseQuery(values)
 	q := &tableQuery{Query: query, sample: sample, of: map[*observe.Row]*observe.Broker{}}
-	if err = errors.Join(err, q.selectBrokers(values["node"])); err != nil {
+	err = errors.Join(err, q.selectBrokers(values["node"]))
+	if err != nil {
 		return nil, err
 	}
 	var open []*observe.Row
@@ -58,7 +59,8 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 	}
 	connectTimes := slices.ContainsFunc(open, func(r *observe.Row) bool { return r.ConnectedSince != 0 })
 	matches, err := kafkalist.Matcher(q.DescribeFilter)
-	if err = cmp.Or(err, q.RefuseUnknown(q.fields, connectTimes), q.RefuseCounters(open), q.refuseUnsampled()); err != nil {
+	err = cmp.Or(err, q.RefuseUnknown(q.fields, connectTimes), q.RefuseCounters(open), q.refuseUnsampled())
+	if err != nil {
 		return nil, err
 	}
 	open = slices.DeleteFunc(open, func(r *observe.Row) bool { return !matches(r) })

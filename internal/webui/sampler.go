@@ -110,7 +110,7 @@ func momentOf(sample *observe.Sample) moment {
 		rows := b.Rows()
 		for i := range rows {
 			key := chartKey{b.Name, rows[i].Name}
-			m.listeners[key], m.tlsLimits[key] = rows[i], observe.Limit{observe.TLSLimit, protocol.NoLimit}
+			m.listeners[key], m.tlsLimits[key] = rows[i], observe.Limit{Name: observe.TLSLimit, Value: protocol.NoLimit}
 			for k := range b.Totals {
 				if total := &b.Totals[k]; total.Limit.Name == observe.TLSLimit && rows[i].Shares(total) {
 					m.tlsLimits[key] = total.Limit

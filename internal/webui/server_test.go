@@ -108,7 +108,7 @@ func sampleEach(t *testing.T, brokers ...*observe.Broker) *state {
 }
 
 func using(open, limit int64) *observe.Broker {
-	return &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Broker: observe.Exactly(open), Limit: observe.Limit{"max.connections", limit}}}}
+	return &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Broker: observe.Exactly(open), Limit: observe.Limit{Name: "max.connections", Value: limit}}}}
 }
 
 // values returns a line's values, with -1 for a gap.
@@ -163,7 +163,7 @@ func TestChartsAreLeftOutForABrokerWithoutConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	limitsOnly := &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Limit: observe.Limit{"max.connections", 10}}}}
+	limitsOnly := &observe.Broker{Name: "b", Listeners: []observe.Listener{{Name: "L", Limit: observe.Limit{Name: "max.connections", Value: 10}}}}
 	for b, want := range map[*observe.Broker]bool{using(1, 10): true, using(0, 10): false, limitsOnly: false} {
 		page, err := newPage(Target{Source: &scripted{}}, sampleEach(t, b, b), DefaultInterval, nil).overview(s.templates)
 		if got := strings.Contains(string(page), "Connections over time"); err != nil || got != want {
@@ -173,9 +173,9 @@ func TestChartsAreLeftOutForABrokerWithoutConnections(t *testing.T) {
 }
 
 func TestAListenerShowsTheLimitWithTheLeastRoom(t *testing.T) {
-	own := observe.Limit{"max.connections", 600}
+	own := observe.Limit{Name: "max.connections", Value: 600}
 	got := sampleEach(t, &observe.Broker{
-		Name: "b", Totals: []observe.Listener{{Name: "TLS listeners", Limit: observe.Limit{observe.TLSLimit, 400}, Broker: observe.Exactly(400)}},
+		Name: "b", Totals: []observe.Listener{{Name: "TLS listeners", Limit: observe.Limit{Name: observe.TLSLimit, Value: 400}, Broker: observe.Exactly(400)}},
 		Listeners: []observe.Listener{
 			{Name: "SSL", Protocol: "SSL", Limit: own, Broker: observe.Exactly(394)},
 			{Name: "INSIDE", Protocol: "SSL", Limit: own, Broker: observe.Exactly(6), Exempt: true},

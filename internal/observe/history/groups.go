@@ -43,7 +43,8 @@ func (all *Groups) of(r *Row) *Group {
 }
 
 func (g *Group) addEnded(r *Row) {
-	if g.Reasons[r.End.Reason]++; g.Last == nil || r.End.Ago() < g.Last.End.Ago() {
+	g.Reasons[r.End.Reason]++
+	if g.Last == nil || r.End.Ago() < g.Last.End.Ago() {
 		g.Last = r
 	}
 	if r.Refused() {
@@ -80,7 +81,8 @@ func (g *Grouping) Open(open []*Row, h *History, partial bool) *Groups {
 			continue
 		}
 		group := all.of(r)
-		if group.addEnded(r); !r.Refused() && r.End.Recent(r.ConnectedSince) {
+		group.addEnded(r)
+		if !r.Refused() && r.End.Recent(r.ConnectedSince) {
 			group.Opened.N++
 		}
 	}

@@ -76,7 +76,7 @@ func (s *Selection) EachNode(context.Context) (all []Node, _ error) {
 	for _, n := range nodes {
 		node := Node{Name: n.Name, ID: NodeID(n)}
 		if n.Kind == topology.Kafka {
-			node.Process = s.addProcess(opened, n, true)
+			node.Process = s.addProcess(opened, n, true) //nolint:contextcheck // the dial to the lab's owner has its own timeout
 		}
 		all = append(all, node)
 	}
@@ -93,7 +93,7 @@ func (s *Selection) resolveLab(ctx context.Context) error {
 		return err
 	}
 	for _, n := range listed {
-		s.addProcess(opened, n, s.Kafka == KafkaProcesses)
+		s.addProcess(opened, n, s.Kafka == KafkaProcesses) //nolint:contextcheck // the dial to the lab's owner has its own timeout
 	}
 	if len(queried) == 0 {
 		return nil

@@ -65,7 +65,8 @@ func ParseQuery(values url.Values) (q *Query, err error) {
 			}
 		}
 	}
-	return q, q.Validate()
+	err = q.Validate()
+	return q, err
 }
 
 // Validate refuses filters that no connection can match by their form.

@@ -65,7 +65,8 @@ func OfferLab(c *cobra.Command) {
 	o := servers.Value.(serversFlag).o //nolint:forcetypeassert // every command uses AddServers
 	flags.StringVar(&o.Lab, "lab", "", "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root")
 	required, ownNodes := servers.Annotations[cobra.BashCompOneRequiredFlag] != nil, flags.Lookup("node") != nil
-	if delete(servers.Annotations, cobra.BashCompOneRequiredFlag); !ownNodes {
+	delete(servers.Annotations, cobra.BashCompOneRequiredFlag)
+	if !ownNodes {
 		flags.StringSliceVar(&o.Nodes, "node", nil, "with --lab, a `node` of the cluster to use, if the lab has several")
 	}
 	for _, user := range users {

@@ -56,7 +56,7 @@ func fill(v reflect.Value, name string, i int, values map[string][]any) {
 		}
 	case v.Kind() == reflect.Bool:
 		v.SetBool(i == 1)
-	case fixed != nil && (v.Kind() == reflect.String) == (reflect.TypeOf(fixed[0]).Kind() == reflect.String):
+	case len(fixed) > 0 && (v.Kind() == reflect.String) == (reflect.TypeOf(fixed[0]).Kind() == reflect.String):
 		v.Set(reflect.ValueOf(fixed[i%len(fixed)]).Convert(v.Type()))
 	case v.Kind() == reflect.String:
 		v.SetString(fmt.Sprint(name, i))

@@ -16,7 +16,8 @@ func TestEveryCommandWithBootstrapServerAlsoTakesALab(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		if c.Flag("bootstrap-server") != nil {
-			if found++; c.Flag("lab") == nil || c.Flag("lab").Hidden {
+			found++
+			if c.Flag("lab") == nil || c.Flag("lab").Hidden {
 				t.Errorf("%s has --bootstrap-server, but no --lab", c.CommandPath())
 			}
 		}
@@ -24,7 +25,8 @@ func TestEveryCommandWithBootstrapServerAlsoTakesALab(t *testing.T) {
 			walk(sub)
 		}
 	}
-	if walk(newRoot(cli.Env{}, "brokerlab")); found < 30 {
+	walk(newRoot(cli.Env{}, "brokerlab"))
+	if found < 30 {
 		t.Errorf("%d commands have --bootstrap-server, want the whole tree", found)
 	}
 }

@@ -45,7 +45,7 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 	if _, script := scripts()[name]; !script && len(env.Args) > 0 {
 		env.Args = env.Args[1:]
 	}
-	root := newRoot(env, name)
+	root := newRoot(env, name) //nolint:contextcheck // commands get ctx when they run
 	root.SetArgs(args[1:])
 	err := root.ExecuteContext(ctx)
 	if err == nil {

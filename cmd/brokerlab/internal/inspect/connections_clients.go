@@ -63,7 +63,8 @@ Errors of single brokers go to standard error, and the results of the others are
 }
 
 func (o *connectionsOptions) runClients(ctx context.Context, env cli.Env) (err error) {
-	if err = o.validate(); err != nil {
+	err = o.validate()
+	if err != nil {
 		return err
 	}
 	var grouping *history.Grouping

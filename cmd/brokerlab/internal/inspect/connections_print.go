@@ -47,7 +47,7 @@ func (o *connectionsOptions) printList(env cli.Env, l *listed, source *observe.S
 	case asJSON:
 		return cli.PrintJSON(env.Stdout, documentOf(l, jsonOf))
 	case len(l.rows) == 0 && l.failed != nil:
-		return nil // the errors say all that there is
+		return nil //nolint:nilerr // the errors say all that there is
 	case o.wide:
 		w := bufio.NewWriter(env.Stdout)
 		for _, r := range l.rows {

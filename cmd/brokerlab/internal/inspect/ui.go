@@ -124,7 +124,8 @@ func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 		page.Source = webui.Brokers{Read: watcher.Sample, Trace: watcher.Trace}
 		stop := cli.Showing(env.Stderr)("waiting for the first sample")
 		err = watcher.Check(ctx)
-		if stop(); err != nil {
+		stop()
+		if err != nil {
 			return err
 		}
 	}

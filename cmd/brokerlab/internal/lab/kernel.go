@@ -199,11 +199,11 @@ func (o *kernelOptions) target() (t kernelsource.Target, err error) {
 }
 
 func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
-	target, err := o.target()
+	listeners, err := o.target()
 	if err != nil {
 		return nil, err
 	}
-	observer, err := kernelsource.Observe(target, kernelsource.Options{WholeHierarchy: repeated})
+	observer, err := kernelsource.Observe(listeners, kernelsource.Options{WholeHierarchy: repeated})
 	if err != nil {
 		return nil, cli.NotRun(err)
 	}
