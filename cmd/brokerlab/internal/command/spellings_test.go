@@ -1,6 +1,8 @@
 package command
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -124,5 +126,19 @@ func TestRootHelpGroupsEveryCommandWithTheJobsFirst(t *testing.T) {
 	}
 	if want := []string{"run", "bench", "fleet", "acls", "check"}; !slices.Equal(names, want) {
 		t.Errorf("the first commands = %v, want %v, in\n%s", names, want, help)
+	}
+}
+
+func TestExitStatusesHaveNames(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("../*/*.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("source files = %v, %v", files, err)
+	}
+	bare := regexp.MustCompile(`ExitError\{(Code: )?\d|DefaultStatus\(\d|os\.Exit\(\d`)
+	for _, file := range files {
+		if text, err := os.ReadFile(file); err != nil || bare.Match(text) && !strings.HasSuffix(file, "_test.go") {
+			t.Errorf("%s has %q, %v: use the statuses of package cli", file, bare.Find(text), err)
+		}
 	}
 }
