@@ -206,6 +206,9 @@ func (o *benchTarget) fromLab(t *load, opened *netlab.Lab, status *netlab.Status
 			t.dial = connbench.Dial(subnet.Dialer(subnet.In(v6).Addr(1)))
 		}
 	}
+	if len(names) == 0 {
+		return cli.Usage(fmt.Sprintf("lab %s has no subnet to connect from: add one to its file", status.Name))
+	}
 	if t.dial == nil {
 		return cli.Usage(fmt.Sprintf("--subnet: choose a subnet of lab %s (%s) with the node's address family", status.Name, strings.Join(names, ", ")))
 	}
