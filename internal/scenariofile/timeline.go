@@ -220,7 +220,7 @@ func (r *run) attachTimeline() {
 		t.Groups[i].Points = conntimeline.WithGaps(t.Groups[i].Points, silence)
 	}
 	if n := len(r.lab.Scenario.Clients); n > groupsShown {
-		t.Note += fmt.Sprintf(" Only the first %d of %d groups have a line.", groupsShown, n)
+		t.Note += fmt.Sprintf(" Only the first %d of %d groups by name have a line.", groupsShown, n)
 	}
 	report.Attach(t)
 }

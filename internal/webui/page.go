@@ -152,12 +152,12 @@ func (p *page) fill(templates *template.Template, name string) ([]byte, error) {
 // Status says when the values were read.
 func (p *page) Status() string {
 	switch {
-	case !p.Sample.Time.IsZero():
-		return fmt.Sprintf("Sampled at %s, every %v", clock(p.Sample.Time), p.Interval)
-	case p.Source != nil:
+	case p.Source == nil:
+		return ""
+	case p.Sample.Time.IsZero():
 		return "Waiting for the first sample"
 	}
-	return ""
+	return fmt.Sprintf("Sampled at %s, every %v", clock(p.Sample.Time), p.Interval)
 }
 
 // Charts returns the rows that have a chart. A total needs a limit, or more than one listener to add up.

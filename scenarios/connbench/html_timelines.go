@@ -51,6 +51,16 @@ func addLimits(all []report.Limit, more ...report.Limit) []report.Limit {
 	return all
 }
 
+// limiting says that the limits without a scope apply to a series.
+func limiting(series string, limits []report.Limit) []report.Limit {
+	for i := range limits {
+		if limits[i].Scope == "" {
+			limits[i].Series = series
+		}
+	}
+	return limits
+}
+
 // markers are the phases in which clients do something.
 func (r *Result) markers() (all []report.Step) {
 	for _, p := range r.Phases {
@@ -87,7 +97,7 @@ func (r *Result) connected() (points []report.Point) {
 
 func (r *Result) connectionsChart() report.Timeline {
 	t := report.Timeline{
-		Name: "Connections over time", Limits: r.drawnLimits(false), Steps: r.markers(),
+		Name: "Connections over time", Limits: limiting("connected", r.drawnLimits(false)), Steps: r.markers(),
 		Series: []report.Series{{Name: "connected", Source: "clients", Role: report.RoleClients, Points: r.connected()}},
 	}
 	if n := r.Verdict.Others; n > 0 {
@@ -128,7 +138,7 @@ func (r *Result) rateCharts() []report.Timeline {
 	}
 	points := r.rate()
 	return []report.Timeline{{
-		Name: "Connection creation rate", Unit: "per second", Limits: limits, Note: rateNote,
+		Name: "Connection creation rate", Unit: "per second", Limits: limiting("new connections", limits), Note: rateNote,
 		Series: []report.Series{{Name: "new connections", Source: "clients", Role: report.RoleClients, Points: points}},
 		Steps:  slices.DeleteFunc(r.markers(), func(s report.Step) bool { return len(points) == 0 || s.At >= points[len(points)-1].At }),
 	}}

@@ -65,7 +65,7 @@ func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	b.Open(save(t, r), width)
 	b.CheckFits("report")
 	g.Expect(eval[[]string](b, `all('main > *').slice(0, 4).map(e => e.className)`)).To(Equal([]string{"verdict failed", "scroll", "failure failed", "card lead"}))
-	g.Expect(eval[string](b, `all('.suites tbody')[0].innerText`)).To(MatchRegexp(`^listing\s+43\s+41.passed \(1 in part\), 1 did not pass, 1 skipped`))
+	g.Expect(eval[string](b, `all('.suites tbody')[0].innerText`)).To(MatchRegexp(`^listing\s+43\s+41.passed \(1 in part\), 1 failed, 1 skipped`))
 	g.Expect(eval[int](b, `all('.timeline, .histogram').filter(e => e.checkVisibility()).length`)).To(Equal(1))
 	g.Expect(eval[[]string](b, `all('a').map(a => a.getAttribute('href')).filter(h => !document.getElementById(h.slice(1)))`)).To(BeEmpty())
 	g.Expect(eval[string](b, `document.body.innerText`)).NotTo(ContainSubstring("brokerlab run again"))

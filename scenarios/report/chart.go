@@ -44,6 +44,7 @@ type label struct {
 type marker struct {
 	Step
 	X, Width float64
+	Crowded  bool // the sign of another step that did not pass is there
 }
 
 // Class is the style of a step that did not pass.
@@ -108,7 +109,9 @@ func (c *chart) draw() (template.HTML, error) {
 		}
 	}
 	for _, s := range c.Steps {
-		c.Markers = append(c.Markers, marker{Step: s, X: c.x(s.At), Width: c.x(s.Until - s.At)})
+		m := marker{Step: s, X: c.x(s.At), Width: c.x(s.Until - s.At)}
+		m.Crowded = slices.ContainsFunc(c.Markers, func(o marker) bool { return o.Failed && !o.Crowded && math.Abs(o.X-m.X) < wideBadge })
+		c.Markers = append(c.Markers, m)
 	}
 	c.Badges = map[string][]label{"narrow": c.badges(narrowBadge), "wide": c.badges(wideBadge)}
 	page, err := template.New("chart.gohtml").Funcs(template.FuncMap{

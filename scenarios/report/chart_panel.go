@@ -102,30 +102,35 @@ func (p *panel) addLines() {
 				l.Width += wider
 			}
 		}
-		if l.Width > thin+wider {
+		if l.Width > thin+wider || l.Width > thin && s.Role == "" {
 			l.Class += " pale"
 		}
 		p.Lines = append(p.Lines, l)
 	}
 }
 
-// covers reports whether two lines run together, above zero, for a tenth of the chart.
+// covers reports whether a hides b at most of the times at which b is clear of the axis.
 func (p *panel) covers(a, b Series) bool {
-	const near, tenth = 0.015, mostReadings / 10
-	together := 0
+	const near, low = 0.015, 0.05
+	hidden, all := 0, 0
 	for i := range time.Duration(mostReadings) {
 		at := p.chart.end * i / mostReadings
-		_, x, known := a.during(at, at)
-		if _, y, both := b.during(at, at); known && both && x > 0 && math.Abs(x-y) < near*p.top {
-			together++
+		if _, y, known := b.during(at, at); known && y > low*p.top {
+			if _, x, both := a.during(at, at); both && math.Abs(x-y) < near*p.top {
+				hidden++
+			}
+			all++
 		}
 	}
-	return together >= tenth
+	return 2*hidden > all
 }
 
 // path returns the SVG paths of s and of its dots. A stretch of one point is always a dot.
 func (p *panel) path(s Series) (lines, dots string) {
 	var path, marks strings.Builder
+	if p.chart.Dots { // they show what was measured, so the line needs no gaps
+		s.Points = slices.DeleteFunc(slices.Clone(s.Points), Point.unknown)
+	}
 	for _, stretch := range s.stretches(max(p.chart.end/periods, 1)) {
 		for i, point := range stretch {
 			x, y := p.chart.x(point.At), p.y(point.Value)
