@@ -20,7 +20,12 @@ func drawCharts(sample *observe.Sample, history []moment) map[chartKey]template.
 			if idle(history, key) {
 				continue
 			}
-			chart, err := timeline(history, key).Chart()
+			t, l := timeline(history, key), &rows[i]
+			inherited := func(total observe.Listener) bool { return l.Shares(&total) && total.Limit.Value == l.Limit.Value }
+			if i < len(b.Listeners) && slices.ContainsFunc(b.Totals, inherited) {
+				t.Limits = nil // the total reaches it first, and its chart has it
+			}
+			chart, err := t.Chart()
 			if err != nil {
 				chart = errorHTML(err)
 			}

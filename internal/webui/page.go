@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -102,7 +103,7 @@ func (p *page) addBroker(b *observe.Broker) {
 	}
 	switch {
 	case b.Err == nil:
-		p.addAlerts(b)
+		p.addAlerts(b, v.Idle)
 	case b.Time.IsZero():
 		p.warn(b.Name+" has not responded yet", b.Err.Error())
 	default:
@@ -112,10 +113,10 @@ func (p *page) addBroker(b *observe.Broker) {
 	p.Brokers = append(p.Brokers, v)
 }
 
-func (p *page) addAlerts(b *observe.Broker) {
+func (p *page) addAlerts(b *observe.Broker, hidden []string) {
 	for i := range b.Listeners {
 		l := &b.Listeners[i]
-		if l.Full != "" {
+		if l.Full != "" && !slices.Contains(hidden, l.Name) {
 			text := "New connections wait for " + l.Full + "."
 			if l.Waiting.N > 0 {
 				text += " Waiting now: " + l.Waiting.String() + "."
