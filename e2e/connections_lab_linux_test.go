@@ -56,8 +56,19 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 	check("connections close --node tls --client-address 10.1.0.0/24", 0, "no connection matches")
 	check("limits watch --node tls --count 1", 0, "listener=SSL")
 
+	check("acls --node broker1 --add --allow-principal User:alice --operation Read --topic orders", 0, "Adding ACLs")
+	check("acls export --node broker2 --to jsonl", 0, "User:alice")
+	check("acls lint --node tls", 0, "in 0 ACLs") // another cluster
+	check("configs --node tls --describe --entity-type brokers", 0, "Dynamic configs")
+	check("features describe --node tls", 0, "metadata.version")
+	check("cluster show --node broker1", 0, "broker2:9095")
+	check("kernel reconcile --node tls", 0, "SSL")
+	check("acls --list", 2, "different clusters")
+	check("acls --list --node 77", 2, `no broker "77"`)
+	check("check --node tls --principal User:alice "+file, 2, "needs its --command-config") // it would log in as the super user
+
 	check("connections list", 2, "different clusters")
-	check("connections list --node nosuch", 2, `no brokerlab broker "nosuch"`)
+	check("connections list --node nosuch", 2, `no broker "nosuch"`)
 	check("connections list --node tls --listener NOPE", 2, `unknown listener "NOPE": the listeners are SSL`)
 	check("limits watch --node tls --listener NOPE", 2, `unknown listener "NOPE"`)
 	check("limits show --node locked", 1, "CLUSTER_AUTHORIZATION_FAILED")

@@ -61,8 +61,12 @@ func (r *Reading) Broker() *Broker {
 		b.Sources = append(b.Sources, "The sums leave out other ports of the process, such as the controller's.")
 	}
 	for i := range rest {
+		row := r.socket(&rest[i])
+		if !r.Process.Agent {
+			row.Broker = Count{} // without its limit, a held socket cannot be told from a served one
+		}
 		if !r.Process.Agent || rest[i].Name != "" {
-			b.Listeners = append(b.Listeners, r.socket(&rest[i]))
+			b.Listeners = append(b.Listeners, row)
 		}
 	}
 	return b
@@ -214,8 +218,15 @@ func (r *Reading) sources() []string {
 			"and --attach for principals and software."}
 	case r.Process.Agent:
 		all = append(all, "Broker: channels, read by the agent."+waiting+" Kafka keeps no record of refused connections.")
+	case r.Limits == nil:
+		all = append(all, "Waiting: in the accept queue; --attach adds the sockets that Kafka holds for a limit, and its own count.")
 	default:
-		all = append(all, "Broker: sockets that the process has accepted; one per listener beyond a limit counts as waiting."+waiting)
+		all = append(all, "Broker: approximate, from the sockets that the process has accepted. One per listener beyond a limit counts as "+
+			"waiting; those held for a rate cannot be told apart."+waiting)
+	}
+	why := ""
+	if r.KernelErr != nil {
+		why = " eBPF is unavailable (" + r.KernelErr.Error() + ")."
 	}
 	const kernel = "Kernel: established connections, including waiting ones"
 	switch k := r.Kernel; {
@@ -226,7 +237,7 @@ func (r *Reading) sources() []string {
 		}
 		return append(all, kernel+how+k.Exactness+strings.TrimSuffix(" ("+k.Why+")", " ()")+".")
 	case r.Process != nil:
-		return append(all, kernel+": the accepted sockets and the accept queue.")
+		return append(all, kernel+": the accepted sockets and the accept queue."+why)
 	case k != nil:
 		return append(all, "Kernel: unavailable ("+k.Why+").")
 	case r.KernelErr != nil:

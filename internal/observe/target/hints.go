@@ -19,8 +19,12 @@ type labConnection struct {
 	name        string
 	listener    string
 	interBroker bool   // listener is the inter-broker listener
+	chosen      bool   // the credentials are not the caller's
 	credentials string // as a phrase, such as "as User:admin"
 }
+
+// LabLogin reports whether the selection logs in as a user of a lab that it has chosen itself, usually a super user.
+func (s *Selection) LabLogin() bool { return s.connection != nil && s.connection.chosen }
 
 // Hint returns the likely cause of an error of a request, with the next step, or "".
 func (s *Selection) Hint(err error) string {

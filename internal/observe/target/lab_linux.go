@@ -117,7 +117,9 @@ func runningServers(ctx context.Context, opened *netlab.Lab, routes []labRoute) 
 			servers = append(servers, r.advertised)
 		}
 	}
-	if len(servers) == 0 {
+	if len(servers) == 0 && len(down) == 1 {
+		return "", fmt.Errorf("the broker of lab %s is not running (%s)", opened.Name(), down[0])
+	} else if len(servers) == 0 {
 		return "", fmt.Errorf("no broker of that cluster of lab %s is running (%s)", opened.Name(), strings.Join(down, ", "))
 	}
 	return strings.Join(servers, ","), nil

@@ -45,7 +45,7 @@ func (s *Selection) process(pid int) *Process {
 		}
 		l, err := s.openLister(ctx, pid, kafkalist.Options{Attach: s.Attach})
 		if err == nil && handle == nil {
-			handle, err = os.FindProcess(l.Process.PID)
+			handle, err = os.FindProcess(l.Process.PID) // the runtime releases it with the Process
 		}
 		return l, err
 	}}

@@ -32,6 +32,7 @@ type Selection struct {
 	PIDs    []int    // of Apache Kafka on this machine
 	Attach  bool     // load the agent into those processes
 	Kafka   KafkaUse
+	Whole   bool // Nodes only picks a lab's cluster, and the command acts on all of it
 	Alone   bool // in a lab, bootstrap from the first selected node only
 	History bool // the command needs closed connections, which Kafka does not keep
 

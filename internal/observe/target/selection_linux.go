@@ -111,7 +111,7 @@ func (s *Selection) choose(plan *topology.Lab) (queried, listed []*topology.Node
 	}
 	if len(unknown) > 0 { // a broker that the lab file does not have may have joined the cluster
 		ids, err := ParseIDs(unknown)
-		if err != nil || len(nodesOf(plan, topology.Broker)) == 0 {
+		if err != nil || s.Whole || len(nodesOf(plan, topology.Broker)) == 0 {
 			return nil, nil, noSuchNode(plan, unknown[0])
 		}
 		if s.IDs = append(s.IDs, ids...); len(brokers) == 0 {
@@ -150,21 +150,22 @@ func idsOf(nodes []*topology.Node) (ids []int32) {
 	return ids
 }
 
-// leaveOut notes the Kafka nodes that are not queried beside brokerlab brokers. It refuses one that is named.
+// leaveOut notes the Kafka nodes that are not queried beside brokerlab brokers. It refuses one that --node
+// selects, unless that is by an ID which a brokerlab broker has too and the command is about single brokers.
 func (s *Selection) leaveOut(plan *topology.Lab, kafkas []*topology.Node) error {
 	for _, n := range kafkas {
 		next := "see brokerlab connections list --lab " + plan.Name
 		if s.Kafka == KafkaRequests {
 			next = "select it alone with --node " + n.Name
 		}
+		selected := slices.Contains(s.Nodes, n.Name) || len(s.Nodes) > 0 && (s.Whole || !slices.Contains(s.IDs, NodeID(n)))
 		switch {
-		case slices.Contains(s.Nodes, n.Name) && s.History:
+		case selected && s.History:
 			return usage("--closed: Apache Kafka keeps no history of connections: select only brokerlab brokers with --node")
-		case slices.Contains(s.Nodes, n.Name):
+		case selected:
 			return usage("--node: %s runs Apache Kafka, and the other nodes are brokerlab brokers (%s)", n.Name, next)
-		case len(s.Nodes) == 0:
-			s.Notes = append(s.Notes, fmt.Sprintf("%s runs Apache Kafka and is left out (%s)", n.Name, next))
 		}
+		s.Notes = append(s.Notes, fmt.Sprintf("%s runs Apache Kafka and is left out (%s)", n.Name, next))
 	}
 	return nil
 }
@@ -228,7 +229,7 @@ func (s *Selection) connect(ctx context.Context, opened *netlab.Lab, selected []
 	}
 	s.connection = &labConnection{name: plan.Name, listener: access.listener, interBroker: access.drawbacks&takesSlot == 0, credentials: "with " + s.Config}
 	if s.Config == "" {
-		s.Config = opened.Properties(access.listener, access.user)
+		s.Config, s.connection.chosen = opened.Properties(access.listener, access.user), true
 		s.connection.credentials = "as " + access.principal + " (--command-config gives other credentials)"
 	}
 	s.More = (&labDialer{lab: opened, routes: access.routes}).options

@@ -77,6 +77,8 @@ func (s *source) read(ctx context.Context, lab *netlab.Lab, n *netlab.Node, stat
 	r := observe.Reading{Process: &listing}
 	if report, failed := kernelsource.Peek(ctx, lab.KernelSocket(), status.Netns); failed == nil {
 		r.Kernel = report.Message()
+	} else {
+		r.KernelErr = failed
 	}
 	state := s.latest.Load().State // after the reads, which take longer
 	configs, err := observe.NodeConfigs(lab, &n.Node, state.Configs[n.Name])

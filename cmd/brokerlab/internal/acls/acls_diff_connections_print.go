@@ -9,9 +9,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -104,9 +104,9 @@ func networks(clients []aclimpact.Client) []string {
 	var all []string
 	seen := map[string]bool{}
 	for _, c := range clients {
-		bits := cli.PrefixBits4
+		bits := history.PrefixBits4
 		if c.Address.Is6() {
-			bits = cli.PrefixBits6
+			bits = history.PrefixBits6
 		}
 		if p, err := c.Address.Prefix(bits); err == nil && !seen[p.String()] {
 			seen[p.String()], all = true, append(all, p.String())

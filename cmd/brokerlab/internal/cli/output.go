@@ -67,12 +67,6 @@ func (j JSONWriter) Write(doc []byte) (int, error) {
 	return len(doc), nil
 }
 
-// Prefixes by which sources are added up.
-const (
-	PrefixBits4 = 24
-	PrefixBits6 = 64
-)
-
 // Refresh clears a terminal and goes to its upper left corner.
 const Refresh = "\x1b[H\x1b[2J"
 

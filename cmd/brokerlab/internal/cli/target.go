@@ -64,15 +64,16 @@ func OfferLab(c *cobra.Command) {
 	}
 	o := servers.Value.(serversFlag).o //nolint:forcetypeassert // every command uses AddServers
 	flags.StringVar(&o.Lab, "lab", "", "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root")
-	required, ownNodes := servers.Annotations[cobra.BashCompOneRequiredFlag] != nil, flags.Lookup("node") != nil
+	required := servers.Annotations[cobra.BashCompOneRequiredFlag] != nil
+	o.Whole = flags.Lookup("node") == nil
 	delete(servers.Annotations, cobra.BashCompOneRequiredFlag)
-	if !ownNodes {
+	if o.Whole {
 		flags.StringSliceVar(&o.Nodes, "node", nil, "with --lab, a `node` of the cluster to use, if the lab has several")
 	}
 	for _, user := range users {
 		run := user.RunE
 		user.RunE = func(c *cobra.Command, args []string) error {
-			if err := o.validate(c, required, ownNodes); err != nil {
+			if err := o.validate(c, required); err != nil {
 				return Misused(c, err)
 			}
 			defer o.Close()
@@ -85,7 +86,7 @@ func OfferLab(c *cobra.Command) {
 	}
 }
 
-func (o *BootstrapOptions) validate(c *cobra.Command, required, ownNodes bool) error {
+func (o *BootstrapOptions) validate(c *cobra.Command, required bool) error {
 	has := c.Flags().Changed
 	for _, other := range []string{"bootstrap-server", "bootstrap-controller", "pid"} {
 		if has("lab") && has(other) {
@@ -93,10 +94,12 @@ func (o *BootstrapOptions) validate(c *cobra.Command, required, ownNodes bool) e
 		}
 	}
 	switch {
+	case has("node") && len(o.Nodes) == 0:
+		return errors.New("--node needs a broker ID, or with --lab a node name")
 	case has("lab") && o.Lab == "":
 		return errors.New("--lab needs the name or file of a lab")
 	case has("lab"):
-	case has("node") && !ownNodes:
+	case has("node") && o.Whole:
 		return errors.New("--node needs --lab")
 	case has("bootstrap-server") || !required:
 	case o.Kafka != target.KafkaProcesses:
@@ -127,7 +130,7 @@ func (o *BootstrapOptions) explain(err error) error {
 		cause = cmp.Or(exit.Reported, exit.Err)
 	}
 	switch hint := o.Hint(cause); {
-	case hint == "" || o.Lab == "" && !o.Observes:
+	case hint == "" || !o.Observes && (o.Lab == "" || target.TimedOut(cause)): // a longer command can time out for other reasons
 		return err
 	case !ok:
 		return fmt.Errorf("%w\nbrokerlab: %s", err, hint)

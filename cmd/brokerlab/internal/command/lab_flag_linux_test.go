@@ -48,3 +48,10 @@ func TestFiltersOfTheDefaultListNeedNoOtherFlag(t *testing.T) {
 		t.Errorf("list = %+v after %T, want the default table from a request with the filters", got, l.last)
 	}
 }
+
+func TestAnEmptyNodeSelectsNoBroker(t *testing.T) {
+	c := admintest.Start(t, fixedBroker(1))
+	if got := run(t, "brokerlab", "connections", "close", "--all", "--yes", "--node=", "--bootstrap-server", c.Addr(0)); got.code != 2 || got.out != "" {
+		t.Errorf("close with an empty --node = %+v, want exit status 2", got)
+	}
+}

@@ -53,7 +53,7 @@ type jsonClient struct {
 	SoftwareVersion  *string      `json:"softwareVersion"`
 	Connections      *int32       `json:"connections"` // null where the broker does not know
 	Ambiguous        bool         `json:"ambiguous"`
-	More             int32        `json:"more"` // configurationCount that are not kept
+	More             int32        `json:"more"` // configurations that are not kept
 	Configurations   []jsonPushed `json:"configurations"`
 }
 

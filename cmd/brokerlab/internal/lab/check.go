@@ -133,10 +133,13 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 // open reads the lab file, and finds what is wrong before anything starts.
 func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*topology.Lab, *reproduce.Book, error) {
 	switch {
+	case o.LabLogin():
+		return nil, nil, errors.New("--lab checks one principal, and needs its --command-config. Without --lab, check uses the file's own lab, " +
+			"also if that is up, and checks every principal")
 	case o.Servers == "" && o.Config+o.principal != "":
-		return nil, nil, errors.New("--command-config and --principal need --bootstrap-server")
+		return nil, nil, errors.New("--command-config and --principal need --bootstrap-server or --lab")
 	case o.Servers != "" && o.target != "":
-		return nil, nil, errors.New("--target is for a lab and cannot be combined with --bootstrap-server")
+		return nil, nil, errors.New("--target is for a lab and cannot be combined with --bootstrap-server or --lab")
 	}
 	product, err := stage.ParseTarget(o.target)
 	if err != nil {

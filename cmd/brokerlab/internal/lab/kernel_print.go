@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -37,9 +38,9 @@ func prefixes(ports []broker.KernelPort) []prefixCount {
 	for i := range ports {
 		byPrefix := map[netip.Prefix]int64{}
 		for _, s := range ports[i].Sources {
-			bits := cli.PrefixBits6
+			bits := history.PrefixBits6
 			if s.Addr.Unmap().Is4() {
-				bits = cli.PrefixBits4
+				bits = history.PrefixBits4
 			}
 			if p, err := s.Addr.Unmap().WithZone("").Prefix(bits); err == nil {
 				byPrefix[p] += s.Count
