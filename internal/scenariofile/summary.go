@@ -117,7 +117,8 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 			c.Specs, timelines[i] = append(c.Specs, spec.Name), spec.Timelines[0]
 		}
 	}
-	for i, t := range timelines {
+	for i := range timelines {
+		t := &timelines[i]
 		name := fmt.Sprintf("run %d: %s", i+1, report.Clean(runs[i].Set))
 		c.Timeline.Series = append(c.Timeline.Series, report.Series{Name: name, Source: string(runs[i].Outcome), Points: t.Series[0].Points})
 		for _, s := range t.Series {
@@ -125,22 +126,7 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 				c.Timeline.Series = append(c.Timeline.Series, report.Series{Name: name, Source: "broker", Scope: s.Scope, Points: s.Points})
 			}
 		}
-		for _, l := range t.Limits {
-			shared := !slices.ContainsFunc(timelines, func(other report.Timeline) bool { return !slices.Contains(other.Limits, l) })
-			counted := slices.IndexFunc(t.Series, func(s report.Series) bool { return s.Name == l.Series })
-			if l.Series = ""; counted >= 0 {
-				l.Scope = t.Series[counted].Scope
-			}
-			if !shared {
-				l.Name = fmt.Sprintf("run %d: %s", i+1, l.Name)
-			}
-			if !shared && counted >= 0 {
-				l.Series = name
-			}
-			if !shared || i == 0 {
-				c.Timeline.Limits = append(c.Timeline.Limits, l)
-			}
-		}
+		c.Timeline.Limits = append(c.Timeline.Limits, overlaidLimits(timelines, i, name)...)
 		if n := len(t.Steps); n > 0 && t.Steps[n-1].Failed {
 			s := t.Steps[n-1] // marked where the run ended, because its span would cover the other runs
 			end := fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name)
@@ -148,4 +134,25 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 		}
 	}
 	return c
+}
+
+// overlaidLimits returns the limits of one run, whose lines have this name. Those that all runs share come only with the first.
+func overlaidLimits(timelines []report.Timeline, run int, name string) (all []report.Limit) {
+	t := &timelines[run]
+	for _, l := range t.Limits {
+		shared := !slices.ContainsFunc(timelines, func(other report.Timeline) bool { return !slices.Contains(other.Limits, l) })
+		if i := slices.IndexFunc(t.Series, func(s report.Series) bool { return s.Name == l.Series }); i >= 0 {
+			l.Scope, l.Series = t.Series[i].Scope, name
+		}
+		switch {
+		case !shared:
+			l.Name = fmt.Sprintf("run %d: %s", run+1, l.Name)
+		case run > 0:
+			continue
+		default:
+			l.Series = ""
+		}
+		all = append(all, l)
+	}
+	return all
 }

@@ -113,8 +113,8 @@ func (p *panel) addLines() {
 func (p *panel) covers(a, b Series) bool {
 	const near, low = 0.015, 0.05
 	hidden, all := 0, 0
-	for i := range time.Duration(mostReadings) {
-		at := p.chart.end * i / mostReadings
+	for i := range mostReadings {
+		at := p.chart.end * time.Duration(i) / mostReadings
 		if _, y, known := b.during(at, at); known && y > low*p.top {
 			if _, x, both := a.during(at, at); both && math.Abs(x-y) < near*p.top {
 				hidden++

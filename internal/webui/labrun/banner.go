@@ -99,7 +99,8 @@ func (b *banner) steps() (all []step) {
 	s := b.latest.Scenario
 	if s == nil {
 		for i, name := range b.latest.Steps {
-			if add(name, "", ""); i == len(b.latest.Steps)-1 {
+			add(name, "", "")
+			if i == len(b.latest.Steps)-1 {
 				all[i].Class, all[i].Mark = "running", "▸"
 			}
 		}

@@ -35,7 +35,8 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 		if updates.Decode(u) != nil {
 			return nil // the run was killed
 		}
-		if b.add(u); u.Ended {
+		b.add(u)
+		if u.Ended {
 			server.Show(webui.Target{Title: "brokerlab run", Banner: b})
 			select {
 			case <-time.After(lingerTime):
