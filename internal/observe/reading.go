@@ -7,12 +7,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
+
+// kernelFull is the mode of DescribeKernel in which eBPF counts. Package broker, which names it, needs Linux.
+const kernelFull = "full"
 
 // Reading is what the sources of one broker returned. Each part may be missing.
 type Reading struct {
@@ -162,7 +164,7 @@ func (r *Reading) addKernel(row *Listener, l *protocol.DescribeLimitsResponseLis
 	g, lower := &ports[0].Gauge, k.Exactness != protocol.ExactnessExact
 	closing := ports[0].Closing // the kernel does not say which of these had TLS
 	row.Kernel = Count{N: max(g.Established-closing, 0), Known: true, Lower: lower}
-	if lower = lower || g.Unknown > 0 || closing > 0; k.Mode == broker.KernelModeFull {
+	if lower = lower || g.Unknown > 0 || closing > 0; k.Mode == kernelFull {
 		row.TLS = Count{N: max(g.TLS-closing, 0), Known: true, Lower: lower}
 		row.Plaintext = Count{N: max(g.Plaintext-closing, 0), Known: true, Lower: lower}
 	}
@@ -232,7 +234,7 @@ func (r *Reading) sources() []string {
 	switch k := r.Kernel; {
 	case k != nil && k.Exactness != protocol.ExactnessUnknown:
 		how := ". Polled from the socket table, "
-		if k.Mode == broker.KernelModeFull {
+		if k.Mode == kernelFull {
 			how = ". Those that have sent data are TLS or plaintext. Counted by eBPF, "
 		}
 		return append(all, kernel+how+k.Exactness+strings.TrimSuffix(" ("+k.Why+")", " ()")+".")
