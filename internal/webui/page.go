@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/observe"
@@ -96,7 +95,6 @@ func (p *page) addBroker(b *observe.Broker) {
 			row.Link = link(url.Values{"listener": {row.Name}, "node": {b.Node()}})
 		}
 		switch {
-		case b.Fields == observe.RunFields && strings.HasPrefix(row.Name, "port "): // no listener, such as the metrics that the run reads
 		case b.Fields != observe.RunFields || !idle(p.state.history, chartKey{b.Name, row.Name}): // the page of a run hides idle ones
 			v.Rows = append(v.Rows, row)
 		case !row.Total:

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
@@ -35,7 +34,6 @@ type state struct {
 type moment struct {
 	at        time.Time
 	listeners map[chartKey]observe.Listener
-	tlsLimits map[chartKey]observe.Limit // of the listeners that share one
 }
 
 type chartKey struct{ broker, listener string }
@@ -102,20 +100,14 @@ func keepStale(sample, before *observe.Sample) {
 }
 
 func momentOf(sample *observe.Sample) moment {
-	m := moment{at: sample.Time, listeners: map[chartKey]observe.Listener{}, tlsLimits: map[chartKey]observe.Limit{}}
+	m := moment{at: sample.Time, listeners: map[chartKey]observe.Listener{}}
 	for _, b := range sample.Brokers {
 		if b.Err != nil {
 			continue
 		}
 		rows := b.Rows()
 		for i := range rows {
-			key := chartKey{b.Name, rows[i].Name}
-			m.listeners[key], m.tlsLimits[key] = rows[i], observe.Limit{Name: observe.TLSLimit, Value: protocol.NoLimit}
-			for k := range b.Totals {
-				if total := &b.Totals[k]; total.Limit.Name == observe.TLSLimit && rows[i].Shares(total) {
-					m.tlsLimits[key] = total.Limit
-				}
-			}
+			m.listeners[chartKey{b.Name, rows[i].Name}] = rows[i]
 		}
 	}
 	return m

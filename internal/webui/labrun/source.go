@@ -90,6 +90,7 @@ func (s *source) read(ctx context.Context, lab *netlab.Lab, n *netlab.Node, stat
 	}
 	r.Limits = kafkalimits.FromProperties(configs, &listing, nil)
 	b := r.Broker()
+	b.Listeners = b.Listeners[:len(r.Limits.Listeners)] // without other ports, such as that of the metrics
 	b.Fields, b.Sources = observe.RunFields, append(b.Sources, "Limits: from the lab's configs and the run's config steps; a change by another "+
 		"program is not seen. The run's own connections are included. If the runner of a scenario file holds one, max.connections is one higher "+
 		"than the file says.")
