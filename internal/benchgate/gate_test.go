@@ -55,6 +55,26 @@ func stuck(r *connbench.Result) {
 	}
 }
 
+// grown gives each step 587 bytes per connection. product is empty for a broker that the run did not start.
+func grown(product string) change {
+	return func(r *connbench.Result) {
+		r.Target.Product = product
+		for i := range r.Steps {
+			s := &r.Steps[i]
+			s.StormBytes, s.SettledBytes, s.HeapBytes, s.KernelBytes = new(587.0), new(587.0), new(587.0), new(587.0)
+		}
+	}
+}
+
+func listed(servers ...string) change {
+	return func(r *connbench.Result) {
+		r.Target.Servers = servers
+		for i := range r.Steps {
+			r.Steps[i].Listing = &connbench.Listing{Seconds: 0.1}
+		}
+	}
+}
+
 func ended(kind connbench.Kind) change { return func(r *connbench.Result) { r.Verdict.Kind = kind } }
 
 func check(t *testing.T, o *Options, r *connbench.Result) *Report {
@@ -128,9 +148,20 @@ func TestAssertionsPassOnlyOnWhatWasMeasured(t *testing.T) {
 		{"response.p99<10s", nil, unmeasured},
 		{"response.p99<1us", nil, failed},
 		{"sasl.p99<10s", complete, unmeasured},
-		{"bytes.storm<1GiB", func(r *connbench.Result) { r.Steps[0].StormBytes, r.Steps[1].StormBytes = new(9.0), nil }, unmeasured},
+		{"bytes.storm<1GiB", func(r *connbench.Result) { grown("broker")(r); r.Steps[1].StormBytes = nil }, unmeasured},
 		{"unconnected=0", complete, passed},
 		{"unconnected=0", nil, failed},
+		{"unconnected<50", func(r *connbench.Result) { r.Steps[1].Failed = 48 }, unmeasured}, // 14 more never tried
+		{"bytes.idle<1KiB", grown("broker"), passed},
+		{"bytes.storm<1KiB", grown("broker"), passed},
+		{"bytes.idle<1KiB", grown(""), unmeasured},
+		{"bytes.storm<1KiB", grown(""), unmeasured},
+		{"bytes.idle<1KiB", grown("kafka:4.4.0"), unmeasured},
+		{"bytes.idle<500B", grown(""), failed},
+		{"bytes.heap<1KiB", grown("kafka:4.4.0"), passed},
+		{"bytes.kernel<1KiB", grown("broker"), unmeasured},
+		{"list<1s", listed("a:1"), passed},
+		{"list<1s", listed("a:1", "b:1"), unmeasured},
 		{"denied=0", stuck, unmeasured},
 		{"request.p99<1s", stuck, unmeasured},
 		{"connected>1", ended(connbench.EndInterrupted), unmeasured},

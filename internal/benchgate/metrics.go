@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -80,8 +81,7 @@ func observe(r *connbench.Result, m *condition.Metric) condition.Observation {
 	return counter(r.Totals, m.Name)
 }
 
-// highestStep is the highest value of a figure of the steps. It is a lower bound if a step lacks the figure, or has a latency that
-// leaves out clients without a response.
+// highestStep is the highest value of a figure of the steps.
 func highestStep(r *connbench.Result, m *condition.Metric) condition.Observation {
 	var values []float64
 	for _, f := range connbench.NewComparison([]connbench.Named{{Result: r}}).Figures {
@@ -96,14 +96,38 @@ func highestStep(r *connbench.Result, m *condition.Metric) condition.Observation
 	if m.Unit == condition.Duration {
 		highest /= 1e6
 	}
-	percentile := strings.HasSuffix(m.Name, ".p50") || strings.HasSuffix(m.Name, ".p99")
-	switch {
-	case percentile && slices.ContainsFunc(r.Steps, func(s connbench.Step) bool { return s.Failed > 0 }):
-		return condition.AtLeast(highest, "the highest step, without the clients that did not connect")
-	case len(values) < len(r.Steps):
+	if why := understated(r, m.Name); why != "" {
+		return condition.AtLeast(highest, why)
+	}
+	if len(values) < len(r.Steps) {
 		return condition.AtLeast(highest, fmt.Sprintf("only %d of %d steps have this figure", len(values), len(r.Steps)))
 	}
 	return condition.Exactly(highest, "the highest step")
+}
+
+// understated says why a figure of the steps may be lower than the true value, or returns "".
+func understated(r *connbench.Result, figure string) string {
+	switch figure {
+	case "response.p50", "response.p99", "sasl.p50", "sasl.p99":
+		if slices.ContainsFunc(r.Steps, func(s connbench.Step) bool { return s.Failed > 0 }) {
+			return "the highest step, without the clients that did not connect"
+		}
+	case "unconnected":
+		if slices.ContainsFunc(r.Steps, func(s connbench.Step) bool { return s.Connections+s.Failed < s.Want }) {
+			return "the highest step, without the clients that had not tried when the ramp stopped"
+		}
+	case "bytes.storm", "bytes.idle":
+		if r.Target.Product != topology.Broker { // only a run that starts its broker records a product
+			return "growth of resident memory, which misses what the broker reuses: use --target brokerlab, or for Java bytes.heap with --gc"
+		}
+	case "bytes.kernel":
+		return "growth of the whole machine's socket memory, which falls when other programs close sockets"
+	case "list":
+		if len(r.Target.Servers) > 1 {
+			return "the list of the first server only"
+		}
+	}
+	return ""
 }
 
 func connected(r *connbench.Result) int {

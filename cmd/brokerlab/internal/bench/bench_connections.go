@@ -74,8 +74,9 @@ clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/be
 --compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
 waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
-kernel.overflows, and connect, handshake and admission with .p50, .p90, .p99 or .max. Every other figure of --tolerance, such
-as response.p99 or broker.cpu, stands for its highest step. See docs/ci.md.
+kernel.overflows or overflows (the sum of all steps), and connect, handshake and admission with .p50, .p90, .p99 or .max.
+Every other figure of --tolerance, such as response.p99 or broker.cpu, stands for its highest step. bytes.idle and bytes.storm
+are lower bounds, except with --target brokerlab; for Java, assert bytes.heap with --gc. See docs/ci.md.
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
@@ -95,9 +96,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
       --assert 'connected=1000' --assert 'admission.p99<10s'
   brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return cli.DefaultStatus(cli.StatusFailed, runBenchConnections(c.Context(), env, &o))
-		},
+		RunE: func(c *cobra.Command, _ []string) error { return runBenchConnections(c.Context(), env, &o) },
 	}
 	o.benchTarget.flags(c)
 	o.benchProducts.flags(c)
