@@ -1,11 +1,14 @@
 package reproduce
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Coverage says how many of a lab file's ACLs a run exercised. An ACL is exercised when a request that it matches was observed
@@ -39,22 +42,56 @@ type Gap struct {
 	File   string  `json:"file,omitempty"` // that has the ACL
 	Line   int     `json:"line,omitempty"`
 
-	text string // of [aclsource.Text]
+	text    string // of [aclsource.Text]
+	denials int    // the number of DENY ACLs that override it
+	denying string // the texts of the first of those, one per line; a slice would make Gap not comparable
 }
 
-// Text is the ACL for people: with its place, as brokerlab acls lint prints it.
-func (g Gap) Text() string { return aclsource.Placed(g.File, g.Line, g.text) }
+// mostDenials is how many overriding ACLs a reason names.
+const mostDenials = 5
 
-// locate gives each gap the place of the first entry with its ACL.
+// Text is the ACL for people: with its place, as brokerlab acls lint prints it.
+func (g Gap) Text() string {
+	return aclsource.Placed(g.File, g.Line, cmp.Or(g.text, textfmt.Shown(g.ACL)))
+}
+
+// Why is Reason for people: an overriding ACL has its place instead of its number.
+func (g Gap) Why() string {
+	switch g.denials {
+	case 0:
+		return g.Reason
+	case 1:
+		return "always overridden by " + g.denying
+	}
+	return "always overridden by one of " + strings.ReplaceAll(g.denying, "\n", "; ") + g.unlisted()
+}
+
+// unlisted counts the overriding ACLs that a reason does not name.
+func (g Gap) unlisted() string {
+	if more := g.denials - mostDenials; more > 0 {
+		return fmt.Sprintf(" and %d more", more)
+	}
+	return ""
+}
+
+// locate gives each ACL of the gaps the place of the first entry with that ACL.
 func locate(gaps []Gap, entries []aclsource.Entry) {
 	first := make(map[string]*aclsource.Entry, len(entries))
 	for i := range slices.Backward(entries) {
 		first[aclsource.Text(entries[i].Binding)] = &entries[i]
 	}
 	for i := range gaps {
-		if e := first[gaps[i].text]; e != nil {
-			gaps[i].File, gaps[i].Line = e.File, e.Line
+		g := &gaps[i]
+		if e := first[g.text]; e != nil {
+			g.File, g.Line = e.File, e.Line
 		}
+		denying := strings.Split(g.denying, "\n")
+		for k, text := range denying {
+			if e := first[text]; e != nil {
+				denying[k] = e.Text()
+			}
+		}
+		g.denying = strings.Join(denying, "\n")
 	}
 }
 

@@ -1,6 +1,7 @@
 package reproduce
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -104,7 +105,7 @@ func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {
 		"a delegation token":                    {plain, []acl.Binding{on(acl.DelegationToken, "t", "User:ann", acl.Describe)}, Unobservable, "no request for"},
 		"CREATE denied on a topic only":         {plain, []acl.Binding{deny(on(acl.Topic, "pay", "User:ops", acl.Create)), on(acl.Topic, "pay", "User:ops", acl.Describe), on(acl.Cluster, acl.ClusterName, "User:ops", acl.Create)}, Overridden, "CREATE on the cluster"},
 		"a DENY of a super user":                {plain, []acl.Binding{deny(read("kafka"))}, Overridden, "super.users"},
-		"under a wider DENY":                    {plain, []acl.Binding{read("ann"), deny(prefixed(on(acl.Topic, "ord", "User:*", acl.All)))}, Overridden, "by ACL 2"},
+		"under a wider DENY":                    {plain, []acl.Binding{read("ann"), deny(prefixed(on(acl.Topic, "ord", "User:*", acl.All)))}, Overridden, "by ACL 2: DENY User:* ALL on Topic:ord… from *"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			setup, book := opened(t, test.properties, test.acls...)
@@ -118,6 +119,16 @@ func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {
 				t.Errorf("not exercised: %+v, want kind %q with %q", gaps, test.kind, test.reason)
 			}
 		})
+	}
+}
+
+func TestAGapFromJSONHasItsTexts(t *testing.T) {
+	var g Gap
+	if err := json.Unmarshal([]byte(`{"acl":"ALLOW User:ann","reason":"why","file":"x.yaml","line":7}`), &g); err != nil {
+		t.Fatal(err)
+	}
+	if want := "x.yaml:7: ALLOW User:ann"; g.Text() != want || g.Why() != "why" {
+		t.Errorf("Text(), Why() = %q, %q, want %q and the reason", g.Text(), g.Why(), want)
 	}
 }
 

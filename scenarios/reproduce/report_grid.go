@@ -77,9 +77,9 @@ func (r *Run) gridACLs(p *policy) []report.GridACL {
 	}
 	for _, g := range r.Coverage.NotExercised {
 		if g.Number == 0 {
-			all = append(all, report.GridACL{Text: "omitted: " + g.Text(), Gap: g.Reason})
+			all = append(all, report.GridACL{Text: "omitted: " + g.Text(), Gap: g.Why()})
 		} else {
-			all[g.Number-1].Gap = g.Reason
+			all[g.Number-1].Gap = g.Why()
 		}
 	}
 	return all

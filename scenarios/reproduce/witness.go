@@ -204,19 +204,22 @@ func (s *search) try(r request) (ok bool, skip netip.Prefix) {
 }
 
 func (s *search) gap() *Gap {
-	const listed = 5
 	numbers := slices.Sorted(maps.Keys(s.overriding))
 	switch {
 	case s.bypass != "":
 		return &Gap{Kind: Overridden, Reason: s.bypass}
 	case len(numbers) == 0:
 		return unobservable("found no request that it matches")
-	case len(numbers) == 1:
-		return &Gap{Kind: Overridden, Reason: fmt.Sprintf("always overridden by ACL %d: %s", numbers[0], aclsource.Text(s.acls[numbers[0]-1]))}
 	}
-	text := strings.ReplaceAll(strings.Trim(fmt.Sprint(numbers[:min(len(numbers), listed)]), "[]"), " ", ", ")
-	if len(numbers) > listed {
-		text += fmt.Sprintf(" and %d more", len(numbers)-listed)
+	listed := numbers[:min(len(numbers), mostDenials)]
+	var texts []string
+	for _, n := range listed {
+		texts = append(texts, aclsource.Text(s.acls[n-1]))
 	}
-	return &Gap{Kind: Overridden, Reason: "always overridden by one of the DENY ACLs " + text}
+	g := &Gap{Kind: Overridden, denials: len(numbers), denying: strings.Join(texts, "\n")}
+	g.Reason = "always overridden by one of the DENY ACLs " + strings.ReplaceAll(strings.Trim(fmt.Sprint(listed), "[]"), " ", ", ") + g.unlisted()
+	if len(numbers) == 1 {
+		g.Reason = fmt.Sprintf("always overridden by ACL %d: %s", numbers[0], short(s.acls[numbers[0]-1]))
+	}
+	return g
 }

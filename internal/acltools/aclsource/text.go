@@ -9,11 +9,11 @@ import (
 
 // Text is an ACL on one line, as every command prints it. Control characters are escaped.
 func Text(b acl.Binding) string {
-	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, PatternText(b.Pattern))
+	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, patternText(b.Pattern))
 }
 
-// PatternText is the resources of an ACL, as in [Text].
-func PatternText(p acl.Pattern) string {
+// patternText is the resources of an ACL, as in [Text].
+func patternText(p acl.Pattern) string {
 	text := p.Type.String() + " " + textfmt.Shown(p.Name)
 	if p.Kind == acl.Prefixed {
 		text += "… (prefixed)"

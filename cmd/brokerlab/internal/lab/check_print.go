@@ -87,12 +87,13 @@ func addNotes(w io.Writer, notes []string) {
 // addGaps lists up to most ACLs under their reasons. When it must cut the list, it takes some of each reason.
 func addGaps(w io.Writer, gaps []reproduce.Gap, most int, rest string) {
 	var reasons []string
-	byReason := map[string][]reproduce.Gap{}
-	for _, g := range gaps {
-		if byReason[g.Reason] == nil {
-			reasons = append(reasons, g.Reason)
+	byReason := map[string][]*reproduce.Gap{}
+	for i := range gaps {
+		why := gaps[i].Why()
+		if byReason[why] == nil {
+			reasons = append(reasons, why)
 		}
-		byReason[g.Reason] = append(byReason[g.Reason], g)
+		byReason[why] = append(byReason[why], &gaps[i])
 	}
 	each, listed := most, 0
 	if len(gaps) > most {
