@@ -60,20 +60,30 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 	It("keeps the connection of a waiting fetch open, and denies the next fetch", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		const rule = "allow alice READ Topic:orders from 10.1.7.1"
-		s.Grant(ctx, rule, "allow bob WRITE Topic:orders")
+		s.Grant(ctx, "allow bob WRITE Topic:orders")
 		p, producer := from(ctx, s, net4, "alice", "10.1.7.1"), from(ctx, s, net4, "bob", "10.1.9.1")
-		answer := make(chan error, 1)
-		go func() {
-			defer GinkgoRecover()
-			_, err := p.fleet.Call(ctx, 0, fetch("orders", 20*time.Second))
-			answer <- err
-		}()
-		Consistently(answer).WithTimeout(200 * time.Millisecond).ShouldNot(Receive())
-		s.Revoke(ctx, rule)
-		Expect(producer.codes(ctx, write("orders"))).To(HaveKeyWithValue("10.1.9.1", int16(fine)))
-		Eventually(answer).WithContext(ctx).WithTimeout(15 * time.Second).Should(Receive(Not(HaveOccurred())))
-		Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code))
+		check := func(rule string) {
+			s.Grant(ctx, rule)
+			waiting := fetch("orders", 20*time.Second)
+			end, err := s.EndOffset(ctx, "orders", 0)
+			Expect(err).NotTo(HaveOccurred())
+			waiting.Topics[0].Partitions[0].FetchOffset = end
+			answer := make(chan error, 1)
+			go func() {
+				defer GinkgoRecover()
+				_, err := p.fleet.Call(ctx, 0, waiting)
+				answer <- err
+			}()
+			Consistently(answer).WithTimeout(200*time.Millisecond).ShouldNot(Receive(), rule)
+			s.Revoke(ctx, rule)
+			Expect(producer.codes(ctx, write("orders"))).To(HaveKeyWithValue("10.1.9.1", int16(fine)))
+			Eventually(answer).WithContext(ctx).WithTimeout(15*time.Second).Should(Receive(Not(HaveOccurred())), rule)
+			Expect(p.codes(ctx, read("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code), rule)
+		}
+		check("allow alice READ Topic:orders from 10.1.7.1")
+		if stage.Checks("the removal of a CIDR ACL", stage.Ranges) {
+			check("allow alice READ Topic:orders from 10.1.7.0/24")
+		}
 		stage.AllUp(p.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

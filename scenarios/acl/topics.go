@@ -14,8 +14,6 @@ import (
 var _ = Describe("A missing topic", Label("acl"), func() {
 	It("is auto-created or created by CreateTopics only with CREATE from the client's address", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("auto.create.topics.enable=true"), stage.Subnet(net4))
-		s.Grant(ctx, "allow alice DESCRIBE Topic:new*", "allow alice CREATE Topic:new* from 10.1.7.0",
-			"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from 10.1.8.0")
 		alice := from(ctx, s, net4, "alice", "10.1.8.0", "10.1.7.0")
 		bob := from(ctx, s, net4, "bob", "10.1.7.0", "10.1.8.0")
 		exists := func(topic string) int16 {
@@ -24,22 +22,32 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			return q.code(s.Ask(ctx, q.request))
 		}
 
-		By("auto-creation by Metadata")
-		Expect(alice.codes(ctx, metadata("secret", true))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
-		Expect(exists("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code), "a refused request creates nothing")
-		Expect(alice.codes(ctx, metadata("new-1", false))).To(Equal(map[string]int16{"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code}))
-		codes := alice.codes(ctx, metadata("new-1", true)) // first from where it is refused
-		Expect(codes["10.1.8.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
-		Expect(refused(codes["10.1.7.0"])).To(BeFalse())
-		Eventually(func() int16 { return exists("new-1") }).WithContext(ctx).Should(BeZero())
-		codes = bob.codes(ctx, metadata("new-2", true))
-		Expect(codes["10.1.7.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
-		Expect(refused(codes["10.1.8.0"])).To(BeFalse())
+		// suffix keeps the topics of two calls apart.
+		check := func(aliceHost, bobHost, suffix string) {
+			s.Grant(ctx, "allow alice DESCRIBE Topic:new*", "allow alice CREATE Topic:new* from "+aliceHost,
+				"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from "+bobHost)
+			By("auto-creation by Metadata, with CREATE from " + aliceHost + " and " + bobHost)
+			Expect(alice.codes(ctx, metadata("secret", true))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
+			Expect(exists("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code), "a refused request creates nothing")
+			Expect(alice.codes(ctx, metadata("new-1"+suffix, false))).To(Equal(map[string]int16{"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code}))
+			codes := alice.codes(ctx, metadata("new-1"+suffix, true)) // first from where it is refused
+			Expect(codes["10.1.8.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
+			Expect(refused(codes["10.1.7.0"])).To(BeFalse())
+			Eventually(func() int16 { return exists("new-1" + suffix) }).WithContext(ctx).Should(BeZero())
+			codes = bob.codes(ctx, metadata("new-2"+suffix, true))
+			Expect(codes["10.1.7.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
+			Expect(refused(codes["10.1.8.0"])).To(BeFalse())
 
-		By("CreateTopics")
-		Expect(alice.codes(ctx, create("new-3"))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": fine}))
-		Expect(alice.codes(ctx, create("other"))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
-		Expect(bob.codes(ctx, create("other"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": fine}))
+			By("CreateTopics")
+			Expect(alice.codes(ctx, create("new-3"+suffix))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": fine}))
+			Expect(alice.codes(ctx, create("other"+suffix))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
+			Expect(bob.codes(ctx, create("other"+suffix))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": fine}))
+			s.RevokeAll(ctx)
+		}
+		check("10.1.7.0", "10.1.8.0", "")
+		if stage.Checks("CREATE from CIDR hosts", stage.Ranges) {
+			check("10.1.7.0/24", "10.1.8.0/24", "-cidr")
+		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("gets the same error as an existing topic for a client without DESCRIBE", func(ctx SpecContext) {
