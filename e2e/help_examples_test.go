@@ -80,7 +80,7 @@ func TestTheThreeJobsOfRootHelpWorkAndTheirFilesBelongToTheSudoUser(t *testing.T
 	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
-	const sudo = `sudo() { SUDO_UID=1234 SUDO_GID=1234 "$@" --report "out/$2"; }` + "\n"
+	const sudo = `chown 1234 .; sudo() { SUDO_UID=1234 SUDO_GID=1234 "$@" --report "out/$2"; }` + "\n"
 	const owners = `
 		test -f out/run/report.html -a -f out/bench -a -f out/check/junit.xml
 		test -z "$(find out ! -uid 1234)"`

@@ -4,8 +4,6 @@ set -euo pipefail
 brokerlab=$1
 report=reports/demo
 [ "$(id -u)" = 0 ] || { echo "demo: needs root (or sudo) to create network namespaces and load eBPF programs" >&2; exit 2; }
-# The reports belong to the user who called sudo, also after a failure.
-trap '[ -z "${SUDO_UID:-}" ] || [ ! -d reports ] || chown -R "$SUDO_UID:${SUDO_GID:-$SUDO_UID}" reports' EXIT
 
 echo "Connection listing, a CIDR ACL, max.ssl.connections and configuration push, each in its own lab:"
 status=0

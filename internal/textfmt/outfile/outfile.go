@@ -17,15 +17,14 @@ import (
 )
 
 // Write writes content to path, following symbolic links. A regular file is replaced whole or not at all, and keeps its mode and,
-// where permitted, its owner. A new file gets perm without the umask, and under sudo belongs to the user who ran sudo.
-// A stream (see [IsStream]) is written to.
+// where permitted, its owner. A new file gets perm without the umask. Under sudo it belongs to the user who ran sudo, if they own its
+// directory or may create files in it. A stream (see [IsStream]) is written to.
 // If path is a link, it must belong to root, the effective user or the user who ran sudo.
 func Write(path string, content []byte, perm fs.FileMode) error {
 	return write(path, content, perm, true)
 }
 
 // Replace is [Write] for a file that another process may have open. It fails where Write would overwrite the file in place.
-// That process may be another user's, so the sudo user gets a new file only in a directory of their own.
 func Replace(path string, content []byte, perm fs.FileMode) error {
 	return write(path, content, perm, false)
 }
@@ -42,8 +41,7 @@ func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 	if descriptor >= 0 || old != nil && !old.Mode().IsRegular() {
 		return writeStream(path, descriptor, content)
 	}
-	toUser := old == nil && mayGive(path) && (inPlace || inOwnDirectory(target))
-	err = replace(target, content, perm, old, toUser)
+	err = replace(target, content, perm, old)
 	// The directory is read-only, the file is a mount point as in a container, or the temporary name is too long.
 	for _, cannotRename := range []error{fs.ErrPermission, syscall.EROFS, syscall.EBUSY, syscall.ENAMETOOLONG} {
 		if !errors.Is(err, cannotRename) {
@@ -52,7 +50,7 @@ func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
 		if old != nil && !inPlace {
 			return fmt.Errorf("the file may be in use and cannot be replaced atomically (%w): choose another name", cannotRename)
 		}
-		return overwrite(target, content, perm, toUser)
+		return overwrite(target, content, perm, old == nil)
 	}
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		cause.Path = path // not the temporary file
@@ -108,19 +106,16 @@ func checkLinkOwner(link string) error {
 	return nil
 }
 
-func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo, toUser bool) error {
+func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
 	f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
 	if err != nil {
 		return err
 	}
 	defer f.Cleanup() //nolint:errcheck // the error of the write matters more
-	if old != nil {
-		if owner, ok := old.Sys().(*syscall.Stat_t); ok {
-			_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may give a file away
-		}
-	}
-	if toUser {
+	if old == nil {
 		give(f.File)
+	} else if owner, ok := old.Sys().(*syscall.Stat_t); ok {
+		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may give a file away
 	}
 	if _, err = f.Write(content); err != nil {
 		return err
@@ -129,9 +124,9 @@ func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo, toU
 }
 
 // overwrite writes a file in place. It first extends the file, so that a full disk leaves the old content.
-func overwrite(path string, content []byte, perm fs.FileMode, toUser bool) (err error) {
+func overwrite(path string, content []byte, perm fs.FileMode, isNew bool) (err error) {
 	flags := os.O_WRONLY | os.O_CREATE | syscall.O_NOFOLLOW
-	if toUser {
+	if isNew {
 		flags |= os.O_EXCL
 	}
 	f, err := os.OpenFile(path, flags, perm)
@@ -139,7 +134,7 @@ func overwrite(path string, content []byte, perm fs.FileMode, toUser bool) (err 
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if toUser {
+	if isNew {
 		give(f)
 	}
 	size, err := f.Seek(0, io.SeekEnd)

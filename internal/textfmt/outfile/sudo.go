@@ -4,8 +4,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -16,13 +19,13 @@ func SudoUser() (uid, gid int, ok bool) {
 	return uid, gid, os.Geteuid() == 0 && errUID == nil && errGID == nil && uid > 0
 }
 
-// MkdirAll is [os.MkdirAll] with mode 0755. Under sudo, the directories that it creates belong to the user who ran sudo.
+// MkdirAll is [os.MkdirAll] with mode 0755. Under sudo, the directories that it creates get their owner as in [Write].
 func MkdirAll(dir string) error {
 	if info, err := os.Stat(dir); err == nil && info.IsDir() {
 		return nil
 	}
-	dir = filepath.Clean(dir)
-	if parent := filepath.Dir(dir); parent != dir {
+	trimmed := strings.TrimRight(dir, "/") // Clean would remove ".." after a link
+	if parent, _ := filepath.Split(trimmed); parent != "" {
 		if err := MkdirAll(parent); err != nil {
 			return err
 		}
@@ -31,10 +34,10 @@ func MkdirAll(dir string) error {
 	if errors.Is(err, fs.ErrExist) {
 		return os.MkdirAll(dir, 0o755) //nolint:gosec // another process was faster, or it is no directory
 	}
-	if err != nil || !mayGive(dir) {
+	if _, _, sudo := SudoUser(); err != nil || !sudo {
 		return err
 	}
-	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+	f, err := os.OpenFile(trimmed, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return err
 	}
@@ -42,26 +45,52 @@ func MkdirAll(dir string) error {
 	return f.Close()
 }
 
-// mayGive reports whether something new at path goes to the sudo user. A symbolic link could lead to a directory of the system,
-// so behind one only the user's own directories count.
-func mayGive(path string) bool {
-	if _, _, sudo := SudoUser(); !sudo {
-		return false
+// Joinable returns dir in a form to which [filepath.Join] can add names. Join removes "link/..", which leads to another directory.
+func Joinable(dir string) string {
+	if i := strings.LastIndex(dir+"/", "/../"); i >= 0 {
+		if resolved, err := filepath.EvalSymlinks(dir[:i+len("/..")]); err == nil {
+			return filepath.Join(resolved, dir[i+len("/.."):])
+		}
 	}
-	target, _, err := resolve(path)
-	return err == nil && (target == filepath.Clean(path) || inOwnDirectory(target))
+	return dir
 }
 
-// inOwnDirectory reports whether the directory of path belongs to the sudo user.
-func inOwnDirectory(path string) bool {
-	uid, _, sudo := SudoUser()
-	var stat syscall.Stat_t
-	return sudo && syscall.Stat(filepath.Dir(path), &stat) == nil && int(stat.Uid) == uid
-}
-
-// give makes the sudo user the owner of f.
+// give makes the sudo user the owner of the new file f, if they could have created it themselves. It judges the open directory that
+// holds f, so neither the spelling of the path nor a link that changes meanwhile matters.
 func give(f *os.File) {
-	if uid, gid, sudo := SudoUser(); sudo {
+	uid, gid, sudo := SudoUser()
+	if !sudo {
+		return
+	}
+	dir, name := filepath.Split(f.Name())
+	parent, err := os.OpenRoot(dir + ".")
+	if err != nil {
+		return
+	}
+	defer parent.Close() //nolint:errcheck // nothing was written
+	info, errInfo := parent.Stat(".")
+	entry, errEntry := parent.Lstat(name)
+	created, errCreated := f.Stat()
+	if errors.Join(errInfo, errEntry, errCreated) == nil && os.SameFile(entry, created) && mayCreate(uid, gid, info) {
 		_ = f.Chown(uid, gid) // some file systems have no owners
 	}
+}
+
+// mayCreate reports whether a user owns a directory, or its mode lets them create files in it.
+func mayCreate(uid, gid int, dir fs.FileInfo) bool {
+	const writeAndSearch = 0o3
+	stat, ok := dir.Sys().(*syscall.Stat_t)
+	if !ok || int(stat.Uid) == uid {
+		return ok
+	}
+	groups := []string{strconv.Itoa(gid)}
+	if account, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		more, _ := account.GroupIds() // without them, only the primary group counts
+		groups = append(groups, more...)
+	}
+	mode := dir.Mode()
+	if slices.Contains(groups, strconv.Itoa(int(stat.Gid))) {
+		mode >>= 3
+	}
+	return mode&writeAndSearch == writeAndSearch
 }

@@ -1,40 +1,54 @@
 package outfile
 
 import (
+	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 )
 
-func TestOnlyWhatWasCreatedUnderSudoBelongsToTheUser(t *testing.T) {
+func TestUnderSudoTheUserGetsWhatTheyCouldHaveCreated(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to give files away")
 	}
 	const user = 1234
 	t.Setenv("SUDO_UID", "1234")
 	t.Setenv("SUDO_GID", "1234")
-	t.Chdir(t.TempDir())
-	must(t, os.Mkdir("system", 0o700))
-	must(t, os.Mkdir("home", 0o700))
-	must(t, os.Chown("home", user, user))
-	must(t, os.WriteFile("system/old", nil, 0o600))
-	for link, target := range map[string]string{"to-system": "system", "to-home": "home", "dangling": "system/by-file-link"} {
-		must(t, os.Symlink(target, link))
+	top := t.TempDir()
+	t.Chdir(top)
+	for dir, d := range map[string]struct {
+		uid, gid int
+		mode     os.FileMode
+	}{
+		"system": {0, 0, 0o755}, "home": {user, user, 0o500}, "tmp": {0, 0, 0o777 | os.ModeSticky},
+		"team": {0, user, 0o770}, "other-team": {0, 0, 0o775}, "all-but-team": {0, user, 0o757},
+	} {
+		must(t, errors.Join(os.Mkdir(dir, 0o700), os.Chown(dir, d.uid, d.gid), os.Chmod(dir, d.mode), os.Symlink(dir, "to-"+dir)))
 	}
-	long := strings.Repeat("x", 255) // too long for a temporary name
-	for _, dir := range []string{"a/b/", "system", "to-system/dir", "to-home/dir"} {
+	must(t, os.WriteFile("home/old", nil, 0o600))
+	must(t, os.Symlink("../system/by-file-link", "home/dangling"))
+	long := "home/" + strings.Repeat("x", 255) // too long for a temporary name
+	for _, dir := range []string{"home/a/b/", "system/dir", "to-system/linked-dir", "to-home/dir", "to-tmp/dir"} {
 		must(t, MkdirAll(dir))
 	}
-	for _, file := range []string{"new", "./a/b/new", long, "system/old", "dangling", "to-system/file", "to-home/file"} {
+	for _, file := range []string{
+		"./home/a/b/new", long, "home/old", "home/dangling", "system/new", "to-system/file", "to-home/file", "to-tmp/file",
+		"team/file", "other-team/file", "all-but-team/file",
+	} {
 		must(t, Write(file, []byte("x"), 0o644))
 	}
 	must(t, Replace("system/jar", nil, 0o644))
 	must(t, Replace("home/jar", nil, 0o644))
+	t.Chdir("to-system")
+	must(t, Write("from-inside", nil, 0o644))
+	t.Chdir(top)
 	for want, paths := range map[uint32][]string{
-		user: {"a", "a/b", "new", "a/b/new", long, "home/dir", "home/file", "home/jar"},
-		0:    {".", "system", "system/old", "system/dir", "system/file", "system/by-file-link", "system/jar"},
+		user: {"home/a", "home/a/b", "home/a/b/new", long, "home/dir", "home/file", "home/jar", "tmp/dir", "tmp/file", "team/file"},
+		0: {
+			"home/old", "system/dir", "system/linked-dir", "system/new", "system/file", "system/by-file-link", "system/jar",
+			"system/from-inside", "other-team/file", "all-but-team/file",
+		},
 	} {
 		for _, path := range paths {
 			var stat syscall.Stat_t
@@ -43,9 +57,26 @@ func TestOnlyWhatWasCreatedUnderSudoBelongsToTheUser(t *testing.T) {
 			}
 		}
 	}
-	for _, dir := range []string{"new", filepath.Join("new", "dir")} {
+}
+
+func TestMkdirAllReadsAPathAsTheKernelDoes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, errors.Join(os.MkdirAll("deep/er", 0o700), os.Symlink("deep/er", "link"), os.WriteFile("file", nil, 0o600)))
+	must(t, MkdirAll("link/../a/../b//c/"))
+	if _, err := os.Stat("deep/b/c"); err != nil {
+		t.Error(err)
+	}
+	if _, err := os.Stat("b"); err == nil {
+		t.Error("b was created beside the link, want it only beside the link's target")
+	}
+	for dir, want := range map[string]string{"link/../b/c": "deep/b/c", "link/..": "deep", "link/b": "link/b", "../b": "../b", "": ""} {
+		if got := Joinable(dir); got != want {
+			t.Errorf("Joinable(%q) = %q, want %q", dir, got, want)
+		}
+	}
+	for _, dir := range []string{"", "file", "file/dir"} {
 		if err := MkdirAll(dir); err == nil {
-			t.Errorf("MkdirAll(%s) = nil, want an error for the file in the way", dir)
+			t.Errorf("MkdirAll(%q) = nil, want an error", dir)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -101,6 +102,7 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 // check fills in the run and writes its report.
 func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Run) error {
 	if o.folder != "" {
+		o.folder = outfile.Joinable(o.folder)
 		if err := report.Reset(o.folder); err != nil {
 			return err
 		}

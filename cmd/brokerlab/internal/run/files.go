@@ -165,7 +165,7 @@ func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, fl
 		command += " --real"
 	}
 	if flags.Changed("target") {
-		command += " --target " + textfmt.ShellQuote(o.target)
+		command += " --target " + textfmt.ShellQuote(o.rerunTarget())
 	}
 	return command
 }

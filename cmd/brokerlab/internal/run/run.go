@@ -18,6 +18,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/acl"        // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/cluster"    // registers its specs
@@ -110,6 +111,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
+			o.folder = outfile.Joinable(o.folder)
 			if slices.ContainsFunc(suites, isFile) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
@@ -251,7 +253,7 @@ func (o *runOptions) addRerun(r *report.Report) {
 	flags := []string{"--seed", strconv.FormatInt(r.Seed, 10)}
 	for _, f := range []struct{ name, value, usual string }{
 		{"--scale", strconv.FormatFloat(o.scale, 'g', -1, 64), "1"},
-		{"--target", o.target, "brokerlab"},
+		{"--target", o.rerunTarget(), "brokerlab"},
 		{"--repeat", strconv.Itoa(o.repeat), "1"},
 		{"--workers", o.workers, ""},
 		{"--workers-config", o.workersConfig, ""},
@@ -265,6 +267,14 @@ func (o *runOptions) addRerun(r *report.Report) {
 			s.Rerun = fmt.Sprintf("%s %s --focus %s %s", runCommand(), s.Suite, textfmt.ShellQuote(s.Name), strings.Join(flags, " "))
 		}
 	}
+}
+
+// rerunTarget is --target in its current spelling.
+func (o *runOptions) rerunTarget() string {
+	if p, err := stage.ParseTarget(o.target); err == nil && !p.IsKafka() {
+		return "brokerlab"
+	}
+	return o.target
 }
 
 // runCommand is this command as the user has to type it.

@@ -93,6 +93,14 @@ func TestTheRerunCommandSurvivesTheShell(t *testing.T) {
 	}
 }
 
+func TestTheRerunCommandHasNoOldSpelling(t *testing.T) {
+	r := &report.Report{Specs: []report.Spec{{State: report.Failed}}}
+	(&runOptions{scale: 1, target: "broker", repeat: 1}).addRerun(r)
+	if got := r.Specs[0].Rerun; strings.Contains(got, "--target") {
+		t.Errorf("the command = %q, want no --target for the default", got)
+	}
+}
+
 func TestTheSummaryOfAScaledRunSaysSo(t *testing.T) {
 	r := &report.Report{Seed: 7}
 	r.SetScale(0.1)
