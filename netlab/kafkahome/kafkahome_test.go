@@ -289,7 +289,7 @@ func TestAMinorReleaseMeansItsNewestPatchHereOrElseTheNewestKnown(t *testing.T) 
 			t.Fatal(err)
 		}
 	}
-	for text, want := range map[string]string{"3.9": "3.9.1", "3.9.0": "3.9.0", "4.1": "4.1.2", "4.10": "4.10.3", "4.11": "4.11.0", "3.6": "", "4": "", "4.": ""} {
+	for text, want := range map[string]string{"3.9": "3.9.1", "3.9.0": "3.9.0", "4.1": "4.1.2", "4.10": "4.10.3", "4.11": "4.11.0", "3.6": "", "4": "", "4.": "", "3.09": "", "03.9": ""} {
 		if got, err := ParseVersion(text); (err != nil) != (want == "") || err == nil && got != want {
 			t.Errorf("ParseVersion(%q) = %q, %v, want %q", text, got, err, want)
 		}

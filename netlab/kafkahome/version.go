@@ -15,7 +15,7 @@ func ParseVersion(text string) (string, error) {
 }
 
 func parseIn(dir, text string) (string, error) {
-	if !regexp.MustCompile(`^\d{1,4}\.\d{1,4}$`).MatchString(text) {
+	if !regexp.MustCompile(`^[1-9]\d{0,3}\.(0|[1-9]\d{0,3})$`).MatchString(text) {
 		return text, CheckVersion(text)
 	}
 	present, _ := listIn(dir) // as in ParseVersion
