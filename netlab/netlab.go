@@ -26,9 +26,6 @@ import (
 // ErrNoLab is in the error for a lab that does not exist.
 var ErrNoLab = errors.New("no such lab")
 
-// ErrPrivileges is in the error of [Privileges] for a process that lacks root or a capability.
-var ErrPrivileges = errors.New("labs need root")
-
 // Options says where labs are and what runs in them. The zero value is what the command line uses.
 type Options struct {
 	// Root is the folder of all labs; its base name is also that of their cgroup. "" is /run/brokerlab.
@@ -86,9 +83,9 @@ func Privileges() error {
 	}
 	switch {
 	case os.Geteuid() != 0:
-		return fmt.Errorf("%w to create network namespaces: run the command with sudo", ErrPrivileges)
+		return errors.New("labs need root to create network namespaces: run the command with sudo")
 	case len(missing) > 0:
-		return fmt.Errorf("%w with %s, which this process lacks: start the container with --privileged", ErrPrivileges, strings.Join(missing, ", "))
+		return fmt.Errorf("labs need %s, which this process lacks: start the container with --privileged", strings.Join(missing, ", "))
 	}
 	return nil
 }

@@ -165,7 +165,7 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	if printed := o.print(env, result); printed != nil {
-		return printed
+		return cli.Failed(printed)
 	}
 	if err != nil || result.Up < o.connections || result.Lost > 0 {
 		return cli.Failed(err)

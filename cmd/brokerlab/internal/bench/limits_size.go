@@ -47,16 +47,12 @@ The proposal is the lowest of the bounds set by memory, file descriptors and, fo
 process the live heap is measured after a garbage collection (jcmd), because its resident memory includes garbage. Anything
 that could not be measured is listed.
 
-Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.
-
-Exit status: 0 a limit was proposed, 2 the broker could not be measured.`,
+Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.`,
 		Example: `  brokerlab limits size --memory 8GiB --bootstrap-server localhost:9093 \
       --command-config client.properties --pid $(pgrep -f server.properties)
   sudo brokerlab limits size --memory 2GiB --lab quickstart --listener SSL --format json`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return cli.DefaultStatus(cli.StatusNotRun, runLimitsSize(c.Context(), env, &o))
-		},
+		RunE: func(c *cobra.Command, _ []string) error { return runLimitsSize(c.Context(), env, &o) },
 	}
 	o.flags(c)
 	f := c.Flags()

@@ -10,8 +10,8 @@ import (
 // Exit statuses. A command's help lists those that it uses.
 const (
 	StatusOK            = 0
-	StatusFailed        = 1   // the command ran, and a check or an operation failed
-	StatusNotRun        = 2   // it could not run or could not decide, or its command line is invalid
+	StatusFailed        = 1   // a check or an operation failed; that of any error without a status
+	StatusNotRun        = 2   // the command line is invalid or, where the help says so, the command could not run or decide
 	StatusDegraded      = 3   // nothing failed, but the kernel lacks a feature
 	StatusCannotExecute = 126 // lab exec, as in a shell
 	StatusNotFound      = 127 // lab exec, as in a shell

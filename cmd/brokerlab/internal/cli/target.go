@@ -63,7 +63,11 @@ func OfferLab(c *cobra.Command) {
 		return
 	}
 	o := servers.Value.(serversFlag).o //nolint:forcetypeassert // every command uses AddServers
-	flags.StringVar(&o.Lab, "lab", "", "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root")
+	usage := "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root"
+	if !o.Observes {
+		usage += "; exit status 2 if the lab cannot be used"
+	}
+	flags.StringVar(&o.Lab, "lab", "", usage)
 	required := servers.Annotations[cobra.BashCompOneRequiredFlag] != nil
 	o.Whole = flags.Lookup("node") == nil
 	delete(servers.Annotations, cobra.BashCompOneRequiredFlag)

@@ -125,7 +125,7 @@ func TestLabCommandsTellWhatTheyDid(t *testing.T) {
 		stderr string // a part of it
 	}{
 		{args: []string{"validate", file}, stdout: "1 node, 2 subnets"},
-		{args: []string{"inspect", file}, code: 2, stderr: "no such lab"},
+		{args: []string{"inspect", file}, code: 1, stderr: "no such lab"},
 		{args: []string{"exec", name, "four", "--", "true"}, code: 126, stderr: "no such lab"},
 		{args: []string{"up", file}, stdout: "Lab " + name + " is up: 1 node, 2 subnets with 2 prefixes."},
 		{args: []string{"up", "--format", "json", file}, stdout: `"state": "up"`},

@@ -52,9 +52,6 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 		return cli.StatusOK
 	}
 	code := cli.StatusFailed
-	if cannotRun(err) {
-		code = cli.StatusNotRun
-	}
 	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
 		code, err = exit.Code, exit.Err
 	} else if _, ok := errors.AsType[target.UsageError](err); ok {
@@ -80,8 +77,7 @@ brokerlab builds network labs on one Linux machine, runs its own broker or Apach
 clients. It checks what a broker reports against the kernel's own counts. It has three jobs: run test suites, benchmark
 connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka.
 
-Exit status: 0 on success, 1 on failure, 2 if the command line is invalid or the command could not run, unless its help says
-otherwise.`,
+Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a command's help says otherwise.`,
 		Version: version(),
 		Example: rootExample,
 	}

@@ -1,8 +1,6 @@
 package command
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/bench"
@@ -10,7 +8,6 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
 	runsuites "github.com/brokerlab/brokerlab/cmd/brokerlab/internal/run"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/serve"
-	"github.com/brokerlab/brokerlab/netlab"
 )
 
 // rootExample shows each of the three jobs.
@@ -22,11 +19,6 @@ const rootExample = `  # Run the specs of a suite; run --list shows all
   brokerlab lab init --example acls
   brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml
   sudo brokerlab check lab.yaml`
-
-// cannotRun reports whether err says that a command lacks root or its lab.
-func cannotRun(err error) bool {
-	return errors.Is(err, netlab.ErrPrivileges) || errors.Is(err, netlab.ErrNoLab)
-}
 
 // systemCommands are the subcommands that need Linux.
 func systemCommands() []func(cli.Env) *cobra.Command {

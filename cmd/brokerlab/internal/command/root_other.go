@@ -15,9 +15,6 @@ const rootExample = `  # The three jobs need Linux; brokerlab run --help says ho
   brokerlab limits show --bootstrap-server localhost:9092
   brokerlab acls lint --bootstrap-server localhost:9092`
 
-// cannotRun is false, because there are no labs here.
-func cannotRun(error) bool { return false }
-
 // systemCommands stand for the subcommands that need Linux, and say so.
 func systemCommands() []func(cli.Env) *cobra.Command {
 	var all []func(cli.Env) *cobra.Command

@@ -4,6 +4,7 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -59,7 +60,7 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 			if other.asked() {
 				kafka, err := other.get(c.Context(), env)
 				if err != nil {
-					return cli.NotRun(err)
+					return err
 				}
 				op.do = func(n *netlab.Node, ctx context.Context) error { return n.RestartKafka(ctx, kafka) }
 			}
@@ -89,6 +90,9 @@ func (r release) asked() bool { return r != release{} }
 func (r release) get(ctx context.Context, env cli.Env) (kafkahome.Home, error) {
 	if r.home != "" {
 		return kafkahome.At(r.home)
+	}
+	if _, err := kafkahome.ParseVersion(r.version); err != nil {
+		return kafkahome.Home{}, cli.NotRun(err)
 	}
 	return haveKafka(ctx, env, r.version)
 }
@@ -134,7 +138,7 @@ func openNode(args []string) (*netlab.Lab, *netlab.Node, error) {
 		return nil, nil, err
 	}
 	node, err := lab.Node(args[len(args)-1])
-	return lab, node, cli.DefaultStatus(cli.StatusNotRun, err)
+	return lab, node, err
 }
 
 // onlyLab is the lab that args name, or the only one that is up.
@@ -147,7 +151,7 @@ func onlyLab(args []string) (string, error) {
 		return "", err
 	}
 	if len(names) != 1 {
-		return "", cli.Usage("name the lab" + target.UpLabs())
+		return "", errors.New("name the lab" + target.UpLabs())
 	}
 	return names[0], nil
 }

@@ -36,9 +36,7 @@ fetched first, with Maven.
 Exit status: 0 if the lab is up, 1 if it could not be built, 2 if the file is invalid.`,
 		Example: runningLab + "  sudo brokerlab lab down one-broker",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			return cli.DefaultStatus(cli.StatusFailed, labUp(c.Context(), env, args[0], o))
-		},
+		RunE:    func(c *cobra.Command, args []string) error { return labUp(c.Context(), env, args[0], o) },
 	}
 	c.Flags().DurationVar(&o.wait, "wait", 3*time.Minute, "how long to wait for all listeners to open")
 	c.Flags().BoolVar(&o.noIPv6, "no-ipv6", false, "build the lab without IPv6")
