@@ -319,13 +319,12 @@ func (c *Cluster) limitsOf(ctx context.Context, node int32) (*Limits, error) {
 		return nil, fmt.Errorf("read the configs of %s: %w", c.Name, err)
 	}
 	configs := brokerConfigs{read}
-	listener, beside := configs.listenerOf(c.Addr.Port())
 	// A proxy's port says nothing about the listener behind it, so the advertised address comes first.
-	c.listener = cmp.Or(configs.advertisedAs(c.isAt), listener)
+	c.listener = cmp.Or(configs.advertisedAs(c.isAt), configs.listenerOf(c.Addr.Port()))
 	if described := c.described(ctx); c.listener == "" && described != nil { // bound to a port of the kernel's choice
 		c.listener = described.ListenerName
 	}
-	l := configs.limits(c.listener, beside, c.TLS)
+	l := configs.limits(c.listener, c.TLS)
 	l.broker = brokerID{c.cluster, configs.Text("listeners"), configs.Text("advertised.listeners"), node}
 	rates, err := kafkalimits.ReadIPRates(ctx, c.requestor())
 	if err != nil {
@@ -341,25 +340,20 @@ func (c *Cluster) limitsOf(ctx context.Context, node int32) (*Limits, error) {
 // brokerConfigs are a broker's configs by name.
 type brokerConfigs struct{ kafkalimits.Configs }
 
-// limits are those that are set for a listener. beside tells whether the broker has others.
-func (b brokerConfigs) limits(listener string, beside, tls bool) *Limits {
-	l := &Limits{Listener: listener, Windows: b.windows(), endpoints: b.Endpoints("listeners")}
+// limits are those that are set for a listener.
+func (b brokerConfigs) limits(listener string, tls bool) *Limits {
+	l := &Limits{Listener: listener, Protected: b.Protects(listener), Windows: b.windows(), endpoints: b.Endpoints("listeners")}
 	if n, ok := b.Number(MaxConnections); ok && n < math.MaxInt32 {
 		l.brokerMax = max(n, 1)
 	}
-	l.Protected = beside && strings.EqualFold(l.Listener, b.InterBroker())
 	add := func(name, key, listener string) {
 		if n, ok := b.Number(key); ok && n < math.MaxInt32 {
 			l.Apply = append(l.Apply, LimitValue{Name: name, Key: key, Listener: listener, Value: n, Source: b.Source(key)})
 		}
 	}
-	// A listener without a value of its own has the broker's, as Kafka reads them: what holds the protected listener too.
 	for _, name := range []string{MaxConnections, CreationRate} {
-		own := "listener.name." + strings.ToLower(l.Listener) + "." + name
-		if _, ok := b.Number(own); ok && l.Listener != "" {
-			add(name, own, l.Listener)
-		} else if l.Protected {
-			add(name, name, l.Listener)
+		if key := b.Key(name, listener); key != name || l.Protected { // an inherited limit holds the protected listener too
+			add(name, key, listener)
 		}
 		if !l.Protected {
 			add(name, name, "")
@@ -385,17 +379,14 @@ func (b brokerConfigs) advertisedAs(matches func(string) bool) string {
 	return ""
 }
 
-// listenerOf is the name of the listener at port, "" where there is none, and whether there are others beside it. Those of
-// controllers count for themselves.
-func (b brokerConfigs) listenerOf(port uint16) (name string, beside bool) {
-	all := map[string]bool{}
+// listenerOf is the name of the listener at port, or "" where there is none.
+func (b brokerConfigs) listenerOf(port uint16) (name string) {
 	for _, e := range slices.Concat(b.Endpoints("advertised.listeners"), b.Endpoints("listeners")) { // a listener's own port is the surer one
-		all[e.Name] = true
 		if e.Port == int(port) {
 			name = e.Name
 		}
 	}
-	return name, len(all) > 1
+	return name
 }
 
 func (b brokerConfigs) windows() Windows {

@@ -44,7 +44,7 @@ func TestARampIsRefusedOnlyIfItCanEvictOtherClients(t *testing.T) {
 			got, k := "", &known{}
 			r := newRun(&Options{Targets: []Target{{Name: "b"}}, Steps: []int{c.steps}, Warn: func(string) { got = "warned" }})
 			if r.known["b"] = k; c.configs != "" {
-				k.guard.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, c.listeners == two, false)
+				k.guard.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, false)
 			}
 			if c.open != nil {
 				k.guard.others = &others{byListener: c.open}
@@ -106,7 +106,7 @@ func TestOtherSocketsAreCountedOnlyIfTheRunsOwnAreRecognised(t *testing.T) {
 		own = fleet.Record{Outcome: fleet.Up, Local: netip.MustParseAddrPort(c.LocalAddr().String())}
 	}
 	target := &Target{Addr: netip.MustParseAddrPort(l.Addr().String()), PID: os.Getpid()}
-	limits := configsOf("listeners=A://"+l.Addr().String()).limits("A", false, false)
+	limits := configsOf("listeners=A://"+l.Addr().String()).limits("A", false)
 	e := &evidence{known: &known{limits: limits}, records: []fleet.Record{own}}
 	if o := e.counted(target).rest; o == nil || o.on("A") != 2 || o.byAddress[own.Local.Addr()] != 2 {
 		t.Errorf("otherSockets() = %+v, want 2", o)
@@ -181,7 +181,7 @@ func TestOneSourcePortCountsOnEachListener(t *testing.T) {
 		target = Target{Addr: netip.MustParseAddrPort(l.Addr().String()), PID: os.Getpid()}
 	}
 	e := &evidence{
-		known:   &known{limits: configsOf("listeners="+strings.Join(listeners, ",")).limits("A", true, false)},
+		known:   &known{limits: configsOf("listeners="+strings.Join(listeners, ",")).limits("A", false)},
 		records: []fleet.Record{{Outcome: fleet.Up, Local: netip.MustParseAddrPort(dialer.LocalAddr.String())}},
 	}
 	if o := e.counted(&target).rest; o == nil || o.on("A") != 0 || o.on("B") != 1 {
@@ -198,7 +198,7 @@ func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
 		r := newRun(&Options{Targets: []Target{{Name: "A"}, {Name: "B"}}})
 		var records []fleet.Record
 		for name, cluster := range map[string]string{"A": "one", "B": c.cluster} {
-			r.known[name] = &known{limits: configsOf(c.configs).limits(name, true, false)}
+			r.known[name] = &known{limits: configsOf(c.configs).limits(name, false)}
 			r.known[name].limits.broker = brokerID{cluster: cluster, node: 1}
 			records = append(records, slices.Repeat([]fleet.Record{{Group: name, Outcome: fleet.Up}}, 350)...)
 		}

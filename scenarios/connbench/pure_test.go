@@ -46,8 +46,8 @@ func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 			name, value, _ := strings.Cut(entry, "=")
 			configs.Configs[name] = kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value}
 		}
-		listener, beside := configs.listenerOf(9093)
-		l := configs.limits(listener, beside, true)
+		listener := configs.listenerOf(9093)
+		l := configs.limits(listener, true)
 		got := l.Listener + ":"
 		for i := range l.Apply {
 			got += " " + strings.TrimSuffix(l.Apply[i].String(), " per client address")

@@ -92,6 +92,19 @@ func (c Configs) InterBroker() string {
 	return cmp.Or(c.Text("inter.broker.listener.name"), c.Text("security.inter.broker.protocol"), "PLAINTEXT")
 }
 
+// Protects reports whether a listener is exempt from the broker-wide limits: the inter-broker listener is, unless it is the only one.
+func (c Configs) Protects(listener string) bool {
+	return strings.EqualFold(listener, c.InterBroker()) && len(c.Endpoints("listeners")) > 1
+}
+
+// Key returns the config that sets a limit of a listener. A listener without a value of its own inherits the broker's.
+func (c Configs) Key(name, listener string) string {
+	if own := serverconfig.Prefix(listener) + name; listener != "" && c.Text(own) != "" {
+		return own
+	}
+	return name
+}
+
 // Endpoints returns the entries of listeners or advertised.listeners, without the controller's, which has limits of its own.
 func (c Configs) Endpoints(name string) []serverconfig.Endpoint {
 	controllers := kafkaconfig.SplitList(strings.ToUpper(c.Text("controller.listener.names")))

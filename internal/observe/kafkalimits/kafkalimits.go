@@ -109,7 +109,7 @@ func (d *description) listeners() []protocol.DescribeLimitsResponseListener {
 		}
 		l := protocol.DescribeLimitsResponseListener{
 			ListenerName: e.Name, SecurityProtocol: protocols[e.Name], Port: int32(e.Port), TLS: strings.HasSuffix(protocols[e.Name], "SSL"),
-			Protected:   len(endpoints) > 1 && strings.EqualFold(e.Name, d.configs.InterBroker()),
+			Protected:   d.configs.Protects(e.Name),
 			Connections: Unknown, Throttled: Unknown, Queued: Unknown,
 			Blocked: nan, BlockedOneMinute: nan, BlockedFiveMinutes: nan, BlockedFifteenMinutes: nan,
 			AcceptQueue: protocol.DescribeLimitsResponseQueue{Overflows: Unknown, CountedBy: CountedByNobody, Exactness: protocol.ExactnessUnknown},
@@ -144,7 +144,7 @@ func (d *description) defaultIPRate() protocol.DescribeLimitsResponseLimit {
 	return rate
 }
 
-// limit describes one config. A listener without a value of its own inherits the broker's.
+// limit describes one config.
 func (d *description) limit(name, scope, listener string, inUse int64) protocol.DescribeLimitsResponseLimit {
 	l := protocol.DescribeLimitsResponseLimit{
 		Name: name, ListenerName: listener, Scope: scope, Unit: "connections", Value: protocol.NoLimit, Source: protocol.SourceDefault,
@@ -156,10 +156,7 @@ func (d *description) limit(name, scope, listener string, inUse int64) protocol.
 	if inUse != Unknown {
 		l.InUse, l.CountedBy, l.Exactness = float64(inUse), protocol.CountedByKernel, ExactnessSockets
 	}
-	key := name
-	if own := serverconfig.Prefix(listener) + name; listener != "" && d.configs.Text(own) != "" {
-		key = own
-	}
+	key := d.configs.Key(name, listener)
 	if value, ok := d.configs.Number(key); ok && d.configs.Source(key) != protocol.SourceDefault {
 		l.Value, l.Source, l.SetBy = int64(value), d.configs.Source(key), key
 	}
