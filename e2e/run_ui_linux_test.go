@@ -14,6 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
+var pageURL = regexp.MustCompile(`http://127\.0\.0\.1:\d+/\w+/`)
+
 // watchedRun is brokerlab run --ui in the background.
 type watchedRun struct {
 	cmd            *exec.Cmd
@@ -35,7 +37,7 @@ func startWatchedRun(t *testing.T, args ...string) *watchedRun {
 		}
 	})
 	kit.Eventually(t, "the run prints a line", func() bool { return strings.Contains(r.stderr.String(), "\n") })
-	if r.url = regexp.MustCompile(`http://127\.0\.0\.1:\d+/\w+/`).FindString(r.stderr.String()); r.url == "" {
+	if r.url = pageURL.FindString(r.stderr.String()); r.url == "" {
 		t.Fatal("the run did not begin with its URL")
 	}
 	return r

@@ -189,6 +189,9 @@ func expectCauses(t *testing.T, flags ...string) {
 		"altered": {
 			"max.connections: 50, max.connections.per.ip: 30", "  - config: {broker1: {max.connections: 5}}\n" + connect, "broker1 is full: max.connections=5",
 		},
+		"inter-broker": {
+			"max.connections: 5, inter.broker.listener.name: SSL", connect, "broker1 is full: max.connections=5|SSL on broker1 is full: max.connections=5",
+		},
 		"tls":    {"max.ssl.connections: 5", connect, "the TLS listeners of broker1 are full: max.ssl.connections=5"},
 		"per-ip": {"max.connections.per.ip: 5", connect, "10.1.0.7 is at its limit on broker1: max.connections.per.ip=5"},
 		"override": {
@@ -207,7 +210,7 @@ func expectCauses(t *testing.T, flags ...string) {
 		"stopped": {"", "  - stop: broker1\n" + connect, "broker1 is stopped"},
 		"cut":     {"max.connections: 5", "  - cut: [dc, broker1]\n" + connect, "the network between broker1 and dc is cut"},
 	} {
-		if len(flags) > 0 && (name == "tls" || name == "stopped" || name == "cut") {
+		if len(flags) > 0 && (name == "tls" || name == "inter-broker" || name == "stopped" || name == "cut") {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

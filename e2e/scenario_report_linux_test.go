@@ -17,13 +17,17 @@ type (
 		AtNanos, UntilNanos float64
 		Failed              bool
 	}
+	reportLimit struct {
+		Name  string
+		Value float64
+	}
 	reportTimeline struct {
 		Series, Groups []struct {
 			Name           string
 			Points         []reportPoint
 			UnknownAtNanos []float64
 		}
-		Limits []struct{ Value float64 }
+		Limits []reportLimit
 		Steps  []reportStep
 	}
 )
@@ -45,7 +49,7 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 	g.Expect(json.Unmarshal(text, &r)).To(gomega.Succeed())
 	g.Expect(r.Specs[0].Timelines).To(gomega.HaveLen(1))
 	timeline := r.Specs[0].Timelines[0]
-	g.Expect(timeline.Limits).To(gomega.Equal([]struct{ Value float64 }{{7}, {9}}))
+	g.Expect(timeline.Limits).To(gomega.Equal([]reportLimit{{"max.connections", 7}, {"max.connections", 9}}))
 	g.Expect(timeline.Steps).To(gomega.HaveLen(4))
 	g.Expect(slices.IndexFunc(timeline.Steps, func(s reportStep) bool { return s.Failed })).To(gomega.Equal(3))
 	g.Expect(timeline.Series).To(gomega.HaveLen(4))
