@@ -34,7 +34,7 @@ type Reading struct {
 
 // Broker returns the model of the broker. The caller adds its name, ID and time.
 func (r *Reading) Broker() *Broker {
-	b := &Broker{Closed: r.Closed, Connections: r.Connections}
+	b := &Broker{Closed: r.Closed, Connections: r.Connections, Kernel: r.established()}
 	var rest []kafkalist.Listener // of the process, without those that Limits names
 	switch {
 	case r.Process != nil:
@@ -148,6 +148,18 @@ func (r *Reading) socket(l *kafkalist.Listener) Listener {
 		}
 	}
 	return row
+}
+
+// established sums the kernel's ports, without the sockets that the broker has closed.
+func (r *Reading) established() Count {
+	if r.Kernel == nil || r.Kernel.Exactness == protocol.ExactnessUnknown {
+		return Count{}
+	}
+	sum := Count{Known: true, Lower: r.Kernel.Exactness != protocol.ExactnessExact}
+	for i := range r.Kernel.Ports {
+		sum.N += max(r.Kernel.Ports[i].Gauge.Established-r.Kernel.Ports[i].Closing, 0)
+	}
+	return sum
 }
 
 func (r *Reading) addKernel(row *Listener, l *protocol.DescribeLimitsResponseListener) {

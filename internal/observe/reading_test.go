@@ -26,7 +26,7 @@ func accepted(configs string, sockets, queues [4]int) *Broker {
 		at := netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(i+1))
 		process.Listeners = append(process.Listeners, kafkalist.Listener{Address: at, Connections: n, Queue: queues[i], Backlog: 50})
 	}
-	return (&Reading{Limits: kafkalimits.FromProperties(properties, process, nil), Process: process}).Broker()
+	return (&Reading{Limits: kafkalimits.FromProperties(properties, process), Process: process}).Broker()
 }
 
 func TestAListenerIsFullAtEveryLimitThatBlocksIt(t *testing.T) {

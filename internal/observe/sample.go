@@ -46,6 +46,7 @@ type Broker struct {
 
 	Totals      []Listener // sums over the listeners that share a limit
 	Listeners   []Listener
+	Kernel      Count    // as [Listener.Kernel], on all ports of the kernel's report
 	Sources     []string // where the numbers come from, and why some are unknown
 	Warnings    []string // shown at the top of the page
 	Fields      Fields

@@ -34,12 +34,8 @@ func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.
 	if err != nil {
 		return err
 	}
-	for _, c := range changes {
-		if c.Node == node {
-			r.sampler.Configure(node, c.Key, c.Value)
-		}
-	}
 	for _, c := range configs {
+		r.sampler.Configure(node, c.Key, c.Value)
 		labfeed.SetConfig(r.live.Name(), node, c.Key, c.Value)
 	}
 	return a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) })

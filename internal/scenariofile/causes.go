@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -54,6 +53,7 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 // brokerLimits is a running broker's limits and their usage.
 type brokerLimits struct {
 	*protocol.DescribeLimitsResponse
+	usage   *observe.Broker
 	name    string
 	configs map[string]string // in effect, with the runner's additions
 }
@@ -64,13 +64,10 @@ func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error
 	if err != nil {
 		return nil, err
 	}
-	static, err := serverconfig.Load(filepath.Join(r.live.Folder(), "nodes", name, "server.properties"), nil)
+	n := r.lab.NodeNamed(name)
+	configs, err := observe.NodeConfigs(r.live, n, r.sampler.Dynamic(name))
 	if err != nil {
 		return nil, err
-	}
-	configs := static.Properties
-	for key, value := range r.sampler.Dynamic(name) {
-		configs[key] = r.own.adjust(key, value)
 	}
 	lister, err := kafkalist.Open(ctx, pid, kafkalist.Options{})
 	if err != nil {
@@ -81,32 +78,31 @@ func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error
 	if err != nil {
 		return nil, err
 	}
-	var slots map[string]int64
-	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker {
-		slots, _ = r.listenerCounts(ctx, n) // without them, the sockets count
+	reading := observe.Reading{Limits: kafkalimits.FromProperties(configs, &listing), Process: &listing}
+	if n.Kind == topology.Broker {
+		reading.Slots, _ = r.slots(ctx, n) // without them, the sockets count
 	}
-	return &brokerLimits{kafkalimits.FromProperties(configs, &listing, slots), name, configs}, nil
+	return &brokerLimits{reading.Limits, reading.Broker(), name, configs}, nil
 }
 
 // full names the limits on open connections that have no free slot. runner says that one slot of max.connections is the runner's.
 func (b *brokerLimits) full(runner bool) []string {
 	var lines []string
-	for i := range b.Limits {
-		l := &b.Limits[i]
-		if reached := l.InUse >= float64(l.Value); !reached { // an unknown usage is NaN
-			continue
-		}
-		switch value := l.Value; {
-		case l.Name == kafkalimits.MaxSSLConnections:
-			lines = append(lines, fmt.Sprintf("the TLS listeners of %s are full: %s=%d", b.name, l.Name, value))
-		case l.Name != kafkalimits.MaxConnections:
-		case l.Scope == protocol.ScopeBroker:
+	for i := range b.usage.Totals {
+		switch limit := b.usage.Totals[i].Limit; {
+		case b.usage.Totals[i].Full == "":
+		case limit.Name == observe.TLSLimit:
+			lines = append(lines, fmt.Sprintf("the TLS listeners of %s are full: %s=%d", b.name, limit.Name, limit.Value))
+		default:
 			if runner {
-				value--
+				limit.Value--
 			}
-			lines = append(lines, fmt.Sprintf("%s is full: %s=%d", b.name, l.Name, value))
-		case l.SetBy != l.Name:
-			lines = append(lines, fmt.Sprintf("%s on %s is full: %s=%d", l.ListenerName, b.name, l.SetBy, value))
+			lines = append(lines, fmt.Sprintf("%s is full: %s=%d", b.name, limit.Name, limit.Value))
+		}
+	}
+	for i := range b.usage.Listeners {
+		if l := &b.usage.Listeners[i]; l.Full != "" && l.Name != runnerListener && observe.Tightest(l, b.usage.Totals) == l {
+			lines = append(lines, fmt.Sprintf("%s on %s is full: %s=%d", l.Name, b.name, l.Limit.Name, l.Limit.Value))
 		}
 	}
 	return lines

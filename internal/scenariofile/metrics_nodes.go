@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -95,30 +94,30 @@ func (r *run) rss(ctx context.Context, n *topology.Node) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	process, err := procfs.NewProc(pid)
-	if err != nil {
-		return 0, err
-	}
-	status, err := process.NewStatus()
-	if err == nil && status.VmRSS == 0 {
-		err = errors.New("the process has ended")
-	}
-	return float64(status.VmRSS), err
+	memory, err := proc.PID(pid).Memory()
+	return float64(memory.Resident), err
 }
 
 func (r *run) connections(ctx context.Context, n *topology.Node) (total float64, err error) {
-	counts, err := r.listenerCounts(ctx, n)
-	for _, count := range counts {
-		total += float64(count)
+	slots, err := r.slots(ctx, n)
+	delete(slots, runnerListener)
+	for _, slot := range slots {
+		total += float64(slot.Listed)
 	}
 	return total, err
 }
 
-// listenerCounts reads the size of the broker's connection table by listener from its metrics, which takes no Kafka connection.
-func (r *run) listenerCounts(ctx context.Context, n *topology.Node) (map[string]int64, error) {
+// slots reads the size of the broker's connection table by listener from its metrics, which takes no Kafka connection.
+func (r *run) slots(ctx context.Context, n *topology.Node) (map[string]protocol.DescribeKernelResponseBroker, error) {
 	counts, err := r.scrape(ctx, n, "?only=connection_count", "kafka_server_socket_server_metrics_connection_count")
-	delete(counts, runnerListener)
-	return counts, err
+	if err != nil {
+		return nil, err
+	}
+	slots := map[string]protocol.DescribeKernelResponseBroker{}
+	for listener, count := range counts {
+		slots[listener] = protocol.DescribeKernelResponseBroker{Listed: count}
+	}
+	return slots, nil
 }
 
 // scrape reads one of the broker's metrics by listener.

@@ -1,17 +1,19 @@
 package scenariofile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -45,13 +47,12 @@ type sampler struct {
 // startSampling begins the timeline. What cannot be counted is a gap in it, and no error.
 func (r *run) startSampling(ctx context.Context) {
 	var brokers []*topology.Node
-	for _, name := range r.lab.ClientBrokers() {
-		n := *r.lab.NodeNamed(name)
-		n.Config = maps.Clone(n.Config)
-		if limit, err := strconv.Atoi(n.Config["max.connections"]); err == nil && r.own.connected && limit < math.MaxInt32 {
-			n.Config["max.connections"] = strconv.Itoa(limit - 1) // without the runner's slot
+	for _, n := range r.live.Nodes() {
+		if slices.Contains(r.lab.ClientBrokers(), n.Name) {
+			shown := n.Node
+			shown.Listeners = slices.DeleteFunc(n.AllListeners(), func(l topology.Listener) bool { return l.Name == runnerListener })
+			brokers = append(brokers, &shown)
 		}
-		brokers = append(brokers, &n)
 	}
 	clients := 0
 	for i := range r.lab.Scenario.Clients {
@@ -62,7 +63,7 @@ func (r *run) startSampling(ctx context.Context) {
 		s.observers[name], err = r.observer(ctx, name)
 		return err
 	})
-	s.Recorder, r.sampler = conntimeline.New(brokers), s
+	s.Recorder, r.sampler = conntimeline.New(brokers, r.shownConfigs), s
 	r.sampleClients(nil, true)
 	r.sampleBrokers(ctx)
 	ctx, cancel := context.WithCancel(ctx)
@@ -83,6 +84,15 @@ func (r *run) startSampling(ctx context.Context) {
 	}
 }
 
+// shownConfigs returns a broker's configs without the runner's slot.
+func (r *run) shownConfigs(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
+	configs, err := observe.NodeConfigs(r.live, n, dynamic)
+	if limit, _ := strconv.Atoi(configs["max.connections"]); r.own.connected && limit > 0 && limit < math.MaxInt32 {
+		configs["max.connections"] = strconv.Itoa(limit - 1)
+	}
+	return configs, err
+}
+
 // observer returns the kernel's count of a broker's client listeners: that of the conditions, if they have one.
 func (r *run) observer(ctx context.Context, name string) (*kernelsource.Observer, error) {
 	if k := r.kernels[name]; k != nil {
@@ -92,63 +102,46 @@ func (r *run) observer(ctx context.Context, name string) (*kernelsource.Observer
 }
 
 func (r *run) sampleBrokers(ctx context.Context) {
-	var s conntimeline.Sample
-	s.Listeners = r.brokerCounts(ctx) // first, because it may take long
-	s.Kernel, s.KernelSource = r.sampler.kernelCount(ctx)
+	s, names := r.sampler, r.lab.ClientBrokers()
+	readings, failed := make([]observe.Reading, len(names)), make([]error, len(names))
+	for i, name := range names { // first, because it may take long
+		if n := r.lab.NodeNamed(name); n.Kind == topology.Broker {
+			limited, cancel := context.WithTimeout(ctx, sampleTime)
+			readings[i].Slots, failed[i] = r.slots(limited, n)
+			if cancel(); failed[i] != nil && !r.ended(ctx, name) {
+				failed[i] = nil
+				break // the sum is unknown
+			}
+		}
+	}
+	brokers, source := make([]*observe.Broker, len(names)), ""
+	for i, name := range names {
+		var doubt string
+		readings[i].Kernel, doubt = s.readKernel(ctx, name)
+		brokers[i], source = s.Broker(name, &readings[i]), cmp.Or(source, doubt)
+		brokers[i].Err = failed[i]
+	}
 	if ctx.Err() == nil {
-		r.sampler.Add(s)
+		s.Add(brokers, cmp.Or(source, "eBPF, exact"))
 	}
 }
 
-func (s *sampler) kernelCount(ctx context.Context) (count *int64, source string) {
+// readKernel returns the gauges of a broker's client listeners. doubt says why they are missing or not exact.
+func (s *sampler) readKernel(ctx context.Context, name string) (_ *protocol.DescribeKernelResponse, doubt string) {
 	if s.uncounted != nil {
 		return nil, s.uncounted.Error()
 	}
-	for name, observer := range s.observers {
-		counts, err := observer.Gauges(ctx)
-		o := observeKernel(&counts, "kernel.established")
-		if err != nil {
-			o = condition.Unavailable(err.Error())
-		}
-		if !o.Measured {
-			return nil, o.Note
-		}
-		s.arrivals.add(name, counts.Ports, time.Now())
-		if count == nil {
-			count, source = new(int64), "eBPF, exact"
-		}
-		if *count += int64(o.Low); o.Low != o.High {
-			source = "lower bound"
-		}
+	counts, err := s.observers[name].Gauges(ctx)
+	if err != nil {
+		return nil, err.Error()
 	}
-	return count, source
-}
-
-// brokerCounts sums the connection tables by listener. A broker without a process has none. The result is nil if no broker runs, or
-// if one that runs does not answer.
-func (r *run) brokerCounts(ctx context.Context) map[string]int64 {
-	var sum map[string]int64
-	for _, name := range r.lab.ClientBrokers() {
-		n := r.lab.NodeNamed(name)
-		if n.Kind != topology.Broker {
-			return nil
-		}
-		limited, cancel := context.WithTimeout(ctx, sampleTime)
-		counts, err := r.listenerCounts(limited, n)
-		cancel()
-		switch {
-		case err != nil && r.ended(ctx, name):
-			continue
-		case err != nil:
-			return nil
-		case sum == nil:
-			sum = map[string]int64{}
-		}
-		for listener, count := range counts {
-			sum[listener] += count
-		}
+	if o := observeKernel(&counts, "kernel.established"); !o.Measured {
+		return nil, o.Note
 	}
-	return sum
+	if s.arrivals.add(name, counts.Ports, time.Now()); counts.Exactness != broker.KernelExact {
+		doubt = "lower bound"
+	}
+	return counts.Message(), doubt
 }
 
 // ended reports whether a node is known to have no process.

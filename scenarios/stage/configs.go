@@ -47,7 +47,7 @@ func (s *Stage) alter(ctx context.Context, changes []labclient.Config) Refusal {
 	Expect(err).NotTo(HaveOccurred())
 	if refusal.Code == 0 {
 		for i := range changes {
-			s.timeline.Configure(s.node.Name, changes[i].Key, textOf(changes[i].Value))
+			s.timeline.Configure(s.node.Name, changes[i].Key, changes[i].Value)
 		}
 		s.settle(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
 		for i := range changes {

@@ -139,7 +139,7 @@ func (s *Stage) saveBroker(write func(name string, text []byte, err error), asJS
 	if s.admin != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), evidenceTime)
 		if s.outside != nil {
-			rows, unlisted := s.listKafka(ctx, &s.outside.agent, admin.DescribeFilter{})
+			rows, unlisted := s.listKafka(ctx, admin.DescribeFilter{})
 			asJSON(name(connectionsFile), rows, unlisted)
 		} else {
 			rows, unlisted := s.admin.DescribeConnections(ctx, admin.DescribeFilter{Nodes: s.nodes()})

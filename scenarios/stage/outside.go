@@ -32,12 +32,15 @@ type kafkaLister struct {
 	lister *kafkalist.Lister
 }
 
-func (k *kafkaLister) list(ctx context.Context, pid int) (kafkalist.Result, error) {
+func (k *kafkaLister) list(ctx context.Context, s *Stage) (kafkalist.Result, error) {
+	pid, err := s.running(ctx)
+	if err != nil {
+		return kafkalist.Result{}, err
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.lister == nil || k.lister.Process.PID != pid {
-		err := k.close()
-		if err == nil {
+		if err = k.close(); err == nil {
 			k.lister, err = kafkalist.Open(ctx, pid, k.options)
 		}
 		if err != nil {
@@ -75,12 +78,8 @@ func (s *Stage) watchFromOutside(ctx context.Context) {
 
 // listKafka returns the connections that Kafka has accepted on the stage's listeners and that match f, also those that no network
 // thread serves yet. A connection that its client has closed is there until Kafka closes it.
-func (s *Stage) listKafka(ctx context.Context, from *kafkaLister, f admin.DescribeFilter) ([]admin.Connection, error) {
-	pid, err := s.running(ctx)
-	if err != nil {
-		return nil, err
-	}
-	result, err := from.list(ctx, pid)
+func (s *Stage) listKafka(ctx context.Context, f admin.DescribeFilter) ([]admin.Connection, error) {
+	result, err := s.outside.agent.list(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +95,7 @@ func (s *Stage) listKafka(ctx context.Context, from *kafkaLister, f admin.Descri
 
 // describeFromOutside returns the connections that Kafka's network threads serve, which are those that KIP-1329 lists.
 func (s *Stage) describeFromOutside(ctx context.Context, f admin.DescribeFilter) ([]admin.Connection, error) {
-	rows, err := s.listKafka(ctx, &s.outside.agent, f)
+	rows, err := s.listKafka(ctx, f)
 	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return r.State == kafkalist.StateNoChannel }), err
 }
 
@@ -126,13 +125,13 @@ func (s *Stage) running(ctx context.Context) (int, error) {
 }
 
 // kernelFromOutside is what a broker of ours would answer to DescribeKernel. Of the broker's own side only Listed and Held are
-// known. Without the agent, every accepted socket counts as Listed.
-func (s *Stage) kernelFromOutside(ctx context.Context, from *kafkaLister) (*protocol.DescribeKernelResponse, error) {
+// known.
+func (s *Stage) kernelFromOutside(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
 	r, err := s.outside.witness.try(ctx)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.listKafka(ctx, from, admin.DescribeFilter{})
+	rows, err := s.listKafka(ctx, admin.DescribeFilter{})
 	if err != nil {
 		return nil, err
 	}

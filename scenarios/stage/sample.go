@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -27,9 +28,12 @@ const (
 func (s *Stage) sample() {
 	var brokers []*topology.Node
 	for _, b := range s.brokers {
-		brokers = append(brokers, &b.node.Node)
+		n := b.node.Node
+		n.Listeners, brokers = b.node.AllListeners(), append(brokers, &n)
 	}
-	s.timeline = conntimeline.New(brokers)
+	s.timeline = conntimeline.New(brokers, func(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
+		return observe.NodeConfigs(s.lab, n, dynamic)
+	})
 	every, source := sampleEvery, "connection table"
 	if s.outside != nil {
 		source, every = "file descriptors of the process", 3*sampleEvery // which take longer to read
@@ -48,8 +52,8 @@ func (s *Stage) sample() {
 	})
 	sampling.Go(func() {
 		repeat(ctx, every, func() {
-			if counts := s.counts(ctx); ctx.Err() == nil {
-				s.timeline.Add(counts)
+			if read, kernelSource := s.readBrokers(ctx); ctx.Err() == nil {
+				s.timeline.Add(read, kernelSource)
 			}
 		})
 	})
@@ -98,52 +102,48 @@ func (s *Stage) steps(spec SpecReport) []report.Step {
 	return append(steps, report.Step{Name: "the spec failed", At: at, Failed: true})
 }
 
-// counts sums the brokers' and the kernel's counts. A broker without a process has no connections. Nothing is known if none runs, or if
-// one that runs does not answer.
-func (s *Stage) counts(ctx context.Context) conntimeline.Sample {
-	var sum conntimeline.Sample
-	counted := true
+// readBrokers returns the brokers that have a process, or none if one of them does not answer.
+func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, kernelSource string) {
 	for _, b := range s.brokers {
-		k, err := b.sampleKernel(ctx)
+		r, err := b.read(ctx)
 		if err != nil {
 			if _, stopped := b.running(ctx); errors.Is(stopped, errNoAnswer) {
 				s.timeline.SetStopped(b.node.Name, true)
 				continue
 			}
-			return conntimeline.Sample{}
+			return nil, ""
 		}
 		s.timeline.SetStopped(b.node.Name, false)
-		if b.outside == nil {
-			labfeed.SetCounts(s.lab.Name(), b.node.Name, k)
-		}
-		if sum.Listeners == nil {
-			sum.Listeners, sum.Kernel = map[string]int64{}, new(int64)
-		}
-		for i := range k.Ports {
-			if p := &k.Ports[i]; p.Broker != nil {
-				sum.Listeners[p.ListenerName] += p.Broker.Listed
-			}
-		}
-		*sum.Kernel += k.Group.Established
-		if counted = counted && k.Exactness != "unavailable"; sum.KernelSource == "" || k.Exactness != "exact" {
-			sum.KernelSource = k.Mode + ", " + k.Exactness
+		brokers = append(brokers, s.timeline.Broker(b.node.Name, r))
+		if kernelSource == "" || r.Kernel.Exactness != protocol.ExactnessExact {
+			kernelSource = r.Kernel.Mode + ", " + r.Kernel.Exactness
 		}
 	}
-	if !counted {
-		sum.Kernel = nil
-	}
-	return sum
+	return brokers, kernelSource
 }
 
-// sampleKernel is [Stage.TryKernel] without the agent.
-func (s *Stage) sampleKernel(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
+// read returns the broker's and the kernel's counts. It does not use Kafka's agent.
+func (s *Stage) read(ctx context.Context) (*observe.Reading, error) {
 	switch {
 	case s.frozen.Load():
 		return nil, errNoAnswer
 	case s.outside != nil:
-		return s.kernelFromOutside(ctx, &s.outside.sockets)
+		counted, errKernel := s.outside.witness.try(ctx)
+		listing, err := s.outside.sockets.list(ctx, s)
+		return &observe.Reading{Process: &listing, Kernel: counted.Message()}, errors.Join(errKernel, err)
 	}
-	return s.TryKernel(ctx)
+	k, err := s.TryKernel(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &observe.Reading{Kernel: k, Slots: map[string]protocol.DescribeKernelResponseBroker{}}
+	for i := range k.Ports {
+		if p := &k.Ports[i]; p.Broker != nil {
+			r.Slots[p.ListenerName] = *p.Broker
+		}
+	}
+	labfeed.SetCounts(s.lab.Name(), s.node.Name, r.Slots)
+	return r, nil
 }
 
 // up is how many clients of all fleets are up.

@@ -100,7 +100,7 @@ func (s *Stage) TryKernel(ctx context.Context) (*protocol.DescribeKernelResponse
 
 func (s *Stage) tryKernel(ctx context.Context, f admin.KernelFilter) (*protocol.DescribeKernelResponse, error) {
 	if s.outside != nil {
-		return s.kernelFromOutside(ctx, &s.outside.agent)
+		return s.kernelFromOutside(ctx)
 	}
 	f.Nodes = s.nodes()
 	answers, err := s.admin.DescribeKernel(ctx, f)

@@ -1,6 +1,6 @@
 // Package conntimeline records a lab's connection counts and limits over time, as a report's timeline.
 //
-// A [Recorder] is given samples and config changes while a spec runs, and makes the timeline at its end. It reads nothing itself, and
+// A [Recorder] is given readings and config changes while a spec runs, and makes the timeline at its end. It contacts no broker, and
 // never records a missing count as 0.
 package conntimeline
 
@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -17,46 +19,87 @@ import (
 // Recorder collects the brokers' and the kernel's counts, summed over the brokers. Safe for concurrent use.
 type Recorder struct {
 	began   time.Time
-	brokers []*topology.Node
+	configs func(n *topology.Node, dynamic map[string]string) (map[string]string, error)
 
 	mu      sync.Mutex // guards what follows
+	nodes   map[string]*node
 	samples []sample
 	source  string // of the kernel's counts
 	changes []change
-	stopped map[string]bool // by broker
 }
 
-// Sample is the counts at one time.
-type Sample struct {
-	// Listeners has the brokers' counts by the listener's name. It is nil if they are not known.
-	Listeners map[string]int64
-	// Kernel is nil if it is not known.
-	Kernel *int64
-	// KernelSource says how the kernel counted, or why it did not.
-	KernelSource string
+type node struct {
+	*topology.Node
+	dynamic, configs map[string]string
+	stopped          bool
 }
 
 type sample struct {
-	Sample
-	at time.Duration
+	at     time.Duration
+	open   map[string]int64 // the brokers' counts by the scope of a limit; empty if they are unknown
+	kernel observe.Count
 }
 
-// New begins a timeline. The brokers' configs have the limits that apply at first; they must not change.
-func New(brokers []*topology.Node) *Recorder {
-	return &Recorder{began: time.Now(), brokers: brokers, stopped: map[string]bool{}}
+// New begins a timeline that counts the given listeners of brokers. configs is like [observe.NodeConfigs].
+func New(brokers []*topology.Node, configs func(n *topology.Node, dynamic map[string]string) (map[string]string, error)) *Recorder {
+	r := &Recorder{began: time.Now(), configs: configs, nodes: map[string]*node{}}
+	for _, n := range brokers {
+		r.nodes[n.Name] = &node{Node: n, dynamic: map[string]string{}}
+		r.recordLimits(r.nodes[n.Name], 0)
+	}
+	return r
 }
 
 // At is a time's place in the timeline.
 func (r *Recorder) At(t time.Time) time.Duration { return max(t.Sub(r.began), 0) }
 
-// Add records counts that were just read.
-func (r *Recorder) Add(s Sample) {
+// Broker returns the model of a broker, with the limits that it has now and only the listeners that the timeline counts.
+func (r *Recorder) Broker(name string, reading *observe.Reading) *observe.Broker {
+	r.mu.Lock()
+	n := *r.nodes[name]
+	r.mu.Unlock()
+	reading.Limits = kafkalimits.FromProperties(n.configs, reading.Process)
+	b := reading.Broker()
+	b.Listeners = slices.DeleteFunc(b.Listeners, func(row observe.Listener) bool {
+		return !slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return strings.EqualFold(l.Name, row.Name) })
+	})
+	return b
+}
+
+// Add records brokers that were just read. One with an Err has no process, and so no connections; if none has one, the brokers' line
+// has a gap. kernelSource says how the kernel counted, or why it did not.
+func (r *Recorder) Add(brokers []*observe.Broker, kernelSource string) {
+	s := sample{open: openByScope(brokers), kernel: observe.Count{Known: len(brokers) > 0}}
+	for _, b := range brokers {
+		s.kernel = s.kernel.Plus(b.Kernel)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.samples = append(r.samples, sample{s, time.Since(r.began)})
-	if s.KernelSource != "" && !strings.Contains(r.source, "lower bound") && (s.Kernel != nil || r.source == "") { // the weakest claim stays
-		r.source = s.KernelSource
+	s.at = time.Since(r.began)
+	r.samples = append(r.samples, s)
+	if kernelSource != "" && !strings.Contains(r.source, "lower bound") && (s.kernel.Known || r.source == "") { // the weakest claim stays
+		r.source = kernelSource
 	}
+}
+
+func openByScope(brokers []*observe.Broker) map[string]int64 {
+	open := map[string]int64{}
+	for _, b := range brokers {
+		if b.Err != nil {
+			continue
+		}
+		if len(b.Listeners) == 0 || slices.ContainsFunc(b.Listeners, func(l observe.Listener) bool { return !l.Broker.Known }) {
+			return nil
+		}
+		for i := range b.Listeners {
+			l := &b.Listeners[i]
+			open[""] += l.Broker.N
+			if open[listenerScope+l.Name] += l.Broker.N; l.UsesTLS() {
+				open[tlsScope] += l.Broker.N
+			}
+		}
+	}
+	return open
 }
 
 // Timeline returns the clients' series, then the brokers' and the kernel's counts, with the limits. brokerSource names the source of
@@ -70,20 +113,16 @@ func (r *Recorder) Timeline(name, brokerSource string, silence time.Duration, cl
 	}
 	kernel := report.Series{Name: "kernel", Source: r.source, Role: report.RoleKernel}
 	for _, s := range r.samples {
-		p := report.Point{At: s.at, Unknown: s.Kernel == nil}
-		if s.Kernel != nil {
-			p.Value = float64(*s.Kernel)
-		}
-		kernel.Points = append(kernel.Points, p)
+		kernel.Points = append(kernel.Points, report.Point{At: s.at, Value: float64(s.kernel.N), Unknown: !s.kernel.Known})
 	}
-	broker := r.brokerSeries("broker", func(string) bool { return true })
+	broker := r.brokerSeries("")
 	broker.Source = brokerSource
 	t.Series = append(t.Series, broker, kernel)
 	notes := []string{"Counts are samples; in a gap they are unknown. " +
 		"Limits apply to the broker's count. The kernel also counts waiting connections, so it may be above a limit."}
-	for _, key := range r.keys() {
-		limits, note := r.limits(key)
-		limited := r.limited(key)
+	for _, l := range r.everSet() {
+		limits, note := r.lines(l)
+		limited := r.brokerSeries(l.scope)
 		if limited.Name != "" && slices.Equal(limited.Points, broker.Points) {
 			limited = broker
 		}
@@ -102,16 +141,14 @@ func (r *Recorder) Timeline(name, brokerSource string, silence time.Duration, cl
 	return t
 }
 
-func (r *Recorder) brokerSeries(name string, counts func(listener string) bool) report.Series {
-	series := report.Series{Name: name, Role: report.RoleBroker}
+// brokerSeries returns the brokers' count of a scope. It has no name if that count is not recorded.
+func (r *Recorder) brokerSeries(scope string) report.Series {
+	if scope == addressScope {
+		return report.Series{}
+	}
+	series := report.Series{Name: strings.TrimSuffix("broker, "+scope, ", "), Role: report.RoleBroker, Scope: scope}
 	for _, s := range r.samples {
-		p := report.Point{At: s.at, Unknown: s.Listeners == nil}
-		for listener, n := range s.Listeners {
-			if counts(listener) {
-				p.Value += float64(n)
-			}
-		}
-		series.Points = append(series.Points, p)
+		series.Points = append(series.Points, report.Point{At: s.at, Value: float64(s.open[scope]), Unknown: len(s.open) == 0})
 	}
 	return series
 }

@@ -1,31 +1,69 @@
 package conntimeline
 
 import (
+	"maps"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-func broker(name string, config map[string]string) *topology.Node {
-	listeners := []topology.Listener{{Name: "A", Protocol: "PLAINTEXT"}, {Name: "B", Protocol: "SASL_SSL"}}
-	return &topology.Node{Name: name, Config: config, Listeners: listeners}
+// recorder returns a timeline of brokers with these configs, which does not count their listener OTHER.
+func recorder(config map[string]string, names ...string) *Recorder {
+	var brokers []*topology.Node
+	for _, name := range names {
+		brokers = append(brokers, &topology.Node{Name: name, Listeners: []topology.Listener{{Name: "A"}, {Name: "B"}}})
+	}
+	return New(brokers, func(_ *topology.Node, dynamic map[string]string) (map[string]string, error) {
+		all := map[string]string{"listeners": "OTHER://:1,A://:2,B://:3", "listener.security.protocol.map": "OTHER:SSL,A:PLAINTEXT,B:SASL_SSL"}
+		maps.Copy(all, config)
+		maps.Copy(all, dynamic)
+		return all, nil
+	})
+}
+
+// read returns a broker with these counts on A and B. The kernel has one more, and three that are closing.
+func read(r *Recorder, name string, a, b int64) *observe.Broker {
+	return r.Broker(name, &observe.Reading{
+		Slots: map[string]protocol.DescribeKernelResponseBroker{"OTHER": {Listed: 1}, "A": {Listed: a}, "B": {Listed: b}},
+		Kernel: &protocol.DescribeKernelResponse{Exactness: protocol.ExactnessExact, Ports: []protocol.DescribeKernelResponsePort{
+			{Closing: 3, Gauge: protocol.DescribeKernelResponseGauge{Established: a + b + 4}},
+		}},
+	})
+}
+
+func TestASumIsUnknownIfARunningBrokerHasNoCount(t *testing.T) {
+	r := recorder(nil, "one", "two")
+	silent, ended := r.Broker("two", &observe.Reading{}), &observe.Broker{Err: os.ErrProcessDone, Kernel: observe.Exactly(0)}
+	for _, brokers := range [][]*observe.Broker{{read(r, "one", 1, 2), ended}, {read(r, "one", 1, 2), silent}, {ended}} {
+		r.Add(brokers, "exact")
+	}
+	var got []string
+	for _, s := range r.Timeline("", "", time.Minute).Series {
+		for _, p := range s.Points {
+			got = append(got, observe.Count{N: int64(p.Value), Known: !p.Unknown}.String())
+		}
+	}
+	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]string{"3", "-", "-", "4", "-", "0"}), "the brokers' counts, then the kernel's")
 }
 
 func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, config := gomega.NewWithT(t), map[string]string{"max.connections": "100", "max.connection.creation.rate": "5"}
-		r := New([]*topology.Node{broker("one", config), broker("two", config)})
+		r := recorder(config, "one", "two")
 		<-time.After(2 * time.Second)
-		r.Configure("one", "max.connections", "10")
-		r.Configure("two", "max.connections", "10")
-		r.Configure("two", "max.ssl.connections", "3")
+		r.Configure("one", "max.connections", new("10"))
+		r.Configure("two", "max.connections", new("10"))
+		r.Configure("two", "max.ssl.connections", new("3"))
 		<-time.After(2 * time.Second)
-		r.Configure("one", "max.connections", "")
+		r.Configure("one", "max.connections", nil)
 		<-time.After(2 * time.Second)
 		r.SetStopped("two", true)
 		const name = "max.connections, sum of the running brokers"
@@ -42,12 +80,12 @@ func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {
 
 func TestMissingCountsAreGapsAndALimitOfSomeListenersHasTheirLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, r := gomega.NewWithT(t), New([]*topology.Node{broker("one", map[string]string{"max.ssl.connections": "4"})})
-		known := Sample{Listeners: map[string]int64{"A": 7, "B": 4}, Kernel: new(int64(12)), KernelSource: "exact"}
-		r.Add(known)
-		r.Add(Sample{})
+		g, r := gomega.NewWithT(t), recorder(map[string]string{"max.ssl.connections": "4"}, "one")
+		known := []*observe.Broker{read(r, "one", 7, 4)}
+		r.Add(known, "exact")
+		r.Add(nil, "")
 		<-time.After(4 * time.Second)
-		r.Add(known)
+		r.Add(known, "exact")
 		got := r.Timeline("", "", time.Second)
 		g.Expect(got.Series).To(gomega.HaveLen(3))
 		g.Expect(got.Limits).To(gomega.ConsistOf(report.Limit{Name: "max.ssl.connections", Value: 4, Scope: got.Series[2].Scope, Series: got.Series[2].Name}))
@@ -60,8 +98,8 @@ func TestMissingCountsAreGapsAndALimitOfSomeListenersHasTheirLine(t *testing.T) 
 }
 
 func TestALimitNamesTheTotalOnlyIfItLimitsAllOfIt(t *testing.T) {
-	g, r := gomega.NewWithT(t), New([]*topology.Node{broker("one", map[string]string{"listener.name.b.max.connections": "4", "max.connections.per.ip": "2"})})
-	r.Add(Sample{Listeners: map[string]int64{"B": 4}})
+	g, r := gomega.NewWithT(t), recorder(map[string]string{"listener.name.b.max.connections": "4", "max.connections.per.ip": "2"}, "one")
+	r.Add([]*observe.Broker{read(r, "one", 0, 4)}, "")
 	got := r.Timeline("", "", time.Second)
 	g.Expect(got.Series).To(gomega.HaveLen(2))
 	g.Expect(got.Limits).To(gomega.HaveExactElements(gomega.HaveField("Series", "broker"), gomega.HaveField("Series", "")))

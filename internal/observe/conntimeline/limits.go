@@ -1,98 +1,105 @@
 package conntimeline
 
 import (
-	"cmp"
 	"fmt"
-	"math"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
+// A scope says which connections a limit counts. It is "" for all.
 const (
-	maxConnections = "max.connections"
-	maxSSL         = "max.ssl.connections"
-	maxPerIP       = "max.connections.per.ip"
-	creationRate   = "max.connection.creation.rate"
-	// stoppedKey is the key of a change that says whether a broker is stopped.
-	stoppedKey = "(stopped)"
-	// valuesNamed is how many values of a rate a note has.
-	valuesNamed = 6
+	listenerScope = "listener " // followed by its name
+	tlsScope      = "TLS listeners"
+	addressScope  = "each address"
 )
 
-type change struct {
-	at               time.Duration
-	node, key, value string
+// valuesNamed is how many values of a rate a note has.
+const valuesNamed = 6
+
+type limit struct {
+	key, scope string
+	rate       bool
 }
 
-// Configure records that a broker's dynamic config has changed. The value "" restores that of its file.
-func (r *Recorder) Configure(node, key, value string) {
+// change is a broker's state from a time on.
+type change struct {
+	at      time.Duration
+	node    string
+	stopped bool
+	limits  map[limit]int64 // those that are set
+}
+
+// Configure records that a broker's dynamic config has changed. A nil value restores that of its file.
+func (r *Recorder) Configure(name, key string, value *string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.changes = append(r.changes, change{time.Since(r.began), node, key, value})
+	n := r.nodes[name]
+	if delete(n.dynamic, key); value != nil {
+		n.dynamic[key] = *value
+	}
+	r.recordLimits(n, time.Since(r.began))
+}
+
+// Dynamic returns the dynamic configs that a broker has now.
+func (r *Recorder) Dynamic(name string) map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.nodes[name].dynamic)
 }
 
 // SetStopped records whether a broker is stopped. Its limits then do not count, unless all brokers are.
-func (r *Recorder) SetStopped(node string, stopped bool) {
+func (r *Recorder) SetStopped(name string, stopped bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.stopped[node] != stopped {
-		r.stopped[node], r.changes = stopped, append(r.changes, change{time.Since(r.began), node, stoppedKey, strconv.FormatBool(stopped)})
+	if n := r.nodes[name]; n != nil && n.stopped != stopped {
+		n.stopped = stopped
+		r.recordLimits(n, time.Since(r.began))
 	}
 }
 
-// split returns the listener of a config, or "", and its name without the listener's prefix.
-func split(key string) (listener, name string) {
-	rest, ok := strings.CutPrefix(key, "listener.name.")
-	if !ok {
-		return "", key
-	}
-	listener, name, _ = strings.Cut(rest, ".")
-	return listener, name
-}
-
-// scope says which connections a limit counts, or is "" for all.
-func scope(key string) string {
-	if listener, _ := split(key); listener != "" {
-		return "listener " + strings.ToUpper(listener)
-	}
-	return map[string]string{maxSSL: "TLS listeners", maxPerIP: "each address"}[key]
-}
-
-// keys returns the limits that any broker had at any time.
-func (r *Recorder) keys() []string {
-	var keys []string
-	for _, n := range r.brokers {
-		for key := range n.Config {
-			keys = append(keys, key)
+func (r *Recorder) recordLimits(n *node, at time.Duration) {
+	n.configs, _ = r.configs(n.Node, n.dynamic) // without them, its limits and counts are unknown
+	c := change{at, n.Name, n.stopped, map[limit]int64{}}
+	all := kafkalimits.FromProperties(n.configs, nil).Limits
+	for i := range all {
+		l := &all[i]
+		scope := map[string]string{kafkalimits.MaxSSLConnections: tlsScope, kafkalimits.MaxPerIP: addressScope}[l.Name]
+		if l.SetBy != l.Name { // an inherited limit shares the line of the broker's
+			scope = listenerScope + l.ListenerName
+		}
+		if l.Value != protocol.NoLimit {
+			c.limits[limit{l.SetBy, scope, l.Name == kafkalimits.CreationRate}] = l.Value
 		}
 	}
-	for _, c := range r.changes {
-		keys = append(keys, c.key)
-	}
-	keys = slices.DeleteFunc(keys, func(key string) bool {
-		_, name := split(key)
-		return !slices.Contains([]string{maxConnections, maxSSL, maxPerIP, creationRate}, name)
-	})
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	r.changes = append(r.changes, c)
 }
 
-// limits returns the lines of a limit, or a sentence about one that has no line among counts.
-func (r *Recorder) limits(key string) (lines []report.Limit, note []string) {
-	name := key
-	if len(r.brokers) > 1 {
+// everSet returns the limits that any broker had at any time.
+func (r *Recorder) everSet() []limit {
+	all := map[limit]int64{}
+	for _, c := range r.changes {
+		maps.Copy(all, c.limits)
+	}
+	return slices.SortedFunc(maps.Keys(all), func(a, b limit) int { return strings.Compare(a.key, b.key) })
+}
+
+// lines returns the lines of a limit, or a sentence about one that has no line among counts.
+func (r *Recorder) lines(of limit) (lines []report.Limit, note []string) {
+	name := of.key
+	if len(r.nodes) > 1 {
 		name += ", sum of the running brokers"
 	}
-	lines, partial := r.periods(key, name)
+	lines, partial := r.periods(of, name)
 	if partial {
-		note = append(note, key+" is not drawn while only some brokers have it.")
+		note = append(note, of.key+" is not drawn while only some brokers have it.")
 	}
-	if _, config := split(key); config != creationRate || len(lines) == 0 {
+	if !of.rate || len(lines) == 0 {
 		return lines, note
 	}
 	var values []string
@@ -107,26 +114,24 @@ func (r *Recorder) limits(key string) (lines []report.Limit, note []string) {
 
 // periods returns the sum of a limit for each period in which all brokers had it. partial says that only some had it at the end of
 // a change.
-func (r *Recorder) periods(key, name string) (all []report.Limit, partial bool) {
+func (r *Recorder) periods(of limit, name string) (all []report.Limit, partial bool) {
 	const oneStep = time.Second // changes of several brokers that are this close are one
-	dynamic, running := map[string]string{}, r.brokers
-	stopped := map[string]bool{}
-	apply := func(at time.Duration) {
-		sum, having := sumOf(running, key, dynamic)
-		partial = partial || having > 0 && having < len(running)
-		all = follow(all, report.Limit{Name: name, Scope: scope(key), Value: sum, From: at}, having == len(running))
-	}
-	apply(0)
-	changes := slices.DeleteFunc(slices.Clone(r.changes), func(c change) bool { return c.key != key && c.key != stoppedKey })
-	for i, c := range changes {
-		if c.key == key {
-			dynamic[c.node] = c.value
-		} else {
-			stopped[c.node] = c.value == "true"
-			running = r.running(stopped)
+	var changes []change
+	now := map[string]change{}
+	for _, c := range r.changes {
+		before, seen := now[c.node]
+		old, had := before.limits[of]
+		if value, has := c.limits[of]; !seen || before.stopped != c.stopped || had != has || old != value {
+			changes, now[c.node] = append(changes, c), c
 		}
-		if i+1 == len(changes) || changes[i+1].node == c.node || changes[i+1].at-c.at > oneStep {
-			apply(c.at)
+	}
+	for i, c := range changes {
+		now[c.node] = c
+		last := i+1 == len(changes) || i+1 == len(r.nodes) // the first changes are each broker's initial state
+		if last || i >= len(r.nodes) && (changes[i+1].node == c.node || changes[i+1].at-c.at > oneStep) {
+			sum, having, running := sumOf(of, now)
+			partial = partial || having > 0 && having < running
+			all = follow(all, report.Limit{Name: name, Scope: of.scope, Value: sum, From: c.at}, having == running)
 		}
 	}
 	return all, partial
@@ -146,41 +151,17 @@ func follow(all []report.Limit, next report.Limit, applies bool) []report.Limit 
 	return all
 }
 
-// running returns the brokers that are not stopped, or all if none runs.
-func (r *Recorder) running(stopped map[string]bool) []*topology.Node {
-	if some := slices.DeleteFunc(slices.Clone(r.brokers), func(n *topology.Node) bool { return stopped[n.Name] }); len(some) > 0 {
-		return some
-	}
-	return r.brokers
-}
-
-// sumOf adds a limit over the brokers that have it. dynamic has the values that replace those of their files.
-func sumOf(brokers []*topology.Node, key string, dynamic map[string]string) (sum float64, having int) {
-	for _, n := range brokers {
-		if v, err := strconv.Atoi(strings.TrimSpace(cmp.Or(dynamic[n.Name], n.Config[key]))); err == nil && v < math.MaxInt32 {
-			sum, having = sum+float64(v), having+1
+// sumOf adds a limit over the running brokers that have it. If none runs, all count.
+func sumOf(of limit, brokers map[string]change) (sum float64, having, running int) {
+	someRun := slices.ContainsFunc(slices.Collect(maps.Values(brokers)), func(c change) bool { return !c.stopped })
+	for _, c := range brokers {
+		if c.stopped && someRun {
+			continue
+		}
+		running++
+		if value, has := c.limits[of]; has {
+			sum, having = sum+float64(value), having+1
 		}
 	}
-	return sum, having
-}
-
-// limited returns the brokers' count that a limit applies to. It has no name if that count is not recorded.
-func (r *Recorder) limited(key string) report.Series {
-	if key == maxPerIP {
-		return report.Series{}
-	}
-	listener, _ := split(key)
-	series := r.brokerSeries("broker, "+scope(key), func(name string) bool {
-		return key == maxConnections || key == maxSSL && r.isTLS(name) || strings.EqualFold(name, listener)
-	})
-	series.Scope = scope(key)
-	return series
-}
-
-func (r *Recorder) isTLS(listener string) bool {
-	return slices.ContainsFunc(r.brokers, func(n *topology.Node) bool {
-		return slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool {
-			return strings.EqualFold(l.Name, listener) && strings.HasSuffix(l.Protocol, "SSL")
-		})
-	})
+	return sum, having, running
 }

@@ -125,14 +125,9 @@ func SetConfig(lab, node, key string, value *string) {
 	})
 }
 
-// SetCounts records the broker's own counts in a response of a node of a lab.
-func SetCounts(lab, node string, response *protocol.DescribeKernelResponse) {
-	counts := Counts{At: time.Now(), Listeners: map[string]protocol.DescribeKernelResponseBroker{}}
-	for i := range response.Ports {
-		if p := &response.Ports[i]; p.Broker != nil {
-			counts.Listeners[p.ListenerName] = *p.Broker
-		}
-	}
+// SetCounts records the own counts of a node of a lab, by listener. They must not change afterwards.
+func SetCounts(lab, node string, listeners map[string]protocol.DescribeKernelResponseBroker) {
+	counts := Counts{At: time.Now(), Listeners: listeners}
 	change(lab, func(s *State) {
 		s.Counts = clone(s.Counts)
 		s.Counts[node] = counts

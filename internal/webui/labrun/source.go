@@ -88,7 +88,7 @@ func (s *source) read(ctx context.Context, lab *netlab.Lab, n *netlab.Node, stat
 	if counts := state.Counts[n.Name]; time.Since(counts.At) < countsTime {
 		r.Slots = counts.Listeners
 	}
-	r.Limits = kafkalimits.FromProperties(configs, &listing, nil)
+	r.Limits = kafkalimits.FromProperties(configs, &listing)
 	b := r.Broker()
 	b.Listeners = b.Listeners[:len(r.Limits.Listeners)] // without other ports, such as that of the metrics
 	b.Fields, b.Sources = observe.RunFields, append(b.Sources, "Limits: from the lab's configs and the run's config steps; a change by another "+
