@@ -65,7 +65,7 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	waiting, kernel := 8+own-open, 8+own
 	file := writeFile(t, dir, "held.yaml", fmt.Sprintf(heldScenario, config, open-own, waiting))
 	run := startWatchedRun(t, append([]string{file, "--report-dir", dir}, flags...)...)
-	g.Eventually(filepath.Join(dir, "started")).Should(gomega.BeAnExistingFile())
+	g.Eventually(filepath.Join).WithArguments(dir, "started").Should(gomega.BeAnExistingFile())
 	lab := regexp.MustCompile(fmt.Sprintf(`spec-%d-\d+`, run.cmd.Process.Pid)).FindString(brokerlab(t, "lab", "list").stdout)
 
 	// Both tools connect while there is room.

@@ -100,7 +100,6 @@ func (r *run) rss(ctx context.Context, n *topology.Node) (float64, error) {
 
 func (r *run) connections(ctx context.Context, n *topology.Node) (total float64, err error) {
 	slots, err := r.slots(ctx, n)
-	delete(slots, runnerListener)
 	for _, slot := range slots {
 		total += float64(slot.Listed)
 	}
@@ -113,6 +112,7 @@ func (r *run) slots(ctx context.Context, n *topology.Node) (map[string]protocol.
 	if err != nil {
 		return nil, err
 	}
+	delete(counts, runnerListener)
 	slots := map[string]protocol.DescribeKernelResponseBroker{}
 	for listener, count := range counts {
 		slots[listener] = protocol.DescribeKernelResponseBroker{Listed: count}

@@ -108,7 +108,8 @@ func (r *run) sampleBrokers(ctx context.Context) {
 		if n := r.lab.NodeNamed(name); n.Kind == topology.Broker {
 			limited, cancel := context.WithTimeout(ctx, sampleTime)
 			readings[i].Slots, failed[i] = r.slots(limited, n)
-			if cancel(); failed[i] != nil && !r.ended(ctx, name) {
+			cancel()
+			if failed[i] != nil && !r.ended(ctx, name) {
 				failed[i] = nil
 				break // the sum is unknown
 			}
@@ -138,7 +139,8 @@ func (s *sampler) readKernel(ctx context.Context, name string) (_ *protocol.Desc
 	if o := observeKernel(&counts, "kernel.established"); !o.Measured {
 		return nil, o.Note
 	}
-	if s.arrivals.add(name, counts.Ports, time.Now()); counts.Exactness != broker.KernelExact {
+	s.arrivals.add(name, counts.Ports, time.Now())
+	if counts.Exactness != broker.KernelExact {
 		doubt = "lower bound"
 	}
 	return counts.Message(), doubt

@@ -53,7 +53,8 @@ func New(brokers []*topology.Node, configs func(n *topology.Node, dynamic map[st
 // At is a time's place in the timeline.
 func (r *Recorder) At(t time.Time) time.Duration { return max(t.Sub(r.began), 0) }
 
-// Broker returns the model of a broker, with the limits that it has now and only the listeners that the timeline counts.
+// Broker returns the model of a broker, with the limits that it has now. It has only the listeners that were given to [New] or that the
+// reading has slots for, such as one that was added since.
 func (r *Recorder) Broker(name string, reading *observe.Reading) *observe.Broker {
 	r.mu.Lock()
 	n := *r.nodes[name]
@@ -61,7 +62,8 @@ func (r *Recorder) Broker(name string, reading *observe.Reading) *observe.Broker
 	reading.Limits = kafkalimits.FromProperties(n.configs, reading.Process)
 	b := reading.Broker()
 	b.Listeners = slices.DeleteFunc(b.Listeners, func(row observe.Listener) bool {
-		return !slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return strings.EqualFold(l.Name, row.Name) })
+		_, counted := reading.Slots[row.Name]
+		return !counted && !slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return strings.EqualFold(l.Name, row.Name) })
 	})
 	return b
 }

@@ -29,20 +29,28 @@ func recorder(config map[string]string, names ...string) *Recorder {
 	})
 }
 
-// read returns a broker with these counts on A and B. The kernel has one more, and three that are closing.
-func read(r *Recorder, name string, a, b int64) *observe.Broker {
-	return r.Broker(name, &observe.Reading{
-		Slots: map[string]protocol.DescribeKernelResponseBroker{"OTHER": {Listed: 1}, "A": {Listed: a}, "B": {Listed: b}},
+// read returns the broker "one" with these counts on A and B. The kernel has one more, and three that are closing.
+func read(r *Recorder, a, b int64) *observe.Broker {
+	return r.Broker("one", &observe.Reading{
+		Slots: map[string]protocol.DescribeKernelResponseBroker{"A": {Listed: a}, "B": {Listed: b}},
 		Kernel: &protocol.DescribeKernelResponse{Exactness: protocol.ExactnessExact, Ports: []protocol.DescribeKernelResponsePort{
 			{Closing: 3, Gauge: protocol.DescribeKernelResponseGauge{Established: a + b + 4}},
 		}},
 	})
 }
 
+func TestAListenerThatIsAddedLaterIsCounted(t *testing.T) {
+	r := recorder(nil, "one")
+	r.Configure("one", "listeners", new("A://:2,B://:3,NEW://:4"))
+	slots := map[string]protocol.DescribeKernelResponseBroker{"A": {Listed: 1}, "B": {}, "NEW": {Listed: 2}}
+	r.Add([]*observe.Broker{r.Broker("one", &observe.Reading{Slots: slots})}, "")
+	gomega.NewWithT(t).Expect(r.Timeline("", "", time.Minute).Series[0].Points).To(gomega.HaveExactElements(gomega.HaveField("Value", 3.0)))
+}
+
 func TestASumIsUnknownIfARunningBrokerHasNoCount(t *testing.T) {
 	r := recorder(nil, "one", "two")
 	silent, ended := r.Broker("two", &observe.Reading{}), &observe.Broker{Err: os.ErrProcessDone, Kernel: observe.Exactly(0)}
-	for _, brokers := range [][]*observe.Broker{{read(r, "one", 1, 2), ended}, {read(r, "one", 1, 2), silent}, {ended}} {
+	for _, brokers := range [][]*observe.Broker{{read(r, 1, 2), ended}, {read(r, 1, 2), silent}, {ended}} {
 		r.Add(brokers, "exact")
 	}
 	var got []string
@@ -81,7 +89,7 @@ func TestLimitsAreSummedOverBrokersAndFollowChanges(t *testing.T) {
 func TestMissingCountsAreGapsAndALimitOfSomeListenersHasTheirLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, r := gomega.NewWithT(t), recorder(map[string]string{"max.ssl.connections": "4"}, "one")
-		known := []*observe.Broker{read(r, "one", 7, 4)}
+		known := []*observe.Broker{read(r, 7, 4)}
 		r.Add(known, "exact")
 		r.Add(nil, "")
 		<-time.After(4 * time.Second)
@@ -99,7 +107,7 @@ func TestMissingCountsAreGapsAndALimitOfSomeListenersHasTheirLine(t *testing.T) 
 
 func TestALimitNamesTheTotalOnlyIfItLimitsAllOfIt(t *testing.T) {
 	g, r := gomega.NewWithT(t), recorder(map[string]string{"listener.name.b.max.connections": "4", "max.connections.per.ip": "2"}, "one")
-	r.Add([]*observe.Broker{read(r, "one", 0, 4)}, "")
+	r.Add([]*observe.Broker{read(r, 0, 4)}, "")
 	got := r.Timeline("", "", time.Second)
 	g.Expect(got.Series).To(gomega.HaveLen(2))
 	g.Expect(got.Limits).To(gomega.HaveExactElements(gomega.HaveField("Series", "broker"), gomega.HaveField("Series", "")))

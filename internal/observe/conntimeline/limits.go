@@ -40,7 +40,8 @@ func (r *Recorder) Configure(name, key string, value *string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := r.nodes[name]
-	if delete(n.dynamic, key); value != nil {
+	delete(n.dynamic, key)
+	if value != nil {
 		n.dynamic[key] = *value
 	}
 	r.recordLimits(n, time.Since(r.began))
