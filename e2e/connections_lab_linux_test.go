@@ -59,6 +59,7 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 	check("acls --node broker1 --add --allow-principal User:alice --operation Read --topic orders", 0, "Adding ACLs")
 	check("acls export --node broker2 --to jsonl", 0, "User:alice")
 	check("acls lint --node tls", 0, "in 0 ACLs") // another cluster
+	check("acls explain --node broker1 --principal User:admin --host 10.1.0.1 --operation Write --topic t", 0, "SuperUser")
 	check("configs --node tls --describe --entity-type brokers", 0, "Dynamic configs")
 	check("features describe --node tls", 0, "metadata.version")
 	check("cluster show --node broker1", 0, "broker2:9095")

@@ -128,8 +128,11 @@ func (b *Broker) findHeld() {
 		if over < len(acceptors) { // one with a queue behind it certainly holds a socket
 			acceptors = slices.DeleteFunc(acceptors, func(l *Listener) bool { return l.Waiting.N == 0 })
 		}
-		if len(acceptors) != over { // only the totals can be corrected
-			acceptors = slices.Repeat([]*Listener{{}}, over)
+		if len(acceptors) > over {
+			acceptors = nil
+		}
+		for len(acceptors) < over { // for the others, only the totals can be corrected
+			acceptors = append(acceptors, new(Listener))
 		}
 		for _, l := range acceptors {
 			b.hold(l, total)
@@ -146,4 +149,28 @@ func (b *Broker) hold(l, waitsFor *Listener) {
 			total.Broker.N, total.Waiting.N = total.Broker.N-1, total.Waiting.N+1
 		}
 	}
+}
+
+// WithoutHeld returns limits whose usage is that of the model. It differs from a's only if that counts accepted sockets.
+func WithoutHeld(a *protocol.DescribeLimitsResponse) *protocol.DescribeLimitsResponse {
+	if !kafkalimits.FromConfigs(a) {
+		return a
+	}
+	b, corrected := (&Reading{Limits: a}).Broker(), *a
+	corrected.Listeners, corrected.Limits = slices.Clone(a.Listeners), slices.Clone(a.Limits)
+	use := func(row *Listener, limit, listener string) {
+		if l := LimitOf(&corrected, limit, listener); l != nil && row.Broker.Known {
+			l.InUse = float64(row.Broker.N)
+		}
+	}
+	for i := range b.Listeners {
+		if row := &b.Listeners[i]; row.Broker.Known {
+			corrected.Listeners[i].Connections = row.Broker.N
+			use(row, kafkalimits.MaxConnections, a.Listeners[i].ListenerName)
+		}
+	}
+	for i := range b.Totals {
+		use(&b.Totals[i], b.Totals[i].Limit.Name, "")
+	}
+	return &corrected
 }

@@ -62,6 +62,7 @@ func TestASocketThatIsHeldForALimitCountsAsWaiting(t *testing.T) {
 		{"listener.name.ssl.max.connections=250", [4]int{2: 251}, [4]int{2: 9}, "250 ≥10, 0 ≥0, 250 ≥10"},
 		{"max.connections=10", [4]int{2: 6, 3: 6}, [4]int{}, "5 ≥1, 5 ≥1, 10 ≥2"},
 		{"max.connections=10", [4]int{2: 6, 3: 5}, [4]int{3: 2}, "6 ≥0, 4 ≥3, 10 ≥3"},
+		{"max.connections=10", [4]int{1: 1, 2: 6, 3: 5}, [4]int{3: 2}, "6 ≥0, 4 ≥3, 10 ≥4"},
 		{"max.connections=10", [4]int{2: 6, 3: 5}, [4]int{}, "6 ≥0, 5 ≥0, 10 ≥1"},   // on either listener
 		{"max.connections=10", [4]int{2: 20, 3: 5}, [4]int{}, "20 ≥0, 5 ≥0, 25 ≥0"}, // the limit was lowered
 	} {
@@ -87,5 +88,14 @@ func TestCountsMeanTheSameForEverySource(t *testing.T) {
 	l := (&Reading{Limits: limits, Kernel: kernel}).Broker().Listeners[0]
 	if got := fmt.Sprint(l.Broker, l.Waiting, l.Kernel); got != "5 ≥7 12" {
 		t.Errorf("broker, waiting and kernel = %s, want 5, a lower bound of 7 for the full queue, and 12 without the closing sockets", got)
+	}
+}
+
+func TestUsageFromSocketsDoesNotExceedAReachedLimit(t *testing.T) {
+	process := &kafkalist.Result{Listeners: []kafkalist.Listener{{Address: netip.MustParseAddrPort("0.0.0.0:1"), Connections: 13}}}
+	raw := kafkalimits.FromProperties(map[string]string{"listeners": "SSL://:1", "listener.name.ssl.max.connections": "12"}, process, nil)
+	got := WithoutHeld(raw)
+	if used := LimitOf(got, kafkalimits.MaxConnections, "SSL").InUse; used != 12 || got.Listeners[0].Connections != 12 || raw.Listeners[0].Connections != 13 {
+		t.Errorf("WithoutHeld() has %v in use and %d open, want 12 of each in a copy", used, got.Listeners[0].Connections)
 	}
 }

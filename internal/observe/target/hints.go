@@ -18,6 +18,7 @@ import (
 type labConnection struct {
 	name        string
 	listener    string
+	files       string // the directory of its client properties
 	interBroker bool   // listener is the inter-broker listener
 	chosen      bool   // the credentials are not the caller's
 	credentials string // as a phrase, such as "as User:admin"
@@ -39,11 +40,12 @@ func (l *labConnection) hint(err error) string {
 	case TimedOut(err) && !l.interBroker:
 		return fmt.Sprintf("listener %s did not respond, probably because it or the broker is at a connection limit. "+
 			"It is not the inter-broker listener, so the command waits like any client. Count the connections with "+
-			"brokerlab kernel show --lab %s. Then stop a client, or raise max.connections in the lab file", l.listener, l.name)
+			"brokerlab kernel show --lab %s. Then stop a client, or use another listener: --command-config with a file below %s "+
+			"selects one of its protocol", l.listener, l.name, l.files)
 	case TimedOut(err):
 		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
 			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+
-			"Then stop a client, or raise listener.name.%s.max.connections in the lab file", l.listener, l.name, strings.ToLower(l.listener))
+			"Then stop a client, or build the lab again with a higher listener.name.%s.max.connections", l.listener, l.name, strings.ToLower(l.listener))
 	case refusedCredentials(err):
 		return fmt.Sprintf("--lab %s used listener %s %s", l.name, l.listener, l.credentials)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):

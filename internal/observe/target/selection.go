@@ -44,6 +44,7 @@ type Selection struct {
 	Processes []*Process // of Apache Kafka
 	Notes     []string   // about the nodes that are left out
 
+	Properties     string   // the server.properties of the first selected node of a lab
 	KafkaListeners []string // of the Kafka nodes of a lab among Processes
 
 	connection *labConnection

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -227,7 +228,11 @@ func (s *Selection) connect(ctx context.Context, opened *netlab.Lab, selected []
 	if s.Servers, err = runningServers(ctx, opened, seeds); err != nil {
 		return err
 	}
-	s.connection = &labConnection{name: plan.Name, listener: access.listener, interBroker: access.drawbacks&takesSlot == 0, credentials: "with " + s.Config}
+	s.connection = &labConnection{
+		name: plan.Name, listener: access.listener, interBroker: access.drawbacks&takesSlot == 0, credentials: "with " + s.Config,
+		files: filepath.Join(opened.Folder(), "properties"),
+	}
+	s.Properties = filepath.Join(opened.Folder(), "nodes", selected[0].Name, "server.properties")
 	if s.Config == "" {
 		s.Config, s.connection.chosen = opened.Properties(access.listener, access.user), true
 		s.connection.credentials = "as " + access.principal + " (--command-config gives other credentials)"

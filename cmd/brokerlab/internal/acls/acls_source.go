@@ -1,6 +1,7 @@
 package acls
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -86,6 +87,7 @@ func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, er
 }
 
 func (s *aclSource) read(ctx context.Context, env cli.Env) (setup *aclsource.Setup, err error) {
+	s.properties = cmp.Or(s.properties, s.Properties) // a lab knows its super users
 	o := aclsource.Options{
 		Files: s.files, Format: s.from, Stdin: env.Stdin, Properties: s.properties, Service: s.service, Overrides: s.overrides,
 		SuperUsers: s.superUsers, AllowEveryone: s.allowEveryone, KafkaVersion: s.kafkaVersion, CopyOnly: s.copyOnly,

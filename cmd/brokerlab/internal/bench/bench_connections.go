@@ -103,7 +103,6 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	o.benchGate.flags(c)
 	f := c.Flags()
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
-	f.Lookup("steps").DefValue = "" // powers of ten
 	f.IntVar(&o.most, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
 	f.Float64Var(&o.rate, "rate", 0, "connections to start per second; 0: as fast as possible")
 	f.IntVar(&o.parallel, "parallel", 48, "maximum `number` of clients that are connecting at a time")

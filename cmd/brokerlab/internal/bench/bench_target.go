@@ -47,15 +47,12 @@ func (o *benchTarget) flags(c *cobra.Command) {
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of the brokers to load, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
 	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for memory and CPU time; one, or one per server")
-	f.Lookup("pid").DefValue = ""
 	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default 127.1.0.0/24 for a target on IPv4 loopback)")
-	f.Lookup("source").DefValue = ""
 	f.StringVar(&o.lab, "lab", "", "connect to a node of this running `lab` (name or file) instead of --bootstrap-server")
 	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to: a broker, or an exec node that is a load balancer (default: the only broker)")
 	f.StringVar(&o.listener, "listener", "", "`name` of the listener to connect to (default: the first)")
 	f.StringVar(&o.user, "user", "", "the lab's `user` to connect as (default: the first)")
 	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from (default: all)")
-	f.Lookup("subnet").DefValue = ""
 	o.tls.flags(c)
 	o.eviction.flags(c)
 }

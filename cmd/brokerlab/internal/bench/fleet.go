@@ -44,6 +44,7 @@ type meetingOptions struct {
 }
 
 func (o *meetingOptions) flags(c *cobra.Command) {
+	o.Lengthy = true
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
 	f.Lookup("bootstrap-server").Usage = "`host:port` of one or more brokers of the topic's cluster, separated by commas"

@@ -19,6 +19,8 @@ type BootstrapOptions struct {
 	// Observes marks a command that reports on connections. Its own connections may be what a limit refuses, so its errors get a hint.
 	// It ends with status 1 if a lab cannot be reached, as for any broker that does not respond.
 	Observes bool
+	// Lengthy marks a command that can time out for other reasons than a connection limit.
+	Lengthy bool
 }
 
 // serversFlag is the value of --bootstrap-server. It leads [OfferLab] to the command's options.
@@ -63,7 +65,7 @@ func OfferLab(c *cobra.Command) {
 		return
 	}
 	o := servers.Value.(serversFlag).o //nolint:forcetypeassert // every command uses AddServers
-	usage := "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root"
+	usage := "use the brokers of this running `lab` (name or file) instead of --bootstrap-server; needs root, and on a full broker can displace a client"
 	if !o.Observes {
 		usage += "; exit status 2 if the lab cannot be used"
 	}
@@ -134,7 +136,7 @@ func (o *BootstrapOptions) explain(err error) error {
 		cause = cmp.Or(exit.Reported, exit.Err)
 	}
 	switch hint := o.Hint(cause); {
-	case hint == "" || !o.Observes && (o.Lab == "" || target.TimedOut(cause)): // a longer command can time out for other reasons
+	case hint == "" || o.Lab == "" && !o.Observes || o.Lengthy && target.TimedOut(cause):
 		return err
 	case !ok:
 		return fmt.Errorf("%w\nbrokerlab: %s", err, hint)

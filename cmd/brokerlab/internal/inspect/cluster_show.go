@@ -58,7 +58,7 @@ func newClusterShow(env cli.Env) *cobra.Command {
 OFFSET is the next log entry that the broker will apply. LAG is the number of entries that another broker has seen and
 this one has not applied. HASH covers all metadata: brokers at the same offset have the same hash.
 
-Needs DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers,
+Needs brokerlab's broker, and DESCRIBE on the cluster. Exit status: 0 if every broker responded, otherwise 1. Errors of single brokers,
 including fenced ones, go to standard error, and the results of the others are still printed.`,
 		Example: `  brokerlab cluster show --bootstrap-server localhost:9092
   brokerlab cluster show --bootstrap-server localhost:9092 --format json`,

@@ -15,9 +15,9 @@ import (
 // labHelp describes --lab and the command's own connections, in the help of the commands that have the flag.
 const labHelp = `--lab replaces --bootstrap-server for a lab that is up on this machine, and needs root. The command connects to each
 broker from that broker's own address, as a super user if the lab has an authorizer. --command-config gives other
-credentials. In a lab with several clusters, --node NAME selects one.
+credentials, and selects a listener with their protocol. In a lab with several clusters, --node NAME selects one.
 
-The command's own connection counts toward each broker's limits. On the inter-broker listener, which --lab prefers, it is
+The command's own connection counts toward each broker's limits. On the inter-broker listener, which --lab prefers if a super user can log in there, it is
 admitted even at max.connections, and the broker then closes a client's connection, as Kafka does. On a full listener
 the command waits like any client. On Apache Kafka, --lab uses only the listeners of the lab file, not LAB_BROKERS, so
 by default it waits at max.connections too.`

@@ -58,11 +58,11 @@ func newLimitsShow(env cli.Env) *cobra.Command {
   clients: how many of their connections are muted now, by which quota, and for how much longer.
 
 Accept queues are read from the kernel. All other numbers are the broker's own exact counts. A value that is not
-available is "-", and the reason goes to standard error.
+available is "-". For brokerlab's broker, the reason goes to standard error.
 
 For Apache Kafka, the limits are read from its configs and client quotas, which needs DESCRIBE_CONFIGS on the cluster. On
 a broker's host, --pid adds the open connections and accept queues from the kernel; run it as root or as Kafka's user.
-For the Kafka nodes of a lab, --lab does both.
+They are read before the command connects, and Kafka's other values stay unknown. For the Kafka nodes of a lab, --lab does both.
 
 ` + labHelp + `
 
@@ -80,7 +80,7 @@ Errors of single brokers go to standard error, and the results of the others are
 			}
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 				answers, err := observe.Limits(ctx, cl, &o.Selection, o.filter)
-				return cli.Printed(env, err, func() error { return o.printLimits(env, answers, err) })
+				return cli.Printed(env, err, func() error { return o.printLimits(env, each(answers, observe.WithoutHeld), err) })
 			})
 		},
 	}

@@ -418,7 +418,7 @@ func limitSources(a *protocol.DescribeLimitsResponse) string {
 	case slices.ContainsFunc(a.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Connections != kafkalimits.Unknown }),
 		a.Limits[0].CountedBy == protocol.CountedByKernel:
 		return "limits from its configs; usage from the kernel\n" +
-			"The kernel counts accepted sockets, including one per listener that may be waiting for a slot."
+			"It counts accepted sockets, and takes one per listener beyond a limit to be waiting for a slot."
 	}
 	return "limits from its configs; for usage, add --pid on its host"
 }

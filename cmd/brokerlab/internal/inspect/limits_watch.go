@@ -75,14 +75,15 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching)
 	}
 	var screen listenerScreen
 	return w.Run(c.Context(), ask, func(asked error) error {
+		corrected := each(answers, observe.WithoutHeld)
 		switch {
 		case o.format == cli.FormatJSON:
-			return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(answers, asked))
+			return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(corrected, asked))
 		case cli.IsTerminal(env.Stdout):
 			return drawLimits(w, &screen, answers)
 		}
 		var text strings.Builder
-		for _, a := range answers {
+		for _, a := range corrected {
 			writeLimitLines(&text, a)
 		}
 		_, err := io.WriteString(env.Stdout, text.String())
@@ -102,7 +103,7 @@ func drawLimits(w *cli.Watching, screen *listenerScreen, answers []*protocol.Des
 	err := errors.Join(
 		screen.write(&text, answers),
 		writeScreenTable(&text, rowsByNode(answers, heldRows), 1, 2),
-		writeScreenTable(&text, rowsByNode(answers, setLimitRows), 2, 6),
+		writeScreenTable(&text, rowsByNode(each(answers, observe.WithoutHeld), setLimitRows), 2, 6),
 		writeScreenTable(&text, rowsByNode(answers, addressRows), 1, 6),
 	)
 	for _, a := range answers {

@@ -74,7 +74,7 @@ func shortEntities() []shortEntity {
 // NewConfigs is kafka-configs.sh under brokerlab's name.
 func NewConfigs(env cli.Env) *cobra.Command {
 	c := NewConfigsScript(env)
-	c.Use = "configs --bootstrap-server host:port --describe|--alter"
+	c.Use = "configs (--bootstrap-server host:port | --lab LAB) --describe|--alter"
 	c.Example = cli.UnderOurName(c.Example)
 	return c
 }

@@ -77,6 +77,7 @@ checked, no decision was proven, or --require-coverage is set and an ACL was not
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab running")
 	f.DurationVar(&o.wait, "wait", 3*time.Minute, "timeout for all listeners of the lab to open")
+	o.Lengthy = true
 	cli.AddServers(f, &o.BootstrapOptions, "check this cluster: `host:port` of one or more brokers, separated by commas")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings for that cluster")
 	f.StringVar(&o.principal, "principal", "", "the client's principal at that cluster (default: the SASL user name of the file)")

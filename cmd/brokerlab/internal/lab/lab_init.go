@@ -83,6 +83,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 			return cobra.NoArgs(c, args)
 		},
 		RunE: func(c *cobra.Command, _ []string) error {
+			o.source.Properties = cmp.Or(o.source.Properties, o.Properties)
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c, env))
 		},
 	}

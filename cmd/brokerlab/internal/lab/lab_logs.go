@@ -39,7 +39,7 @@ func newLabLogs(env cli.Env) *cobra.Command {
 	}
 	c.Flags().BoolVarP(&o.follow, "follow", "f", false, "keep printing new lines")
 	c.Flags().IntVar(&o.tail, "tail", -1, "print only the last `N` lines")
-	c.Flags().Lookup("tail").DefValue = "" // all
+	c.Flags().Lookup("tail").DefValue = "all"
 	return c
 }
 
