@@ -122,3 +122,19 @@ func TestTerminalPagesAndReportAgreeOnAFullListenerOfApacheKafka(t *testing.T) {
 	needKafka(t, "4.4.0")
 	expectSameCounts(t, sslLimit+": 5", sslLimit, 0, "--target", "kafka")
 }
+
+func TestTheRunnersSlotIsNotGivenToClientsOfTheInterBrokerListener(t *testing.T) {
+	needEveryFeature(t)
+	file := writeFile(t, t.TempDir(), "slot.yaml", `name: slot
+nodes: {broker1: {kind: broker, config: {max.connections: 5, inter.broker.listener.name: SSL}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {apps: {count: 9, listener: SSL, user: alice, setup-timeout: 10m}}
+steps:
+  - {connect: apps, until: {connected: 5, waiting: 4}}
+  - {config: {broker1: {max.connections: 7}}, until: {connected: 7, waiting: 2}}
+  - {for: 300ms, assert: {connected: 7, kernel.served.max: 7}}
+`)
+	if r := brokerlab(t, "run", file); r.code != 0 {
+		t.Errorf("run = exit %d\n%s%s", r.code, r.stdout, r.stderr)
+	}
+}

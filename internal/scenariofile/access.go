@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -32,6 +33,8 @@ type access struct {
 	// connected is set if steps change configs, ACLs or quotas, or list connections. The runner then holds one connection to each broker
 	// from the start, because a full broker would admit none later, or close a client for it.
 	connected bool
+	// pinned has, by broker, the listener config that follows max.connections without the runner's slot; see [pinnedLimit].
+	pinned map[string]string
 }
 
 func administers(s *topology.Step) bool {
@@ -43,7 +46,7 @@ func addAccess(lab *topology.Lab) (access, error) {
 	a := access{
 		v4:       freeAddress(lab, "192.0.2.254", "198.51.100.254", "203.0.113.254", "100.127.255.254"),
 		v6:       freeAddress(lab, "fd00:6c61:62:ffff::1", "2001:db8:ffff:ffff::1"),
-		password: rand.Text(), connected: uses(lab, mismatchesMetric),
+		password: rand.Text(), connected: uses(lab, mismatchesMetric), pinned: map[string]string{},
 	}
 	if !a.v4.IsValid() || !a.v6.IsValid() {
 		return a, errors.New("the subnets leave no address for the runner: keep 192.0.2.254 and fd00:6c61:62:ffff::1 free")
@@ -57,15 +60,36 @@ func addAccess(lab *topology.Lab) (access, error) {
 	for _, name := range lab.ClientBrokers() {
 		n := lab.NodeNamed(name)
 		a.addListener(n)
+		if a.connected {
+			a.pinned[name] = pinnedLimit(lab, n)
+		}
 		n.Config[overridesKey] = a.adjust(overridesKey, n.Config[overridesKey])
 		if limit, set := n.Config["max.connections"]; set {
 			n.Config["max.connections"] = a.adjust("max.connections", limit)
+			if key := a.pinned[name]; key != "" {
+				n.Config[key] = limit
+			}
 		}
 		if n.Config[metricsKey] == "" && n.Kind == topology.Broker {
 			n.Config[metricsKey] = fmt.Sprintf(":%d", freePort(n))
 		}
 	}
 	return a, nil
+}
+
+// pinnedLimit returns the name of the inter-broker listener's own limit, if clients can use that listener and the file never sets it.
+// Otherwise it returns "". Such a listener does not share the total with the runner, so it must not inherit the runner's slot.
+func pinnedLimit(lab *topology.Lab, n *topology.Node) string {
+	listener := cmp.Or(n.Config["inter.broker.listener.name"], n.Config["security.inter.broker.protocol"])
+	key := serverconfig.Prefix(listener) + "max.connections"
+	set := listener == "" || n.Config[key] != ""
+	for i := range lab.Scenario.Steps {
+		set = set || slices.ContainsFunc(lab.Scenario.Steps[i].Configs, func(c topology.ConfigChange) bool { return c.Node == n.Name && c.Key == key })
+	}
+	if set {
+		return ""
+	}
+	return key
 }
 
 func (*access) addListener(n *topology.Node) {

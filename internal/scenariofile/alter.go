@@ -23,7 +23,14 @@ func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.
 		if c.Value != "" {
 			one.Value = new(r.own.adjust(c.Key, c.Value))
 		}
-		if c.Node == node {
+		if c.Node != node {
+			continue
+		}
+		configs = append(configs, one)
+		if key := r.own.pinned[node]; key != "" && c.Key == "max.connections" {
+			if one.Key = key; one.Value != nil {
+				one.Value = &c.Value
+			}
 			configs = append(configs, one)
 		}
 	}
