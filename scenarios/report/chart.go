@@ -32,6 +32,7 @@ type chart struct {
 	Dots        bool               // each point is marked
 
 	end    time.Duration
+	joined bool                                // lines have no gaps
 	span   func(from, to time.Duration) string // names a part of the horizontal axis
 	others []string                            // the names of the lines without a role
 }
@@ -81,6 +82,7 @@ func plotChart(p Plot) (template.HTML, error) {
 	const each = time.Second
 	middle := func(i int) time.Duration { return time.Duration(i)*each + each/2 }
 	c := chart{Timeline: Timeline{Name: p.Name, Limits: p.Limits, Note: p.Note}, Dots: true, end: time.Duration(len(p.Labels)) * each}
+	c.joined = p.JoinGaps
 	c.span = func(from, to time.Duration) string { return between(p.Labels[from/each], p.Labels[to/each]) }
 	for i := 0; i < len(p.Labels); i += (len(p.Labels) + mostIntervals - 2) / (mostIntervals - 1) {
 		c.Ticks = append(c.Ticks, tick{c.x(middle(i)), p.Labels[i]})
@@ -144,6 +146,9 @@ func (c *chart) split() {
 		c.Panels[of(s.Scope)].add(s)
 	}
 	for _, l := range c.Limits {
+		if of(l.Scope) < 0 && slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
+			l.LegendOnly = true
+		}
 		p := c.Panels[max(of(l.Scope), 0)]
 		p.limits = append(p.limits, l)
 	}

@@ -66,7 +66,7 @@ func (p *panel) draw() {
 	}
 	highest := peak
 	for _, l := range p.limits {
-		if p.counts(l) && l.Value <= limitHeadroom*max(peak, mostIntervals) {
+		if !l.LegendOnly && l.Value <= limitHeadroom*max(peak, mostIntervals) {
 			highest = max(highest, l.Value)
 		}
 	}
@@ -74,11 +74,6 @@ func (p *panel) draw() {
 	p.addLines()
 	p.addLimits()
 	p.addReadings()
-}
-
-// counts reports whether the panel has the count that l limits.
-func (p *panel) counts(l Limit) bool {
-	return l.Scope == p.series[0].Scope || slices.ContainsFunc(p.series, func(s Series) bool { return s.Name == l.Series })
 }
 
 func (p *panel) y(value float64) float64 { return percent(p.top-max(value, 0), p.top) }
@@ -128,7 +123,7 @@ func (p *panel) covers(a, b Series) bool {
 // path returns the SVG paths of s and of its dots. A stretch of one point is always a dot.
 func (p *panel) path(s Series) (lines, dots string) {
 	var path, marks strings.Builder
-	if p.chart.Dots { // they show what was measured, so the line needs no gaps
+	if p.chart.joined {
 		s.Points = slices.DeleteFunc(slices.Clone(s.Points), Point.unknown)
 	}
 	for _, stretch := range s.stretches(max(p.chart.end/periods, 1)) {
@@ -165,10 +160,10 @@ func (p *panel) addLimits() {
 		var values []string
 		for _, l := range all {
 			switch values = append(values, measure(l.Value)); {
-			case !p.counts(l):
-				drawn.Note = l.Scope + "; not drawn"
+			case l.LegendOnly:
+				drawn.Note = strings.TrimPrefix(l.Scope+"; not drawn", "; ")
 			case l.Value > p.top:
-				drawn.Note = strings.TrimPrefix(l.Scope+"; above the chart", "; ")
+				values[len(values)-1] += " (above the chart)"
 			default:
 				drawn.Path += fmt.Sprintf("M%g %gH%g", p.chart.x(l.From), p.y(l.Value), p.chart.x(cmp.Or(l.Until, p.chart.end)))
 				if l.Until == 0 {
@@ -236,7 +231,7 @@ func (p *panel) values(from, to time.Duration) string {
 		fmt.Fprintf(&text, "\n%s: %s", s.Name, value)
 	}
 	for _, l := range p.limits {
-		if p.counts(l) && l.From <= to && (l.Until == 0 || to < l.Until) {
+		if !l.LegendOnly && l.From <= to && (l.Until == 0 || to < l.Until) {
 			fmt.Fprintf(&text, "\n%s: %s", l.Name, measure(l.Value))
 		}
 	}

@@ -39,7 +39,7 @@ func TestALimitIsDrawnOnlyBesideTheCountThatItLimits(t *testing.T) {
 			{Name: "all", Value: 400, Series: "broker"},
 			{Name: "own", Value: 250, Scope: "listener SSL", Series: "ssl"},
 			{Name: "unused", Value: 5, Scope: "listener IDLE", Series: "idle"},
-			{Name: "per.ip", Value: 100, Scope: "each address"},
+			{Name: "per.ip", Value: 100, Scope: "each address", LegendOnly: true},
 		},
 	})
 	got := map[string][]string{}
@@ -56,6 +56,34 @@ func TestALimitIsDrawnOnlyBesideTheCountThatItLimits(t *testing.T) {
 		"total":            {"broker: series of-broker", "all = 400: limit of-broker", "unused = 5: listener IDLE; not drawn", "per.ip = 100: each address; not drawn"},
 		"listener SSL":     {"ssl: series of-broker", "own = 250: limit of-broker"},
 	}))
+}
+
+func TestALimitWithAScopeThatNoSeriesHasIsDrawnInTheTotal(t *testing.T) {
+	panels := drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, 0, 9)}, Limits: []Limit{{Name: "own", Value: 5, Scope: "x"}}})
+	NewWithT(t).Expect(panels[0].Lines[1]).To(And(HaveField("Path", Not(BeEmpty())), HaveField("Note", "x")))
+}
+
+func TestTheLimitOfAnIdleScopeIsNotDrawnAgainstATotalOfTheSameName(t *testing.T) {
+	panels := drawn(t, Timeline{
+		Series: []Series{ramp(Series{Name: "run 1"}, 0, 30), ramp(Series{Name: "run 1", Scope: "listener SSL"}, 0, 0)},
+		Limits: []Limit{{Name: "own", Value: 5, Scope: "listener SSL", Series: "run 1"}, {Name: "shared", Value: 9, Scope: "listener SSL"}},
+	})
+	NewWithT(t).Expect(panels[0].Lines[1:]).To(HaveEach(And(HaveField("Path", ""), HaveField("Note", "listener SSL; not drawn"))))
+}
+
+func TestTheLegendSaysWhichValueOfALimitIsAboveTheChart(t *testing.T) {
+	limits := []Limit{{Name: "max", Value: 600, Until: time.Second}, {Name: "max", Value: 24, From: time.Second}}
+	panels := drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, 0, 9, 9)}, Limits: limits})
+	NewWithT(t).Expect(panels[0].Lines[1]).To(And(HaveField("Name", "max = 600 (above the chart), then 24"), HaveField("Note", "")))
+}
+
+func TestAPlotHasGapsUnlessItJoinsThem(t *testing.T) {
+	for _, join := range []bool{false, true} {
+		page, err := plotChart(Plot{Labels: []string{"a", "b", "c"}, Lines: []Line{{Values: []*float64{new(1.0), nil, new(2.0)}}}, JoinGaps: join})
+		if joined := regexp.MustCompile(`h0\.01L`).MatchString(string(page)); err != nil || joined != join {
+			t.Errorf("JoinGaps %v: joined = %v, %v", join, joined, err)
+		}
+	}
 }
 
 func TestReadingsHaveEveryPeakAndNoValueInAGap(t *testing.T) {
@@ -85,19 +113,24 @@ func TestAPlotHasAReadingForEachLabelAndAnAxisForSmallValues(t *testing.T) {
 func TestTheHeadingNamesWhatRanAndTheTarget(t *testing.T) {
 	g, moving := NewWithT(t), []Timeline{{Series: []Series{ramp(Series{}, 0, 10)}}}
 	for want, suites := range map[string][]string{
-		"title":                 {""},
+		"brokerlab":             {""},
 		"Suite acl":             {"acl", "acl"},
 		"Suites acl and limits": {"acl", "limits"},
 		"5 suites":              {"a", "b", "c", "d", "e"},
 		"storm":                 {"scenario"},
 		"2 scenarios":           {"scenario", "scenario"},
 	} {
-		r := Report{Title: "title", Target: "Apache Kafka 4.4.0"}
+		r := Report{Title: "brokerlab", Target: "Apache Kafka 4.4.0"}
 		for _, name := range suites {
 			r.Specs = append(r.Specs, Spec{Suite: name, Name: "storm (storm.yaml)", State: Passed, Timelines: moving})
 		}
 		o := r.overview()
 		g.Expect(o.Heading()).To(Equal(want + " on Apache Kafka 4.4.0"))
 		g.Expect(o.Lead != nil).To(Equal(len(suites) == 1), "%s: only a single spec that passed has its chart at the top", want)
+		r.Title = "Nightly"
+		g.Expect(o.Heading()).To(Equal("Nightly on Apache Kafka 4.4.0"))
+	}
+	for _, title := range []string{"storm (TLS) (storm.yaml)", "storm (TLS) (storm (1).yaml)", "storm (TLS) (storm.yaml) with a=1"} {
+		g.Expect(withoutFile(title)).To(Equal("storm (TLS)"))
 	}
 }

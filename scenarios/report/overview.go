@@ -19,6 +19,8 @@ const (
 	suitesNamed = 4
 	// figuresShown is how many figures the row of a spec has.
 	figuresShown = 3
+	// plainTitle is the title of brokerlab run. The heading replaces it with what ran.
+	plainTitle = "brokerlab"
 )
 
 // overview is a report as report.gohtml shows it.
@@ -133,8 +135,9 @@ func (o *overview) Heading() string {
 	}
 	what := o.Title
 	switch n := len(names); {
+	case what != "" && what != plainTitle:
 	case o.Noun() == "scenario" && len(o.Specs) == 1:
-		what, _, _ = strings.Cut(o.Specs[0].Name, " (") // without its file
+		what = withoutFile(o.Specs[0].Name)
 	case o.Noun() == "scenario":
 		what = fmt.Sprintf("%d scenarios", len(o.Specs))
 	case n == 0 || slices.Contains(names, ""):
@@ -146,6 +149,17 @@ func (o *overview) Heading() string {
 		what = fmt.Sprintf("%d suites", n)
 	}
 	return strings.TrimSuffix(what+" on "+o.Target, " on ")
+}
+
+// withoutFile cuts a scenario's title before its file, which is in the last parentheses. Name and file may have their own.
+func withoutFile(title string) string {
+	for rest := title; strings.Contains(rest, " ("); {
+		rest = rest[:strings.LastIndex(rest, " (")]
+		if file := title[len(rest):]; strings.Count(file, "(") == strings.Count(file, ")") {
+			return rest
+		}
+	}
+	return title
 }
 
 func (o *overview) compared(s *Spec) bool {

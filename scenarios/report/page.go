@@ -52,6 +52,8 @@ type Plot struct {
 	Lines  []Line
 	Limits []Limit
 	Note   string
+	// JoinGaps draws the lines across nil values.
+	JoinGaps bool
 }
 
 // Line is one line of a plot: a value for each label; nil where there is none.

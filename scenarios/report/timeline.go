@@ -49,8 +49,8 @@ type Point struct {
 	Unknown bool `json:"-"`
 }
 
-// Limit is a dashed horizontal line in a chart. A limit that changes is several with one name. It is drawn in the panel of its scope or
-// of its series. If the chart has neither, only the legend names it.
+// Limit is a dashed horizontal line in a chart. A limit that changes is several with one name. It is drawn in the panel of its scope,
+// or of the total if no series has that scope. If those that have it are always 0 or unknown, only the legend names it.
 type Limit struct {
 	Name  string        `json:"name"`
 	Value float64       `json:"value"`
@@ -59,6 +59,8 @@ type Limit struct {
 	Until time.Duration `json:"untilNanos,omitempty"` // 0: to the end
 	// Series names the line that it limits, whose colour it gets. It may be "".
 	Series string `json:"series,omitempty"`
+	// LegendOnly names the limit without drawing it, because no line shows the count that it limits.
+	LegendOnly bool `json:"-"`
 }
 
 // Step is a marker in a timeline.

@@ -110,5 +110,5 @@ func TestALimitNamesTheTotalOnlyIfItLimitsAllOfIt(t *testing.T) {
 	r.Add([]*observe.Broker{read(r, 0, 4)}, "")
 	got := r.Timeline("", "", time.Second)
 	g.Expect(got.Series).To(gomega.HaveLen(2))
-	g.Expect(got.Limits).To(gomega.HaveExactElements(gomega.HaveField("Series", "broker"), gomega.HaveField("Series", "")))
+	g.Expect(got.Limits).To(gomega.HaveExactElements(gomega.HaveField("Series", "broker"), gomega.HaveField("LegendOnly", true)))
 }

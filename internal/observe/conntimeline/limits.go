@@ -132,7 +132,8 @@ func (r *Recorder) periods(of limit, name string) (all []report.Limit, partial b
 		if last || i >= len(r.nodes) && (changes[i+1].node == c.node || changes[i+1].at-c.at > oneStep) {
 			sum, having, running := sumOf(of, now)
 			partial = partial || having > 0 && having < running
-			all = follow(all, report.Limit{Name: name, Scope: of.scope, Value: sum, From: c.at}, having == running)
+			next := report.Limit{Name: name, Scope: of.scope, Value: sum, From: c.at, LegendOnly: of.scope == addressScope}
+			all = follow(all, next, having == running)
 		}
 	}
 	return all, partial
