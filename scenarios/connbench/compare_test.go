@@ -77,12 +77,37 @@ func TestThePageOfSeveralRunsOpensWithTheirComparisonAndDrawsTheLimit(t *testing
 	if plot := p.Sections[1].Plots[0]; len(plot.Lines) != 2 || len(plot.Limits) != 1 || plot.Limits[0].Value != 40 {
 		t.Errorf("the first plot is %+v, want both runs and a line at 40", plot)
 	}
-	if got := sharedLimits(runs, [][]report.Limit{{{Value: 1}, {Value: 2}}, {{Value: 1}}}); got[0].Series != "" || got[1].Series != runs[0].Name {
-		t.Errorf("sharedLimits() = %+v, want the second limit named as the first run's", got)
-	}
 	page, err := p.HTML()
 	if text := string(page); err != nil || strings.Contains(text, "<script") || !strings.Contains(text, `<path class="limit"`) {
 		t.Errorf("HTML() = %d bytes, %v, want a dashed line and no script", len(page), err)
+	}
+}
+
+func TestAComparisonNamesTheRunsThatHaveALimitWhateverEndedThem(t *testing.T) {
+	runs := slowTail(t)
+	after, lower := runs[1].Result, LimitValue{Name: MaxConnections, Key: "lower", Value: 20}
+	after.Limits, after.Verdict.Limit = append(after.Limits, lower), &lower
+	want := []report.Limit{{Name: MaxSSLConnections, Value: 40}, {Name: "after: lower", Value: 20, Series: "after"}}
+	if got := sharedLimits(runs, false); !slices.Equal(got, want) {
+		t.Errorf("sharedLimits() = %+v, want %+v", got, want)
+	}
+}
+
+func TestALimitOfEachAddressIsNotDrawnAgainstTheTotal(t *testing.T) {
+	r := savedRun(t)
+	r.Limits, r.Verdict.Limit = []LimitValue{{Name: MaxPerIP, Key: MaxPerIP, Value: 5}}, nil
+	if got := r.drawnLimits(false); len(got) != 1 || !got[0].LegendOnly {
+		t.Errorf("drawnLimits() = %+v, want it in the legend only", got)
+	}
+}
+
+func TestTheTitleNamesTheProduct(t *testing.T) {
+	runs := []Named{{"broker", savedRun(t)}, {"kafka:4.4.0", savedRun(t)}}
+	runs[0].Result.Target.Product = "broker"
+	for n, want := range map[int]string{1: "Connections: brokerlab", 2: "Connections: brokerlab vs. Apache Kafka 4.4.0"} {
+		if got := Page(runs[:n]).Title; got != want {
+			t.Errorf("title = %q, want %q", got, want)
+		}
 	}
 }
 

@@ -218,6 +218,9 @@ func TestAShortageOfTheClientsIsNotTheTargets(t *testing.T) {
 		if !shortage(&v, []fleet.Record{{Outcome: fleet.TimedOut}, {Outcome: fleet.Shortage, Error: text}}) {
 			t.Errorf("%q is no shortage", text)
 		}
+		if got := v.bottleneck(&Step{Bottleneck: "CPUs"}); !strings.Contains(got, want) {
+			t.Errorf("bottleneck of %q = %q, want %q", text, got, want)
+		}
 		if v.Kind != EndShortage || v.Side != "client" || !strings.Contains(v.Text, want) || !strings.Contains(v.Text, "did not refuse") {
 			t.Errorf("verdict of %q = %+v, want %q", text, v, want)
 		}

@@ -238,13 +238,13 @@ func (e *evidence) waited(first *fleet.Record) causes {
 	for _, l := range e.set(MaxConnections, MaxSSLConnections) {
 		switch open := e.slots(l.Listener); {
 		case float64(open) == l.Value:
-			c.reached = append(c.reached, candidate(l, "this run holds all of its slots"))
+			c.reached = append(c.reached, candidate(l, "this run's connections fill the limit"))
 		case float64(open) > l.Value:
 		// The sockets may exceed the slots: an acceptor holds one that waits, and the inter-broker listener is exempt.
 		case l.Name == MaxConnections && e.rest != nil && float64(open-e.control+e.rest.on(l.Listener)) >= l.Value:
 			c.reached = append(c.reached, shared(l, open))
 		default:
-			c.possible = append(c.possible, candidate(l, "this run holds %s of its slots; other clients may hold the rest", number(open)))
+			c.possible = append(c.possible, candidate(l, "this run holds %s of the limit's slots; other clients may hold the rest", number(open)))
 		}
 	}
 	// A rate that is exceeded delays a connection even when no slot is free, so it does not override a full limit.

@@ -22,10 +22,19 @@ func Page(runs []Named) *report.Page {
 		return comparisonPage(runs)
 	}
 	r := runs[0].Result
-	p := &report.Page{Title: "Connections: " + cmp.Or(r.Target.Product, strings.Join(r.Target.Servers, ", ")), Lead: r.lead(), Sections: r.sections()}
+	target := cmp.Or(productTitle(r.Target.Product), strings.Join(r.Target.Servers, ", "))
+	p := &report.Page{Title: "Connections: " + target, Lead: r.lead(), Sections: r.sections()}
 	p.Verdict = &report.Verdict{State: r.Verdict.state(), Text: r.Verdict.Text}
 	p.Sections[0].Headlines = headlines(runs)
 	return p
+}
+
+// productTitle spells out a [TargetInfo.Product], and returns any other name as it is.
+func productTitle(name string) string {
+	if version, ok := strings.CutPrefix(name, "kafka:"); ok {
+		return "Apache Kafka " + version
+	}
+	return cmp.Or(map[string]string{"broker": "brokerlab", "kafka": "Apache Kafka"}[name], name)
 }
 
 // state is the colour of a verdict. A run without checks neither passes nor fails, but it may not have found what it looked for.

@@ -13,9 +13,9 @@ func comparisonPage(runs []Named) *report.Page {
 	overview := report.Section{Name: "Comparison", Headlines: headlines(runs)}
 	verdict := &report.Verdict{Text: "How each run ended"}
 	parameters := report.Table{Name: "TLS parameters", Columns: []string{"run", "negotiated"}}
-	var names []string
+	var names, titles []string
 	for _, r := range runs {
-		names = append(names, r.Name)
+		names, titles = append(names, r.Name), append(titles, productTitle(r.Name))
 		verdict.Details = append(verdict.Details, r.Name+": "+r.Result.Verdict.Text)
 		if verdict.State != report.Failed {
 			verdict.State = cmp.Or(r.Result.Verdict.state(), verdict.State)
@@ -44,7 +44,7 @@ func comparisonPage(runs []Named) *report.Page {
 		overview.Timelines = []report.Timeline{rates}
 	}
 	sideBySide := overlaid(runs, c, connections.Limits)
-	p := &report.Page{Title: "Connections: " + strings.Join(names, " vs. "), Verdict: verdict, Sections: []report.Section{overview, sideBySide}}
+	p := &report.Page{Title: "Connections: " + strings.Join(titles, " vs. "), Verdict: verdict, Sections: []report.Section{overview, sideBySide}}
 	for _, r := range runs {
 		sections := r.Result.sections()
 		sections[0].Text = r.Result.lead()
@@ -86,14 +86,13 @@ func headlines(runs []Named) []report.Headline {
 
 // overTime has a line for each run, and their limits on rates or on numbers.
 func overTime(runs []Named, rates bool, points func(*Result) []report.Point) (t report.Timeline) {
-	limits := make([][]report.Limit, len(runs))
 	for i, r := range runs {
-		limits[i], t.Series = r.Result.drawnLimits(rates), append(t.Series, report.Series{Name: r.Name})
+		t.Series = append(t.Series, report.Series{Name: r.Name})
 		if len(r.Result.Samples) > 0 {
 			t.Series[i].Points = points(r.Result)
 		}
 	}
-	t.Limits = sharedLimits(runs, limits)
+	t.Limits = sharedLimits(runs, rates)
 	return t
 }
 
@@ -117,9 +116,13 @@ func overlaid(runs []Named, c *Comparison, limits []report.Limit) report.Section
 	return s
 }
 
-// sharedLimits joins the limits of each run. One that not all runs have names its runs.
-func sharedLimits(runs []Named, limits [][]report.Limit) []report.Limit {
-	all := addLimits(nil, slices.Concat(limits...)...)
+// sharedLimits joins the limits that each run draws. One that not all runs have, drawn or not, names its runs.
+func sharedLimits(runs []Named, rates bool) (all []report.Limit) {
+	limits := make([][]report.Limit, len(runs))
+	for k, r := range runs {
+		drawn := r.Result.drawnLimits(rates)
+		all, limits[k] = addLimits(all, drawn...), append(r.Result.limitLines(nil, rates), drawn...)
+	}
 	for i := range all {
 		var having []string
 		for k := range runs {
@@ -139,7 +142,7 @@ func sharedLimits(runs []Named, limits [][]report.Limit) []report.Limit {
 
 // overlay is one figure of each run over the steps.
 func overlay(runs []Named, f *figure) report.Plot {
-	p, divisor := report.Plot{Name: f.label}, 1.0
+	p, divisor := report.Plot{Name: f.label, JoinGaps: true}, 1.0 // the runs may have different steps
 	switch {
 	case f.unit == "microseconds":
 		p.Unit, divisor = "ms", 1e3

@@ -11,8 +11,11 @@ import (
 )
 
 // drawnLimits returns the limit of the verdict or, without one, all limits that apply. The limits of several servers add up.
-func (r *Result) drawnLimits(rates bool) (lines []report.Limit) {
-	limits, verdict := r.Limits, r.Verdict.Limit
+func (r *Result) drawnLimits(rates bool) []report.Limit { return r.limitLines(r.Verdict.Limit, rates) }
+
+// limitLines returns the lines of a verdict's limit or, if that is nil, of all limits that apply.
+func (r *Result) limitLines(verdict *LimitValue, rates bool) (lines []report.Limit) {
+	limits := r.Limits
 	if verdict != nil {
 		limits = []LimitValue{*verdict}
 	}
@@ -25,9 +28,9 @@ func (r *Result) drawnLimits(rates bool) (lines []report.Limit) {
 		}
 		switch {
 		case l.perAddress():
-			line.Scope = "each address"
+			line.Scope, line.LegendOnly = "each address", true
 		case servers < len(r.Target.Servers):
-			line.Scope = "server " + l.Target
+			line.Scope, line.LegendOnly = "server "+l.Target, true
 		case len(r.Target.Servers) > 1:
 			line.Name, line.Value = l.Key+", sum of the servers", sum
 		}

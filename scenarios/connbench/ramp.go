@@ -167,6 +167,9 @@ func (r *run) ramp(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.o.Settle == 0 {
+		r.unknown("memory per connection: it is not measured with --settle 0")
+	}
 	r.result.Baseline = r.settled(ctx, settling)
 	for _, want := range r.o.Steps {
 		if more, err := r.step(ctx, want); err != nil || !more || ctx.Err() != nil {

@@ -103,12 +103,8 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	case s == nil:
 		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was run"}
 	case s.Failed > 0 || s.Connections < s.Want:
-		switch *v = r.ended(ctx, records, r.batches[0].begin); {
-		case v.Kind == EndLimit:
-			s.Bottleneck = "the limit " + v.Limit.String()
-		case v.Kind != EndSlow:
-			s.Bottleneck = "unknown, because the step did not complete"
-		}
+		*v = r.ended(ctx, records, r.batches[0].begin)
+		s.Bottleneck = v.bottleneck(s)
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
 		*v = r.tooSlow(up, s, rates)
 	case len(rates.reached)+len(rates.possible) > 0:
@@ -118,6 +114,19 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 	default:
 		*v = r.allUp(up, s)
 	}
+}
+
+// bottleneck is that of the step that did not complete.
+func (v *Verdict) bottleneck(s *Step) string {
+	switch {
+	case v.Kind == EndLimit:
+		return "the limit " + v.Limit.String()
+	case v.Kind == EndSlow:
+		return s.Bottleneck
+	case v.Certain:
+		return v.Text
+	}
+	return "unknown, because the step did not complete"
 }
 
 // tooSlow is the verdict of a run that exceeded its latency bound.

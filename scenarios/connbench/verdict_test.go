@@ -23,8 +23,11 @@ const patient = 30 * time.Second
 func TestARateIsNamedWhenNoClientTimesOut(t *testing.T) {
 	t.Parallel()
 	o := against(t, fleet.Plaintext, "max.connection.creation.rate=10", "quota.window.num=2", "max.connections=1000")
-	o.Steps, o.Timeout = []int{35}, patient
+	o.Steps, o.Timeout, o.Settle = []int{35}, patient, 0
 	r := ran(t, o)
+	if got := strings.Join(r.Findings(), "\n"); !strings.Contains(got, "unknown: memory per connection") {
+		t.Errorf("findings = %q, want the reason why memory is missing", got)
+	}
 	if v := r.Verdict; v.Kind != EndLimit || v.Limit.Key != CreationRate || v.Connections != 35 || len(v.Failures) != 0 {
 		t.Errorf("verdict = %+v, want the rate with all 35 up", v)
 	}
