@@ -123,7 +123,7 @@ func (b *baseline) check(r *connbench.Result) []Check {
 			checks = append(checks, b.checkMissedStep(r, f.Step)...)
 		default:
 			compared[f.Name] = true
-			checks = append(checks, b.checkFigure(f))
+			checks = append(checks, b.checkFigure(r, f))
 		}
 	}
 	if len(compared) == 0 {
@@ -170,7 +170,7 @@ func (b *baseline) checkMissedStep(r *connbench.Result, step int) []Check {
 	return []Check{notMeasured(Regression, name, note)}
 }
 
-func (b *baseline) checkFigure(f *connbench.ComparedFigure) Check {
+func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure) Check {
 	tolerance := b.tolerances[f.Name]
 	name := fmt.Sprintf("%s at %d within %g%%", f.Name, f.Step, tolerance)
 	if f.Step == 0 {
@@ -189,6 +189,9 @@ func (b *baseline) checkFigure(f *connbench.ComparedFigure) Check {
 		c.Observed += fmt.Sprintf(" (at least %.2f passes)", 100/(100+tolerance))
 	}
 	if within(larger, smaller, tolerance) {
+		if why := understated(r, f.Name); why != "" && (f.Name == "bytes.idle" || f.Name == "bytes.storm") {
+			return notMeasured(Regression, name, why)
+		}
 		c.Outcome = condition.Passed
 	}
 	return c

@@ -317,3 +317,21 @@ func TestThePageShowsWhatDidNotPassBelowItsKeyFigures(t *testing.T) {
 		t.Errorf("HTML() = %s, %v, want the failed check above the charts", top, err)
 	}
 }
+
+func TestABaselineDoesNotPassOnMemoryThatABrokerMayReuse(t *testing.T) {
+	for product, want := range map[string]condition.Outcome{"broker": passed, "": unmeasured} {
+		grown := func(bytes float64) *connbench.Result {
+			return run(t, func(r *connbench.Result) {
+				r.Target.Product, r.Steps[0].SettledBytes, r.Steps[1].SettledBytes = product, &bytes, &bytes
+			})
+		}
+		saved, err := json.Marshal(grown(4000))
+		file := filepath.Join(t.TempDir(), "baseline.json")
+		if err := errors.Join(err, os.WriteFile(file, saved, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if got := check(t, &Options{Baseline: file, Tolerances: []string{"bytes.idle=10%"}}, grown(600)); got.Outcome != want {
+			t.Errorf("with product %q: %+v, want %s", product, got, want)
+		}
+	}
+}

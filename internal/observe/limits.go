@@ -125,7 +125,7 @@ func (b *Broker) findHeld() {
 		if !total.reached() || over > len(acceptors) { // a limit that was lowered closes no connection
 			continue
 		}
-		if over < len(acceptors) { // one with a queue behind it certainly holds a socket
+		if over < len(acceptors) || b.filtered(total) { // one with a queue behind it certainly holds a socket
 			acceptors = slices.DeleteFunc(acceptors, func(l *Listener) bool { return l.Waiting.N == 0 })
 		}
 		if len(acceptors) > over {
@@ -139,6 +139,17 @@ func (b *Broker) findHeld() {
 		}
 		free = slices.DeleteFunc(free, func(l *Listener) bool { return slices.Contains(acceptors, l) })
 	}
+}
+
+// filtered reports whether a total has connections of listeners that b lacks.
+func (b *Broker) filtered(total *Listener) bool {
+	rest := total.Broker.N
+	for i := range b.Listeners {
+		if l := &b.Listeners[i]; l.countsFor(total.Limit.Name) {
+			rest -= l.Broker.N
+		}
+	}
+	return rest > 0
 }
 
 // hold counts one of a listener's sockets as waiting, also in the totals that it counts for and in the one that it waits for.
@@ -165,6 +176,7 @@ func WithoutHeld(a *protocol.DescribeLimitsResponse) *protocol.DescribeLimitsRes
 	}
 	for i := range b.Listeners {
 		if row := &b.Listeners[i]; row.Broker.Known {
+			corrected.Limits[0].InUse -= float64(a.Listeners[i].Connections - row.Broker.N) // the broker's, if it has no total
 			corrected.Listeners[i].Connections = row.Broker.N
 			use(row, kafkalimits.MaxConnections, a.Listeners[i].ListenerName)
 		}

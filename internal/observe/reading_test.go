@@ -3,6 +3,7 @@ package observe
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,9 +94,23 @@ func TestCountsMeanTheSameForEverySource(t *testing.T) {
 
 func TestUsageFromSocketsDoesNotExceedAReachedLimit(t *testing.T) {
 	process := &kafkalist.Result{Listeners: []kafkalist.Listener{{Address: netip.MustParseAddrPort("0.0.0.0:1"), Connections: 13}}}
-	raw := kafkalimits.FromProperties(map[string]string{"listeners": "SSL://:1", "listener.name.ssl.max.connections": "12"}, process, nil)
+	process.Rows = slices.Repeat([]Row{{Local: process.Listeners[0].Address}}, 13)
+	raw := kafkalimits.FromProperties(map[string]string{"listeners": "SSL://:1", "listener.name.ssl.max.connections": "12"}, process)
 	got := WithoutHeld(raw)
-	if used := LimitOf(got, kafkalimits.MaxConnections, "SSL").InUse; used != 12 || got.Listeners[0].Connections != 12 || raw.Listeners[0].Connections != 13 {
+	if used := LimitOf(got, kafkalimits.MaxConnections, "SSL").InUse; used != 12 || LimitOf(got, kafkalimits.MaxConnections, "").InUse != 12 || got.Listeners[0].Connections != 12 || raw.Listeners[0].Connections != 13 {
 		t.Errorf("WithoutHeld() has %v in use and %d open, want 12 of each in a copy", used, got.Listeners[0].Connections)
+	}
+}
+
+func TestAFilteredListenerIsNotBlamedForAnothersHeldSocket(t *testing.T) {
+	first, second := netip.MustParseAddrPort("0.0.0.0:1"), netip.MustParseAddrPort("0.0.0.0:2")
+	process := &kafkalist.Result{
+		Listeners: []kafkalist.Listener{{Address: first, Connections: 6}, {Address: second, Connections: 7}},
+		Rows:      slices.Repeat([]Row{{Local: first}}, 13),
+	}
+	limits := kafkalimits.FromProperties(map[string]string{"listeners": "A://:1,B://:2", "max.connections": "12"}, process)
+	limits.Listeners = limits.Listeners[:1]
+	if got := WithoutHeld(limits).Listeners[0].Connections; got != 6 {
+		t.Errorf("A has %d connections, want its 6", got)
 	}
 }

@@ -42,7 +42,7 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 	window := time.Duration(0)
 	for _, name := range r.lab.ClientBrokers() {
 		if b, err := r.readLimits(ctx, name); err == nil {
-			full := b.full(r.own.connected)
+			full := b.full(r.own.connected, r.own.pinned[name])
 			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), b.rates(&r.sampler.arrivals, began, len(full) == 0), b.fullQueues())
 			window = max(window, b.window())
 		}
@@ -78,7 +78,7 @@ func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error
 	if err != nil {
 		return nil, err
 	}
-	reading := observe.Reading{Limits: kafkalimits.FromProperties(configs, &listing), Process: &listing}
+	reading := observe.Reading{Limits: kafkalimits.WithAddresses(configs, &listing), Process: &listing}
 	if n.Kind == topology.Broker {
 		reading.Slots, _ = r.slots(ctx, n) // without them, the sockets count
 	}
@@ -86,7 +86,8 @@ func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error
 }
 
 // full names the limits on open connections that have no free slot. runner says that one slot of max.connections is the runner's.
-func (b *brokerLimits) full(runner bool) []string {
+// pinned is the runner's copy of that limit, if it has made one.
+func (b *brokerLimits) full(runner bool, pinned string) []string {
 	var lines []string
 	for i := range b.usage.Totals {
 		switch limit := b.usage.Totals[i].Limit; {
@@ -102,7 +103,11 @@ func (b *brokerLimits) full(runner bool) []string {
 	}
 	for i := range b.usage.Listeners {
 		if l := &b.usage.Listeners[i]; l.Full != "" && l.Name != runnerListener && observe.Tightest(l, b.usage.Totals) == l {
-			lines = append(lines, fmt.Sprintf("%s on %s is full: %s=%d", l.Name, b.name, l.Limit.Name, l.Limit.Value))
+			name := l.Limit.Name
+			if name == pinned {
+				name = kafkalimits.MaxConnections
+			}
+			lines = append(lines, fmt.Sprintf("%s on %s is full: %s=%d", l.Name, b.name, name, l.Limit.Value))
 		}
 	}
 	return lines

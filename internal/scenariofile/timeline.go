@@ -90,6 +90,7 @@ func (r *run) shownConfigs(n *topology.Node, dynamic map[string]string) (map[str
 	if limit, _ := strconv.Atoi(configs["max.connections"]); r.own.connected && limit > 0 && limit < math.MaxInt32 {
 		configs["max.connections"] = strconv.Itoa(limit - 1)
 	}
+	delete(configs, r.own.pinned[n.Name])
 	return configs, err
 }
 

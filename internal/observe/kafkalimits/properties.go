@@ -11,8 +11,20 @@ import (
 )
 
 // FromProperties describes a broker from its effective configs and a listing of its process, which may be nil, without a connection
-// to it. It has no quotas.
+// to it. It has no quotas and no addresses.
 func FromProperties(properties map[string]string, process *kafkalist.Result) *protocol.DescribeLimitsResponse {
+	resp, _ := describe(properties, process)
+	return resp
+}
+
+// WithAddresses is [FromProperties] with a row for every client address.
+func WithAddresses(properties map[string]string, process *kafkalist.Result) *protocol.DescribeLimitsResponse {
+	resp, d := describe(properties, process)
+	resp.Addresses, resp.AddressCount = d.addresses()
+	return resp
+}
+
+func describe(properties map[string]string, process *kafkalist.Result) (*protocol.DescribeLimitsResponse, *description) {
 	d := description{configs: Configs{}, filter: admin.LimitsFilter{Addresses: math.MaxInt32}}
 	for name, value := range properties {
 		d.configs[name] = kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, Source: kmsg.ConfigSourceStaticBrokerConfig}
@@ -23,6 +35,5 @@ func FromProperties(properties map[string]string, process *kafkalist.Result) *pr
 	resp := protocol.NewPtrDescribeLimitsResponse()
 	resp.Listeners = d.listeners()
 	resp.Limits = d.limits(resp.Listeners)
-	resp.Addresses, resp.AddressCount = d.addresses()
-	return resp
+	return resp, &d
 }

@@ -53,6 +53,7 @@ type kernelOptions struct {
 func (o *kernelOptions) flags(c *cobra.Command) {
 	f := c.Flags()
 	f.UintSliceVar(&o.ports, "port", nil, "count all listeners on this `port`, of any program; repeatable")
+	f.Lookup("port").DefValue = "" // none
 	f.StringVar(&o.address, "address", "", "only the listener that is bound to this IP `address` (with --port or --pid)")
 	addPID(c, &o.pid)
 	f.StringVar(&o.listener, "listener", "", "only the listener with this `name` (not with --port or --pid)")
