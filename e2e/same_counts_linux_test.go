@@ -81,7 +81,7 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	for name, p := range map[string]*watchedRun{"ui --lab": ui, "run --ui": run} {
 		g.Eventually(func() string { return p.page(t) }).Should(gomega.And(
 			gomega.MatchRegexp(` SSL full (\(shares [^)]*\) )?5 %d %d ≥?%d `, open, kernel, waiting),
-			gomega.ContainSubstring("SSL on broker1 is full New connections wait for "+limit+"=5")), name)
+			gomega.MatchRegexp(` SSL\b[A-Z_, and]* on broker1 (is|are) full New connections wait for %s=5`, limit)), name)
 	}
 	writeFile(t, dir, "seen", "")
 	g.Eventually(run.stdout.String).Should(gomega.MatchRegexp(`(?s)1 passed.*report: `))

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/observe"
@@ -116,12 +117,8 @@ func (p *page) addBroker(b *observe.Broker) {
 func (p *page) addAlerts(b *observe.Broker, hidden []string) {
 	for i := range b.Listeners {
 		l := &b.Listeners[i]
-		if l.Full != "" && !slices.Contains(hidden, l.Name) {
-			text := "New connections wait for " + l.Full + "."
-			if l.Waiting.N > 0 {
-				text += " Waiting now: " + l.Waiting.String() + "."
-			}
-			p.Alerts = append(p.Alerts, alert{Class: "full", Title: l.Name + " on " + b.Name + " is full", Text: text})
+		if full := fullAlert(b, l.Full, hidden); full != nil && !slices.Contains(p.Alerts, *full) {
+			p.Alerts = append(p.Alerts, *full)
 		}
 		if l.Refused.N > 0 {
 			p.warn(l.Name+" on "+b.Name+" refused connections", l.Refused.String()+" in the last minute.")
@@ -131,6 +128,29 @@ func (p *page) addAlerts(b *observe.Broker, hidden []string) {
 	for _, text := range b.Warnings {
 		p.warn(b.Name, text)
 	}
+}
+
+// fullAlert names the listeners that wait for one limit. It is nil if all of them are hidden.
+func fullAlert(b *observe.Broker, limit string, hidden []string) *alert {
+	var names []string
+	waiting := observe.Exactly(0)
+	for i := range b.Listeners {
+		if l := &b.Listeners[i]; limit != "" && l.Full == limit && !slices.Contains(hidden, l.Name) {
+			names = append(names, l.Name)
+			waiting.N, waiting.Lower = waiting.N+l.Waiting.N, waiting.Lower || l.Waiting.Lower || !l.Waiting.Known
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	a := &alert{Class: "full", Title: names[0] + " on " + b.Name + " is full", Text: "New connections wait for " + limit + "."}
+	if last := len(names) - 1; last > 0 {
+		a.Title = strings.Join(names[:last], ", ") + " and " + names[last] + " on " + b.Name + " are full"
+	}
+	if waiting.N > 0 {
+		a.Text += " Waiting now: " + waiting.String() + "."
+	}
+	return a
 }
 
 func (p *page) connection(ctx context.Context, templates *template.Template) ([]byte, error) {

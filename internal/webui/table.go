@@ -37,6 +37,7 @@ type rowView struct {
 	Row
 
 	DetailLink, FilterLink string
+	Traced                 bool // its details have a timeline and a pushed configuration
 }
 
 type field struct {
@@ -67,13 +68,13 @@ func newTableView(source Source, sample *observe.Sample, query url.Values) *tabl
 	case t == nil:
 		return nil
 	default:
-		v.fill(t, number)
+		v.fill(t, number, sample)
 	}
 	return v
 }
 
 // fill shows a page of t, or the last one if the table has become shorter.
-func (v *tableView) fill(t *Table, number int) {
+func (v *tableView) fill(t *Table, number int, sample *observe.Sample) {
 	pages := max((t.Total+pageSize-1)/pageSize, 1)
 	number = min(number, pages)
 	from, to := (number-1)*pageSize, min(number*pageSize, t.Total)
@@ -98,6 +99,9 @@ func (v *tableView) fill(t *Table, number int) {
 		row := rowView{Row: t.Row(i)}
 		if row.Detail != nil {
 			row.DetailLink, v.Linked = "connection?"+row.Detail.Encode(), true
+			row.Traced = slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool {
+				return b.Fields == observe.BrokerFields && b.Node() == row.Detail.Get("node")
+			})
 		}
 		if row.Filter != nil {
 			row.FilterLink = v.with(row.Filter, "group-by", "subnet-prefix", "sort")

@@ -1,0 +1,32 @@
+package webui
+
+import (
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/observe"
+)
+
+func TestEachFullLimitHasOneAlertThatNamesItsListeners(t *testing.T) {
+	p := &page{}
+	p.addAlerts(&observe.Broker{Name: "b", Listeners: []observe.Listener{
+		{Name: "A", Full: "all=9", Waiting: observe.Exactly(2)},
+		{Name: "OWN", Full: "own=5"},
+		{Name: "B", Full: "all=9", Waiting: observe.Exactly(3)},
+		{Name: "HIDDEN", Full: "all=9"},
+		{Name: "FREE"},
+	}}, []string{"HIDDEN"})
+	gomega.NewWithT(t).Expect(p.Alerts).To(gomega.Equal([]alert{
+		{Class: "full", Title: "A and B on b are full", Text: "New connections wait for all=9. Waiting now: 5."},
+		{Class: "full", Title: "OWN on b is full", Text: "New connections wait for own=5."},
+	}))
+}
+
+func TestOnlyABrokerThatKeepsTimelinesHasLinksToThem(t *testing.T) {
+	for fields, want := range map[observe.Fields]bool{observe.BrokerFields: true, observe.RunFields: false} {
+		b := &observe.Broker{Name: "b", Fields: fields, Connections: []*observe.Row{{}}}
+		v := newTableView(Brokers{}, &observe.Sample{Brokers: []*observe.Broker{b}}, nil)
+		gomega.NewWithT(t).Expect(v.Rows).To(gomega.HaveExactElements(gomega.HaveField("Traced", want)))
+	}
+}
