@@ -125,7 +125,8 @@ func (r *Recorder) Timeline(name, brokerSource string, silence time.Duration, cl
 	for _, l := range r.everSet() {
 		limits, note := r.lines(l)
 		limited := r.brokerSeries(l.scope)
-		if limited.Name != "" && slices.Equal(limited.Points, broker.Points) {
+		known := slices.ContainsFunc(limited.Points, func(p report.Point) bool { return !p.Unknown })
+		if known && slices.Equal(limited.Points, broker.Points) {
 			limited = broker
 		}
 		if limited.Scope != "" && len(limits) > 0 {

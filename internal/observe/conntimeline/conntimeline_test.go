@@ -112,3 +112,11 @@ func TestALimitNamesTheTotalOnlyIfItLimitsAllOfIt(t *testing.T) {
 	g.Expect(got.Series).To(gomega.HaveLen(2))
 	g.Expect(got.Limits).To(gomega.HaveExactElements(gomega.HaveField("Series", "broker"), gomega.HaveField("LegendOnly", true)))
 }
+
+func TestAListenersLimitIsNotDrawnAgainstTheTotalIfItsCountIsUnknown(t *testing.T) {
+	r := recorder(map[string]string{"listener.name.b.max.connections": "4"}, "one")
+	r.Add([]*observe.Broker{r.Broker("one", &observe.Reading{})}, "")
+	connected := report.Series{Name: "connected", Points: []report.Point{{}, {At: time.Second, Value: 9}}}
+	chart, err := r.Timeline("", "", time.Minute, connected).Chart()
+	gomega.NewWithT(t).Expect(string(chart), err).To(gomega.ContainSubstring("listener B; not drawn"))
+}
