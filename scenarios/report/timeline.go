@@ -13,7 +13,7 @@ type Timeline struct {
 	Name   string   `json:"name"`
 	Unit   string   `json:"unit,omitempty"`
 	Series []Series `json:"series"`
-	Groups []Series `json:"groups,omitempty"` // the clients by group, drawn above the series
+	Groups Groups   `json:"groups,omitempty"` // the clients by group, drawn above the series
 	Limits []Limit  `json:"limits,omitempty"`
 	Steps  []Step   `json:"steps,omitempty"` // in the order of their times
 	Note   string   `json:"note,omitempty"`  // how to read it
@@ -30,6 +30,27 @@ type Series struct {
 	// Secondary draws the line dotted, and not at all if it is always 0. Without a role, it has the colour of the line before it.
 	Secondary bool `json:"-"`
 }
+
+// Groups is the lines of the client groups.
+type Groups []Series
+
+// MarshalJSON leaves out the points that equal both their neighbours, and the secondary lines that are always 0.
+func (g Groups) MarshalJSON() ([]byte, error) {
+	all := slices.DeleteFunc(slices.Clone([]Series(g)), func(s Series) bool { return s.Secondary && s.peak() == 0 })
+	same := func(a, b Point) bool { return a.Value == b.Value && a.Unknown == b.Unknown }
+	for i, s := range all {
+		all[i].Points = nil
+		for k, p := range s.Points {
+			if k == 0 || k == len(s.Points)-1 || !same(p, s.Points[k-1]) || !same(p, s.Points[k+1]) {
+				all[i].Points = append(all[i].Points, p)
+			}
+		}
+	}
+	return json.Marshal(all)
+}
+
+// String keeps the points out of Ginkgo's text of an entry, which junit.xml has for each failed spec.
+func (g Groups) String() string { return "see " + JSONFile }
 
 // Role gives a line the colour that it has on every page. A line without one, such as a group or a run, gets a colour that no role has.
 type Role string

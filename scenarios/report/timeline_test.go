@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/onsi/ginkgo/v2/types"
+	. "github.com/onsi/gomega"
 )
 
 func TestTheTimeAxisHasRoundLabels(t *testing.T) {
@@ -109,4 +112,15 @@ func TestAnInconclusiveStepIsNotMarkedAsAFailure(t *testing.T) {
 			t.Errorf("Chart() = %s, %v, want %s, in red only for a failure", chart, err, mark)
 		}
 	}
+}
+
+func TestGroupsAreStoredWithoutWhatRepeats(t *testing.T) {
+	g := NewWithT(t)
+	timeline := Timeline{Groups: Groups{
+		ramp(Series{Name: "web"}, 5, 5, 5, -1, 5, 5, 5, 5, 7), ramp(Series{Name: "web, waiting", Secondary: true}, 0, 0),
+	}}
+	g.Expect(json.Marshal(timeline.Groups)).To(MatchJSON(`[{"name": "web", "unknownAtNanos": [3e9], "points": [
+		{"atNanos": 0, "value": 5}, {"atNanos": 2e9, "value": 5}, {"atNanos": 4e9, "value": 5}, {"atNanos": 7e9, "value": 5}, {"atNanos": 8e9, "value": 7}]}]`))
+	g.Expect(timeline.Groups[0].Points).To(HaveLen(9), "the chart has all samples")
+	g.Expect(types.WrapEntryValue(timeline).String()).NotTo(ContainSubstring("web"), "the text in junit.xml")
 }
