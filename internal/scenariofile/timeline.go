@@ -172,6 +172,9 @@ func (r *run) sampleClients(groups tallies, now bool) {
 	r.sampleGroups(at, groups)
 }
 
+// silence is how far apart two samples may be without a gap.
+func (s *sampler) silence() time.Duration { return 2*s.every + sampleTime }
+
 // skipClients begins a gap in the clients' lines, which are not sampled while a node stops or starts.
 func (s *sampler) skipClients() {
 	gap := report.Point{At: s.connected.Points[len(s.connected.Points)-1].At, Unknown: true}
@@ -209,7 +212,7 @@ func (r *run) attachTimeline() {
 	if slices.ContainsFunc(r.lab.ClientBrokers(), func(name string) bool { return r.lab.NodeNamed(name).Kind != topology.Broker }) {
 		source = "Apache Kafka is not asked"
 	}
-	silence := 2*s.every + sampleTime
+	silence := s.silence()
 	t := s.Timeline("Clients over time", source, silence, clients...)
 	t.Steps, t.Groups = s.steps, s.groups.lines
 	for i := range t.Groups {

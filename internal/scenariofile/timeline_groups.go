@@ -17,6 +17,7 @@ const groupsShown = 16
 type groupLines struct {
 	lines              []report.Series
 	latest             []labfeed.Group
+	resumed            time.Duration // the first sample after the latest gap
 	admission, request [groupsShown]stepLatency
 }
 
@@ -58,6 +59,11 @@ func (r *run) sampleGroups(at time.Duration, now tallies) {
 			g.Request = all.request[i].update(r.step.Number, step.Finished[fleet.RequestLatency])
 		}
 	}
+	if len(all.lines) > 0 {
+		if last := all.lines[0].Points[len(all.lines[0].Points)-1]; last.Unknown || at-last.At > r.sampler.silence() {
+			all.resumed = at
+		}
+	}
 	all.lines = labfeed.Record(all.lines, at, all.latest)
 	r.publish()
 }
@@ -65,7 +71,10 @@ func (r *run) sampleGroups(at time.Duration, now tallies) {
 // publish tells the page of the run how far the scenario has come.
 func (r *run) publish() {
 	s, file := r.sampler, r.lab.Scenario
-	now := &labfeed.Scenario{At: s.At(time.Now()), Ended: s.steps, Groups: s.groups.latest, Omitted: len(file.Clients) - len(s.groups.latest)}
+	now := &labfeed.Scenario{
+		Title: r.Result.Title(), At: s.At(time.Now()), Resumed: s.groups.resumed, Ended: s.steps,
+		Groups: s.groups.latest, Omitted: len(file.Clients) - len(s.groups.latest),
+	}
 	for i := len(s.steps); i < len(file.Steps); i++ {
 		now.Planned = append(now.Planned, file.Steps[i].Name)
 	}

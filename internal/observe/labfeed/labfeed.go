@@ -25,11 +25,27 @@ type State struct {
 
 // Scenario is how far a scenario file has come. It does not change.
 type Scenario struct {
+	Title   string        `json:"title"`
+	Resumed time.Duration `json:"resumed"` // the first sample after the latest gap in the groups' lines
 	At      time.Duration `json:"at"`      // since the first step began
 	Ended   []report.Step `json:"ended"`   // the steps that have run
 	Planned []string      `json:"planned"` // the names of the others
 	Groups  []Group       `json:"groups"`
 	Omitted int           `json:"omitted"` // how many more groups there are
+}
+
+// severity is 2 after a step that failed, 1 after an inconclusive one, and otherwise 0. s may be nil.
+func (s *Scenario) severity() int {
+	if s == nil || len(s.Ended) == 0 {
+		return 0
+	}
+	switch last := s.Ended[len(s.Ended)-1]; {
+	case last.Inconclusive:
+		return 1
+	case last.Failed:
+		return 2
+	}
+	return 0
 }
 
 // Group is the clients of a group at one time.
@@ -75,8 +91,16 @@ type Counts struct {
 }
 
 var current struct { //nolint:gochecknoglobals // Ginkgo allows one run in a process
-	mu    sync.Mutex // guards state
+	mu    sync.Mutex // guards what follows
 	state State
+	worst *Scenario
+}
+
+// Failed returns the first scenario with a failed step, or else with an inconclusive one, or else nil.
+func Failed() *Scenario {
+	current.mu.Lock()
+	defer current.mu.Unlock()
+	return current.worst
 }
 
 // Current returns the state now.
@@ -109,7 +133,11 @@ func SetWaiting(text string) {
 
 // SetScenario records how far the scenario in a lab has come.
 func SetScenario(lab string, scenario *Scenario) {
-	change(lab, func(s *State) { s.Scenario = scenario })
+	change(lab, func(s *State) {
+		if s.Scenario = scenario; scenario.severity() > current.worst.severity() {
+			current.worst = scenario
+		}
+	})
 }
 
 // SetConfig records a dynamic config that a node of a lab has accepted. A nil value deletes it.

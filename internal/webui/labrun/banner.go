@@ -3,6 +3,7 @@
 package labrun
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // for the template
 	"fmt"
@@ -10,50 +11,81 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// mostPoints is how many points a group's line has before every second one is dropped.
-const mostPoints = 4000
+// A group's line is reduced to thinnedPeriods whenever it has mostPoints.
+const mostPoints, thinnedPeriods = 4000, 500
 
 //go:embed banner.gohtml
 var bannerTemplate string
 
 // banner shows what the run is doing: its steps, and the client groups of a scenario. Safe for concurrent use.
 type banner struct {
-	mu     sync.Mutex // guards what follows
-	latest *update
-	lines  []report.Series // of the latest scenario's groups
+	mu        sync.Mutex // guards what follows
+	latest    *update
+	histories map[string]history // by the scenario's title
+}
+
+func newBanner() *banner { return &banner{histories: map[string]history{}} }
+
+// history is the lines of a scenario's groups.
+type history struct {
+	lines []report.Series
+	until time.Duration
 }
 
 // add takes the next update.
 func (b *banner) add(u *update) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case u.Lab == "" && !u.Ended:
+	if u.Lab == "" && !u.Ended {
 		u.Scenario = nil // the note may already name the next one
-	case u.Lab != "" && b.latest != nil && u.Lab != b.latest.Lab:
-		b.lines = nil
 	}
 	if b.latest = u; u.Scenario == nil {
 		return
 	}
-	if len(b.lines) > 0 && b.lines[0].Points[len(b.lines[0].Points)-1].At == u.Scenario.At {
+	s := u.Scenario
+	h := b.histories[s.Title]
+	if s.At <= h.until {
 		return
 	}
-	b.lines = labfeed.Record(b.lines, u.Scenario.At, u.Scenario.Groups)
-	for i := range b.lines {
-		if points := b.lines[i].Points; len(points) > mostPoints {
-			for k := range mostPoints/2 + 1 {
-				points[k] = points[2*k]
-			}
-			b.lines[i].Points = points[:mostPoints/2+1]
+	for i := range h.lines {
+		line := &h.lines[i]
+		if len(line.Points) >= mostPoints {
+			line.Points = thin(line.Points, h.until/thinnedPeriods+1)
+		}
+		if s.Resumed > h.until {
+			line.Points = append(line.Points, report.Point{At: h.until, Unknown: true})
 		}
 	}
+	b.histories[s.Title] = history{labfeed.Record(h.lines, s.At, s.Groups), s.At}
+}
+
+// thin keeps of each period the lowest and the highest point, and the first gap.
+func thin(points []report.Point, period time.Duration) (kept []report.Point) {
+	byValue := func(a, b report.Point) int { return cmp.Compare(a.Value, b.Value) }
+	unknown := func(p report.Point) bool { return p.Unknown }
+	for len(points) > 0 {
+		n := 1
+		for n < len(points) && points[n].At/period == points[0].At/period {
+			n++
+		}
+		var wanted []report.Point
+		if gap := slices.IndexFunc(points[:n], unknown); gap >= 0 {
+			wanted = append(wanted, points[gap])
+		}
+		if known := slices.DeleteFunc(slices.Clone(points[:n]), unknown); len(known) > 0 {
+			wanted = append(wanted, slices.MinFunc(known, byValue), slices.MaxFunc(known, byValue))
+		}
+		kept = append(kept, slices.DeleteFunc(points[:n], func(p report.Point) bool { return !slices.Contains(wanted, p) })...)
+		points = points[n:]
+	}
+	return kept
 }
 
 // Render implements [webui.Section].
@@ -73,7 +105,7 @@ func (b *banner) Render(context.Context, *observe.Sample) (template.HTML, error)
 
 func (b *banner) chart() (template.HTML, error) {
 	s := b.latest.Scenario
-	t := report.Timeline{Name: "Clients by group", Groups: b.lines, Steps: slices.Clone(s.Ended)}
+	t := report.Timeline{Name: "Clients by group", Groups: b.histories[s.Title].lines, Steps: slices.Clone(s.Ended)}
 	if n := len(s.Ended); b.running() {
 		if t.Steps = append(t.Steps, report.Step{Number: n + 1, Name: s.Planned[0]}); n > 0 {
 			t.Steps[n].At = s.Ended[n-1].Until

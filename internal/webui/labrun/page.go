@@ -123,9 +123,17 @@ func (p *Page) Close(verdict string) error {
 	_ = p.pipe.SetWriteDeadline(time.Now().Add(childTime)) // a pipe has deadlines
 	close(p.stop)
 	p.sending.Wait()
-	last := update{State: labfeed.Current(), Note: "The run has ended: " + verdict, Ended: true}
-	_ = json.NewEncoder(p.pipe).Encode(last) //nolint:errchkjson // wait reports a dead child
+	_ = json.NewEncoder(p.pipe).Encode(ending(verdict)) //nolint:errchkjson // wait reports a dead child
 	return p.wait()
+}
+
+// ending is the last update. It has the scenario that the verdict is about, or else the last one.
+func ending(verdict string) *update {
+	u := &update{State: labfeed.Current(), Note: "The run has ended: " + verdict, Ended: true}
+	if u.Scenario = cmp.Or(labfeed.Failed(), u.Scenario); u.Scenario != nil {
+		u.Step = "Scenario " + u.Scenario.Title
+	}
+	return u
 }
 
 // send is the only goroutine that may wait for the child.

@@ -29,7 +29,7 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 		return err
 	}
 	var latest atomic.Pointer[update]
-	b := &banner{}
+	b := newBanner()
 	for updates := json.NewDecoder(in); ; {
 		u := &update{}
 		if updates.Decode(u) != nil {

@@ -1,0 +1,51 @@
+//go:build linux
+
+package labrun
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+func TestALongRunKeepsItsEarlyPeaksAndGaps(t *testing.T) {
+	const peak, restart = 7 * time.Second, 100 * time.Second
+	g, b := gomega.NewWithT(t), newBanner()
+	for at := time.Second; at < 10*mostPoints*time.Second; at += time.Second {
+		s := &labfeed.Scenario{At: at, Groups: []labfeed.Group{{Connected: 5, Real: true}}}
+		if at == peak {
+			s.Groups[0].Connected = 90
+		} else if at >= restart {
+			s.Resumed = restart
+		}
+		b.add(&update{State: labfeed.State{Lab: "lab", Scenario: s}})
+	}
+	lines := b.histories[""].lines
+	g.Expect(max(len(lines[0].Points), len(lines[1].Points))).To(gomega.BeNumerically("<=", mostPoints))
+	g.Expect(slices.DeleteFunc(lines[0].Points, func(p report.Point) bool { return p.Value == 5 })).To(gomega.Equal(
+		[]report.Point{{At: peak, Value: 90}, {At: restart - time.Second, Unknown: true}}))
+}
+
+func TestARunEndsWithItsFirstFailedScenario(t *testing.T) {
+	g, b := gomega.NewWithT(t), newBanner()
+	for _, step := range []report.Step{
+		{Name: "unsure", Failed: true, Inconclusive: true}, {Name: "bad", Failed: true}, {Name: "worse", Failed: true}, {Name: "good"},
+	} {
+		down := labfeed.LabUp("lab")
+		labfeed.SetScenario("lab", &labfeed.Scenario{
+			Title: step.Name + ".yaml", At: time.Second, Ended: []report.Step{step}, Groups: []labfeed.Group{{Name: step.Name}},
+		})
+		b.add(&update{State: labfeed.Current()})
+		down()
+	}
+	b.add(ending("a scenario failed"))
+	page, err := b.Render(t.Context(), nil)
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	g.Expect(string(page)).To(gomega.MatchRegexp(`(?s)Scenario bad.yaml.*1\. bad.*<figure.*<span>bad</span>`))
+	g.Expect(string(page)).NotTo(gomega.MatchRegexp("good|worse|unsure"))
+}
