@@ -19,6 +19,9 @@ func (r *Report) writeJUnit(folder string) error {
 	run.SpecReports = slices.DeleteFunc(slices.Clone(run.SpecReports), func(s types.SpecReport) bool {
 		return s.LeafNodeType != types.NodeTypeIt || leftOut(&s)
 	})
+	for i := range run.SpecReports {
+		run.SpecReports[i].ReportEntries = withoutGroups(run.SpecReports[i].ReportEntries)
+	}
 	all, err := ginkgoJUnit(run, folder)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
@@ -50,6 +53,18 @@ func (r *Report) writeJUnit(folder string) error {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
 	return writeFile(folder, JUnitFile, slices.Concat([]byte(xml.Header), text, []byte("\n")))
+}
+
+// withoutGroups is a copy of entries whose timelines have no groups. Ginkgo writes each entry as a property, and again as text.
+func withoutGroups(entries types.ReportEntries) types.ReportEntries {
+	entries = slices.Clone(entries)
+	for i := range entries {
+		if t, ok := entries[i].GetRawValue().(Timeline); ok {
+			t.Groups = nil
+			entries[i].Value = types.WrapEntryValue(t)
+		}
+	}
+	return entries
 }
 
 // addTo gives the spec's test case what ginkgo does not know.

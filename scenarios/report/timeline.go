@@ -49,9 +49,6 @@ func (g Groups) MarshalJSON() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// String keeps the points out of Ginkgo's text of an entry, which junit.xml has for each failed spec.
-func (g Groups) String() string { return "see " + JSONFile }
-
 // Role gives a line the colour that it has on every page. A line without one, such as a group or a run, gets a colour that no role has.
 type Role string
 

@@ -2,6 +2,8 @@ package report
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -122,5 +124,11 @@ func TestGroupsAreStoredWithoutWhatRepeats(t *testing.T) {
 	g.Expect(json.Marshal(timeline.Groups)).To(MatchJSON(`[{"name": "web", "unknownAtNanos": [3e9], "points": [
 		{"atNanos": 0, "value": 5}, {"atNanos": 2e9, "value": 5}, {"atNanos": 4e9, "value": 5}, {"atNanos": 7e9, "value": 5}, {"atNanos": 8e9, "value": 7}]}]`))
 	g.Expect(timeline.Groups[0].Points).To(HaveLen(9), "the chart has all samples")
-	g.Expect(types.WrapEntryValue(timeline).String()).NotTo(ContainSubstring("web"), "the text in junit.xml")
+
+	dir := t.TempDir()
+	g.Expect(New("", types.Report{SpecReports: types.SpecReports{{
+		LeafNodeType: types.NodeTypeIt, State: types.SpecStateFailed, ReportEntries: types.ReportEntries{{Value: types.WrapEntryValue(timeline)}},
+	}}}).Write(dir)).To(Succeed())
+	g.Expect(os.ReadFile(filepath.Join(dir, JSONFile))).To(ContainSubstring(`"web"`))
+	g.Expect(os.ReadFile(filepath.Join(dir, JUnitFile))).NotTo(ContainSubstring("web"))
 }
