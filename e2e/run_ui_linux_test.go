@@ -91,9 +91,9 @@ func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
 `))
 	r.shows(t, "Running: test (", "step 4 of 5: hold &lt;b&gt;every&lt;/b&gt; slot", "this page does not connect to the brokers",
 		"TLS listeners full max.ssl.connections 5 5 5 ", "6 dc 10.1.0.0/24 rtt 2ms", "7 connections",
-		"SSL on broker1 is full", "PLAINTEXT on broker1 is full New connections wait for max.connections=7 of the broker.")
+		"PLAINTEXT and SSL on broker1 are full New connections wait for max.connections=7 of the broker.")
 	r.shows(t, "apps 5 of 5 0 0 ", "pollers 1 of ", "clients by group", "▸ 4. hold &lt;b&gt;every", "have had no client since ")
-	if page := r.page(t); strings.Contains(page, "LAB_RUNNER on broker1 is full") || strings.Contains(page, " port 9") {
+	if page := r.page(t); strings.Contains(page, "LAB_RUNNER on broker1 ") || strings.Contains(page, " port 9") {
 		t.Errorf("page = %q, want neither a full inter-broker listener nor the metrics port", page)
 	}
 	const why = ": unknown, because the page of a run does not connect to the brokers"
