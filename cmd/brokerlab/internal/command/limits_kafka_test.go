@@ -115,7 +115,7 @@ func TestLongLimitsOfKafkaAreShownWithoutAnErrorInItsLog(t *testing.T) {
 				t.Cleanup(func() { _ = c.Close() })
 			}
 			g.Eventually(show).WithArguments("--pid", pid).WithTimeout(time.Minute).Should(gomega.And(
-				gomega.ContainSubstring("max.connections APPS 3 4 -1 static\n"), gomega.ContainSubstring("APPS PLAINTEXT 4 2 of 50 - - - - -\n"),
+				gomega.ContainSubstring("max.connections APPS 3 3 0 static\n"), gomega.ContainSubstring("APPS PLAINTEXT 3 2 of 50 - - - - -\n"),
 				gomega.ContainSubstring("127.0.0.9 4 8 (own) - unlimited -\n")))
 			g.Expect(show("--listener", "CONTROLLER")).To(gomega.ContainSubstring(`no broker listener "CONTROLLER"`))
 			g.Expect(show("--pid", strconv.Itoa(os.Getppid()))).To(gomega.ContainSubstring("--pid: "))

@@ -435,7 +435,7 @@ func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
 	p.Open(url, 1400)
 	p.shows("#alerts .full", "SSL on kafka1 is full")
 	k.connect(k.group(fleet.SSL, "", false, 3))
-	p.counts("kafka1", "SSL", "4 4 [45] 3 -")
+	p.counts("kafka1", "SSL", "4 4 7 3 -")
 	p.fits("ui-kafka-lab")
 }
 
