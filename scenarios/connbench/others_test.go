@@ -191,9 +191,9 @@ func TestOneSourcePortCountsOnEachListener(t *testing.T) {
 
 func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
 	for _, c := range []struct{ configs, cluster, want string }{
-		{"max.connections=700", "one", "at 700 connections, which is max.connections=700 of the broker. : this run holds all"},
-		{"listener.name.a.max.connections=350", "one", "of listener A. : this run holds all"},
-		{"max.connections=350", "another", "max.connections=350 of the broker. : this run holds all"},
+		{"max.connections=700", "one", "at 700 connections, which is max.connections=700 of the broker. : this run's connections fill"},
+		{"listener.name.a.max.connections=350", "one", "of listener A. : this run's connections fill"},
+		{"max.connections=350", "another", "max.connections=350 of the broker. : this run's connections fill"},
 	} {
 		r := newRun(&Options{Targets: []Target{{Name: "A"}, {Name: "B"}}})
 		var records []fleet.Record
