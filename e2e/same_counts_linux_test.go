@@ -89,7 +89,7 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	var r struct {
 		Specs []struct{ Timelines []reportTimeline }
 	}
-	g.Eventually(filepath.Join(dir, "report.json")).Should(gomega.BeARegularFile()) // it is written after the summary
+	g.Eventually(filepath.Join).WithArguments(dir, "report.json").Should(gomega.BeARegularFile()) // it is written after the summary
 	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	must(t, err)
 	must(t, json.Unmarshal(text, &r))

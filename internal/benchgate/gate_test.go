@@ -327,7 +327,8 @@ func TestABaselineDoesNotPassOnMemoryThatABrokerMayReuse(t *testing.T) {
 		}
 		saved, err := json.Marshal(grown(4000))
 		file := filepath.Join(t.TempDir(), "baseline.json")
-		if err := errors.Join(err, os.WriteFile(file, saved, 0o600)); err != nil {
+		err = errors.Join(err, os.WriteFile(file, saved, 0o600))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if got := check(t, &Options{Baseline: file, Tolerances: []string{"bytes.idle=10%"}}, grown(600)); got.Outcome != want {
