@@ -69,7 +69,10 @@ func (l benchLab) configure(t *testing.T, setting string, entity ...string) {
 func (l benchLab) bench(t *testing.T, args ...string) benched {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "run.json")
-	p := finish(t, append([]string{"bench", "connections", "--lab", l.name, "--subnet", "clients", "--listener", "SSL", "--settle", "0", "--save", file}, args...)...)
+	if !slices.Contains(args, "--listener") {
+		args = append([]string{"--listener", "SSL"}, args...)
+	}
+	p := finish(t, append([]string{"bench", "connections", "--lab", l.name, "--subnet", "clients", "--settle", "0", "--save", file}, args...)...)
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
 		t.Fatalf("bench connections = exit %d\n%s", code, p.said())
 	}

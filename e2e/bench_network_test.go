@@ -31,11 +31,7 @@ func (l benchLab) checkVerdicts(t *testing.T, cases []verdictCase, flags ...stri
 			if c.setting != "" {
 				l.configure(t, c.setting, "--entity-type", "brokers", "--entity-name", "1")
 			}
-			shared := flags
-			if i := slices.Index(flags, "--listener"); i >= 0 && strings.Contains(c.flags, "--listener") { // the flag takes one value
-				shared = slices.Delete(slices.Clone(flags), i, i+2)
-			}
-			v := l.bench(t, slices.Concat([]string{"--max", "100", "--timeout", "60s", "--warm-up", "0"}, shared, strings.Fields(c.flags))...).Verdict
+			v := l.bench(t, slices.Concat([]string{"--max", "100", "--timeout", "60s", "--warm-up", "0"}, flags, strings.Fields(c.flags))...).Verdict
 			want, _, _ := strings.Cut(c.setting, "=")
 			got, _, _ := strings.Cut(v.Limit.Key, " ")
 			if v.Kind != c.kind || c.kind == "limit" && got != want || v.Connections != c.up || !strings.Contains(v.Text, c.text) {
