@@ -59,7 +59,10 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
 		}
 	}
 	g.Expect(timeline.Groups[0].Name).To(gomega.Equal("apps"))
-	g.Expect(timeline.Groups[0].Points).To(gomega.Equal(timeline.Series[0].Points))
+	changes := func(points []reportPoint) []reportPoint { // a group's line leaves out points that repeat
+		return slices.CompactFunc(slices.Clone(points), func(a, b reportPoint) bool { return a.Value == b.Value })
+	}
+	g.Expect(changes(timeline.Groups[0].Points)).To(gomega.Equal(changes(timeline.Series[0].Points)))
 	kill := timeline.Steps[2]
 	g.Expect(timeline.Series[0].UnknownAtNanos).To(gomega.ContainElement(gomega.And(
 		gomega.BeNumerically(">", timeline.Steps[1].AtNanos), gomega.BeNumerically("<", kill.UntilNanos))), "the clients' gap during kill")
