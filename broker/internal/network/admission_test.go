@@ -94,7 +94,7 @@ func TestASocketThatCannotBeRegisteredGivesItsSlotBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	(*(*server.excessive.Load())[0].loops.Load())[0].epollFD = -1 // nothing but registration is by this field, once the loop waits
+	(*(*server.excessive.Load())[0].loops.Load())[0].epoll.FD = -1 // nothing but registration is by this field, once the loop waits
 	server.Start()
 	s := &serving{Server: server, addr: addr, limits: options.Limits}
 	for range 3 {

@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -63,9 +61,7 @@ type loop struct {
 	bytesIn, bytesOut atomic.Int64
 	conns             atomic.Int64 // that are registered and not closed
 
-	epoll    *os.File
-	raw      syscall.RawConn
-	epollFD  int
+	epoll    nonblock.Epoll
 	wakeFD   int
 	deadline int64 // of epoll's file, a moment of the server's clock; the largest is none
 
@@ -99,38 +95,23 @@ func newLoop(s *Server, l *listener, processor int32) (*loop, error) {
 	}
 	lp.idling = newIdleShare(s.clock.now())
 	var err error
-	if lp.epollFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
-		return nil, fmt.Errorf("create epoll: %w", err)
+	if lp.epoll, err = nonblock.NewEpoll(); err != nil {
+		return nil, err
 	}
 	if lp.wakeFD, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
-		_ = unix.Close(lp.epollFD)
+		_ = lp.epoll.File.Close()
 		return nil, fmt.Errorf("create eventfd: %w", err)
 	}
-	// A non-blocking epoll descriptor is waited for by Go's own poller, so that
-	// no thread is parked in epoll_wait.
-	if err = unix.SetNonblock(lp.epollFD, true); err == nil {
-		err = unix.EpollCtl(lp.epollFD, unix.EPOLL_CTL_ADD, lp.wakeFD,
-			&unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: wakeSlot})
-	}
-	if err != nil {
-		_ = unix.Close(lp.epollFD)
-		_ = unix.Close(lp.wakeFD)
-		return nil, fmt.Errorf("set up epoll: %w", err)
-	}
-	lp.epoll = os.NewFile(uintptr(lp.epollFD), "epoll")
-	if err = lp.epoll.SetReadDeadline(time.Time{}); err == nil {
-		lp.raw, err = lp.epoll.SyscallConn()
-	}
-	if err != nil {
+	if err = unix.EpollCtl(lp.epoll.FD, unix.EPOLL_CTL_ADD, lp.wakeFD, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: wakeSlot}); err != nil {
 		lp.free()
-		return nil, fmt.Errorf("wait for epoll: %w", err)
+		return nil, fmt.Errorf("set up epoll: %w", err)
 	}
 	return lp, nil
 }
 
 // free gives the loop's own descriptors back.
 func (l *loop) free() {
-	_ = l.epoll.Close()
+	_ = l.epoll.File.Close()
 	_ = unix.Close(l.wakeFD)
 }
 
@@ -180,11 +161,11 @@ func (l *loop) wait() int {
 	}
 	l.mu.Unlock()
 	if !park {
-		look(uintptr(l.epollFD))
+		look(uintptr(l.epoll.FD))
 		return max(n, 0)
 	}
 	// A deadline error just means that a connection may have expired.
-	_ = l.raw.Read(look)
+	_ = l.epoll.Raw.Read(look)
 	return max(n, 0)
 }
 
@@ -332,9 +313,9 @@ func (l *loop) expire() {
 	case at == l.deadline, l.deadline > now && l.deadline <= at && at != math.MaxInt64:
 		return // it wakes early enough, and looks again
 	case at == math.MaxInt64:
-		_ = l.epoll.SetReadDeadline(time.Time{})
+		_ = l.epoll.File.SetReadDeadline(time.Time{})
 	default:
-		_ = l.epoll.SetReadDeadline(l.server.clock.time(at))
+		_ = l.epoll.File.SetReadDeadline(l.server.clock.time(at))
 	}
 	l.deadline = at
 }

@@ -82,7 +82,7 @@ func (l *loop) register(a accepted) {
 	l.listener.established.Add(1)
 	l.idle.touch(c, now)
 	event := unix.EpollEvent{Events: interest, Fd: c.slot, Pad: int32(c.generation)}
-	if err := unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_ADD, a.fd, &event); err != nil {
+	if err := unix.EpollCtl(l.epoll.FD, unix.EPOLL_CTL_ADD, a.fd, &event); err != nil {
 		l.close(c, ReasonRefusedFull, err)
 		return
 	}
@@ -110,7 +110,7 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	if was == phaseOpen && !reason.clientGone() {
 		c.farewell()
 	}
-	_ = unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_DEL, int(c.fd), nil)
+	_ = unix.EpollCtl(l.epoll.FD, unix.EPOLL_CTL_DEL, int(c.fd), nil)
 	if !reason.clientGone() {
 		// The client shall read the end of the stream, also where close(2)
 		// resets because of bytes that nobody has read.
