@@ -57,7 +57,13 @@ func readBench(t *testing.T, file string) benched {
 // finish runs the binary under test to its end, for as long as starts of Apache Kafka take on a machine that is busy with other things.
 func finish(t *testing.T, args ...string) *process {
 	t.Helper()
-	p := start(t, args...)
+	return finishIn(t, "", args...)
+}
+
+// finishIn is finish in a working directory.
+func finishIn(t *testing.T, dir string, args ...string) *process {
+	t.Helper()
+	p := startIn(t, dir, args...)
 	select {
 	case <-p.done:
 	case <-time.After(10 * time.Minute):

@@ -21,10 +21,20 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	// On however few cores: what runs beside something else waits for most of its time.
-	if err := flag.Set("test.parallel", "4"); err != nil {
+	if err := flag.Set("test.parallel", "3"); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
+}
+
+// runBeside is t.Run for a subtest that spends much of its time waiting. It runs beside other such subtests of t, but beside no other
+// test. The runs that it starts need --wait no.
+func runBeside(t *testing.T, name string, test func(t *testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		test(t)
+	})
 }
 
 // binary is the path of the brokerlab under test.
@@ -102,8 +112,14 @@ type process struct {
 // start starts the binary under test and stops it with the test.
 func start(t *testing.T, args ...string) *process {
 	t.Helper()
+	return startIn(t, "", args...)
+}
+
+// startIn is start in a working directory.
+func startIn(t *testing.T, dir string, args ...string) *process {
+	t.Helper()
 	p := &process{cmd: exec.Command(path(t), args...), log: &kit.Log{}, done: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
+	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatalf("start brokerlab %s: %v", args[0], err)
 	}

@@ -103,9 +103,8 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 	needRoot(t)
 	needEveryFeature(t)
 	needRealLibraries(t)
-	t.Setenv("TMPDIR", t.TempDir())
 	var log kit.Log
-	cmd := exec.Command(path(t), "run", "--format", "json", writeFile(t, t.TempDir(), "calibration.yaml", s.file(samples)))
+	cmd := exec.Command(path(t), "run", "--wait", "no", "--format", "json", writeFile(t, t.TempDir(), "calibration.yaml", s.file(samples)))
 	cmd.Stderr = &log
 	out, err := cmd.Output() // each step has a timeout
 	var result struct {

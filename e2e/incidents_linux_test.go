@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,16 +17,20 @@ type incident struct {
 	text string // without comments
 }
 
+func readIncident(t *testing.T, file string) incident {
+	t.Helper()
+	return incident{strings.TrimSuffix(filepath.Base(file), ".yaml"), regexp.MustCompile(`(?m)(^|\s)#.*$`).ReplaceAllString(read(t, file), "")}
+}
+
 func incidents(t *testing.T) []incident {
 	t.Helper()
 	files, err := filepath.Glob("../examples/incidents/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("examples/incidents has no files: %v", err)
 	}
-	comment := regexp.MustCompile(`(?m)(^|\s)#.*$`)
 	var all []incident
 	for _, file := range files {
-		all = append(all, incident{strings.TrimSuffix(filepath.Base(file), ".yaml"), comment.ReplaceAllString(read(t, file), "")})
+		all = append(all, readIncident(t, file))
 	}
 	return all
 }
@@ -42,11 +47,11 @@ func (i incident) run(t *testing.T, flags ...string) {
 	if strings.Contains(i.text, "haproxy") {
 		needProgram(t, "haproxy")
 	}
-	t.Chdir(t.TempDir())
-	mustRun(t, "", path(t), "lab", "init", "--example", i.name)
-	p := finish(t, append([]string{"run", i.name + ".yaml"}, flags...)...)
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		t.Errorf("run %s.yaml %v = exit %d, want 0", i.name, flags, code)
+	dir := t.TempDir()
+	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--wait", "no"}, flags...)} {
+		if code := finishIn(t, dir, args...).cmd.ProcessState.ExitCode(); code != 0 {
+			t.Fatalf("%v = exit %d, want 0", args, code)
+		}
 	}
 }
 
@@ -59,7 +64,7 @@ func TestIncidentsPass(t *testing.T) {
 		}
 	}
 	for _, i := range all {
-		t.Run(i.name, func(t *testing.T) {
+		runBeside(t, i.name, func(t *testing.T) {
 			if !slices.Contains(quick, i.name) {
 				kit.Long(t, "only the quickest incidents run by default")
 			}
@@ -79,7 +84,7 @@ func TestIncidentsPassOnApacheKafka(t *testing.T) {
 	needKafka(t, "4.4.0")
 	for _, i := range incidents(t) {
 		if !i.hasKafkaNodes() && !i.needsBrokerlab() {
-			t.Run(i.name, func(t *testing.T) { i.run(t, "--target", "kafka") })
+			runBeside(t, i.name, func(t *testing.T) { i.run(t, "--target", "kafka") })
 		}
 	}
 }
@@ -89,8 +94,8 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	needRealLibraries(t)
 	for _, i := range incidents(t) {
 		if strings.Contains(i.text, "app:") {
-			t.Run(i.name, func(t *testing.T) { i.run(t, "--real") })
-			t.Run(i.name+" on Kafka", func(t *testing.T) { i.run(t, "--real", "--target", "kafka") })
+			runBeside(t, i.name, func(t *testing.T) { i.run(t, "--real") })
+			runBeside(t, i.name+" on Kafka", func(t *testing.T) { i.run(t, "--real", "--target", "kafka") })
 		}
 	}
 }
@@ -129,12 +134,15 @@ func TestAWrongAdvertisedAddressAndAPerIPLimitFailModelsAndLibraries(t *testing.
 	expect(t, 2, "it holds before b has connected", perIP+"clients: {a: {count: 2, app: java-producer, topic: t}, b: {count: 2, app: java-producer, topic: t}}\n"+
 		"steps: [{connect: a, until: {working: 2}}, {connect: b, until: {working: 2}}]\n")
 	for _, flags := range [][]string{nil, {"--real"}} {
-		t.Run(strings.Join(flags, ""), func(t *testing.T) {
-			kit.Long(t, "each case waits for a timeout")
-			needKafka(t, "4.4.0")
-			const steps = "steps: [{connect: a, until: {working: 10}, timeout: 20s}]\n"
-			expect(t, 1, "observed 0", localhost+"clients: {a: {count: 10, app: java-producer, topic: t}}\n"+steps, flags...)
-			expect(t, 1, "max.connections.per.ip=10", perIP+"clients: {a: {count: 10, app: java-consumer, topic: t, from: 10.1.0.7}}\n"+steps, flags...)
-		})
+		for message, group := range map[string]string{
+			"observed 0":                localhost + "clients: {a: {count: 10, app: java-producer, topic: t}}\n",
+			"max.connections.per.ip=10": perIP + "clients: {a: {count: 10, app: java-consumer, topic: t, from: 10.1.0.7}}\n",
+		} {
+			runBeside(t, fmt.Sprint(message, flags), func(t *testing.T) {
+				kit.Long(t, "each case waits for a timeout")
+				needKafka(t, "4.4.0")
+				expect(t, 1, message, group+"steps: [{connect: a, until: {working: 10}, timeout: 20s}]\n", flags...)
+			})
+		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,12 +27,15 @@ func eachReleased(t *testing.T, pattern string, test func(t *testing.T, file str
 }
 
 func TestIncidentsOfReleasesStillPass(t *testing.T) {
-	kit.Long(t, "it runs every incident of every release")
+	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)
 	needEveryFeature(t)
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
-		i := incident{text: regexp.MustCompile(`(?m)#.*$`).ReplaceAllString(read(t, file), "")}
+		i := readIncident(t, file)
+		if slices.Contains(incidents(t), i) {
+			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
+		}
 		if i.hasKafkaNodes() {
 			needKafka(t, "4.4.0")
 		}

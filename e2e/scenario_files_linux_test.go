@@ -35,8 +35,7 @@ type scenarioRun struct {
 func runScenarios(t *testing.T, args ...string) (int, scenarioRun) {
 	t.Helper()
 	needRoot(t)
-	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
-	got := brokerlab(t, append([]string{"run", "--format", "json"}, args...)...)
+	got := brokerlab(t, append([]string{"run", "--wait", "no", "--format", "json"}, args...)...)
 	var r scenarioRun
 	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil {
 		t.Fatalf("run %v = exit %d, no JSON: %v\n%s", args, got.code, err, got.stderr)
@@ -213,7 +212,7 @@ func expectCauses(t *testing.T, flags ...string) {
 		if len(flags) > 0 && (name == "tls" || name == "inter-broker" || name == "stopped" || name == "cut") {
 			continue
 		}
-		t.Run(name, func(t *testing.T) {
+		runBeside(t, name, func(t *testing.T) {
 			if name != "listener" {
 				kit.Long(t, "each case waits for its timeout")
 			}

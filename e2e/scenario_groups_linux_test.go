@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
@@ -11,9 +12,11 @@ func passesWith(t *testing.T, text string, variants ...[]string) {
 	t.Helper()
 	file := writeFile(t, t.TempDir(), "scenario.yaml", text)
 	for _, args := range variants {
-		if code, r := runScenarios(t, append([]string{file}, args...)...); code != 0 {
-			t.Errorf("run %v = exit %d, want 0: %+v", args, code, r)
-		}
+		runBeside(t, fmt.Sprint(args), func(t *testing.T) {
+			if code, r := runScenarios(t, append([]string{file}, args...)...); code != 0 {
+				t.Errorf("run = exit %d, want 0: %+v", code, r)
+			}
+		})
 	}
 }
 

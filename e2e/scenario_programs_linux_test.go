@@ -37,15 +37,14 @@ func expectPrograms(t *testing.T, cases map[string]programCase) {
 	t.Helper()
 	needRoot(t)
 	for name, c := range cases {
-		t.Run(name, func(t *testing.T) {
+		runBeside(t, name, func(t *testing.T) {
 			dir := t.TempDir()
-			t.Setenv("TMPDIR", t.TempDir())
 			writeFile(t, dir, "app.sh", losingApp)
 			text := "name: test\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nsteps:\n" + c.steps
 			if c.node != "" {
 				text += "nodes: {lb: {kind: exec, cmd: '" + c.node + "'}}\n"
 			}
-			got := brokerlab(t, "run", writeFile(t, dir, "s.yaml", text))
+			got := brokerlab(t, "run", "--wait", "no", writeFile(t, dir, "s.yaml", text))
 			words := strings.Join(strings.Fields(got.stdout), " ")
 			for _, want := range c.printed {
 				if got.code != c.code || !strings.Contains(words, want) {

@@ -26,7 +26,6 @@ func needLibrdkafka(t *testing.T) {
 		t.Skip("missing dependency: confluent-kafka is not installed: make client-libraries installs it")
 	}
 	t.Setenv("BROKERLAB_PYTHON", python)
-	t.Setenv("TMPDIR", t.TempDir())
 }
 
 func needRealLibraries(t *testing.T) {
@@ -41,7 +40,7 @@ func realCommand(t *testing.T, args ...string) *exec.Cmd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return exec.CommandContext(t.Context(), path, append([]string{"run", "--real"}, args...)...)
+	return exec.CommandContext(t.Context(), path, append([]string{"run", "--real", "--wait", "no"}, args...)...)
 }
 
 // runReal runs brokerlab without a time limit of its own, and returns its exit status and output.
@@ -105,11 +104,11 @@ func TestRealApplicationsFailAndRecoverOnBothBrokers(t *testing.T) {
 	needRealLibraries(t)
 	for _, target := range []string{"broker", "kafka"} {
 		for _, name := range []string{"acls", "limit", "leaders"} {
-			t.Run(target+"/"+name, func(t *testing.T) {
+			runBeside(t, target+"/"+name, func(t *testing.T) {
 				expectReal(t, 0, []string{"runs Apache Kafka's Java client 4.4.0"}, "--target", target, "testdata/scenarios/real-"+name+".yaml")
 			})
 		}
-		t.Run(target+"/advertised", func(t *testing.T) {
+		runBeside(t, target+"/advertised", func(t *testing.T) {
 			args := []string{"--target", target, "testdata/scenarios/real-advertised.yaml", "--set"}
 			expectReal(t, 0, []string{"1 passed"}, append(args, "advertised.listeners=PLAINTEXT://broker1:9092")...)
 			wrong := []string{"localhost/127.0.0.1:9092"}
