@@ -134,6 +134,18 @@ def records(consumer, seconds):
     return [r for batch in consumer.poll(timeout_ms=int(seconds * 1000)).values() for r in batch]
 
 
+def commit(consumer: kafka.KafkaConsumer, job: contract.Job) -> None:
+    """The library refuses to commit while it rejoins its group. It keeps the positions, and asks for a poll and another attempt."""
+    while True:
+        try:
+            return consumer.commit()
+        except errors.RebalanceInProgressError:
+            if job.left() <= 0:
+                raise
+            consumer.pause(*consumer.assignment())
+            records(consumer, 0.2)
+
+
 def consume(job):
     consumer, seen = consuming(job, max_poll_records=min(job.count, 500)), Seen()
     try:
@@ -142,7 +154,7 @@ def consume(job):
             for record in records(consumer, min(0.2, job.left())):
                 seen.add(record.key, record.value, record.headers)
         seen.need(job.count)
-        consumer.commit()
+        commit(consumer, job)
     finally:
         consumer.close(timeout_ms=5000)
     return seen.fields()
