@@ -42,8 +42,10 @@ func TestNoWellFormedRequestPanics(t *testing.T) {
 
 func TestLongNoWellFormedRequestPanics(t *testing.T) {
 	testenv.Long(t, "sends requests for a minute in each mode")
-	for _, mode := range []string{"standalone", "shared engine", "proxy"} {
+	t.Parallel()
+	for _, mode := range []string{"proxy", "standalone", "shared engine"} {
 		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
 			kafka := ""
 			if mode == "proxy" {
 				kafka = startKafka(t)
