@@ -80,7 +80,7 @@ ifeq ($(PKG)$(value RUN),)
 endif
 
 quick: build vet ## the two-minute subset: vet and short unit tests
-	$(GO) test -short $$(scripts/packages.sh unit) ./internal/dev/arch
+	$(GO) test -short $$(scripts/packages.sh unit)
 
 lint: ## run the linter
 	$(FEWER_GCS) $$($(FEWER_GCS) scripts/tool.sh golangci-lint) run ./...
@@ -104,12 +104,12 @@ compat-baseline: ## at a release: write the baseline in compat/ from this tree
 compile: build ## compile all tests, with and without the race detector, and run none
 	@scripts/tool.sh gotestsum >/dev/null
 	@$(COMPILE) ./... >/dev/null
-	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh unit) >/dev/null
+	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh race) >/dev/null
 
-unit: build ## unit tests with the race detector; those that need root run when root runs them
-	@scripts/gotest.sh -- $$(scripts/packages.sh arithmetic)
+unit: build ## unit tests, with the race detector where code is concurrent; those that need root run when root runs them
+	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -- $$(scripts/packages.sh no-race)
 	@scripts/gotest.sh -run "$(WITHOUT_RACE)" -- ./broker/internal/network
-	@CGO_ENABLED=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh unit)
+	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh race)
 
 root: build ## the unit tests that need root, if make unit ran without it
 	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)

@@ -1,10 +1,24 @@
 #!/usr/bin/env bash
-# Prints the packages of one kind of test: unit, root (those with tests that need root), scenarios or long (those with tests that
-# need BROKERLAB_LONG=1); and of the unit tests those that do so much arithmetic that all of it runs only without the race detector.
+# Prints the packages of one kind of test: unit; race and no-race, the unit tests that run with and without the race detector; root
+# (those with tests that need root); scenarios; or long (those with tests that need BROKERLAB_LONG=1).
 set -euo pipefail
+
+unit() {
+	go list "$@" ./... | grep -vE '^[^ ]*/(scenarios|e2e)(/| |$)'
+	go list "$@" ./scenarios/fleet/... ./scenarios/report/...
+}
+
+# concurrency prints each package of the unit tests with "yes" if its code or its tests start a goroutine or synchronize, else with "no".
+concurrency() {
+	unit -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
+		if grep -qE '^\s*go [a-zA-Z(]|\.Go\(|AfterFunc|"sync(/atomic)?"|\bchan\b' "$dir"/*.go; then echo "$package yes"; else echo "$package no"; fi
+	done
+}
+
 case "$1" in
-unit) go list ./... | grep -vE '/(scenarios|e2e|internal/dev/arch)(/|$)'; go list ./scenarios/fleet/... ./scenarios/report/... ;;
-arithmetic) go list ./broker/acl/... ./internal/dev/arch ;;
+unit) unit ;;
+race) concurrency | awk '$2 == "yes" { print $1 }' ;;
+no-race) concurrency | awk '$2 == "no" || $1 ~ /broker\/acl$/ { print $1 }' ;; # acl's largest tests skip the race detector
 root) go list ./bpf/... ./netlab/... ./internal/... ./cmd/... ./scenarios/fleet/... ;;
 scenarios) go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)' ;;
 long)
