@@ -9,6 +9,7 @@ function load(part,    file, line, f, n, i, name) {
 	while ((getline line < file) > 0) {
 		loaded[part] = 1
 		if (line ~ /^machine: /) machineOf[part] = substr(line, 10)
+		if (line ~ /^steal: /) steal[part] = substr(line, 8) + 0
 		if (line ~ /^failed: /) failed[part] = 1
 		if (line ~ /^\| /) rows[part] = rows[part] line "\n"
 		n = split(line, f, /[ \t]+/)
@@ -51,6 +52,7 @@ function cell(spec,    f, key, by, n, text) {
 function table(name,    part, n, i, text, rest, notes) {
 	if (!load(part = partOf[name])) return ""
 	if (index(machine, machineOf[part]) != 1) notes = "\nMachine: " machineOf[part] "\n"
+	if (steal[part] >= 10) notes = notes "\nThe host took " steal[part] " % of the CPU time (steal), so rates are too low and times too high.\n"
 	if (part in failed) notes = notes "\n**Incomplete: the benchmark failed**, so rounds may be missing.\n"
 	for (rest = template[name]; (i = index(rest, "{")) > 0; rest = substr(rest, n + 1)) {
 		n = index(rest, "}")

@@ -56,6 +56,9 @@ machine() {
 		"$("${JAVA_HOME:+$JAVA_HOME/bin/}java" -version 2>&1 | awk -F'"' 'NF > 1 && !v { v = $2 } END { print v ? "Java " v : "no Java" }')$nginx"
 }
 
+# ticks prints the CPU time that a virtual machine's host has given to others, and all CPU time.
+ticks() { awk '$1 == "cpu" { print $9, $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9 }' /proc/stat; }
+
 # bench runs one line of the plan and appends its output to the part's file.
 bench() {
 	local part=$1 package=$2 names=$3 time=$4 count=$5 limit=$6 pattern flags=() status from
@@ -112,7 +115,7 @@ trap '[ -z "$running" ] || kill "$running"; rm -f "$out/$part.txt"; echo "bench:
 
 summary=() status=0
 for part in "${parts[@]}"; do
-	began=$SECONDS
+	began=$SECONDS before=$(ticks)
 	if [ -n "${BENCH_MINUTES:-}" ] && [ "$SECONDS" -ge $((BENCH_MINUTES * 60)) ]; then
 		summary+=("$(printf '%-12s' "$part") skipped: BENCH_MINUTES had passed; run scripts/bench.sh $part")
 		[ $# != 0 ] || echo "machine: $machine" >"$out/$part.txt" # no older figure stays under this machine's name
@@ -122,10 +125,12 @@ for part in "${parts[@]}"; do
 	while read -r -a line; do
 		[ "${line[0]:-}" != "$part" ] || bench "${line[@]}"
 	done <<<"$plan"
+	steal=$(awk '{ printf "%.0f", 100 * ($3 - $1) / ($4 - $2 + 1) }' <<<"$before $(ticks)")
+	echo "steal: $steal" >>"$out/$part.txt"
 	problems=$(awk '/^ *--- SKIP/ { sub(/^ *[a-z_]+\.go:[0-9]+: /, "", last); sub(/#[0-9]+$/, "", $3); text = "  skipped: " $3 ": " last; if (!seen[text]++) print text }
 		/^failed: / { print "  " $0 } { last = $0 }' "$out/$part.txt")
 	[[ $problems != *"  failed: "* ]] || status=1
-	summary+=("$(printf '%-12s %4d s' "$part" $((SECONDS - began)))" ${problems:+"$problems"})
+	summary+=("$(printf '%-12s %4d s, %2d %% CPU steal' "$part" $((SECONDS - began)) "$steal")" ${problems:+"$problems"})
 done
 trap - INT TERM
 echo
