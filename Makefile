@@ -14,8 +14,10 @@ export GOFLAGS := $(filter-out $(SETTINGS),$(GOFLAGS) $(if $(GOFLAGS),,$(shell $
 # The compiler and the linter are faster with fewer garbage collections. Tests keep the default.
 FEWER_GCS := GOGC=400 GOMEMLIMIT=3GiB
 RACE := -race -trimpath=false
-# Tests that measure memory, which the race detector would distort.
-WITHOUT_RACE := TestIdleConnectionsCostLittleMemory
+# Tests of concurrent packages that measure memory, which the race detector distorts, or that compute much, which it slows tenfold.
+WITHOUT_RACE := ^(TestIdleConnectionsCostLittleMemory|FuzzAnEngineOpensAgain|TestAMatrixCanBeGivenUp|TestLintTextShowsAFewFindingsOfEachKind
+WITHOUT_RACE := $(WITHOUT_RACE)|TestNoCommandDropsARepeatedInput)
+WITHOUT_RACE_IN := ./broker/internal/network ./broker/internal/engine ./cmd/brokerlab/internal/command
 # Compiles packages with their tests into the build cache.
 COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 # With -p 1, go test runs one package at a time and compiles or links nothing beside it.
@@ -108,8 +110,9 @@ compile: build ## compile all tests, with and without the race detector, and run
 
 unit: build ## unit tests, with the race detector where code is concurrent; those that need root run when root runs them
 	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -- $$(scripts/packages.sh no-race)
-	@scripts/gotest.sh -run "$(WITHOUT_RACE)" -- ./broker/internal/network
-	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh race)
+	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -run "$(WITHOUT_RACE)" -- $(WITHOUT_RACE_IN)
+	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+		scripts/gotest.sh $(RACE) -skip "$(WITHOUT_RACE)" -- $$(scripts/packages.sh race)
 
 root: build ## the unit tests that need root, if make unit ran without it
 	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)

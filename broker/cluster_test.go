@@ -474,6 +474,7 @@ func (c *tapped) Read(p []byte) (int, error) {
 // Whatever a client asks, of whichever broker, while all is well and while a broker and then the engine are gone: among the bytes
 // it reads there is never where the engine is.
 func TestNoAnswerTellsWhereTheEngineIs(t *testing.T) {
+	testenv.Long(t, "it waits for requests to a stopped engine")
 	t.Parallel()
 	bootstrap, metadata, stopEngine := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	var all [3]*broker.Broker

@@ -78,6 +78,7 @@ func (r *watchedRun) ends(t *testing.T, verdict string, code int) {
 }
 
 func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
+	kit.Long(t, "it waits for the page at each step")
 	dir := t.TempDir()
 	r := startWatchedRun(t, "--format", "json", writeFile(t, dir, "full.yaml", scenarioHead+`
   - {config: {broker1: {max.ssl.connections: 5}}}

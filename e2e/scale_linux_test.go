@@ -110,6 +110,7 @@ func TestTheExampleWith100000ClientsPasses(t *testing.T) {
 }
 
 func TestWorkersFillTheBrokersToTheRoomThatTheRunnerStates(t *testing.T) {
+	kit.Long(t, "it fills several brokers")
 	needRoot(t)
 	needEveryFeature(t)
 	needProgram(t, "ss")
@@ -153,6 +154,7 @@ steps: [{connect: apps, until: {connected: 100}}]
 
 // The broker's limit per address lets the file start, and no client reaches it.
 func TestAStepThatDoesNotPassIsInconclusiveOnlyIfABrokerWasOutOfDescriptorsInIt(t *testing.T) {
+	kit.Long(t, "it waits for timeouts")
 	const head = `name: test
 nodes: {broker1: {kind: broker, config: {max.connections.per.ip: 5, socket.listen.backlog.size: 1024}}}
 subnets: {dc: {cidr: 10.1.0.0/16}}

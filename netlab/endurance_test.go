@@ -21,6 +21,7 @@ subnets: {many: {count: 200, from: [10.8.0.0/13, "fd00:8::/48"], prefix: [24, 64
 `
 
 func TestTwoHundredSubnetsComeAndGoAgainAndAgain(t *testing.T) {
+	testenv.Long(t, "it builds 200 subnets several times")
 	testenv.NeedRoot(t)
 	rounds := 5 // make soak has fifty
 	if testing.Short() {
@@ -100,6 +101,7 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 
 // A down that is killed leaves a lab that the next down removes.
 func TestDownCleansUpAfterAKilledDown(t *testing.T) {
+	testenv.Long(t, "it builds a lab for each kill")
 	testenv.NeedRoot(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

@@ -50,6 +50,7 @@ func javaApplications() []application {
 }
 
 func TestSuggestedACLsAreEnoughAndEachIsNeeded(t *testing.T) { //nolint:tparallel // each subtest replaces the ACLs of one Kafka
+	kit.Long(t, "it starts Apache Kafka")
 	t.Parallel()
 	proveSuggestions(t, kafkaVersion, librdkafkaApplications())
 }

@@ -12,7 +12,7 @@ import (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("loses and duplicates no acknowledged record when the engine is killed, and no broker restarts", func(ctx SpecContext) {
+	It("loses and duplicates no acknowledged record when the engine is killed, and no broker restarts", Label(stage.Long), func(ctx SpecContext) {
 		s := three(ctx)
 		l := begin(ctx, s)
 		before := mark(ctx, s.Broker(1), "before-the-kill")

@@ -25,7 +25,7 @@ const (
 )
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
-	It("has the same metadata on every broker after conflicting concurrent changes on two brokers", func(ctx SpecContext) {
+	It("has the same metadata on every broker after conflicting concurrent changes on two brokers", Label(stage.Long), func(ctx SpecContext) {
 		const older, newer = "4.3-IV0", "4.4-IV1"
 		s := three(ctx, stage.Broker("metadata.version="+older))
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -148,6 +149,7 @@ func TestASlotThatIsFreedAtTheLimitGoesToWhoWaits(t *testing.T) {
 }
 
 func TestARateIsHeldAsKafkasRuleSays(t *testing.T) {
+	testenv.Long(t, "it waits for a rate")
 	o := against(t, fleet.Plaintext, "listener.name.clients.max.connection.creation.rate=20", "quota.window.num=3")
 	o.Steps, o.AtLimit, o.Timeout = []int{2}, true, 3*time.Second
 	r := ran(t, o)
@@ -228,6 +230,7 @@ func TestAShortageOfTheClientsIsNotTheTargets(t *testing.T) {
 }
 
 func TestSizesAreOfEachKindOfConnection(t *testing.T) {
+	testenv.Long(t, "it measures memory for each kind of connection")
 	o := against(t, fleet.SSL)
 	o.WarmUp, o.Settle, o.Timeout = 20, 500*time.Millisecond, 10*time.Second
 	z, err := MeasureSize(t.Context(), &SizeOptions{Options: *o, Memory: 8 << 30, Reserve: 0.2, Connections: 200})

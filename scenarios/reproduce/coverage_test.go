@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -190,6 +191,7 @@ func TestADenyIsCheckedWhereAnAllowWouldOtherwiseDecide(t *testing.T) {
 }
 
 func TestALargeLabUsesSideFilesAndGrowsWithItsACLs(t *testing.T) {
+	testenv.Long(t, "it writes and checks a large lab")
 	manyHosts := make([]acl.Binding, 5000)
 	for i := range manyHosts {
 		manyHosts[i] = rule("User:ann", fmt.Sprintf("%d.%d.0.7", 1+i%120, i/120), "orders")

@@ -64,6 +64,7 @@ func (p *pair) hasMembers(n int) {
 }
 
 func TestAMemberOutlivesItsSessionWhileItWaitsToJoin(t *testing.T) {
+	testenv.Long(t, "it waits for a session timeout")
 	t.Parallel()
 	p := startPair(t)
 	got := p.begin(p.rejoin())().(*kmsg.JoinGroupResponse)

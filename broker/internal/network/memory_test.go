@@ -20,6 +20,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // The memory of an idle connection is measured in processes of their own: a
@@ -264,7 +266,7 @@ func bytesPerConnection(tb testing.TB, kind string, n int) int64 {
 }
 
 func TestIdleConnectionsCostLittleMemory(t *testing.T) {
-	if raceDetector {
+	if testenv.Race {
 		t.Skip("the race detector's own memory would be measured")
 	}
 	if testing.Short() {

@@ -141,6 +141,7 @@ func up(stats []fleet.Stats) (n int) {
 // Three workers, one killed in the middle: what it had is reported as lost, share by share, and the others go on. One that comes
 // late has no part in this run, and has one in the next; what is not ours in the topics disturbs nobody.
 func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
+	testenv.Long(t, "it waits for a timeout")
 	t.Parallel()
 	at := cluster(t)
 	const clients, shares = 125, crew.Partitions

@@ -224,6 +224,7 @@ func TestThePageFiltersSortsAndPagesTheConnectionsOfARealBroker(t *testing.T) {
 }
 
 func TestThePageFollowsABrokerThatFillsStopsAndRestarts(t *testing.T) {
+	testenv.Long(t, "it waits for the page at each change")
 	t.Parallel()
 	clients, inside, properties := limitedBroker(t)
 	kill := brokerProcess(t, inside, properties...)
@@ -463,6 +464,7 @@ func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
 }
 
 func TestThePageNamesTheSubnetsOfALabThatWasBuiltAgain(t *testing.T) {
+	testenv.Long(t, "it builds a lab twice")
 	testenv.NeedRoot(t)
 	file, name := labFile(t, "brokers: 1\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
 	lab := &kafkaLab{tb: t}
