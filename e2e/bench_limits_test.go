@@ -83,7 +83,8 @@ func TestABenchNamesEachLimitOverTLS(t *testing.T) {
 	kit.Long(t, "it waits for timeouts and rates, and starts Apache Kafka")
 	broker, ips := []string{"--entity-type", "brokers", "--entity-name", "1"}, []string{"--entity-type", "ips", "--entity-default"}
 	for _, kind := range []string{"broker", "kafka"} {
-		runBeside(t, kind, func(t *testing.T) {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
 			l := upBenchLab(t, kind, "")
 			for _, c := range []struct {
 				setting string

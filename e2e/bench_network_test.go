@@ -44,8 +44,12 @@ func (l benchLab) checkVerdicts(t *testing.T, cases []verdictCase, flags ...stri
 
 func onBothBrokers(t *testing.T, test func(t *testing.T, kind string)) {
 	t.Helper()
-	runBeside(t, "broker", func(t *testing.T) { test(t, "broker") })
-	runBeside(t, "kafka", func(t *testing.T) {
+	t.Run("broker", func(t *testing.T) {
+		t.Parallel()
+		test(t, "broker")
+	})
+	t.Run("kafka", func(t *testing.T) {
+		t.Parallel()
 		kit.Long(t, "it starts Apache Kafka")
 		test(t, "kafka")
 	})

@@ -27,16 +27,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// runBeside is t.Run for a subtest that spends much of its time waiting. It runs beside other such subtests of t, but beside no other
-// test. The runs that it starts need --wait no.
-func runBeside(t *testing.T, name string, test func(t *testing.T)) {
-	t.Helper()
-	t.Run(name, func(t *testing.T) {
-		t.Parallel()
-		test(t)
-	})
-}
-
 // binary is the path of the brokerlab under test.
 var binary = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {

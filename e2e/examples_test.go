@@ -46,7 +46,7 @@ func examples() map[string][]string {
 }
 
 // The head of each example has the commands to try it with, up to taking it down: they are run as they stand there.
-func TestTheCommandsOfTheExamplesWork(t *testing.T) { //nolint:tparallel // beside each other, not beside guides that build the same labs
+func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
 	files, err := filepath.Glob("../examples/*.yaml")

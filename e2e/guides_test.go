@@ -32,7 +32,7 @@ func guides(t *testing.T) (pages []string) {
 
 // The blocks of a guide run in order, in one shell, in the root of the tree, with the binary under test first in PATH.
 // The output that a guide shows is compared with the real output.
-func TestTheCommandsOfTheGuidesWork(t *testing.T) { //nolint:tparallel // beside each other, not beside tests that build the same labs
+func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
 	guides := guides(t)

@@ -64,7 +64,8 @@ func TestIncidentsPass(t *testing.T) {
 		}
 	}
 	for _, i := range all {
-		runBeside(t, i.name, func(t *testing.T) {
+		t.Run(i.name, func(t *testing.T) {
+			t.Parallel()
 			if !slices.Contains(quick, i.name) {
 				kit.Long(t, "only the quickest incidents run by default")
 			}
@@ -84,7 +85,10 @@ func TestIncidentsPassOnApacheKafka(t *testing.T) {
 	needKafka(t, "4.4.0")
 	for _, i := range incidents(t) {
 		if !i.hasKafkaNodes() && !i.needsBrokerlab() {
-			runBeside(t, i.name, func(t *testing.T) { i.run(t, "--target", "kafka") })
+			t.Run(i.name, func(t *testing.T) {
+				t.Parallel()
+				i.run(t, "--target", "kafka")
+			})
 		}
 	}
 }
@@ -94,8 +98,14 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	needRealLibraries(t)
 	for _, i := range incidents(t) {
 		if strings.Contains(i.text, "app:") {
-			runBeside(t, i.name, func(t *testing.T) { i.run(t, "--real") })
-			runBeside(t, i.name+" on Kafka", func(t *testing.T) { i.run(t, "--real", "--target", "kafka") })
+			t.Run(i.name, func(t *testing.T) {
+				t.Parallel()
+				i.run(t, "--real")
+			})
+			t.Run(i.name+" on Kafka", func(t *testing.T) {
+				t.Parallel()
+				i.run(t, "--real", "--target", "kafka")
+			})
 		}
 	}
 }
@@ -138,7 +148,8 @@ func TestAWrongAdvertisedAddressAndAPerIPLimitFailModelsAndLibraries(t *testing.
 			"observed 0":                localhost + "clients: {a: {count: 10, app: java-producer, topic: t}}\n",
 			"max.connections.per.ip=10": perIP + "clients: {a: {count: 10, app: java-consumer, topic: t, from: 10.1.0.7}}\n",
 		} {
-			runBeside(t, fmt.Sprint(message, flags), func(t *testing.T) {
+			t.Run(fmt.Sprint(message, flags), func(t *testing.T) {
+				t.Parallel()
 				kit.Long(t, "each case waits for a timeout")
 				needKafka(t, "4.4.0")
 				expect(t, 1, message, group+"steps: [{connect: a, until: {working: 10}, timeout: 20s}]\n", flags...)

@@ -48,7 +48,8 @@ steps:
 func TestBrokersUseReplacedStoresWhenTheStepEnds(t *testing.T) {
 	kit.Long(t, "it restarts a broker, and starts Apache Kafka three times")
 	for _, target := range []string{"brokerlab", "kafka"} {
-		runBeside(t, target, func(t *testing.T) {
+		t.Run(target, func(t *testing.T) {
+			t.Parallel()
 			args := []string{writeFile(t, t.TempDir(), "stores.yaml", replacedStores)}
 			if target == "kafka" {
 				needKafka(t, "4.4.0")

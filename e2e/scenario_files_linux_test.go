@@ -212,7 +212,8 @@ func expectCauses(t *testing.T, flags ...string) {
 		if len(flags) > 0 && (name == "tls" || name == "inter-broker" || name == "stopped" || name == "cut") {
 			continue
 		}
-		runBeside(t, name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			if name != "listener" {
 				kit.Long(t, "each case waits for its timeout")
 			}

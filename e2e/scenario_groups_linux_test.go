@@ -12,7 +12,8 @@ func passesWith(t *testing.T, text string, variants ...[]string) {
 	t.Helper()
 	file := writeFile(t, t.TempDir(), "scenario.yaml", text)
 	for _, args := range variants {
-		runBeside(t, fmt.Sprint(args), func(t *testing.T) {
+		t.Run(fmt.Sprint(args), func(t *testing.T) {
+			t.Parallel()
 			if code, r := runScenarios(t, append([]string{file}, args...)...); code != 0 {
 				t.Errorf("run = exit %d, want 0: %+v", code, r)
 			}

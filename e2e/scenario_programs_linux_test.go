@@ -37,7 +37,8 @@ func expectPrograms(t *testing.T, cases map[string]programCase) {
 	t.Helper()
 	needRoot(t)
 	for name, c := range cases {
-		runBeside(t, name, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			writeFile(t, dir, "app.sh", losingApp)
 			text := "name: test\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nsteps:\n" + c.steps

@@ -104,11 +104,13 @@ func TestRealApplicationsFailAndRecoverOnBothBrokers(t *testing.T) {
 	needRealLibraries(t)
 	for _, target := range []string{"broker", "kafka"} {
 		for _, name := range []string{"acls", "limit", "leaders"} {
-			runBeside(t, target+"/"+name, func(t *testing.T) {
+			t.Run(target+"/"+name, func(t *testing.T) {
+				t.Parallel()
 				expectReal(t, 0, []string{"runs Apache Kafka's Java client 4.4.0"}, "--target", target, "testdata/scenarios/real-"+name+".yaml")
 			})
 		}
-		runBeside(t, target+"/advertised", func(t *testing.T) {
+		t.Run(target+"/advertised", func(t *testing.T) {
+			t.Parallel()
 			args := []string{"--target", target, "testdata/scenarios/real-advertised.yaml", "--set"}
 			expectReal(t, 0, []string{"1 passed"}, append(args, "advertised.listeners=PLAINTEXT://broker1:9092")...)
 			wrong := []string{"localhost/127.0.0.1:9092"}
