@@ -33,7 +33,7 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
 		i := readIncident(t, file)
-		if slices.Contains(incidents(t), i) {
+		if slices.Contains(incidents(t), i) && !strings.Contains(i.text, "../") { // a file that it names may differ
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
 		if i.hasKafkaNodes() {

@@ -83,7 +83,7 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 	t.Parallel()
 	worlds := uint64(40)
 	if testenv.Race {
-		worlds = 4 // it is one goroutine's arithmetic, and make unit has it without the detector, too
+		worlds = 4 // it is one goroutine's arithmetic
 	}
 	for seed := range worlds {
 		w := world{rand.New(rand.NewPCG(seed, 2))}
