@@ -6,6 +6,7 @@ set -euo pipefail
 export TEST_RESULTS
 TEST_RESULTS=$(mktemp -d)
 trap 'rm -rf "$TEST_RESULTS"' EXIT
+export GORACE="log_path=$TEST_RESULTS/race ${GORACE:-}"
 
 # Ask for the sudo password now, and keep it valid until this script ends.
 if [ "$(id -u)" != 0 ] && scripts/as-root.sh --check; then
@@ -25,6 +26,8 @@ while [ $# -gt 0 ] && [ $status = 0 ]; do
 		sleep 1 # tee may still have something to write
 		printf '\nmake test: %s failed:\n' "$part"
 		scripts/failures.sh "$log"
+		# go test may attribute a race report to a test that passed, whose output is not shown.
+		cat "$TEST_RESULTS"/race.* 2>/dev/null | head -n 150 || true
 	fi
 	times+="$part $((SECONDS - begin))s, "
 done
