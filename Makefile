@@ -17,7 +17,6 @@ RACE := -race -trimpath=false
 # Tests of concurrent packages that measure memory, which the race detector distorts, or that compute much, which it slows tenfold.
 WITHOUT_RACE := ^(TestIdleConnectionsCostLittleMemory|FuzzAnEngineOpensAgain|TestAMatrixCanBeGivenUp|TestLintTextShowsAFewFindingsOfEachKind
 WITHOUT_RACE := $(WITHOUT_RACE)|TestNoCommandDropsARepeatedInput)
-WITHOUT_RACE_IN := ./broker/internal/network ./broker/internal/engine ./cmd/brokerlab/internal/command
 # Compiles packages with their tests into the build cache.
 COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 # With -p 1, go test runs one package at a time and compiles or links nothing beside it.
@@ -110,7 +109,7 @@ compile: build ## compile all tests, with and without the race detector, and run
 
 unit: build ## unit tests, with the race detector where code is concurrent; those that need root run when root runs them
 	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -- $$(scripts/packages.sh no-race)
-	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -run "$(WITHOUT_RACE)" -- $(WITHOUT_RACE_IN)
+	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -run "$(WITHOUT_RACE)" -- $$(scripts/packages.sh with "$(WITHOUT_RACE)")
 	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		scripts/gotest.sh $(RACE) -skip "$(WITHOUT_RACE)" -- $$(scripts/packages.sh race)
 
@@ -126,7 +125,7 @@ peers: build ## the same cases on Apache Kafka, compared, then real clients agai
 e2e: build client-libraries ## black-box tests of the binary, the guides and the examples, with kcat (root)
 	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/storage ./e2e/internal/...
 
-clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (20 minutes)
+clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (10 minutes)
 	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update
 
 bench: build ## write the tables of docs/benchmarks.md and docs/hostile-clients.md (root, an idle machine, half an hour); PARTS="memory proxy" selects parts

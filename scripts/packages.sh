@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Prints the packages of one kind of test: unit; race and no-race, the unit tests that run with and without the race detector; root
-# (those with tests that need root); scenarios; or long (those with tests that need BROKERLAB_LONG=1).
+# (those with tests that need root); scenarios; long (those with tests that need BROKERLAB_LONG=1); or with ^PATTERN (those
+# with a unit test whose name matches).
 set -euo pipefail
 
 unit() {
@@ -19,6 +20,11 @@ case "$1" in
 unit) unit ;;
 race) concurrency | awk '$2 == "yes" { print $1 }' ;;
 no-race) concurrency | awk '$2 == "no" || $1 ~ /broker\/acl$/ { print $1 }' ;; # acl's largest tests skip the race detector
+with)
+	unit -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
+		if grep -qsE "^func ${2#^}" "$dir"/*_test.go; then echo "$package"; fi
+	done
+	;;
 root) go list ./bpf/... ./netlab/... ./internal/... ./cmd/... ./scenarios/fleet/... ;;
 scenarios) go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)' ;;
 long)
