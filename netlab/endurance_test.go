@@ -23,10 +23,7 @@ subnets: {many: {count: 200, from: [10.8.0.0/13, "fd00:8::/48"], prefix: [24, 64
 func TestTwoHundredSubnetsComeAndGoAgainAndAgain(t *testing.T) {
 	testenv.Long(t, "it builds 200 subnets several times")
 	testenv.NeedRoot(t)
-	rounds := 5 // make soak has fifty
-	if testing.Short() {
-		rounds = 2
-	}
+	const rounds = 5 // make soak has fifty
 	file := resolved(t, twoHundred)
 	var up, down time.Duration
 	for range rounds {
