@@ -31,7 +31,7 @@ function add(key, value,    i) {
 # number has three significant digits, or all digits before the point.
 function number(v,    size, text) {
 	size = v < 0 ? -v : v
-	text = sprintf(size >= 100 || v == int(v) ? "%.0f" : size >= 10 ? "%.1f" : size >= 1 ? "%.2f" : "%.3f", v)
+	text = sprintf(size >= 99.95 || v == int(v) ? "%.0f" : size >= 9.995 ? "%.1f" : size >= 0.9995 ? "%.2f" : "%.3f", v)
 	while (match(text, /[0-9][0-9][0-9][0-9](,|$)/)) text = substr(text, 1, RSTART) "," substr(text, RSTART + 1)
 	return text
 }
