@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the figures of docs/benchmarks.md and docs/hostile-clients.md, and writes their tables. It needs half an hour and an idle machine.
+# Measures the figures of docs/benchmarks.md and docs/hostile-clients.md, and writes their tables. It needs 40 minutes and an idle machine.
 # A part that fails does not stop the others. Each part's output is kept in build/bench/PART.txt.
 # usage: bench.sh [PART …]     without a part, it runs all
 #        bench.sh --list       prints the parts
