@@ -176,6 +176,10 @@ func valuePools() map[string][]any {
 
 // restock makes sure of two live topics, a deleted one, and a producer with a transactional ID.
 func (g *requester) restock() {
+	g.send(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{ // a random ACL may have denied the topic
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("live"), ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}}})
 	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000}
 	for _, name := range []string{"live", "other", "deleted"} {
 		create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 2, ReplicationFactor: 1})
