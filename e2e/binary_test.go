@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -23,6 +24,10 @@ func TestMain(m *testing.M) {
 	// On however few cores: what runs beside something else waits for most of its time.
 	if err := flag.Set("test.parallel", "3"); err != nil {
 		panic(err)
+	}
+	// Under nohup, the programs that tests start would also ignore SIGHUP. They do not inherit a handler.
+	if signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	os.Exit(m.Run())
 }

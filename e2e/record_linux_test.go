@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
@@ -80,7 +81,11 @@ func recordDuring(t *testing.T, signal syscall.Signal, code int, during func(), 
 	if err := p.cmd.Process.Signal(signal); err != nil {
 		t.Fatal(err)
 	}
-	<-p.done
+	select {
+	case <-p.done:
+	case <-time.After(kit.Patience):
+		t.Fatalf("the recording did not end on %v:\n%s", signal, p.log)
+	}
 	if p.cmd.ProcessState.ExitCode() != code {
 		t.Fatalf("record = exit %d, want %d\n%s", p.cmd.ProcessState.ExitCode(), code, p.log)
 	}
