@@ -25,7 +25,6 @@ const (
 // A backlog is larger than one Fetch response, so the broker has to cut responses short. Clients must still get every record once
 // and in order, and no aborted one.
 func TestEveryClientReadsABacklogExactly(t *testing.T) {
-	kit.Long(t, "every client library reads a large backlog")
 	w := readyWorkshop(t)
 	b := startBroker(t, w)
 	plain := b.newBacklog("backlog")
