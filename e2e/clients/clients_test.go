@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	matrix = flag.Bool("matrix", false, "test every client over every protocol and IP version (20 minutes)")
+	matrix = flag.Bool("matrix", false, "test every client over every protocol and IP version (10 minutes)")
 	update = flag.Bool("update", false, "write docs/clients.md and testdata/results.json from this run")
 	kafka  = flag.Bool("kafka", false, "test Apache Kafka instead of brokerlab, and compare the results with docs/clients.md")
 	page   = flag.Bool("page", false, "write docs/clients.md from testdata/results.json")
