@@ -33,7 +33,9 @@ one() {
 	if [ "$status" != 0 ] && grep -q 'context deadline exceeded' "$log" && ! grep -qE 'Failing input written|panic:|_test\.go:' "$log"; then
 		status=0
 	fi
-	if [ "$status" = 0 ]; then
+	if [ "$status" = 0 ] && ! grep -qE 'execs: [0-9]+' "$log"; then
+		echo "not run: $1 $2: the time ended before fuzzing began; raise FUZZTIME"
+	elif [ "$status" = 0 ]; then
 		echo "ok   $1 $2: $(grep -oE 'execs: [0-9]+' "$log" | tail -1)"
 	else
 		echo "FAIL $1 $2"
