@@ -20,7 +20,7 @@ func startPiped(t *testing.T, args ...string) (*exec.Cmd, *os.File) {
 	t.Helper()
 	reader, writer, err := os.Pipe()
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), "env", append([]string{"--default-signal", path(t)}, args...)...)
+	cmd := exec.CommandContext(t.Context(), path(t), args...)
 	cmd.Stdout, cmd.Stderr = writer, writer
 	must(t, errors.Join(cmd.Start(), writer.Close()))
 	t.Cleanup(func() { _, _ = cmd.Wait(), reader.Close() })

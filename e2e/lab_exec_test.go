@@ -32,7 +32,7 @@ const labMAC = "02:62:6c:00:00:02"
 // startScript runs a shell script by lab exec, and returns its output after the first line, which must be its process ID.
 func startScript(t *testing.T, lab, script string) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "env", "--default-signal", path(t), "lab", "exec", lab, "office", "--", "sh", "-c", script)
+	cmd := exec.CommandContext(t.Context(), path(t), "lab", "exec", lab, "office", "--", "sh", "-c", script)
 	pipe, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
