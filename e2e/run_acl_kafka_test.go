@@ -46,8 +46,9 @@ func TestTheACLSpecsWithExactHostsPassOnKafka3(t *testing.T) {
 		}
 		runnable++
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			// A run in which no spec passed does not exit 0, so a skip fails too.
-			p := finish(t, "run", "acl", "--target", "kafka:"+kafkaWithoutCIDR, "--focus", name)
+			p := finish(t, "run", "acl", "--wait", "no", "--target", "kafka:"+kafkaWithoutCIDR, "--focus", name)
 			if code := p.cmd.ProcessState.ExitCode(); code != 0 {
 				t.Errorf("run acl = exit %d, want 0\n%s", code, p.said())
 			}

@@ -33,10 +33,13 @@ func TestJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel // the sub
 	runPushPlan(t, kafkaVersion)
 }
 
-func TestLongOlderJavaClientsPushWithTheJar(t *testing.T) {
+func TestLongOlderJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel // it measures deadlines, so no other test runs beside it
 	kit.Long(t, "it runs the plan for each release")
 	for _, version := range []string{"3.7.2", "3.9.1", doubleReporters} {
-		t.Run(version, func(t *testing.T) { runPushPlan(t, version) })
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			runPushPlan(t, version)
+		})
 	}
 }
 

@@ -57,10 +57,16 @@ func TestSuggestedACLsAreEnoughAndEachIsNeeded(t *testing.T) { //nolint:tparalle
 
 func TestLongSuggestedACLsAreEnoughForEveryApplication(t *testing.T) {
 	kit.Long(t, "it runs Java applications many times on two releases of Apache Kafka")
-	t.Run(kafkaVersion, func(t *testing.T) { proveSuggestions(t, kafkaVersion, javaApplications()) })
-	t.Run("3.9.1", func(t *testing.T) {
-		proveSuggestions(t, "3.9.1", append(librdkafkaApplications(), javaApplications()...))
-	})
+	t.Parallel()
+	for version, applications := range map[string][]application{
+		kafkaVersion: javaApplications(),
+		"3.9.1":      append(librdkafkaApplications(), javaApplications()...),
+	} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			proveSuggestions(t, version, applications)
+		})
+	}
 }
 
 // closingACLs give every resource an ACL, which ends the effect of allow.everyone.if.no.acl.found. The first is for the cluster.
