@@ -71,9 +71,12 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 	needRoot(t)
 	file := reproduced(t, "check-wrong")
 	t.Cleanup(func() { brokerlab(t, "lab", "down", "check-wrong") })
-	text, line := read(t, file), 0
+	text, line, aclLine := read(t, file), 0, 0
 	lines := strings.Split(text, "\n")
 	for i := range lines {
+		if strings.Contains(lines[i], `"User:billing", host: 10.20.30.0/24, operation: READ, resource: "Topic:orders"`) {
+			aclLine = i + 1
+		}
 		if strings.Contains(lines[i], `"User:billing", from: 10.20.30.1, resource: "Topic:orders"`) {
 			lines[i], line = strings.Replace(lines[i], "READ: allow", "READ: deny", 1), i+1
 		}
@@ -86,11 +89,15 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 	if r.code != 1 || line == 0 {
 		t.Fatalf("check = %d, want 1\n%s%s", r.code, r.stdout, r.stderr)
 	}
+	// Where a line wraps, even within a word, depends on the length of the temporary directory's name.
+	unspaced := strings.NewReplacer(" ", "", "\n", "").Replace
 	for _, want := range []string{
-		"✗ Topic:orders", "check-wrong.yaml:" + strconv.Itoa(line) + ": User:billing READ on Topic:orders from 10.20.30.1\n  expected deny, seen allow",
-		"check-wrong.yaml:58:", "ALLOW User:billing from 10.20.30.0/24: READ on TOPIC orders", "1 NOT as expected",
+		"✗ Topic:orders",
+		file + ":" + strconv.Itoa(line) + ": User:billing READ on Topic:orders from 10.20.30.1\n  expected deny, seen allow",
+		"decided by " + file + ":" + strconv.Itoa(aclLine) + ": ALLOW User:billing from 10.20.30.0/24: READ on TOPIC orders",
+		"1 NOT as expected",
 	} {
-		if !strings.Contains(r.stdout, want) {
+		if !strings.Contains(unspaced(r.stdout), unspaced(want)) {
 			t.Errorf("check prints no %q:\n%s", want, r.stdout)
 		}
 	}
