@@ -58,7 +58,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 		{"matrix --acls " + folded + " --topic t --group g", 2, ""},
 	} {
 		got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(test.line)...)...)
-		if got.code != test.code || !strings.Contains(got.out, test.want) {
+		if got.code != test.code || !containsWrapped(got.out, test.want) {
 			t.Errorf("acls %s = %d %q %q, want %d and %q", test.line, got.code, got.out, got.errout, test.code, test.want)
 		}
 		if strings.Contains(got.out, "\x1b") {
