@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // reproduced writes the lab file that examples/acls comes to, under a name of this test's own.
@@ -90,13 +89,15 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 	if r.code != 1 || line == 0 {
 		t.Fatalf("check = %d, want 1\n%s%s", r.code, r.stdout, r.stderr)
 	}
+	// Where a line wraps, even within a word, depends on the length of the temporary directory's name.
+	unspaced := strings.NewReplacer(" ", "", "\n", "").Replace
 	for _, want := range []string{
 		"✗ Topic:orders",
 		file + ":" + strconv.Itoa(line) + ": User:billing READ on Topic:orders from 10.20.30.1\n  expected deny, seen allow",
 		"decided by " + file + ":" + strconv.Itoa(aclLine) + ": ALLOW User:billing from 10.20.30.0/24: READ on TOPIC orders",
 		"1 NOT as expected",
 	} {
-		if !testenv.ContainsWrapped(r.stdout, want) {
+		if !strings.Contains(unspaced(r.stdout), unspaced(want)) {
 			t.Errorf("check prints no %q:\n%s", want, r.stdout)
 		}
 	}

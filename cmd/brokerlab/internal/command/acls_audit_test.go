@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/testenv"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -59,7 +58,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 		{"matrix --acls " + folded + " --topic t --group g", 2, ""},
 	} {
 		got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(test.line)...)...)
-		if got.code != test.code || !testenv.ContainsWrapped(got.out, test.want) {
+		if got.code != test.code || !containsWrapped(got.out, test.want) {
 			t.Errorf("acls %s = %d %q %q, want %d and %q", test.line, got.code, got.out, got.errout, test.code, test.want)
 		}
 		if strings.Contains(got.out, "\x1b") {

@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 // readACLsFile writes a file of READ ACLs on topics, each given as "PERMISSION principal topic host".
@@ -26,6 +25,19 @@ func readACLsFile(t *testing.T, acls ...string) string {
 	return path
 }
 
+// containsWrapped reports whether output contains text, wherever its lines break. A long path breaks within the word.
+func containsWrapped(output, text string) bool {
+	var pattern strings.Builder
+	for _, r := range text {
+		if r == ' ' {
+			pattern.WriteString(`\s+`)
+		} else {
+			pattern.WriteString(regexp.QuoteMeta(string(r)) + `(?:\n *)?`)
+		}
+	}
+	return regexp.MustCompile(pattern.String()).MatchString(output)
+}
+
 // expectACLs runs an acls command. Its output and standard error must contain each text, wherever the lines break, or not
 // contain a text that begins with "!".
 func expectACLs(t *testing.T, line string, code int, texts ...string) ran {
@@ -35,7 +47,7 @@ func expectACLs(t *testing.T, line string, code int, texts ...string) ran {
 		t.Errorf("acls %s = exit %d, want %d:\n%s%s", line, got.code, code, got.out, got.errout)
 	}
 	for _, want := range texts {
-		if text, absent := strings.CutPrefix(want, "!"); testenv.ContainsWrapped(got.out+got.errout, text) == absent {
+		if text, absent := strings.CutPrefix(want, "!"); containsWrapped(got.out+got.errout, text) == absent {
 			t.Errorf("acls %s: want %q in:\n%s%s", line, want, got.out, got.errout)
 		}
 	}
