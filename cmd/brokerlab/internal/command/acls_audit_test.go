@@ -58,13 +58,18 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 		{"matrix --acls " + folded + " --topic t --group g", 2, ""},
 	} {
 		got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(test.line)...)...)
-		if got.code != test.code || !containsWrapped(got.out, test.want) {
+		forPrograms := strings.Contains(test.line, " --format json") || strings.Contains(test.line, " --html") || strings.Contains(test.line, " --to ")
+		contains := containsWrapped
+		if forPrograms {
+			contains = strings.Contains
+		}
+		if got.code != test.code || !contains(got.out, test.want) {
 			t.Errorf("acls %s = %d %q %q, want %d and %q", test.line, got.code, got.out, got.errout, test.code, test.want)
 		}
 		if strings.Contains(got.out, "\x1b") {
 			t.Errorf("acls %s prints an escape character", test.line)
 		}
-		if strings.Contains(test.line, "json") || strings.Contains(test.line, "html") || strings.Contains(test.line, "--to") {
+		if forPrograms {
 			continue
 		}
 		for line := range strings.Lines(got.out) {
