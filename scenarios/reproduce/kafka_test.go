@@ -31,18 +31,20 @@ import (
 )
 
 func TestExplainTheLabAndKafkaAgree(t *testing.T) {
-	differential(t, 1, "4.4.0")
+	t.Run("seed 1 on 4.4.0", func(t *testing.T) { differential(t, 1, "4.4.0") })
+	t.Run("seed 2 on 4.3.0", func(t *testing.T) { differential(t, 2, "4.3.0") })
 }
 
 func TestLongExplainTheLabAndKafkaAgree(t *testing.T) {
-	testenv.Long(t, "starts Kafka 30 times")
+	testenv.Long(t, "starts Kafka 60 times")
 	t.Parallel()
-	for i := range uint64(30) {
-		seed, version := i+2, []string{"4.3.0", "4.4.0"}[i%2]
-		t.Run(fmt.Sprintf("seed %d on %s", seed, version), func(t *testing.T) {
-			t.Parallel()
-			differential(t, seed, version)
-		})
+	for seed := range uint64(30) {
+		for _, version := range []string{"4.4.0", "4.3.0"} {
+			t.Run(fmt.Sprintf("seed %d on %s", seed+1, version), func(t *testing.T) {
+				t.Parallel()
+				differential(t, seed+1, version)
+			})
+		}
 	}
 }
 
