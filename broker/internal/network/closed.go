@@ -53,11 +53,13 @@ type closedRing struct {
 	sequence uint64   // of the latest entry; guarded by mu
 }
 
-// add enters c, over the oldest entry once all places are taken.
-func (r *closedRing) add(c *Closed) {
+// add calls release and records c, replacing the oldest entry once the ring is full. The two are one step for readers: a reader
+// that has seen an effect of release, such as a free slot, finds the record, and a reader that finds the record sees every effect.
+func (r *closedRing) add(c *Closed, release func()) {
 	c.At = time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	release()
 	if r.kept == nil {
 		r.kept = make([]Closed, ClosedKept)
 	}
@@ -90,13 +92,13 @@ func (s *Server) ClosedConnections(after uint64) (all []Closed, latest uint64, c
 	return s.ended.after(after)
 }
 
-// remember enters a connection that is closed.
-func (l *loop) remember(c *Conn, reason Reason) {
+// closedRecord returns the record of a closed connection.
+func (l *loop) closedRecord(c *Conn, reason Reason) *Closed {
 	id := c.Identity()
-	l.server.ended.add(&Closed{
+	return &Closed{
 		Local: c.local, Remote: c.remote, Listener: &l.listener.Listener, Since: c.Since(), Reason: reason,
 		BytesIn: c.BytesIn(), BytesOut: c.BytesOut(), Opened: c.opened, processor: l.processor, index: c.index, stamps: c.stamps.copy(), lastActive: c.lastActive.Load(),
 		Type: id.Type, Name: protocol.Truncate(id.Name), Software: protocol.Truncate(id.Software),
 		SoftwareVersion: protocol.Truncate(id.SoftwareVersion), ClientID: protocol.Truncate(id.ClientID), Failure: c.failure.Load(),
-	})
+	}
 }

@@ -13,7 +13,7 @@ func TestTheRingRemembersTheLastThatEndedInOrder(t *testing.T) {
 	}
 	const more = 10
 	for i := range ClosedKept + more {
-		r.add(&Closed{index: int32(i)})
+		r.add(&Closed{index: int32(i)}, func() {})
 	}
 	for _, test := range []struct{ after, first uint64 }{
 		{0, more + 1}, {more, more + 1}, {more + 5, more + 6}, {ClosedKept + more, 0}, {1 << 40, 0},

@@ -6,7 +6,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/broker/quota"
 	"github.com/brokerlab/brokerlab/internal/testenv"
@@ -77,6 +79,25 @@ func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
 	}
 	if n := s.counts().Closed[ReasonEvictedConnections]; n != 2 {
 		t.Errorf("%d connections were evicted, want 2", n)
+	}
+}
+
+// A command that finds the limit met again must also find the eviction, or it cannot warn of it.
+func TestAnEvictionIsRecordedOnceItsSlotIsFree(t *testing.T) {
+	s := serve(t, &echo{}, Listener{Threads: 1}, limited(quota.Default()))
+	for range 2 {
+		roundTrip(t, s.dial(t), []byte("opens"))
+	}
+	s.table.mu.Lock() // stops the close after it has freed the slot
+	resume := sync.OnceFunc(s.table.mu.Unlock)
+	defer resume()
+	c := quota.Default()
+	c.MaxConnections = 1
+	s.limits.Configure(c)
+	s.wantSlots(t, 1, 0)
+	defer time.AfterFunc(100*time.Millisecond, resume).Stop()
+	if got := s.endedFor(ReasonEvictedConnections); len(got) != 1 {
+		t.Errorf("evictions after the slot was freed = %d, want 1", len(got))
 	}
 }
 

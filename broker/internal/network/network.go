@@ -21,8 +21,9 @@
 // means is the handler's.
 //
 // Locks, in the order in which they may be taken: [Conn].mu (one connection's
-// socket, TLS state and output), then a loop's or the table's own mutex. The
-// handler is called with none of them held.
+// socket, TLS state and output) or the mutex of the closed connections, then
+// that of the limits, a loop or the table. The handler is called with none
+// of them held.
 package network
 
 import (

@@ -131,8 +131,7 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	c.mu.Unlock()
 
 	l.repay(c)
-	c.held.Release()
-	l.conns.Add(-1)
+	l.server.ended.add(l.closedRecord(c, reason), func() { l.release(c, was, reason) })
 	delete(l.ending, c)
 	if c.session != nil {
 		if was == phaseHandshake && c.session.handshake != nil {
@@ -144,6 +143,16 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	}
 	l.idle.remove(c)
 	l.muted.forget(c)
+	l.logClose(c, reason, err)
+	if c.opened {
+		l.server.options.Handler.Closed(c, reason)
+	}
+}
+
+// release frees the slot of a closed connection, and removes the connection from the list and the counts.
+func (l *loop) release(c *Conn, was phase, reason Reason) {
+	c.held.Release()
+	l.conns.Add(-1)
 	l.server.table.remove(c)
 	l.listener.established.Add(-1)
 	if was < phaseOpen {
@@ -151,11 +160,6 @@ func (l *loop) close(c *Conn, reason Reason, err error) {
 	}
 	l.listener.closed[reason].Add(1)
 	l.listener.ended.Add(1)
-	l.remember(c, reason)
-	l.logClose(c, reason, err)
-	if c.opened {
-		l.server.options.Handler.Closed(c, reason)
-	}
 }
 
 // farewell sends close_notify over TLS, when nothing else is on its way. c.mu
