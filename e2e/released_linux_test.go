@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -70,17 +69,28 @@ func TestSavedBenchmarksOfReleasesKeepTheirFigures(t *testing.T) {
 	eachReleased(t, "bench.json", func(t *testing.T, file string) {
 		t.Helper()
 		compare := []string{"bench", "connections", "--compare", file}
-		now := brokerlab(t, append(compare, "--numbers")...)
-		then, err := os.ReadFile(filepath.Join(filepath.Dir(file), "bench-numbers.json"))
-		must(t, err)
-		var got, want any
-		must(t, json.Unmarshal([]byte(now.stdout), &got))
-		must(t, json.Unmarshal(then, &want))
-		if !includes(got, want) {
-			t.Errorf("--compare --numbers lacks something that the release printed (-release +now):\n%s", cmp.Diff(want, got))
-		}
+		wantOutputOfRelease(t, filepath.Join(filepath.Dir(file), "bench-numbers.json"), append(compare, "--numbers")...)
 		brokerlab(t, append(compare, "--baseline", file, "--junit", "", "--assert", "limit=20", "--assert", "waiting=30")...).want(t, 0)
 	})
+}
+
+func TestRecordingsOfReleasesKeepTheirClients(t *testing.T) {
+	eachReleased(t, "recording*.json", func(t *testing.T, file string) {
+		t.Helper()
+		listed := filepath.Join(filepath.Dir(file), "listed-"+filepath.Base(file))
+		wantOutputOfRelease(t, listed, "connections", "list", "--snapshot", file, "--format", "json")
+	})
+}
+
+// wantOutputOfRelease checks that a command prints all the JSON that a release printed, which is in a file.
+func wantOutputOfRelease(t *testing.T, file string, args ...string) {
+	t.Helper()
+	var got, want any
+	must(t, json.Unmarshal([]byte(brokerlab(t, args...).stdout), &got))
+	must(t, json.Unmarshal([]byte(read(t, file)), &want))
+	if !includes(got, want) {
+		t.Errorf("%v lacks something that the release printed (-release +now):\n%s", args, cmp.Diff(want, got))
+	}
 }
 
 // includes reports whether a JSON value has all that another has. It may have more keys and elements.
