@@ -17,14 +17,17 @@ RACE := -race -trimpath=false
 # Tests of concurrent packages that measure memory, which the race detector distorts, or that compute much, which it slows tenfold.
 WITHOUT_RACE := ^(TestIdleConnectionsCostLittleMemory|FuzzAnEngineOpensAgain|TestAMatrixCanBeGivenUp|TestLintTextShowsAFewFindingsOfEachKind
 WITHOUT_RACE := $(WITHOUT_RACE)|TestNoCommandDropsARepeatedInput)
+# The black-box tests of make jobs: the README, which does each of the three jobs, and the quickest incidents.
+QUICK_INCIDENTS := cidr-deny|expired-certificate|nat-per-ip-limit
+JOB_TESTS := ^TestTheCommandsOfTheGuidesWork$$/^README.md$$|^TestIncidentsPass$$/^($(QUICK_INCIDENTS))$$
 # Compiles packages with their tests into the build cache.
 COMPILE := $(FEWER_GCS) $(GO) list -export -deps -test
 # With -p 1, go test runs one package at a time and compiles or links nothing beside it.
 SERIAL := -p 1 -count=1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps kafka kafka-3 client-libraries build install demo test test-long quick lint vet generate fresh compat compat-baseline compile
-.PHONY: unit root scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
+.PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint vet generate fresh compat compat-baseline compile
+.PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
 
 help: ## print the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{ line = sprintf("  make %-17s", $$1); n = split($$2, word, " "); \
@@ -63,9 +66,14 @@ demo: ## show connection listing, CIDR ACLs, max.ssl.connections and config push
 	@$(MAKE) --no-print-directory build
 	@scripts/as-root.sh scripts/demo.sh $(BIN)
 
-# Only downloads run beside another part. Everything is compiled before the first test, and test parts run one after another.
-test: ## what CI runs; ends with the counts of passed, failed and skipped tests
-	@scripts/test.sh deps build lint+kafka+client-libraries fresh compat compile unit root scenarios peers e2e
+# Only downloads run beside another part, and test parts run one after another. CI runs both targets.
+test: ## all unit tests, and a real run of each of the three jobs; ends with the counts of passed, failed and skipped tests
+	@NOT_RUN="the linter, the race detector and most black-box tests (make test-more runs them)" \
+		scripts/test.sh $@ deps build compile+kafka+client-libraries fresh compat unit root jobs
+
+test-more: ## the rest of what CI runs: the linter, the race detector, the other suites, Kafka comparisons and black-box tests
+	@NOT_RUN="cross builds and fuzzing (make test-long runs them)" SKIP_JOBS=1 \
+		scripts/test.sh $@ deps build lint+kafka+client-libraries compile race scenarios peers e2e
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
@@ -77,7 +85,7 @@ test-long: deps build kafka kafka-3 client-libraries ## the slow tests, cross bu
 		$(GO) test $(SERIAL) -timeout 3h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
 ifeq ($(PKG)$(value RUN),)
 	@$(MAKE) --no-print-directory cross
-	@FUZZTIME="$${FUZZTIME:-2s}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" $(MAKE) --no-print-directory fuzz
+	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" $(MAKE) --no-print-directory fuzz
 endif
 
 quick: build vet ## the two-minute subset: vet and short unit tests
@@ -102,28 +110,38 @@ compat: ## check that the commands, flags and exported Go API of the last releas
 compat-baseline: ## at a release: write the baseline in compat/ from this tree
 	@scripts/compat.sh renew
 
-compile: build ## compile all tests, with and without the race detector, and run none
+compile: build ## compile all tests, and run none
 	@scripts/tool.sh gotestsum >/dev/null
 	@$(COMPILE) ./... >/dev/null
-	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh race) >/dev/null
 
-unit: build ## unit tests, with the race detector where code is concurrent; those that need root run when root runs them
-	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -- $$(scripts/packages.sh no-race)
-	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -run "$(WITHOUT_RACE)" -- $$(scripts/packages.sh with "$(WITHOUT_RACE)")
+unit: build ## all unit tests; those that need root run when root runs them
+	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -- $$(scripts/packages.sh unit)
+
+race: build ## the unit tests of concurrent code, with the race detector
+	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh race) >/dev/null
 	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		scripts/gotest.sh $(RACE) -skip "$(WITHOUT_RACE)" -- $$(scripts/packages.sh race)
 
 root: build ## the unit tests that need root, if make unit ran without it
 	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh -count=1 -- $$(scripts/packages.sh root)
 
+jobs: build ## a real run of each job: the suites acl, limits, connbench and reproduce, the README and three incidents (root)
+	@scripts/as-root.sh --or-skip "make jobs (suites)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+		scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh jobs)
+	@scripts/as-root.sh --or-skip "make jobs (README and incidents)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+		scripts/gotest.sh $(SERIAL) -run '$(JOB_TESTS)' -- ./e2e
+
+# With SKIP_JOBS=1, scenarios and e2e leave out what make jobs runs.
 scenarios: build client-libraries ## the scenario suites, each against real brokers in a lab of namespaces (root)
-	@scripts/as-root.sh --or-skip "make scenarios" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh scenarios)
+	@scripts/as-root.sh --or-skip "make scenarios" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+		scripts/gotest.sh $(SERIAL) -timeout 20m -- $$(scripts/packages.sh $(if $(SKIP_JOBS),other-scenarios,scenarios))
 
 peers: build ## the same cases on Apache Kafka, compared, then real clients against the broker (root)
 	@scripts/as-root.sh --or-skip "make peers" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
 e2e: build client-libraries ## black-box tests of the binary, the guides and the examples, with kcat (root)
-	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e ./e2e/storage ./e2e/internal/...
+	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+		scripts/gotest.sh $(SERIAL) -timeout 30m $(if $(SKIP_JOBS),-skip '$(JOB_TESTS)') -- ./e2e ./e2e/storage ./e2e/internal/...
 
 clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (10 minutes)
 	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update

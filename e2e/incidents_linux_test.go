@@ -55,21 +55,25 @@ func (i incident) run(t *testing.T, flags ...string) {
 	}
 }
 
-func TestIncidentsPass(t *testing.T) {
-	all := incidents(t)
-	quick := []string{"cidr-deny", "expired-certificate", "nat-per-ip-limit"}
-	for _, name := range quick {
-		if !slices.ContainsFunc(all, func(i incident) bool { return i.name == name }) {
-			t.Errorf("examples/incidents/%s.yaml is missing: name another quick incident", name)
+// go test passes if -run matches nothing, so a renamed incident would silently leave make test.
+func TestTheQuickIncidentsOfTheMakefileExist(t *testing.T) {
+	list := regexp.MustCompile(`(?m)^QUICK_INCIDENTS := (.+)$`).FindStringSubmatch(read(t, "../Makefile"))
+	if list == nil {
+		t.Fatal("the Makefile has no QUICK_INCIDENTS")
+	}
+	for name := range strings.SplitSeq(list[1], "|") {
+		if !slices.ContainsFunc(incidents(t), func(i incident) bool { return i.name == name }) {
+			t.Errorf("examples/incidents/%s.yaml is missing: name another quick incident in the Makefile", name)
 		}
 	}
-	for _, i := range all {
+}
+
+func TestIncidentsPass(t *testing.T) {
+	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
 			t.Parallel()
-			if !slices.Contains(quick, i.name) {
-				kit.Long(t, "only the quickest incidents run by default")
-			}
 			if i.hasKafkaNodes() {
+				kit.Long(t, "it starts Apache Kafka")
 				needKafka(t, "4.4.0")
 			}
 			for _, version := range regexp.MustCompile(`\bversion: ([\d.]+)`).FindAllStringSubmatch(i.text, -1) {

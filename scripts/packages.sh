@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# Prints the packages of one kind of test: unit; race and no-race, the unit tests that run with and without the race detector; root
-# (those with tests that need root); scenarios; long (those with tests that need BROKERLAB_LONG=1); or with ^PATTERN (those
-# with a unit test whose name matches).
+# Prints the packages of one kind of test: unit; race (the unit tests that also run with the race detector); root (those with tests
+# that need root); scenarios, which are jobs and other-scenarios; or long (those with tests that need BROKERLAB_LONG=1).
 set -euo pipefail
 
 unit() {
@@ -9,24 +8,21 @@ unit() {
 	go list "$@" ./scenarios/fleet/... ./scenarios/report/...
 }
 
-# concurrency prints each package of the unit tests with "yes" if its code or its tests start a goroutine or synchronize, else with "no".
-concurrency() {
-	unit -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
-		if grep -qE '^\s*go [a-zA-Z(]|\.Go\(|AfterFunc|"sync(/atomic)?"|\bchan\b' "$dir"/*.go; then echo "$package yes"; else echo "$package no"; fi
-	done
-}
+scenarios() { go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)'; }
+
+job_suites() { go list ./scenarios/{acl,limits,connbench,reproduce}; }
 
 case "$1" in
 unit) unit ;;
-race) concurrency | awk '$2 == "yes" { print $1 }' ;;
-no-race) concurrency | awk '$2 == "no" || $1 ~ /broker\/acl$/ { print $1 }' ;; # acl's largest tests skip the race detector
-with)
+race) # the package's code or tests start a goroutine or synchronize
 	unit -f '{{.ImportPath}} {{.Dir}}' | while read -r package dir; do
-		if grep -qsE "^func ${2#^}" "$dir"/*_test.go; then echo "$package"; fi
+		if grep -qE '^\s*go [a-zA-Z(]|\.Go\(|AfterFunc|"sync(/atomic)?"|\bchan\b' "$dir"/*.go; then echo "$package"; fi
 	done
 	;;
 root) go list ./bpf/... ./netlab/... ./internal/... ./cmd/... ./scenarios/fleet/... ;;
-scenarios) go list ./scenarios/... | grep -vE '/scenarios/(fleet|report)(/|$)' ;;
+scenarios) scenarios ;;
+jobs) job_suites ;;
+other-scenarios) scenarios | grep -vxF "$(job_suites)" ;;
 long)
 	marks='(testenv|kit)\.Long\(|stage\.Long\b|BROKERLAB_LONG|^func TestLong'
 	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}' ./... | while read -r package dir; do

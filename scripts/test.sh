@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Runs the parts of make test in order and stops at the first that fails. It ends with the time of each part, the checks
-# that did not run, and the counts of passed, failed and skipped tests.
-# usage: test.sh PART…     a PART is a target of the Makefile, or several that run side by side: ONE+OTHER
+# Runs the parts of make test or make test-more in order and stops at the first that fails. It ends with the time of each part, the
+# checks that did not run, and the counts of passed, failed and skipped tests. NOT_RUN names what the next tier adds.
+# usage: test.sh TIER PART…     a PART is a target of the Makefile, or several that run side by side: ONE+OTHER
 set -euo pipefail
+tier=$1
+shift
 export TEST_RESULTS
 TEST_RESULTS=$(mktemp -d)
 trap 'rm -rf "$TEST_RESULTS"' EXIT
@@ -24,7 +26,7 @@ while [ $# -gt 0 ] && [ $status = 0 ]; do
 	if ! "${MAKE:-make}" --no-print-directory -j "${#targets[@]}" "${targets[@]}" > >(tee "$log") 2>&1; then
 		status=1
 		sleep 1 # tee may still have something to write
-		printf '\nmake test: %s failed:\n' "$part"
+		printf '\nmake %s: %s failed:\n' "$tier" "$part"
 		scripts/failures.sh "$log"
 		# go test may attribute a race report to a test that passed, whose output is not shown.
 		cat "$TEST_RESULTS"/race.* 2>/dev/null | head -n 150 || true
@@ -33,13 +35,13 @@ while [ $# -gt 0 ] && [ $status = 0 ]; do
 done
 
 echo
-echo "make test: ${times}total ${SECONDS}s" | fold -s -w 100
+echo "make $tier: ${times}total ${SECONDS}s" | fold -s -w 100
 [ $# = 0 ] || echo "not run after the failure: $*"
 grep -h '^not run: ' "$TEST_RESULTS"/*.log || true
-echo "not run: cross builds and fuzzing (make test-long runs them)"
+echo "not run: $NOT_RUN"
 if compgen -G "$TEST_RESULTS/*.json" >/dev/null; then
 	"${GO:-go}" build -o "$TEST_RESULTS/summary" ./internal/dev/testsummary
 	"$TEST_RESULTS/summary" "$TEST_RESULTS"/*.json || status=$?
 fi
-[ $status = 0 ] || echo "make test: FAILED"
+[ $status = 0 ] || echo "make $tier: FAILED"
 exit $status

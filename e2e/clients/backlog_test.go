@@ -144,7 +144,7 @@ func backlogs(p *printer) {
 	p.text("## Reading a backlog")
 	p.text("`TestEveryClientReadsABacklogExactly` has each client read %d records of %d bytes from %d partitions as a group member, with its "+
 		"default fetch sizes and isolation level. The values and their order are compared per partition. The client then reads a topic with "+
-		"%d aborted records with `read_committed`, and must see none of them. `make test` runs kafka-clients, kcat and confluent-kafka; "+
+		"%d aborted records with `read_committed`, and must see none of them. `make test-more` runs kafka-clients, kcat and confluent-kafka; "+
 		"`make test-long` runs all clients. Not checked with `read_committed`:", backlogRecords, recordSize, backlogPartitions, abortedRecords)
 	for _, c := range list() {
 		if c.noReadCommitted != "" {

@@ -17,7 +17,7 @@ func (r *results) page() string {
 	p.text("# Client compatibility")
 	p.text("This page records what real Kafka clients can do with a standalone brokerlab broker, and how they react to limits, restarts " +
 		"and denied requests. `make clients` generates it by running every client over every security protocol and IP version. " +
-		"A client that cannot be installed keeps its earlier results. `make test` and `make test-long` check a subset. " +
+		"A client that cannot be installed keeps its earlier results. `make test-more` and `make test-long` check a subset. " +
 		"The test programs are in `e2e/clients/programs`.")
 	p.text("Every combination that fails here was also run against Apache Kafka %s. \"Also with Kafka\" means that it fails there too, "+
 		"so the cause is in the client. To repeat the comparison, run `go test ./e2e/clients -kafka -only CLIENT`.", kafkaVersion)
