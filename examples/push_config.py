@@ -7,7 +7,9 @@ import socket
 import struct
 import sys
 
-PUSH_CONFIG, STRING = 95, 2
+API_VERSIONS, PUSH_CONFIG, STRING = 18, 95, 2
+# The last tagged field of a brokerlab broker's ApiVersions response: the tag 25196 as a varint, a length and the value.
+MARKER = b"\xec\xc4\x01\x09brokerlab"
 
 
 def compact(text):
@@ -18,23 +20,31 @@ def compact(text):
     return out + bytes([size]) + data
 
 
+def request(conn: socket.socket, key: int, version: int, client_id: str, body: bytes) -> bytes:
+    """Send a request, and return its response without the size and the correlation ID."""
+    header = struct.pack(">hhih", key, version, 1, len(client_id)) + client_id.encode() + b"\0"
+    frame = header + body + b"\0"
+    conn.sendall(struct.pack(">i", len(frame)) + frame)
+    with conn.makefile("rb") as stream:
+        size = int.from_bytes(stream.read(4), "big")
+        response = stream.read(size)
+    if size == 0 or len(response) < size:
+        sys.exit(f"{client_id}: the broker closed the connection")
+    return response[4:]
+
+
 def main(address, client_id, *configs):
     host, _, port = address.rpartition(":")
     body = bytes([len(configs) + 1])
     for config in configs:
         key, _, value = config.partition("=")
         body += compact(key.rstrip("*")) + compact(value) + struct.pack(">b?", STRING, key.endswith("*")) + b"\0"
-    header = struct.pack(">hhih", PUSH_CONFIG, 0, 1, len(client_id)) + client_id.encode() + b"\0"
-    frame = header + body + b"\0"
     with socket.create_connection((host.strip("[]"), int(port))) as conn:
-        conn.sendall(struct.pack(">i", len(frame)) + frame)
-        response = b""
-        while len(response) < 15:
-            more = conn.recv(4096)
-            if not more:
-                sys.exit(f"{client_id}: the broker closed the connection: it does not support PushConfig")
-            response += more
-        code = struct.unpack(">h", response[13:15])[0]  # after size, correlation id, tags and throttle time
+        versions = request(conn, API_VERSIONS, 3, client_id, compact("push-config") + compact("1"))
+        if not versions.endswith(MARKER):  # another broker may mean something else by key 95
+            sys.exit(f"{client_id}: nothing is pushed: the broker is not brokerlab 0.4.0 or later")
+        response = request(conn, PUSH_CONFIG, 0, client_id, body)
+        code = struct.unpack(">h", response[5:7])[0]  # after the header's tags and the throttle time
         result = f"PushConfig failed with error code {code}" if code else "configuration accepted"
         print(f"{client_id}: {result}", flush=True)
         sys.stdin.read()

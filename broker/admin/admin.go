@@ -19,6 +19,8 @@ import (
 type Client struct {
 	cl   *kgo.Client
 	keys protocol.Keys
+	// listKeyNamed is set if the caller has named the key of ListClientConnections, which may be its default.
+	listKeyNamed bool
 
 	reuseSeed bool
 	seed      atomic.Pointer[seed]
@@ -28,8 +30,18 @@ type Client struct {
 // Option changes a [Client].
 type Option func(*Client)
 
-// WithKeys is for brokers that were told to use other API keys. Give the same keys to [Versions].
+// WithKeys is for brokers that were told to use other API keys. Give the same keys to [Versions]. A request whose key is not its
+// default goes to every broker that lists that key, also one that is not brokerlab's.
 func WithKeys(keys protocol.Keys) Option { return func(c *Client) { c.keys = keys } }
+
+// WithListKey sends ListClientConnections with this key to every broker that lists it, also one that is not brokerlab's. Unlike
+// [WithKeys], it does so for the default key too. Give the same key to [Versions].
+func WithListKey(key int16) Option {
+	return func(c *Client) {
+		c.keys.ListClientConnections = key
+		c.listKeyNamed = true
+	}
+}
 
 // New returns a client that makes its calls through cl, which needs the option [Versions].
 func New(cl *kgo.Client, opts ...Option) *Client {
@@ -40,7 +52,8 @@ func New(cl *kgo.Client, opts ...Option) *Client {
 	return c
 }
 
-// ErrNotOffered is inside the [BrokerError] of a broker that does not have the API that was asked for.
+// ErrNotOffered is inside the [BrokerError] of a broker that does not have the API that was asked for. That includes a
+// broker that lists the key, but is not brokerlab's.
 var ErrNotOffered = errors.New("not offered by the broker")
 
 // ErrFenced is inside the [BrokerError] of a broker that the cluster leads nobody to: it has stopped, or is out of touch.

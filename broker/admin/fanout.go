@@ -14,8 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // fanOut calls each of the cluster's brokers, or those of nodes, at the same time. Rows are in the order of the nodes'
@@ -130,17 +128,16 @@ func (c *Client) fenced(ctx context.Context, b *kgo.Broker) []kmsg.DescribeClust
 	return slices.DeleteFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return !b.IsFenced })
 }
 
-// ask sends req to b, once more when a connection that had been idle turns out to be closed, and only if b says that it
-// knows the request.
+// ask sends req to b, once more when a connection that had been idle turns out to be closed, and only if b offers the
+// request. All of brokerlab's own requests go through here.
 func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kmsg.Request) (R, error) {
 	var none R
 	versions, err := c.apiVersions(ctx, b)
 	if err != nil {
 		return none, err
 	}
-	name := c.keys.Names()[req.Key()]
-	if !has(versions, req.Key()) || usesKafkasKey(versions, req.Key()) {
-		return none, fmt.Errorf("%s (key %d) is %w%s", name, req.Key(), ErrNotOffered, c.alternative(req.Key()))
+	if err = c.checkOffered(versions, req.Key()); err != nil {
+		return none, err
 	}
 	resp, err := request(ctx, b, req)
 	if err != nil {
@@ -148,32 +145,9 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 	}
 	typed, ok := resp.(R)
 	if !ok {
-		return none, fmt.Errorf("unexpected %T in response to %s", resp, name)
+		return none, fmt.Errorf("unexpected %T in response to %s", resp, c.keys.Names()[req.Key()])
 	}
 	return typed, nil
-}
-
-func has(versions *kmsg.ApiVersionsResponse, key int16) bool {
-	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
-}
-
-// usesKafkasKey reports whether the broker means one of Apache Kafka's APIs by a key that brokerlab may use too, as Kafka 4.4 does
-// with 93. Such a broker has the streams APIs, which brokerlab does not. It would log the request as an error.
-func usesKafkasKey(versions *kmsg.ApiVersionsResponse, key int16) bool {
-	const streamsGroupHeartbeat, streamsGroupDescribe = 88, 89
-	return key < protocol.DefaultPushConfigKey && has(versions, streamsGroupHeartbeat) && has(versions, streamsGroupDescribe)
-}
-
-// alternative ends the error for a request that a broker does not offer.
-func (c *Client) alternative(key int16) string {
-	const only = ": only brokerlab brokers have it"
-	switch key {
-	case c.keys.PushConfig:
-		return ""
-	case c.keys.ListClientConnections, c.keys.DescribeConnections, c.keys.DescribeClosed, c.keys.DescribeTimeline, c.keys.DescribeKernel:
-		return only + ". To list Apache Kafka's open connections, run brokerlab connections list --pid PID on its host"
-	}
-	return only
 }
 
 // offers asks b, a broker or any of the cluster's, for its APIs: it returns the highest version of one, -1 where b does not have it.

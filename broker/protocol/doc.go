@@ -8,6 +8,7 @@
 //
 // The API keys are a matter of configuration (brokers can move them), so every request carries its own: see [Keys].
 // Nothing here judges or collects; package broker/internal/api fills the messages and broker/admin asks for them.
+// RequestWith does not check who the broker is, and another vendor may use the same keys: send to unknown brokers with broker/admin.
 package protocol
 
 //go:generate go run ./internal/methodgen

@@ -65,6 +65,8 @@ func runPushPlan(t *testing.T, version string) {
 	t.Run("other bootstrap addresses are tried", f.otherAddresses)
 	t.Run("the interrupt flag and the JMX beans stay", f.undisturbed)
 	t.Run("lint finds a consumer's bad setting", f.lint)
+	t.Run("another vendor gets a push only with a named key", f.otherVendors)
+	t.Run("a named key reaches a broker that has moved it", f.movedKey)
 	t.Run("a broker without a policy gets no push", func(t *testing.T) {
 		tap := startTap(t, startBroker(t, w).plaintext())
 		r := f.run(t, "admin", "bootstrap.servers="+tap.address, "config.push.timeout.ms=120000")
@@ -273,6 +275,8 @@ func (f *pushFixture) failures(t *testing.T) {
 		{"Cert", []string{"test.idle=", "ssl.truststore.location=" + f.w.pki.Stranger}},
 		{"enable.config.push must be of type BOOLEAN", []string{"enable.config.push=maybe"}},
 		{"config.push.timeout.ms must be at least 1", []string{"config.push.timeout.ms=0"}},
+		{"config.push.api.key must be 1 to 32767", []string{"config.push.api.key=0"}},
+		{"config.push.api.key must be of type SHORT", []string{"config.push.api.key=40000"}},
 		{"ClientUtils", []string{"test.hide=org.apache.kafka.clients.ClientUtils"}},
 		{"Struct", []string{"test.hide=org.apache.kafka.common.protocol.types.Struct"}},
 	} {
@@ -401,7 +405,10 @@ func (p *tap) serve(conn net.Conn, target string, record io.Writer) {
 			return
 		}
 		defer upstream.Close()
-		go func() { _, _ = io.Copy(conn, upstream) }()
+		go func() {
+			_, _ = io.Copy(conn, upstream)
+			_ = conn.(*net.TCPConn).CloseWrite()
+		}()
 		record = io.MultiWriter(record, upstream)
 	}
 	_, _ = io.Copy(record, conn)

@@ -26,7 +26,7 @@ func List(ctx context.Context, cl *admin.Client, f admin.DescribeFilter) ([]*Row
 	listed, err := cl.ListClientConnections(ctx, admin.ListFilter{Principal: f.Principal, ClientAddress: f.Address, Listener: f.Listener, Nodes: f.Nodes})
 	for _, failed := range admin.BrokerErrors(err) {
 		if errors.Is(failed, admin.ErrNotOffered) {
-			failed.Err = fmt.Errorf("%w; if the broker sets list.client.connections.api.key, pass that number with --api-key", failed.Err)
+			failed.Err = fmt.Errorf("%w; if the broker implements KIP-1329 or sets list.client.connections.api.key, pass its key with --api-key", failed.Err)
 		}
 	}
 	return kafkalist.Rows(listed, kafkalist.Listed), err

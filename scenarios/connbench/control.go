@@ -21,6 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
 // Control is what a run asks of a target beside connecting to it. Connections that it keeps open count towards the target's limits.
@@ -157,7 +158,7 @@ func (c *Cluster) borrow(ctx context.Context, measured kmsg.Requestor) {
 	if c.CloseClient {
 		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
-		c.offersList(bounded) // reads the target's APIs while there is certainly a connection
+		c.readAPIs(bounded) // while there is certainly a connection
 		c.Client.Close()
 		c.borrowed = measured
 	}
@@ -170,7 +171,7 @@ func (c *Cluster) requestor() kmsg.Requestor {
 	return c.Client.SeedBrokers()[0]
 }
 
-// List requests KIP-1329's list. Only brokers with brokerlab's own requests are asked: Apache Kafka gave the key to another API.
+// List requests KIP-1329's list. Only brokerlab's brokers are asked: others use the key for another API.
 func (c *Cluster) List(ctx context.Context) (int, error) {
 	rows, err := c.list(ctx)
 	return len(rows), err
@@ -179,7 +180,7 @@ func (c *Cluster) List(ctx context.Context) (int, error) {
 func (c *Cluster) list(ctx context.Context) ([]protocol.ListClientConnectionsResponseConnection, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if !c.offersList(ctx) {
+	if !c.offers(ctx, protocol.DefaultListClientConnectionsKey) {
 		return nil, ErrNoList
 	}
 	resp, err := protocol.NewPtrListClientConnectionsRequest().RequestWith(ctx, c.requestor())
@@ -227,22 +228,23 @@ func (c *Cluster) describedListeners(ctx context.Context) []protocol.DescribeLim
 // ErrNoList is of a target that does not have the request.
 var ErrNoList = errors.New("the target has no request that lists its connections")
 
-func (c *Cluster) offersList(ctx context.Context) bool {
-	return c.offers(ctx, protocol.DefaultDescribeConnectionsKey)
+// offers reports whether the target is a brokerlab broker with the API of a key. It is false if the target does not respond.
+func (c *Cluster) offers(ctx context.Context, key int16) bool {
+	c.readAPIs(ctx)
+	return c.offered != nil && identity.Offers(c.offered, key)
 }
 
-// offers tells whether the target has the API of a key; false if it does not respond.
-func (c *Cluster) offers(ctx context.Context, key int16) bool {
-	if c.offered == nil {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = "brokerlab", "1" // names that a broker takes
-		resp, err := req.RequestWith(ctx, c.requestor())
-		if err != nil {
-			return false
-		}
+// readAPIs requests the target's ApiVersions, unless they are known. After an error they stay unknown.
+func (c *Cluster) readAPIs(ctx context.Context) {
+	if c.offered != nil {
+		return
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = identity.MinVersion
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "brokerlab", "1" // names that a broker takes
+	if resp, err := req.RequestWith(ctx, c.requestor()); err == nil {
 		c.offered = resp
 	}
-	return slices.ContainsFunc(c.offered.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }
 
 // brokersRequest is a Metadata request for the brokers and no topic.

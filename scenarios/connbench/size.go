@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -319,7 +320,7 @@ func (s *sizing) boundFiles(p proc.PID) {
 		number(limit), number(s.files), spare))
 }
 
-// apache tells a broker that is not ours: it has none of our requests.
+// apache reports whether the target is not known to be a brokerlab broker.
 func (s *sizing) apache(ctx context.Context) bool {
 	c, ok := s.o.Targets[0].Control.(*Cluster)
 	if !ok {
@@ -327,7 +328,8 @@ func (s *sizing) apache(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return !c.offersList(ctx)
+	c.readAPIs(ctx)
+	return c.offered == nil || !identity.IsBrokerlab(c.offered)
 }
 
 func (z *Size) say(format string, args ...any) {

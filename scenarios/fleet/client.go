@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -192,18 +193,12 @@ func (c *client) greet(ctx context.Context) error {
 			return err
 		}
 	}
+	var versions *kmsg.ApiVersionsResponse
 	if c.group.HelloVersion >= 0 {
-		c.enter(Greeting)
-		code, err := c.hello()
-		if err != nil {
+		var err error
+		if versions, err = c.hello(cmp.Or(c.group.HelloVersion, 3)); err != nil {
 			return err
 		}
-		c.answered(func(r *Record) {
-			r.Hello = code
-			if code == 0 && c.group.HelloVersion != 1 && c.group.HelloVersion != 2 {
-				r.Software, r.SoftwareVersion = c.group.Software, c.group.SoftwareVersion
-			}
-		})
 	}
 	if c.group.Protocol.SASL() || c.group.SkipSASL {
 		if err := c.sasl(); err != nil {
@@ -211,7 +206,7 @@ func (c *client) greet(ctx context.Context) error {
 		}
 	}
 	if len(c.group.Push) > 0 && c.group.behaviour() != HalfSASL {
-		return c.push()
+		return c.push(versions)
 	}
 	return nil
 }

@@ -107,19 +107,24 @@ func skipTags(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// hello sends ApiVersions and returns its error code.
-func (c *client) hello() (int16, error) {
+// hello sends ApiVersions, and records its error code and the software that the broker then knows.
+func (c *client) hello(version int16) (*kmsg.ApiVersionsResponse, error) {
+	c.enter(Greeting)
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = c.group.HelloVersion
-	if req.Version == 0 {
-		req.Version = 3
-	}
+	req.Version = version
 	req.ClientSoftwareName, req.ClientSoftwareVersion = c.group.Software, c.group.SoftwareVersion
 	resp, err := c.roundTrip(req)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	return resp.(*kmsg.ApiVersionsResponse).ErrorCode, nil //nolint:forcetypeassert // roundTrip made it
+	versions := resp.(*kmsg.ApiVersionsResponse) //nolint:forcetypeassert // roundTrip made it
+	c.answered(func(r *Record) {
+		r.Hello = versions.ErrorCode
+		if versions.ErrorCode == 0 && version >= 3 {
+			r.Software, r.SoftwareVersion = c.group.Software, c.group.SoftwareVersion
+		}
+	})
+	return versions, nil
 }
 
 // ClientHello is the first flight that crypto/tls would send with config.

@@ -159,7 +159,8 @@ type Group struct {
 	// RecordSize is the size in bytes of the value that Produce clients send; 0: a few bytes.
 	RecordSize int `json:"recordSize,omitempty"`
 	// Push is what each client pushes of its configuration (KIP-1324) as soon as it is authenticated, whether the broker lists the
-	// API or not; none: it pushes nothing.
+	// API or not; none: it pushes nothing. The client fails if the broker is not brokerlab's. To learn that, it first sends
+	// ApiVersions v3 if HelloVersion is lower.
 	Push []Config `json:"push,omitempty"`
 	// Payload and Segment are for Raw clients; Segment 0: one write.
 	Payload []byte `json:"payload,omitempty"`

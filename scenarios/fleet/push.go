@@ -5,7 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
 // Number in a value of [Group.Push] stands for the client's number within its group.
@@ -32,8 +35,18 @@ func PushRequest(configs []Config, i int) *protocol.PushConfigRequest {
 }
 
 // push tells the broker what the client is configured with, before it says anything else. A refusal is only noted.
-func (c *client) push() error {
+// versions is the response to the client's ApiVersions, or nil if it has sent none.
+func (c *client) push(versions *kmsg.ApiVersionsResponse) error {
+	if versions == nil || versions.Version < identity.MinVersion {
+		var err error
+		if versions, err = c.hello(identity.MinVersion); err != nil {
+			return err
+		}
+	}
 	c.enter(Pushing)
+	if !identity.IsBrokerlab(versions) {
+		return &badAnswerError{"the broker is not brokerlab's, so PushConfig is not sent"}
+	}
 	begin := time.Now()
 	resp, err := c.roundTrip(PushRequest(c.group.Push, c.index))
 	if err != nil {

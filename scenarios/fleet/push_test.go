@@ -3,6 +3,7 @@ package fleet_test
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -84,4 +86,27 @@ func TestClientsOfOneGroupPushConfigurationsOfTheirOwn(t *testing.T) {
 	latencies, err := w.Latencies()
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(latencies[fleet.PushLatency].TotalCount()).To(BeEquivalentTo(count + 1))
+}
+
+func TestClientsPushOnlyToBrokerlab(t *testing.T) {
+	own := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "client.config.policy.class.name=log"}).Addr("PLAINTEXT")
+	vendor := vendormock.Start(t, func(string) string { return own.String() })
+	for target, want := range map[netip.AddrPort]fleet.Outcome{own: fleet.Up, netip.MustParseAddrPort(vendor.Addr()): fleet.BadAnswer} {
+		for _, hello := range []int16{-1, 0, 2, 4} {
+			f, err := fleet.Open(t.Context(), fleet.Plan{Groups: []fleet.Group{{
+				Name: "pushing", Count: 1, Target: target, Protocol: fleet.Plaintext, HelloVersion: hello,
+				Push: []fleet.Config{{Key: "acks", Value: "1"}},
+			}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r := f.Records()[0]; r.Outcome != want || (r.Pushed > 0) != (want == fleet.Up) {
+				t.Errorf("client with HelloVersion %d = %s (%s), pushed after %v; want %s", hello, r.Outcome, r.Error, r.Pushed, want)
+			}
+			f.Close()
+		}
+	}
+	if keys := vendor.PrivateRequests(); len(keys) > 0 {
+		t.Errorf("requests with the vendor's private keys = %v, want none", keys)
+	}
 }

@@ -1,5 +1,5 @@
 // Package admintest is a cluster of fake brokers on real sockets, for tests of what asks brokers who is connected. A
-// fake broker answers ApiVersions and Metadata by itself and everything else by its Handle function.
+// fake broker answers ApiVersions and Metadata by itself and everything else by its Handle function. It identifies itself as brokerlab's.
 package admintest
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
 // Broker is one fake broker. Its fields are read while it runs and must not change.
@@ -179,6 +180,7 @@ func (c *Cluster) answer(b *Broker, req kmsg.Request) kmsg.Response {
 	case *kmsg.ApiVersionsRequest:
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MaxVersion: 4}, {ApiKey: 3, MaxVersion: 12}}
+		identity.Mark(resp)
 		for _, k := range b.Keys {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: k})
 		}

@@ -1,9 +1,9 @@
 // Package push sends the configuration of a franz-go client to a broker (KIP-1324).
 //
 // A [Hook] belongs to one [kgo.Client]. On the first ready connection, after SASL, it sends ApiVersions again, because kgo does not
-// expose the first response. It then sends PushConfig if the broker lists it. The client's first call, and other connections that
-// become ready meanwhile, wait for these two round trips. The client never pushes again, not even after a failure. [Hook.Result] and
-// Config.OnResult report the outcome and the time waited.
+// expose the first response. It then sends PushConfig if the broker lists it and is brokerlab's, or if Config.Key names the key.
+// The client's first call, and other connections that become ready meanwhile, wait for these two round trips. The client never pushes
+// again, not even after a failure. [Hook.Result] and Config.OnResult report the outcome and the time waited.
 //
 // # Failures
 //

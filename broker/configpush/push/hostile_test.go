@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
 // framed is an answer with the correlation id of another one and this after it.
@@ -32,6 +33,7 @@ func listing(versions ...int16) func(io.Writer, []byte) bool {
 	return changed(func(answer []byte) []byte {
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.Version = 3
+		identity.Mark(resp)
 		for i := 0; i < len(versions); i += 2 {
 			k := kmsg.NewApiVersionsResponseApiKey()
 			k.ApiKey, k.MinVersion, k.MaxVersion = keyPush, versions[i], versions[i+1]

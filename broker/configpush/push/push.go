@@ -29,7 +29,8 @@ type Config struct {
 	// AllowedKeys is config.push.allowed.keys: Kafka's names of what may be pushed, instead of the built-in lists. Nil: the
 	// built-in lists. Empty: nothing. Names that franz-go has no option for are left out, and those that may be secrets too.
 	AllowedKeys []string
-	// Key is the number of PushConfig; 0: 95. It is for brokers whose push.config.api.key differs.
+	// Key is the API key of PushConfig. With 0, the hook uses 95 and pushes only to brokerlab's brokers, because another broker may
+	// mean something else by that key. With any other value, 95 included, it pushes to every broker that lists the key.
 	Key int16
 	// Timeout bounds all that the hook does on a connection; 0: the client's RequestTimeoutOverhead.
 	Timeout time.Duration
@@ -69,7 +70,7 @@ const (
 	Refused Outcome = "refused"
 	// Failed got no answer, or one that makes no sense, see [Result.Err].
 	Failed Outcome = "failed"
-	// Unsupported was not sent: the broker does not list PushConfig.
+	// Unsupported was not sent: the broker does not list PushConfig, or is not brokerlab's (see [Config.Key]).
 	Unsupported Outcome = "unsupported"
 	// TooLarge was not sent: it has more than [configpush.DefaultMaxBytes].
 	TooLarge Outcome = "too large"

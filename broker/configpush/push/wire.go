@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
 const (
@@ -52,7 +53,7 @@ func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (sent bool) {
 	if h.config.Key != 0 {
 		req.SetKey(h.config.Key)
 	}
-	takes, err := w.takes(cl, req.Key())
+	takes, err := w.takes(cl, req.Key(), h.config.Key != 0)
 	if err != nil {
 		r.Outcome, r.Err = Failed, err
 		return false
@@ -93,9 +94,9 @@ type wire struct {
 	sent   int32
 }
 
-// takes tells whether the broker lists version 0 of a key. A client that is held to versions of Kafka from before v3 of
-// ApiVersions does not ask.
-func (w *wire) takes(cl *kgo.Client, key int16) (bool, error) {
+// takes reports whether the broker lists version 0 of a key. Unless the user has named the key, the broker must be brokerlab's.
+// A client that is held to versions of Kafka from before v3 of ApiVersions does not ask.
+func (w *wire) takes(cl *kgo.Client, key int16, named bool) (bool, error) {
 	if most, ok := cl.OptValue(kgo.MaxVersions).(*kversion.Versions); ok && most != nil {
 		if v, ok := most.LookupMaxKeyVersion(apiVersions); !ok || v < apiVersionsVersion {
 			return false, nil
@@ -112,7 +113,8 @@ func (w *wire) takes(cl *kgo.Client, key int16) (bool, error) {
 	if err := w.roundTrip(req, resp); err != nil {
 		return false, fmt.Errorf("request the broker's API versions: %w", err)
 	}
-	if resp.ErrorCode != 0 {
+	trusted := named || identity.IsBrokerlab(resp)
+	if resp.ErrorCode != 0 || !trusted {
 		return false, nil
 	}
 	for i := range resp.ApiKeys {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
 const keyAPIVersions = 18
@@ -16,9 +17,10 @@ const keyAPIVersions = 18
 //
 // Versions: 0-5.
 // Needs: nothing, not even authentication.
-// Differs from Kafka: it also lists brokerlab's own APIs (brokerlab.apis.enable).
+// Differs from Kafka: it also lists brokerlab's own APIs (brokerlab.apis.enable). From v3, a tagged field identifies it as brokerlab.
 func apiVersions(q *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
+	identity.Mark(resp)
 	switch {
 	case req.Version >= 3 && (!softwareName(req.ClientSoftwareName) || !softwareName(req.ClientSoftwareVersion)):
 		resp.ErrorCode = kerr.InvalidRequest.Code

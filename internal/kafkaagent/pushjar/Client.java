@@ -17,6 +17,7 @@ import org.apache.kafka.common.protocol.types.Struct;
 /** The client that is being constructed, and what it pushes. */
 final class Client {
     private static final String ENABLE = "enable.config.push", ALLOWED = "config.push.allowed.keys", TIMEOUT = "config.push.timeout.ms";
+    static final String API_KEY = "config.push.api.key";
     private static final String STREAMS = "org.apache.kafka.streams.", CACHE = "statestore.cache.max.bytes", OLD_CACHE = "cache.max.bytes.buffering";
     private static final int MAX_BYTES = 10240;
 
@@ -43,10 +44,12 @@ final class Client {
 
     /** Types in the order of their numbers in DescribeConfigs. */
     private static final List<String> TYPES = List.of("UNKNOWN", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST");
-    private static final Map<String, ConfigDef.Type> SETTINGS = Map.of(ENABLE, BOOLEAN, ALLOWED, LIST, TIMEOUT, INT);
+    private static final Map<String, ConfigDef.Type> SETTINGS = Map.of(ENABLE, BOOLEAN, ALLOWED, LIST, TIMEOUT, INT, API_KEY, SHORT);
 
     final String id;
     final int timeoutMs;
+    /** The API key of PushConfig that the user has set, or null. */
+    final Short namedApiKey;
     private final AbstractConfig config;
     private final boolean streams;
     private final Map<String, Object> values;
@@ -70,6 +73,8 @@ final class Client {
         }
         timeoutMs = (Integer) values.get(TIMEOUT);
         if (timeoutMs < 1) throw new Failure(TIMEOUT + " must be at least 1");
+        namedApiKey = (Short) values.get(API_KEY);
+        if (namedApiKey != null && namedApiKey < 1) throw new Failure(API_KEY + " must be 1 to 32767");
         Set<String> set = config.originals().keySet();
         values.replace("acks", "-1", "all"); // as users and other libraries write it
         if (streams) values.remove("retries"); // Streams 3.x defines it and ignores it

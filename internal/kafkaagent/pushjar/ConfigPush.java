@@ -36,7 +36,7 @@ public final class ConfigPush implements MetricsReporter {
             if (entries.isEmpty()) return;
             Exchange exchange = new Exchange(client, entries); // on another thread, the login could deadlock with the application
             logout = exchange.builder::close; // until then, the client shares the login
-            if (!push(client, exchange)) LOG.info("[clientId={}] Nothing is pushed: the broker does not offer PushConfig", id);
+            if (!push(client, exchange)) LOG.info("[clientId={}] Nothing is pushed: {}", id, notOffered(client));
             else LOG.info("[clientId={}] Pushed {} configs in {} ms", id, entries.size(), (System.nanoTime() - start) / 1_000_000);
         } catch (Throwable e) {
             for (int depth = 0; e.getCause() != null && depth < 20; depth++) e = e.getCause();
@@ -44,6 +44,12 @@ public final class ConfigPush implements MetricsReporter {
             // The login took the flag, and JAAS keeps only text. A Failure can quote the broker.
             if (!(e instanceof Failure) && e.toString().contains("InterruptedException")) Thread.currentThread().interrupt();
         }
+    }
+
+    private static String notOffered(Client client) {
+        String text = "the broker does not offer PushConfig";
+        if (client.namedApiKey != null) return text + " with API key " + client.namedApiKey;
+        return text + ", or is not brokerlab's and " + Client.API_KEY + " is not set";
     }
 
     /**

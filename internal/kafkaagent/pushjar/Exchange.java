@@ -13,6 +13,7 @@ import java.util.*;
 import org.apache.kafka.clients.ClientUtils;
 import org.apache.kafka.common.config.AbstractConfig;
 import org.apache.kafka.common.memory.MemoryPool;
+import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.network.*;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.types.*;
@@ -21,13 +22,13 @@ import org.apache.kafka.common.utils.Utils;
 
 /** Sends ApiVersions and PushConfig. Kafka's own channel does TLS and SASL; Kafka's Selector would add log lines and metrics. */
 final class Exchange {
-    private static final short PUSH_CONFIG = 95;
+    private static final short DEFAULT_API_KEY = 95;
     private static final int MAX_RESPONSE = 1 << 20, POLL_MS = 20;
 
     // Version 0 with its headers. A zero byte is an empty list of tagged fields.
     static final Schema ENTRY = new Schema(new Field("key", COMPACT_STRING), new Field("value", COMPACT_STRING), new Field("type", INT8),
         new Field("default", BOOLEAN), new Field("tags", INT8, "", (byte) 0));
-    private static final Schema REQUEST = new Schema(new Field("api", INT16, "", PUSH_CONFIG), new Field("version", INT16, "", (short) 0),
+    private static final Schema REQUEST = new Schema(new Field("api", INT16), new Field("version", INT16, "", (short) 0),
         new Field("correlation", INT32, "", 1), new Field("client", NULLABLE_STRING), new Field("headerTags", INT8, "", (byte) 0),
         new Field("configs", new CompactArrayOf(ENTRY)), new Field("tags", INT8, "", (byte) 0));
     private static final Schema RESPONSE = new Schema(new Field("correlation", INT32), new Field("headerTags", TaggedFields.of()),
@@ -37,6 +38,7 @@ final class Exchange {
     private final Client client;
     private final AbstractConfig config;
     private final List<?> entries;
+    private final short apiKey;
     private long deadline, attemptDeadline;
     private boolean sent;
 
@@ -44,6 +46,7 @@ final class Exchange {
     Exchange(Client client, List<?> entries) throws ReflectiveOperationException {
         this.client = client;
         this.entries = entries;
+        apiKey = client.namedApiKey == null ? DEFAULT_API_KEY : client.namedApiKey;
         config = client.connectionConfig();
         builder = channelBuilder();
     }
@@ -107,12 +110,14 @@ final class Exchange {
     private boolean offersPush(KafkaChannel channel) throws IOException {
         RequestHeader header = new RequestHeader(ApiKeys.API_VERSIONS, (short) 3, client.id, 0);
         ByteBuffer response = roundTrip(channel, new ApiVersionsRequest.Builder().build(header.apiVersion()).toSend(header));
-        return ((ApiVersionsResponse) AbstractResponse.parseResponse(response, header)).data().apiKeys().stream()
-            .anyMatch(api -> api.apiKey() == PUSH_CONFIG && api.minVersion() == 0);
+        ApiVersionsResponseData versions = ((ApiVersionsResponse) AbstractResponse.parseResponse(response, header)).data();
+        boolean listed = versions.apiKeys().stream().anyMatch(api -> api.apiKey() == apiKey && api.minVersion() == 0);
+        boolean trusted = client.namedApiKey != null || Identity.isBrokerlab(versions); // another broker may mean something else by the key
+        return listed && trusted;
     }
 
     private boolean sendPush(KafkaChannel channel) throws IOException, Failure {
-        Struct request = new Struct(REQUEST).set("client", client.id).set("configs", entries.toArray());
+        Struct request = new Struct(REQUEST).set("api", apiKey).set("client", client.id).set("configs", entries.toArray());
         ByteBuffer bytes = ByteBuffer.allocate(request.sizeOf());
         request.writeTo(bytes);
         attemptDeadline = deadline;

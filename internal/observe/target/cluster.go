@@ -34,7 +34,7 @@ type Options struct {
 	Servers     string
 	Controllers string // instead of servers, where a command takes them
 	Config      string
-	ListKey     int16 // API key of ListClientConnections; 0 is the usual one
+	ListKey     int16 // API key of ListClientConnections, for any broker that lists it; 0 is the default key, for brokerlab's only
 
 	// More returns more client options, which come after those of the client's config; it may be nil.
 	More func(*admin.ClientConfig) []kgo.Opt
@@ -82,7 +82,10 @@ func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Dura
 	if err != nil {
 		return nil, err
 	}
-	adminOptions := []admin.Option{admin.WithKeys(keys)}
+	var adminOptions []admin.Option
+	if o.ListKey != 0 {
+		adminOptions = append(adminOptions, admin.WithListKey(o.ListKey))
+	}
 	if o.ReuseSeed {
 		adminOptions = append(adminOptions, admin.WithSeedReuse())
 	}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,9 +20,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-// The test binary is brokerlab itself where a lab starts it as its owner or as a broker.
+// The test binary is brokerlab itself if it is started with a command, as a lab's owner, a broker or a fleet worker is.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && slices.Contains([]string{"lab", "broker", "connections", "engine"}, os.Args[1]) {
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(Run(context.Background(), os.Args, cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}))
 	}
 	os.Exit(m.Run())

@@ -108,7 +108,8 @@ func (o *connectionsOptions) addListFilters(c *cobra.Command) {
 	addFilter(c, &o.q.Principal, "principal", "only connections of this principal (`Type:name`), such as User:alice")
 	addFilter(c, &o.q.Address, "client-address", "only connections from this IP `address`")
 	addFilter(c, &o.q.Listener, "listener", "only connections to the listener with this `NAME`")
-	c.Flags().Int16Var(&o.ListKey, "api-key", 0, "API `key` of ListClientConnections, if the brokers set list.client.connections.api.key")
+	c.Flags().Int16Var(&o.ListKey, "api-key", 0,
+		"API `key` of ListClientConnections, if the brokers set list.client.connections.api.key or are not brokerlab's")
 }
 
 // addArrangement gives c the flags that group, sort and limit rows, with these defaults.

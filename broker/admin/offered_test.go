@@ -1,0 +1,64 @@
+package admin_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
+)
+
+func second[T any](_ T, err error) error { return err }
+
+func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
+	moved := protocol.DefaultKeys()
+	moved.ListClientConnections = 10010
+	for name, c := range map[string]struct {
+		option admin.Option
+		want   []int16
+	}{
+		"the default keys":       {admin.WithKeys(protocol.DefaultKeys()), nil},
+		"keys that are not set":  {admin.WithKeys(protocol.Keys{}), nil},
+		"a moved key":            {admin.WithKeys(moved), []int16{10010}},
+		"the default key, named": {admin.WithListKey(93), []int16{93}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			vendor := vendormock.Start(t, func(advertised string) string {
+				properties := []string{"listeners=PLAINTEXT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://" + advertised}
+				return admintest.Real(t, properties).Addr("PLAINTEXT").String()
+			})
+			cl, err := kgo.NewClient(kgo.SeedBrokers(vendor.Addr()), admin.Versions(protocol.DefaultKeys(), moved))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cl.Close()
+			client, ctx := admin.New(cl, c.option), t.Context()
+			for call, err := range map[string]error{
+				"DescribeConnections":        second(client.DescribeConnections(ctx, admin.DescribeFilter{})),
+				"DescribeKernel":             second(client.DescribeKernel(ctx, admin.KernelFilter{})),
+				"DescribeClosedConnections":  second(client.DescribeClosedConnections(ctx, admin.ClosedFilter{})),
+				"DescribeLimits":             second(client.DescribeLimits(ctx, admin.LimitsFilter{})),
+				"CloseConnections":           second(client.CloseConnections(ctx, admin.CloseFilter{})),
+				"DescribeConnectionTimeline": second(client.DescribeConnectionTimeline(ctx, admin.TimelineFilter{})),
+				"DescribeClientConfigs":      second(client.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{})),
+				"DescribeMetadata":           second(client.DescribeMetadata(ctx, admin.MetadataFilter{})),
+			} {
+				if !errors.Is(err, admin.ErrNotOffered) {
+					t.Errorf("%s() = %v, want ErrNotOffered", call, err)
+				}
+			}
+			_, err = client.ListClientConnections(ctx, admin.ListFilter{})
+			if errors.Is(err, admin.ErrNotOffered) != (c.want == nil) {
+				t.Errorf("ListClientConnections() = %v, want ErrNotOffered: %t", err, c.want == nil)
+			}
+			if keys := slices.Compact(vendor.PrivateRequests()); !slices.Equal(keys, c.want) {
+				t.Errorf("requests with the vendor's private keys = %v, want %v", keys, c.want)
+			}
+		})
+	}
+}

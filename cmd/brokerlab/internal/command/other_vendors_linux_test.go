@@ -1,0 +1,176 @@
+package command
+
+import (
+	"context"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
+)
+
+func startOtherVendor(t *testing.T) *vendormock.Broker {
+	t.Helper()
+	return vendormock.Start(t, func(advertised string) string {
+		return admintest.Real(t, []string{
+			"listeners=PLAINTEXT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://" + advertised, "max.connections=100",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
+		}).Addr("PLAINTEXT").String()
+	})
+}
+
+// clusterCommands has command lines for each command that takes --bootstrap-server. A command without lines never connects.
+func clusterCommands() map[string][]string {
+	const acls = "../../../../examples/acls/acls.txt"
+	const quota = "--alter --entity-type clients --entity-default --add-config request_percentage=50"
+	commands := map[string][]string{
+		"brokerlab acls":                 {"--list", "--add --allow-principal User:a --operation Read --topic t"},
+		"brokerlab acls diff":            {acls},
+		"brokerlab acls expand":          {""},
+		"brokerlab acls explain":         {"--principal User:a --host 10.0.0.1 --operation Read --topic t"},
+		"brokerlab acls export":          {""},
+		"brokerlab acls fold":            {""},
+		"brokerlab acls import":          {acls + " --yes"},
+		"brokerlab acls lint":            {""},
+		"brokerlab acls matrix":          {""},
+		"brokerlab bench connections":    {"--steps 5 --warm-up 0 --settle 0", "--steps 120 --warm-up 0 --settle 0 --timeout 1s"},
+		"brokerlab check":                {"LABFILE --principal User:ANONYMOUS"},
+		"brokerlab clients diff":         {""},
+		"brokerlab clients lint":         {""},
+		"brokerlab clients list":         {""},
+		"brokerlab clients show":         {"--client-id a"},
+		"brokerlab cluster show":         {""},
+		"brokerlab configs":              {"--describe --entity-type brokers --entity-name 1 --all", quota},
+		"brokerlab connections clients":  {""},
+		"brokerlab connections close":    {"--all", "--all --yes"},
+		"brokerlab connections list":     {"", "--wide", "--closed", "--group-by subnet", "--listener PLAINTEXT"},
+		"brokerlab connections timeline": {"--listener PLAINTEXT"},
+		"brokerlab connections watch":    {"--count 2 --interval 10ms"},
+		"brokerlab fleet run":            {"--topic fleet --brokers ADDRESS --connections 5 --hold 100ms WITH_WORKER"},
+		"brokerlab fleet worker":         {"--topic fleet UNTIL_STOPPED"},
+		"brokerlab kernel reconcile":     {""},
+		"brokerlab kernel show":          {""},
+		"brokerlab kernel watch":         {"--count 2 --interval 10ms"},
+		"brokerlab lab init":             {""},
+		"brokerlab limits show":          {""},
+		"brokerlab limits size":          {"--memory 8GiB --connections 20 --settle 0 --pid PID"},
+		"brokerlab limits watch":         {"--count 2 --interval 10ms"},
+		"brokerlab ui":                   {"--interval 100ms --listen 127.0.0.1:0 UNTIL_STOPPED"},
+		"kafka-acls.sh":                  {"--list"},
+		"kafka-client-connections.sh":    {"--list"},
+		"kafka-configs.sh":               {quota},
+	}
+	for _, features := range []string{"brokerlab features", "kafka-features.sh"} {
+		commands[features] = nil
+		commands[features+" describe"] = []string{""}
+		commands[features+" disable"] = []string{"--feature group.version"}
+		commands[features+" downgrade"] = []string{"--feature group.version=0"}
+		commands[features+" upgrade"] = []string{"--feature group.version=1"}
+		commands[features+" feature-dependencies"] = nil
+		commands[features+" version-mapping"] = nil
+	}
+	return commands
+}
+
+func TestEveryCommandWithABootstrapServerIsTriedOnAnotherVendor(t *testing.T) {
+	t.Parallel()
+	var paths []string
+	var visit func(path string, c *cobra.Command)
+	visit = func(path string, c *cobra.Command) {
+		if c.Flag("bootstrap-server") != nil {
+			paths = append(paths, path)
+		}
+		for _, sub := range c.Commands() {
+			visit(path+" "+sub.Name(), sub)
+		}
+	}
+	for _, name := range append(slices.Collect(maps.Keys(scripts())), "brokerlab") {
+		visit(name, newRoot(cli.Env{}, name))
+	}
+	slices.Sort(paths)
+	if tried := slices.Sorted(maps.Keys(clusterCommands())); !slices.Equal(tried, paths) {
+		t.Errorf("clusterCommands() has %q, want %q", tried, paths)
+	}
+}
+
+func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
+	t.Parallel()
+	lab := t.TempDir() + "/lab.yaml"
+	const expectation = `{principal: "User:ANONYMOUS", from: 127.0.0.1, resource: "Topic:t", operations: {DESCRIBE: allow}}`
+	if err := os.WriteFile(lab, []byte("name: x\nbrokers: 1\nexpect: ["+expectation+"]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for path, lines := range clusterCommands() {
+		for _, line := range lines {
+			t.Run(path+" "+line, func(t *testing.T) {
+				t.Parallel()
+				vendor := startOtherVendor(t)
+				server := " --bootstrap-server " + vendor.Addr() + " "
+				args := strings.NewReplacer("ADDRESS", vendor.Addr(), "LABFILE", lab, "PID", strconv.Itoa(os.Getpid())).Replace(line)
+				var got ran
+				if rest, ok := strings.CutSuffix(args, "UNTIL_STOPPED"); ok {
+					stop := startCommand(t, path+server+rest)
+					waitForRequests(t, vendor, 8)
+					stop()
+				} else {
+					if args, ok = strings.CutSuffix(args, "WITH_WORKER"); ok {
+						defer startCommand(t, "brokerlab fleet worker --topic fleet"+server)()
+					}
+					got = run(t, strings.Fields(path+server+args)...)
+				}
+				if vendor.Requests() == 0 {
+					t.Errorf("the command sent no request: %+v", got)
+				}
+				if keys := vendor.PrivateRequests(); len(keys) > 0 {
+					t.Errorf("requests with the vendor's private keys = %v, want none", keys)
+				}
+			})
+		}
+	}
+}
+
+// startCommand runs a command line until stop is called.
+func startCommand(t *testing.T, line string) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		Run(ctx, strings.Fields(line), cli.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard})
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func waitForRequests(t *testing.T, vendor *vendormock.Broker, n int) {
+	t.Helper()
+	testenv.Eventually(t, "the command's requests", func() bool { return vendor.Requests() >= n })
+}
+
+func TestLimitsOfAnotherVendorComeFromItsConfigs(t *testing.T) {
+	t.Parallel()
+	got := run(t, "brokerlab", "limits", "show", "--format", "json", "--bootstrap-server", startOtherVendor(t).Addr())
+	if got.code != 0 || !strings.Contains(got.out, `"max.connections"`) {
+		t.Errorf("limits show = %+v, want status 0 and the limit", got)
+	}
+}
+
+func TestANamedKeyIsTheOnlyOneSentToAnotherVendor(t *testing.T) {
+	t.Parallel()
+	vendor := startOtherVendor(t)
+	run(t, "brokerlab", "connections", "list", "--api-key", "93", "--bootstrap-server", vendor.Addr())
+	if keys := slices.Compact(vendor.PrivateRequests()); !slices.Equal(keys, []int16{93}) {
+		t.Errorf("requests with the vendor's private keys = %v, want only 93", keys)
+	}
+}

@@ -1,0 +1,49 @@
+// Package identity tells from an ApiVersions response whether a broker is brokerlab's.
+//
+// An API key alone does not identify a request: other vendors have private APIs from key 10000, and Apache Kafka assigns new keys
+// in every release. Such a broker would parse a brokerlab request as one of its own, with the sender's permissions. Clients therefore
+// send brokerlab's requests only if [IsBrokerlab] is true, or if the user has named the key. The package sends no request.
+//
+// The Java jar has the same rules in Identity.java.
+package identity
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The marker is a tagged field of the response. Clients skip tags that they do not know, and Kafka numbers its own from 0.
+const (
+	markerTag   = 0x626c
+	markerValue = "brokerlab"
+)
+
+// MinVersion is the first version of ApiVersions that has tagged fields, and so the marker.
+const MinVersion = 3
+
+// Mark adds brokerlab's marker to a response.
+func Mark(resp *kmsg.ApiVersionsResponse) {
+	resp.UnknownTags.Set(markerTag, []byte(markerValue))
+}
+
+// IsBrokerlab reports whether a response has the marker, or is that of a release without one.
+func IsBrokerlab(resp *kmsg.ApiVersionsResponse) bool {
+	return hasMarker(resp) || isUnmarkedRelease(resp.ApiKeys)
+}
+
+// Offers reports whether the broker is brokerlab's and has the API with this key.
+func Offers(resp *kmsg.ApiVersionsResponse, key int16) bool {
+	listed := slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+	return listed && IsBrokerlab(resp)
+}
+
+func hasMarker(resp *kmsg.ApiVersionsResponse) bool {
+	found := false
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == markerTag && string(value) == markerValue {
+			found = true
+		}
+	})
+	return found
+}
