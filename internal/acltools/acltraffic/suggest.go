@@ -1,18 +1,15 @@
 package acltraffic
 
 import (
-	"net/netip"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Inexact says why an ACL for which [Options.Allow] returns false is not suggested.
-const Inexact = "no ACL for a name or principal that is * or empty, or has control characters or outer spaces"
+const offsetsTopic = "__consumer_offsets"
 
 var generatedName = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|\d{4}`)
 
@@ -25,99 +22,147 @@ type Options struct {
 	Keeps         func(acl.Binding) bool // whether the output can express an ACL; nil for all
 }
 
+// Remarks are items by heading. The items may repeat, and are safe for a terminal.
+type Remarks map[string][]string
+
+func (r Remarks) add(item string, headings ...string) {
+	for _, heading := range headings {
+		r[heading] = append(r[heading], item)
+	}
+}
+
 // Suggestion is the result of [Suggest].
 type Suggestion struct {
-	ACLs  []acl.Binding
-	Notes map[string][]string // items by heading; they may repeat, and are safe for a terminal
-	Fails bool                // a selected request fails even with the ACLs
+	ACLs     []acl.Binding
+	Notes    Remarks
+	Warnings Remarks // about ACLs that can open the cluster
+	Fails    bool    // a selected request fails even with the ACLs
+}
+
+// suggester builds a suggestion. Its proposer's index grows by each suggested ACL.
+type suggester struct {
+	Suggestion
+	*Proposer
+
+	wanted []acl.Query // what the ACLs should allow
 }
 
 // Suggest returns the least ACLs to add to a setup so that the requests succeed without allow.everyone.if.no.acl.found.
 func Suggest(needs []Need, setup *aclsource.Setup, o Options) *Suggestion {
-	s, j := &Suggestion{Notes: map[string][]string{}}, NewJudge(setup)
-	j.AllowEveryone = false
-	lists, uses := map[acl.Query]int{}, map[string]bool{} // unless a principal uses this internal topic, its count is that of the requests for all topics
-	for i := range needs {
-		if n := &needs[i]; !n.filters && n.Name == "__consumer_offsets" {
-			lists[n.Query] += n.Count
-			uses[n.Principal] = uses[n.Principal] || !n.mayFilter
-		}
-	}
+	s := &suggester{Suggestion: Suggestion{Notes: Remarks{}, Warnings: Remarks{}}, Proposer: NewProposer(setup, o)}
+	s.AllowEveryone = false
+	onlyListed := listedTopics(needs)
 	needs = slices.SortedStableFunc(slices.Values(needs), func(a, b Need) int { return b.rank() - a.rank() })
 	for i := range needs {
-		switch n, verdict := &needs[i], j.Met(&needs[i]); {
-		case verdict == Allowed, o.Principals != nil && !slices.Contains(o.Principals, n.Principal):
+		n := &needs[i]
+		selected := o.Principals == nil || slices.Contains(o.Principals, n.Principal)
+		switch verdict := s.Met(n); {
+		case verdict == Allowed, !selected:
 		case o.Principals == nil && n.Rule == "SuperUser":
-			s.note(true, "super users need no ACLs", textfmt.Shown(n.Principal))
-		case n.mayFilter && !uses[n.Principal] && n.Count <= lists[with(n.Query, acl.Describe, acl.Topic, "__consumer_offsets")]:
-			s.note(true, "no DESCRIBE on these topics, as Metadata seems to have asked for all; add it if a client names one", textfmt.Shown(n.Principal+": "+n.Name))
+			s.Notes.add(textfmt.Shown(n.Principal), "super users need no ACLs")
+		case onlyListed(n):
+			s.Notes.add(textfmt.Shown(n.Principal+": "+n.Name), "no DESCRIBE on these topics, as Metadata seems to have asked for all; add it if a client names one")
 		case verdict == Filtered:
-			s.note(n.Allowed && n.Request != "CreateTopics", "these requests list only what a principal may describe, and need no ACL",
-				textfmt.Shown(n.Principal+": "+n.Request))
+			if n.Allowed && n.Request != "CreateTopics" {
+				s.Notes.add(textfmt.Shown(n.Principal+": "+n.Request), "these requests list only what a principal may describe, and need no ACL")
+			}
 		case !n.Allowed && !o.IncludeDenied:
-			b, _ := o.Allow(n.Query)
-			s.note(true, "for denied requests, --include-denied would add", aclsource.Text(b))
+			s.preview(n)
 		case n.topics == nil:
-			s.grant(j, &o, n, n.Query)
+			s.grant(n, n.Query)
 		default:
 			for _, topic := range n.topics {
-				s.grant(j, &o, n, with(n.Query, n.onTopics, acl.Topic, topic))
+				s.grant(n, with(n.Query, n.onTopics, acl.Topic, topic))
 			}
 		}
 	}
-	s.note(!HasController(needs), "the active controller's log seems to be missing", "only it shows who creates, alters and deletes topics")
-	s.note(!setup.Version.Known && acl.CountCIDR(s.ACLs) > 0, "CIDR hosts match only from Kafka 4.4 on", setup.Version.String())
-	s.note(len(setup.ACLs) > 0 && s.ACLs != nil, "Strimzi and similar tools replace ACLs, so first merge these with those of", textfmt.Shown(setup.From))
-	return s
+	s.Fails = slices.ContainsFunc(s.wanted, func(q acl.Query) bool { return !s.Authorize(q) })
+	if !HasController(needs) {
+		s.Notes.add("only it shows who creates, alters and deletes topics", "the active controller's log seems to be missing")
+	}
+	if !setup.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
+		s.Notes.add(setup.Version.String(), "CIDR hosts match only from Kafka 4.4 on")
+	}
+	if len(setup.ACLs) > 0 && s.ACLs != nil {
+		s.Notes.add(textfmt.Shown(setup.From), "Strimzi and similar tools replace ACLs, so first merge these with those of")
+	}
+	return &s.Suggestion
+}
+
+// listedTopics returns a function that reports whether a need seems to come only from Metadata requests for all topics. Unless a
+// principal uses the offsets topic, the count of that topic is the count of those requests.
+func listedTopics(needs []Need) func(*Need) bool {
+	lists := map[acl.Query]int{}
+	usesOffsets := map[string]bool{}
+	for i := range needs {
+		if n := &needs[i]; !n.filters && n.Name == offsetsTopic {
+			lists[n.Query] += n.Count
+			usesOffsets[n.Principal] = usesOffsets[n.Principal] || !n.mayFilter
+		}
+	}
+	return func(n *Need) bool {
+		if !n.mayFilter || usesOffsets[n.Principal] {
+			return false
+		}
+		return n.Count <= lists[with(n.Query, acl.Describe, acl.Topic, offsetsTopic)]
+	}
 }
 
 // rank is higher for a need whose ACL may also meet those of lower ranks, by implication or as a fallback.
 func (n *Need) rank() int {
-	implied := n.Operation == acl.Describe || n.Operation == acl.DescribeConfigs
-	return slices.Index([]bool{n.mayFilter || n.filters, implied, n.anyTopic || n.onCluster != 0, true}, true)
+	switch {
+	case n.mayFilter, n.filters:
+		return 0
+	case n.Operation == acl.Describe, n.Operation == acl.DescribeConfigs:
+		return 1
+	case n.anyTopic, n.onCluster != 0:
+		return 2
+	}
+	return 3
 }
 
-func (s *Suggestion) note(applies bool, heading, item string) {
-	if applies {
-		s.Notes[heading] = append(s.Notes[heading], item)
+// preview notes what --include-denied would do for a denied request.
+func (s *suggester) preview(n *Need) {
+	p := s.Propose(n, n.Query)
+	if p.Refusal != nil {
+		s.Notes.add(p.Refusal.Subject, p.Refusal.Reason)
+		return
 	}
+	text := aclsource.Text(p.ACL)
+	s.Notes.add(text, "for denied requests, --include-denied would add")
+	s.Warnings.add("with --include-denied: "+text, p.Warnings...)
 }
 
-func (s *Suggestion) grant(j *Judge, o *Options, n *Need, q acl.Query) {
-	b, exact := o.Allow(q)
-	switch reason, text := j.Reason(q), aclsource.Text(b); {
-	case reason.Allowed:
-	case reason.Deciding != nil:
-		s.note(true, "no ACL, because a DENY overrides every ALLOW", aclsource.Text(*reason.Deciding))
-	case !exact:
-		s.note(true, Inexact, text)
-	case o.Keeps != nil && !o.Keeps(b):
-		s.note(true, "left out, because the output format cannot express them; --to jsonl can", text)
-	default:
-		j.Index.Add(b)
-		s.ACLs = append(s.ACLs, b)
-		s.note(n.onTopics != 0 && n.topics == nil, "wider than needed: Kafka logs the topics only if the cluster has an ACL and denies this", text)
-		s.note(strings.Contains(b.Host, "%"), "the zone after % numbers an interface of one node, and can change when it restarts", text)
-		s.note(b.Type == acl.Cluster && b.Operation == acl.Alter, "this lets a principal change every ACL; for WriteTxnMarkers, CLUSTER_ACTION is enough", text)
-		s.note(n.mayFilter, "only Metadata used these, and does not need them if it asked for all topics", text)
-		s.note(b.Kind == acl.Literal && generatedName.MatchString(b.Name), "these names look generated; if they change, give --prefix TYPE:PREFIX", text)
-		s.note(n.Rule == "DefaultAllow", "the first ACL on a resource closes it to all other principals", "the log shows "+aclsource.AllowEveryoneKey+"=true")
+// grant adds the ACL for q, which is the check of n or its fallback, or notes why not.
+func (s *suggester) grant(n *Need, q acl.Query) {
+	if s.Authorize(q) {
+		return
 	}
-	s.Fails = s.Fails || !j.Authorize(q)
-}
-
-// Allow returns the ACL that allows a query. It is not exact if it is a wildcard, also after a tool trims it, or cannot be shown.
-func (o *Options) Allow(q acl.Query) (b acl.Binding, exact bool) {
-	b = acl.Binding{Principal: q.Principal, Host: acl.AnyHost, Operation: q.Operation, Permission: acl.Allow}
-	b.Pattern = acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Literal}
-	if i := slices.IndexFunc(o.Prefixes, func(p acl.Pattern) bool { return p.Type == q.Type && p.Covers(q.Name) }); i >= 0 {
-		b.Pattern = o.Prefixes[i]
+	s.wanted = append(s.wanted, q)
+	p := s.Propose(n, q)
+	if p.Refusal != nil {
+		s.Notes.add(p.Refusal.Subject, p.Refusal.Reason)
+		return
 	}
-	if bits := o.Bits[q.Client.BitLen()]; bits == q.Client.BitLen() {
-		b.Host = acl.HostText(q.Client)
-	} else if bits > 0 {
-		b.Host = netip.PrefixFrom(q.Client, bits).Masked().String()
+	text := aclsource.Text(p.ACL)
+	if s.options.Keeps != nil && !s.options.Keeps(p.ACL) {
+		s.Notes.add(text, "left out, because the output format cannot express them; --to jsonl can")
+		return
 	}
-	plain := func(s string) bool { return s == textfmt.Shown(strings.TrimSpace(s)) }
-	return b, plain(b.Name) && plain(b.Principal) && b.Name != acl.AnyName && b.Principal != acl.Everybody
+	s.Index.Add(p.ACL)
+	s.ACLs = append(s.ACLs, p.ACL)
+	s.Warnings.add(text, p.Warnings...)
+	s.Notes.add(text, p.Notes...)
+	if n.onTopics != 0 && n.topics == nil {
+		s.Notes.add(text, "wider than needed: Kafka logs the topics only if the cluster has an ACL and denies this")
+	}
+	if n.mayFilter {
+		s.Notes.add(text, "only Metadata used these, and does not need them if it asked for all topics")
+	}
+	if p.ACL.Kind == acl.Literal && generatedName.MatchString(p.ACL.Name) {
+		s.Notes.add(text, "these names look generated; if they change, give --prefix TYPE:PREFIX")
+	}
+	if n.Rule == "DefaultAllow" {
+		s.Notes.add("the log shows "+aclsource.AllowEveryoneKey+"=true", "the first ACL on a resource closes it to all other principals")
+	}
 }

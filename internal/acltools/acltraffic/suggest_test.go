@@ -19,7 +19,7 @@ func checkSuggestion(t *testing.T, o Options, existing, want, note string, entri
 		got = append(got, strings.TrimSuffix(fmt.Sprintf("%s %s:%s%s %s", b.Operation, b.Type, b.Name, dots, b.Host), " *"))
 	}
 	slices.Sort(got)
-	if strings.Join(got, ", ") != want || !strings.Contains(fmt.Sprint(s.Notes), note) {
+	if strings.Join(got, ", ") != want || !strings.Contains(fmt.Sprint(s.Notes, s.Warnings), note) {
 		t.Errorf("Suggest(%q) = %q with notes %v, want %q with %q", entries, got, s.Notes, want, note)
 	}
 	return s
@@ -79,11 +79,11 @@ func TestSuggestNamesWhatItCannotGrant(t *testing.T) {
 		}
 	}
 	f("DENY ALL Topic:t", "a DENY overrides", "Produce WRITE Topic:t")
-	f("", Inexact, "JoinGroup READ Group:*")
-	f("", Inexact, "JoinGroup READ Group:")
+	f("", inexact, "JoinGroup READ Group:*")
+	f("", inexact, "JoinGroup READ Group:")
 	f("", `\x1b`, "JoinGroup READ Group:a\x1b[2J")
-	f("", Inexact, "Produce WRITE Topic:t DefaultAllow 10.0.0.7 User:*")
-	if _, exact := new(Options).Allow(acl.Query{Principal: "User:ann", Type: acl.Group, Name: " *"}); exact {
+	f("", inexact, "Produce WRITE Topic:t DefaultAllow 10.0.0.7 User:*")
+	if isExact(acl.Binding{Principal: "User:ann", Host: acl.AnyHost, Pattern: acl.Pattern{Type: acl.Group, Name: " *"}}) {
 		t.Error("a name that kafka-acls.sh trims to * is exact")
 	}
 }

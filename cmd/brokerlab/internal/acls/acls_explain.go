@@ -47,7 +47,8 @@ is shown as Kafka prints it, because exact hosts are compared with that text.
 
 --batch reads many requests from a CSV file with the columns principal, host, operation, resourceType, resourceName and,
 optionally, listener. Their order and case and the separator do not matter. Other columns and empty rows are skipped.
---log explains each distinct denial in an authorizer log under today's ACLs, and prints the command that would allow it.
+--log explains each distinct denial in an authorizer log under today's ACLs, and prints the command that would allow it. It warns if
+that ACL can open the cluster. A client that did not authenticate (User:ANONYMOUS) gets no command.
 
 Needs DESCRIBE on the cluster, if one is given. Exit status: 0 allowed (in a batch or log: all), 1 denied, 2 the request or the ACLs
 cannot be read, or no such client can connect.`,

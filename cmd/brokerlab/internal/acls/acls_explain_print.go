@@ -96,9 +96,13 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 		for _, r := range contextRows(v, a) {
 			w.line(indent+r.lead+": ", r.text)
 		}
-		if a.Logged != nil && a.Logged.Fix != "" { // not wrapped, so that it can be pasted
-			fmt.Fprintln(w, indent+strings.ReplaceAll(a.Logged.Fix, "\n", "\n"+indent))
+		if a.Logged == nil || a.Logged.Fix == "" {
+			continue
 		}
+		for _, warning := range a.Logged.Warnings {
+			w.line(indent+"warning: ", warning)
+		}
+		fmt.Fprintln(w, indent+strings.ReplaceAll(a.Logged.Fix, "\n", "\n"+indent)) // not wrapped, so that it can be pasted
 	}
 	if slices.ContainsFunc(answers, func(a aclexplain.Answer) bool { return changesOnUpgrade(v, &a) }) {
 		fmt.Fprintln(w, upgradeHint+".")

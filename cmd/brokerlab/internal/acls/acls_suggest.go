@@ -40,6 +40,9 @@ func newACLsSuggest(env cli.Env) *cobra.Command {
 		Long: `Print the least ACLs under which the requests in an authorizer log succeed. The log must be at DEBUG, from all brokers and
 controllers. With ACL files or a cluster, print only the missing ones. Nothing is applied: review the result, as clients choose its names.
 
+A denied request of a client that did not authenticate (User:ANONYMOUS) gets no ACL. A warning names each ACL that applies to such
+clients, or that lets a principal change ACLs or act as a broker. Where the existing ACLs restrict hosts, the client's address replaces *.
+
 Exit status: 0 written, 1 a request cannot be granted or the format cannot express an ACL, 2 the input is unreadable or shows nothing.`,
 		Example: withExampleFiles("  brokerlab acls suggest --log kafka-authorizer.log\n  brokerlab acls suggest acls.txt --log kafka-authorizer.log --include-denied --to ksm-csv"),
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
@@ -102,9 +105,8 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	s := acltraffic.Suggest(needs, setup, o.Options)
 	cli.Noting(env.Stderr)(textfmt.Plural(len(s.ACLs), "ACL") + " to add, from " + log.Summary())
-	for _, heading := range slices.Sorted(maps.Keys(s.Notes)) {
-		fmt.Fprintf(env.Stderr, "note: %s:\n  %s\n", heading, strings.Join(slices.Compact(slices.Sorted(slices.Values(s.Notes[heading]))), "\n  "))
-	}
+	printRemarks(env.Stderr, "note: ", s.Notes)
+	printRemarks(env.Stderr, "warning: ", s.Warnings)
 	if why := strings.Join(gaps, "\n"); why != "" && s.ACLs == nil {
 		return cli.NotRun(errors.New(why))
 	} else if why != "" {
@@ -114,6 +116,14 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 		return cli.Failed(errors.New("some requests get no ACL: see the notes"))
 	}
 	return err
+}
+
+// printRemarks prints each heading after a label, and below it its distinct items.
+func printRemarks(out io.Writer, label string, remarks acltraffic.Remarks) {
+	for _, heading := range slices.Sorted(maps.Keys(remarks)) {
+		items := slices.Compact(slices.Sorted(slices.Values(remarks[heading])))
+		fmt.Fprintf(out, "%s  %s\n", textfmt.Hanging(label, heading+":"), strings.Join(items, "\n  "))
+	}
 }
 
 // readLog reads authorizer logs. gaps says why they may lack requests, such as those to a node of the cluster at --bootstrap-server.

@@ -72,7 +72,7 @@ func TestExplainReadsTheDenialsOfALog(t *testing.T) {
 	f(" --kafka-version 2.7", idempotent, 1, "--operation IDEMPOTENTWRITE --cluster")
 	f("", denialOf("TRACE", "User:ann", "CREATE", "Cluster:LITERAL:kafka-cluster", "CreateTopics"), 0, "harmless", "!--add")
 	f("", denialOf("INFO", "User:ann", "WRITE", "Topic:LITERAL:t", "Produce"), 0, "ALLOWED", "today's ACLs")
-	f("", denialOf("INFO", "User:ann", "WRITE", "Topic:LITERAL:u", "Produce"), 1, "no ALLOW overrides", "!--add")
+	f("", denialOf("INFO", "User:ann", "WRITE", "Topic:LITERAL:u", "Produce"), 1, "a DENY overrides", "!--add")
 	const deny = "MatchingAcl(acl=StandardAcl[resourceType=TOPIC, resourceName=t, patternType=LITERAL, principal=User:*, host=*, operation=READ, permissionType=DENY])"
 	f("", strings.Replace(denialOf("INFO", "User:ann", "READ", "Topic:LITERAL:t", "Fetch"), "DefaultDeny", deny, 1), 1,
 		"not among these ACLs", "--operation READ --topic t", "!remove or narrow")

@@ -1,0 +1,59 @@
+package acltraffic
+
+import (
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// restrictions are the ALLOW ACLs with a host other than *, without that host. The key is the principal in lower case: an ACL
+// whose principal is misspelled in this way still shows what its author meant.
+type restrictions map[string]map[acl.Binding]bool
+
+func restrictionsOf(acls []acl.Binding) restrictions {
+	r := restrictions{}
+	for _, b := range acls {
+		if b.Permission != acl.Allow || b.Host == acl.AnyHost {
+			continue
+		}
+		who := strings.ToLower(b.Principal)
+		if r[who] == nil {
+			r[who] = map[acl.Binding]bool{}
+		}
+		b.Host = ""
+		r[who][b] = true
+	}
+	return r
+}
+
+// undoneBy reports whether an ACL for a need, on a pattern and from every host, would undo a restriction of the principal or of
+// all users: one on the same resources, or one on other resources that allows the same request.
+func (r restrictions) undoneBy(n *Need, proposed acl.Pattern) bool {
+	for _, who := range []string{n.Principal, acl.Everybody} {
+		for b := range r[strings.ToLower(who)] {
+			if overlap(b.Pattern, proposed) || n.hasAlternative(b) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func overlap(a, b acl.Pattern) bool {
+	return a.Type == b.Type && (a.Covers(b.Name) || b.Covers(a.Name))
+}
+
+// hasAlternative reports whether an ACL allows one of the two checks of a request that has a fallback, whatever its host.
+func (n *Need) hasAlternative(b acl.Binding) bool {
+	switch {
+	case b.Type == acl.Cluster && n.onCluster != 0:
+		return allows(b, n.onCluster)
+	case b.Type == acl.Cluster && n.topics != nil:
+		return allows(b, n.Operation)
+	case b.Type == acl.Topic && n.anyTopic:
+		return allows(b, acl.Write)
+	case b.Type == acl.Topic && n.onTopics != 0 && n.topics == nil:
+		return allows(b, n.onTopics)
+	}
+	return false
+}
