@@ -184,15 +184,17 @@ func HasController(needs []Need) bool {
 // Gaps says why a log cannot show that a change is safe or that an ACL is unused. It returns nil if the log can. A text may have
 // several lines, and is safe for a terminal.
 func Gaps(log *kafkalog.Log) (gaps []string) {
-	const level = ": Kafka logs them if " + kafkalog.AuthorizerLogger + " is at DEBUG. "
-	hint := kafkalog.EnableHint(kafkalog.AuthorizerLogger)
+	const level = ": Kafka logs them if " + kafkalog.AuthorizerLogger + " is at DEBUG."
+	hint := "\n" + kafkalog.EnableHint(kafkalog.AuthorizerLogger)
 	if total := log.Total(); total.Allowed+total.Denied == 0 {
 		gaps = append(gaps, "a request log has no decisions of the authorizer"+level+hint)
+		hint = ""
 	}
 	for _, f := range log.Files {
 		coversNode := func(other kafkalog.File) bool { return other.Node == f.Node && other.Allowed > 0 }
 		if f.Allowed == 0 && (f.Denied > 0 || f.Node >= 0 && !slices.ContainsFunc(log.Files, coversNode)) {
-			gaps, hint = append(gaps, textfmt.Shown(f.Name)+" has no allowed requests"+level+hint), ""
+			gaps = append(gaps, textfmt.Shown(f.Name)+" has no allowed requests"+level+hint)
+			hint = ""
 		}
 	}
 	served := func(n Need) bool { return n.Allowed && OnBrokers(n.Operation, n.Type) && n.Request != "DeleteTopics" }

@@ -128,11 +128,3 @@ func (l *Log) Summary() string {
 	return fmt.Sprintf("%s, %s, %s: %d read as entries, %d not understood",
 		span, cmp.Or(strings.Join(ids, ", "), "nodes not named"), textfmt.Plural(t.Lines, "line"), t.Allowed+t.Denied+t.Requests, l.NotUnderstood)
 }
-
-// EnableHint says, in several lines, how to switch [AuthorizerLogger] or [RequestLogger] to DEBUG on a running node.
-func EnableHint(logger string) string {
-	return "To log at DEBUG, run this for each broker, and with --bootstrap-controller for each controller:\n" +
-		"  kafka-configs.sh --bootstrap-server HOST:PORT --alter --entity-type broker-loggers \\\n" +
-		"    --entity-name NODE_ID --add-config " + logger + "=DEBUG\n" +
-		"The node then logs every request, which can fill its disk and slow it down. Set the old level again afterwards."
-}

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 )
 
 type aclsDiffOptions struct {
@@ -60,6 +61,8 @@ file has any, or only AFTER has settings.
 --connections names the clients of snapshots (connections list --format json) or recordings (connections record) that would lose a
 permission. --log names the requests of an authorizer log at DEBUG that would be denied. Give the input of every broker and
 controller: with --bootstrap-server, a missing one makes a pass inconclusive.
+
+` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
 
 Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 that is not proven; the output says why.`,
 		Example: withExampleFiles(`  brokerlab acls fold acls.txt > folded.txt

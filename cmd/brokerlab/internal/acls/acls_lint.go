@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -50,6 +51,8 @@ Kafka before 4.4; ranges that are not what they look like, and exact hosts that 
 
 The text output shows 10 findings of each kind; --all and --format json show all. Remarks, such as READ on a topic without any
 group, are not findings. Checks that lack settings are named at the end.
+
+` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
 
 Exit status: 0 no findings, 1 findings, 2 the ACLs cannot be read, or the log cannot tell.`,
 		Example: withExampleFiles(`  brokerlab acls lint acls.txt || true

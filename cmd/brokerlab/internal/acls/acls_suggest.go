@@ -43,6 +43,8 @@ controllers. With ACL files or a cluster, print only the missing ones. Nothing i
 A denied request of a client that did not authenticate (User:ANONYMOUS) gets no ACL. A warning names each ACL that applies to such
 clients, or that lets a principal change ACLs or act as a broker. Where the existing ACLs restrict hosts, the client's address replaces *.
 
+` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
+
 Exit status: 0 written, 1 a request cannot be granted or the format cannot express an ACL, 2 the input is unreadable or shows nothing.`,
 		Example: withExampleFiles("  brokerlab acls suggest --log kafka-authorizer.log\n  brokerlab acls suggest acls.txt --log kafka-authorizer.log --include-denied --to ksm-csv"),
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },

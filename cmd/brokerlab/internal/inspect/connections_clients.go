@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -57,6 +58,8 @@ principal, address and software are one row, without controller listeners. Here 
 --log lists the applications in Kafka's request log instead, with their addresses, software, topics, groups and request
 versions. An authorizer log has only principals, addresses, topics and groups. With --upgrade-to, the exit status is 1 if
 that release would refuse a logged request version, 0 if not, and 2 if the logs cannot tell.
+
+` + kafkalog.EnableHint(kafkalog.RequestLogger) + `
 
 ` + labHelp + `
 

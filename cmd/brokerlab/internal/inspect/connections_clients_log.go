@@ -73,9 +73,13 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 	case total.Requests == 0 && (target.Name != "" || o.q.Listener != nil || o.q.Software != nil || len(log.Checks) == 0):
 		return cli.NotRun(fmt.Errorf("the logs have no entry of %s (%s)\n%s", kafkalog.RequestLogger, log.Summary(), kafkalog.EnableHint(kafkalog.RequestLogger)))
 	case total.Allowed == 0 && total.Requests == total.Deprecated:
-		cli.Noting(env.Stderr)("the logs have only denied or deprecated requests: Kafka logs the others at DEBUG")
+		logger := kafkalog.AuthorizerLogger
+		if total.Requests > 0 {
+			logger = kafkalog.RequestLogger
+		}
+		cli.Noting(env.Stderr)("the logs have only denied or deprecated requests: Kafka logs the others at DEBUG\n" + kafkalog.EnableHint(logger))
 	case total.Requests == 0:
-		cli.Noting(env.Stderr)("client IDs, software and request versions need " + kafkalog.RequestLogger + " at DEBUG")
+		cli.Noting(env.Stderr)("client IDs, software and request versions need " + kafkalog.RequestLogger + " at DEBUG\n" + kafkalog.EnableHint(kafkalog.RequestLogger))
 	}
 	r := applicationReport{Log: log, UpgradeTo: target.Name, Applications: slices.DeleteFunc(applicationsOf(log, target), o.excludes)}
 	selected := len(r.Applications)

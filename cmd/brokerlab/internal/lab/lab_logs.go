@@ -10,12 +10,17 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // followEvery is how often a log that is followed is looked at.
@@ -35,7 +40,13 @@ func newLabLogs(env cli.Env) *cobra.Command {
 --follow continues until it is interrupted or the lab is removed.
 
 With "logs: [authorizer, request]" in the lab file, the node's log includes these logs of Kafka, for
-the commands that take --log. It is removed with the lab.`,
+the commands that take --log. It is removed with the lab.
+
+` + kafkalog.CredentialsWarning + ` To restore its level on a running node:
+
+  ` + restoreRequestLog("LAB", "NODE") + `
+
+For the authorizer log of Apache Kafka, the setting is kafka.authorizer.logger=INFO.`,
 		Example: runningLab + "  sudo brokerlab lab logs one-broker broker1 --tail 20",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE:    func(c *cobra.Command, args []string) error { return labLogs(c.Context(), env, args, o) },
@@ -44,6 +55,26 @@ the commands that take --log. It is removed with the lab.`,
 	c.Flags().IntVar(&o.tail, "tail", -1, "print only the last `N` lines")
 	c.Flags().Lookup("tail").DefValue = "all"
 	return c
+}
+
+// restoreRequestLog is the command that sets a node's request log to the level with which Kafka ships.
+func restoreRequestLog(lab, node string) string {
+	return fmt.Sprintf("sudo brokerlab configs --lab %s --node %s --alter --broker-logger NODE_ID \\\n      --add-config %s=WARN",
+		textfmt.ShellQuote(lab), textfmt.ShellQuote(node), kafkalog.RequestLogger)
+}
+
+// logsAdvice says how to keep the logs that a lab file adds to a node, and warns of the request log. It is "" without such logs.
+func logsAdvice(lab string, n *topology.Node) string {
+	if len(n.Logs) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("  logs (%s) are removed with the lab. To keep them:\n    sudo brokerlab lab logs %s %s > %[3]s.log\n",
+		strings.Join(n.Logs, ", "), lab, n.Name)
+	if slices.Contains(n.Logs, "request") {
+		text += "  " + strings.ReplaceAll(kafkalog.CredentialsWarning, "\n", "\n  ") + " To restore its level:\n"
+		text += "    " + restoreRequestLog(lab, n.Name) + "\n"
+	}
+	return text
 }
 
 func labLogs(ctx context.Context, env cli.Env, args []string, o labLogsOptions) error {

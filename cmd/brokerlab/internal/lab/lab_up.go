@@ -114,10 +114,7 @@ func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 	}
 	for i := range st.Nodes {
 		printNode(&b, st.Folder, &st.Nodes[i])
-		if n := &lab.Topology().Nodes[i]; len(n.Logs) > 0 {
-			fmt.Fprintf(&b, "  logs (%s) are removed with the lab. To keep them:\n    sudo brokerlab lab logs %s %s > %[3]s.log\n",
-				strings.Join(n.Logs, ", "), st.Name, n.Name)
-		}
+		b.WriteString(logsAdvice(st.Name, &lab.Topology().Nodes[i]))
 	}
 	if len(st.Subnets) > 0 {
 		s := &st.Subnets[0]
