@@ -161,7 +161,7 @@ func TestARealGroupEndsWithItsRunnerAndLabDownRemovesTheRest(t *testing.T) {
 		t.Errorf("lab down = exit %d: %s", got.code, got.stderr)
 	}
 	for _, root := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
-		if _, err := os.Stat(filepath.Join(root, "brokerlab", words[0])); err == nil {
+		if left, _ := filepath.Glob(filepath.Join(root, "brokerlab", words[0]+".*")); len(left) > 0 {
 			t.Errorf("the lab's cgroup is left in %s", root)
 		}
 	}

@@ -114,6 +114,9 @@ func (c cgroup) all() ([]cgroup, error) {
 	return all, err
 }
 
+// outsidePID is what a cgroup lists for a process outside the reader's PID namespace. To kill(2), it means the caller's process group.
+const outsidePID = 0
+
 // pids lists the processes in the cgroup and below it.
 func (c cgroup) pids() ([]int, error) {
 	all, err := c.all()
@@ -156,6 +159,9 @@ func (c cgroup) kill(ctx context.Context) error {
 		pids, err := c.pids()
 		if oneByOne {
 			for _, pid := range pids {
+				if pid == outsidePID {
+					return false, fmt.Errorf("kill the processes of %s: they run in another container", c)
+				}
 				if killed := unix.Kill(pid, unix.SIGKILL); killed != nil && !errors.Is(killed, unix.ESRCH) {
 					return false, fmt.Errorf("kill process %d: %w", pid, killed)
 				}

@@ -71,9 +71,9 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 		case "up", "up, then up":
 			_ = command.Process.Kill()
 		case "node":
-			_ = cgroupOf(t, file.Name).node("web").kill(bounded(t))
+			killIn(t, file.Name, "web")
 		default:
-			_ = cgroupOf(t, file.Name).node(ownerCgroup).kill(bounded(t))
+			killIn(t, file.Name, ownerCgroup)
 		}
 		if victim != "owner, then down" {
 			_ = command.Wait()
@@ -122,13 +122,12 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 	}
 }
 
-func cgroupOf(t *testing.T, name string) cgroup {
+// killIn kills the processes of a node or of the owner, if the lab has come that far.
+func killIn(t *testing.T, lab, node string) {
 	t.Helper()
-	c, err := Options{}.cgroup(name)
-	if err != nil {
-		t.Fatal(err)
+	if s, err := (Options{}).home(lab).readState(); err == nil {
+		_ = s.Cgroup.node(node).kill(bounded(t)) // the lab may be going down
 	}
-	return c
 }
 
 // upCommand is a process of its own that brings the lab up.

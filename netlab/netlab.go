@@ -46,14 +46,6 @@ func (o Options) home(name string) home {
 	return home(filepath.Join(cmp.Or(o.Root, defaultRoot), name))
 }
 
-func (o Options) cgroup(name string) (cgroup, error) {
-	root, err := cgroupRoot()
-	if err != nil {
-		return "", err
-	}
-	return cgroup(filepath.Join(root, filepath.Base(cmp.Or(o.Root, defaultRoot)), name)), nil
-}
-
 func (o Options) progress(format string, args ...any) {
 	if o.Progress != nil {
 		o.Progress(fmt.Sprintf(format, args...))
@@ -221,7 +213,7 @@ func (h home) raise(ctx context.Context, lab *topology.Lab, o Options) error {
 			return err
 		}
 	}
-	if s.Cgroup, err = o.cgroup(lab.Name); err != nil {
+	if s.Cgroup, err = o.newCgroup(lab.Name); err != nil {
 		return err
 	}
 	err = os.Mkdir(string(h), 0o755) //nolint:gosec // exposed labs are used by everybody; keys in it are not readable
@@ -437,8 +429,8 @@ func (l *Lab) Close() error {
 	return err
 }
 
-// Leaks lists what is left of the lab: see [Leaks].
-func (l *Lab) Leaks() ([]string, error) { return Leaks(l.Name(), l.options) }
+// Leaks is [Leaks] without the cgroups of other labs that have the same name.
+func (l *Lab) Leaks() ([]string, error) { return l.home.leaks([]cgroup{l.state.Cgroup}) }
 
 // Inspect asks the lab's owner how the lab is, and the router what is cut. Without an owner the state says so, and the rest is what was
 // built.

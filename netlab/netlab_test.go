@@ -392,7 +392,7 @@ func TestStopThatGaveUpLeavesTheNodeRunning(t *testing.T) {
 func TestUpBuildsALabAnewWhoseOwnerWasKilled(t *testing.T) {
 	t.Parallel()
 	lab := raise(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
-	if err := cgroupOf(t, lab.Name()).node(ownerCgroup).kill(bounded(t)); err != nil {
+	if err := lab.state.Cgroup.node(ownerCgroup).kill(bounded(t)); err != nil {
 		t.Fatal(err)
 	}
 	st, err := lab.Inspect(bounded(t))

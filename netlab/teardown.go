@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/vishvananda/netlink/nl"
@@ -21,17 +23,9 @@ func (h home) teardown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var groups []cgroup
-	for _, s := range steps {
-		if s.Do == stepCgroup {
-			groups = append(groups, cgroup(s.Path))
-		}
-	}
-	for _, g := range groups { // processes first: they would go on making things
-		err = g.kill(ctx)
-		if err != nil {
-			return err
-		}
+	groups, err := h.killAll(ctx, steps) // processes first: they would go on making things
+	if err != nil {
+		return err
 	}
 	h.unlink()
 	err = h.unmount()
@@ -46,6 +40,29 @@ func (h home) teardown(ctx context.Context) error {
 		_ = os.Remove(filepath.Dir(string(g))) // the last lab takes the cgroup of all labs with it
 	}
 	return h.removeFiles()
+}
+
+// killAll ends the lab's processes in the cgroups of the journal, and returns the cgroups that are now empty.
+func (h home) killAll(ctx context.Context, steps []step) (empty []cgroup, err error) {
+	for _, s := range steps {
+		if s.Do != stepCgroup {
+			continue
+		}
+		group := cgroup(s.Path)
+		othersRemain := false
+		if group.hasID() {
+			err = group.kill(ctx)
+		} else {
+			othersRemain, err = h.killShared(ctx, group)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !othersRemain {
+			empty = append(empty, group)
+		}
+	}
+	return empty, nil
 }
 
 // unmount takes away everything that is mounted in the lab's folder.
@@ -98,9 +115,17 @@ func (h home) unlink() {
 	})
 }
 
-// Leaks lists what is left of a lab of that name: files, mounts, cgroups, processes. After [Down] it is empty.
+// Leaks lists what is left of a lab of that name: files, mounts, cgroups, processes. After [Down] it is empty, unless
+// another container has a lab of that name in the same cgroup tree.
 func Leaks(name string, o Options) ([]string, error) {
-	h := o.home(name)
+	groups, err := o.cgroupsNamed(name)
+	if err != nil {
+		return nil, err
+	}
+	return o.home(name).leaks(groups)
+}
+
+func (h home) leaks(groups []cgroup) ([]string, error) {
 	var leaks []string
 	for _, path := range []string{string(h), h.lockPath()} {
 		if _, err := os.Lstat(path); err == nil {
@@ -114,14 +139,12 @@ func Leaks(name string, o Options) ([]string, error) {
 	for _, m := range mounts {
 		leaks = append(leaks, "mount "+m)
 	}
-	group, err := o.cgroup(name)
-	if err != nil {
-		return nil, err
+	for _, group := range groups {
+		if group.exists() {
+			leaks = append(leaks, "cgroup "+string(group))
+		}
 	}
-	if group.exists() {
-		leaks = append(leaks, "cgroup "+string(group))
-	}
-	pids, err := processesOf(h)
+	pids, err := processesOf(h, groups)
 	if err != nil {
 		return nil, err
 	}
@@ -131,29 +154,28 @@ func Leaks(name string, o Options) ([]string, error) {
 	return leaks, nil
 }
 
-// processesOf finds processes that have the lab's folder in their command line or a cgroup of the lab.
-func processesOf(h home) ([]string, error) {
+// processesOf finds processes that have the lab's folder in their command line, or are in one of groups.
+func processesOf(h home, groups []cgroup) ([]string, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return nil, err
 	}
 	var pids []string
 	for _, e := range entries {
-		if strings.Trim(e.Name(), "0123456789") != "" {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil {
 			continue
 		}
 		line, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline") // gone meanwhile: no leak
-		group, _ := os.ReadFile("/proc/" + e.Name() + "/cgroup")
-		args := strings.ReplaceAll(string(line), "\x00", " ") + " "
 		if len(line) == 0 {
 			continue // a zombie, whose parent has not looked yet, or a thread of the kernel
 		}
-		if strings.Contains(args, string(h)+"/") || strings.Contains(args, string(h)+" ") || strings.Contains(string(group), h.cgroupSuffix()+"/") {
+		args := strings.ReplaceAll(string(line), "\x00", " ") + " "
+		namesFolder := strings.Contains(args, string(h)+"/") || strings.Contains(args, string(h)+" ")
+		inCgroup := slices.ContainsFunc(groups, func(group cgroup) bool { return group.hasProcess(pid) })
+		if namesFolder || inCgroup {
 			pids = append(pids, e.Name()+": "+strings.TrimSpace(args))
 		}
 	}
 	return pids, nil
 }
-
-// cgroupSuffix is the end of the lab's cgroup, wherever the hierarchy is mounted.
-func (h home) cgroupSuffix() string { return "/" + filepath.Base(h.root()) + "/" + h.name() }

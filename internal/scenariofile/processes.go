@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/brokerlab/brokerlab/netlab"
 )
 
 // How a process has ended, in the words of [os.ProcessState.String].
@@ -72,10 +74,9 @@ func runningProcesses(match func(procfs.Proc, process) bool) []process {
 }
 
 // markedProcesses returns the processes of a lab that have inherited this environment variable, given as KEY=VALUE.
-func markedProcesses(lab, variable string) []process {
+func markedProcesses(lab *netlab.Lab, variable string) []process {
 	return runningProcesses(func(proc procfs.Proc, _ process) bool {
-		groups, _ := proc.Cgroups() // none, if it has just ended
-		if !slices.ContainsFunc(groups, func(g procfs.Cgroup) bool { return strings.Contains(g.Path, "/"+lab+"/") }) {
+		if !lab.HasProcess(proc.PID) {
 			return false
 		}
 		environment, _ := proc.Environ()

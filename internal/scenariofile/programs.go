@@ -28,7 +28,7 @@ type program struct {
 	title    string // in messages
 	at       topology.Position
 	log      programOutput
-	lab      string
+	lab      *netlab.Lab
 	mark     string // an environment variable that only its processes have
 	pid      int
 	expected string // the status that a later step expects, if it expects one
@@ -71,7 +71,7 @@ func (r *run) exec(ctx context.Context, s *topology.Step) error {
 // startProgram starts the step's program. One that still runs when the spec ends is stopped without a verdict.
 func (r *run) startProgram(ctx context.Context, s *topology.Step) (*program, error) {
 	p := &program{
-		name: s.Program.Name, title: fmt.Sprintf("program of line %d", s.At.Line), at: s.At, lab: r.live.Name(),
+		name: s.Program.Name, title: fmt.Sprintf("program of line %d", s.At.Line), at: s.At, lab: r.live,
 		mark: "BROKERLAB_STEP=" + strconv.Itoa(r.step.Number), ended: make(chan struct{}), left: make(chan []process, 1),
 	}
 	if p.name != "" {

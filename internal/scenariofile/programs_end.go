@@ -193,7 +193,7 @@ func (r *run) endAndJudge(ctx context.Context, p *program, s *topology.Step) err
 // nodeProgram returns the current program of a node, without its process.
 func (r *run) nodeProgram(node *netlab.Node) *program {
 	return &program{
-		name: node.Name, title: "node " + node.Name, log: programLog{node.LogPath(), r.logStarts[node.Name]}, lab: r.live.Name(),
+		name: node.Name, title: "node " + node.Name, log: programLog{node.LogPath(), r.logStarts[node.Name]}, lab: r.live,
 		mark: "BROKERLAB_NODE_DIR=" + filepath.Dir(node.LogPath()), ended: make(chan struct{}), left: make(chan []process, 1),
 	}
 }

@@ -118,8 +118,8 @@ func kill(up *exec.Cmd, name, victim string) (killed int) {
 		group = ".owner"
 	}
 	// cgroup2 is at either place.
-	alone, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + name + "/" + group)          // the pattern is good
-	hybrid, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + name + "/" + group) // likewise
+	alone, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + name + ".*/" + group)          // the pattern is good
+	hybrid, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + name + ".*/" + group) // likewise
 	for _, folder := range append(alone, hybrid...) {
 		for _, pid := range pidsIn(folder) {
 			if p, err := os.FindProcess(pid); err == nil && p.Kill() == nil {

@@ -32,7 +32,7 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 	if s.lab, err = netlab.Up(ctx, &named, o); err != nil {
 		return nil, err
 	}
-	DeferCleanup(s.takeDown, o, NodeTimeout(downTime))
+	DeferCleanup(s.takeDown, NodeTimeout(downTime))
 	s.announce()
 	for _, name := range given.ClientBrokers() {
 		b := s
@@ -89,7 +89,7 @@ func (s *Stage) saveRecords(w *fleet.Workers) {
 }
 
 // takeDown saves the evidence of a failed spec, and removes the lab unless it is to be kept.
-func (s *Stage) takeDown(ctx SpecContext, o netlab.Options) {
+func (s *Stage) takeDown(ctx SpecContext) {
 	if CurrentSpecReport().Failed() {
 		s.printLogs()
 		s.evidence()
@@ -102,5 +102,5 @@ func (s *Stage) takeDown(ctx SpecContext, o netlab.Options) {
 		return
 	}
 	Expect(s.lab.Down(ctx)).To(Succeed())
-	Expect(netlab.Leaks(s.lab.Name(), o)).To(BeEmpty(), "the lab leaked resources")
+	Expect(s.lab.Leaks()).To(BeEmpty(), "the lab leaked resources")
 }

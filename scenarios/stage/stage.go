@@ -192,7 +192,7 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	o := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
 	s.lab, err = netlab.Up(ctx, lab, o)
 	Expect(err).NotTo(HaveOccurred(), "bring up the lab")
-	DeferCleanup(s.takeDown, o, NodeTimeout(downTime))
+	DeferCleanup(s.takeDown, NodeTimeout(downTime))
 	s.announce()
 	for _, skipped := range s.lab.Skipped() {
 		skip(report.LackKernel, fmt.Sprintf("%s %s: %s", skipped.Name, skipped.What, skipped.Why))

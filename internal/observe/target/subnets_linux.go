@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -22,7 +21,6 @@ func subnetsAt(servers string) []Subnet {
 	if err != nil {
 		return nil
 	}
-	cgroups, _ := os.ReadFile("/proc/self/cgroup") // without it this process is in no lab
 	for _, name := range names {
 		lab, err := netlab.Open(name, netlab.Options{})
 		if err != nil {
@@ -30,7 +28,7 @@ func subnetsAt(servers string) []Subnet {
 		}
 		plan := lab.Topology()
 		_ = lab.Close()
-		if runsIn(string(cgroups), name) || exposes(plan, addrs) {
+		if lab.HasProcess(os.Getpid()) || exposes(plan, addrs) {
 			return subnetsOf(plan)
 		}
 	}
@@ -55,16 +53,6 @@ func subnetsOf(plan *topology.Lab) []Subnet {
 		Subnet{"(exposed ports)", []netip.Prefix{cidr("169.254.0.1/32"), cidr("fd00:6c61:62:ffff::1/128")}}, // the router forwards them
 		Subnet{"(lab links)", []netip.Prefix{cidr("169.254.0.0/16"), cidr("fe80::/10")}},
 		Subnet{"(loopback)", []netip.Prefix{cidr("127.0.0.0/8"), cidr("::1/128")}})
-}
-
-// runsIn tells whether a process whose /proc/self/cgroup says cgroups is one of the lab's.
-func runsIn(cgroups, lab string) bool {
-	for line := range strings.Lines(cgroups) {
-		if path, ok := strings.CutPrefix(line, "0::"); ok {
-			return strings.Contains(path, "/brokerlab/"+lab+"/")
-		}
-	}
-	return false
 }
 
 // exposes tells whether one of the servers is a port of this machine that the lab forwards to a broker.

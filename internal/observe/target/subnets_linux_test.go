@@ -20,14 +20,6 @@ func TestConnectionsAreGroupedByTheSubnetsOfALab(t *testing.T) {
 			t.Errorf("exposes(quickstart, %s) = %v, want %v", servers, got, want)
 		}
 	}
-	for cgroups, want := range map[string]bool{
-		"8:pids:/\n0::/brokerlab/quickstart/.exec\n": true, "0::/x/brokerlab/quickstart/broker1/1\n": true,
-		"0::/brokerlab/quickstart2/.exec\n": false, "0::/\n": false, "": false,
-	} {
-		if got := runsIn(cgroups, "quickstart"); got != want {
-			t.Errorf("runsIn(%q) = %v, want %v", cgroups, got, want)
-		}
-	}
 	subnet := lab.Subnets[0]
 	known := subnetsOf(lab)
 	node := lab.Nodes[0].Addresses[0].String()
