@@ -75,11 +75,8 @@ func finishIn(t *testing.T, dir string, args ...string) *process {
 // noLab fails the test if a lab of a bench of this process is there.
 func noLab(t *testing.T, pid int) {
 	t.Helper()
-	for i := 1; i <= 2; i++ {
-		folder := fmt.Sprintf("/run/brokerlab/bench-%d-%d", pid, i)
-		if _, err := os.Stat(folder); !os.IsNotExist(err) {
-			t.Errorf("%s is there (%v), want the lab removed", folder, err)
-		}
+	if left, _ := filepath.Glob(fmt.Sprintf("/run/brokerlab/bench-%d-*", pid)); len(left) > 0 {
+		t.Errorf("%v is there, want the lab removed", left)
 	}
 }
 

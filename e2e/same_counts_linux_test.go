@@ -66,7 +66,7 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	file := writeFile(t, dir, "held.yaml", fmt.Sprintf(heldScenario, config, open-own, waiting))
 	run := startWatchedRun(t, append([]string{file, "--report-dir", dir}, flags...)...)
 	g.Eventually(filepath.Join).WithArguments(dir, "started").Should(gomega.BeAnExistingFile())
-	lab := regexp.MustCompile(fmt.Sprintf(`spec-%d-\d+`, run.cmd.Process.Pid)).FindString(brokerlab(t, "lab", "list").stdout)
+	lab := regexp.MustCompile(fmt.Sprintf(`spec-%d-[\d-]+`, run.cmd.Process.Pid)).FindString(brokerlab(t, "lab", "list").stdout)
 
 	// Both tools connect while there is room.
 	screen := onTerminal(t, "limits", "watch", "--lab", lab, "--interval", "100ms")

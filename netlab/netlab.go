@@ -191,6 +191,7 @@ func (h home) raise(ctx context.Context, lab *topology.Lab, o Options) error {
 	s := &state{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
 	if o.Temporary {
 		s.Creator = os.Getpid()
+		s.CreatorNamespace = pidNamespace()
 	}
 	why := o.NoIPv6
 	if why == "" {

@@ -49,6 +49,8 @@ type state struct {
 	Since   time.Time     `json:"since"`
 	Skipped []Skipped     `json:"skipped,omitempty"`
 	Creator int           `json:"creator,omitempty"` // the process with which a temporary lab ends
+	// CreatorNamespace is the PID namespace in which Creator is that process's ID.
+	CreatorNamespace string `json:"creatorNamespace,omitempty"`
 }
 
 // Skipped is a part of the file that this machine cannot have.

@@ -24,7 +24,15 @@ func (h home) kept() bool {
 }
 
 // Temporary reports whether this process built the lab with [Options.Temporary].
-func (l *Lab) Temporary() bool { return l.state.Creator == os.Getpid() }
+func (l *Lab) Temporary() bool {
+	return l.state.Creator == os.Getpid() && l.state.CreatorNamespace == pidNamespace()
+}
+
+// pidNamespace identifies this process's PID namespace.
+func pidNamespace() string {
+	name, _ := os.Readlink("/proc/self/ns/pid") // a kernel without PID namespaces has none
+	return name
+}
 
 // ending reports whether the owner of a temporary lab has stopped serving in order to remove it. The caller holds the lab's lock.
 func (h home) ending(ctx context.Context) bool {

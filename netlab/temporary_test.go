@@ -25,3 +25,11 @@ func TestUpReplacesATemporaryLabThatIsBeingRemoved(t *testing.T) {
 		t.Errorf("Temporary = %v, %v when rebuilt and %v when found, want true, false and false", lab.Temporary(), again.Temporary(), found.Temporary())
 	}
 }
+
+func TestALabIsNotTemporaryForItsCreatorsPIDInAnotherContainer(t *testing.T) {
+	t.Parallel()
+	lab := Lab{state: &state{Creator: os.Getpid(), CreatorNamespace: "pid:[1]"}}
+	if lab.Temporary() {
+		t.Error("Temporary = true, want false")
+	}
+}

@@ -1,0 +1,171 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// sharedTree returns a cgroup that containers see as the root of their tree. The test's end removes what is left in it.
+func sharedTree(t *testing.T) container {
+	t.Helper()
+	needRoot(t)
+	tree := newContainer(t)
+	t.Cleanup(func() {
+		kit.Eventually(t, "the cgroups of the containers are removed", func() bool {
+			for _, dir := range slices.Backward(tree.below()) {
+				_ = os.Remove(dir) // tried again
+			}
+			return len(tree.below()) == 0
+		})
+	})
+	return tree
+}
+
+// below lists the cgroups below the container's, parents first.
+func (c container) below() (dirs []string) {
+	_ = filepath.WalkDir(c.dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && path != c.dir {
+			dirs = append(dirs, path)
+		}
+		return nil
+	})
+	return dirs
+}
+
+// labHost is a container with PIDs, mounts, a network and a temporary directory of its own. Its value is a command prefix.
+type labHost []string
+
+// newLabHost starts a container in tree, with the directory run as its /run.
+func newLabHost(t *testing.T, tree container, run string) labHost {
+	t.Helper()
+	args := append(tree.inNamespace(), "unshare", "-npf", "--kill-child", "--mount-proc",
+		"sh", "-c", `mount --bind "$0" /run && ip link set lo up && echo ready && exec sleep 3600`, run)
+	log := &kit.Log{}
+	holder := exec.Command(args[0], args[1:]...)
+	holder.Stdout = log
+	holder.Stderr = log
+	background(t, holder)
+	kit.Eventually(t, "the container starts", func() bool { return log.String() != "" })
+	if log.String() != "ready\n" {
+		t.Fatalf("start a container: %s", log)
+	}
+	pid := strconv.Itoa(holder.Process.Pid)
+	return labHost{
+		"env", "TMPDIR=" + t.TempDir(), "sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, tree.dir,
+		"nsenter", "-t", pid, "-m", "-n", "-C", "--pid=/proc/" + pid + "/ns/pid_for_children",
+	}
+}
+
+func (h labHost) command(args ...string) *exec.Cmd {
+	return exec.Command(h[0], slices.Concat(h[1:], args)...)
+}
+
+// mustRun returns the output of a command that has to succeed in the container.
+func (h labHost) mustRun(t *testing.T, args ...string) string {
+	t.Helper()
+	return mustRun(t, "", h[0], slices.Concat(h[1:], args)...)
+}
+
+// twinLab is what the tests read of lab inspect.
+type twinLab struct {
+	State    string
+	OwnerPID int
+	Nodes    []struct {
+		State string
+		PID   int
+	}
+}
+
+func (h labHost) inspect(t *testing.T) (lab twinLab) {
+	t.Helper()
+	must(t, json.Unmarshal([]byte(h.mustRun(t, path(t), "lab", "inspect", "twin", "--format", "json")), &lab))
+	return lab
+}
+
+const twinFile = `name: twin
+nodes: {job: {kind: exec, cmd: [sleep, "3600"]}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+`
+
+func TestALabLeavesItsNamesakeInAnotherContainerAlone(t *testing.T) {
+	tree := sharedTree(t)
+	file := writeFile(t, t.TempDir(), "twin.yaml", twinFile)
+	first := newLabHost(t, tree, t.TempDir())
+	second := newLabHost(t, tree, t.TempDir())
+	first.mustRun(t, path(t), "lab", "up", file)
+	want := fmt.Sprint(first.inspect(t))
+	inSecond := func(args ...string) {
+		t.Helper()
+		second.mustRun(t, append([]string{path(t), "lab"}, args...)...)
+		if got := fmt.Sprint(first.inspect(t)); got != want {
+			t.Fatalf("the first container's lab after lab %v in the second = %s, want %s", args, got, want)
+		}
+	}
+	inSecond("up", file)
+	inSecond("restart", "twin", "job")
+	inSecond("down", "twin")
+
+	inSecond("up", file)
+	second.mustRun(t, "sh", "-c", fmt.Sprintf("kill -KILL %d", second.inspect(t).OwnerPID))
+	inSecond("up", file) // removes the remains first
+	inSecond("down", "--all")
+
+	first.mustRun(t, path(t), "lab", "down", "twin")
+	if left := tree.below(); len(left) > 0 {
+		t.Errorf("cgroups after both labs are down = %v, want none", left)
+	}
+}
+
+func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
+	for name, c := range map[string]struct {
+		sharedRun bool
+		firstPID  string // the script that starts the first run
+	}{
+		"the same PID": {false, `exec "$@"`},
+		"the same PID and a shared run directory":   {true, `exec "$@"`},
+		"an unknown PID and a shared run directory": {true, `for i in $(seq 200); do /bin/true; done; "$@"; exit $?`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tree := sharedTree(t)
+			dir := t.TempDir()
+			// The run that comes first waits in its step until the file "go" exists.
+			file := writeFile(t, dir, "twin.yaml", twinFile+`steps:
+  - {exec: {in: dc, cmd: 'if mkdir waiting; then until [ -e go ]; do sleep 0.05; done; fi'}, timeout: 5m}
+`)
+			runs := []string{t.TempDir(), t.TempDir()}
+			if c.sharedRun {
+				runs[1] = runs[0]
+			}
+			first := newLabHost(t, tree, runs[0])
+			second := newLabHost(t, tree, runs[1])
+			log := &kit.Log{}
+			waiting := first.command("sh", "-c", c.firstPID, "sh", path(t), "run", file, "--report-dir", t.TempDir())
+			waiting.Stdout = log
+			waiting.Stderr = log
+			must(t, waiting.Start())
+			kit.Eventually(t, "the first run is in its step", func() bool {
+				_, err := os.Stat(filepath.Join(dir, "waiting"))
+				return err == nil
+			})
+
+			second.mustRun(t, path(t), "run", file, "--report-dir", t.TempDir())
+			writeFile(t, dir, "go", "")
+			if err := waiting.Wait(); err != nil {
+				t.Errorf("the first run = %v, want exit 0\n%s", err, log)
+			}
+			if left := tree.below(); len(left) > 0 {
+				t.Errorf("cgroups after both runs = %s, want none", strings.Join(left, " "))
+			}
+		})
+	}
+}
