@@ -62,7 +62,12 @@ func (i *inside) close() error {
 
 // openInside opens them, at most half of the first step, and measures how long answers take while nothing else happens.
 func (r *run) openInside(ctx context.Context) error {
-	n := min(insideClients, (r.o.Steps[0]+1)/2)
+	room, fullest := r.guard.room(0)
+	if room == 0 {
+		r.full = fullest
+		return nil
+	}
+	n := min(insideClients, (r.o.Steps[0]+1)/2, room)
 	r.doing("connecting the latency probes", n)
 	f, err := fleet.New(r.o.Timeout)
 	if err != nil {

@@ -30,6 +30,9 @@ var ErrWrongProcess = errors.New("wrong process")
 // begin tries one connection to each target, reads its limits and starts the client processes.
 func (r *run) begin(ctx context.Context) error {
 	r.doing("connecting", 0)
+	if err := r.guardDescriptors(); err != nil {
+		return err
+	}
 	for i := range r.o.Targets {
 		t := &r.o.Targets[i]
 		r.known[t.Name] = &known{}
@@ -209,28 +212,40 @@ func (r *run) warmUp(ctx context.Context) error {
 		sources = []fleet.SourceSpec{{Prefix: netip.PrefixFrom(addr, addr.BitLen())}}
 	}
 	n := int(min(float64(r.o.WarmUp), warmUpRoom(r.result.Limits, r.windows, sources)))
-	if r.result.Load.WarmUp = n; n < r.o.WarmUp {
-		r.unknown(fmt.Sprintf("figures of a warm target: the warm-up was cut from %s to %s connections to stay clear of the limits", number(r.o.WarmUp), number(n)))
-	}
+	r.setWarmUp(n)
 	if n == 0 {
 		return nil
 	}
 	r.doing("warming up", n)
-	if err := r.connect(ctx, r.plans(n)); err != nil {
+	if err := r.connect(ctx, n, nil); err != nil {
 		return err
 	}
+	if r.full != nil {
+		r.setWarmUp(r.up())
+		r.full = nil // closing makes room again
+	}
+	r.guard.room(r.up()) // learns what a connection costs
 	if failed := r.progress().Failed; failed > 0 {
 		r.unknown(fmt.Sprintf("figures of a warm target: %d connections of the warm-up failed", failed))
 	}
 	if err := r.closeAll(); err != nil {
 		return err
 	}
+	r.guard.awaitRelease(ctx)
 	// Both are taken and dropped, so that the first step does not count the warm-up.
 	_, err := r.workers.Latencies()
 	if err == nil {
 		_, err = r.workers.Handshakes()
 	}
 	return err
+}
+
+// setWarmUp records the size of the warm-up.
+func (r *run) setWarmUp(n int) {
+	r.result.Load.WarmUp = n
+	if n < r.o.WarmUp {
+		r.unknown(fmt.Sprintf("figures of a warm target: the warm-up was cut from %s to %s connections to stay clear of the limits", number(r.o.WarmUp), number(n)))
+	}
 }
 
 // warmUpRoom is how many connections a warm-up may have: half of a limit on their number, because the broker frees their slots only

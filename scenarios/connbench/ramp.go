@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -45,6 +46,8 @@ type run struct {
 	used      map[route]int // addresses taken so far
 	lastCall  time.Duration // how long the last control request over a measured connection took
 	short     string        // why the clients' side cannot hold the next step
+	guard     descriptorGuard
+	full      *descriptors // of the process that had no room for more connections
 	inside    *inside
 	batches   []batch
 	roundTrip time.Duration // the fastest TCP connect of the last step
@@ -108,7 +111,7 @@ func newRun(o *Options) *run {
 		}
 	}
 	if len(info.PIDs) == 0 {
-		r.unknown("memory and CPU time of the target: its process is not known (use --pid or --lab)")
+		r.unknown("memory, CPU time and file descriptor limit of the target: its process is not known (use --pid or --lab)")
 	}
 	if r.proxied() {
 		r.unknown("accept queue overflows and kernel memory: the proxy has its own accept queue and sockets")
@@ -142,7 +145,9 @@ func (o *Options) resolve(s fleet.SourceSpec) (fleet.Source, error) {
 
 // measure is the ramp. Unless it returns an error, it leaves a verdict.
 func (r *run) measure(ctx context.Context) error {
-	if err := r.ramp(ctx); err != nil && ctx.Err() == nil {
+	err := r.ramp(ctx)
+	explained := ctx.Err() != nil || r.exited() != nil
+	if err != nil && !explained {
 		return err
 	}
 	records, err := r.records()
@@ -152,7 +157,8 @@ func (r *run) measure(ctx context.Context) error {
 		r.total(ctx, records)
 	}
 	r.conclude(ctx, records)
-	if r.o.AtLimit && ctx.Err() == nil {
+	canGoOn := r.result.Verdict.Kind != EndGone && ctx.Err() == nil
+	if r.inside != nil && canGoOn {
 		r.atLimit(ctx)
 	}
 	return nil
@@ -163,7 +169,7 @@ func (r *run) ramp(ctx context.Context) error {
 		return err
 	}
 	if r.o.AtLimit {
-		if err := r.openInside(ctx); err != nil {
+		if err := r.openInside(ctx); err != nil || r.full != nil {
 			return err
 		}
 	}
@@ -207,8 +213,8 @@ type route struct {
 	target string
 }
 
-// plans shares n more clients between the workers.
-func (r *run) plans(n int) []fleet.Plan {
+// plans shares n more clients between the workers. change, unless nil, alters each group.
+func (r *run) plans(n int, change func(*fleet.Group)) []fleet.Plan {
 	count := len(r.workers.PIDs())
 	plans := make([]fleet.Plan, count)
 	for i := range plans {
@@ -217,20 +223,56 @@ func (r *run) plans(n int) []fleet.Plan {
 		plans[i].Parallel = max(1, r.o.Parallel/count)
 		plans[i].Rate = r.o.Rate * float64(part) / float64(n)
 		plans[i].StopAtFailure = true
+		for k := 0; change != nil && k < len(plans[i].Groups); k++ {
+			change(&plans[i].Groups[k])
+		}
 	}
 	return plans
 }
 
-// connect opens the clients of plans, and returns when each that was started is up or has failed. None is abandoned halfway, so the
-// count at a limit is exact.
-func (r *run) connect(ctx context.Context, plans []fleet.Plan) error {
-	start, before := time.Now(), r.progress().Up
+// connect opens n more clients, and returns when each that was started is up or has failed. change, unless nil, alters their groups.
+// Near the target's descriptor limit it opens them in parts, and sets r.full if not all fit.
+func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) error {
+	r.full = nil
+	start := time.Now()
+	before := r.progress()
+	parts := 0
+	for left := n; left > 0; parts++ {
+		room, fullest := r.guard.room(r.up())
+		if room == 0 {
+			r.full = fullest
+			return nil
+		}
+		part := left
+		if left > room {
+			part = (room + 1) / 2 // the other half is for what else the target opens until the next reading
+		}
+		left -= part
+		err := r.add(ctx, r.plans(part, change), start, before.Up)
+		stopped := r.full != nil || r.progress().Failed > before.Failed
+		if err != nil || stopped {
+			return err
+		}
+	}
+	if parts > 1 {
+		r.unknown(fmt.Sprintf("figures of %s connections in one burst: they were opened in %d parts, to stay below the target's file descriptor limit",
+			number(n), parts))
+	}
+	return nil
+}
+
+// add opens the clients of plans. It abandons clients halfway only if the target is about to run out of descriptors, so the count at
+// any other limit is exact. The live rate counts from start, when upBefore clients were up.
+func (r *run) add(ctx context.Context, plans []fleet.Plan, start time.Time, upBefore int) error {
 	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
+		if r.full == nil {
+			r.full = r.guard.overrun()
+		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.told = p
-		r.live.PerSecond = float64(max(0, p.Up-before)) / time.Since(start).Seconds()
-		return true
+		r.live.PerSecond = float64(max(0, p.Up-upBefore)) / time.Since(start).Seconds()
+		return r.full == nil
 	})
 }
 
@@ -249,12 +291,16 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	if want <= before {
 		return true, nil
 	}
+	if room, fullest := r.guard.room(before); room == 0 {
+		r.full = fullest
+		return false, nil
+	}
 	s := Step{Want: want}
 	r.doing(connecting, want)
 	failed := r.progress().Failed
 	overflows := r.overflows()
 	began := r.clock()
-	clocks, err := r.clocksDuring(func() error { return r.connect(ctx, r.plans(want-before)) })
+	clocks, err := r.clocksDuring(func() error { return r.connect(ctx, want-before, nil) })
 	if err != nil {
 		// Found before the first socket, by the process that would have held it.
 		if _, text, ok := strings.Cut(err.Error(), fleet.ShortageText); ok {
@@ -526,8 +572,13 @@ func (r *run) sample(ctx context.Context) {
 // end closes all that is left and looks at what memory was given back.
 func (r *run) end(ctx context.Context) error {
 	err := errors.Join(r.closeAll(), r.inside.close())
-	if r.result.Verdict.Kind != EndInterrupted && r.result.Verdict.Kind != EndGone && err == nil {
+	decided := r.result.Verdict.Kind == EndInterrupted || r.result.Verdict.Kind == EndGone
+	if !decided && err == nil {
 		r.result.After = r.settled(ctx, closing)
+	}
+	if !decided && r.exited() != nil { // after the ramp: at the limit, or while the connections closed
+		records, _ := r.records() // a lost worker has failed closeAll
+		r.result.Verdict, _ = r.gone(ctx, records)
 	}
 	return errors.Join(err, r.workers.Close()) //nolint:contextcheck // closing waits by its own clock
 }

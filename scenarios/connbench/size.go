@@ -89,6 +89,12 @@ func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
 		return nil, begun
 	}
 	err = s.measureAll(ctx)
+	if ctx.Err() == nil {
+		records, _ := s.records() // a lost worker has failed the measurement
+		if v, gone := s.gone(ctx, records); gone {
+			err = errors.New(v.Text)
+		}
+	}
 	if closed := s.workers.Close(); err == nil { //nolint:contextcheck // closing waits by its own clock
 		err = closed
 	}
@@ -149,7 +155,7 @@ func clientHello(t *fleet.TLS) ([]byte, error) {
 
 // idle measures connections that had one answer and rest.
 func (s *sizing) idle(ctx context.Context, base *Memory) (KindSize, error) {
-	if err := s.open(ctx, "idle", func(*fleet.Group) {}); err != nil {
+	if err := s.open(ctx, "idle", nil); err != nil {
 		return KindSize{}, err
 	}
 	now := s.settled(ctx, "idle, settling")
@@ -207,19 +213,16 @@ func (s *sizing) kind(kind string, base, now *Memory) KindSize {
 
 // open opens the connections of one kind, all of which have to come up.
 func (s *sizing) open(ctx context.Context, kind string, change func(*fleet.Group)) error {
+	s.guard.awaitRelease(ctx)
 	s.doing(kind, s.o.Connections)
 	start := time.Now()
-	plans := s.plans(s.o.Connections)
-	for i := range plans {
-		for k := range plans[i].Groups {
-			change(&plans[i].Groups[k])
-		}
-	}
-	err := s.connect(ctx, plans)
-	if err != nil {
+	if err := s.connect(ctx, s.o.Connections, change); err != nil {
 		return err
 	}
 	if p := s.progress(); p.Up < s.o.Connections {
+		if s.full != nil {
+			return fmt.Errorf("open %s connections: %s, or lower --connections", number(s.o.Connections), stoppedShort(p.Up, s.full).Text)
+		}
 		records, err := s.records()
 		if err != nil {
 			return err

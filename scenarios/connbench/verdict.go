@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/kernel/proc"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -22,7 +20,7 @@ const (
 	EndLatency      Kind = "latency bound"   // first responses took longer than the bound
 	EndLimit        Kind = "limit"           // one of the target's limits, named in Limit
 	EndShortage     Kind = "client shortage" // ports, files or memory of the clients' side: nothing about the target
-	EndFiles        Kind = "target files"    // the target has no files left for connections
+	EndFiles        Kind = "target files"    // the target has no file descriptors left for connections, apart from a reserve
 	EndMemory       Kind = "target memory"   // the target's memory ran out
 	EndGone         Kind = "target gone"     // its process ended, or nobody listens any more
 	EndSlow         Kind = "target slow"     // it was busy, and answered too late
@@ -34,7 +32,7 @@ const (
 // Verdict is why a run ended and at how many connections.
 type Verdict struct {
 	Kind        Kind        `json:"kind"`
-	Connections int         `json:"connections"`      // up at the end
+	Connections int         `json:"connections"`      // up at the end; for [EndGone], the most that were up at one time
 	Others      int         `json:"others,omitempty"` // slots of Limit that other clients hold
 	Side        string      `json:"side"`             // what a larger run would have to change: target, client, both or none
 	Text        string      `json:"text"`
@@ -94,19 +92,29 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 		return
 	}
 	rates := r.markRates(records)
+	gone, isGone := r.gone(ctx, records)
 	switch {
+	case isGone:
+		*v = gone
+		if s != nil && s.Connections < s.Want {
+			s.Bottleneck = v.bottleneck(s)
+		}
 	case r.short != "":
 		*v = Verdict{
 			Kind: EndShortage, Connections: up, Side: "client", Certain: true,
 			Text: fmt.Sprintf("ended at %s connections, before the next step: %s%s", number(up), fleet.ShortageText, r.short),
 		}
+	case r.full != nil && s == nil:
+		*v = stoppedShort(up, r.full)
 	case s == nil:
 		*v = Verdict{Kind: EndUnexplained, Connections: up, Side: "none", Text: "no step was run"}
-	case s.Failed > 0 || s.Connections < s.Want:
+	case s.Failed > 0, s.Connections < s.Want && r.full == nil:
 		*v = r.ended(ctx, records, r.batches[0].begin)
 		s.Bottleneck = v.bottleneck(s)
 	case r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds():
 		*v = r.tooSlow(up, s, rates)
+	case r.full != nil && up < slices.Max(r.o.Steps):
+		*v = stoppedShort(up, r.full)
 	case len(rates.reached)+len(rates.possible) > 0:
 		*v = Verdict{Connections: up, Side: "target"}
 		rates.possible = append(rates.possible, Candidate{Name: string(EndSlow), Why: s.Bottleneck})
@@ -169,24 +177,29 @@ func (r *run) records() ([]fleet.Record, error) {
 	return records, err
 }
 
-// ended explains why clients failed since a time. The first failure decides: later ones may only be its consequence.
-func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time) Verdict {
-	v := Verdict{Kind: EndUnexplained, Connections: r.up(), Side: "target"}
+// failedSince returns the records of the clients that failed since a time, the earliest first.
+func failedSince(records []fleet.Record, since time.Time) []fleet.Record {
 	failed := slices.DeleteFunc(slices.Clone(records), func(rec fleet.Record) bool {
 		return rec.Err() == nil || rec.Outcome == fleet.Abandoned || rec.Ended.Before(since)
 	})
+	slices.SortFunc(failed, func(a, b fleet.Record) int { return a.Ended.Compare(b.Ended) })
+	return failed
+}
+
+// ended explains why clients failed since a time. The first failure decides: later ones may only be its consequence.
+func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time) Verdict {
+	v := Verdict{Kind: EndUnexplained, Connections: r.up(), Side: "target"}
+	failed := failedSince(records, since)
 	if len(failed) == 0 {
 		v.Text = "clients failed, but none recorded an error"
 		return v
 	}
-	slices.SortFunc(failed, func(a, b fleet.Record) int { return a.Ended.Compare(b.Ended) })
 	v.Failures = failures(failed)
 	first := &failed[0]
 	t := &r.o.Targets[slices.IndexFunc(r.o.Targets, func(t Target) bool { return t.Name == first.Group })]
 	closed := first.Outcome == fleet.ClosedByBroker || first.Outcome == fleet.Reset
 	switch {
 	case shortage(&v, failed):
-	case r.gone(&v, &v.Failures[0]):
 	case first.Outcome == fleet.TimedOut:
 		r.waiting(ctx, &v, t, r.evidence(t, records).counted(t), first)
 	case closed && admittedAt(first).IsZero():
@@ -251,27 +264,6 @@ func shortage(v *Verdict, records []fleet.Record) bool {
 	return false
 }
 
-// gone finds a target that ended.
-func (r *run) gone(v *Verdict, first *Failure) bool {
-	for i := range r.o.Targets {
-		t := &r.o.Targets[i]
-		if t.PID == 0 {
-			continue
-		}
-		if err := proc.PID(t.PID).Alive(); err != nil {
-			v.Kind, v.Certain = EndGone, true
-			v.Text = fmt.Sprintf("the process behind %s (%d) ended at %s connections: check its log and the kernel's OOM messages", t.Name, t.PID, number(v.Connections))
-			return true
-		}
-	}
-	if first.Outcome == fleet.Refused {
-		v.Kind, v.Certain = EndGone, true
-		v.Text = fmt.Sprintf("the target stopped listening at %s connections", number(v.Connections))
-		return true
-	}
-	return false
-}
-
 // rejected explains a client that was closed without a response.
 func (v *Verdict) rejected(ctx context.Context, t *Target, e *evidence, first *fleet.Record) {
 	seen := fmt.Sprintf("A client from %s was closed without a response", first.Local.Addr())
@@ -306,8 +298,10 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 	if t.Proxy != nil {
 		c.possible = append(c.possible, t.Proxy.candidate())
 	}
-	if text := r.outOfFiles(); text != "" && len(c.reached) == 0 {
-		v.Kind, v.Certain, v.Text = EndFiles, true, fmt.Sprintf("%s at %s connections: the next one waits", text, number(v.Connections))
+	if room, fullest := r.guard.room(0); room == 0 && len(c.reached) == 0 {
+		v.Kind = EndFiles
+		v.Certain = true
+		v.Text = fmt.Sprintf("a client got no response at %s connections: %s", number(v.Connections), fullest)
 		return
 	}
 	cpu := r.wholeStep
@@ -325,23 +319,4 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 	default:
 		v.Text = late + ": no limit of the target explains it"
 	}
-}
-
-// outOfFiles tells of a target that has no files left.
-func (r *run) outOfFiles() string {
-	for i := range r.o.Targets {
-		t := &r.o.Targets[i]
-		if t.PID == 0 {
-			continue
-		}
-		open, limit, err := proc.PID(t.PID).Files()
-		spare := serverconfig.DescriptorReserve(limit)
-		if proc.PID(t.PID).IsJava() { // Apache Kafka uses all of them
-			spare = serverconfig.DescriptorReserve(0)
-		}
-		if err == nil && open >= limit-spare {
-			return fmt.Sprintf("the process behind %s uses %s of its %s file descriptors", t.Name, number(open), number(limit))
-		}
-	}
-	return ""
 }

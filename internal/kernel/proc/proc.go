@@ -135,3 +135,12 @@ func (p PID) Alive() error {
 	}
 	return nil
 }
+
+// Exited reports whether the process has ended, also if its parent has not collected its status yet.
+func (p PID) Exited() bool {
+	status, err := Read(p, "status", procfs.Proc.NewStatus)
+	if err != nil {
+		return p.Alive() != nil
+	}
+	return status.VmRSS == 0 // a process loses its memory before its sockets
+}
