@@ -39,10 +39,18 @@ func newBaseline(o *Options) (*baseline, error) {
 	var err error
 	if b.result, err = connbench.Read(o.Baseline); err != nil {
 		errs = append(errs, fmt.Errorf("--baseline: %w", err))
-	} else if reason := voidReason(b.result); reason != "" {
+	} else if reason := unfitReason(b.result); reason != "" {
 		errs = append(errs, fmt.Errorf("--baseline: %s cannot be a baseline: %s", o.Baseline, reason))
 	}
 	return b, errors.Join(errs...)
+}
+
+// unfitReason is why r cannot be a baseline, or "". A worse run would pass against the last step of a ramp that was cut off.
+func unfitReason(r *connbench.Result) string {
+	if r.Verdict.Kind == connbench.EndGone || stoppedShort(r) {
+		return r.Verdict.Text
+	}
+	return voidReason(r)
 }
 
 // parseTolerances checks the key figures by default. The number of connections is not noisy, so only its own tolerance loosens it.

@@ -119,6 +119,12 @@ func voidReason(r *connbench.Result) string {
 	return ""
 }
 
+// stoppedShort reports whether the benchmark itself ended the ramp before the target's descriptor limit. No client has failed then,
+// and their number is not what the target would have admitted.
+func stoppedShort(r *connbench.Result) bool {
+	return r.Verdict.Kind == connbench.EndFiles && len(r.Verdict.Failures) == 0
+}
+
 // checkEnd keeps a ramp that ended early from passing on the figures of fewer connections than were asked for. A check of the limit or
 // of the number of connections says whether that end was expected, and then there is nothing to add.
 func (g *Gate) checkEnd(r *connbench.Result) []Check {
@@ -132,6 +138,8 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 		return []Check{notMeasured(Completion, "the target stayed up", r.Verdict.Text)}
 	case r.Verdict.Kind == connbench.EndLatency:
 		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: condition.Failed, Note: r.Verdict.Text}}
+	case stoppedShort(r):
+		return []Check{notMeasured(Completion, name, r.Verdict.Text)}
 	case reached < asked && !covered:
 		return []Check{notMeasured(Completion, name,
 			fmt.Sprintf("it ended at %d, so the other checks cover only part of it. If that is expected, assert on limit or connected", reached))}

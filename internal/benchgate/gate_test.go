@@ -77,6 +77,12 @@ func listed(servers ...string) change {
 
 func ended(kind connbench.Kind) change { return func(r *connbench.Result) { r.Verdict.Kind = kind } }
 
+// stoppedByTheBenchmark makes the run one that ended before the target's descriptor limit.
+func stoppedByTheBenchmark(r *connbench.Result) {
+	r.Verdict = connbench.Verdict{Kind: connbench.EndFiles, Connections: 38, Certain: true, Text: "stopped at 38 connections"}
+	r.Steps[1].Failed = 0
+}
+
 func check(t *testing.T, o *Options, r *connbench.Result) *Report {
 	t.Helper()
 	g, err := New(o)
@@ -189,13 +195,15 @@ func TestARampThatEndedEarlyPassesOnlyIfThatWasAsserted(t *testing.T) {
 		run  change
 		want condition.Outcome
 	}{
-		"complete":               {"rate>1", complete, passed},
-		"at an unexpected limit": {"rate>1", nil, unmeasured},
-		"at the expected limit":  {"limit=40", nil, passed},
-		"at the expected count":  {"connected>30", nil, passed},
-		"a failure comes first":  {"rate<1", nil, failed},
-		"the target ended":       {"connected>30", ended(connbench.EndGone), unmeasured},
-		"past --max-latency":     {"connected>30", ended(connbench.EndLatency), failed},
+		"complete":                              {"rate>1", complete, passed},
+		"at an unexpected limit":                {"rate>1", nil, unmeasured},
+		"at the expected limit":                 {"limit=40", nil, passed},
+		"at the expected count":                 {"connected>30", nil, passed},
+		"a failure comes first":                 {"rate<1", nil, failed},
+		"the target ended":                      {"connected>30", ended(connbench.EndGone), unmeasured},
+		"stopped short of the descriptor limit": {"connected<=40", stoppedByTheBenchmark, unmeasured},
+		"out of descriptors":                    {"connected>30", ended(connbench.EndFiles), passed},
+		"past --max-latency":                    {"connected>30", ended(connbench.EndLatency), failed},
 	} {
 		if got := check(t, &Options{Assertions: []string{"broker.rss<1GiB", c.also}}, run(t, c.run)); got.Outcome != c.want {
 			t.Errorf("%s: %+v, want %s", name, got, c.want)
@@ -234,6 +242,7 @@ func TestABaselineFailsOnARegressionAndNeverPassesUncompared(t *testing.T) {
 		"another machine":              {func(r *connbench.Result) { r.Host.CPUs = 64 }, "", "", unmeasured},
 		"other steps":                  {func(r *connbench.Result) { r.Load.Steps = []int{10, 100, 1000} }, "", "", unmeasured},
 		"clients dropped at the end":   {func(r *connbench.Result) { r.Totals = &connbench.Totals{Connected: 3} }, "", "", unmeasured},
+		"stopped short":                {stoppedByTheBenchmark, "", "", unmeasured},
 		"interrupted":                  {ended(connbench.EndInterrupted), "", "", unmeasured},
 		"no step in common": {func(r *connbench.Result) {
 			complete(r)
@@ -270,6 +279,14 @@ func TestABaselineWithOtherTLSParametersIsNotComparable(t *testing.T) {
 		got := check(t, &Options{Baseline: save(t, run(t, c.baseline))}, run(t, c.run))
 		if got.Outcome != c.want || !strings.Contains(got.Checks[0].Note, c.note) {
 			t.Errorf("%s: %+v, want %s with %q", name, got, c.want, c.note)
+		}
+	}
+}
+
+func TestARampThatWasCutOffCannotBeABaseline(t *testing.T) {
+	for name, c := range map[string]change{"the target ended": ended(connbench.EndGone), "it stopped short": stoppedByTheBenchmark} {
+		if _, err := New(&Options{Baseline: save(t, run(t, c))}); err == nil {
+			t.Errorf("%s: New() = nil, want an error", name)
 		}
 	}
 }
