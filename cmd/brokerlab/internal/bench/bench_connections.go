@@ -62,7 +62,8 @@ KAFKA_HEAP_OPTS is set.
 
 The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
 fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of
-failing, so a client with no response within --timeout counts as failed.
+failing, so a client with no response within --timeout counts as failed. With --pid, --lab or --target, the run also stops
+short of the broker's file descriptor limit, at which Apache Kafka exits.
 
 The verdict names the limit that was reached, from the target's configs and the clients' counts. A creation rate is also named
 when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence
