@@ -217,7 +217,7 @@ func (r *run) warmUp(ctx context.Context) error {
 		return nil
 	}
 	r.doing("warming up", n)
-	if err := r.connect(ctx, n, nil); err != nil {
+	if _, err := r.connect(ctx, n, nil); err != nil {
 		return err
 	}
 	if r.full != nil {

@@ -223,7 +223,10 @@ func (r *run) plans(n int, change func(*fleet.Group)) []fleet.Plan {
 		plans[i].Parallel = max(1, r.o.Parallel/count)
 		plans[i].Rate = r.o.Rate * float64(part) / float64(n)
 		plans[i].StopAtFailure = true
-		for k := 0; change != nil && k < len(plans[i].Groups); k++ {
+		if change == nil {
+			continue
+		}
+		for k := range plans[i].Groups {
 			change(&plans[i].Groups[k])
 		}
 	}
@@ -232,16 +235,15 @@ func (r *run) plans(n int, change func(*fleet.Group)) []fleet.Plan {
 
 // connect opens n more clients, and returns when each that was started is up or has failed. change, unless nil, alters their groups.
 // Near the target's descriptor limit it opens them in parts, and sets r.full if not all fit.
-func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) error {
+func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (parts int, _ error) {
 	r.full = nil
 	start := time.Now()
 	before := r.progress()
-	parts := 0
 	for left := n; left > 0; parts++ {
 		room, fullest := r.guard.room(r.up())
 		if room == 0 {
 			r.full = fullest
-			return nil
+			break
 		}
 		part := left
 		if left > room {
@@ -251,14 +253,10 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) err
 		err := r.add(ctx, r.plans(part, change), start, before.Up)
 		stopped := r.full != nil || r.progress().Failed > before.Failed
 		if err != nil || stopped {
-			return err
+			return parts + 1, err
 		}
 	}
-	if parts > 1 {
-		r.unknown(fmt.Sprintf("figures of %s connections in one burst: they were opened in %d parts, to stay below the target's file descriptor limit",
-			number(n), parts))
-	}
-	return nil
+	return parts, nil
 }
 
 // add opens the clients of plans. It abandons clients halfway only if the target is about to run out of descriptors, so the count at
@@ -300,7 +298,11 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	failed := r.progress().Failed
 	overflows := r.overflows()
 	began := r.clock()
-	clocks, err := r.clocksDuring(func() error { return r.connect(ctx, want-before, nil) })
+	parts := 0
+	clocks, err := r.clocksDuring(func() (err error) {
+		parts, err = r.connect(ctx, want-before, nil)
+		return err
+	})
 	if err != nil {
 		// Found before the first socket, by the process that would have held it.
 		if _, text, ok := strings.Cut(err.Error(), fleet.ShortageText); ok {
@@ -310,6 +312,10 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	spent := r.clock()
+	if parts > 1 {
+		r.unknown(fmt.Sprintf("figures of an unbroken step to %s connections: it ran in %d parts, to stay below the target's file descriptor limit",
+			number(want), parts))
+	}
 	r.batches = append(r.batches, batch{began.at, spent.at, want - before})
 	s.Storm = r.memory(ctx, false)
 	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, spent.at.Sub(began.at).Seconds()

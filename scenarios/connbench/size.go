@@ -216,7 +216,7 @@ func (s *sizing) open(ctx context.Context, kind string, change func(*fleet.Group
 	s.guard.awaitRelease(ctx)
 	s.doing(kind, s.o.Connections)
 	start := time.Now()
-	if err := s.connect(ctx, s.o.Connections, change); err != nil {
+	if _, err := s.connect(ctx, s.o.Connections, change); err != nil {
 		return err
 	}
 	if p := s.progress(); p.Up < s.o.Connections {
