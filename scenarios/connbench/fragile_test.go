@@ -35,7 +35,7 @@ type fragile struct {
 	KeyStore string // "": plaintext
 }
 
-func (f *fragile) run() error {
+func (f fragile) run() error {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: f.Limit, Max: f.Limit}); err != nil {
 		return err
 	}
