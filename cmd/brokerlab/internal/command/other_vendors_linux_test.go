@@ -2,8 +2,13 @@ package command
 
 import (
 	"context"
+	"crypto/tls"
+	"encoding/pem"
+	"errors"
 	"io"
 	"maps"
+	"net"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
@@ -38,11 +43,12 @@ func clusterCommands() map[string][]string {
 		"brokerlab acls diff":            {acls},
 		"brokerlab acls expand":          {""},
 		"brokerlab acls explain":         {"--principal User:a --host 10.0.0.1 --operation Read --topic t"},
-		"brokerlab acls export":          {""},
+		"brokerlab acls export":          {"--to ksm-csv"},
 		"brokerlab acls fold":            {""},
 		"brokerlab acls import":          {acls + " --yes"},
 		"brokerlab acls lint":            {""},
 		"brokerlab acls matrix":          {""},
+		"brokerlab acls suggest":         {"--log ../../../../examples/acls/kafka-authorizer.log"},
 		"brokerlab bench connections":    {"--steps 5 --warm-up 0 --settle 0", "--steps 120 --warm-up 0 --settle 0 --timeout 1s"},
 		"brokerlab check":                {"LABFILE --principal User:ANONYMOUS"},
 		"brokerlab clients diff":         {""},
@@ -63,7 +69,7 @@ func clusterCommands() map[string][]string {
 		"brokerlab kernel watch":         {"--count 2 --interval 10ms"},
 		"brokerlab lab init":             {""},
 		"brokerlab limits show":          {""},
-		"brokerlab limits size":          {"--memory 8GiB --connections 20 --settle 0 --pid PID"},
+		"brokerlab limits size":          {"--memory 8GiB --connections 20 --settle 10ms --pid PID OVER_TLS"},
 		"brokerlab limits watch":         {"--count 2 --interval 10ms"},
 		"brokerlab ui":                   {"--interval 100ms --listen 127.0.0.1:0 UNTIL_STOPPED"},
 		"kafka-acls.sh":                  {"--list"},
@@ -106,8 +112,8 @@ func TestEveryCommandWithABootstrapServerIsTriedOnAnotherVendor(t *testing.T) {
 func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
 	t.Parallel()
 	lab := t.TempDir() + "/lab.yaml"
-	const expectation = `{principal: "User:ANONYMOUS", from: 127.0.0.1, resource: "Topic:t", operations: {DESCRIBE: allow}}`
-	if err := os.WriteFile(lab, []byte("name: x\nbrokers: 1\nexpect: ["+expectation+"]\n"), 0o600); err != nil {
+	const expectation = `{principal: "User:ANONYMOUS", from: 10.1.0.1, resource: "Topic:t", operations: {DESCRIBE: allow}}`
+	if err := os.WriteFile(lab, []byte("name: x\nbrokers: 1\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nexpect: ["+expectation+"]\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for path, lines := range clusterCommands() {
@@ -115,19 +121,8 @@ func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
 			t.Run(path+" "+line, func(t *testing.T) {
 				t.Parallel()
 				vendor := startOtherVendor(t)
-				server := " --bootstrap-server " + vendor.Addr() + " "
 				args := strings.NewReplacer("ADDRESS", vendor.Addr(), "LABFILE", lab, "PID", strconv.Itoa(os.Getpid())).Replace(line)
-				var got ran
-				if rest, ok := strings.CutSuffix(args, "UNTIL_STOPPED"); ok {
-					stop := startCommand(t, path+server+rest)
-					waitForRequests(t, vendor, 8)
-					stop()
-				} else {
-					if args, ok = strings.CutSuffix(args, "WITH_WORKER"); ok {
-						defer startCommand(t, "brokerlab fleet worker --topic fleet"+server)()
-					}
-					got = run(t, strings.Fields(path+server+args)...)
-				}
+				got := runAgainst(t, vendor, path, args)
 				if vendor.Requests() == 0 {
 					t.Errorf("the command sent no request: %+v", got)
 				}
@@ -137,6 +132,60 @@ func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
 			})
 		}
 	}
+}
+
+// runAgainst runs a command against the mock. A last word in capitals says what else the command needs.
+func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) ran {
+	t.Helper()
+	server := " --bootstrap-server " + vendor.Addr() + " "
+	if rest, ok := strings.CutSuffix(args, "UNTIL_STOPPED"); ok {
+		defer startCommand(t, path+server+rest)()
+		testenv.Eventually(t, "the command's requests", func() bool { return vendor.Requests() >= 8 })
+		return ran{}
+	}
+	if rest, ok := strings.CutSuffix(args, "WITH_WORKER"); ok {
+		defer startCommand(t, "brokerlab fleet worker --topic fleet"+server)()
+		args = rest
+	}
+	if rest, ok := strings.CutSuffix(args, "OVER_TLS"); ok {
+		server = overTLS(t, vendor.Addr())
+		args = rest
+	}
+	return run(t, strings.Fields(path+server+args)...)
+}
+
+// overTLS puts a TLS listener in front of an address, and returns the flags that connect to it.
+func overTLS(t *testing.T, address string) string {
+	t.Helper()
+	certified := httptest.NewTLSServer(nil) // it has a certificate for 127.0.0.1
+	certified.Close()
+	l := checked(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: certified.TLS.Certificates}))
+	t.Cleanup(func() { l.Close() })
+	forward := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		to.Close()
+	}
+	go func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			if broker, err := net.Dial("tcp", address); err == nil {
+				go forward(broker, client)
+				go forward(client, broker)
+			}
+		}
+	}()
+	dir := t.TempDir()
+	err := errors.Join(
+		os.WriteFile(dir+"/ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certified.Certificate().Raw}), 0o600),
+		os.WriteFile(dir+"/client.properties", []byte("security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location="+dir+"/ca.pem\n"), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return " --bootstrap-server " + l.Addr().String() + " --command-config " + dir + "/client.properties "
 }
 
 // startCommand runs a command line until stop is called.
@@ -151,11 +200,6 @@ func startCommand(t *testing.T, line string) (stop func()) {
 		cancel()
 		running.Wait()
 	}
-}
-
-func waitForRequests(t *testing.T, vendor *vendormock.Broker, n int) {
-	t.Helper()
-	testenv.Eventually(t, "the command's requests", func() bool { return vendor.Requests() >= n })
 }
 
 func TestLimitsOfAnotherVendorComeFromItsConfigs(t *testing.T) {
