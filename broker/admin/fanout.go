@@ -136,7 +136,7 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 	if err != nil {
 		return none, err
 	}
-	if err = c.checkOffered(versions, req.Key()); err != nil {
+	if err = c.checkOffered(versions, req); err != nil {
 		return none, err
 	}
 	resp, err := request(ctx, b, req)

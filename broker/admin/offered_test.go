@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
 )
 
@@ -26,6 +28,7 @@ func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
 		"keys that are not set":  {admin.WithKeys(protocol.Keys{}), nil},
 		"a moved key":            {admin.WithKeys(moved), []int16{10010}},
 		"the default key, named": {admin.WithListKey(93), []int16{93}},
+		"another request's key":  {admin.WithListKey(10005), []int16{10005}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			vendor := vendormock.Start(t, func(advertised string) string {
@@ -60,5 +63,19 @@ func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
 				t.Errorf("requests with the vendor's private keys = %v, want %v", keys, c.want)
 			}
 		})
+	}
+}
+
+// Today's list of APIs is also that of the releases without a marker, so no other test needs the marker.
+func TestABrokerIsIdentifiedWithoutItsListOfAPIs(t *testing.T) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
+	resp, err := req.RequestWith(t.Context(), dialBroker(t, startBroker(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.ApiKeys = nil
+	if !identity.IsBrokerlab(resp) {
+		t.Errorf("IsBrokerlab(%+v) = false, want true", resp)
 	}
 }

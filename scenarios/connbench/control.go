@@ -230,8 +230,12 @@ var ErrNoList = errors.New("the target has no request that lists its connections
 
 // offers reports whether the target is a brokerlab broker with the API of a key. It is false if the target does not respond.
 func (c *Cluster) offers(ctx context.Context, key int16) bool {
+	return c.isBrokerlab(ctx) && identity.Lists(c.offered, key)
+}
+
+func (c *Cluster) isBrokerlab(ctx context.Context) bool {
 	c.readAPIs(ctx)
-	return c.offered != nil && identity.Offers(c.offered, key)
+	return c.offered != nil && identity.IsBrokerlab(c.offered)
 }
 
 // readAPIs requests the target's ApiVersions, unless they are known. After an error they stay unknown.

@@ -14,7 +14,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -331,8 +330,7 @@ func (s *sizing) apache(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	c.readAPIs(ctx)
-	return c.offered == nil || !identity.IsBrokerlab(c.offered)
+	return !c.isBrokerlab(ctx)
 }
 
 func (z *Size) say(format string, args ...any) {

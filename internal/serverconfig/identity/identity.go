@@ -32,10 +32,9 @@ func IsBrokerlab(resp *kmsg.ApiVersionsResponse) bool {
 	return hasMarker(resp) || isUnmarkedRelease(resp.ApiKeys)
 }
 
-// Offers reports whether the broker is brokerlab's and has the API with this key.
-func Offers(resp *kmsg.ApiVersionsResponse, key int16) bool {
-	listed := slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
-	return listed && IsBrokerlab(resp)
+// Lists reports whether a response has this key, whatever the broker means by it.
+func Lists(resp *kmsg.ApiVersionsResponse, key int16) bool {
+	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }
 
 func hasMarker(resp *kmsg.ApiVersionsResponse) bool {

@@ -98,12 +98,12 @@ func TestTheMarkerIdentifiesABrokerWithAnyAPIs(t *testing.T) {
 	if err := resp.ReadFrom(sent.AppendTo(nil)); err != nil {
 		t.Fatal(err)
 	}
-	if !Offers(resp, 93) || Offers(resp, 95) {
-		t.Errorf("Offers(93), Offers(95) = %t, %t, want true, false", Offers(resp, 93), Offers(resp, 95))
+	if !IsBrokerlab(resp) {
+		t.Error("IsBrokerlab() with the marker = false, want true")
 	}
 	resp.UnknownTags.Set(markerTag, []byte("another vendor"))
-	if Offers(resp, 93) {
-		t.Error("Offers(93) with another value of the tag = true, want false")
+	if IsBrokerlab(resp) {
+		t.Error("IsBrokerlab() with another value of the tag = true, want false")
 	}
 }
 
