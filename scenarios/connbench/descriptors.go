@@ -112,7 +112,8 @@ func (g *descriptorGuard) overrun() *descriptors {
 		}
 	}
 	const pause = 20 // times the reading, which before Linux 6.2 lists every descriptor
-	g.nextCheck = time.Now().Add(pause * time.Since(start))
+	const longestPause = 500 * time.Millisecond // a reading also takes long if this process was preempted
+	g.nextCheck = time.Now().Add(min(pause*time.Since(start), longestPause))
 	return nil
 }
 

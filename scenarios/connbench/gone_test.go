@@ -23,6 +23,16 @@ func TestATargetThatEndsIsReportedWithTheMostConnectionsThatItHeld(t *testing.T)
 	}
 }
 
+func TestATargetThatEndsIsReportedWithoutItsPID(t *testing.T) {
+	t.Parallel()
+	o := fragile{Limit: 2000, ExitAt: 42}.options(t) // the first connection is the probe
+	o.Targets[0].PID = 0
+	o.Parallel = 1
+	if v := ran(t, o).Verdict; v.Kind != EndGone || v.Connections != 40 {
+		t.Errorf("verdict = %+v, want %s after 40 connections", v, EndGone)
+	}
+}
+
 // killWhile kills the target when the run does this with so many connections.
 func killWhile(o *Options, doing string, connections int) {
 	held := false

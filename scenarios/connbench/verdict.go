@@ -196,7 +196,7 @@ func (r *run) ended(ctx context.Context, records []fleet.Record, since time.Time
 	}
 	v.Failures = failures(failed)
 	first := &failed[0]
-	t := &r.o.Targets[slices.IndexFunc(r.o.Targets, func(t Target) bool { return t.Name == first.Group })]
+	t := r.target(first.Group)
 	closed := first.Outcome == fleet.ClosedByBroker || first.Outcome == fleet.Reset
 	switch {
 	case shortage(&v, failed):
