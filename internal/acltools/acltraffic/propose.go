@@ -18,7 +18,7 @@ const (
 	overridden      = "no ACL, because a DENY overrides every ALLOW; remove or narrow the DENY if the request is legitimate"
 	inexact         = "no ACL for a name or principal that is * or empty, or has control characters or outer spaces"
 
-	keepsHost = "the host is the client's address, because * would undo the host restriction of an existing ACL"
+	keepsHost = "the host is the client's address, because * would undo a host restriction"
 	hasZone   = "the zone after % numbers an interface of one node, and can change when it restarts"
 
 	anonymous      = "the client did not authenticate, so this applies to every client without credentials; in production, use the application's principal"

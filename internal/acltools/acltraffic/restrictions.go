@@ -1,6 +1,7 @@
 package acltraffic
 
 import (
+	"net/netip"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -13,17 +14,42 @@ type restrictions map[string]map[acl.Binding]bool
 func restrictionsOf(acls []acl.Binding) restrictions {
 	r := restrictions{}
 	for _, b := range acls {
-		if b.Permission != acl.Allow || b.Host == acl.AnyHost {
-			continue
+		if b.Permission == acl.Allow && b.Host != acl.AnyHost {
+			r.add(b)
 		}
-		who := strings.ToLower(b.Principal)
-		if r[who] == nil {
-			r[who] = map[acl.Binding]bool{}
-		}
-		b.Host = ""
-		r[who][b] = true
 	}
 	return r
+}
+
+func (r restrictions) add(b acl.Binding) {
+	who := strings.ToLower(b.Principal)
+	if r[who] == nil {
+		r[who] = map[acl.Binding]bool{}
+	}
+	b.Host = ""
+	r[who][b] = true
+}
+
+// addLogged adds the restrictions that a log shows, even without the ACLs: a check that one host was allowed, and another never.
+func (r restrictions) addLogged(needs []Need) {
+	anyHost := func(q acl.Query) acl.Query {
+		q.Client = netip.Addr{}
+		return q
+	}
+	allowed := map[acl.Query]bool{}
+	for i := range needs {
+		if n := &needs[i]; n.Allowed {
+			allowed[n.Query] = true
+			allowed[anyHost(n.Query)] = true
+		}
+	}
+	for i := range needs {
+		n := &needs[i]
+		if !allowed[n.Query] && allowed[anyHost(n.Query)] {
+			resource := acl.Pattern{Type: n.Type, Name: n.Name, Kind: acl.Literal}
+			r.add(acl.Binding{Pattern: resource, Principal: n.Principal, Operation: n.Operation, Permission: acl.Allow})
+		}
+	}
 }
 
 // undoneBy reports whether an ACL for a need, on a pattern and from every host, would undo a restriction of the principal or of

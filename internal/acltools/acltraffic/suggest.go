@@ -51,6 +51,7 @@ type suggester struct {
 func Suggest(needs []Need, setup *aclsource.Setup, o Options) *Suggestion {
 	s := &suggester{Suggestion: Suggestion{Notes: Remarks{}, Warnings: Remarks{}}, Proposer: NewProposer(setup, o)}
 	s.AllowEveryone = false
+	s.restrictions.addLogged(needs)
 	onlyListed := listedTopics(needs)
 	needs = slices.SortedStableFunc(slices.Values(needs), func(a, b Need) int { return b.rank() - a.rank() })
 	for i := range needs {
