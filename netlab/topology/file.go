@@ -69,7 +69,7 @@ type FileNode struct {
 	ConfigService Text `json:"config-service,omitempty"`
 	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.
 	Listeners Strings `json:"listeners,omitempty"`
-	// For broker and kafka: Kafka's logs to add to the node's log, which brokerlab lab logs prints: authorizer (allowed requests too; needs authorizer.class.name) and request (kafka only, about 2 KB per request). They are removed with the lab. The request log holds credentials: do not attach it to a report. To restore its level on a running node: brokerlab configs --lab LAB --node NODE --alter --broker-logger NODE_ID --add-config kafka.request.logger=WARN.
+	// For broker and kafka: Kafka's logs to add to the node's log, which brokerlab lab logs prints: authorizer (allowed requests too; needs authorizer.class.name) and request (kafka only, about 1 KB per Produce request). They are removed with the lab. The request log holds credentials: do not attach it to a report. To restore its level on a running node: brokerlab configs --lab LAB --node NODE --alter --broker-logger NODE_ID --add-config kafka.request.logger=WARN.
 	Logs Strings `json:"logs,omitempty"`
 	// Ports on the host's 127.0.0.1 that are forwarded to the node. For broker and kafka, each gets its own listener.
 	Expose []FileExpose `json:"expose,omitempty"`

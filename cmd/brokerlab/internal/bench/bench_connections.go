@@ -52,7 +52,7 @@ TLS and the first response, and CPU time and memory per connection. End with a v
 Choose one target:
 
 - --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
---command-config sets TLS and SASL. --pid names the broker's process, for CPU time and memory. A target that is not on
+--command-config sets TLS and SASL. --pid names the broker's process, for CPU time, memory and its file descriptor limit. A target that is not on
 loopback needs --yes or a confirmation. A run that could make a broker disconnect its other clients needs --allow-eviction.
 - --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.

@@ -22,7 +22,9 @@ needs kafka-clients 3.7 to 4.4 and Java 11 or later. Add it to the application's
   metric.reporters=` + pushjar.Reporters + `
 
 After the login, a push delays the client's constructor by at most config.push.timeout.ms (5000). If it fails, the client
-logs one warning and works as usual. enable.config.push=false turns it off; config.push.allowed.keys selects the configs.`,
+logs one warning and works as usual. enable.config.push=false turns it off; config.push.allowed.keys selects the configs.
+
+The jar pushes only to brokerlab's brokers, unless config.push.api.key names the API key of PushConfig.`,
 		Example: "  brokerlab clients jar --output brokerlab-push.jar",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

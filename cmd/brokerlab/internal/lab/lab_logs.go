@@ -44,7 +44,7 @@ the commands that take --log. It is removed with the lab.
 
 ` + kafkalog.CredentialsWarning + ` To restore its level on a running node:
 
-  ` + restoreRequestLog("LAB", "NODE") + `
+  ` + restoreRequestLog("LAB", "NODE", "NODE_ID") + `
 
 For the authorizer log of Apache Kafka, the setting is kafka.authorizer.logger=INFO.`,
 		Example: runningLab + "  sudo brokerlab lab logs one-broker broker1 --tail 20",
@@ -58,9 +58,9 @@ For the authorizer log of Apache Kafka, the setting is kafka.authorizer.logger=I
 }
 
 // restoreRequestLog is the command that sets a node's request log to the level with which Kafka ships.
-func restoreRequestLog(lab, node string) string {
-	return fmt.Sprintf("sudo brokerlab configs --lab %s --node %s --alter --broker-logger NODE_ID \\\n      --add-config %s=WARN",
-		textfmt.ShellQuote(lab), textfmt.ShellQuote(node), kafkalog.RequestLogger)
+func restoreRequestLog(lab, node, nodeID string) string {
+	return fmt.Sprintf("sudo brokerlab configs --lab %s --node %s --alter --broker-logger %s \\\n      --add-config %s=WARN",
+		textfmt.ShellQuote(lab), textfmt.ShellQuote(node), textfmt.ShellQuote(nodeID), kafkalog.RequestLogger)
 }
 
 // logsAdvice says how to keep the logs that a lab file adds to a node, and warns of the request log. It is "" without such logs.
@@ -72,7 +72,7 @@ func logsAdvice(lab string, n *topology.Node) string {
 		strings.Join(n.Logs, ", "), lab, n.Name)
 	if slices.Contains(n.Logs, "request") {
 		text += "  " + strings.ReplaceAll(kafkalog.CredentialsWarning, "\n", "\n  ") + " To restore its level:\n"
-		text += "    " + restoreRequestLog(lab, n.Name) + "\n"
+		text += "    " + restoreRequestLog(lab, n.Name, n.Config["node.id"]) + "\n"
 	}
 	return text
 }

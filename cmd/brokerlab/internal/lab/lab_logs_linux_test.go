@@ -13,8 +13,8 @@ import (
 func TestALabWithARequestLogWarnsOfCredentials(t *testing.T) {
 	t.Parallel()
 	for logs, want := range map[string]bool{"": false, "authorizer": false, "authorizer request": true} {
-		text := logsAdvice("trial", &topology.Node{Name: "kafka", Logs: strings.Fields(logs)})
-		for _, part := range []string{"holds credentials", "--lab trial --node kafka", "kafka.request.logger=WARN"} {
+		text := logsAdvice("trial", &topology.Node{Name: "kafka", Logs: strings.Fields(logs), Config: map[string]string{"node.id": "7"}})
+		for _, part := range []string{"holds credentials", "--lab trial --node kafka --alter --broker-logger 7", "kafka.request.logger=WARN"} {
 			if strings.Contains(text, part) != want {
 				t.Errorf("logsAdvice(%q) = %q, want %q in it: %t", logs, text, part, want)
 			}
