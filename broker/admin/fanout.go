@@ -136,7 +136,8 @@ func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kms
 	if err != nil {
 		return none, err
 	}
-	if err = c.checkOffered(versions, req); err != nil {
+	err = c.checkOffered(versions, req)
+	if err != nil {
 		return none, err
 	}
 	resp, err := request(ctx, b, req)

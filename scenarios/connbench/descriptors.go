@@ -111,7 +111,7 @@ func (g *descriptorGuard) overrun() *descriptors {
 			return d
 		}
 	}
-	const pause = 20 // times the reading, which before Linux 6.2 lists every descriptor
+	const pause = 20                            // times the reading, which before Linux 6.2 lists every descriptor
 	const longestPause = 500 * time.Millisecond // a reading also takes long if this process was preempted
 	g.nextCheck = time.Now().Add(min(pause*time.Since(start), longestPause))
 	return nil
