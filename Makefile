@@ -155,8 +155,8 @@ bench-kafka: build ## only the comparisons with Apache Kafka and nginx (make kaf
 bench-front-door: build ## only the cost of proxy mode (make kafka comes first)
 	@scripts/bench.sh proxy
 
-fuzz: ## run every fuzz target for FUZZTIME (10s) each, or those that match FUZZ
-	@scripts/fuzz.sh "$${FUZZTIME:-10s}" "$${FUZZ:-}"
+fuzz: ## run every fuzz target for FUZZTIME (30s) each, or those that match FUZZ
+	@scripts/fuzz.sh "$${FUZZTIME:-30s}" "$${FUZZ:-}"
 
 soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000) (root)
 	@scripts/as-root.sh env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/soak.sh

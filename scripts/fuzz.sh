@@ -4,7 +4,7 @@
 # A target that tried no new input fails: Go first replays the known inputs, which count towards the time and towards N.
 # usage: fuzz.sh [TIME [PATTERN]]     PATTERN (an extended regular expression) selects among "DIR Target"
 set -euo pipefail
-export FUZZ_TIME=${1:-20s}
+export FUZZ_TIME=${1:-30s}
 pattern=${2:-}
 FUZZ_BINARIES=$(mktemp -d)
 trap 'rm -rf "$FUZZ_BINARIES"' EXIT

@@ -1,0 +1,35 @@
+package e2e
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+const targetWithFiveSeeds = `package seeded
+
+import "testing"
+
+func FuzzSeeded(f *testing.F) {
+	for i := range 5 {
+		f.Add(i)
+	}
+	f.Fuzz(func(*testing.T, int) {})
+}
+`
+
+func TestAFuzzRunThatTriedNoNewInputFails(t *testing.T) {
+	t.Parallel()
+	script, err := filepath.Abs("../scripts/fuzz.sh")
+	must(t, err)
+	dir := t.TempDir()
+	writeFile(t, dir, "go.mod", "module seeded\n\ngo 1.22\n")
+	writeFile(t, dir, "seeded_test.go", targetWithFiveSeeds)
+	for inputs, passes := range map[string]bool{"3x": false, "5x": false, "50x": true} {
+		cmd := exec.CommandContext(t.Context(), script, inputs)
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); (err == nil) != passes {
+			t.Errorf("fuzz.sh %s = %v, want success: %t\n%s", inputs, err, passes, out)
+		}
+	}
+}
