@@ -151,7 +151,10 @@ func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) ran 
 		server = overTLS(t, vendor.Addr())
 		args = rest
 	}
-	return run(t, strings.Fields(path+server+args)...)
+	output := checked(os.Create(t.TempDir() + "/output")) // not a buffer: the command's workers write to it too
+	defer output.Close()
+	code := Run(t.Context(), strings.Fields(path+server+args), cli.Env{Stdin: strings.NewReader(""), Stdout: output, Stderr: output})
+	return ran{code: code, out: string(checked(os.ReadFile(output.Name())))}
 }
 
 // overTLS puts a TLS listener in front of an address, and returns the flags that connect to it.
