@@ -93,7 +93,9 @@ func inversions(rule Rule, name string) []string {
 			all = append(all, samples(pattern, groups)...)
 		}
 	}
-	return all
+	// Certificate tools drop or refuse an attribute without a value, so such texts come last.
+	endsEmpty := func(text string) bool { return strings.HasSuffix(text, "=") }
+	return append(slices.DeleteFunc(slices.Clone(all), endsEmpty), all...)
 }
 
 // replacementPart matches an escaped character, a reference to a group, or other text in Java's replacement syntax.

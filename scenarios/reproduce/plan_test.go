@@ -169,6 +169,9 @@ func TestCertificatesAreFoundForWhatMappingRulesMake(t *testing.T) {
 		if mapped, _ := rules.Map(got); (got != "") != test.found || test.found && mapped != test.name {
 			t.Errorf("SubjectFor(%q) with %s = %q, which is mapped to %q", test.name, test.rules, got, mapped)
 		}
+		if strings.HasSuffix(got, "=") {
+			t.Errorf("SubjectFor(%q) with %s = %q, want no attribute without a value", test.name, test.rules, got)
+		}
 		if _, ok := unknownOn(principal.Listener{Protocol: "SSL", ClientAuth: "required", Rules: rules}, map[string]bool{"User:" + test.name: true}); !ok {
 			t.Errorf("%s: found no unknown principal", test.rules)
 		}
