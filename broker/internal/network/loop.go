@@ -172,17 +172,19 @@ func (l *loop) wait() int {
 // wake makes the loop look at its queues, unless it is going to.
 func (l *loop) wake() {
 	l.mu.Lock()
-	parked := l.parked
-	l.parked = false
-	l.mu.Unlock()
-	if parked {
-		l.ring()
-	}
+	defer l.mu.Unlock()
+	l.ring()
 }
 
-// ring writes to the eventfd. Its counter cannot overflow: a loop is rung once
-// for each time it parks.
+// ring writes to the eventfd if the loop is parked. l.mu is held during the
+// write: otherwise the loop could end first, and the bytes would go to the next
+// file with that number. The counter cannot overflow: a loop is rung once for
+// each time it parks.
 func (l *loop) ring() {
+	if !l.parked {
+		return
+	}
+	l.parked = false
 	one := [8]byte{1}
 	_, _ = nonblock.Write(l.wakeFD, one[:])
 }
@@ -190,13 +192,9 @@ func (l *loop) ring() {
 // post hands the loop a task.
 func (l *loop) post(t task) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.tasks = append(l.tasks, t)
-	parked := l.parked
-	l.parked = false
-	l.mu.Unlock()
-	if parked {
-		l.ring()
-	}
+	l.ring()
 }
 
 // stop makes the loop close all its connections and end.

@@ -1,0 +1,52 @@
+package network
+
+import (
+	"errors"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// The number of a closed eventfd goes to the next file that is opened. A late write would put eight bytes into it, such as
+// into a client's stream.
+func TestNobodyWakesALoopThatHasEnded(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // more threads than CPUs, so that the kernel preempts them
+	s := New(Options{Handler: &echo{}})
+	for round := range 3000 {
+		lp, err := newLoop(s, &listener{server: s}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// With a deadline in the past, the loop parks and wakes by itself all the time.
+		if err = lp.epoll.File.SetReadDeadline(time.Unix(1, 0)); err != nil {
+			t.Fatal(err)
+		}
+		s.running.Add(1)
+		var wakers sync.WaitGroup
+		for range 4 {
+			wakers.Go(func() {
+				for range 20 {
+					lp.wake()
+				}
+				lp.stop()
+			})
+		}
+		lp.run()
+		var next [2]int // they get the numbers of the loop's two descriptors
+		for i := range next {
+			if next[i], err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wakers.Wait()
+		for _, fd := range next {
+			if _, err = unix.Read(fd, make([]byte, 8)); !errors.Is(err, unix.EAGAIN) {
+				t.Errorf("round %d: read of a file that was opened after the loop ended = %v, want EAGAIN", round, err)
+			}
+			_ = unix.Close(fd)
+		}
+	}
+}
