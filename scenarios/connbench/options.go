@@ -21,6 +21,8 @@ type Target struct {
 	Addr netip.AddrPort
 	// PID is the process behind it, on this machine; 0: not known, and with it neither memory nor processor time.
 	PID int
+	// Log is the file with that process's log; "": the files that the process has open are searched for one.
+	Log string
 	// Pin is the certificate that was verified, see [fleet.TLS]; "" without TLS.
 	Pin string
 	// Control answers questions about the target; nil: nothing is asked.
@@ -40,6 +42,8 @@ type Proxy struct {
 type Options struct {
 	// Product is what runs there, such as kafka:4.4.0; "" where that is not known.
 	Product string
+	// Configs are those that the target was started with, beside its defaults; nil where that is not known.
+	Configs map[string]string
 	// Targets take connections in turn. At least one.
 	Targets []Target
 	// Protocol, TLS and the credentials are those of all clients. Pin in TLS is each target's own.

@@ -99,6 +99,7 @@ func newRun(o *Options) *run {
 		r.result.TLS = newTLSInfo(&o.TLS)
 	}
 	info := &r.result.Target
+	info.Configs = recordedConfigs(o.Configs)
 	for i := range o.Targets {
 		t := &o.Targets[i]
 		info.Servers = append(info.Servers, t.Name)

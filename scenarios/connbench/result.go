@@ -53,6 +53,13 @@ type TargetInfo struct {
 	PIDs      []int    `json:"pids,omitempty"`
 	Programs  []string `json:"programs,omitempty"`
 	Proxies   []Proxy  `json:"proxies,omitempty"` // if set, Servers are their addresses, and PIDs are the brokers behind them
+
+	// MaxHeap is the largest heap that a JVM may have; of several, the smallest. 0: no JVM, or not known.
+	MaxHeap int64 `json:"maxHeapBytes,omitempty"`
+	// JVMOptions are the -X options of the first JVM that choose its memory and its collector.
+	JVMOptions []string `json:"jvmOptions,omitempty"`
+	// Configs are [Options.Configs] without the values of secrets. Absent: not known, as in runs saved before 0.4.0.
+	Configs map[string]string `json:"configs,omitzero"`
 }
 
 // Load says how it was loaded.
@@ -64,6 +71,10 @@ type Load struct {
 	MaxLatency  float64 `json:"maxLatencySeconds,omitempty"`
 	WarmUp      int     `json:"warmUp"`
 	Processes   int     `json:"processes"`
+
+	Behaviour string  `json:"behaviour,omitempty"`    // of the clients; absent: idle
+	EverySecs float64 `json:"everySeconds,omitempty"` // the time between the requests of a client that is not idle
+	Remote    bool    `json:"remote,omitempty"`       // the processes are fleet workers, which may be on other machines
 }
 
 // Name is what the run is called beside others: by what it measured, or "this run".

@@ -159,3 +159,6 @@ func (r *Result) memorySetting() string {
 	}
 	return "read when idle"
 }
+
+// recordedConfigs are the configs as a result states them.
+func recordedConfigs(configs map[string]string) map[string]string { return configs }

@@ -183,11 +183,12 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return cli.NotRun(err)
 	}
-	switch {
-	case len(o.targets) > 0:
+	if len(o.targets) > 0 {
 		return o.runProducts(ctx, env, others)
-	case len(o.configs) > 0:
-		return cli.Usage("--set needs --target: it does not change a running broker")
+	}
+	err = o.checkUnused()
+	if err != nil {
+		return err
 	}
 	options, release, err := o.open(ctx, env, slices.Max(steps), o.yes)
 	if err != nil {

@@ -4,20 +4,16 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
-	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
-	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -27,12 +23,14 @@ import (
 type benchProducts struct {
 	targets []string
 	configs []string
+	heaps   []string
 }
 
 func (o *benchProducts) flags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringArrayVar(&o.targets, "target", nil, "start this `PRODUCT` in a temporary lab: brokerlab, kafka or kafka:VERSION; may be repeated")
 	f.StringArrayVar(&o.configs, "set", nil, "with --target: set a broker config, as `KEY=VALUE`; may be repeated")
+	f.StringArrayVar(&o.heaps, "heap", nil, "with --target kafka: the `SIZE` of its heap, such as 512m")
 	cli.Alias(c, "set", "config", "")
 }
 
@@ -55,20 +53,20 @@ func (o *benchProducts) products() ([]stage.Product, error) {
 	return all, nil
 }
 
-// lab is the lab file of a product: one broker with the standard listeners, and a network of clients.
-func (o *benchProducts) lab(name string, p stage.Product) (*topology.Lab, error) {
+// lab is the lab file of a variant: one broker with the standard listeners, and a network of clients.
+func (v *variant) lab(name string) (*topology.Lab, error) {
+	p := v.product
 	config := map[string]topology.Text{}
-	for _, property := range o.configs {
-		key, value, ok := strings.Cut(property, "=")
-		if !ok {
-			return nil, cli.Usage(fmt.Sprintf("--set %q: want KEY=VALUE", property))
-		}
+	for key, value := range v.configs {
 		config[key] = topology.Text(value)
 	}
 	const node = "broker"
 	n := p.Node(config, nil)
 	if p.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
 		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // as kafka-server-start.sh has it
+	}
+	if p.IsKafka() && v.heap != "" {
+		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + v.heap + " -Xmx" + v.heap)}
 	}
 	file := &topology.File{
 		Name: name, Nodes: map[string]topology.FileNode{node: n},
@@ -78,9 +76,10 @@ func (o *benchProducts) lab(name string, p stage.Product) (*topology.Lab, error)
 }
 
 // checkConfigs prints the warnings about --set, and refuses what a product would refuse, before anything is measured.
-func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) error {
-	for _, p := range products {
-		lab, err := o.lab("bench", p)
+func checkConfigs(env cli.Env, variants []variant) error {
+	for _, v := range variants {
+		p := v.product
+		lab, err := v.lab("bench")
 		if err != nil {
 			return err
 		}
@@ -100,31 +99,69 @@ func (o *benchProducts) checkConfigs(env cli.Env, products []stage.Product) erro
 	return nil
 }
 
-const benchLabs templab.Kind = "bench"
+// variant is one broker to measure: a product with its configs and heap.
+type variant struct {
+	name    string // among the command's runs
+	product stage.Product
+	configs map[string]string // of --set
+	heap    string            // of --heap, or ""
+}
 
-// runProducts measures products one after another and lays them side by side.
-func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []connbench.Named) error {
+// variants reads the flags, and refuses what a product would refuse before anything is measured.
+func (o *benchProducts) variants(env cli.Env) ([]variant, error) {
 	products, err := o.products()
+	if err != nil {
+		return nil, err
+	}
+	configs := map[string]string{}
+	for _, property := range o.configs {
+		key, value, ok := strings.Cut(property, "=")
+		if !ok {
+			return nil, cli.Usage(fmt.Sprintf("--set %q: want KEY=VALUE", property))
+		}
+		configs[key] = value
+	}
+	var all []variant
+	for _, p := range products {
+		v := variant{name: p.String(), product: p, configs: configs}
+		if len(o.heaps) > 0 {
+			v.heap = o.heaps[len(o.heaps)-1]
+		}
+		all = append(all, v)
+	}
+	return all, checkConfigs(env, all)
+}
+
+// checkUnused refuses the flags that need --target, if there is none.
+func (o *benchProducts) checkUnused() error {
+	if len(o.targets) == 0 && len(o.configs) > 0 {
+		return cli.Usage("--set needs --target: it does not change a running broker")
+	}
+	return nil
+}
+
+// runProducts measures variants one after another and lays them side by side.
+func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []connbench.Named) error {
+	variants, err := o.variants(env)
 	if err != nil {
 		return err
 	}
-	if o.Servers != "" || o.benchTarget.lab != "" {
-		return cli.Usage("--target starts its own lab and cannot be combined with --bootstrap-server or --lab")
-	}
-	if err := o.checkConfigs(env, products); err != nil {
-		return err
-	}
-	if err := netlab.Privileges(); err != nil {
-		return err
-	}
-	if err := benchLabs.Remove(ctx, templab.Exited); err != nil {
+	err = o.prepareLabs(ctx)
+	if err != nil {
 		return err
 	}
 	var runs []connbench.Named
-	for i, p := range products {
-		result, err := o.inLab(ctx, env, p, i)
+	for i := range variants {
+		v := &variants[i]
+		var result *connbench.Result
+		err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
+			if err = o.fill(l.options); err == nil {
+				result, err = connbench.Run(ctx, l.options)
+			}
+			return err
+		})
 		if result != nil {
-			runs = append(runs, connbench.Named{Name: p.String(), Result: result})
+			runs = append(runs, connbench.Named{Name: v.name, Result: result})
 		}
 		if err != nil {
 			return o.finish(env, runs, others, err)
@@ -134,42 +171,4 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 		}
 	}
 	return o.finish(env, runs, others, nil)
-}
-
-// inLab measures one product. Its lab is removed whatever happens.
-func (o *benchOptions) inLab(ctx context.Context, env cli.Env, p stage.Product, i int) (result *connbench.Result, err error) {
-	const upTime, downTime = 5 * time.Minute, time.Minute
-	name := benchLabs.Name(os.Getpid(), int64(i+1))
-	topo, err := o.benchProducts.lab(name, p)
-	if err != nil {
-		return nil, err
-	}
-	topo.TLS.KeyType = o.tls.keyType
-	progress := cli.NewProgress(env.Stderr)
-	defer progress.Stop()
-	say := func(line string) { progress.Set(p.Title() + ": " + line) }
-	up, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab did not start within %v", upTime))
-	defer cancel()
-	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say, Temporary: true})
-	if err != nil {
-		return nil, interrupted(ctx, err)
-	}
-	defer func() {
-		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), downTime)
-		defer cancel()
-		err = errors.Join(err, lab.Down(down))
-	}()
-	target := o.benchTarget
-	target.lab = name
-	options, release, err := target.open(ctx, env, 0, true)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	if err := o.fill(options); err != nil {
-		return nil, err
-	}
-	options.Product = p.String()
-	options.Watch = func(l connbench.Live) { say(liveText(&l)) }
-	return connbench.Run(ctx, options)
 }

@@ -1,0 +1,71 @@
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+)
+
+const benchLabs templab.Kind = "bench"
+
+// temporaryLab is a running lab with the broker of --target, and the options that load it.
+type temporaryLab struct {
+	lab     *netlab.Lab
+	options *connbench.Options
+}
+
+// prepareLabs checks that temporary labs can start, and removes those that an earlier command left behind.
+func (o *benchTarget) prepareLabs(ctx context.Context) error {
+	if o.given() {
+		return cli.Usage("--target starts its own lab and cannot be combined with --bootstrap-server or --lab")
+	}
+	if err := netlab.Privileges(); err != nil {
+		return err
+	}
+	return benchLabs.Remove(ctx, templab.Exited)
+}
+
+// inLab starts the i-th variant of a command and calls use. The lab is removed whatever happens.
+func (o *benchTarget) inLab(ctx context.Context, env cli.Env, v *variant, i int, use func(*temporaryLab) error) (err error) {
+	const upTime, downTime = 5 * time.Minute, time.Minute
+	name := benchLabs.Name(os.Getpid(), int64(i+1))
+	topo, err := v.lab(name)
+	if err != nil {
+		return err
+	}
+	topo.TLS.KeyType = o.tls.keyType
+	progress := cli.NewProgress(env.Stderr)
+	defer progress.Stop()
+	say := func(line string) { progress.Set(v.product.Title() + ": " + line) }
+	up, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab did not start within %v", upTime))
+	defer cancel()
+	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say, Temporary: true})
+	if err != nil {
+		return interrupted(ctx, err)
+	}
+	defer func() {
+		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), downTime)
+		defer cancel()
+		err = errors.Join(err, lab.Down(down))
+	}()
+	target := *o
+	target.lab = name
+	options, release, err := target.open(ctx, env, 0, true)
+	if err != nil {
+		return err
+	}
+	defer release()
+	options.Product = v.product.String()
+	options.Configs = v.configs
+	options.Watch = func(l connbench.Live) { say(liveText(&l)) }
+	return use(&temporaryLab{lab: lab, options: options})
+}
