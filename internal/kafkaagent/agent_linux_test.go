@@ -68,7 +68,7 @@ func TestTheJcmdOfAnotherUsersJVMRunsAsThatUser(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	a := connect(t, e.pid, Options{Attach: true})
 	wantListError(t, a, ErrUnsupported)
-	if loader := must(a.process.loader(t.Context(), "", "agent.jar")); loader.SysProcAttr.Credential.Uid != nobody {
+	if loader := must(a.process.toolCommand(t.Context(), "", nil, nil)); loader.SysProcAttr.Credential.Uid != nobody {
 		t.Errorf("%s runs as user %d", loader.Path, loader.SysProcAttr.Credential.Uid)
 	}
 }

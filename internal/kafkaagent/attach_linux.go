@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,18 +15,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attach loads the agent, unless another caller does so first.
-func (p *process) attach(ctx context.Context, tool string) error {
+// lock waits until no other caller attaches to the process. Closing the file releases the lock.
+func (p *process) lock(ctx context.Context) (*os.File, error) {
 	// Only root and the process's user can open this directory, and so hold the lock.
 	lock, err := os.Open(p.path("fd"))
 	if err != nil {
-		return p.unreadable(err)
+		return nil, p.unreadable(err)
 	}
-	defer lock.Close() //nolint:errcheck // only read
 	err = p.await(ctx, func() bool { return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil })
+	if err != nil {
+		_ = lock.Close()
+		return nil, err
+	}
+	return lock, nil
+}
+
+// attach loads the agent, unless another caller does so first.
+func (p *process) attach(ctx context.Context, tool string) error {
+	lock, err := p.lock(ctx)
 	if err != nil {
 		return err
 	}
+	defer lock.Close() //nolint:errcheck // only read
 	threads, err := p.threads()
 	if err != nil || hasAgent(threads) {
 		return err
@@ -45,7 +56,8 @@ func (p *process) attach(ctx context.Context, tool string) error {
 	}
 
 	name := ".brokerlab-agent-" + rand.Text() + ".jar"
-	cmd, err := p.loader(ctx, tool, "/tmp/"+name)
+	jar := "/tmp/" + name // as the process sees it
+	cmd, err := p.toolCommand(ctx, tool, []string{"load", "instrument", "false", jar}, []string{"JVMTI.agent_load", jar})
 	if err != nil {
 		return err
 	}
@@ -54,18 +66,22 @@ func (p *process) attach(ctx context.Context, tool string) error {
 	if err != nil {
 		return err
 	}
-	// The tools leave their trigger file if they are killed, and jcmd also in a container.
-	trigger := ".attach_pid" + p.innerPID
-	defer tmp.remove(trigger)
-	defer unix.Unlink(p.path("cwd/" + trigger)) //nolint:errcheck // it is seldom there
+	defer tmp.removeTrigger()
 	return p.load(ctx, cmd)
 }
 
-// loader returns the command that loads a jar, which is named as the process sees it.
-func (p *process) loader(ctx context.Context, tool, jar string) (*exec.Cmd, error) {
+// removeTrigger removes the file that the tools leave if they are killed, and jcmd also in a container.
+func (t *tmpDir) removeTrigger() {
+	trigger := ".attach_pid" + t.owner.innerPID
+	t.remove(trigger)
+	_ = unix.Unlink(t.owner.path("cwd/" + trigger)) // it is seldom there
+}
+
+// toolCommand returns the command of the tool that can reach the process, with that tool's arguments.
+func (p *process) toolCommand(ctx context.Context, tool string, jattach, jcmd []string) (*exec.Cmd, error) {
 	pid := strconv.Itoa(p.pid)
 	if path, err := exec.LookPath("jattach"); err == nil && tool != "jcmd" {
-		return exec.CommandContext(ctx, path, pid, "load", "instrument", "false", jar), nil //nolint:gosec // from PATH
+		return exec.CommandContext(ctx, path, append([]string{pid}, jattach...)...), nil //nolint:gosec // from PATH
 	}
 	if tool == "jattach" {
 		return nil, p.refuse(NoTool, "cannot be attached to: jattach is not in PATH")
@@ -78,7 +94,7 @@ func (p *process) loader(ctx context.Context, tool, jar string) (*exec.Cmd, erro
 	if os.Geteuid() != p.uid && !p.sharesWithUs("ns/user") {
 		return nil, p.refuse(NoTool, "is in a user namespace, where jcmd cannot reach it: install the package jattach")
 	}
-	args := []string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid, "JVMTI.agent_load", jar}
+	args := append([]string{"-J-XX:-UsePerfData", "-J-Xmx32m", pid}, jcmd...)
 	if path := p.ownJcmd(); path != "" {
 		cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // runs as the user who chose it
 		if os.Geteuid() != p.uid {
@@ -102,17 +118,16 @@ func (p *process) ownJcmd() string {
 	return path
 }
 
-// load runs the tool. The tool knows only the PID, so it is killed as soon as the process exits.
-func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
-	var output head
-	cmd.Stdout, cmd.Stderr = &output, &output
+// runTool runs the tool. The tool knows only the PID, so it is killed as soon as the process exits.
+func (p *process) runTool(ctx context.Context, cmd *exec.Cmd, output io.Writer) error {
+	cmd.Stdout = output
+	cmd.Stderr = output
 	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{}, "/", time.Second
-	tool := filepath.Base(cmd.Path)
 	if p.exited() {
 		return ErrExited
 	}
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("run %s: %w", tool, err)
+		return fmt.Errorf("run %s: %w", filepath.Base(cmd.Path), err)
 	}
 	done := make(chan struct{}, 1)
 	go func() {
@@ -124,6 +139,15 @@ func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
 		<-done
 		return err
 	}
+	return nil
+}
+
+// load runs the tool that loads the agent.
+func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
+	var output head
+	if err := p.runTool(ctx, cmd, &output); err != nil {
+		return err
+	}
 	// The tools' exit statuses do not tell whether the agent started.
 	threads, err := p.threads()
 	if err != nil || hasAgent(threads) {
@@ -133,7 +157,7 @@ func (p *process) load(ctx context.Context, cmd *exec.Cmd) error {
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("%s did not load the agent (%v, output %q): see the broker's standard error",
-		tool, cmd.ProcessState, strings.TrimSpace(string(output)))
+		filepath.Base(cmd.Path), cmd.ProcessState, strings.TrimSpace(string(output)))
 }
 
 // head keeps the first bytes that are written to it.

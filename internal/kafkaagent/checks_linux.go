@@ -35,20 +35,6 @@ func (p *process) checkAttach(threads map[string]int) error {
 	return nil
 }
 
-// CheckHandshake returns a [*RefusedError] if running jcmd could end a JVM.
-func CheckHandshake(pid int) error {
-	p, err := openProcess(pid)
-	if err != nil {
-		return err
-	}
-	defer p.dir.Close() //nolint:errcheck // only read
-	threads, err := p.threads()
-	if err != nil {
-		return err
-	}
-	return p.checkHandshake(threads)
-}
-
 func (p *process) checkHandshake(threads map[string]int) error {
 	status, err := p.status()
 	if err != nil {
@@ -125,22 +111,39 @@ func (p *process) checkJavaVersion(libjvm string, modular bool) error {
 	return nil
 }
 
-// checkFlags takes the JVM's start from one of its threads: the process may have been a start script long before.
-func (p *process) checkFlags(thread int) error {
+// optionSources are the command line and environment of a JVM, and reads the files that they name as the JVM found them.
+type optionSources struct {
+	args, environ []string
+	read          func(name string) (string, error)
+}
+
+// optionSources takes the JVM's start from one of its threads: the process may have been a start script long before.
+func (p *process) optionSources(thread int) (optionSources, error) {
 	args, err := os.ReadFile(p.path("cmdline"))
 	if err != nil {
-		return p.unreadable(err)
+		return optionSources{}, p.unreadable(err)
 	}
 	environ, err := os.ReadFile(p.path("environ"))
 	if err != nil {
-		return p.unreadable(err)
+		return optionSources{}, p.unreadable(err)
 	}
 	started, err := p.startOf(thread)
 	if err != nil {
-		return p.unreadable(err)
+		return optionSources{}, p.unreadable(err)
 	}
-	flags, err := jvmFlags(strings.Split(string(args), "\x00")[1:], strings.Split(string(environ), "\x00"),
-		func(name string) (string, error) { return p.readUnchanged(name, started) })
+	return optionSources{
+		args:    strings.Split(string(args), "\x00")[1:],
+		environ: strings.Split(string(environ), "\x00"),
+		read:    func(name string) (string, error) { return p.readUnchanged(name, started) },
+	}, nil
+}
+
+func (p *process) checkFlags(thread int) error {
+	sources, err := p.optionSources(thread)
+	if err != nil {
+		return err
+	}
+	flags, err := jvmFlags(sources.args, sources.environ, sources.read)
 	dynamic, given := flags["EnableDynamicAgentLoading"]
 	switch {
 	case err != nil:

@@ -9,9 +9,24 @@ import (
 // maxOptionFiles bounds the work that a command line can cause.
 const maxOptionFiles = 16
 
-// jvmFlags returns the boolean -XX flags that a JVM was given, from all sources in HotSpot's order: the last value wins.
-// read returns the text of a file.
+// jvmFlags returns the boolean -XX flags that a JVM was given. The last value wins.
 func jvmFlags(args, environ []string, read func(name string) (string, error)) (map[string]bool, error) {
+	options, err := jvmOptions(args, environ, read)
+	flags := map[string]bool{}
+	for _, option := range options {
+		if name, on := strings.CutPrefix(option, "-XX:+"); on {
+			flags[name] = true
+		} else if name, off := strings.CutPrefix(option, "-XX:-"); off {
+			flags[name] = false
+		} else if option == "-Xrs" {
+			flags["ReduceSignalUsage"] = true
+		}
+	}
+	return flags, err
+}
+
+// jvmOptions returns the options that a JVM was given, from all sources in HotSpot's order. read returns the text of a file.
+func jvmOptions(args, environ []string, read func(name string) (string, error)) ([]string, error) {
 	variable := func(name string) []string {
 		for _, entry := range environ {
 			if value, ok := strings.CutPrefix(entry, name+"="); ok {
@@ -24,23 +39,16 @@ func jvmFlags(args, environ []string, read func(name string) (string, error)) (m
 	launcher := files.expand(slices.Concat(variable("JDK_JAVA_OPTIONS"), args), "@", true)
 	options := files.expand(slices.Concat(variable("JAVA_TOOL_OPTIONS"), launcher, variable("_JAVA_OPTIONS")), "-XX:VMOptionsFile=", false)
 
-	var settings, flagsFile []string
+	var flagsFile, fromFile []string
 	for _, option := range options {
-		if setting, ok := strings.CutPrefix(option, "-XX:"); strings.HasPrefix(setting, "Flags=") && ok {
-			flagsFile = []string{setting}
-		} else if ok {
-			settings = append(settings, setting)
-		} else if option == "-Xrs" {
-			settings = append(settings, "+ReduceSignalUsage")
+		if strings.HasPrefix(option, "-XX:Flags=") {
+			flagsFile = []string{option}
 		}
 	}
-	flags := map[string]bool{}
-	for _, setting := range append(files.expand(flagsFile, "Flags=", true), settings...) {
-		if strings.HasPrefix(setting, "+") || strings.HasPrefix(setting, "-") {
-			flags[setting[1:]] = setting[0] == '+'
-		}
+	for _, setting := range files.expand(flagsFile, "-XX:Flags=", true) {
+		fromFile = append(fromFile, "-XX:"+setting)
 	}
-	return flags, files.err
+	return append(fromFile, options...), files.err
 }
 
 // optionFiles reads files of options and keeps the first error.

@@ -34,8 +34,8 @@ func TestAJVMThatIsShortOfDescriptorsIsNeitherAttachedToNorListed(t *testing.T) 
 	}
 	leave(descriptorsToLoad - 10)
 	wantRefusal(t, e.pid, Options{Attach: true}, FewDescriptors)
-	if CheckHandshake(e.pid) == nil {
-		t.Error("CheckHandshake = nil, want a refusal")
+	if _, err := Diagnose(t.Context(), e.pid, "VM.flags"); err == nil {
+		t.Error("Diagnose succeeded, want a refusal")
 	}
 	wantNoAttach(t, e)
 

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package kafkaagent
-
-import "errors"
-
-// CheckHandshake needs Linux.
-func CheckHandshake(int) error { return errors.ErrUnsupported }

@@ -1,0 +1,42 @@
+package jvm
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaagent"
+)
+
+var histogramTotal = regexp.MustCompile(`(?m)^Total +\d+ +(\d+)\s*$`)
+
+// LiveHeap returns the bytes of all objects that remain after a full collection. GC.run would not do: with Kafka's
+// -XX:+ExplicitGCInvokesConcurrent it leaves garbage, and with -XX:+DisableExplicitGC it does nothing.
+func LiveHeap(ctx context.Context, pid int) (int64, error) {
+	const command = "GC.class_histogram"
+	text, err := kafkaagent.Diagnose(ctx, pid, command)
+	if err != nil {
+		return 0, err
+	}
+	match := histogramTotal.FindStringSubmatch(text)
+	if match == nil {
+		return 0, fmt.Errorf("%s in process %d printed no total: %.200q", command, pid, text)
+	}
+	return strconv.ParseInt(match[1], 10, 64)
+}
+
+// AskMaxHeap attaches to a JVM whose [Watch.MaxHeap] is not known, and returns that size.
+func AskMaxHeap(ctx context.Context, pid int) (int64, error) {
+	const command = "VM.flags"
+	text, err := kafkaagent.Diagnose(ctx, pid, command)
+	if err != nil {
+		return 0, err
+	}
+	size := maxHeapOption(strings.Fields(text))
+	if size == 0 {
+		return 0, fmt.Errorf("%s in process %d printed no MaxHeapSize", command, pid)
+	}
+	return size, nil
+}
