@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"math"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -87,6 +88,10 @@ func plotChart(p Plot) (template.HTML, error) {
 	for i := 0; i < len(p.Labels); i += (len(p.Labels) + mostIntervals - 2) / (mostIntervals - 1) {
 		c.Ticks = append(c.Ticks, tick{c.x(middle(i)), p.Labels[i]})
 	}
+	if len(p.At) == len(p.Labels) {
+		middle = func(i int) time.Duration { return time.Duration(p.At[i]) * each }
+		c.numberAxis(p.Labels, middle)
+	}
 	for _, line := range p.Lines {
 		s := Series{Name: line.Name, Role: line.Role}
 		for i := range p.Labels {
@@ -97,6 +102,23 @@ func plotChart(p Plot) (template.HTML, error) {
 		c.Series = append(c.Series, s)
 	}
 	return c.draw()
+}
+
+// numberAxis makes the horizontal axis end just after the last point, with a tick at each point that has room for its label.
+func (c *chart) numberAxis(labels []string, at func(i int) time.Duration) {
+	const margin, tickRoom = 20, 15.0 // a twentieth of the axis; hundredths of it
+	last := at(len(labels) - 1)
+	c.end = last + last/margin + 1
+	c.Ticks = nil
+	for i := len(labels) - 1; i >= 0; i-- {
+		if len(c.Ticks) == 0 || c.Ticks[0].At-c.x(at(i)) >= tickRoom {
+			c.Ticks = slices.Insert(c.Ticks, 0, tick{c.x(at(i)), labels[i]})
+		}
+	}
+	label := func(position time.Duration) string {
+		return labels[sort.Search(len(labels)-1, func(i int) bool { return at(i) >= position })]
+	}
+	c.span = func(from, to time.Duration) string { return between(label(from), label(to)) }
 }
 
 func (c *chart) draw() (template.HTML, error) {

@@ -49,6 +49,8 @@ type Plot struct {
 	Name   string
 	Unit   string
 	Labels []string // of the points
+	// At places the points on an axis of numbers from 0, in ascending order; nil: they are evenly spaced.
+	At     []int
 	Lines  []Line
 	Limits []Limit
 	Note   string
