@@ -25,7 +25,7 @@ subnets: {clients: {cidr: 10.1.0.0/24}}
 			// No client waits only because the ramp stopped, so this must not pass.
 			brokerlab(t, "bench", "connections", "--lab", l.name, "--steps", "1000", "--settle", "0", "--junit", "",
 				"--assert", "waiting=0", "--assert", "connected>100").want(t, 2)
-			brokerlab(t, "limits", "size", "--lab", l.name, "--listener", "SSL", "--memory", "1GiB", "--settle", "1ms", "--gc=false").
+			brokerlab(t, "limits", "size", "--lab", l.name, "--listener", "SSL", "--memory", "1GiB", "--settle", "1ms").
 				want(t, 1, "600 file descriptors")
 			if v = l.bench(t, "--steps", "10").Verdict; v.Kind != "max" {
 				t.Errorf("verdict of a later run = %+v, want a broker that still serves", v)

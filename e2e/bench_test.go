@@ -32,6 +32,7 @@ type benched struct {
 		Kind, Text  string
 		Connections int
 		Limit       struct{ Key string }
+		Log         []string
 	}
 	TLS struct {
 		Handshakes []struct {

@@ -117,7 +117,7 @@ func (r *run) bottleneck(s *Step) string {
 		return fmt.Sprintf("waiting for responses at --parallel %[3]d; the CPUs were not saturated (%[1]s of %[2]d busy)",
 			coresText(c.BusyCores), c.Processors, r.o.Parallel)
 	}
-	return c.saturated()
+	return c.saturated() + r.notRuledOut()
 }
 
 func coresText(cores float64) string { return strconv.FormatFloat(cores, 'f', 1, 64) }

@@ -76,6 +76,13 @@ func (r *Result) sections() []report.Section {
 		}
 		verdict.Tables = append(verdict.Tables, t)
 	}
+	if len(r.Verdict.Log) > 0 {
+		t := report.Table{Name: "the end of the target's log", Columns: []string{"line"}}
+		for _, line := range r.Verdict.Log {
+			t.Rows = append(t.Rows, []string{line})
+		}
+		verdict.Tables = append(verdict.Tables, t)
+	}
 	steps := report.Section{Name: "Steps", Collapsed: true, Text: bottlenecks(r.Steps), Plots: r.plots()}
 	if len(r.Samples) > 0 {
 		verdict.Chart, verdict.Timelines, steps.Timelines = new(r.connectionsChart()), r.rateCharts(), r.resourceCharts()

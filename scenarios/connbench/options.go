@@ -21,8 +21,6 @@ type Target struct {
 	Addr netip.AddrPort
 	// PID is the process behind it, on this machine; 0: not known, and with it neither memory nor processor time.
 	PID int
-	// Log is the file with that process's log; "": the files that the process has open are searched for one.
-	Log string
 	// Pin is the certificate that was verified, see [fleet.TLS]; "" without TLS.
 	Pin string
 	// Control answers questions about the target; nil: nothing is asked.
@@ -73,7 +71,7 @@ type Options struct {
 	PerProcess int
 	// AtLimit goes on at the limit that was reached: admission, latency inside, rates.
 	AtLimit bool
-	// Collect lets Java processes collect their garbage before memory is read, by jcmd.
+	// Collect runs a full collection in Java processes before memory is read, with jattach or jcmd.
 	Collect bool
 	// RefuseEviction returns [ErrEviction] instead of loading a broker that could disconnect other clients to admit the run's.
 	RefuseEviction bool

@@ -59,24 +59,6 @@ func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 	}
 }
 
-func TestJavaSaysWhatItsHeapHolds(t *testing.T) {
-	for text, want := range map[string]int64{
-		"4711:\n garbage-first heap   total 262144K, used 24576K [0x00, 0x01)\n  region size 1024K, 3 young (3072K)\n Metaspace       used 30000K, committed 30208K, reserved 1114112K\n  class space    used 3000K": 24 << 20,
-		" PSYoungGen      total 9216K, used 1024K [0x0)\n ParOldGen       total 19456K, used 2048K\n":                                                                                                                3 << 20,
-		" ZHeap           used 38M, capacity 64M, max capacity 512M\n":                                                                                                                                               38 << 20,
-	} {
-		if got, ok := heapUsed(text); got != want || !ok {
-			t.Errorf("heapUsed(%q) = %d, %t, want %d", text, got, ok, want)
-		}
-	}
-	if _, ok := heapUsed("4711:\n"); ok {
-		t.Error("heapUsed finds a heap where there is none")
-	}
-	if got := heapMax([]string{"java", "-Xmx512m", "-XX:MaxHeapSize=1073741824"}); got != 1<<30 {
-		t.Errorf("heapMax() = %d, want the last one", got)
-	}
-}
-
 func TestSizesAreRead(t *testing.T) {
 	for text, want := range map[string]int64{"8GiB": 8 << 30, "512m": 512 << 20, "1.5 GB": 3 << 29, "1073741824": 1 << 30, "64KiB": 64 << 10} {
 		if got, err := ParseSize(text); got != want || err != nil {

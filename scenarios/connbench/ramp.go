@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -47,6 +48,7 @@ type run struct {
 	lastCall  time.Duration // how long the last control request over a measured connection took
 	short     string        // why the clients' side cannot hold the next step
 	guard     descriptorGuard
+	watches   []processWatch
 	full      *descriptors // of the process that had no room for more connections
 	inside    *inside
 	batches   []batch
@@ -65,15 +67,13 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 		return nil, err
 	}
 	r := newRun(o)
+	defer r.watchMemory()()
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}
-	sampling, stop := context.WithCancel(ctx)
-	var sampler sync.WaitGroup
-	sampler.Go(func() { r.sample(sampling) })
+	stopSampling := r.startSampling(ctx)
 	err := r.measure(ctx)
-	stop()
-	sampler.Wait()
+	stopSampling()
 	// The signal that interrupts a run may also have ended its workers.
 	if ended := r.end(context.WithoutCancel(ctx)); ctx.Err() == nil {
 		err = errors.Join(err, ended)
@@ -147,7 +147,7 @@ func (o *Options) resolve(s fleet.SourceSpec) (fleet.Source, error) {
 // measure is the ramp. Unless it returns an error, it leaves a verdict.
 func (r *run) measure(ctx context.Context) error {
 	err := r.ramp(ctx)
-	explained := ctx.Err() != nil || r.exited() != nil
+	explained := ctx.Err() != nil || r.exited() != nil || r.exhausted() != ""
 	if err != nil && !explained {
 		return err
 	}
@@ -158,7 +158,7 @@ func (r *run) measure(ctx context.Context) error {
 		r.total(ctx, records)
 	}
 	r.conclude(ctx, records)
-	canGoOn := r.result.Verdict.Kind != EndGone && ctx.Err() == nil
+	canGoOn := !r.result.Verdict.endedBadly() && ctx.Err() == nil
 	if r.inside != nil && canGoOn {
 		r.atLimit(ctx)
 	}
@@ -252,7 +252,7 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 		}
 		left -= part
 		err := r.add(ctx, r.plans(part, change), start, before.Up)
-		stopped := r.full != nil || r.progress().Failed > before.Failed
+		stopped := r.full != nil || r.progress().Failed > before.Failed || r.exhausted() != ""
 		if err != nil || stopped {
 			return parts + 1, err
 		}
@@ -260,18 +260,19 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 	return parts, nil
 }
 
-// add opens the clients of plans. It abandons clients halfway only if the target is about to run out of descriptors, so the count at
+// add opens the clients of plans. It abandons clients halfway only if the target runs out of descriptors or memory, so the count at
 // any other limit is exact. The live rate counts from start, when upBefore clients were up.
 func (r *run) add(ctx context.Context, plans []fleet.Plan, start time.Time, upBefore int) error {
 	return r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
 		if r.full == nil {
 			r.full = r.guard.overrun()
 		}
+		hasMemory := r.exhausted() == ""
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.told = p
 		r.live.PerSecond = float64(max(0, p.Up-upBefore)) / time.Since(start).Seconds()
-		return r.full == nil
+		return r.full == nil && hasMemory
 	})
 }
 
@@ -348,8 +349,10 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	s.Bottleneck = r.bottleneck(&s)
-	s.Settled = r.settled(ctx, settling)
-	s.Listing = r.listing(ctx)
+	if r.exhausted() == "" {
+		s.Settled = r.settled(ctx, settling)
+		s.Listing = r.listing(ctx)
+	}
 	s.perConnection(r.result.Baseline, r.inside.count())
 	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
 		r.unknown("kernel memory per connection: other programs opened or closed sockets meanwhile")
@@ -358,7 +361,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	r.result.Steps = append(r.result.Steps, s)
 	r.mu.Unlock()
 	late := r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds()
-	return s.Failed == 0 && s.Connections >= want && !late, nil
+	return s.Failed == 0 && s.Connections >= want && !late && r.exhausted() == "", nil
 }
 
 func (s *Step) latencies(all map[fleet.Latency]*hdrhistogram.Histogram) {
@@ -427,7 +430,7 @@ func (r *run) memory(ctx context.Context, collect bool) *Memory {
 	for _, pid := range pids {
 		p := proc.PID(pid)
 		if collect && r.o.Collect && p.IsJava() {
-			used, err := liveHeap(ctx, p)
+			used, err := jvm.LiveHeap(ctx, pid)
 			if err != nil {
 				r.unknown("live heap of the target: " + err.Error())
 			}
@@ -538,6 +541,17 @@ func (r *run) tell() {
 	}
 }
 
+// startSampling follows the run until stop is called.
+func (r *run) startSampling(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var sampler sync.WaitGroup
+	sampler.Go(func() { r.sample(ctx) })
+	return func() {
+		cancel()
+		sampler.Wait()
+	}
+}
+
 // sample follows the run until ctx ends, on a goroutine of its own.
 func (r *run) sample(ctx context.Context) {
 	tick := time.NewTicker(sampleEvery)
@@ -553,6 +567,7 @@ func (r *run) sample(ctx context.Context) {
 		}
 		now, targetNow, clientsNow := time.Now(), cpuOf(pids), cpuOf(workers)
 		wall := float64(now.Sub(last))
+		r.exhausted() // the counters show only the present
 		resident := int64(0)
 		for _, pid := range pids {
 			if m, err := proc.PID(pid).Memory(); err == nil {
@@ -579,13 +594,14 @@ func (r *run) sample(ctx context.Context) {
 // end closes all that is left and looks at what memory was given back.
 func (r *run) end(ctx context.Context) error {
 	err := errors.Join(r.closeAll(), r.inside.close())
-	decided := r.result.Verdict.Kind == EndInterrupted || r.result.Verdict.Kind == EndGone
+	decided := r.result.Verdict.Kind == EndInterrupted || r.result.Verdict.endedBadly()
 	if !decided && err == nil {
 		r.result.After = r.settled(ctx, closing)
 	}
-	if !decided && r.exited() != nil { // after the ramp: at the limit, or while the connections closed
+	broken := r.exited() != nil || r.exhausted() != ""
+	if !decided && broken { // after the ramp: at the limit, or while the connections closed
 		records, _ := r.records() // a lost worker has failed closeAll
-		r.result.Verdict, _ = r.gone(ctx, records)
+		r.result.Verdict, _ = r.badEnd(ctx, records)
 	}
 	return errors.Join(err, r.workers.Close()) //nolint:contextcheck // closing waits by its own clock
 }

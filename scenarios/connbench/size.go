@@ -5,40 +5,61 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
+
+// ErrNoProposal is wrapped by the error of a [MeasureSize] that cannot propose a limit. It comes with what was measured.
+var ErrNoProposal = errors.New("no limit is proposed")
+
+// ErrNeedsMemory is the error of a [MeasureSize] without [SizeOptions.Memory] whose target is not a JVM.
+var ErrNeedsMemory = errors.New("the broker is not a JVM, so no heap size bounds its memory")
 
 // SizeOptions says how much memory a broker may use, and how to measure what its connections take of it.
 type SizeOptions struct {
 	Options // of which Steps are ignored; one target, with TLS and a PID
 
-	Memory      int64   // bytes
-	Reserve     float64 // share of it that stays free
-	Connections int     // of each kind, while they are measured
+	Memory      int64   // bytes for the whole process; for a JVM, 0 leaves it to the heap's size
+	Reserve     float64 // share of it that stays free, and of the heap that the idle broker leaves
+	Connections int     // of each kind, while they are measured; fewer if a heap has too little room
+
+	// Restart, unless nil, has the proposal verified. It restarts the target with these configs added, and returns its new PID.
+	Restart func(ctx context.Context, configs map[string]string) (pid int, _ error)
 }
 
 // Size is what TLS connections of a broker cost, and how many of them its memory allows. Sizes are in bytes.
 type Size struct {
 	Target TargetInfo `json:"target"`
-	Memory int64      `json:"memoryBytes"`
-	Base   Memory     `json:"base"` // without connections, after a warm-up
+	Memory int64      `json:"memoryBytes"` // 0: not given
+	Base   Memory     `json:"base"`        // without connections, after a warm-up
 	Kinds  []KindSize `json:"kinds"`
+	// Points are the readings with idle connections, from none on.
+	Points []SizePoint `json:"points"`
 	// KernelBytes is the kernel's by connection at the broker's end; absent: unknown.
 	KernelBytes *float64 `json:"kernelBytesPerConnection,omitempty"`
 	Bounds      []Bound  `json:"bounds"` // the lowest is the proposal
-	Proposal    int      `json:"proposal"`
-	Key         string   `json:"key"` // the config to set: Apache Kafka has no max.ssl.connections
-	Reasoning   []string `json:"reasoning"`
-	Unknown     []string `json:"unknown"`
+	// Ceiling is the lowest ceiling of the bounds, and RunsOut is that bound's Name.
+	Ceiling   int      `json:"ceiling,omitempty"`
+	RunsOut   string   `json:"runsOut,omitempty"`
+	Reserve   float64  `json:"reserve"`
+	Proposal  int      `json:"proposal,omitempty"` // absent with [ErrNoProposal]
+	Key       string   `json:"key"`                // the config to set: Apache Kafka has no max.ssl.connections
+	Reasoning []string `json:"reasoning"`
+	Unknown   []string `json:"unknown"`
+	// NoProposal says why there is no proposal.
+	NoProposal   string        `json:"noProposal,omitempty"`
+	Verification *Verification `json:"verification,omitempty"`
+}
+
+// SizePoint is the target's memory with so many idle connections.
+type SizePoint struct {
+	Connections int    `json:"connections"`
+	Resident    int64  `json:"residentBytes"`
+	Heap        *int64 `json:"heapBytes,omitempty"`
 }
 
 // KindSize is what one kind of connection costs.
@@ -52,7 +73,9 @@ type KindSize struct {
 // Bound is how many connections one thing allows.
 type Bound struct {
 	What        string `json:"what"`
-	Connections int    `json:"connections"`
+	Name        string `json:"name"`              // heap, memory or file descriptors
+	Ceiling     int    `json:"ceiling,omitempty"` // the idle connections at which it runs out; absent: not known
+	Connections int    `json:"connections"`       // of the largest kind, that leave its reserve free
 	Why         string `json:"why"`
 }
 
@@ -60,9 +83,12 @@ type Bound struct {
 type sizing struct {
 	*run
 
-	o     *SizeOptions
-	size  *Size
-	files int // that the target had open without connections
+	o      *SizeOptions
+	size   *Size
+	pid    proc.PID
+	isJava bool
+	sample int // how many connections of each kind are measured
+	files  int // that the target had open without connections
 }
 
 // activeFor is how long active clients are watched, each sending a request every activeEvery.
@@ -73,57 +99,104 @@ const (
 
 // MeasureSize measures the three kinds of TLS connections of o's target, one after the other, and proposes a limit.
 func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
-	o.Steps = []int{o.Connections}
-	err := o.Validate()
-	if err == nil && !o.Protocol.TLS() {
-		err = fmt.Errorf("the target's protocol is %s: only TLS connections are measured, so use an SSL or SASL_SSL listener", o.Protocol)
-	}
-	if err == nil && (len(o.Targets) != 1 || o.Targets[0].PID == 0) {
-		err = errors.New("need exactly one target and its PID, to measure its memory")
-	}
-	if err != nil {
+	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	s := &sizing{run: newRun(&o.Options), o: o}
+	options := o.Options
+	s := &sizing{run: newRun(&options), o: o, pid: proc.PID(o.Targets[0].PID), sample: o.Connections}
+	s.isJava = s.pid.IsJava()
+	if !s.isJava && o.Memory == 0 {
+		return nil, ErrNeedsMemory
+	}
+	defer s.watchMemory()()
 	if begun := s.begin(ctx); begun != nil {
 		return nil, begun
 	}
-	err = s.measureAll(ctx)
-	if ctx.Err() == nil {
-		records, _ := s.records() // a lost worker has failed the measurement
-		if v, gone := s.gone(ctx, records); gone {
-			err = errors.New(v.Text)
-		}
+	s.size = &Size{
+		Memory: o.Memory, Reserve: o.Reserve, Target: s.result.Target, Key: s.key(ctx),
+		Kinds: []KindSize{}, Points: []SizePoint{}, Bounds: []Bound{}, Reasoning: []string{},
 	}
+	stopSampling := s.startSampling(ctx)
+	err := s.measureAll(ctx)
+	stopSampling()
+	err = s.explain(ctx, err)
 	if closed := s.workers.Close(); err == nil { //nolint:contextcheck // closing waits by its own clock
 		err = closed
+	}
+	if err == nil {
+		err = s.propose()
+	}
+	s.size.Unknown = s.result.Unknown
+	if errors.Is(err, ErrNoProposal) {
+		s.size.NoProposal = strings.TrimPrefix(err.Error(), ErrNoProposal.Error()+": ")
+		return s.size, err
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.propose(ctx)
-	s.size.Unknown = s.result.Unknown
+	if o.Restart != nil {
+		s.size.Verification = verifySize(ctx, o, s.size)
+	}
 	return s.size, nil
 }
 
+func (o *SizeOptions) validate() error {
+	o.Steps = []int{o.Connections}
+	if err := o.Validate(); err != nil {
+		return err
+	}
+	if !o.Protocol.TLS() {
+		return fmt.Errorf("the target's protocol is %s: only TLS connections are measured, so use an SSL or SASL_SSL listener", o.Protocol)
+	}
+	if len(o.Targets) != 1 || o.Targets[0].PID == 0 {
+		return errors.New("need exactly one target and its PID, to measure its memory")
+	}
+	return nil
+}
+
+func noProposal(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrNoProposal, fmt.Sprintf(format, args...))
+}
+
+// explain replaces the result of a measurement if the target has run out of memory or ended meanwhile.
+func (s *sizing) explain(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ErrInterrupted
+	}
+	records, _ := s.records() // a lost worker has failed the measurement
+	v, bad := s.badEnd(ctx, records)
+	if !bad {
+		return err
+	}
+	text := strings.Join(append([]string{v.Text}, v.LogLines()...), "\n")
+	if v.Kind == EndMemory {
+		return noProposal("the measurement ended, %s", text)
+	}
+	return errors.New(text)
+}
+
 func (s *sizing) measureAll(ctx context.Context) error {
-	s.size = &Size{Memory: s.o.Memory, Target: s.result.Target, Unknown: []string{}}
+	if s.isJava {
+		if err := s.fitSampleToHeap(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.warmUp(ctx); err != nil {
 		return err
 	}
-	base := s.settled(ctx, "settling")
-	if base == nil {
-		return errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
+	base, err := s.read(ctx, settling)
+	if err != nil {
+		return err
 	}
 	s.size.Base = *base
-	if open, _, err := proc.PID(s.o.Targets[0].PID).Files(); err == nil {
+	if open, _, unread := s.pid.Files(); unread == nil {
 		s.files = open
 	}
 	idle, err := s.idle(ctx, base)
 	if err != nil {
 		return err
 	}
-	active, err := s.while(ctx, "active", base, func(g *fleet.Group) { g.Behaviour, g.Every = fleet.Metadata, activeEvery })
+	active, err := s.while(ctx, "active", func(g *fleet.Group) { g.Behaviour, g.Every = fleet.Metadata, activeEvery })
 	if err != nil {
 		return err
 	}
@@ -131,13 +204,29 @@ func (s *sizing) measureAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	handshake, err := s.while(ctx, "in handshake", base, func(g *fleet.Group) {
+	handshake, err := s.while(ctx, "in handshake", func(g *fleet.Group) {
 		g.Behaviour, g.Payload, g.TLS = fleet.Raw, hello, fleet.TLS{}
 	})
 	if err != nil {
 		return err
 	}
 	s.size.Kinds = []KindSize{idle, handshake, active}
+	return nil
+}
+
+// read returns the target's memory once it has settled.
+func (s *sizing) read(ctx context.Context, doing string) (*Memory, error) {
+	now := s.settled(ctx, doing)
+	return now, s.checkReading(ctx, now)
+}
+
+func (s *sizing) checkReading(ctx context.Context, now *Memory) error {
+	if now == nil {
+		return errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
+	}
+	if s.isJava && now.Heap == nil {
+		return noProposal("the live heap could not be read at %s connections", number(s.up()))
+	}
 	return nil
 }
 
@@ -153,22 +242,39 @@ func clientHello(t *fleet.TLS) ([]byte, error) {
 	return hello, nil
 }
 
-// idle measures connections that had one answer and rest.
+// idle measures connections that had one response and rest. They are opened in parts, to show how the memory grows.
 func (s *sizing) idle(ctx context.Context, base *Memory) (KindSize, error) {
-	if err := s.open(ctx, "idle", nil); err != nil {
-		return KindSize{}, err
+	s.size.addPoint(0, base)
+	parts := 1
+	if s.isJava { // resident memory would have to settle after each
+		parts = min(4, s.sample)
 	}
-	now := s.settled(ctx, "idle, settling")
-	if now == nil {
-		return KindSize{}, errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
+	s.guard.awaitRelease(ctx)
+	now := base
+	for part := 1; part <= parts; part++ {
+		want := s.sample * part / parts
+		err := s.open(ctx, "idle", want, nil)
+		if err != nil {
+			return KindSize{}, err
+		}
+		if part == parts {
+			now, err = s.read(ctx, "idle, settling")
+		} else {
+			now = s.memory(ctx, true)
+			err = s.checkReading(ctx, now)
+		}
+		if err != nil {
+			return KindSize{}, err
+		}
+		s.size.addPoint(want, now)
 	}
 	const exact = 4 << 20 // beside what a broker allocates and frees for other reasons
-	if grown := now.Growing - base.Growing; grown < exact {
+	if grown := now.Growing - base.Growing; grown < exact && !s.isJava {
 		s.unknown(fmt.Sprintf("the exact size of an idle connection: %s connections took only %s, which is within the noise (raise --connections)",
-			number(s.o.Connections), sizeText(grown)))
+			number(s.sample), sizeText(grown)))
 	}
 	if now.Kernel != nil && base.Kernel != nil {
-		if each, ok := now.Kernel.by(base.Kernel, s.o.Connections); ok {
+		if each, ok := now.Kernel.by(base.Kernel, s.sample); ok {
 			s.size.KernelBytes = new(each / 2) // both ends of a connection are on this machine and of one size
 		} else {
 			s.unknown("kernel memory: other programs opened or closed sockets meanwhile")
@@ -177,204 +283,69 @@ func (s *sizing) idle(ctx context.Context, base *Memory) (KindSize, error) {
 	return s.kind("idle", base, now), s.closeAll()
 }
 
+func (z *Size) addPoint(connections int, m *Memory) {
+	z.Points = append(z.Points, SizePoint{Connections: connections, Resident: m.Resident, Heap: m.Heap})
+}
+
 // while measures connections that do something: the most that they took at a time.
-func (s *sizing) while(ctx context.Context, kind string, base *Memory, change func(*fleet.Group)) (KindSize, error) {
-	if s.settled(ctx, "settling") == nil {
-		return KindSize{}, errors.Join(ctx.Err(), errors.New("the target's memory cannot be read"))
-	}
-	if err := s.open(ctx, kind, change); err != nil {
+func (s *sizing) while(ctx context.Context, kind string, change func(*fleet.Group)) (KindSize, error) {
+	s.guard.awaitRelease(ctx)
+	before, err := s.read(ctx, settling)
+	if err != nil {
 		return KindSize{}, err
 	}
-	most := s.memory(ctx, true)
-	deadline := time.Now().Add(activeFor)
-	for most != nil && time.Now().Before(deadline) {
-		if err := wait.Sleep(ctx, sampleEvery); err != nil {
-			return KindSize{}, err
-		}
-		if now := s.memory(ctx, false); now != nil && now.Growing > most.Growing {
-			now.Heap = most.Heap
+	base := s.size.Base
+	base.Heap = before.Heap // without what earlier connections have left in caches
+	err = s.open(ctx, kind, s.sample, change)
+	if err != nil {
+		return KindSize{}, err
+	}
+	var most *Memory
+	for deadline := time.Now().Add(activeFor); time.Now().Before(deadline); {
+		if now := s.memory(ctx, false); most == nil || now != nil && now.Growing > most.Growing {
 			most = now
 		}
+		if wait.Sleep(ctx, sampleEvery) != nil {
+			return KindSize{}, ctx.Err()
+		}
 	}
-	if most == nil {
-		return KindSize{}, errors.New("the target's memory cannot be read")
+	last := s.memory(ctx, true) // by now the broker has read what each client sent
+	err = s.checkReading(ctx, last)
+	if err != nil {
+		return KindSize{}, err
 	}
-	return s.kind(kind, base, most), s.closeAll()
+	if most != nil {
+		last.Growing = max(last.Growing, most.Growing)
+	}
+	return s.kind(kind, &base, last), s.closeAll()
 }
 
 func (s *sizing) kind(kind string, base, now *Memory) KindSize {
-	n := float64(s.o.Connections)
-	k := KindSize{Kind: kind, Connections: s.o.Connections, Bytes: float64(now.Growing-base.Growing) / n}
+	n := float64(s.sample)
+	k := KindSize{Kind: kind, Connections: s.sample, Bytes: float64(now.Growing-base.Growing) / n}
 	if now.Heap != nil && base.Heap != nil {
 		k.Heap = new(float64(*now.Heap-*base.Heap) / n)
 	}
 	return k
 }
 
-// open opens the connections of one kind, all of which have to come up.
-func (s *sizing) open(ctx context.Context, kind string, change func(*fleet.Group)) error {
-	s.guard.awaitRelease(ctx)
-	s.doing(kind, s.o.Connections)
+// open opens connections of one kind until there are so many, all of which have to come up.
+func (s *sizing) open(ctx context.Context, kind string, want int, change func(*fleet.Group)) error {
+	s.doing(kind, want)
 	start := time.Now()
-	if _, err := s.connect(ctx, s.o.Connections, change); err != nil {
+	if _, err := s.connect(ctx, want-s.up(), change); err != nil {
 		return err
 	}
-	if p := s.progress(); p.Up < s.o.Connections {
-		if s.full != nil {
-			return fmt.Errorf("open %s connections: %s, or lower --connections", number(s.o.Connections), stoppedShort(p.Up, s.full).Text)
-		}
-		records, err := s.records()
-		if err != nil {
-			return err
-		}
-		v := s.ended(ctx, records, start)
-		return fmt.Errorf("open %s connections: %s", number(s.o.Connections), v.Text)
+	up := s.up()
+	if up >= want {
+		return nil
 	}
-	return nil
-}
-
-// propose puts the bounds together.
-func (s *sizing) propose(ctx context.Context) {
-	z := s.size
-	z.Key = MaxSSLConnections
-	worst, heap := z.worst()
-	kernel := 0.0
-	if z.KernelBytes != nil {
-		kernel = *z.KernelBytes
+	if s.full != nil {
+		return fmt.Errorf("open %s connections: %s, or lower --connections", number(s.sample), stoppedShort(up, s.full).Text)
 	}
-	free := float64(z.Memory) * (1 - s.o.Reserve)
-	room := free - float64(z.Base.Resident)
-	z.say("of %s, %.0f %% is reserved and the idle broker uses %s, which leaves %s for connections",
-		sizeText(z.Memory), 100*s.o.Reserve, sizeText(z.Base.Resident), sizeText(int64(max(0, room))))
-	p := proc.PID(s.o.Targets[0].PID)
-	if p.IsJava() {
-		s.proposeJava(ctx, p, room, worst, heap, kernel)
-	} else {
-		z.say("a connection is largest while %s: %s bytes%s", worst.Kind, number(int(worst.Bytes)), withKernel(kernel))
-		z.bound("memory", room/(worst.Bytes+kernel), fmt.Sprintf("%s at %s bytes each", sizeText(int64(max(0, room))), number(int(worst.Bytes+kernel))))
-	}
-	s.boundFiles(p)
-	lowest := z.Bounds[0]
-	for _, b := range z.Bounds {
-		if b.Connections < lowest.Connections {
-			lowest = b
-		}
-	}
-	z.Proposal = roundDown(lowest.Connections)
-	z.say("the lowest bound is %s (%s), rounded down", number(lowest.Connections), lowest.What)
-	if s.apache(ctx) {
-		listener := strings.ToLower(strings.Join(s.result.Target.Listeners, ""))
-		z.Key = "listener.name." + listener + "." + MaxConnections
-		z.say("Apache Kafka has no %s: the closest is the listener's limit, set separately for each TLS listener", MaxSSLConnections)
-	}
-}
-
-// worst are the kinds that take most, of resident memory and of a Java heap; heap is nil where that is unknown.
-func (z *Size) worst() (resident KindSize, heap *KindSize) {
-	for i := range z.Kinds {
-		k := &z.Kinds[i]
-		if k.Bytes > resident.Bytes || resident.Kind == "" {
-			resident = *k
-		}
-		if k.Heap != nil && (heap == nil || *k.Heap > *heap.Heap) {
-			heap = k
-		}
-	}
-	return resident, heap
-}
-
-// proposeJava bounds by live heap, which is all that can be told of a Java process: its resident memory holds garbage, and never
-// shrinks.
-func (s *sizing) proposeJava(ctx context.Context, p proc.PID, room float64, worst KindSize, heap *KindSize, kernel float64) {
-	z := s.size
-	if heap == nil || z.Base.Heap == nil {
-		s.unknown("live heap of the target: resident memory was used instead, which includes garbage and overstates the cost")
-		z.bound("memory", room/(math.Max(worst.Bytes, 1)+kernel), fmt.Sprintf("%s at %s bytes each", sizeText(int64(max(0, room))), number(int(worst.Bytes+kernel))))
-		return
-	}
-	z.say("a connection is largest while %s: %s bytes of live heap%s", heap.Kind, number(int(*heap.Heap)), withKernel(kernel))
-	// A collector needs room beside what is live.
-	const collector = 0.3
-	z.say("%.0f %% of the heap is reserved for the garbage collector", 100*collector)
-	if limit := heapLimit(ctx, p); limit > 0 {
-		left := float64(limit)*(1-collector) - float64(*z.Base.Heap)
-		z.bound("the heap that it has", left/(*heap.Heap), fmt.Sprintf("-Xmx is %s, %s of it live without connections", sizeText(limit), sizeText(*z.Base.Heap)))
-	} else {
-		s.unknown("the maximum heap size: neither -Xmx nor jcmd gives it")
-	}
-	outside := max(0, float64(z.Base.Growing-*z.Base.Heap)) // code, stacks, buffers and garbage
-	left := (float64(z.Memory)*(1-s.o.Reserve)-outside)*(1-collector) - float64(*z.Base.Heap)
-	z.bound("memory, with a heap as large as it allows", left/(*heap.Heap+kernel),
-		fmt.Sprintf("%s minus %s outside the live heap", sizeText(int64(float64(z.Memory)*(1-s.o.Reserve))), sizeText(int64(outside))))
-}
-
-func (s *sizing) boundFiles(p proc.PID) {
-	_, limit, err := p.Files()
+	records, err := s.records()
 	if err != nil {
-		s.unknown("the target's file descriptor limit: " + err.Error())
-		return
+		return err
 	}
-	if limit == proc.Unlimited {
-		return
-	}
-	spare := max(256, serverconfig.DescriptorReserve(limit)) // what a broker needs beside connections
-	s.size.bound("files", float64(limit-s.files-spare), fmt.Sprintf("limit of %s file descriptors, %s in use, %d reserved",
-		number(limit), number(s.files), spare))
-}
-
-// apache reports whether the target is not known to be a brokerlab broker.
-func (s *sizing) apache(ctx context.Context) bool {
-	c, ok := s.o.Targets[0].Control.(*Cluster)
-	if !ok {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	return !c.isBrokerlab(ctx)
-}
-
-func (z *Size) say(format string, args ...any) {
-	z.Reasoning = append(z.Reasoning, fmt.Sprintf(format, args...))
-}
-
-func (z *Size) bound(what string, connections float64, why string) {
-	const most = math.MaxInt32 - 1
-	z.Bounds = append(z.Bounds, Bound{What: what, Connections: int(min(max(0, connections), most)), Why: why})
-}
-
-func withKernel(kernel float64) string {
-	if kernel == 0 {
-		return "; kernel memory is not known"
-	}
-	return fmt.Sprintf(", plus %s in the kernel", number(int(kernel)))
-}
-
-// roundDown keeps two digits.
-func roundDown(n int) int {
-	unit := 1
-	for n/unit >= 100 {
-		unit *= 10
-	}
-	return n / unit * unit
-}
-
-// sizeText is [FormatSize] for whole bytes.
-func sizeText(bytes int64) string { return FormatSize(float64(bytes)) }
-
-// heapLimit is the most that a Java process's heap may grow to; 0: unknown.
-func heapLimit(ctx context.Context, p proc.PID) int64 {
-	args, err := proc.Read(p, "command line", procfs.Proc.CmdLine)
-	if err != nil {
-		return 0
-	}
-	if limit := heapMax(args); limit > 0 {
-		return limit
-	}
-	ctx, cancel := context.WithTimeout(ctx, jcmdTimeout)
-	defer cancel()
-	flags, err := jcmd(ctx, p, "VM.flags")
-	if err != nil {
-		return 0
-	}
-	return heapMax(strings.Fields(flags))
+	return fmt.Errorf("open %s connections: %s", number(s.sample), s.ended(ctx, records, start).Text)
 }

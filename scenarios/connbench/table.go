@@ -236,6 +236,7 @@ func (r *Result) Findings() []string {
 	for _, text := range r.Unknown {
 		lines = append(lines, "unknown: "+text)
 	}
+	lines = append(lines, r.Verdict.LogLines()...)
 	return append(lines, "verdict: "+r.Verdict.Text)
 }
 

@@ -21,7 +21,7 @@ const (
 	EndLimit        Kind = "limit"           // one of the target's limits, named in Limit
 	EndShortage     Kind = "client shortage" // ports, files or memory of the clients' side: nothing about the target
 	EndFiles        Kind = "target files"    // the target has no file descriptors left for connections, apart from a reserve
-	EndMemory       Kind = "target memory"   // the target's memory ran out
+	EndMemory       Kind = "target memory"   // its JVM's heap or direct memory is full, or it threw another OutOfMemoryError
 	EndGone         Kind = "target gone"     // its process ended, or nobody listens any more
 	EndSlow         Kind = "target slow"     // it was busy, and answered too late
 	EndUndetermined Kind = "undetermined"    // a limit may be the cause, but the evidence does not settle which; see Candidates
@@ -32,7 +32,7 @@ const (
 // Verdict is why a run ended and at how many connections.
 type Verdict struct {
 	Kind        Kind        `json:"kind"`
-	Connections int         `json:"connections"`      // up at the end; for [EndGone], the most that were up at one time
+	Connections int         `json:"connections"`      // up at the end; for [EndGone] and [EndMemory], the most that were up at one time
 	Others      int         `json:"others,omitempty"` // slots of Limit that other clients hold
 	Side        string      `json:"side"`             // what a larger run would have to change: target, client, both or none
 	Text        string      `json:"text"`
@@ -41,6 +41,8 @@ type Verdict struct {
 	Failures    []Failure   `json:"failures,omitempty"` // what clients saw, alike ones counted
 	// Candidates are the possible causes of an undetermined end.
 	Candidates []Candidate `json:"candidates,omitempty"`
+	// Log is the end of the target's log, for [EndGone] and [EndMemory], if it could be read.
+	Log []string `json:"log,omitempty"`
 }
 
 // Candidate is a possible cause of the end of a run.
@@ -92,10 +94,10 @@ func (r *run) conclude(ctx context.Context, records []fleet.Record) {
 		return
 	}
 	rates := r.markRates(records)
-	gone, isGone := r.gone(ctx, records)
+	bad, isBad := r.badEnd(ctx, records)
 	switch {
-	case isGone:
-		*v = gone
+	case isBad:
+		*v = bad
 		if s != nil && s.Connections < s.Want {
 			s.Bottleneck = v.bottleneck(s)
 		}
@@ -307,16 +309,25 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 	cpu := r.wholeStep
 	busy := cpu != nil && cpu.TargetCores > 0 && cpu.BusyCores > busyShare*float64(cpu.Processors)
 	if len(c.possible) > 0 {
+		c.possible = append(c.possible, r.unreadShortages()...)
 		c.possible = append(c.possible, Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded; try a longer --timeout"})
 	}
 	late := fmt.Sprintf("no response within %v at %s connections, in phase %q", r.o.Timeout, number(v.Connections), first.Phase)
+	const acceptQueueFull = "the accept queue is full, or packets are dropped by the network"
+	queued := first.Phase == fleet.Connecting
 	switch {
 	case v.attribute(c, seen):
+	case len(r.unreadShortages()) > 0 && (busy || queued):
+		why := acceptQueueFull
+		if busy {
+			why = cpu.saturated()
+		}
+		v.attribute(causes{possible: append(r.unreadShortages(), Candidate{Name: string(EndSlow), Why: why})}, seen)
 	case busy:
 		v.Kind, v.Side, v.Text = EndSlow, "both", late+": "+cpu.saturated()
-	case first.Phase == fleet.Connecting:
-		v.Text = late + ": the accept queue is full, or packets are dropped by the network"
+	case queued:
+		v.Text = late + ": " + acceptQueueFull
 	default:
-		v.Text = late + ": no limit of the target explains it"
+		v.Text = late + ": no limit of the target explains it" + r.notRuledOut()
 	}
 }

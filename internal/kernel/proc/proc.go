@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -56,6 +57,25 @@ func (p PID) Memory() (Memory, error) {
 	}
 	// Shared memory is where some of Java's collectors have the heap.
 	return Memory{Resident: int64(s.VmRSS), Peak: int64(s.VmHWM), Growing: int64(s.RssAnon + s.RssShmem)}, err
+}
+
+// LargestMapping is the most anonymous memory that one mapping has resident. In a JVM, that is all or a part of the heap.
+func (p PID) LargestMapping() (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps", p))
+	if err != nil {
+		return 0, fmt.Errorf("read the mappings of process %d: %w", p, err)
+	}
+	var most, kib int64
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, "Anonymous:") {
+			continue
+		}
+		if _, err := fmt.Sscanf(line, "Anonymous: %d kB", &kib); err != nil {
+			return 0, fmt.Errorf("read the mappings of process %d: %w", p, err)
+		}
+		most = max(most, kib<<10)
+	}
+	return most, nil
 }
 
 // Unlimited stands for any higher descriptor limit.

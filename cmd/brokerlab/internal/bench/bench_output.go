@@ -197,6 +197,9 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 	for _, r := range all {
 		what := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
 		text.WriteString("\n" + textfmt.Fold(what, cli.SummaryWidth) + "\n" + textfmt.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
+		for _, line := range r.Result.Verdict.LogLines() {
+			text.WriteString(line + "\n")
+		}
 	}
 	return nil
 }

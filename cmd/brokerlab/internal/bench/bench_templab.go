@@ -23,6 +23,16 @@ type temporaryLab struct {
 	options *connbench.Options
 }
 
+// restart restarts the broker with more configs, and returns its new PID.
+func (l *temporaryLab) restart(ctx context.Context, configs map[string]string) (int, error) {
+	node := l.lab.Nodes()[0]
+	if err := node.RestartWith(ctx, "", configs); err != nil {
+		return 0, err
+	}
+	status, err := node.Status(ctx)
+	return status.PID, err
+}
+
 // prepareLabs checks that temporary labs can start, and removes those that an earlier command left behind.
 func (o *benchTarget) prepareLabs(ctx context.Context) error {
 	if o.given() {

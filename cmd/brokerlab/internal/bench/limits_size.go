@@ -4,15 +4,14 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -20,11 +19,15 @@ import (
 type limitsSizeOptions struct {
 	benchTarget
 
+	products    benchProducts
 	memory      string
+	memoryBytes int64
 	reserve     float64
 	connections int
 	collect     bool
 	settle      time.Duration
+	verify      bool
+	report      string
 	yes         bool
 	format      cli.Format
 }
@@ -37,107 +40,166 @@ func LimitsOfSystem() []func(cli.Env) *cobra.Command {
 func newLimitsSize(env cli.Env) *cobra.Command {
 	var o limitsSizeOptions
 	c := &cobra.Command{
-		Use:   "size --memory SIZE (--bootstrap-server HOST:PORT --pid N | --lab LAB)",
-		Short: "Measure the memory per TLS connection and propose max.ssl.connections",
-		Long: `Measure the memory per TLS connection of a broker on this machine, and propose a connection limit that fits in --memory.
-Three kinds of connection are measured in turn, --connections of each: idle after one response, stalled in the handshake after
-the ClientHello, and active with one request per second.
+		Use:   "size (--target PRODUCT | --lab LAB | --bootstrap-server HOST:PORT --pid N)",
+		Short: "Find how many TLS connections a broker can hold, and propose a limit",
+		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the broker runs out, what
+runs out first, and the config line to set. Three kinds of connection are measured in turn: idle after one response, stalled in
+the handshake after the ClientHello, and active with one request per second. The proposal counts each connection as the largest
+kind, and keeps --reserve free.
 
-The proposal is the lowest of the bounds set by memory, file descriptors and, for Apache Kafka, the Java heap. For a Java
-process the live heap is measured after a garbage collection (jcmd), because its resident memory includes garbage. Anything
-that could not be measured is listed.
+For Apache Kafka, the heap size (-Xmx) decides. The live heap is read after a full garbage collection, which pauses the broker
+and needs jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does not need it, other brokers do.
 
-Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.`,
-		Example: `  brokerlab limits size --memory 8GiB --bootstrap-server localhost:9093 \
-      --command-config client.properties --pid $(pgrep -f server.properties)
-  sudo brokerlab limits size --memory 2GiB --lab quickstart --listener SSL --format json`,
+--verify applies the limit to the broker of --target, connects twice as many clients, and restarts the broker so that all
+reconnect at once. The broker must stay up and serve the clients that it admits.
+
+Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.
+
+Exit status: 0 a limit is proposed; 1 the measurement or --verify failed; 2 there is no proposal, or --verify is inconclusive.`,
+		Example: `  sudo brokerlab limits size --target kafka --heap 512m --listener SSL
+  sudo brokerlab limits size --target kafka --heap 256m --listener SSL --verify --report size.html
+  sudo brokerlab limits size --target brokerlab --memory 256MiB --listener SSL --format json
+  brokerlab limits size --bootstrap-server localhost:9093 --command-config client.properties \
+      --pid $(pgrep -f server.properties)`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return runLimitsSize(c.Context(), env, &o) },
+		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	o.flags(c)
+	o.products.flags(c)
 	f := c.Flags()
-	f.StringVar(&o.memory, "memory", "", "`size` of the memory that the broker may use, such as 8GiB")
-	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` of --memory to keep free")
-	f.IntVar(&o.connections, "connections", 1000, "`number` of connections of each kind to measure")
+	f.StringVar(&o.memory, "memory", "", "`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM")
+	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` to keep free, of --memory and of the heap that the idle broker leaves")
+	f.IntVar(&o.connections, "connections", 1000, "`number` of connections of each kind to measure; a small heap gets fewer")
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`")
-	f.BoolVar(&o.collect, "gc", true, "run a garbage collection in a Java broker before reading its heap (pauses it briefly)")
+	f.BoolVar(&o.collect, "gc", true, "read a Java broker's heap after a full garbage collection; without it, a JVM gets no proposal")
+	f.BoolVar(&o.verify, "verify", false, "with --target: apply the limit, and test it with twice as many clients and a restart")
+	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections to `FILE` (HTML)")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
-	if err := c.MarkFlagRequired("memory"); err != nil {
-		panic(err) // the flag was added above
-	}
 	cli.AddFormat(c, &o.format)
 	return c
 }
 
-func runLimitsSize(ctx context.Context, env cli.Env, o *limitsSizeOptions) error {
-	size, err := connbench.ParseSize(o.memory)
+func (o *limitsSizeOptions) check() (err error) {
+	if o.memory != "" {
+		o.memoryBytes, err = connbench.ParseSize(o.memory)
+	}
+	temporary := len(o.products.targets) > 0
 	switch {
 	case err != nil:
 		return cli.Usage("--memory: " + err.Error())
-	case !o.given():
-		return cli.Usage("no target: give --bootstrap-server or --lab")
-	case o.lab == "" && len(o.pids) != 1:
+	case !o.given() && !temporary:
+		return cli.Usage("no target: give --target, --lab or --bootstrap-server")
+	case o.verify && !temporary:
+		return cli.Usage("--verify needs --target: it reconfigures and restarts the broker")
+	case o.Servers != "" && !temporary && len(o.pids) != 1:
 		return cli.Usage("--bootstrap-server needs one --pid: the broker process whose memory is measured")
 	case !(o.reserve >= 0 && o.reserve < 1): // also NaN
 		return cli.Usage(fmt.Sprintf("invalid --reserve %v: want a fraction of at least 0 and below 1", o.reserve))
 	case o.connections < 1 || o.settle <= 0:
 		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive", o.connections, o.settle))
 	}
+	if o.report != "" {
+		err = cli.CheckNotInput("--report", o.report, []string{o.Config})
+	}
+	return errors.Join(err, o.products.checkUnused())
+}
+
+func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {
+	if err := o.check(); err != nil {
+		return err
+	}
+	measure := o.measureRunning
+	if len(o.products.targets) > 0 {
+		measure = o.measureVariants
+	}
+	sizes, err := measure(ctx, env)
+	if len(sizes) == 0 {
+		return err
+	}
+	err = errors.Join(err, o.writeReport(sizes), o.print(env, sizes))
+	return sizeStatus(sizes, err)
+}
+
+// sizeStatus gives err the status of the worst result.
+func sizeStatus(sizes []namedSize, err error) error {
+	if slices.ContainsFunc(sizes, namedSize.disproved) {
+		return cli.Failed(err)
+	}
+	if err == nil && slices.ContainsFunc(sizes, namedSize.inconclusive) {
+		return cli.NotRun(nil)
+	}
+	return err
+}
+
+func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]namedSize, error) {
 	options, release, err := o.open(ctx, env, o.connections, o.yes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer release()
 	if len(options.Targets) > 1 {
-		return cli.Usage(fmt.Sprintf("the target has %d brokers: choose one with --node or --bootstrap-server", len(options.Targets)))
+		return nil, cli.Usage(fmt.Sprintf("the target has %d brokers: choose one with --node or --bootstrap-server", len(options.Targets)))
 	}
-	const atATime, warm, timeout = 48, 500, 20 * time.Second
-	options.Parallel, options.WarmUp, options.Timeout = atATime, min(warm, o.connections), timeout
-	options.Settle, options.Collect = o.settle, o.collect
 	p := cli.NewProgress(env.Stderr)
+	defer p.Stop()
 	options.Watch = func(l connbench.Live) { p.Set(liveText(&l)) }
-	z, err := connbench.MeasureSize(ctx, &connbench.SizeOptions{
-		Options: *options, Memory: size, Reserve: o.reserve, Connections: o.connections,
-	})
-	p.Stop()
+	z, err := o.measure(ctx, &connbench.SizeOptions{Options: *options})
 	if err != nil {
-		return o.notStarted(err)
+		return nil, err
 	}
-	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, z)
-	}
-	return printSize(env, z)
+	return []namedSize{{Size: z}}, nil
 }
 
-func printSize(env cli.Env, z *connbench.Size) error {
-	var text strings.Builder
-	text.WriteString("target: " + strings.Join(z.Target.Servers, ", ") + "; " + z.Target.Processes() + "\n\n")
-	rows := [][]string{{"CONNECTION", "BYTES", "LIVE HEAP"}}
-	for _, k := range z.Kinds {
-		heap := textfmt.Unknown
-		if k.Heap != nil {
-			heap = strconv.FormatFloat(*k.Heap, 'f', 0, 64)
+func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([]namedSize, error) {
+	variants, err := o.products.variants(env)
+	if err != nil {
+		return nil, err
+	}
+	for i := range variants {
+		if !variants[i].product.IsKafka() && o.memory == "" {
+			return nil, needsMemory()
 		}
-		rows = append(rows, []string{k.Kind, strconv.FormatFloat(k.Bytes, 'f', 0, 64), heap})
 	}
-	if z.KernelBytes != nil {
-		rows = append(rows, []string{"kernel memory", strconv.FormatFloat(*z.KernelBytes, 'f', 0, 64), textfmt.Unknown})
+	err = o.prepareLabs(ctx)
+	var sizes []namedSize
+	for i := 0; i < len(variants) && err == nil && ctx.Err() == nil; i++ {
+		v := &variants[i]
+		err = o.inLab(ctx, env, v, i, func(l *temporaryLab) error {
+			options := &connbench.SizeOptions{Options: *l.options}
+			if o.verify {
+				options.Restart = l.restart
+			}
+			z, failure := o.measure(ctx, options)
+			if failure == nil {
+				sizes = append(sizes, namedSize{Name: v.name, Size: z})
+			}
+			return failure
+		})
 	}
-	textfmt.Columns(&text, rows, 0)
-	text.WriteByte('\n')
-	rows = [][]string{{"BOUND", "CONNECTIONS", "WHY"}}
-	for _, b := range z.Bounds {
-		rows = append(rows, []string{b.What, strconv.Itoa(b.Connections), b.Why})
+	return sizes, err
+}
+
+func needsMemory() error {
+	return cli.Usage("--memory is required: " + connbench.ErrNeedsMemory.Error())
+}
+
+// measure returns a result without a proposal as a result: the output gives the reason.
+func (o *limitsSizeOptions) measure(ctx context.Context, options *connbench.SizeOptions) (*connbench.Size, error) {
+	const atATime, warm, timeout = 48, 500, 20 * time.Second
+	options.Parallel = atATime
+	options.WarmUp = min(warm, o.connections)
+	options.Timeout = timeout
+	options.Settle = o.settle
+	options.Collect = o.collect
+	options.Memory = o.memoryBytes
+	options.Reserve = o.reserve
+	options.Connections = o.connections
+	z, err := connbench.MeasureSize(ctx, options)
+	switch {
+	case errors.Is(err, connbench.ErrNeedsMemory):
+		return nil, needsMemory()
+	case err != nil && !errors.Is(err, connbench.ErrNoProposal):
+		return nil, o.notStarted(err)
 	}
-	textfmt.Columns(&text, rows, 0)
-	text.WriteByte('\n')
-	for _, line := range z.Reasoning {
-		text.WriteString(line + "\n")
-	}
-	for _, line := range z.Unknown {
-		text.WriteString("not measured: " + line + "\n")
-	}
-	fmt.Fprintf(&text, "\n%s=%d\n", z.Key, z.Proposal)
-	_, err := env.Stdout.Write([]byte(text.String()))
-	return err
+	return z, nil
 }

@@ -1,0 +1,104 @@
+//go:build linux
+
+package bench
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+func (o *limitsSizeOptions) writeReport(sizes []namedSize) error {
+	if o.report == "" {
+		return nil
+	}
+	page := report.Page{Title: "How many connections can this broker hold?"}
+	for _, z := range sizes {
+		page.Sections = append(page.Sections, z.section())
+	}
+	text, err := page.HTML()
+	if err != nil {
+		return err
+	}
+	return cli.WriteOutput("--report", o.report, text)
+}
+
+func (z namedSize) section() report.Section {
+	s := report.Section{Name: cmp.Or(z.Name, "Result"), Text: []string{"Target: " + z.target()}}
+	if z.Proposal == 0 {
+		s.Headlines = []report.Headline{{Name: "proposal", Value: "none", Note: z.NoProposal}}
+	} else {
+		s.Headlines = []report.Headline{
+			{Name: "ceiling", Value: knownCount(z.Ceiling), Note: z.ceiling()},
+			{Name: "proposal", Value: countText(z.Proposal), Note: z.configLine()},
+		}
+		s.Plots = []report.Plot{z.plot()}
+	}
+	addTable := func(name string, rows [][]string) {
+		if len(rows) > 1 {
+			s.Tables = append(s.Tables, report.Table{Name: name, Columns: rows[0], Rows: rows[1:]})
+		}
+	}
+	addTable("costs", z.costRows())
+	addTable("bounds", z.boundRows())
+	if v := z.Verification; v != nil {
+		s.Headlines = append(s.Headlines, report.Headline{Name: "verification", Value: string(v.Outcome), Note: v.Text})
+		addTable("verification", z.phaseRows())
+		addTable("the end of the broker's log", column("line", v.Log))
+	}
+	addTable("method", column("step", z.Reasoning))
+	addTable("not measured", column("what", z.Unknown))
+	return s
+}
+
+func column(heading string, cells []string) [][]string {
+	return slices.Collect(slices.Chunk(append([]string{heading}, cells...), 1))
+}
+
+// plot draws the memory of idle connections: the measured points, and the line through them to the proposal and the ceiling.
+func (z namedSize) plot() report.Plot {
+	const mib = 1 << 20
+	p := report.Plot{Name: "resident memory against idle connections", Unit: "MiB", JoinGaps: true}
+	base := float64(z.Base.Resident)
+	cost := z.Kinds[0].Bytes
+	p.Limits = []report.Limit{{Name: "--memory", Value: float64(z.Memory) / mib}}
+	if z.Base.Heap != nil {
+		p.Name = "live heap against idle connections"
+		base = float64(*z.Base.Heap)
+		cost = *z.Kinds[0].Heap
+		p.Limits = []report.Limit{{Name: "heap size", Value: float64(z.Target.MaxHeap) / mib}}
+	}
+	measured := map[int]float64{}
+	p.At = []int{z.Proposal, z.Ceiling}
+	for _, point := range z.Points {
+		measured[point.Connections] = float64(*cmp.Or(point.Heap, &point.Resident))
+		p.At = append(p.At, point.Connections)
+	}
+	slices.Sort(p.At)
+	p.At = slices.Compact(p.At)
+	for _, n := range p.At {
+		p.Labels = append(p.Labels, countText(n))
+	}
+	predicted := func(counts ...int) map[int]float64 {
+		bytes := map[int]float64{}
+		for _, n := range counts {
+			bytes[n] = base + cost*float64(n)
+		}
+		return bytes
+	}
+	addLine := func(name string, bytes map[int]float64) {
+		line := report.Line{Name: name, Values: make([]*float64, len(p.At))}
+		for n, value := range bytes {
+			line.Values[slices.Index(p.At, n)] = new(value / mib)
+		}
+		p.Lines = append(p.Lines, line)
+	}
+	if z.Ceiling > 0 {
+		addLine("predicted, to the ceiling of "+countText(z.Ceiling), predicted(0, z.Ceiling))
+	}
+	addLine("measured", measured)
+	addLine("proposal: "+countText(z.Proposal), predicted(z.Proposal))
+	return p
+}
