@@ -44,7 +44,7 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 	for _, name := range r.lab.ClientBrokers() {
 		if b, err := r.readLimits(ctx, name); err == nil {
 			full := b.full(r.own.connected, r.own.pinned[name])
-			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), b.rates(&r.sampler.arrivals, began, len(full) == 0), b.fullQueues())
+			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), b.rates(&r.sampler.arrivals, began, len(full) == 0), r.queueCauses(b))
 			window = max(window, b.window())
 		}
 	}

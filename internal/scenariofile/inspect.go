@@ -26,6 +26,7 @@ func (r *run) inspect(ctx context.Context) error {
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
 		r.countDescriptors(n.Name, n.PID, false)
+		r.watchHeap(n)
 		switch {
 		case n.PID != 0 || r.stopped[n.Name]:
 		case n.Kind == topology.Exec && len(n.Ports) == 0 && n.Reason == cleanExit: // a job that has finished

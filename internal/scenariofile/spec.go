@@ -78,7 +78,8 @@ type run struct {
 	tallies   tallies // of the step
 	inspected time.Time
 	files     descriptors
-	passwords map[string]string // by group, once a step has given it another
+	heaps     map[string]heapWatch // by Kafka node
+	passwords map[string]string    // by group, once a step has given it another
 	sampler   *sampler
 }
 
@@ -88,6 +89,7 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 		return Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
 	}
 	r.startSampling(ctx)
+	defer r.closeHeaps()
 	defer r.attachTimeline()
 	defer r.attachChecks()
 	defer r.attachNotes()

@@ -47,13 +47,18 @@ func (r *run) runStep(ctx context.Context, i int) *StepResult {
 			r.step.Outcome, lines = Inconclusive, append(short, lines...)
 		}
 	}
+	full := r.outOfMemory(ctx)
+	if len(full) > 0 {
+		r.step.Outcome = Failed
+		lines = append(lines, fmt.Sprintf("%s: a broker ran out of memory", s.At))
+	}
 	for k := range r.step.Checks {
 		if c := &r.step.Checks[k]; c.Outcome != Passed && r.step.Outcome != Passed && (!c.NoEvidence || r.step.Outcome == Inconclusive) {
 			lines = append(lines, c.problem(r.Result.File))
 		}
 	}
 	if len(lines) > 0 {
-		r.step.Causes = r.causes(ctx, began)
+		r.step.Causes = append(full, r.causes(ctx, began)...)
 		r.step.Notes = append(r.step.Notes, r.groups().lastErrors()...)
 		r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
 	} else {
