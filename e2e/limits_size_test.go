@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// smallHeap is a Kafka that a few hundred TLS clients fill.
+func smallHeap() []string {
+	return []string{"--target", "kafka", "--heap", "64m", "--set", "log.cleaner.dedupe.buffer.size=2000000", "--listener", "SSL"}
+}
+
+// sized is what these tests read of the result of limits size.
+type sized struct {
+	Ceiling, Proposal        int
+	RunsOut, Key, NoProposal string
+	Base                     struct{ HeapBytes int }
+	Points                   []struct{ Connections, HeapBytes int }
+	Verification             struct {
+		Outcome, Text string
+		Clients       int
+		Phases        []struct{ Admitted, Served int }
+	}
+}
+
+// decodeRun runs a command that may take minutes, decodes its JSON, and returns its exit status.
+func decodeRun(t *testing.T, document any, args ...string) int {
+	t.Helper()
+	needRoot(t)
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), path(t), append(args, "--format", "json")...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(out, document); err != nil {
+		t.Fatalf("%s: %v\n%s", args, err, kit.Last(stderr.String(), kit.Told))
+	}
+	noLab(t, cmd.Process.Pid)
+	return cmd.ProcessState.ExitCode()
+}
+
+func size(t *testing.T, wantStatus int, args ...string) sized {
+	t.Helper()
+	var z sized
+	if status := decodeRun(t, &z, append([]string{"limits", "size"}, args...)...); status != wantStatus {
+		t.Fatalf("limits size %s = exit %d, want %d: %+v", args, status, wantStatus, z)
+	}
+	return z
+}
+
+// fillHeap ramps beyond a predicted ceiling with a gate that the first step meets, and returns where the heap was full.
+func fillHeap(t *testing.T, ceiling int, target ...string) int {
+	t.Helper()
+	saved := filepath.Join(t.TempDir(), "run.json")
+	steps := fmt.Sprintf("%d,%d", ceiling/2, ceiling*5/4)
+	args := []string{"bench", "connections", "--steps", steps, "--warm-up", "50", "--settle", "0", "--timeout", "60s", "--save", saved}
+	status := decodeRun(t, new(any), slices.Concat(args, target, []string{"--junit", "", "--assert", "connected>=" + strconv.Itoa(ceiling/2)})...)
+	v := readBench(t, saved).Verdict
+	if status != 2 || v.Kind != "target memory" || len(v.Log) == 0 {
+		t.Fatalf("a ramp beyond the ceiling = exit %d with %+v, want exit 2, target memory and the end of the log", status, v)
+	}
+	return v.Connections
+}
+
+func within(share float64, got, want int) bool {
+	return math.Abs(float64(got-want)) <= share*float64(want)
+}
+
+func checkCeiling(t *testing.T, z *sized, filled int) {
+	t.Helper()
+	if z.RunsOut != "heap" || !within(0.15, z.Ceiling, filled) {
+		t.Errorf("predicted that %s runs out at %d connections; the heap was full at %d", z.RunsOut, z.Ceiling, filled)
+	}
+	if z.Proposal < filled/2 || z.Proposal >= filled {
+		t.Errorf("proposal = %d, want between half of %d and all", z.Proposal, filled)
+	}
+}
+
+func TestASmallHeapFillsWhereItWasPredicted(t *testing.T) {
+	needKafka(t, "4.4.0")
+	page := filepath.Join(t.TempDir(), "size.html")
+	z := size(t, 0, append(smallHeap(), "--settle", "1ms", "--report", page)...)
+	if z.Key != "listener.name.ssl.max.connections" || len(z.Points) < 3 || z.Points[0].HeapBytes != z.Base.HeapBytes {
+		t.Errorf("result = %+v, want the listener's limit and points from the idle heap on", z)
+	}
+	text, err := os.ReadFile(page)
+	if err != nil || !strings.Contains(string(text), "<svg") || !strings.Contains(string(text), fmt.Sprintf("%s=%d", z.Key, z.Proposal)) {
+		t.Errorf("the report has no chart or no config line (%v)", err)
+	}
+	checkCeiling(t, &z, fillHeap(t, z.Ceiling, smallHeap()...))
+}
+
+func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
+	kit.Long(t, "it fills five heaps of Apache Kafka")
+	for _, c := range [][3]string{
+		{"4.4.0", "256m", "SSL"}, {"4.4.0", "512m", "SSL"}, {"4.4.0", "1g", "SSL"}, {"4.4.0", "512m", "SASL_SSL"}, {"3.9.1", "512m", "SSL"},
+	} {
+		t.Run(strings.Join(c[:], "-"), func(t *testing.T) {
+			needKafka(t, c[0])
+			target := []string{"--target", "kafka:" + c[0], "--heap", c[1], "--listener", c[2]}
+			start := time.Now()
+			first := size(t, 0, target...)
+			took := time.Since(start)
+			second := size(t, 0, target...)
+			if !within(0.10, second.Ceiling, first.Ceiling) || !within(0.10, second.Proposal, first.Proposal) {
+				t.Errorf("two runs differ: %+v and %+v", first, second)
+			}
+			filled := fillHeap(t, first.Ceiling, target...)
+			checkCeiling(t, &first, filled)
+			t.Logf("idle heap %d bytes; ceilings %d and %d; full at %d; proposals %d and %d; %.0f s",
+				first.Base.HeapBytes, first.Ceiling, second.Ceiling, filled, first.Proposal, second.Proposal, took.Seconds())
+		})
+	}
+}
+
+func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
+	kit.Long(t, "it restarts brokers under thousands of clients")
+	needKafka(t, "4.4.0")
+	for _, target := range []string{"brokerlab --memory 96MiB", "kafka --heap 256m", "kafka --heap 512m"} {
+		t.Run(target, func(t *testing.T) {
+			z := size(t, 0, strings.Fields("--verify --listener SSL --target "+target)...)
+			v := z.Verification
+			if v.Outcome != "passed" || v.Clients != 2*z.Proposal || len(v.Phases) != 2 {
+				t.Fatalf("verification of %d = %+v", z.Proposal, v)
+			}
+			for _, p := range v.Phases {
+				if p.Admitted != z.Proposal || p.Served != z.Proposal {
+					t.Errorf("phase = %+v, want %d admitted and served", p, z.Proposal)
+				}
+			}
+		})
+	}
+}
+
+func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
+	for name, args := range map[string][]string{
+		"idle process":  {"--target", "brokerlab", "--listener", "SSL", "--memory", "8MiB", "--connections", "100"},
+		"idle heap":     {"--target", "kafka", "--listener", "SSL", "--heap", "176m"},
+		"heap > memory": append(smallHeap(), "--memory", "64MiB"),
+		"no collection": append(smallHeap(), "--gc=false"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			if slices.Contains(args, "kafka") {
+				kit.Long(t, "it starts Apache Kafka")
+				needKafka(t, "4.4.0")
+			}
+			if z := size(t, 2, append(args, "--settle", "1ms")...); z.Proposal != 0 || z.NoProposal == "" {
+				t.Errorf("result = %+v, want no proposal and the reason", z)
+			}
+		})
+	}
+}
+
+func TestSizingNeverRestartsARunningBroker(t *testing.T) {
+	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").want(t, 2, "--target")
+	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").want(t, 2, "--target")
+}
+
+func TestAFullHeapFailsAStepWhoseConditionsHold(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	needKafka(t, "4.4.0")
+	file := writeFile(t, t.TempDir(), "heap.yaml", `name: heap
+nodes:
+  kafka1: {kind: kafka, env: {KAFKA_HEAP_OPTS: -Xmx64m}, config: {log.cleaner.dedupe.buffer.size: 2000000}}
+subnets: {dc: {cidr: 10.1.0.0/16}}
+clients:
+  few: {count: 50, listener: SSL, user: alice}
+  many: {count: 1000, listener: SSL, user: alice, reconnect: java}
+steps:
+  - {connect: few, until: {connected: 50}}
+  - {connect: many, for: 25s, assert: {many.attempts: "> 0"}}
+`)
+	var r scenarioRun
+	status := decodeRun(t, &r, "run", "--wait", "no", file)
+	steps := r.Scenarios[0].Steps
+	if status != 1 || len(steps) != 2 {
+		t.Fatalf("run = exit %d, want the second step to fail: %+v", status, r)
+	}
+	if causes := strings.Join(steps[1].Causes, "\n"); !strings.Contains(causes, "heap of 64 MiB is full") || strings.Contains(causes, "backlog") {
+		t.Errorf("causes = %q, want the heap and not the backlog", causes)
+	}
+}
