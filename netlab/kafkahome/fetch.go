@@ -27,6 +27,13 @@ var ErrNoRelease = errors.New("no such release in Maven's repositories")
 // ErrNoMaven is in the error of [Fetch] where there is no Maven.
 var ErrNoMaven = errors.New("Maven (mvn) is not on this machine") //nolint:staticcheck // a name
 
+// ErrUnreachable is in the error of [Fetch] if Maven got no response from a repository.
+var ErrUnreachable = errors.New("Maven cannot reach its repository") //nolint:staticcheck // a name
+
+// withoutMaven is how to run a release that Maven cannot fetch.
+const withoutMaven = "download a release from https://kafka.apache.org/downloads and use --target kafka:FILE.tgz or --target kafka:DIR " +
+	"(in a lab file: home: DIR)"
+
 // The SLF4J bindings. A distribution of Kafka includes one, but its Maven artifacts do not depend on it.
 const (
 	log4j2 = `<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>%s</version></dependency>`
@@ -91,18 +98,13 @@ func Fetch(ctx context.Context, dir, version string, progress func(string)) (Hom
 func fetch(ctx context.Context, dir, version string, progress func(string)) (err error) {
 	maven, err := exec.LookPath("mvn")
 	if err != nil {
-		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or unpack a release of Kafka and name its directory (home: in a lab file)", ErrNoMaven)
+		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or %s", ErrNoMaven, withoutMaven)
 	}
 	who, err := caller()
 	if err != nil {
 		return err
 	}
-	err = outfile.MkdirAll(dir)
-	if err != nil {
-		return err
-	}
-	removeRemains(dir)
-	temp, err := os.MkdirTemp(dir, ".fetch-")
+	temp, err := temporaryDir(dir)
 	if err != nil {
 		return err
 	}
@@ -110,8 +112,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	home := filepath.Join(temp, version)
 	pom, libs := filepath.Join(temp, "pom.xml"), filepath.Join(home, "libs")
 	err = errors.Join(
-		os.Chmod(temp, 0o755), //nolint:gosec // jars that everybody may have
-		os.Mkdir(home, 0o755), //nolint:gosec // as above
+		os.Mkdir(home, 0o755), //nolint:gosec // jars that everybody may have
 		who.give(temp), who.give(home))
 	if err != nil {
 		return err
@@ -139,11 +140,8 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 		}
 		err = download(binding)
 	}
-	if err != nil && unknown(seen.errors.String(), version) {
-		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
-	}
 	if err != nil {
-		return fmt.Errorf("maven: %w%s", err, said(seen.why()))
+		return seen.explain(err)
 	}
 	if _, err = At(home); err != nil {
 		return fmt.Errorf("the download is not a Kafka release: %w", err)
@@ -174,7 +172,28 @@ type downloads struct {
 	files    int
 	errors   bytes.Buffer // the lines that say why it failed
 	other    bytes.Buffer // those of whatever is not Maven itself, such as the script that starts it
+	transfer string       // the last warning or error about a failed download
 }
+
+// explain returns the cause of Maven's failure. Maven reports a plugin that it could not download as one that does not exist, and
+// names the download only in a warning.
+func (d *downloads) explain(failure error) error {
+	errs := d.errors.String()
+	transferIsCause := d.transfer != "" && (strings.Contains(errs, failedTransfer) || strings.Contains(errs, "No plugin found for prefix"))
+	responded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).MatchString(d.transfer)
+	switch {
+	case unknown(errs, d.version):
+		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
+	case transferIsCause && !responded:
+		return fmt.Errorf("%w:\n  %s\nCheck the network, and the proxy and mirror in ~/.m2/settings.xml. Or %s", ErrUnreachable, d.transfer, withoutMaven)
+	case transferIsCause:
+		return fmt.Errorf("maven: %w:\n  %s", failure, d.transfer)
+	}
+	return fmt.Errorf("maven: %w%s", failure, said(d.why()))
+}
+
+// failedTransfer begins Maven's text about a download that failed.
+const failedTransfer = "Could not transfer "
 
 // why is what says best why Maven failed.
 func (d *downloads) why() []byte {
@@ -199,6 +218,10 @@ func (d *downloads) Write(part []byte) (int, error) {
 
 func (d *downloads) line(line string) {
 	line = escapes.ReplaceAllString(line, "") // it clears colours even where it has none
+	if _, what, failed := strings.Cut(line, failedTransfer); failed {
+		what, _, _ = strings.Cut(what, " -> [Help")
+		d.transfer = failedTransfer + what
+	}
 	for _, level := range []string{"[ERROR] ", "[FATAL] "} {
 		text, ok := strings.CutPrefix(line, level)
 		if !ok {

@@ -39,6 +39,9 @@ configured for. A version that is already present is not downloaded again. Versi
 default is ` + kafkahome.Default + `. A version such as 3.9 means its newest patch on this machine, or else the newest that brokerlab
 knows.
 
+Without Maven or a network, give a release's directory or archive to bench, run or check: --target kafka:DIR or
+--target kafka:FILE.tgz.
+
 Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
 		Example: "  brokerlab kafka fetch\n  brokerlab kafka fetch 3.9.1 4.4.0 --dir build/kafka",
 		Args:    versions,

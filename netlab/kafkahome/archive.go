@@ -1,0 +1,207 @@
+package kafkahome
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+)
+
+const (
+	// unpackedDir is the directory in [Dir] that holds the jars of archives, each under its archive's checksum.
+	unpackedDir = "unpacked"
+	// maxUnpacked bounds the uncompressed size of an archive. A release has less than 200 MiB.
+	maxUnpacked = 2 << 30
+)
+
+// Open returns the release at a path: a directory as for [At], or a .tgz archive as Apache publishes it. The jars of an archive are
+// unpacked below [Dir] once, and stay there.
+func Open(name string) (Home, error) {
+	info, err := os.Stat(name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(name, "~"):
+		return Home{}, fmt.Errorf("%s does not exist: write $HOME instead of ~, which a shell does not expand here", name)
+	case errors.Is(err, fs.ErrNotExist):
+		return Home{}, fmt.Errorf("%s does not exist", name)
+	case err != nil:
+		return Home{}, err
+	case info.IsDir():
+		return At(name)
+	case !info.Mode().IsRegular():
+		return Home{}, fmt.Errorf("%s is neither a directory nor a regular file", name)
+	}
+	h, err := openArchive(name)
+	if err != nil {
+		return Home{}, fmt.Errorf("unpack %s: %w", name, err)
+	}
+	return h, nil
+}
+
+func openArchive(name string) (Home, error) {
+	dir, err := Dir()
+	if err != nil {
+		return Home{}, err
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return Home{}, err
+	}
+	defer file.Close() //nolint:errcheck // only read
+	sum := sha256.New()
+	size, err := io.Copy(sum, file)
+	if err != nil {
+		return Home{}, err
+	}
+	folder := filepath.Join(dir, unpackedDir, fmt.Sprintf("%.16x", sum.Sum(nil)))
+	if _, err = os.Lstat(folder); err != nil {
+		err = unpack(io.NewSectionReader(file, 0, size), folder)
+	}
+	if err != nil {
+		return Home{}, err
+	}
+	h, err := At(folder)
+	if err != nil {
+		return Home{}, fmt.Errorf("%w: remove %s", err, folder)
+	}
+	return h, nil
+}
+
+// unpack creates folder in one step, so that several commands can unpack the same archive at once.
+func unpack(archive io.Reader, folder string) (err error) {
+	plain, err := gzip.NewReader(archive)
+	if err != nil {
+		return errors.New("not a Kafka release: the file is not a gzip archive, such as kafka_2.13-" + Default + ".tgz")
+	}
+	who, err := caller()
+	if err != nil {
+		return err
+	}
+	temp, err := temporaryDir(filepath.Dir(folder))
+	if err != nil {
+		return fmt.Errorf("%w (set %s to a directory that you can write to)", err, Variable)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
+	jars, err := extractJars(plain, temp)
+	if err != nil {
+		return err
+	}
+	_, err = At(temp)
+	if errors.Is(err, errNoServer) {
+		return errors.New("not a Kafka release: the archive has no libs/kafka_SCALA-VERSION.jar (use a binary download, not the source)")
+	}
+	if err != nil {
+		return errors.New(strings.TrimPrefix(err.Error(), temp+"/"))
+	}
+	for _, name := range append(jars, "libs", ".") {
+		err = errors.Join(err, who.give(filepath.Join(temp, name)))
+	}
+	if err != nil {
+		return err
+	}
+	err = os.Rename(temp, folder)
+	if errors.Is(err, fs.ErrExist) { // another command was faster
+		return nil
+	}
+	return err
+}
+
+// temporaryDir creates a directory in dir that everyone can read. If the process is killed, a later call removes it.
+func temporaryDir(dir string) (string, error) {
+	if err := outfile.MkdirAll(dir); err != nil {
+		return "", err
+	}
+	removeRemains(dir)
+	temp, err := os.MkdirTemp(dir, ".fetch-")
+	if err != nil {
+		return "", err
+	}
+	return temp, os.Chmod(temp, 0o755) //nolint:gosec // jars that everybody may have
+}
+
+// extractJars writes the jars of a tar archive's libs directory to dir/libs, and returns their paths below dir. Nothing else is
+// written: no link, no other directory, and no mode or owner of the archive.
+func extractJars(archive io.Reader, dir string) ([]string, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close() //nolint:errcheck // each file is closed by itself
+	err = root.Mkdir("libs", 0o755)
+	if err != nil {
+		return nil, err
+	}
+	limited := &io.LimitedReader{R: archive, N: maxUnpacked}
+	jars, err := copyJars(tar.NewReader(limited), root)
+	if err == nil {
+		_, err = io.Copy(io.Discard, limited) // gzip verifies its checksum at the end
+	}
+	damaged := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, gzip.ErrChecksum) || errors.Is(err, tar.ErrHeader)
+	switch {
+	case limited.N == 0:
+		return nil, fmt.Errorf("not a Kafka release: the archive holds more than %d GiB", maxUnpacked>>30)
+	case damaged:
+		return nil, fmt.Errorf("the archive is incomplete, damaged or not a tar file: %w", err)
+	}
+	return jars, err
+}
+
+func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
+	var jars []string
+	libs := "" // the directory of the first jar
+	left := int64(maxUnpacked)
+	for {
+		entry, err := entries.Next()
+		if errors.Is(err, io.EOF) {
+			return jars, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		name := path.Clean(entry.Name)
+		switch {
+		case !filepath.IsLocal(name):
+			return nil, fmt.Errorf("the entry %.100q is outside the archive's directory", entry.Name)
+		case !isLibrary(name):
+			continue
+		case entry.Typeflag != tar.TypeReg:
+			return nil, fmt.Errorf("the entry %.100q is not a regular file: unpack the archive yourself and name its directory", entry.Name)
+		case libs != "" && path.Dir(name) != libs:
+			return nil, fmt.Errorf("the archive has jars in both %.100q and %.100q: unpack it and name one release's directory", libs, path.Dir(name))
+		case entry.Size > left: // a sparse file is larger than its part of the archive
+			return nil, fmt.Errorf("not a Kafka release: its jars hold more than %d GiB", maxUnpacked>>30)
+		}
+		libs = path.Dir(name)
+		left -= entry.Size
+		jar := filepath.Join("libs", path.Base(name))
+		jars = append(jars, jar)
+		err = createFile(root, jar, entries)
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// isLibrary reports whether an entry is libs/NAME.jar, at the top of the archive or in one directory. The tar of macOS adds ._NAME.jar.
+func isLibrary(name string) bool {
+	atTop, _ := path.Match("libs/[^.]*.jar", name) // the patterns are valid
+	inDirectory, _ := path.Match("*/libs/[^.]*.jar", name)
+	return atTop || inDirectory
+}
+
+func createFile(root *os.Root, name string, content io.Reader) error {
+	file, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, content)
+	return errors.Join(err, file.Close())
+}
