@@ -43,7 +43,11 @@ type Tester interface {
 // spec's time begins. Where BROKERLAB_REPORT_DIR names a folder, the report is written into it.
 func RunSuite(t Tester, name string) {
 	t.Helper()
-	if _, err := ParseTarget(os.Getenv(TargetVariable)); err != nil {
+	target, err := ParseTarget(os.Getenv(TargetVariable))
+	if err == nil && target.Home != "" {
+		err = os.Setenv(TargetVariable, target.String()) // so that an archive is not read for each spec
+	}
+	if err != nil {
 		t.Fatalf("%s: %v", TargetVariable, err)
 	}
 	RegisterFailHandler(Fail)

@@ -26,13 +26,15 @@ const TargetVariable = "BROKERLAB_TARGET"
 type Product struct {
 	// Kafka is the release of Apache Kafka, such as 4.4.0; "" for brokerlab's own broker.
 	Kafka string
+	// Home is the absolute directory of that release; "" for the one that was fetched.
+	Home string
 }
 
 // ErrTarget is returned for a text that names no product.
-var ErrTarget = errors.New("want brokerlab, kafka or kafka:VERSION, such as kafka:3.9")
+var ErrTarget = errors.New("want brokerlab, kafka or kafka:VERSION, such as kafka:3.9, or a release as kafka:DIR or kafka:FILE.tgz")
 
-// ParseTarget reads a product: brokerlab (or broker), kafka (the release that brokerlab is made after) or kafka:VERSION, as
-// [kafkahome.ParseVersion] reads it.
+// ParseTarget reads a product: brokerlab (or broker), kafka (the release that brokerlab is made after), kafka:VERSION, as
+// [kafkahome.ParseVersion] reads it, or kafka:PATH, which [kafkahome.Open] reads and may unpack.
 func ParseTarget(text string) (Product, error) {
 	kind, version, given := strings.Cut(text, ":")
 	switch {
@@ -40,6 +42,12 @@ func ParseTarget(text string) (Product, error) {
 		return Product{}, nil
 	case kind == topology.Kafka && !given:
 		return Product{Kafka: kafkahome.Default}, nil
+	case kind == topology.Kafka && isPath(version):
+		home, err := kafkahome.Open(version)
+		if err != nil {
+			return Product{}, &releaseError{target: text, cause: err}
+		}
+		return Product{Kafka: home.Version, Home: home.Folder}, nil
 	case kind == topology.Kafka:
 		release, err := kafkahome.ParseVersion(version)
 		if err != nil {
@@ -50,9 +58,34 @@ func ParseTarget(text string) (Product, error) {
 	return Product{}, fmt.Errorf("invalid target %q: %w", text, ErrTarget)
 }
 
-// Target is the product that specs run against. What cannot be read is brokerlab's own: whoever begins a run has looked.
+// isPath tells the path of a release from a version. A directory that is named like a version needs a slash, as in ./4.4.0.
+func isPath(text string) bool {
+	isArchive := strings.HasSuffix(text, ".tgz") || strings.HasSuffix(text, ".tar.gz")
+	if isArchive || strings.Contains(text, "/") {
+		return true
+	}
+	_, notVersion := kafkahome.ParseVersion(text)
+	_, missing := os.Stat(text)
+	return notVersion != nil && missing == nil
+}
+
+// releaseError is an [ErrTarget] for a path that holds no release. Its text leaves out the forms of a target, because the form was right.
+type releaseError struct {
+	target string
+	cause  error
+}
+
+func (e *releaseError) Error() string { return fmt.Sprintf("invalid target %q: %v", e.target, e.cause) }
+
+func (e *releaseError) Unwrap() []error { return []error{ErrTarget, e.cause} }
+
+// Target is the product that specs run against. What cannot be read is brokerlab's own: whoever begins a run has looked. A release
+// that was removed since then is still Apache Kafka, for which [Product.Find] fails.
 func Target() Product {
-	p, _ := ParseTarget(os.Getenv(TargetVariable))
+	p, err := ParseTarget(os.Getenv(TargetVariable))
+	if gone, ok := errors.AsType[*releaseError](err); ok {
+		return Product{Kafka: kafkahome.Default, Home: strings.TrimPrefix(gone.target, topology.Kafka+":")}
+	}
 	return p
 }
 
@@ -61,6 +94,14 @@ func (p Product) IsKafka() bool { return p.Kafka != "" }
 
 // String is p as [ParseTarget] reads it.
 func (p Product) String() string {
+	if p.Home != "" {
+		return topology.Kafka + ":" + p.Home
+	}
+	return p.Name()
+}
+
+// Name is p in results, such as kafka:4.4.0. It does not depend on where the release is.
+func (p Product) Name() string {
 	if p.IsKafka() {
 		return topology.Kafka + ":" + p.Kafka
 	}
@@ -80,10 +121,21 @@ func (p Product) Find() error {
 	if !p.IsKafka() {
 		return nil
 	}
-	if _, err := kafkahome.Find(p.Kafka); err != nil {
+	_, err := p.release()
+	switch {
+	case errors.Is(err, kafkahome.ErrNotFetched):
+		return fmt.Errorf("%w; for a release that you have, use kafka:DIR or kafka:FILE.tgz", err)
+	case err != nil:
 		return err
 	}
 	return kafkahome.CheckJava()
+}
+
+func (p Product) release() (kafkahome.Home, error) {
+	if p.Home != "" {
+		return kafkahome.At(p.Home)
+	}
+	return kafkahome.Find(p.Kafka)
 }
 
 // Node is a lab's node that runs p with these keys of server.properties. What a broker is told as metadata.version, Apache Kafka
@@ -94,6 +146,10 @@ func (p Product) Node(config map[string]topology.Text, listeners []string) topol
 	}
 	const level = "metadata.version"
 	n := topology.FileNode{Kind: topology.Kafka, Version: p.Kafka, Config: map[string]topology.Text{}, Listeners: listeners, Release: string(config[level])}
+	if p.Home != "" {
+		n.Version = "" // a node has one of the two
+		n.Home = p.Home
+	}
 	for key, value := range config {
 		if key != level && !strings.HasPrefix(key, "metrics.") {
 			n.Config[key] = value
@@ -107,7 +163,7 @@ func (p Product) Node(config map[string]topology.Text, listeners []string) topol
 func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, error) {
 	var line []string
 	if p.IsKafka() {
-		home, err := kafkahome.Find(p.Kafka)
+		home, err := p.release()
 		if err != nil {
 			return nil, err
 		}

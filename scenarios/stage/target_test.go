@@ -2,6 +2,8 @@ package stage
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -68,5 +70,43 @@ func TestASpecMayTakeLongerAgainstKafka(t *testing.T) {
 	t.Setenv(TargetVariable, "kafka")
 	if got := Within(time.Minute); got < time.Minute+startTime {
 		t.Errorf("Within(1m) = %v against Kafka, want a start more", got)
+	}
+}
+
+func TestATargetCanBeTheDirectoryOfARelease(t *testing.T) {
+	t.Setenv(kafkahome.Variable, t.TempDir())
+	dir := t.TempDir()
+	t.Chdir(dir)
+	for _, name := range []string{"patched", "4.3.0"} {
+		err := errors.Join(os.MkdirAll(name+"/libs", 0o700), os.WriteFile(name+"/libs/kafka_2.13-3.9.1.jar", nil, 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	patched := Product{Kafka: "3.9.1", Home: filepath.Join(dir, "patched")}
+	for text, want := range map[string]Product{
+		"kafka:patched":  patched,
+		patched.String(): patched,
+		"kafka:./4.3.0":  {Kafka: "3.9.1", Home: filepath.Join(dir, "4.3.0")},
+		"kafka:4.3.0":    {Kafka: "4.3.0"},
+	} {
+		if p, err := ParseTarget(text); err != nil || p != want {
+			t.Errorf("ParseTarget(%q) = %#v, %v, want %#v", text, p, err, want)
+		}
+	}
+	if n := patched.Node(nil, nil); n.Home != patched.Home || n.Version != "" || patched.Name() != "kafka:3.9.1" {
+		t.Errorf("%s has the node %+v, want kafka:3.9.1 in its directory", patched.Name(), n)
+	}
+	for _, text := range []string{"kafka:.", "kafka:patched/libs", "kafka:4.4.0-mine.tgz", "kafka:~/kafka"} {
+		if p, err := ParseTarget(text); !errors.Is(err, ErrTarget) {
+			t.Errorf("ParseTarget(%q) = %v, %v, want an error", text, p, err)
+		}
+	}
+}
+
+func TestAReleaseThatIsRemovedDuringARunIsNotReplacedByAnotherBroker(t *testing.T) {
+	t.Setenv(TargetVariable, "kafka:"+filepath.Join(t.TempDir(), "removed"))
+	if p := Target(); !p.IsKafka() || p.Find() == nil {
+		t.Errorf("Target() = %#v, want an Apache Kafka that cannot be found", p)
 	}
 }

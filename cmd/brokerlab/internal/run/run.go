@@ -71,9 +71,9 @@ A FILE is a scenario file: a lab file with the keys clients and steps (docs/scen
 log, its properties (passwords removed) and the clients' records. A suite's spec adds the broker's connections and the kernel's
 counts. --keep leaves the lab of a failed spec running: examine it with lab exec and remove it with lab down.
 
---target kafka runs the specs against Apache Kafka, 3.7.0 or later; download it first with "brokerlab kafka fetch". Specs are
-skipped if they need a feature that the version lacks (such as configuration push, max.ssl.connections or CIDR ranges in ACLs)
-or if they start no broker. --list shows which, and why.
+--target kafka runs the specs against Apache Kafka, 3.7.0 or later; download it first with "brokerlab kafka fetch", or name
+a release's directory or archive, as in kafka:DIR. Specs are skipped if they need a feature that the version lacks (such as
+configuration push, max.ssl.connections or CIDR ranges in ACLs) or if they start no broker. --list shows which, and why.
 
 --ui serves a read-only web page that follows the run: the current spec or step, its lab and the lab's connections. The page never
 connects to a broker, so it takes no connection slot, and it cannot show principals or client IDs. It ends with the run.
@@ -132,7 +132,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
 	f.BoolVar(&o.list, "list", false, "list the specs without running them")
-	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka or kafka:VERSION, such as kafka:3.9")
+	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka, kafka:VERSION (such as kafka:3.9), kafka:DIR or kafka:FILE.tgz")
 	f.StringVar(&o.shard, "shard", "", "run one of several equal parts, as `PART/OF`, such as 1/4")
 	f.IntVar(&o.repeat, "repeat", 1, "run each spec up to `N` times; stop at its first failure")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab of a failed spec running")
@@ -271,7 +271,7 @@ func (o *runOptions) addRerun(r *report.Report) {
 
 // rerunTarget is --target in its current spelling.
 func (o *runOptions) rerunTarget() string {
-	if p, err := stage.ParseTarget(o.target); err == nil && !p.IsKafka() {
+	if !strings.HasPrefix(o.target, "kafka") {
 		return "brokerlab"
 	}
 	return o.target
