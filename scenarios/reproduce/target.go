@@ -29,7 +29,11 @@ func Retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
 			config["metadata.version"] = topology.Text(n.Release)
 		}
 		replaced := product.Node(config, nil)
-		n.Kind, n.Version, n.Release, n.Home, n.Config = replaced.Kind, replaced.Version, replaced.Release, "", map[string]string{}
+		n.Kind = replaced.Kind
+		n.Version = product.Kafka
+		n.Release = replaced.Release
+		n.Home = product.Home
+		n.Config = map[string]string{}
 		for key, value := range replaced.Config {
 			n.Config[key] = string(value)
 		}
