@@ -64,7 +64,7 @@ func (o *benchTarget) inLab(ctx context.Context, env cli.Env, v *variant, i int,
 		return err
 	}
 	defer release()
-	options.Product = v.product.String()
+	options.Product = v.product.Name()
 	options.Configs = v.configs
 	options.Watch = func(l connbench.Live) { say(liveText(&l)) }
 	return use(&temporaryLab{lab: lab, options: options})
