@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -29,7 +30,7 @@ func (o Outcome) Mark() string {
 type Result struct {
 	File    string       `json:"file"`
 	Name    string       `json:"name"`
-	Set     string       `json:"set,omitempty"` // KEY=VALUE
+	Set     string       `json:"set,omitempty"` // KEY=VALUE of the compared configs or, without a comparison, of all Configs
 	Target  string       `json:"target"`
 	Outcome Outcome      `json:"outcome"`
 	Message string       `json:"message,omitempty"` // why it did not pass
@@ -41,6 +42,10 @@ type Result struct {
 	StepsInFile int    `json:"stepsInFile"`
 	Evidence    string `json:"evidence,omitempty"` // the directory with logs and client records
 	Lab         string `json:"lab,omitempty"`      // that was kept
+	// Configs are those of --set, without the values of secrets.
+	Configs map[string]string `json:"configs,omitempty"`
+
+	label configset.Set // the compared configs
 }
 
 // Title is the name of the scenario's spec.
