@@ -137,11 +137,6 @@ func (s *Scenario) alterable(lab *topology.Lab, step *topology.Step, node string
 	return errors.Join(append(problems, setConfigs(lab, lab.NodeNamed(node), step.At.String(), settings))...)
 }
 
-// setConfig is [setConfigs] for one key.
-func setConfig(lab *topology.Lab, n *topology.Node, where, key, value string) error {
-	return setConfigs(lab, n, where, []setting{{where: where, key: key, value: value}})
-}
-
 // setConfigs gives the node a changed copy of its config, or returns why the broker would refuse or ignore the change.
 func setConfigs(lab *topology.Lab, n *topology.Node, where string, settings []setting) error {
 	for _, c := range settings {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -126,8 +125,8 @@ func (s *Scenario) restartable(lab *topology.Lab, step *topology.Step, node stri
 		if buildsLab(c.key) {
 			return fmt.Errorf("%s: %s cannot be changed by a restart, because the lab is built from it", c.where, c.key)
 		}
-		if strings.HasPrefix(s.Result.Set, c.key+"=") {
-			return fmt.Errorf("%s: with would replace --set %s: remove the key here, or compare another one", c.where, s.Result.Set)
+		if value, set := s.Result.Configs[c.key]; set {
+			return fmt.Errorf("%s: with would replace --set %s=%s: remove the key here, or compare another one", c.where, c.key, value)
 		}
 		last := lastChange(s.lab, step, node, c.key, false)
 		changes = changes || c.value != last.Value || c.deleted && last.Key == "" && initial[c.key] != "" // or removes a default of the lab

@@ -1,12 +1,14 @@
 package scenariofile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -16,8 +18,8 @@ import (
 type Options struct {
 	// Target replaces the file's brokers; nil leaves them as they are.
 	Target *stage.Product
-	// Set is a broker config as KEY=VALUE, which all brokers get; "": none.
-	Set string
+	// Set has the configs that all brokers get.
+	Set configset.Run
 	// Real runs every app group with its library, as if it had real: true.
 	Real bool
 }
@@ -48,8 +50,8 @@ func Load(path string, o Options) (*Scenario, error) {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
-	s := &Scenario{lab: lab, Result: Result{File: path, Name: lab.Name, Set: o.Set, Target: title(lab), Outcome: Inconclusive, Steps: []StepResult{}}}
-	if o.Set != "" {
+	s := &Scenario{lab: lab, Result: Result{File: path, Name: lab.Name, Target: title(lab), Outcome: Inconclusive, Steps: []StepResult{}}}
+	if len(o.Set.Configs) > 0 {
 		err = s.set(o.Set)
 		if err != nil {
 			return nil, err
@@ -99,22 +101,29 @@ func title(lab *topology.Lab) string {
 	return strings.Join(slices.Compact(all), " and ")
 }
 
-// set gives all brokers a config.
-func (s *Scenario) set(property string) error {
-	key, value, _ := strings.Cut(property, "=")
-	switch {
-	case strings.TrimSpace(value) == "":
-		return fmt.Errorf("--set %s: the value is empty", property)
-	case slices.Contains([]string{"listeners", "listener.security.protocol.map", "node.id", "broker.id"}, key):
-		return fmt.Errorf("--set %s: the lab is built from this config, so change it in the file", key)
-	case len(s.lab.ClientBrokers()) == 0:
-		return fmt.Errorf("--set %s: %s has no broker", key, s.Result.File)
+// set gives all brokers the configs of a run, and records them. Only their combined result must be valid.
+func (s *Scenario) set(run configset.Run) error {
+	var settings []setting
+	for _, c := range run.Configs {
+		switch {
+		case strings.TrimSpace(c.Value) == "":
+			return fmt.Errorf("--set %s: the value is empty", c)
+		case slices.Contains([]string{"listeners", "listener.security.protocol.map", "node.id", "broker.id"}, c.Key):
+			return fmt.Errorf("--set %s: the lab is built from this config, so change it in the file", c.Key)
+		case len(s.lab.ClientBrokers()) == 0:
+			return fmt.Errorf("--set %s: %s has no broker", c.Key, s.Result.File)
+		}
+		settings = append(settings, setting{where: "--set", key: c.Key, value: c.Value})
 	}
 	for _, name := range s.lab.ClientBrokers() {
-		if err := setConfig(s.lab, s.lab.NodeNamed(name), "--set", key, value); err != nil {
+		if err := setConfigs(s.lab, s.lab.NodeNamed(name), "--set", settings); err != nil {
 			return err
 		}
 	}
+	shown := run.Configs.Shown()
+	s.Result.Configs = shown.Map()
+	s.Result.label = run.Label
+	s.Result.Set = cmp.Or(run.Label.String(), shown.String())
 	return nil
 }
 

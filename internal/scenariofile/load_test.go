@@ -1,13 +1,25 @@
 package scenariofile
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
+
+// withSet returns the options of the first run that these values of --set ask for.
+func withSet(t *testing.T, texts ...string) Options {
+	t.Helper()
+	set, err := configset.Parse(texts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Options{Set: set.Runs()[0]}
+}
 
 func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
 	const check = "{connect: a, until: {connected: 1}}"
@@ -20,9 +32,9 @@ func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
 		"no steps":          {want: "s.yaml:1:1: the file has no steps"},
 		"no assertion":      {steps: "{connect: a, for: 1s}, {exec: {in: dc, cmd: x, background: true}}", want: "the steps check nothing"},
 		"misspelled config": {config: "max.conections: 5", steps: check, want: "s.yaml:2: max.conections"},
-		"misspelled --set":  {steps: check, options: Options{Set: "max.conections=5"}, want: "--set: max.conections"},
-		"invalid --set":     {steps: check, options: Options{Set: "max.connections=many"}, want: "many"},
-		"ignored --set":     {steps: check, options: Options{Set: "num.replica.fetchers=2"}, want: "--set: num.replica.fetchers"},
+		"misspelled --set":  {steps: check, options: withSet(t, "max.conections=5"), want: "--set: max.conections"},
+		"invalid --set":     {steps: check, options: withSet(t, "max.connections=many"), want: "many"},
+		"ignored --set":     {steps: check, options: withSet(t, "num.replica.fetchers=2"), want: "--set: num.replica.fetchers"},
 		"misspelled step":   {steps: check + ", {config: {b: {max.conections: 5}}}", want: "s.yaml:5:60: max.conections"},
 		"static config":     {steps: check + ", {config: {b: {quota.window.num: 5}}}", want: "cannot be changed while a broker runs"},
 		"no authorizer":     {steps: check + ", {acls: {add: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]}}", want: "would not enforce ACLs"},
@@ -72,5 +84,33 @@ steps:
 	}
 	if len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], `s.yaml:8:10: no group has the client-id "app"`) {
 		t.Errorf("warnings = %q, want one about the client-id app", s.Warnings)
+	}
+}
+
+func TestARunGetsAllItsConfigsAndIsNamedByThoseThatAreCompared(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "s.yaml")
+	text := "name: s\nnodes: {b: {kind: broker}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nclients: {a: {count: 1}}\nsteps: [{connect: a, until: {connected: 1}}]\n"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"max.connections=5":                         "max.connections=5",
+		"max.connections=5 ssl.key.password=s3cret": "max.connections=5, ssl.key.password=[hidden]",
+		// A limit of 0 is valid only together with overrides.
+		"max.connections.per.ip=0 max.connections=5 max.connections.per.ip.overrides=10.1.0.1:1 max.connections=6": "max.connections=5",
+	} {
+		options := withSet(t, strings.Fields(line)...)
+		s, err := Load(path, options)
+		if err != nil {
+			t.Fatalf("Load with %s: %v", line, err)
+		}
+		if s.Result.Set != want || !maps.Equal(s.Result.Configs, options.Set.Configs.Shown().Map()) {
+			t.Errorf("the result of %s has the set %q and the configs %v, want %q and all configs", line, s.Result.Set, s.Result.Configs, want)
+		}
+		for _, c := range options.Set.Configs {
+			if got := s.lab.NodeNamed("b").Config[c.Key]; !strings.HasPrefix(got, c.Value) { // the runner adds its own overrides
+				t.Errorf("the broker has %s=%s, want %s", c.Key, got, c)
+			}
+		}
 	}
 }

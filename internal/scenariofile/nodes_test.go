@@ -96,10 +96,10 @@ func TestARestartIsComparedWithTheLatestStaticConfigs(t *testing.T) {
 
 func TestARestartMayNotReplaceTheComparedConfig(t *testing.T) {
 	file := nodeStepsFile(t, "{restart: b, with: {config: {max.connections: 2}}}")
-	if _, err := Load(file, Options{Set: "max.connections=50"}); err == nil || !strings.Contains(err.Error(), "would replace --set max.connections=50") {
+	if _, err := Load(file, withSet(t, "max.connections=50")); err == nil || !strings.Contains(err.Error(), "would replace --set max.connections=50") {
 		t.Errorf("Load = %v, want an error about --set", err)
 	}
-	if _, err := Load(file, Options{Set: "max.connections.per.ip=50"}); err != nil {
+	if _, err := Load(file, withSet(t, "max.connections.per.ip=50")); err != nil {
 		t.Errorf("Load with another key = %v, want nil", err)
 	}
 }

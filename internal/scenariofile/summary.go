@@ -76,8 +76,8 @@ func (r *Result) join(spec *report.Spec, dir string) {
 
 // compare returns a table of runs of one file, with a column for each value of --set and a row for each step and condition.
 func compare(runs []*Result) report.Table {
-	key, _, _ := strings.Cut(runs[0].Set, "=")
-	t := report.Table{Name: "Comparison of " + runs[0].File, Columns: []string{key}}
+	keys, _ := runs[0].heading()
+	t := report.Table{Name: "Comparison of " + runs[0].File, Columns: []string{keys}}
 	rows := map[[2]int][]string{} // by step and condition; -1 is the step itself
 	var order [][2]int
 	set := func(at [2]int, label string, run int, cell string) {
@@ -88,7 +88,9 @@ func compare(runs []*Result) report.Table {
 	}
 	outcomes := []string{"result"}
 	for run, r := range runs {
-		t.Columns, outcomes = append(t.Columns, strings.TrimPrefix(r.Set, key+"=")), append(outcomes, string(r.Outcome))
+		_, values := r.heading()
+		t.Columns = append(t.Columns, values)
+		outcomes = append(outcomes, string(r.Outcome))
 		for i := range r.Steps {
 			s := &r.Steps[i]
 			set([2]int{i, -1}, fmt.Sprintf("%d. %s", s.Number, s.Name), run, fmt.Sprintf("%.1fs", s.Seconds))
@@ -104,6 +106,16 @@ func compare(runs []*Result) report.Table {
 	}
 	t.Rows = append(t.Rows, outcomes)
 	return t
+}
+
+// heading returns the compared keys and this run's values, each separated by slashes.
+func (r *Result) heading() (keys, values string) {
+	var allKeys, allValues []string
+	for _, c := range r.label {
+		allKeys = append(allKeys, c.Key)
+		allValues = append(allValues, c.Value)
+	}
+	return strings.Join(allKeys, " / "), strings.Join(allValues, " / ")
 }
 
 // overlay puts the connected clients of each run in one chart, with the runs' limits and the steps that did not pass. A limit of some

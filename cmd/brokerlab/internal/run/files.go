@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -110,32 +112,27 @@ func (o *runOptions) checkFileFlags(files []string, flags *pflag.FlagSet) error 
 			return fmt.Errorf("%s is given twice: use --repeat to run it again", file)
 		}
 	}
-	for i, property := range o.set {
-		first, _, _ := strings.Cut(o.set[0], "=")
-		switch key, _, ok := strings.Cut(property, "="); {
-		case !ok || key == "":
-			return fmt.Errorf("invalid --set %q: want KEY=VALUE (example: max.connection.creation.rate=200)", property)
-		case key != first:
-			return fmt.Errorf("--set compares values of one config, not of %s and %s: put the other in the file", first, key)
-		case slices.Contains(o.set[:i], property):
-			return fmt.Errorf("--set %s is given twice: use --repeat to run it again", property)
+	set, err := configset.Parse(o.set)
+	for i, c := range set {
+		if slices.Contains(set[:i], c) {
+			return fmt.Errorf("--set %s is given twice: use --repeat to run it again", c.Shown())
 		}
 	}
-	return nil
+	return err
 }
 
-// load reads each file once for each value of --set, and prints the warnings.
+// load reads each file once for each run that --set asks for, and prints the warnings.
 func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([]*scenariofile.Scenario, error) {
-	sets := o.set
-	if len(sets) == 0 {
-		sets = []string{""}
+	set, err := configset.Parse(o.set)
+	if err != nil {
+		return nil, err
 	}
 	var all []*scenariofile.Scenario
 	var problems []error
 	var warned []string
 	for _, file := range files {
-		for _, set := range sets {
-			s, err := scenariofile.Load(file, scenariofile.Options{Target: target, Set: set, Real: o.real})
+		for _, run := range set.Runs() {
+			s, err := scenariofile.Load(file, scenariofile.Options{Target: target, Set: run, Real: o.real})
 			if err != nil {
 				problems = append(problems, err)
 				break
@@ -158,8 +155,8 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 // rerunFile returns the command that runs one scenario again with the same settings.
 func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, flags *pflag.FlagSet) string {
 	command := fmt.Sprintf("%s %s --seed %d", runCommand(), textfmt.ShellQuote(result.File), r.Seed)
-	if result.Set != "" {
-		command += " --set " + textfmt.ShellQuote(result.Set)
+	for _, key := range slices.Sorted(maps.Keys(result.Configs)) {
+		command += " --set " + textfmt.ShellQuote(key+"="+result.Configs[key])
 	}
 	if o.real {
 		command += " --real"

@@ -65,7 +65,8 @@ func New(env cli.Env) *cobra.Command {
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
---target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs.
+--target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
+table compares the runs. Other keys apply to every run.
 
 --report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed) and the clients' records. A suite's spec adds the broker's connections and the kernel's
@@ -139,7 +140,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.BoolVar(&o.pcap, "pcap", false, "save the first 256 bytes of the broker's packets for each failed spec, up to 64 MiB; needs --report")
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
-	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
+	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
 	f.StringVar(&o.wait, "wait", "forever", "wait at most this `TIME` for another run, such as 5m, then exit 2; no: run at the same time")
 	o.ui.addFlags(f)
