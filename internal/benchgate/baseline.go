@@ -149,7 +149,7 @@ func (b *baseline) checkSettings(r *connbench.Result, differences []connbench.Di
 	var notes, refused []string
 	for _, d := range differences {
 		notes = append(notes, fmt.Sprintf("%s: %s in the baseline, %s in this run", d.Setting, d.Values[0], d.Values[1]))
-		if !slices.Contains(b.allowed, d.Setting) {
+		if !d.Informational() && !slices.Contains(b.allowed, d.Setting) {
 			refused = append(refused, d.Setting)
 		}
 	}

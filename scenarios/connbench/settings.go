@@ -3,10 +3,14 @@ package connbench
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"math"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -16,6 +20,12 @@ type Difference struct {
 	Setting string   `json:"setting"` // one of [SettingNames]
 	Values  []string `json:"values"`  // for each run
 }
+
+// Informational reports whether the setting is one that a comparison shows, but that leaves a baseline comparable. A gate is how one
+// checks what a changed config or JVM option does.
+func (d *Difference) Informational() bool { return informational(d.Setting) }
+
+func informational(setting string) bool { return setting == "configs" || setting == "jvm" }
 
 // notRecorded is the value of a setting that a run does not state.
 const notRecorded = "not recorded"
@@ -40,12 +50,13 @@ func settings() []setting {
 		{"protocol", (*Result).protocolSetting},
 		{"tls", (*Result).tlsSetting},
 		{"limits", (*Result).limitsSetting},
+		{"heap", (*Result).heapSetting},
+		{"jvm", func(r *Result) string { return r.Target.jvmText() }},
+		{"configs", (*Result).configsSetting},
 		{"steps", func(r *Result) string {
 			return strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Load.Steps), "[]"), " ", ",")
 		}},
-		{"load", func(r *Result) string {
-			return fmt.Sprintf("--rate %g --parallel %d --timeout %gs", r.Load.Rate, r.Load.Parallel, r.Load.TimeoutSecs)
-		}},
+		{"load", (*Result).loadSetting},
 		{"warm-up", func(r *Result) string { return strconv.Itoa(r.Load.WarmUp) }},
 		{"memory", (*Result).memorySetting},
 		{"host", func(r *Result) string { return fmt.Sprintf("%d CPUs, %s", r.Host.CPUs, r.Host.Arch) }},
@@ -79,7 +90,8 @@ func differences(runs []Named) []Difference {
 		distinct := map[string]bool{}
 		for _, r := range runs {
 			v := s.value(r.Result)
-			assumedEqual := s.name == "tls" && v == notRecorded && allUseDefaultTLS(runs)
+			mayBeUnknown := s.name == "heap" || s.name == "tls" && allUseDefaultTLS(runs) // earlier releases recorded neither
+			assumedEqual := v == notRecorded && mayBeUnknown
 			if v != "" && !assumedEqual {
 				distinct[v] = true
 			}
@@ -136,9 +148,28 @@ func (r *Result) LimitsKnown() bool {
 	return !slices.ContainsFunc(r.Unknown, func(text string) bool { return strings.HasPrefix(text, "limits:") })
 }
 
+// shownLimits are the limits without the per-address overrides that change nothing for the clients. A lab adds such an override, so
+// that no limit keeps Kafka from its own controller.
+func (r *Result) shownLimits() []LimitValue {
+	hasDefault := slices.ContainsFunc(r.Limits, func(l LimitValue) bool { return l.Key == MaxPerIP })
+	onLoopback := slices.ContainsFunc(r.Target.Servers, isLoopback)
+	return slices.DeleteFunc(slices.Clone(r.Limits), func(l LimitValue) bool {
+		unlimited := l.Name == MaxPerIP && l.Value >= math.MaxInt32
+		mayBeClient := onLoopback || !l.ownerAddr().IsLoopback()
+		exemptsClient := hasDefault && mayBeClient
+		return unlimited && !exemptsClient
+	})
+}
+
+// isLoopback reports whether HOST:PORT names this machine's loopback interface. It resolves no name.
+func isLoopback(server string) bool {
+	address, _ := netip.ParseAddrPort(server) // an error leaves it invalid
+	return address.Addr().IsLoopback() || strings.HasPrefix(server, "localhost:")
+}
+
 func (r *Result) limitsSetting() string {
 	all := make([]string, 0, len(r.Limits))
-	for _, l := range r.Limits {
+	for _, l := range r.shownLimits() {
 		all = append(all, l.setting())
 	}
 	if len(all) == 0 && !r.LimitsKnown() {
@@ -160,5 +191,65 @@ func (r *Result) memorySetting() string {
 	return "read when idle"
 }
 
-// recordedConfigs are the configs as a result states them.
-func recordedConfigs(configs map[string]string) map[string]string { return configs }
+func (r *Result) loadSetting() string {
+	l := &r.Load
+	text := fmt.Sprintf("--rate %g --parallel %d --timeout %gs", l.Rate, l.Parallel, l.TimeoutSecs)
+	if l.Behaviour != "" {
+		text += " --behaviour " + l.Behaviour
+	}
+	if l.EverySecs > 0 {
+		text += fmt.Sprintf(" --every %gs", l.EverySecs)
+	}
+	if l.Remote {
+		text += " --workers"
+	}
+	return text
+}
+
+func (r *Result) heapSetting() string {
+	t := &r.Target
+	switch {
+	case t.MaxHeap > 0:
+		return exactSize(t.MaxHeap)
+	case strings.HasPrefix(t.Product, "kafka") || slices.Contains(t.Programs, "java"):
+		return notRecorded
+	}
+	return ""
+}
+
+// exactSize does not round, so that two different heaps never have the same text.
+func exactSize(bytes int64) string {
+	units := []string{"B", "KiB", "MiB", "GiB"}
+	for len(units) > 1 && bytes%1024 == 0 {
+		bytes /= 1024
+		units = units[1:]
+	}
+	return fmt.Sprintf("%d %s", bytes, units[0])
+}
+
+// configsSetting is "" for a broker that the run did not start, and for a run of an earlier release.
+func (r *Result) configsSetting() string {
+	if r.Target.Configs == nil {
+		return ""
+	}
+	return cmp.Or(r.Target.configsText(), "none")
+}
+
+func (t *TargetInfo) jvmText() string { return strings.Join(t.JVMOptions, " ") }
+
+func (t *TargetInfo) configsText() string {
+	var set configset.Set
+	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
+		set = append(set, configset.Config{Key: key, Value: t.Configs[key]})
+	}
+	return set.String()
+}
+
+// recordedConfigs are the configs without the values of secrets. nil, for configs that are not known, stays nil.
+func recordedConfigs(configs map[string]string) map[string]string {
+	recorded := maps.Clone(configs)
+	for key, value := range configs {
+		recorded[key] = configset.Config{Key: key, Value: value}.Shown().Value
+	}
+	return recorded
+}

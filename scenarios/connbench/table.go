@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -160,7 +162,7 @@ func (t *TargetInfo) Processes() string {
 
 // Describe says in lines what was measured and with which load.
 func (r *Result) Describe() []string {
-	t, l := &r.Target, &r.Load
+	t := &r.Target
 	what := strings.Join(t.Servers, ", ") + ", " + t.Protocol
 	if t.Product != "" {
 		what = t.Product + " at " + what
@@ -177,15 +179,17 @@ func (r *Result) Describe() []string {
 	if len(t.PIDs) > 0 {
 		what += "; " + t.Processes()
 	}
-	pace := "as fast as possible"
-	if l.Rate > 0 {
-		pace = strconv.FormatFloat(l.Rate, 'f', -1, 64) + " per second"
+	if t.MaxHeap > 0 {
+		what += "; heap " + exactSize(t.MaxHeap)
 	}
-	lines := []string{
-		"target: " + what,
-		fmt.Sprintf("load: %s, at most %d connecting at a time, %g s timeout, %s",
-			pace, l.Parallel, l.TimeoutSecs, english.Plural(l.Processes, "client process", "")),
+	lines := []string{"target: " + what}
+	if text := t.jvmText(); text != "" {
+		lines = append(lines, "jvm: "+textfmt.Shown(text))
 	}
+	if text := t.configsText(); text != "" {
+		lines = append(lines, "configs: "+textfmt.Shown(text))
+	}
+	lines = append(lines, "load: "+r.Load.text())
 	for _, p := range t.Proxies {
 		lines = append(lines, fmt.Sprintf("proxy: %s (%s) takes the TCP connects; limits, memory and CPU time are those of %s",
 			p.Name, p.Addr, p.Broker))
@@ -196,19 +200,36 @@ func (r *Result) Describe() []string {
 	return lines
 }
 
+func (l *Load) text() string {
+	pace := "as fast as possible"
+	if l.Rate > 0 {
+		pace = strconv.FormatFloat(l.Rate, 'f', -1, 64) + " per second"
+	}
+	process := "client process"
+	if l.Remote {
+		process = "fleet worker"
+	}
+	text := fmt.Sprintf("%s, at most %d connecting at a time, %g s timeout, %s", pace, l.Parallel, l.TimeoutSecs, english.Plural(l.Processes, process, ""))
+	if l.Behaviour != "" {
+		text += ", behaviour " + textfmt.Shown(l.Behaviour)
+	}
+	if l.EverySecs > 0 {
+		text += fmt.Sprintf(" every %g s", l.EverySecs)
+	}
+	return text
+}
+
 // limits are those that are set, as text.
 func (r *Result) limits() string {
-	if len(r.Limits) == 0 {
-		return "none is set"
-	}
-	all := make([]string, len(r.Limits))
-	for i := range r.Limits {
-		all[i] = r.Limits[i].setting()
-		if r.Limits[i].Target != "" {
-			all[i] += " at " + r.Limits[i].Target
+	var all []string
+	for _, l := range r.shownLimits() {
+		text := l.setting()
+		if l.Target != "" {
+			text += " at " + l.Target
 		}
+		all = append(all, text)
 	}
-	return strings.Join(all, ", ")
+	return cmp.Or(strings.Join(all, ", "), "none is set")
 }
 
 // Findings are what is to be said below the table, a line each.
