@@ -15,7 +15,7 @@ func (r *Result) drawnLimits(rates bool) []report.Limit { return r.limitLines(r.
 
 // limitLines returns the lines of a verdict's limit or, if that is nil, of all limits that apply.
 func (r *Result) limitLines(verdict *LimitValue, rates bool) (lines []report.Limit) {
-	limits := r.Limits
+	limits := r.shownLimits()
 	if verdict != nil {
 		limits = []LimitValue{*verdict}
 	}
