@@ -16,7 +16,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/benchgate"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
-	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 // flagFile is a path and the flag that gave it.
@@ -31,12 +30,27 @@ func (o *benchOptions) outputs() []flagFile {
 	if o.measuring() {
 		all = append(all, flagFile{"--save", o.save})
 	}
-	for _, text := range o.targets {
-		if p, err := stage.ParseTarget(text); err == nil && len(o.targets) > 1 && o.save != "" {
-			all = append(all, flagFile{"--save", saveName(o.save, p.String())})
-		}
+	for _, path := range o.variantFiles() {
+		all = append(all, flagFile{"--save", path})
 	}
 	return slices.DeleteFunc(all, func(f flagFile) bool { return f.path == "" })
+}
+
+// variantFiles are the files of --save if it saves several runs. Invalid flags give none, and are reported when the run starts.
+func (o *benchOptions) variantFiles() []string {
+	if o.save == "" {
+		return nil
+	}
+	set, _, _ := o.measuredSet()
+	variants, _ := o.combine(set)
+	if len(variants) < 2 {
+		return nil
+	}
+	var paths []string
+	for _, v := range variants {
+		paths = append(paths, saveName(o.save, v.name))
+	}
+	return paths
 }
 
 // checkOutputsDiffer refuses to overwrite an input or another output. --save may replace a run of --compare, which is read first.
@@ -69,10 +83,10 @@ func (o *benchOptions) checkOutputsWritable() error {
 	return errors.Join(errs...)
 }
 
-// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json.
+// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json or run-heap-512m.json.
 func saveName(path, run string) string {
 	ext := filepath.Ext(path)
-	return strings.TrimSuffix(path, ext) + "-" + strings.ReplaceAll(run, ":", "-") + ext
+	return strings.TrimSuffix(path, ext) + "-" + strings.NewReplacer(":", "-", "=", "-", " ", "-", "/", "_").Replace(run) + ext
 }
 
 // finish checks runs, writes the files that were asked for and prints the result. runs were measured or, without a target, read.

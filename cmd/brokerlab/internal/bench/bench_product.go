@@ -13,7 +13,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -24,18 +26,25 @@ type benchProducts struct {
 	targets []string
 	configs []string
 	heaps   []string
+
+	parsed []stage.Product // of targets, once they were read: an archive takes a moment
 }
 
 func (o *benchProducts) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringArrayVar(&o.targets, "target", nil, "start this `PRODUCT` in a temporary lab: brokerlab, kafka or kafka:VERSION; may be repeated")
-	f.StringArrayVar(&o.configs, "set", nil, "with --target: set a broker config, as `KEY=VALUE`; may be repeated")
-	f.StringArrayVar(&o.heaps, "heap", nil, "with --target kafka: the `SIZE` of its heap, such as 512m")
+	f.StringArrayVar(&o.targets, "target", nil,
+		"start this `PRODUCT` in a temporary lab: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz; may be repeated")
+	f.StringArrayVar(&o.configs, "set", nil, "with --target: set a broker config, as `KEY=VALUE`; repeat a key to compare its values")
+	f.StringArrayVar(&o.heaps, "heap", nil,
+		"with --target kafka: the `SIZE` of its heap, such as 512m (default: KAFKA_HEAP_OPTS, or 1g); repeat it to compare sizes")
 	cli.Alias(c, "set", "config", "")
 }
 
-// products reads the flags.
+// products reads --target.
 func (o *benchProducts) products() ([]stage.Product, error) {
+	if o.parsed != nil {
+		return o.parsed, nil
+	}
 	var all []stage.Product
 	for _, text := range o.targets {
 		p, err := stage.ParseTarget(text)
@@ -45,12 +54,33 @@ func (o *benchProducts) products() ([]stage.Product, error) {
 		if slices.Contains(all, p) {
 			return nil, cli.Usage(fmt.Sprintf("--target %s is given twice: name each product once", p))
 		}
-		if err := p.Find(); err != nil {
-			return nil, fmt.Errorf("--target %s: %w", text, err)
-		}
 		all = append(all, p)
 	}
+	o.parsed = all
 	return all, nil
+}
+
+// checkHeaps refuses a --heap that is invalid, or that would not be the heap of any of products.
+func (o *benchProducts) checkHeaps(products []stage.Product) error {
+	var sizes []int64
+	for _, text := range o.heaps {
+		size, err := kafkahome.ParseHeap(text)
+		if err != nil {
+			return cli.NotRun(fmt.Errorf("--heap: %w", err))
+		}
+		if slices.Contains(sizes, size) {
+			return cli.Usage(fmt.Sprintf("--heap %s is given twice: name each size once", text))
+		}
+		sizes = append(sizes, size)
+	}
+	switch variable := kafkahome.HeapOverride(os.Getenv); {
+	case len(sizes) == 0:
+	case !slices.ContainsFunc(products, stage.Product.IsKafka):
+		return cli.Usage("--heap needs --target kafka: it sizes the JVM that this command starts")
+	case variable != "":
+		return cli.Usage(variable + " has a heap size, which would replace --heap: remove one of them")
+	}
+	return nil
 }
 
 // lab is the lab file of a variant: one broker with the standard listeners, and a network of clients.
@@ -77,8 +107,9 @@ func (v *variant) lab(name string) (*topology.Lab, error) {
 
 // checkConfigs prints the warnings about --set, and refuses what a product would refuse, before anything is measured.
 func checkConfigs(env cli.Env, variants []variant) error {
+	var warned []string
 	for _, v := range variants {
-		p := v.product
+		p := v.product.Name()
 		lab, err := v.lab("bench")
 		if err != nil {
 			return err
@@ -90,7 +121,11 @@ func checkConfigs(env cli.Env, variants []variant) error {
 		}
 		warnings, err := labconfig.Check(lab)
 		for _, w := range warnings {
-			fmt.Fprintf(env.Stderr, "brokerlab: warning: --target %s: %s\n", p, textfmt.Shown(w))
+			line := fmt.Sprintf("brokerlab: warning: --target %s: %s", p, textfmt.Shown(w))
+			if !slices.Contains(warned, line) {
+				warned = append(warned, line)
+				fmt.Fprintln(env.Stderr, line)
+			}
 		}
 		if err != nil {
 			return cli.NotRun(fmt.Errorf("--target %s cannot start:\n%w", p, err))
@@ -107,42 +142,137 @@ type variant struct {
 	heap    string            // of --heap, or ""
 }
 
-// variants reads the flags, and refuses what a product would refuse before anything is measured.
+// variants returns a variant for each combination of --target, --heap and the values of --set. It refuses what a product would refuse,
+// before anything is measured.
 func (o *benchProducts) variants(env cli.Env) ([]variant, error) {
-	products, err := o.products()
+	set, err := configset.Parse(o.configs)
+	if err != nil {
+		return nil, cli.NotRun(err)
+	}
+	return o.checkedVariants(env, set)
+}
+
+func (o *benchProducts) checkedVariants(env cli.Env, set configset.Set) ([]variant, error) {
+	all, err := o.combine(set)
 	if err != nil {
 		return nil, err
 	}
-	configs := map[string]string{}
-	for _, property := range o.configs {
-		key, value, ok := strings.Cut(property, "=")
-		if !ok {
-			return nil, cli.Usage(fmt.Sprintf("--set %q: want KEY=VALUE", property))
+	for i, p := range o.parsed {
+		if err := p.Find(); err != nil {
+			return nil, fmt.Errorf("--target %s: %w", o.targets[i], err)
 		}
-		configs[key] = value
-	}
-	var all []variant
-	for _, p := range products {
-		v := variant{name: p.String(), product: p, configs: configs}
-		if len(o.heaps) > 0 {
-			v.heap = o.heaps[len(o.heaps)-1]
-		}
-		all = append(all, v)
 	}
 	return all, checkConfigs(env, all)
 }
 
+// combine returns the variants, each with a name that says what differs from the others.
+func (o *benchProducts) combine(set configset.Set) ([]variant, error) {
+	products, err := o.products()
+	if err != nil {
+		return nil, err
+	}
+	err = o.checkHeaps(products)
+	if err != nil {
+		return nil, err
+	}
+	var all []variant
+	for i, p := range products {
+		heaps := []string{""}
+		if p.IsKafka() && len(o.heaps) > 0 {
+			heaps = o.heaps
+		}
+		for _, heap := range heaps {
+			for _, run := range set.Runs() {
+				all = append(all, variant{name: o.variantName(i, heap, run.Label), product: p, configs: run.Configs.Map(), heap: heap})
+			}
+		}
+	}
+	return all, nil
+}
+
+// variantName names a variant of the i-th target, such as "kafka:4.4.0 heap=512m". A single variant has the name of its product.
+func (o *benchProducts) variantName(i int, heap string, compared configset.Set) string {
+	var parts []string
+	if heap != "" && len(o.heaps) > 1 {
+		parts = append(parts, "heap="+heap)
+	}
+	for _, c := range compared {
+		parts = append(parts, c.String())
+	}
+	if len(o.parsed) > 1 || len(parts) == 0 {
+		parts = slices.Insert(parts, 0, o.productName(i))
+	}
+	return textfmt.Shown(strings.Join(parts, " "))
+}
+
+// productName is the i-th target's version or, for one of several builds of a version, the target as it was typed.
+func (o *benchProducts) productName(i int) string {
+	p := o.parsed[i]
+	hasTwin := slices.ContainsFunc(o.parsed, func(other stage.Product) bool { return other != p && other.Kafka == p.Kafka })
+	if hasTwin && p.Home != "" {
+		return o.targets[i]
+	}
+	return p.Name()
+}
+
 // checkUnused refuses the flags that need --target, if there is none.
 func (o *benchProducts) checkUnused() error {
-	if len(o.targets) == 0 && len(o.configs) > 0 {
+	switch {
+	case len(o.targets) > 0:
+		return nil
+	case len(o.configs) > 0:
 		return cli.Usage("--set needs --target: it does not change a running broker")
 	}
-	return nil
+	return o.checkHeaps(nil)
+}
+
+// singleRunFlag returns a flag with which a repeated key of --set keeps only its last value, or "". Scripts that were written before
+// values were compared rely on the files, the checks and the JSON of that one run.
+func (o *benchOptions) singleRunFlag() string {
+	switch {
+	case o.save != "":
+		return "--save"
+	case len(o.options.Assertions) > 0:
+		return "--assert"
+	case o.options.Baseline != "":
+		return "--baseline"
+	case o.numbers:
+		return "--numbers"
+	case o.format == cli.FormatJSON:
+		return "--format json"
+	}
+	return ""
+}
+
+// measuredSet returns the values of --set that the benchmark measures, and a warning for each key that loses some.
+func (o *benchOptions) measuredSet() (set configset.Set, warnings []string, err error) {
+	set, err = configset.Parse(o.configs)
+	if err != nil {
+		return nil, nil, cli.NotRun(err)
+	}
+	flag := o.singleRunFlag()
+	if flag == "" {
+		return set, nil, nil
+	}
+	for _, c := range set.Last() {
+		if slices.Contains(set.Compared(), c.Key) {
+			warnings = append(warnings, fmt.Sprintf("--set %s is repeated, but with %s only its last value, %s, is measured. To compare the values, "+
+				"leave out --save, --assert, --baseline and JSON output, or save one run for each and give the files to --compare", c.Key, flag, c.Shown().Value))
+		}
+	}
+	return set.Last(), warnings, nil
 }
 
 // runProducts measures variants one after another and lays them side by side.
 func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []connbench.Named) error {
-	variants, err := o.variants(env)
+	set, warnings, err := o.measuredSet()
+	if err != nil {
+		return err
+	}
+	for _, w := range warnings {
+		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Shown(w))
+	}
+	variants, err := o.checkedVariants(env, set)
 	if err != nil {
 		return err
 	}

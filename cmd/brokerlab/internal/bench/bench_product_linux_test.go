@@ -1,0 +1,124 @@
+package bench
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/benchgate"
+)
+
+func parseProducts(t *testing.T, line string) benchProducts {
+	t.Helper()
+	var o benchProducts
+	c := &cobra.Command{}
+	o.flags(c)
+	if err := c.ParseFlags(strings.Fields(line)); err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+// measured returns the variants that the benchmark would measure, and its warnings.
+func measured(t *testing.T, o *benchOptions) ([]variant, []string) {
+	t.Helper()
+	set, warnings, err := o.measuredSet()
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := o.combine(set)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all, warnings
+}
+
+func TestRunsAreNamedByWhatDiffers(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.MkdirAll("mine/libs", 0o700), os.WriteFile("mine/libs/kafka_2.13-4.4.0.jar", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string][]string{
+		"--target kafka --heap 1g --set a=1 --set b=2":         {"kafka:4.4.0"},
+		"--target broker --set a=1 --set b=2 --set a=3":        {"a=1", "a=3"},
+		"--target kafka --heap 1g --heap 2g":                   {"heap=1g", "heap=2g"},
+		"--target broker --target kafka --heap 1g --heap 2g":   {"broker", "kafka:4.4.0 heap=1g", "kafka:4.4.0 heap=2g"},
+		"--target broker --target kafka --set a=1 --set a=2":   {"broker a=1", "broker a=2", "kafka:4.4.0 a=1", "kafka:4.4.0 a=2"},
+		"--target kafka:mine":                                  {"kafka:4.4.0"},
+		"--target kafka --target kafka:mine":                   {"kafka:4.4.0", "kafka:mine"},
+		"--target broker --set a.token=one --set a.token=once": {"a.token=[hidden]#1", "a.token=[hidden]#2"},
+	} {
+		all, _ := measured(t, &benchOptions{benchProducts: parseProducts(t, line)})
+		var names []string
+		for _, v := range all {
+			names = append(names, v.name)
+		}
+		if !slices.Equal(names, want) {
+			t.Errorf("%s measures %q, want %q", line, names, want)
+		}
+	}
+}
+
+func TestTheLastValueWinsWithAWarningWhereScriptsReadTheResult(t *testing.T) {
+	for flag, o := range map[string]*benchOptions{
+		"--save":        {save: "run.json"},
+		"--assert":      {benchGate: benchGate{options: benchgate.Options{Assertions: []string{"connected=1"}}}},
+		"--baseline":    {benchGate: benchGate{options: benchgate.Options{Baseline: "base.json"}}},
+		"--format json": {format: cli.FormatJSON},
+		"--numbers":     {numbers: true},
+	} {
+		o.benchProducts = parseProducts(t, "--target broker --set max.connections=60 --set num.io.threads=2 --set max.connections=120")
+		all, warnings := measured(t, o)
+		if len(all) != 1 || all[0].name != "broker" || all[0].configs["max.connections"] != "120" || len(warnings) != 1 {
+			t.Errorf("%s measures %+v with the warnings %q, want the last value and one warning", flag, all, warnings)
+		}
+		if compared, err := o.variants(cli.Env{Stderr: t.Output()}); err != nil || len(compared) != 2 {
+			t.Errorf("variants with %s = %+v, %v, want both values", flag, compared, err)
+		}
+	}
+}
+
+func TestEachHeapIsSavedInAFileOfItsOwn(t *testing.T) {
+	o := &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m --heap 1g"), save: "run.json"}
+	if got, want := o.variantFiles(), []string{"run-heap-256m.json", "run-heap-1g.json"}; !slices.Equal(got, want) {
+		t.Errorf("--save writes %v, want %v", got, want)
+	}
+}
+
+func TestTheHeapFlagReplacesKafkasHeapVariable(t *testing.T) {
+	t.Setenv("KAFKA_HEAP_OPTS", "-Xmx4g")
+	all, _ := measured(t, &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m")})
+	lab, err := all[0].lab("bench")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := lab.Nodes[0].Env["KAFKA_HEAP_OPTS"]; got != "-Xms256m -Xmx256m" {
+		t.Errorf("the node has KAFKA_HEAP_OPTS=%s, want 256m", got)
+	}
+}
+
+func TestAHeapThatWouldNotBeMeasuredIsRefused(t *testing.T) {
+	for line, kafkaOpts := range map[string]string{
+		"--heap 512m":                           "",
+		"--target broker --heap 512m":           "",
+		"--target kafka --heap 512MB":           "",
+		"--target kafka --heap=":                "",
+		"--target kafka --heap 1g --heap 1024m": "",
+		"--target kafka --heap 512m":            "-Da=b -Xmx2g",
+	} {
+		t.Setenv("KAFKA_OPTS", kafkaOpts)
+		o := parseProducts(t, line)
+		err := o.checkUnused()
+		if err == nil {
+			_, err = o.variants(cli.Env{Stderr: t.Output()})
+		}
+		if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != cli.StatusNotRun {
+			t.Errorf("%s = %v, want status 2", line, err)
+		}
+	}
+}

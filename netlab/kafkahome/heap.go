@@ -1,0 +1,38 @@
+package kafkahome
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// ParseHeap returns the bytes of a heap size as Java's -Xmx reads it: a whole number, with an optional k, m, g or t in either case.
+func ParseHeap(text string) (int64, error) {
+	const smallest = 2 << 20 // a JVM refuses less
+	match := regexp.MustCompile(`^(\d+)([kKmMgGtT]?)$`).FindStringSubmatch(text)
+	if match == nil {
+		return 0, fmt.Errorf("invalid heap size %.100q: want a whole number with k, m or g, as for Java's -Xmx (examples: 512m, 1536m, 2g)", text)
+	}
+	shift := map[string]int{"k": 10, "m": 20, "g": 30, "t": 40}[strings.ToLower(match[2])]
+	n, err := strconv.ParseInt(match[1], 10, 64)
+	switch {
+	case err != nil || n > math.MaxInt64>>shift:
+		return 0, fmt.Errorf("heap size %.100s is too large", text)
+	case n<<shift < smallest:
+		return 0, fmt.Errorf("heap size %.100s is %d bytes, and Java needs at least 2m (example: 512m)", text, n<<shift)
+	}
+	return n << shift, nil
+}
+
+// HeapOverride returns a variable whose heap size would replace that of KAFKA_HEAP_OPTS, or "".
+func HeapOverride(getenv func(string) string) string {
+	size := regexp.MustCompile(`(^|\s)(-Xm[sx]|-XX:(Max|Initial)HeapSize=)`)
+	for _, name := range []string{"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS"} {
+		if size.MatchString(getenv(name)) {
+			return name
+		}
+	}
+	return ""
+}
