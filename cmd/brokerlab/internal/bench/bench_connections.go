@@ -56,9 +56,12 @@ Choose one target:
 loopback needs --yes or a confirmation. A run that could make a broker disconnect its other clients needs --allow-eviction.
 - --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.
-- --target: brokerlab or Apache Kafka (see "brokerlab kafka fetch") in a temporary lab. Several targets are measured one after
-another and compared; --save run.json then writes a file for each, such as run-kafka-4.4.0.json. Kafka gets a 1 GB heap unless
-KAFKA_HEAP_OPTS is set.
+- --target: brokerlab or Apache Kafka in a temporary lab. Kafka is a release of "brokerlab kafka fetch", kafka:DIR or
+kafka:FILE.tgz. Its heap is that of --heap, or else of KAFKA_HEAP_OPTS, or else 1 GB.
+
+Several targets, several heaps and the values of a repeated key of --set are measured one after another and compared. Other keys
+apply to every run. --save run.json writes a file for each run, such as run-kafka-4.4.0.json. With --save, --assert, --baseline
+or JSON output, a repeated key keeps only its last value.
 
 The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
 fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of
