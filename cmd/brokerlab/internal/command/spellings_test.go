@@ -35,7 +35,7 @@ func TestEachInputHasOneSpelling(t *testing.T) {
 		{"set", `config|overrides?|property`, "`(?i:key=value)`"},
 		{"properties", `config|server-properties|(broker|server)-config`, "`(?i:file)`.*server.properties"},
 		{"kafka-version", `version|release|kafka-release`, "`VERSION`.*such as 3.9 or 3.9.1"},
-		{"target", `product`, "`PRODUCT`.*: brokerlab, kafka or kafka:VERSION"},
+		{"target", `product`, "`PRODUCT`.*: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz"},
 		{"report", `report-.*|html.*|page`, "^write .*(report|HTML).* to .*`(FILE|DIR)`"},
 		{"acls", `.*-acls|acls?-file`, "ACLs from `FILE`|`file` of .*ACLs"},
 	}

@@ -133,7 +133,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
 	f.BoolVar(&o.list, "list", false, "list the specs without running them")
-	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka, kafka:VERSION (such as kafka:3.9), kafka:DIR or kafka:FILE.tgz")
+	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz, such as kafka:3.9")
 	f.StringVar(&o.shard, "shard", "", "run one of several equal parts, as `PART/OF`, such as 1/4")
 	f.IntVar(&o.repeat, "repeat", 1, "run each spec up to `N` times; stop at its first failure")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab of a failed spec running")
