@@ -14,10 +14,9 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/internal/javaprops"
-	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -163,9 +162,7 @@ func withoutSecrets(path string) ([]byte, error) {
 	}
 	properties := file.Map()
 	for key, value := range properties {
-		if config, _ := kafkaconfig.Resolve(key); config.Sensitive() || configpush.SensitiveValue(key+"="+value) {
-			properties[key] = "[hidden]"
-		}
+		properties[key] = configset.Config{Key: key, Value: value}.Shown().Value
 	}
 	return javaprops.Format(properties), nil
 }
