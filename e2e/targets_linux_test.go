@@ -1,0 +1,59 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
+	needRoot(t)
+	bench := []string{
+		"bench", "connections", "--target", "broker", "--steps", "30", "--timeout", "1s", "--settle", "0", "--warm-up", "0",
+		"--set", "max.connections.per.ip=900", "--set", "max.connections=10", "--set", "max.connections=20",
+	}
+	got := brokerlab(t, bench...)
+	if got.code != 0 || !strings.Contains(got.stdout, "max.connections=10") || !strings.Contains(got.stdout, "max.connections=20") {
+		t.Errorf("bench = exit %d, want 0 and both values\n%s%s", got.code, got.stdout, got.stderr)
+	}
+	got = brokerlab(t, append(bench, "--format", "json")...)
+	var one struct {
+		Target struct{ Configs map[string]string }
+	}
+	if err := json.Unmarshal([]byte(got.stdout), &one); err != nil || got.code != 0 {
+		t.Fatalf("bench --format json = exit %d, %v, want one run\n%s", got.code, err, got.stderr)
+	}
+	if c := one.Target.Configs; c["max.connections"] != "20" || c["max.connections.per.ip"] != "900" || !strings.Contains(got.stderr, "warning") {
+		t.Errorf("bench --format json measured %v, want the last value and a warning\n%s", c, got.stderr)
+	}
+}
+
+func TestARunComparesARepeatedKeyAndAppliesTheOthersToEachRun(t *testing.T) {
+	file := writeFile(t, t.TempDir(), "set.yaml", scenarioHead+"  - {connect: [apps, more], until: {connected: 10}}\n") // the file admits 6
+	code, r := runScenarios(t, file, "--set", "max.connections.per.ip=5", "--set", "max.connections=20", "--set", "max.connections.per.ip=6")
+	if code != 0 || len(r.Scenarios) != 2 {
+		t.Errorf("run = exit %d %+v, want exit 0 and two runs", code, r)
+	}
+}
+
+func TestABenchRunsTheKafkaOfAnArchive(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	needRoot(t)
+	needKafka(t, "4.4.0")
+	release := strings.TrimSpace(brokerlab(t, "kafka", "path", "4.4.0").stdout)
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "kafka.tgz")
+	if out, err := exec.CommandContext(t.Context(), "tar", "-czhf", archive, "-C", release, "libs").CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+	t.Setenv("BROKERLAB_KAFKA_DIR", filepath.Join(dir, "cache")) // no release was fetched there
+	saved := filepath.Join(dir, "run.json")
+	p := finish(t, "bench", "connections", "--target", "kafka:"+archive, "--heap", "384m", "--max", "10", "--timeout", "60s", "--settle", "0", "--save", saved)
+	if b := readBench(t, saved); b.Target.Product != "kafka:4.4.0" || len(b.Steps) != 1 || b.Steps[0].Connections != 10 {
+		t.Errorf("the bench saved %+v, want 10 connections of kafka:4.4.0\n%s", b, p.said())
+	}
+}
