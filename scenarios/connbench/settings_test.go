@@ -2,6 +2,7 @@ package connbench
 
 import (
 	"encoding/json"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -15,8 +16,11 @@ func TestAResultRecordsItsConfigsWithoutSecrets(t *testing.T) {
 	if got := recordedConfigs(configs); !maps.Equal(got, want) || configs["ssl.key.password"] != "s3cret" {
 		t.Errorf("recordedConfigs = %v and leaves %v, want %v and its input unchanged", got, configs, want)
 	}
-	none, _ := json.Marshal(TargetInfo{Configs: recordedConfigs(map[string]string{})})
-	notKnown, _ := json.Marshal(TargetInfo{Configs: recordedConfigs(nil)})
+	none, errNone := json.Marshal(TargetInfo{Configs: recordedConfigs(map[string]string{})})
+	notKnown, errNotKnown := json.Marshal(TargetInfo{Configs: recordedConfigs(nil)})
+	if err := errors.Join(errNone, errNotKnown); err != nil {
+		t.Fatal(err)
+	}
 	if !strings.Contains(string(none), `"configs":{}`) || strings.Contains(string(notKnown), "configs") {
 		t.Errorf("no configs are %s and unknown ones %s, want {} and no field", none, notKnown)
 	}

@@ -65,7 +65,7 @@ func isPath(text string) bool {
 		return true
 	}
 	_, notVersion := kafkahome.ParseVersion(text)
-	_, missing := os.Stat(text)
+	_, missing := os.Stat(text) //nolint:gosec // the user names the release
 	return notVersion != nil && missing == nil
 }
 

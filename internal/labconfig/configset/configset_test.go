@@ -19,7 +19,7 @@ func TestARepeatedKeyIsComparedAndOtherKeysApplyToEveryRun(t *testing.T) {
 	for line, want := range map[string][]string{ // a run is LABEL|CONFIGS
 		"":                {"|"},
 		"a=1 b=x=y c=":    {"|a=1, b=x=y, c="},
-		"a=1 a=1":         {"|a=1"},
+		"a=1 b=x a=1":     {"|a=1, b=x"},
 		"a=1 b=x a=2 a=1": {"a=1|a=1, b=x", "a=2|a=2, b=x"},
 		"a=1 a=2 b=x b=y": {"a=1, b=x|a=1, b=x", "a=1, b=y|a=1, b=y", "a=2, b=x|a=2, b=x", "a=2, b=y|a=2, b=y"},
 		"ssl.key.password=p ssl.key.password=q": {

@@ -83,6 +83,14 @@ func (o *benchProducts) checkHeaps(products []stage.Product) error {
 	return nil
 }
 
+// variant is one broker to measure: a product with its configs and heap.
+type variant struct {
+	name    string // among the command's runs
+	product stage.Product
+	configs map[string]string // of --set
+	heap    string            // of --heap, or ""
+}
+
 // lab is the lab file of a variant: one broker with the standard listeners, and a network of clients.
 func (v *variant) lab(name string) (*topology.Lab, error) {
 	p := v.product
@@ -132,14 +140,6 @@ func checkConfigs(env cli.Env, variants []variant) error {
 		}
 	}
 	return nil
-}
-
-// variant is one broker to measure: a product with its configs and heap.
-type variant struct {
-	name    string // among the command's runs
-	product stage.Product
-	configs map[string]string // of --set
-	heap    string            // of --heap, or ""
 }
 
 // variants returns a variant for each combination of --target, --heap and the values of --set. It refuses what a product would refuse,

@@ -154,15 +154,15 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 
 // rerunFile returns the command that runs one scenario again with the same settings.
 func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, flags *pflag.FlagSet) string {
-	command := fmt.Sprintf("%s %s --seed %d", runCommand(), textfmt.ShellQuote(result.File), r.Seed)
+	words := []string{fmt.Sprintf("%s %s --seed %d", runCommand(), textfmt.ShellQuote(result.File), r.Seed)}
 	for _, key := range slices.Sorted(maps.Keys(result.Configs)) {
-		command += " --set " + textfmt.ShellQuote(key+"="+result.Configs[key])
+		words = append(words, "--set", textfmt.ShellQuote(key+"="+result.Configs[key]))
 	}
 	if o.real {
-		command += " --real"
+		words = append(words, "--real")
 	}
 	if flags.Changed("target") {
-		command += " --target " + textfmt.ShellQuote(o.rerunTarget())
+		words = append(words, "--target", textfmt.ShellQuote(o.rerunTarget()))
 	}
-	return command
+	return strings.Join(words, " ")
 }
