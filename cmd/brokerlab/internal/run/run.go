@@ -65,15 +65,16 @@ func New(env cli.Env) *cobra.Command {
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
---target replaces its brokers. With --set it runs once for each value of a broker config, and a table compares the runs.
+--target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
+table compares the runs. Other keys apply to every run.
 
 --report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed) and the clients' records. A suite's spec adds the broker's connections and the kernel's
 counts. --keep leaves the lab of a failed spec running: examine it with lab exec and remove it with lab down.
 
---target kafka runs the specs against Apache Kafka, 3.7.0 or later; download it first with "brokerlab kafka fetch". Specs are
-skipped if they need a feature that the version lacks (such as configuration push, max.ssl.connections or CIDR ranges in ACLs)
-or if they start no broker. --list shows which, and why.
+--target kafka runs the specs against Apache Kafka, 3.7.0 or later; download it first with "brokerlab kafka fetch", or name
+a release's directory or archive, as in kafka:DIR. Specs are skipped if they need a feature that the version lacks (such as
+configuration push, max.ssl.connections or CIDR ranges in ACLs) or if they start no broker. --list shows which, and why.
 
 --ui serves a read-only web page that follows the run: the current spec or step, its lab and the lab's connections. The page never
 connects to a broker, so it takes no connection slot, and it cannot show principals or client IDs. It ends with the run.
@@ -132,14 +133,14 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
 	f.BoolVar(&o.list, "list", false, "list the specs without running them")
-	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka or kafka:VERSION, such as kafka:3.9")
+	f.StringVar(&o.target, "target", "brokerlab", "the `PRODUCT` to test: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz, such as kafka:3.9")
 	f.StringVar(&o.shard, "shard", "", "run one of several equal parts, as `PART/OF`, such as 1/4")
 	f.IntVar(&o.repeat, "repeat", 1, "run each spec up to `N` times; stop at its first failure")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab of a failed spec running")
 	f.BoolVar(&o.pcap, "pcap", false, "save the first 256 bytes of the broker's packets for each failed spec, up to 64 MiB; needs --report")
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
-	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat it with one key to compare values")
+	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
 	f.StringVar(&o.wait, "wait", "forever", "wait at most this `TIME` for another run, such as 5m, then exit 2; no: run at the same time")
 	o.ui.addFlags(f)
@@ -271,7 +272,7 @@ func (o *runOptions) addRerun(r *report.Report) {
 
 // rerunTarget is --target in its current spelling.
 func (o *runOptions) rerunTarget() string {
-	if p, err := stage.ParseTarget(o.target); err == nil && !p.IsKafka() {
+	if !strings.HasPrefix(o.target, "kafka") {
 		return "brokerlab"
 	}
 	return o.target
