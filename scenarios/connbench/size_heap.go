@@ -14,15 +14,22 @@ const (
 	assumedCost = 128 << 10
 	leastSample = 50
 
-	// collectorShare of a heap cannot hold live objects: the collector needs it to copy them.
+	// collectorShare of the old generation cannot hold live objects: the collector needs it to copy them.
 	collectorShare = 0.03
 
 	dedupeBuffer        = "log.cleaner.dedupe.buffer.size"
 	defaultDedupeBuffer = 128 << 20
 )
 
-// usableHeap is how many bytes of live objects the heap can hold.
-func (z *Size) usableHeap() float64 { return float64(z.Target.MaxHeap) * (1 - collectorShare) }
+// usableHeap is how many bytes of long-lived objects the heap can hold.
+func (s *sizing) usableHeap() float64 {
+	old := float64(s.watches[0].OldGeneration)
+	if old == 0 {
+		s.unknown("how much of the heap this garbage collector can fill: two thirds are assumed, so the ceiling may be higher")
+		old = float64(s.size.Target.MaxHeap) * 2 / 3
+	}
+	return old * (1 - collectorShare)
+}
 
 // fitSampleToHeap reads the idle JVM before it is loaded, and measures no more connections than its heap can safely hold.
 func (s *sizing) fitSampleToHeap(ctx context.Context) error {
@@ -39,7 +46,7 @@ func (s *sizing) fitSampleToHeap(ctx context.Context) error {
 		return noProposal("the live heap cannot be read: %v", err)
 	}
 	z.Base.Heap = &live
-	safe := int((z.usableHeap() - float64(live)) / 2 / assumedCost)
+	safe := int((s.usableHeap() - float64(live)) / 2 / assumedCost)
 	if safe < leastSample {
 		return noProposal("the idle broker takes %s of its heap of %s, which leaves too little for connections. Give it a larger heap%s",
 			sizeText(live), sizeText(z.Target.MaxHeap), s.dedupeAdvice(live))
@@ -74,9 +81,10 @@ func (s *sizing) boundHeap() error {
 	if idle <= 0 {
 		return noProposal("the live heap did not grow with %s idle connections: the broker must have no other load", number(s.sample))
 	}
-	room := z.usableHeap() - float64(live)
+	room := s.usableHeap() - float64(live)
 	z.say("the idle broker takes %s of its heap of %s%s", sizeText(live), sizeText(z.Target.MaxHeap), s.dedupeAdvice(live))
-	z.say("the garbage collector needs %.0f %% of the heap, which leaves %s for connections", 100*collectorShare, sizeText(int64(max(0, room))))
+	z.say("the garbage collector needs %s, which leaves %s for connections",
+		sizeText(z.Target.MaxHeap-int64(s.usableHeap())), sizeText(int64(max(0, room))))
 	z.say("the proposal keeps %.0f %% of that in reserve (--reserve), and counts each connection as %s, the largest kind",
 		100*z.Reserve, worst.Kind)
 	allowed := room * (1 - z.Reserve)

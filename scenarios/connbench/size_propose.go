@@ -30,6 +30,7 @@ func (s *sizing) propose() error {
 		return noProposal("no connection fits beside the idle broker and the reserve (%s: %s)", lowest.Name, lowest.Why)
 	}
 	z.Proposal = roundDown(lowest.Connections)
+	s.unknown("the memory that more partitions, groups, and Produce and Fetch traffic take: raise --reserve for them")
 	z.say("the lowest bound is %s (%s), rounded down", number(lowest.Connections), lowest.Name)
 	if z.Key != MaxSSLConnections {
 		z.say("Apache Kafka has no %s: set this limit for each TLS listener, so that their sum stays within it", MaxSSLConnections)

@@ -245,6 +245,9 @@ func TestTheHeapSizeAndOptionsComeFromAllSources(t *testing.T) {
 	if want := []string{"-Xmx64m", "-XX:+UseSerialGC", "-Xmx96m"}; w.MaxHeap != 96<<20 || !slices.Equal(w.Options, want) {
 		t.Errorf("heap %d with options %q, want 96 MiB and %q", w.MaxHeap, w.Options, want)
 	}
+	if w.OldGeneration != 64<<20 {
+		t.Errorf("old generation = %d, want two thirds of the heap", w.OldGeneration)
+	}
 	if size := must(readCounters(w.counters)).maxHeap(); size != 96<<20 {
 		t.Errorf("the counters give a heap of %d", size)
 	}

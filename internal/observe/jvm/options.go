@@ -3,14 +3,14 @@ package jvm
 import (
 	"regexp"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // memoryOption matches sizes, switches and numbers. Options with other values can hold paths, commands and secrets.
 var memoryOption = regexp.MustCompile(`^-X(m[xsn]|ss)\d+[kKmMgGtT]?$|^-XX:([+-]\w+|\w+=[\d.]+[kKmMgGtT]?)$`)
 
-var maxHeapSetting = regexp.MustCompile(`^(?:-Xmx|-XX:MaxHeapSize=)(\d+)([kKmMgGtT]?)$`)
+var maxHeapSetting = regexp.MustCompile(`^(?:-Xmx|-XX:MaxHeapSize=)(.+)$`)
 
 func memoryOptions(options []string) []string {
 	return slices.DeleteFunc(slices.Clone(options), func(option string) bool { return !memoryOption.MatchString(option) })
@@ -23,8 +23,8 @@ func maxHeapOption(options []string) int64 {
 		if match == nil {
 			continue
 		}
-		size, _ := strconv.ParseInt(match[1], 10, 64) // the JVM has accepted it
-		return size << (10 * slices.Index([]string{"", "k", "m", "g", "t"}, strings.ToLower(match[2])))
+		size, _ := kafkahome.ParseHeap(match[1]) // 0 for a hexadecimal size, which the counters give
+		return size
 	}
 	return 0
 }

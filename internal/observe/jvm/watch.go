@@ -23,6 +23,8 @@ const (
 type Watch struct {
 	// MaxHeap is the size to which the heap may grow; 0 if it is not known.
 	MaxHeap int64
+	// OldGeneration is the part of MaxHeap that long-lived objects may fill; 0 if that is not known for the JVM's collector.
+	OldGeneration int64
 	// Options are the JVM's memory sizes and its -XX switches and numbers.
 	Options []string
 
@@ -49,6 +51,9 @@ func Open(pid int) *Watch {
 		w.Options = memoryOptions(options)
 		w.MaxHeap = maxHeapOption(options)
 	}
+	if slices.Contains(w.Options, "-XX:+UseG1GC") {
+		w.OldGeneration = w.MaxHeap
+	}
 	w.counters, w.countersErr = openCounters(pid)
 	if w.countersErr != nil {
 		return w
@@ -61,6 +66,9 @@ func Open(pid int) *Watch {
 	w.lastWithGap = c.numbers[fullCollections]
 	if w.MaxHeap == 0 {
 		w.MaxHeap = c.maxHeap()
+	}
+	if err == nil {
+		w.OldGeneration = min(w.MaxHeap, c.numbers[oldMax])
 	}
 	return w
 }
