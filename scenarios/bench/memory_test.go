@@ -3,15 +3,11 @@ package bench
 import (
 	"errors"
 	"net"
-	"os"
-	"os/exec"
-	"regexp"
-	"strconv"
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/internal/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -113,12 +109,9 @@ func requireOpen(b *testing.B, p *peer, conns []net.Conn) {
 // liveHeap runs a full collection in Kafka and returns the bytes that remain in its heap.
 func liveHeap(b *testing.B, p *peer) int64 {
 	b.Helper()
-	commands := p.write(b, "jcmd.txt", "GC.run", "GC.heap_info")
-	out, err := exec.Command(kafkahome.Program("jcmd", os.Getenv), strconv.Itoa(p.cmd.Process.Pid), "-f", commands).CombinedOutput()
-	used := regexp.MustCompile(`heap .*used (\d+)K`).FindSubmatch(out)
-	if err != nil || used == nil {
-		b.Fatalf("jcmd: %v\n%s", err, out)
+	live, err := jvm.LiveHeap(b.Context(), p.cmd.Process.Pid)
+	if err != nil {
+		b.Fatal(err)
 	}
-	kb, _ := strconv.ParseInt(string(used[1]), 10, 64) // digits
-	return kb << 10
+	return live
 }

@@ -34,8 +34,7 @@ const (
 	plainGoName   = "go"
 )
 
-// kafkaOptions are those of Kafka's scripts, except for a smaller initial heap and -XX:+ExplicitGCInvokesConcurrent, with which jcmd
-// GC.run would not shrink the heap.
+// kafkaOptions are those of Kafka's scripts that matter here, with a smaller initial heap, so that resident memory follows its use.
 func kafkaOptions() []string {
 	return strings.Fields(cmp.Or(os.Getenv("KAFKA_HEAP_OPTS"), "-Xms256m -Xmx1g") +
 		" -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -Djava.awt.headless=true")
