@@ -107,6 +107,7 @@ type Limits struct {
 	broker    brokerID
 	brokerMax float64                 // the broker-wide max.connections, whether it applies or not; 0: not set
 	endpoints []serverconfig.Endpoint // the broker's listeners
+	maxIdle   time.Duration           // see [brokerConfigs.maxIdle]
 }
 
 // brokerID tells brokers apart. Separate test clusters often have the same cluster ID and node ID.
@@ -349,6 +350,7 @@ type brokerConfigs struct{ kafkalimits.Configs }
 // limits are those that are set for a listener.
 func (b brokerConfigs) limits(listener string, tls bool) *Limits {
 	l := &Limits{Listener: listener, Protected: b.Protects(listener), Windows: b.windows(), endpoints: b.Endpoints("listeners")}
+	l.maxIdle = b.maxIdle()
 	if n, ok := b.Number(MaxConnections); ok && n < math.MaxInt32 {
 		l.brokerMax = max(n, 1)
 	}

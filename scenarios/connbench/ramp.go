@@ -158,6 +158,7 @@ func (r *run) measure(ctx context.Context) error {
 		r.total(ctx, records)
 	}
 	r.conclude(ctx, records)
+	r.suspectIdleTimeout(records)
 	canGoOn := r.result.Verdict.Kind != EndGone && ctx.Err() == nil
 	if r.inside != nil && canGoOn {
 		r.atLimit(ctx)
@@ -204,6 +205,7 @@ func (r *run) plan(n int) fleet.Plan {
 		key := route{g.From, g.Name}
 		g.FirstAddress = 1 + r.used[key] // the probe had address 0, whose slot may not be free yet
 		r.used[key] += g.Count
+		g.KeepAlive = r.known[g.Name].keepAlive()
 	}
 	return p
 }

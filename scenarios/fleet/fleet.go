@@ -165,6 +165,9 @@ func (f *Fleet) launch(ctx context.Context, c *client) {
 	if up && !renew.IsZero() {
 		f.agenda.add(renew, func() { f.reauthenticate(c) })
 	}
+	if up && c.group.needsKeepAlive() {
+		f.keepAlive(c)
+	}
 	if up && c.group.behaviour().repeats() {
 		// Spread the first requests over the interval by a stride that no group size shares.
 		first := time.Duration(float64(c.group.Every) * fraction(c.index))

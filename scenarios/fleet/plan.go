@@ -153,6 +153,9 @@ type Group struct {
 	Behaviour Behaviour `json:"behaviour,omitempty"`
 	// Every is the time between two requests of a Metadata, Produce or Consume client. The clients of a group are spread over it.
 	Every time.Duration `json:"every,omitempty"`
+	// KeepAlive is the time between the ApiVersions requests with which an otherwise idle client avoids the broker's
+	// connections.max.idle.ms; 0: it sends none. Behaviours that do not complete their setup, and a [Population], ignore it.
+	KeepAlive time.Duration `json:"keepAlive,omitempty"`
 	// Topic is what Metadata clients request (empty: brokers only), and where Produce and Consume clients write and read: at partition
 	// 0, or in a [Population] spread over all partitions.
 	Topic string `json:"topic,omitempty"`
