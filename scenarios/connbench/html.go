@@ -42,7 +42,7 @@ func (v *Verdict) state() report.State {
 	switch v.Kind {
 	case EndMax, EndLimit, EndLatency:
 		return ""
-	case EndGone, EndMemory, EndFiles:
+	case EndGone, EndMemory, EndFiles, EndRequests:
 		return report.Failed
 	default:
 		return report.Skipped
@@ -84,7 +84,7 @@ func (r *Result) sections() []report.Section {
 		steps.Tables = []report.Table{{Name: "per step", Columns: rows[0], Rows: rows[1:]}}
 	}
 	if peak := r.Peak(); peak != nil {
-		steps.Latencies = peak.shown()
+		steps.Latencies = append(peak.shown(), peak.shownRequests()...)
 	}
 	sections := []report.Section{verdict, steps}
 	if a := r.AtLimit; a != nil {

@@ -54,6 +54,8 @@ type Options struct {
 	Password  string
 	// Sources are where clients come from, in turn; empty: an address of the kernel's choice.
 	Sources []fleet.SourceSpec
+	// Clients is what they do once they are connected. Those of AtLimit are always idle.
+	Clients Clients
 
 	// Steps are numbers of connections, each more than the one before.
 	Steps []int
@@ -102,7 +104,7 @@ type Live struct {
 
 // Validate returns all that is wrong with o, joined.
 func (o *Options) Validate() error {
-	var errs []error
+	errs := []error{o.Clients.Validate()}
 	note := func(wrong bool, format string, args ...any) {
 		if wrong {
 			errs = append(errs, fmt.Errorf(format, args...))

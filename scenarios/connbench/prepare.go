@@ -232,8 +232,11 @@ func (r *run) warmUp(ctx context.Context) error {
 		return err
 	}
 	r.guard.awaitRelease(ctx)
-	// Both are taken and dropped, so that the first step does not count the warm-up.
+	// These are taken and dropped, so that the first step does not count the warm-up.
 	_, err := r.workers.Latencies()
+	if err == nil {
+		_, err = r.workers.Activity(false)
+	}
 	if err == nil {
 		_, err = r.workers.Handshakes()
 	}

@@ -98,6 +98,7 @@ func newRun(o *Options) *run {
 	if o.Protocol.TLS() {
 		r.result.TLS = newTLSInfo(&o.TLS)
 	}
+	o.Clients.record(&r.result.Load)
 	info := &r.result.Target
 	info.Configs = recordedConfigs(o.Configs)
 	for i := range o.Targets {
@@ -159,6 +160,7 @@ func (r *run) measure(ctx context.Context) error {
 	}
 	r.conclude(ctx, records)
 	r.suspectIdleTimeout(records)
+	r.judgeRequests()
 	canGoOn := r.result.Verdict.Kind != EndGone && ctx.Err() == nil
 	if r.inside != nil && canGoOn {
 		r.atLimit(ctx)
@@ -226,6 +228,7 @@ func (r *run) plans(n int, change func(*fleet.Group)) []fleet.Plan {
 		plans[i].Parallel = max(1, r.o.Parallel/count)
 		plans[i].Rate = r.o.Rate * float64(part) / float64(n)
 		plans[i].StopAtFailure = true
+		r.o.Clients.apply(&plans[i])
 		if change == nil {
 			continue
 		}
@@ -356,11 +359,14 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
 		r.unknown("kernel memory per connection: other programs opened or closed sockets meanwhile")
 	}
+	if err := r.hold(ctx, &s, latencies[fleet.RequestLatency]); err != nil {
+		return false, err
+	}
 	r.mu.Lock()
 	r.result.Steps = append(r.result.Steps, s)
 	r.mu.Unlock()
 	late := r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds()
-	return s.Failed == 0 && s.Connections >= want && !late, nil
+	return s.complete() && !late, nil
 }
 
 func (s *Step) latencies(all map[fleet.Latency]*hdrhistogram.Histogram) {

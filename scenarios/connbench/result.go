@@ -114,6 +114,8 @@ type Step struct {
 	HeapBytes    *float64 `json:"heapBytesPerConnection,omitempty"`
 	KernelBytes  *float64 `json:"kernelBytesPerConnection,omitempty"` // of both ends where the target is on this machine
 
+	Requests *Requests `json:"requests,omitempty"` // absent with idle clients
+
 	Bottleneck string `json:"bottleneck"` // what kept it from being faster
 }
 

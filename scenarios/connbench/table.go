@@ -74,7 +74,7 @@ func stepFields() []field {
 	tls, tls99 := latency(func(s *Step) *report.Latency { return s.TLS })
 	sasl, sasl99 := latency(func(s *Step) *report.Latency { return s.SASL })
 	first, first99 := latency(func(s *Step) *report.Latency { return &s.First })
-	return []field{
+	return append([]field{
 		{id: "connected", name: "connections", value: func(s *Step) float64 { return float64(s.Connections) }, print: whole},
 		{id: "unconnected", name: "failed", value: func(s *Step) float64 {
 			if s.Failed == 0 {
@@ -124,7 +124,7 @@ func stepFields() []field {
 			}
 			return s.Listing.Seconds * 1e6
 		}, print: micros},
-	}
+	}, requestFields(whole, micros)...)
 }
 
 func pointed(of func(*Step) *float64) func(*Step) float64 {
@@ -193,7 +193,7 @@ func (r *Result) Describe() []string {
 	if text := r.TLSText(); text != "" {
 		lines = append(lines, "tls: "+text)
 	}
-	return lines
+	return append(lines, l.describeBehaviour()...)
 }
 
 // limits are those that are set, as text.

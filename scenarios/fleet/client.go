@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +40,8 @@ type client struct {
 	// Only a population's clients have these.
 	setupBy time.Time // replaces timeout until the client is up
 	ended   func()    // called when the socket is closed; it must not block
+
+	answeredRound atomic.Int64 // the fleet's round in which the latest answered request was sent
 
 	mu  sync.Mutex
 	rec Record
@@ -328,7 +331,8 @@ func (c *client) fail(err error) {
 		r.Outcome = classify(err, r.Phase)
 		r.Error, r.Ended = err.Error(), time.Now()
 	})
-	if c.record().Outcome != Abandoned {
+	if r := c.record(); r.Outcome != Abandoned {
+		c.fleet.activity.failed(&r)
 		c.fleet.failed.Add(1)
 	}
 	c.shut()

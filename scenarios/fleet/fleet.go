@@ -59,6 +59,7 @@ type Fleet struct {
 	}
 	sessions sessions
 	agenda   agenda
+	activity activityLog
 	up       atomic.Int64
 	failed   atomic.Int64
 }
@@ -183,13 +184,18 @@ func fraction(i int) float64 {
 }
 
 func (f *Fleet) repeat(c *client, due time.Time) {
-	if _, up := c.work(f.life); !up {
+	round := f.activity.round.Load()
+	got, up := c.work(f.life)
+	if !up {
 		return
 	}
+	f.activity.responded(got.code)
 	next := due.Add(c.group.Every)
 	if now := time.Now(); next.Before(now) {
+		f.activity.fellBehind(now.Sub(next), c.group.Every)
 		next = now
 	}
+	c.answeredRound.Store(round)
 	f.agenda.add(next, func() { f.repeat(c, next) })
 }
 

@@ -19,7 +19,7 @@ import (
 // command a line as JSON, the plan first, and answers each with one line. It ends, with its clients, when its input does.
 
 type command struct {
-	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population
+	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
 	// Churn and how long it lasts.
@@ -31,6 +31,8 @@ type command struct {
 	Call *call `json:"call,omitempty"`
 	// Population is the method to call.
 	Population *populationCall `json:"population,omitempty"`
+	// NewRound is the argument of [Workers.Activity].
+	NewRound bool `json:"newRound,omitempty"`
 }
 
 type answer struct {
@@ -45,6 +47,8 @@ type answer struct {
 
 	Handshakes []Handshakes `json:"handshakes,omitempty"`
 	Response   *rawMessage  `json:"response,omitempty"` // nil: the worker has no client to send the request
+
+	Activity *Activity `json:"activity,omitempty"`
 
 	Tallies     map[string]*Tally `json:"tallies,omitempty"`
 	Connections []Connection      `json:"connections,omitempty"`
@@ -143,6 +147,8 @@ func (s *server) obey(cmd *order, a *answer) error {
 		err = s.churn(cmd)
 	case "stats":
 		a.Stats = new(s.fleet.Stats())
+	case "activity":
+		a.Activity = s.fleet.takeActivity(cmd.NewRound)
 	case "records":
 		a.Records = s.fleet.Records()
 	case "failures":
@@ -382,7 +388,7 @@ func (a *adding) heard(i int, p Progress) {
 	a.each[i] = p
 	sum := Progress{}
 	for _, p := range a.each {
-		sum.Begun, sum.Up, sum.Failed = sum.Begun+p.Begun, sum.Up+p.Up, sum.Failed+p.Failed
+		sum.add(p)
 	}
 	if a.watch != nil && !a.watch(sum) {
 		a.stopLocked()

@@ -22,6 +22,7 @@ type benchOptions struct {
 	benchTarget
 	benchProducts
 	benchGate
+	behaviourFlags
 
 	steps      []int
 	most       int
@@ -69,13 +70,17 @@ The verdict names the limit that was reached, from the target's configs and the 
 when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence
 does not settle the cause, the verdict is "undetermined" and lists the candidates.
 
+Clients are idle, apart from a request after half of connections.max.idle.ms. With --behaviour each sends a request every
+--every, as in "brokerlab fleet run". A step then lasts until every client has had a response. An error, a dropped connection
+or a request that times out ends the run and fails a gate. --target creates --records-topic; elsewhere it must exist.
+
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
 clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark.md.
 
 --compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
 waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
-kernel.overflows or overflows (the sum of all steps), and connect, handshake and admission with .p50, .p90, .p99 or .max.
+kernel.overflows or overflows (the sum of all steps), and connect, handshake, admission and request with .p50, .p90, .p99 or .max.
 Every other figure of --tolerance, such as response.p99 or broker.cpu, stands for its highest step. bytes.idle and bytes.storm
 are lower bounds, except with --target brokerlab; for Java, assert bytes.heap with --gc. See docs/ci.md.
 
@@ -102,6 +107,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	o.benchTarget.flags(c)
 	o.benchProducts.flags(c)
 	o.benchGate.flags(c)
+	o.behaviourFlags.flags(c, "idle, metadata or produce")
 	f := c.Flags()
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
 	f.IntVar(&o.most, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
@@ -153,6 +159,7 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 		return err
 	}
 	if o.gating() {
+		o.options.IdleClients = o.measuring() && !o.active()
 		return o.runGated(env, func() error { return o.run(ctx, env) })
 	}
 	if err := o.checkGateFlags(); err != nil {
@@ -165,6 +172,9 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 func (o *benchOptions) measuring() bool { return o.given() || len(o.targets) > 0 }
 
 func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
+	if err := o.checkBehaviour(); err != nil {
+		return err
+	}
 	others, err := loadRuns(o.compare)
 	if err != nil {
 		return err
@@ -195,7 +205,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	defer release()
-	err = o.fill(options)
+	err = o.fill(ctx, options)
 	if err != nil {
 		return err
 	}
@@ -212,8 +222,8 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
 }
 
-// fill puts what the flags say about the load into options.
-func (o *benchOptions) fill(options *connbench.Options) error {
+// fill puts what the flags say about the load into options, and creates the clients' topic in a temporary lab.
+func (o *benchOptions) fill(ctx context.Context, options *connbench.Options) error {
 	steps, err := o.ramp()
 	if err != nil {
 		return err
@@ -223,6 +233,10 @@ func (o *benchOptions) fill(options *connbench.Options) error {
 	if o.warmUp < 0 {
 		const share, most = 10, 1000
 		options.WarmUp = min(slices.Max(steps)/share, most)
+	}
+	options.Clients = *o.clientBehaviour()
+	if len(o.targets) > 0 {
+		return o.createTopic(ctx, options)
 	}
 	return nil
 }

@@ -155,7 +155,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 		v := &variants[i]
 		var result *connbench.Result
 		err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
-			if err = o.fill(l.options); err == nil {
+			if err = o.fill(ctx, l.options); err == nil {
 				result, err = connbench.Run(ctx, l.options)
 			}
 			return err

@@ -27,6 +27,7 @@ import (
 // fleetRunOptions are the flags of brokerlab fleet run.
 type fleetRunOptions struct {
 	meetingOptions
+	behaviourFlags
 
 	workers      int
 	wait         time.Duration
@@ -35,9 +36,6 @@ type fleetRunOptions struct {
 	connections  int
 	rate         float64
 	hold         time.Duration
-	behaviour    string
-	every        time.Duration
-	records      string
 	clientID     string
 	yes          bool
 	eviction     evictionGuard
@@ -72,7 +70,8 @@ start.`,
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
 		},
 	}
-	o.flags(c)
+	o.meetingOptions.flags(c)
+	o.behaviourFlags.flags(c, "idle, metadata, produce or silent")
 	f := c.Flags()
 	f.IntVar(&o.workers, "workers", 1, "`number` of workers to wait for")
 	f.DurationVar(&o.wait, "wait", time.Minute, "how long to wait for workers, and for the end of another run")
@@ -83,9 +82,6 @@ start.`,
 	f.IntVar(&o.connections, "connections", 100, "total `number` of clients")
 	f.Float64Var(&o.rate, "rate", 0, "total `number` of connections to start per second; 0: as fast as possible, which can overflow the accept queue (socket.listen.backlog.size, 50)")
 	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long to hold the clients after all have connected")
-	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: idle, metadata, produce or silent")
-	f.DurationVar(&o.every, "every", time.Second, "time between a client's Metadata or Produce requests")
-	f.StringVar(&o.records, "records-topic", "", "the `topic` of --brokers that clients produce to or request metadata for")
 	f.StringVar(&o.clientID, "client-id", "", "the clients' `id`")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not on loopback")
 	o.eviction.flags(c)

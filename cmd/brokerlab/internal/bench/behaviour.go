@@ -1,0 +1,58 @@
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// behaviourFlags say what the clients of fleet run and bench connections do with their connections.
+type behaviourFlags struct {
+	behaviour string
+	every     time.Duration
+	records   string
+}
+
+// flags adds them to c, which supports the behaviours that choices lists.
+func (o *behaviourFlags) flags(c *cobra.Command, choices string) {
+	f := c.Flags()
+	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: "+choices)
+	f.DurationVar(&o.every, "every", time.Second, "time between a client's Metadata or Produce requests")
+	f.StringVar(&o.records, "records-topic", "", "the `topic` that clients produce to or request metadata for")
+}
+
+func (o *behaviourFlags) active() bool { return o.behaviour != string(fleet.Idle) }
+
+// checkBehaviour refuses what the benchmark would refuse or ignore, before a broker is started.
+func (o *benchOptions) checkBehaviour() error {
+	if !o.active() && (o.changed("every") || o.changed("records-topic")) {
+		return cli.Usage("--every and --records-topic need --behaviour metadata or produce")
+	}
+	if o.active() && !o.measuring() {
+		return cli.Usage("--behaviour needs a target: it does not change a saved run")
+	}
+	if err := o.clientBehaviour().Validate(); err != nil {
+		return cli.Usage(err.Error())
+	}
+	return nil
+}
+
+func (o *behaviourFlags) clientBehaviour() *connbench.Clients {
+	return &connbench.Clients{Behaviour: fleet.Behaviour(o.behaviour), Every: o.every, Topic: o.records}
+}
+
+// createTopic creates --records-topic on the broker of --target, which starts without topics.
+func (o *behaviourFlags) createTopic(ctx context.Context, options *connbench.Options) error {
+	cluster, ok := options.Targets[0].Control.(*connbench.Cluster)
+	if !ok || o.records == "" {
+		return nil
+	}
+	return cluster.CreateTopic(ctx, o.records)
+}
