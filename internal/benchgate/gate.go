@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -15,17 +16,19 @@ type Options struct {
 	Baseline     string   // the file of a saved run, or ""
 	Tolerances   []string // PERCENT, FIGURE=PERCENT or FIGURE=off
 	AllowChanges []string // settings in which a run may differ from the baseline
+	IdleClients  bool     // the runs are yet to be measured, without --behaviour
 }
 
 // Gate is the checks that runs have to pass.
 type Gate struct {
 	conditions []condition.Condition
 	baseline   *baseline // nil without one
+	idle       bool
 }
 
 // New parses o and reads the baseline. Its error has a line for each mistake.
 func New(o *Options) (*Gate, error) {
-	g, scope := &Gate{}, condition.Scope{Metrics: metrics()}
+	g, scope := &Gate{idle: o.IdleClients}, condition.Scope{Metrics: metrics()}
 	var errs []error
 	for _, text := range o.Assertions {
 		c, err := scope.Parse(text)
@@ -57,8 +60,13 @@ func (g *Gate) Baseline() *connbench.Result {
 func (g *Gate) Warnings() []string {
 	var lines []string
 	for i := range g.conditions {
-		if c := &g.conditions[i]; unsupported(&c.Metric) != "" {
-			lines = append(lines, fmt.Sprintf("%s will not be measured: %s", c, unsupported(&c.Metric)))
+		c := &g.conditions[i]
+		reason := unsupported(&c.Metric)
+		if g.idle && strings.HasPrefix(c.Metric.Name, "request.") {
+			reason = idleClients
+		}
+		if reason != "" {
+			lines = append(lines, fmt.Sprintf("%s will not be measured: %s", c, reason))
 		}
 	}
 	return lines
@@ -99,6 +107,7 @@ func (g *Gate) checkRun(run connbench.Named) []Check {
 	}
 	if void == "" {
 		checks = append(checks, g.checkEnd(run.Result)...)
+		checks = append(checks, checkRequests(run.Result)...)
 	}
 	for i := range checks {
 		checks[i].Run = run.Name

@@ -47,8 +47,8 @@ func totals() []condition.Metric {
 // unsupported is why the benchmark never measures m, or "".
 func unsupported(m *condition.Metric) string {
 	switch {
-	case m.Latency == "request", m.Name == "denied", m.Name == "throttled":
-		return "the benchmark's clients only connect and send no further requests"
+	case m.Name == "denied", m.Name == "throttled":
+		return "the benchmark does not count it; with --behaviour, any response with an error fails the run"
 	case strings.HasPrefix(m.Name, "kernel.") && m.Name != "kernel.overflows":
 		return "the benchmark does not read the eBPF counters (see brokerlab kernel show)"
 	}
@@ -59,6 +59,9 @@ func unsupported(m *condition.Metric) string {
 func observe(r *connbench.Result, m *condition.Metric) condition.Observation {
 	if reason := unsupported(m); reason != "" {
 		return condition.Unavailable(reason)
+	}
+	if m.Latency == "request" {
+		return requestLatency(r, m.Percent)
 	}
 	if m.Latency != "" {
 		return latency(r, m)

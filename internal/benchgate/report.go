@@ -20,7 +20,7 @@ type Kind string
 const (
 	Assertion  Kind = "assert"
 	Regression Kind = "baseline"
-	Completion Kind = "run" // present only where a run ended early
+	Completion Kind = "run" // present only where a run ended early, or had active clients
 )
 
 // Check is the outcome of one assertion, or of one figure against the baseline.
