@@ -68,6 +68,8 @@ type Record struct {
 	Index     int    `json:"index"` // within the group
 	Principal string `json:"principal,omitempty"`
 	Listener  string `json:"listener,omitempty"`
+	// Worker is the number, from 1, of the client's process in [Workers.Records]; 0 elsewhere.
+	Worker int `json:"-"`
 
 	Protocol Protocol `json:"protocol"`
 	ClientID string   `json:"clientId,omitempty"`

@@ -19,7 +19,7 @@ import (
 // command a line as JSON, the plan first, and answers each with one line. It ends, with its clients, when its input does.
 
 type command struct {
-	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity
+	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity, status
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
 	// Churn and how long it lasts.
@@ -49,6 +49,8 @@ type answer struct {
 	Response   *rawMessage  `json:"response,omitempty"` // nil: the worker has no client to send the request
 
 	Activity *Activity `json:"activity,omitempty"`
+	Status   *Status   `json:"status,omitempty"`
+	Elapsed  *elapsed  `json:"elapsed,omitempty"` // in every final answer from the first status on
 
 	Tallies     map[string]*Tally `json:"tallies,omitempty"`
 	Connections []Connection      `json:"connections,omitempty"`
@@ -74,9 +76,16 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(Source
 		if o.err != nil {
 			return fmt.Errorf("read a command: %w", o.err)
 		}
+		if o.Op == opStatus && s.watchdog == nil {
+			s.watchdog = startWatchdog(ctx)
+		}
+		began := time.Now()
 		var a answer
 		if err := s.obey(&o, &a); err != nil { //nolint:contextcheck // an order has its own
 			a.Error = err.Error()
+		}
+		if s.watchdog != nil {
+			s.watchdog.stamp(&a, began)
 		}
 		if err := s.answers.Encode(&a); err != nil {
 			return fmt.Errorf("respond to a command: %w", err)
@@ -92,6 +101,7 @@ type server struct {
 	answers *json.Encoder
 
 	population *Population // nil until its first group is connected
+	watchdog   *watchdog   // nil until the first status
 }
 
 // order is a command and the context in which it is obeyed, or why there is none.
@@ -131,7 +141,11 @@ func listen(ctx context.Context, lines *json.Decoder, orders chan<- order) {
 	}
 }
 
-func (s *server) obey(cmd *order, a *answer) error {
+func (s *server) obey(cmd *order, a *answer) (err error) {
+	if cmd.Op == opStatus {
+		a.Status, err = s.watchdog.status()
+		return err
+	}
 	if cmd.Op == "open" {
 		return s.open(cmd.ctx, cmd.Plan, a)
 	}
@@ -141,7 +155,6 @@ func (s *server) obey(cmd *order, a *answer) error {
 	if s.fleet == nil {
 		return errors.New("no plan was opened")
 	}
-	var err error
 	switch cmd.Op {
 	case "churn":
 		err = s.churn(cmd)
@@ -155,6 +168,7 @@ func (s *server) obey(cmd *order, a *answer) error {
 		a.Records = failures(s.fleet, cmd.Count)
 	case "close":
 		a.Count, err = s.fleet.CloseWhere(first(cmd.Count), cmd.How)
+		a.Progress = new(s.fleet.Progress())
 	case "handshakes":
 		a.Handshakes = s.fleet.TakeHandshakes()
 	case "call":
@@ -275,6 +289,9 @@ type worker struct {
 	clients int        // that it was to open
 	lost    *LostError // nil while it can be asked
 
+	progress Progress // as it last reported
+	clock    workerClock
+
 	mu    sync.Mutex // guards lines
 	lines *json.Encoder
 }
@@ -293,10 +310,12 @@ func (w *worker) converse(c *command, a *answer, heard func(Progress)) error {
 	if c.Plan != nil {
 		w.clients += c.Plan.Connections()
 	}
+	sent := time.Now()
 	err := w.send(c)
 	for err == nil {
 		*a = answer{}
 		if err = w.answer.Decode(a); err == nil && a.Progress != nil {
+			w.progress = *a.Progress
 			heard(*a.Progress)
 		}
 		if err == nil && !a.Interim {
@@ -307,6 +326,7 @@ func (w *worker) converse(c *command, a *answer, heard func(Progress)) error {
 		w.lost = &LostError{w.Name, w.clients, err}
 		return w.lost
 	}
+	w.clock.convert(c, a, sent, time.Now())
 	if a.Error != "" {
 		return fmt.Errorf("%s: %s: %s", w.Name, c.Op, a.Error)
 	}
@@ -367,6 +387,9 @@ func (w *Workers) Add(ctx context.Context, plans []Plan, watch func(Progress) bo
 		return fmt.Errorf("%d plans for %d fleet workers", len(plans), len(w.workers))
 	}
 	state := &adding{workers: w.workers, watch: watch, each: make([]Progress, len(plans))}
+	for i, one := range w.workers {
+		state.each[i] = one.progress // or the sum would fall until all have reported
+	}
 	defer context.AfterFunc(ctx, state.stop)()
 	_, err := w.ask(func(i int) command { return command{Op: "open", Plan: &plans[i]} }, state.heard)
 	return errors.Join(err, ctx.Err())
@@ -444,6 +467,9 @@ func (w *Workers) Records() ([]Record, error) {
 	answers, err := w.each(func(int) command { return command{Op: "records"} })
 	var records []Record
 	for i := range answers {
+		for k := range answers[i].Records {
+			answers[i].Records[k].Worker = i + 1
+		}
 		records = append(records, answers[i].Records...)
 	}
 	return records, err
