@@ -69,6 +69,7 @@ func TestFailuresOfOneRunAloneAreShown(t *testing.T) {
 func TestThePageOfSeveralRunsOpensWithTheirComparisonAndDrawsTheLimit(t *testing.T) {
 	runs := slowTail(t)
 	runs[1].Name = "<script>after"
+	complete(runs)
 	p := Page(runs)
 	top := p.Sections[0]
 	if top.Name != "Comparison" || top.Headlines[3].Value != "153 ms → 5.66 s" || !strings.Contains(top.Headlines[3].Note, "37.00") {

@@ -51,8 +51,12 @@ func (v *Verdict) state() report.State {
 
 // lead says what was measured, when and where.
 func (r *Result) lead() []string {
-	return append(r.Describe(), fmt.Sprintf("%s, %.0f s, clients on Linux %s %s with %d CPUs",
-		r.Started.UTC().Format("2006-01-02 15:04:05 UTC"), r.Seconds, r.Host.Kernel, r.Host.Arch, r.Host.CPUs))
+	host := "clients"
+	if r.Load.Remote {
+		host = "coordinator"
+	}
+	return append(r.Describe(), fmt.Sprintf("%s, %.0f s, %s on Linux %s %s with %d CPUs",
+		r.Started.UTC().Format("2006-01-02 15:04:05 UTC"), r.Seconds, host, r.Host.Kernel, r.Host.Arch, r.Host.CPUs))
 }
 
 // sections are what explains the verdict of one run, and its details, which are collapsed.
@@ -78,7 +82,9 @@ func (r *Result) sections() []report.Section {
 	}
 	steps := report.Section{Name: "Steps", Collapsed: true, Text: bottlenecks(r.Steps), Plots: r.plots()}
 	if len(r.Samples) > 0 {
-		verdict.Chart, verdict.Timelines, steps.Timelines = new(r.connectionsChart()), r.rateCharts(), r.resourceCharts()
+		verdict.Chart = new(r.connectionsChart())
+		verdict.Timelines = append(r.rateCharts(), r.memoryCharts()...)
+		steps.Timelines = r.cpuCharts()
 	}
 	if len(rows) > 0 {
 		steps.Tables = []report.Table{{Name: "per step", Columns: rows[0], Rows: rows[1:]}}

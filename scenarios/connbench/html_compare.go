@@ -45,6 +45,7 @@ func comparisonPage(runs []Named) *report.Page {
 	}
 	sideBySide := overlaid(runs, c, connections.Limits)
 	p := &report.Page{Title: "Connections: " + strings.Join(titles, " vs. "), Verdict: verdict, Sections: []report.Section{overview, sideBySide}}
+	p.Sections = append(p.Sections, comparedMemory(runs)...)
 	for _, r := range runs {
 		sections := r.Result.sections()
 		sections[0].Text = r.Result.lead()
@@ -70,7 +71,7 @@ func headlines(runs []Named) []report.Headline {
 	figures := NewComparison(runs).Figures
 	for _, name := range []string{"rate", "response.p50", "response.p99", "broker.cpu", "broker.rss"} {
 		for _, f := range slices.Backward(figures) {
-			if f.Name != name || f.known() < len(runs) {
+			if f.Name != name || f.known() < len(runs) || !allCompleted(runs, f.Step) {
 				continue
 			}
 			row, note := f.row(), "step to "+number(f.Step)
@@ -82,6 +83,12 @@ func headlines(runs []Named) []report.Headline {
 		}
 	}
 	return all
+}
+
+// allCompleted reports whether every run completed its step to want connections. The figures of a step that failed measure the failure.
+func allCompleted(runs []Named, want int) bool {
+	completed := func(s Step) bool { return s.Want == want && s.complete() }
+	return !slices.ContainsFunc(runs, func(r Named) bool { return !slices.ContainsFunc(r.Result.Steps, completed) })
 }
 
 // overTime has a line for each run, and their limits on rates or on numbers.

@@ -147,21 +147,55 @@ func (r *Result) rateCharts() []report.Timeline {
 	}}
 }
 
-func (r *Result) resourceCharts() []report.Timeline {
+// cpuCharts has a chart if the CPU usage of the clients or of the broker was sampled.
+func (r *Result) cpuCharts() []report.Timeline {
 	const percent = 100
 	clients := report.Series{Name: "clients", Role: report.RoleClients}
 	broker := report.Series{Name: "broker", Role: report.RoleBroker}
-	resident := broker
 	for _, s := range r.Samples {
-		clients.Points = append(clients.Points, report.Point{At: s.At, Value: percent * s.ClientCores})
+		if !r.Load.Remote {
+			clients.Points = append(clients.Points, report.Point{At: s.At, Value: percent * s.ClientCores})
+		}
 		if s.Resident > 0 {
 			broker.Points = append(broker.Points, report.Point{At: s.At, Value: percent * s.TargetCores})
-			resident.Points = append(resident.Points, report.Point{At: s.At, Value: float64(s.Resident) / (1 << 20)})
 		}
 	}
-	all := []report.Timeline{{Name: "CPU usage", Unit: "% of one core", Series: []report.Series{clients, broker}, Steps: r.markers()}}
-	if len(resident.Points) == 0 {
-		return all
+	if len(clients.Points)+len(broker.Points) == 0 {
+		return nil
 	}
-	return append(all, report.Timeline{Name: "resident memory", Unit: "MiB", Series: []report.Series{resident}, Steps: r.markers()})
+	return []report.Timeline{{Name: "CPU usage", Unit: "% of one core", Series: []report.Series{clients, broker}, Steps: r.markers()}}
+}
+
+// resident is the broker's resident memory in MiB, at each sample that has it.
+func (r *Result) resident() (points []report.Point) {
+	for _, s := range r.Samples {
+		if s.Resident > 0 {
+			points = append(points, report.Point{At: s.At, Value: float64(s.Resident) / (1 << 20)})
+		}
+	}
+	return points
+}
+
+const residentChart = "Resident memory of the broker"
+
+// memoryCharts has a chart if the broker's memory was sampled.
+func (r *Result) memoryCharts() []report.Timeline {
+	points := r.resident()
+	if len(points) == 0 {
+		return nil
+	}
+	broker := report.Series{Name: "broker", Role: report.RoleBroker, Points: points}
+	return []report.Timeline{{Name: residentChart, Unit: "MiB", Series: []report.Series{broker}, Steps: r.markers()}}
+}
+
+// comparedMemory has a section with a line for each run, if the memory of any was sampled.
+func comparedMemory(runs []Named) []report.Section {
+	if !slices.ContainsFunc(runs, func(r Named) bool { return len(r.Result.resident()) > 0 }) {
+		return nil
+	}
+	t := report.Timeline{Name: residentChart, Unit: "MiB"}
+	for _, r := range runs {
+		t.Series = append(t.Series, report.Series{Name: r.Name, Points: r.Result.resident()})
+	}
+	return []report.Section{{Name: "Memory", Chart: &t}}
 }
