@@ -11,6 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
+// nearRate is the share of the requested rate above which a step has kept it.
+const nearRate = 0.9
+
 // clock is how much processor time was spent until a moment; below 0: unknown.
 type clock struct {
 	at                    time.Time
@@ -19,9 +22,9 @@ type clock struct {
 }
 
 func (r *run) clock() clock {
-	c := clock{at: time.Now(), target: cpuOf(r.result.Target.PIDs), clients: cpuOf(r.workers.PIDs())}
+	c := clock{at: time.Now(), target: cpuOf(r.result.Target.PIDs), clients: cpuOf(r.clientPIDs())}
 	var err error
-	if c.busy, c.processors, err = busy(); err != nil {
+	if c.busy, c.processors, err = proc.MachineCPU(); err != nil {
 		r.unknown(err.Error())
 		c.busy = -1
 	}
@@ -103,11 +106,17 @@ func (r *run) bottleneck(s *Step) string {
 	if s.Seconds < short.Seconds() {
 		c = r.wholeStep
 	}
-	if r.o.Rate > 0 && s.PerSecond > 0.9*r.o.Rate {
+	if r.o.Rate > 0 && s.PerSecond > nearRate*r.o.Rate {
 		return "the requested --rate"
+	}
+	if worker := s.saturatedWorker(); worker != "" {
+		return worker
 	}
 	if least, text := r.network(); least > 0 && 2*least.Microseconds() >= s.First.P50 {
 		return fmt.Sprintf("network latency (%s) at --parallel %d", text, r.o.Parallel)
+	}
+	if r.distributed() {
+		return fmt.Sprintf("the target, the network or --parallel %d; no worker lacked CPU time", r.o.Parallel)
 	}
 	if c.BusyCores < busyShare*float64(c.Processors) {
 		if r.result.Target.PIDs == nil && !r.local() {

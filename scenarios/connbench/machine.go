@@ -3,24 +3,9 @@ package connbench
 import (
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/prometheus/procfs"
 )
-
-// busy is the processor time of all that runs on this machine, and how many processors it has.
-func busy() (spent time.Duration, processors int, err error) {
-	var stat procfs.Stat
-	fs, err := procfs.NewDefaultFS()
-	if err == nil {
-		stat, err = fs.Stat()
-	}
-	if err != nil {
-		return 0, 0, fmt.Errorf("read the machine's CPU time: %w", err)
-	}
-	c := stat.CPUTotal
-	return time.Duration((c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ) * float64(time.Second)), len(stat.CPU), nil
-}
 
 // kernelMemory is what the kernel of this machine holds for sockets, of all programs and both ends of local connections.
 type kernelMemory struct {

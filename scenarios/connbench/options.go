@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
 // Target is one listener that connections go to.
@@ -79,11 +80,14 @@ type Options struct {
 	Collect bool
 	// RefuseEviction returns [ErrEviction] instead of loading a broker that could disconnect other clients to admit the run's.
 	RefuseEviction bool
-	// Warn, unless nil, is told before the ramp if RefuseEviction cannot check a target.
+	// Warn, unless nil, is told before the ramp if RefuseEviction cannot check a target, or if some of Workers are not used.
 	Warn func(string)
 
 	// Worker starts a process that ends up in [fleet.Serve].
 	Worker func(context.Context) *exec.Cmd
+	// Workers, unless nil, is the topic of the fleet workers that open the connections instead, an equal part each. Worker and
+	// PerProcess are then not used. The first connection, the control and the clients of AtLimit stay in this process.
+	Workers *crew.Options
 	// Resolve makes a source in this process; nil: only those without a namespace.
 	Resolve func(fleet.SourceSpec) (fleet.Source, error)
 	// Watch, unless nil, is told several times a second how the run stands.
@@ -120,7 +124,7 @@ func (o *Options) Validate() error {
 	note(o.MaxLatency < 0 || o.Settle < 0 || o.WarmUp < 0 || o.PerProcess < 0,
 		"maximum latency (%v), settle time (%v), warm-up (%d) and connections per process (%d) must not be negative",
 		o.MaxLatency, o.Settle, o.WarmUp, o.PerProcess)
-	note(o.Worker == nil, "no Worker to start client processes")
+	note(o.Worker == nil && o.Workers == nil, "no Worker to start client processes")
 	for i := range o.Targets {
 		t := &o.Targets[i]
 		note(!t.Addr.IsValid(), "target %s has no address", t.Name)

@@ -55,6 +55,9 @@ func (r *run) begin(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.o.Workers != nil {
+		return r.gather(ctx)
+	}
 	per := r.o.PerProcess
 	if per == 0 {
 		per = perProcess()

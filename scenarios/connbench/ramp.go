@@ -39,6 +39,7 @@ type run struct {
 	o         *Options
 	result    *Result
 	workers   *fleet.Workers
+	remote    *remote // nil unless the workers are those of [Options.Workers]
 	started   time.Time
 	known     map[string]*known // by the name of a target
 	windows   Windows
@@ -68,6 +69,7 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}
+	defer r.remote.close() //nolint:contextcheck // it bounds itself
 	sampling, stop := context.WithCancel(ctx)
 	var sampler sync.WaitGroup
 	sampler.Go(func() { r.sample(sampling) })
@@ -150,6 +152,7 @@ func (r *run) measure(ctx context.Context) error {
 	err := r.ramp(ctx)
 	explained := ctx.Err() != nil || r.exited() != nil
 	if err != nil && !explained {
+		r.result.Verdict.Connections = r.up()
 		return err
 	}
 	records, err := r.records()
@@ -161,6 +164,7 @@ func (r *run) measure(ctx context.Context) error {
 	r.conclude(ctx, records)
 	r.suspectIdleTimeout(records)
 	r.judgeRequests()
+	r.judgeWorkers(ctx, records)
 	canGoOn := r.result.Verdict.Kind != EndGone && ctx.Err() == nil
 	if r.inside != nil && canGoOn {
 		r.atLimit(ctx)
@@ -301,6 +305,9 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	}
 	s := Step{Want: want}
 	r.doing(connecting, want)
+	if _, err := r.workerLoads(); err != nil { // so that the step's own begin here
+		return false, err
+	}
 	failed := r.progress().Failed
 	overflows := r.overflows()
 	began := r.clock()
@@ -322,22 +329,26 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		r.unknown(fmt.Sprintf("figures of an unbroken step to %s connections: it ran in %d parts, to stay below the target's file descriptor limit",
 			number(want), parts))
 	}
-	r.batches = append(r.batches, batch{began.at, spent.at, want - before})
+	opened := r.opened(span{began.at, spent.at})
+	r.batches = append(r.batches, batch{opened.from, opened.to, want - before})
 	s.Storm = r.memory(ctx, false)
-	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, spent.at.Sub(began.at).Seconds()
+	s.Connections, s.Failed, s.Seconds = r.up(), r.progress().Failed-failed, opened.length().Seconds()
 	s.New = max(0, s.Connections-before)
 	r.wholeStep = spent.since(began, s.New)
 	if s.Failed > 0 && s.New > 0 { // the wait of those that fail is no cost of those that came up
 		records, _ := r.workers.Records() // without them the whole step counts
 		var last time.Time
-		last, spent = lastAdmission(records, began.at, append(clocks, spent))
-		s.Seconds = last.Sub(began.at).Seconds()
+		last, spent = lastAdmission(records, opened.from, append(clocks, spent))
+		s.Seconds = last.Sub(opened.from).Seconds()
 	}
 	s.PerSecond = float64(s.New) / s.Seconds
 	r.mu.Lock()
 	r.live.PerSecond = s.PerSecond
 	r.mu.Unlock()
 	s.CPU = spent.since(began, s.New)
+	if err = r.readWorkers(&s); err != nil {
+		return false, err
+	}
 	if now := r.overflows(); now >= 0 && overflows >= 0 {
 		s.Overflows = new(now - overflows)
 	}
@@ -359,14 +370,14 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
 		r.unknown("kernel memory per connection: other programs opened or closed sockets meanwhile")
 	}
-	if err := r.hold(ctx, &s, latencies[fleet.RequestLatency]); err != nil {
+	if err := errors.Join(r.hold(ctx, &s, latencies[fleet.RequestLatency]), r.rereadWorkers(&s)); err != nil {
 		return false, err
 	}
 	r.mu.Lock()
 	r.result.Steps = append(r.result.Steps, s)
 	r.mu.Unlock()
 	late := r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds()
-	return s.complete() && !late, nil
+	return s.complete() && !late && r.pausedWorker(&s) == "", nil
 }
 
 func (s *Step) latencies(all map[fleet.Latency]*hdrhistogram.Histogram) {
@@ -551,7 +562,7 @@ func (r *run) sample(ctx context.Context) {
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
 	pids := r.result.Target.PIDs
-	workers := r.workers.PIDs()
+	workers := r.clientPIDs()
 	last, target, clients := time.Now(), cpuOf(pids), cpuOf(workers)
 	for {
 		select {
@@ -595,6 +606,7 @@ func (r *run) end(ctx context.Context) error {
 		records, _ := r.records() // a lost worker has failed closeAll
 		r.result.Verdict, _ = r.gone(ctx, records)
 	}
+	r.judgeLost()
 	return errors.Join(err, r.workers.Close()) //nolint:contextcheck // closing waits by its own clock
 }
 

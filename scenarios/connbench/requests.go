@@ -255,14 +255,6 @@ func requestFields(whole, micros func(float64) string) []field {
 	}
 }
 
-// describeBehaviour has a line for clients that are not idle.
-func (l *Load) describeBehaviour() []string {
-	if l.Behaviour == "" {
-		return nil
-	}
-	return []string{fmt.Sprintf("behaviour: each client sends a %s request every %g s", l.Behaviour, l.EverySecs)}
-}
-
 // shownRequests is the request latency of a step that has any.
 func (s *Step) shownRequests() []report.Latency {
 	if s.Requests == nil || s.Requests.Latency.Count == 0 {

@@ -16,7 +16,7 @@ type Result struct {
 	Schema   string       `json:"schema"`
 	Started  time.Time    `json:"started"`
 	Seconds  float64      `json:"seconds"`
-	Host     report.Host  `json:"host"` // where the clients ran
+	Host     report.Host  `json:"host"` // where the clients ran; with Workers, their coordinator
 	Target   TargetInfo   `json:"target"`
 	Load     Load         `json:"load"`
 	TLS      *TLSInfo     `json:"tls,omitempty"` // absent without TLS, and in runs that were saved before it was recorded
@@ -31,6 +31,8 @@ type Result struct {
 	Phases   []Phase      `json:"phases,omitempty"`       // absent in older runs
 	Windows  *Windows     `json:"quotaWindows,omitempty"` // absent in older runs
 	Unknown  []string     `json:"unknown"`
+
+	Workers []WorkerInfo `json:"workers,omitempty"` // with [Load.Remote]
 }
 
 // Phase is the moment at which the run began to do something.
@@ -114,7 +116,8 @@ type Step struct {
 	HeapBytes    *float64 `json:"heapBytesPerConnection,omitempty"`
 	KernelBytes  *float64 `json:"kernelBytesPerConnection,omitempty"` // of both ends where the target is on this machine
 
-	Requests *Requests `json:"requests,omitempty"` // absent with idle clients
+	Requests *Requests    `json:"requests,omitempty"` // absent with idle clients
+	Workers  []WorkerLoad `json:"workers,omitempty"`  // with [Load.Remote]
 
 	Bottleneck string `json:"bottleneck"` // what kept it from being faster
 }
@@ -125,7 +128,7 @@ type CPU struct {
 	ClientMicros float64 `json:"clientMicrosPerConnection"`
 	TargetCores  float64 `json:"targetCores,omitempty"`
 	ClientCores  float64 `json:"clientCores"`
-	BusyCores    float64 `json:"busyCores"` // of the clients' machine, by all that runs there
+	BusyCores    float64 `json:"busyCores"` // of the clients' machine, by all that runs there; of several, the busiest
 	Processors   int     `json:"processors"`
 }
 

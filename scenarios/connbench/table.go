@@ -193,7 +193,7 @@ func (r *Result) Describe() []string {
 	if text := r.TLSText(); text != "" {
 		lines = append(lines, "tls: "+text)
 	}
-	return append(lines, l.describeBehaviour()...)
+	return append(lines, r.describeWorkers()...)
 }
 
 // limits are those that are set, as text.

@@ -22,6 +22,7 @@ type benchOptions struct {
 	benchTarget
 	benchProducts
 	benchGate
+	benchWorkers
 	behaviourFlags
 
 	steps      []int
@@ -74,6 +75,9 @@ Clients are idle, apart from a request after half of connections.max.idle.ms. Wi
 --every, as in "brokerlab fleet run". A step then lasts until every client has had a response. An error, a dropped connection
 or a request that times out ends the run and fails a gate. --target creates --records-topic; elsewhere it must exist.
 
+--workers opens the connections from all "brokerlab fleet worker" processes that are waiting on a topic, an equal part each.
+A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
+
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
 clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark.md.
 
@@ -86,7 +90,7 @@ are lower bounds, except with --target brokerlab; for Java, assert bytes.heap wi
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
-Exit status: 0 the run reached a verdict; 1 it could not start, or was interrupted; 2 it needs --yes or --allow-eviction.
+Exit status: 0 the run reached a verdict; 1 it could not start, lost a worker or was interrupted; 2 it needs --yes or --allow-eviction.
 With --assert or --baseline: 0 all checks
 passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
 		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000
@@ -97,6 +101,8 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
   sudo brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
       --gc --report run.html
   sudo brokerlab bench connections --target kafka --set max.connections=200 --at-limit
+  brokerlab bench connections --bootstrap-server broker1:9092 --workers fleet@kafka:9092 \
+      --max 50000 --behaviour metadata --every 10s --yes
   brokerlab bench connections --compare before.json --compare after.json
   sudo brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
       --assert 'connected=1000' --assert 'admission.p99<10s'
@@ -107,6 +113,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	o.benchTarget.flags(c)
 	o.benchProducts.flags(c)
 	o.benchGate.flags(c)
+	o.benchWorkers.flags(c)
 	o.behaviourFlags.flags(c, "idle, metadata or produce")
 	f := c.Flags()
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
@@ -183,6 +190,10 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
+	err = o.findWorkers(ctx, env)
+	if err != nil {
+		return err
+	}
 	if !o.measuring() {
 		if len(others) == 0 {
 			return cli.Usage("no target: give --bootstrap-server, --lab or --target, or saved runs with --compare")
@@ -234,6 +245,7 @@ func (o *benchOptions) fill(ctx context.Context, options *connbench.Options) err
 		const share, most = 10, 1000
 		options.WarmUp = min(slices.Max(steps)/share, most)
 	}
+	options.Workers = o.crew
 	options.Clients = *o.clientBehaviour()
 	if len(o.targets) > 0 {
 		return o.createTopic(ctx, options)

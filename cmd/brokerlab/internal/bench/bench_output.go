@@ -46,7 +46,7 @@ func (o *benchOptions) checkOutputsDiffer() error {
 		taken = append(taken, flagFile{"--compare", path})
 	}
 	for _, out := range o.outputs() {
-		if err := cli.CheckNotInput(out.flag, out.path, []string{o.Config}); err != nil {
+		if err := cli.CheckNotInput(out.flag, out.path, []string{o.Config, o.workersConfig}); err != nil {
 			return err
 		}
 		for _, other := range taken {

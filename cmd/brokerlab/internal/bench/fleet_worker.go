@@ -38,9 +38,9 @@ func newFleetWait(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "worker --bootstrap-server host:port --topic TOPIC",
 		Short: "Run the clients that a coordinator assigns through a topic",
-		Long: `Wait on a topic for assignments from "brokerlab fleet run", open and hold their clients, and report the results. The worker
-serves one run after another until it is interrupted. It receives assignments as a member of a consumer group. The topic's
-cluster need not be the one that the clients connect to.
+		Long: `Wait on a topic for assignments from "brokerlab fleet run" or "brokerlab bench connections --workers", open and hold their
+clients, and report the results. The worker serves one run after another until it is interrupted. It receives assignments as a
+member of a consumer group. The topic's cluster need not be the one that the clients connect to.
 
 The worker closes its clients when the run ends, when the coordinator is gone, or when the topic has been unreachable for 30
 seconds. It logs the start and end of each assignment.

@@ -1,0 +1,95 @@
+package connbench
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+func TestAWorkerIsRefusedIfTheRunsAddressesMeanSomethingElseThere(t *testing.T) {
+	at := func(address string) []Target { return []Target{{Addr: netip.MustParseAddrPort(address)}} }
+	own := []fleet.SourceSpec{{Prefix: netip.MustParsePrefix("192.0.2.0/24")}}
+	lab := []fleet.SourceSpec{{Namespace: "/run/brokerlab/lab/clients"}}
+	for name, c := range map[string]struct {
+		o                    Options
+		local, same, allowed bool
+	}{
+		"loopback, same network":    {Options{Targets: at("127.0.0.1:9092")}, true, true, true},
+		"loopback, container":       {Options{Targets: at("127.0.0.1:9092")}, true, false, false},
+		"loopback, another machine": {Options{Targets: at("[::1]:9092")}, false, false, false},
+		"routed, another machine":   {Options{Targets: at("192.0.2.1:9092")}, false, false, true},
+		"sources, another machine":  {Options{Targets: at("192.0.2.1:9092"), Sources: own}, false, false, false},
+		"lab, this machine":         {Options{Targets: at("192.0.2.1:9092"), Sources: lab}, true, false, true},
+		"lab, another machine":      {Options{Targets: at("192.0.2.1:9092"), Sources: lab}, false, false, false},
+	} {
+		if err := c.o.checkPlace(WorkerInfo{Local: c.local}, c.same); (err == nil) != c.allowed {
+			t.Errorf("%s: checkPlace() = %v", name, err)
+		}
+	}
+}
+
+func TestAWorkerIsSaturatedWhenItLacksCPUTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		status           fleet.Status
+		local, saturated bool
+	}{
+		"at ease":                 {fleet.Status{CPU: time.Second, Busy: 2 * time.Second}, false, false},
+		"uses all that it may":    {fleet.Status{CPU: 1900 * time.Millisecond}, true, true},
+		"its machine is full":     {fleet.Status{Busy: 4 * time.Second}, false, true},
+		"beside a busy broker":    {fleet.Status{Busy: 4 * time.Second}, true, false},
+		"waits most of the time":  {fleet.Status{Late: 700 * time.Millisecond}, true, true},
+		"paused for half of that": {fleet.Status{Pause: 500 * time.Millisecond}, true, true},
+	} {
+		c.status.Elapsed = time.Second
+		c.status.Allowed = 2
+		c.status.Processors = 4
+		if w := newWorkerLoad(WorkerInfo{Local: c.local}, &fleet.Status{}, &c.status); (w.Saturated != "") != c.saturated {
+			t.Errorf("%s: load = %+v", name, w)
+		}
+	}
+}
+
+func TestTimeoutsOfASaturatedWorkerAreNotBlamedOnTheTarget(t *testing.T) {
+	timedOut := []Failure{{Outcome: fleet.TimedOut}}
+	for _, c := range []struct {
+		verdict Verdict
+		want    Kind
+	}{
+		{Verdict{Kind: EndUnexplained, Failures: timedOut}, EndWorkerOverloaded},
+		{Verdict{Kind: EndSlow, Failures: timedOut}, EndWorkerOverloaded},
+		{Verdict{Kind: EndLatency}, EndWorkerOverloaded},
+		{Verdict{Kind: EndLimit, Failures: timedOut}, EndLimit},
+		{Verdict{Kind: EndMax}, EndMax},
+	} {
+		r := newRun(&Options{Timeout: 10 * time.Second})
+		r.remote = &remote{}
+		r.batches = []batch{{}}
+		r.result.Steps = []Step{{Workers: []WorkerLoad{{Name: "north", Saturated: "it used all CPUs"}}}}
+		r.result.Verdict = c.verdict
+		r.judgeWorkers(t.Context(), nil)
+		if got := r.result.Verdict.Kind; got != c.want {
+			t.Errorf("%s with a saturated worker became %s, want %s", c.verdict.Kind, got, c.want)
+		}
+	}
+}
+
+func TestAWorkerThatCannotReachTheTargetIsNotBlamedOnIt(t *testing.T) {
+	r := newRun(against(t, fleet.Plaintext))
+	name := r.o.Targets[0].Name
+	r.known[name] = &known{}
+	r.remote = &remote{}
+	r.batches = []batch{{}}
+	r.result.Workers = []WorkerInfo{{Name: "north"}, {Name: "south"}}
+	r.result.Steps = []Step{{Failed: 1}}
+	served := fleet.Record{Worker: 1, Group: name, Connect: time.Millisecond, Outcome: fleet.Up}
+	for worker, want := range map[int]Kind{1: EndGone, 2: EndWorkerUnconnected} {
+		refused := fleet.Record{Worker: worker, Group: name, Outcome: fleet.Refused}
+		r.result.Verdict = Verdict{Kind: EndGone}
+		r.judgeWorkers(t.Context(), []fleet.Record{served, refused})
+		if got := r.result.Verdict.Kind; got != want {
+			t.Errorf("verdict after a refusal of worker %d = %s, want %s", worker, got, want)
+		}
+	}
+}
