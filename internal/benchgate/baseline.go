@@ -1,6 +1,7 @@
 package benchgate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -186,6 +187,9 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 	}
 	if f.Values[1] == nil {
 		return notMeasured(Regression, name, "the baseline has this figure, and the run does not")
+	}
+	if reason := cmp.Or(delayedReason(r, f.Name), delayedReason(b.result, f.Name)); reason != "" {
+		return notMeasured(Regression, name, reason)
 	}
 	c := Check{
 		Kind: Regression, Name: name, Outcome: condition.Failed, Value: f.Values[1], Baseline: f.Values[0], Ratio: f.Ratios[1],

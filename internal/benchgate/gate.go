@@ -89,7 +89,7 @@ func (g *Gate) checkRun(run connbench.Named) []Check {
 	for i := range g.conditions {
 		c, o := &g.conditions[i], condition.Unavailable(void)
 		if void == "" {
-			o = observe(run.Result, &c.Metric)
+			o = observeTarget(run.Result, &c.Metric)
 		}
 		result := c.Check(o)
 		check := Check{Kind: Assertion, Name: c.String(), Outcome: result.Outcome, Observed: result.Observed, Note: result.Note}
@@ -122,6 +122,8 @@ func voidReason(r *connbench.Result) string {
 		return "the run was interrupted"
 	case kind == connbench.EndShortage:
 		return "the clients ran out of ports, file descriptors or memory"
+	case workerFailed(r):
+		return string(kind) + ": " + r.Verdict.Text
 	case kind == "" || len(r.Steps) == 0 || len(r.Load.Steps) == 0:
 		return "the run ended without a result"
 	}

@@ -1,0 +1,139 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// workerBench is two fleet workers, their topic on a broker of its own, and a broker to load.
+type workerBench struct {
+	workers []*process
+	flags   []string
+	saved   string
+}
+
+func startWorkerBench(t *testing.T, configs ...string) *workerBench {
+	t.Helper()
+	topic := startBroker(t).address("PLAINTEXT")
+	target := startBroker(t, configs...).address("PLAINTEXT")
+	b := &workerBench{saved: filepath.Join(t.TempDir(), "run.json")}
+	b.flags = []string{"bench", "connections", "--bootstrap-server", target, "--workers", "fleet@" + topic, "--save", b.saved, "--junit", ""}
+	for _, name := range []string{"north", "south"} {
+		b.workers = append(b.workers, start(t, "fleet", "worker", "--bootstrap-server", topic, "--topic", "fleet", "--name", name))
+	}
+	kit.Eventually(t, "both workers take part in a run", func() bool {
+		return brokerlab(t, "fleet", "run", "--bootstrap-server", topic, "--topic", "fleet", "--workers", "2",
+			"--brokers", topic, "--connections", "2", "--hold", "0").code == 0
+	})
+	return b
+}
+
+// workerRun is what these tests read of a saved run.
+type workerRun struct {
+	Load struct {
+		Remote    bool
+		Processes int
+		Behaviour string
+	}
+	Steps []struct {
+		Connections int
+		Workers     []struct{ Name string }
+		Requests    struct{ Responses, Errors int }
+	}
+	Totals struct {
+		Connected, Attempts, Waiting int
+	}
+	Verdict struct {
+		Kind, Side  string
+		Connections int
+		Limit       struct{ Name string }
+	}
+}
+
+// run runs the benchmark and checks its exit status. meanwhile, unless nil, is called while a ramp of several seconds is under way.
+func (b *workerBench) run(t *testing.T, status int, meanwhile func(), args ...string) workerRun {
+	t.Helper()
+	assignments := func() int { return strings.Count(b.workers[0].log.String(), "accepted the assignment") }
+	before := assignments()
+	p := start(t, slices.Concat(b.flags, args)...)
+	if meanwhile != nil {
+		kit.Eventually(t, "the worker has its assignment", func() bool { return assignments() > before })
+		<-time.After(2 * time.Second)
+		meanwhile()
+	}
+	select {
+	case <-p.done:
+	case <-time.After(3 * time.Minute):
+		t.Fatal("the benchmark has not ended")
+	}
+	if code := p.cmd.ProcessState.ExitCode(); code != status {
+		t.Errorf("bench connections %v = exit %d, want %d", args, code, status)
+	}
+	text, err := os.ReadFile(b.saved)
+	must(t, err)
+	var r workerRun
+	must(t, json.Unmarshal(text, &r))
+	return r
+}
+
+func TestABenchWithWorkersNamesTheLimitAndChecksRequests(t *testing.T) {
+	b := startWorkerBench(t, "max.connections=300")
+	r := b.run(t, 0, nil, "--steps", "100,360", "--timeout", "4s", "--behaviour", "metadata", "--every", "2s",
+		"--assert", "limit=max.connections", "--assert", "connected=300", "--report", filepath.Join(t.TempDir(), "run.html"))
+	if r.Verdict.Limit.Name != "max.connections" || r.Verdict.Connections != 300 || r.Totals.Attempts != 300+r.Totals.Waiting {
+		t.Errorf("saved %+v, want max.connections at 300", r)
+	}
+	if !r.Load.Remote || r.Load.Processes != 2 || len(r.Steps) != 2 || len(r.Steps[1].Workers) != 2 || r.Steps[1].Requests.Responses < 300 {
+		t.Errorf("saved %+v, want two steps of active clients in two workers", r)
+	}
+	r = b.run(t, 1, nil, "--steps", "20", "--behaviour", "produce", "--records-topic", "nosuch", "--assert", "connected=20")
+	if r.Verdict.Kind != "request errors" || r.Steps[0].Requests.Errors < 20 {
+		t.Errorf("saved %+v, want an error for each client", r)
+	}
+}
+
+func TestAWorkerThatPausesOrDiesGivesNoPassAndIsNotBlamedOnTheBroker(t *testing.T) {
+	b := startWorkerBench(t)
+	worker := b.workers[0].cmd.Process
+	pause := func() {
+		must(t, worker.Signal(syscall.SIGSTOP))
+		<-time.After(2 * time.Second)
+		must(t, worker.Signal(syscall.SIGCONT))
+	}
+	kill := func() { must(t, worker.Kill()) }
+	for _, c := range []struct {
+		kind  string
+		fault func()
+	}{{"worker overloaded", pause}, {"worker lost", kill}} {
+		r := b.run(t, 2, c.fault, "--steps", "60", "--rate", "10", "--warm-up", "0", "--assert", "connected>0")
+		if r.Verdict.Kind != c.kind || r.Verdict.Side != "client" {
+			t.Errorf("verdict %+v, want %q on the clients' side", r.Verdict, c.kind)
+		}
+		brokerlab(t, "bench", "connections", "--compare", b.saved, "--assert", "connected>0", "--junit", "").want(t, 2)
+	}
+}
+
+func TestABenchRefusesLoadFlagsThatItCannotHonour(t *testing.T) {
+	target := startBroker(t).address("PLAINTEXT")
+	for _, args := range [][]string{
+		{"--workers", "fleet"},
+		{"--workers", ""},
+		{"--workers", "fleet@" + target}, // no worker is waiting
+		{"--workers-config", "client.properties"},
+		{"--behaviour", "silent"},
+		{"--behaviour", "produce"},
+		{"--behaviour", "metadata", "--every", "0"},
+		{"--every", "5s"},
+	} {
+		line := []string{"bench", "connections", "--bootstrap-server", target, "--max", "5", "--assert", "connected=5", "--junit", ""}
+		brokerlab(t, append(line, args...)...).want(t, 2)
+	}
+}

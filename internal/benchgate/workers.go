@@ -1,0 +1,36 @@
+package benchgate
+
+import (
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+)
+
+// workerFailed reports whether a client process ended the run.
+func workerFailed(r *connbench.Result) bool {
+	kind := r.Verdict.Kind
+	return kind == connbench.EndWorkerLost || kind == connbench.EndWorkerOverloaded || kind == connbench.EndWorkerUnconnected
+}
+
+// delayedReason is why a metric or figure of r may be a worker's and not the target's, or "". That applies to the times and rates
+// that clients measure.
+func delayedReason(r *connbench.Result, name string) string {
+	timed := name == "rate" || name == "list" || name == "request.missed"
+	for _, percentile := range []string{".p50", ".p90", ".p99", ".max"} {
+		timed = timed || strings.HasSuffix(name, percentile)
+	}
+	worker := r.SaturatedWorker()
+	if !timed || worker == "" {
+		return ""
+	}
+	return "it includes the delays of " + worker + ": add workers, or lower the load with --rate"
+}
+
+// observeTarget is observe, unless a worker has spoilt the metric.
+func observeTarget(r *connbench.Result, m *condition.Metric) condition.Observation {
+	if reason := delayedReason(r, m.Name); reason != "" {
+		return condition.Unavailable(reason)
+	}
+	return observe(r, m)
+}
