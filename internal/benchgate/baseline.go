@@ -51,7 +51,7 @@ func unfitReason(r *connbench.Result) string {
 	if r.Verdict.Kind == connbench.EndGone || stoppedShort(r) {
 		return r.Verdict.Text
 	}
-	return voidReason(r)
+	return cmp.Or(voidReason(r), unservedReason(r))
 }
 
 // parseTolerances checks the key figures by default. The number of connections is not noisy, so only its own tolerance loosens it.

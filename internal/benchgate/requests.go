@@ -57,3 +57,12 @@ func requestLatency(r *connbench.Result, percent int) condition.Observation {
 	}
 	return condition.Exactly(slices.Max(seconds), "the highest step")
 }
+
+// unservedReason is why the active clients of r do not count as served, or "".
+func unservedReason(r *connbench.Result) string {
+	checks := checkRequests(r)
+	if len(checks) == 0 || checks[0].Outcome == condition.Passed {
+		return ""
+	}
+	return "its active clients were not served: " + checks[0].Note
+}

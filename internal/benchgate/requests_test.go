@@ -52,3 +52,14 @@ func TestActiveClientsMustBeServedWhateverIsAsserted(t *testing.T) {
 		}
 	}
 }
+
+func TestARunWithFailedRequestsIsNoBaseline(t *testing.T) {
+	for errors, fit := range []bool{true, false} {
+		r := tenClients()
+		r.Load.Behaviour = "metadata"
+		r.Steps[0].Requests = &connbench.Requests{Responses: 10, Errors: errors}
+		if reason := unfitReason(r); (reason == "") != fit {
+			t.Errorf("unfitReason() with %d errors = %q", errors, reason)
+		}
+	}
+}
