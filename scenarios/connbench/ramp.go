@@ -346,7 +346,8 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	r.live.PerSecond = s.PerSecond
 	r.mu.Unlock()
 	s.CPU = spent.since(began, s.New)
-	if err = r.readWorkers(&s); err != nil {
+	err = r.readWorkers(&s)
+	if err != nil {
 		return false, err
 	}
 	if now := r.overflows(); now >= 0 && overflows >= 0 {

@@ -166,7 +166,7 @@ func (r *run) awaitRound(ctx context.Context, failed int) (*fleet.Activity, erro
 		round.Extend(latest)
 		answered := round.Unanswered == 0 && time.Since(start) >= shortestHold
 		if interrupted || answered || round.Progress.Failed > failed || time.Since(start) > longest {
-			return round, nil
+			return round, nil //nolint:nilerr // the verdict reports an interrupt
 		}
 	}
 }

@@ -80,12 +80,12 @@ func tamper(t *testing.T, o *Options, fault func(client net.Conn)) {
 	o.Targets[0].Addr = netip.MustParseAddrPort(l.Addr().String())
 	o.Targets[0].PID = 0
 	relay := func(client net.Conn) {
-		defer client.Close() //nolint:errcheck // a fault may have closed it
+		defer client.Close()
 		server, err := net.Dial("tcp", broker)
 		if err != nil {
 			return
 		}
-		defer server.Close() //nolint:errcheck // nothing follows
+		defer server.Close()
 		all.Go(func() { _, _ = io.Copy(client, server) })
 		request := make([]byte, 4096)
 		for {

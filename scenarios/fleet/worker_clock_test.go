@@ -7,7 +7,7 @@ import (
 )
 
 func TestRecordsStayWithinTheirCommandWhenAWorkersClockDrifts(t *testing.T) {
-	draw := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // repeatable on purpose
+	draw := rand.New(rand.NewPCG(1, 1))
 	travel := func() time.Duration { return time.Duration(draw.Int64N(int64(50 * time.Millisecond))) }
 	for _, drift := range []time.Duration{0, time.Second, -time.Second} { // between two commands
 		var clock workerClock
