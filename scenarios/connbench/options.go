@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
 // Target is one listener that connections go to.
@@ -52,6 +53,8 @@ type Options struct {
 	Password  string
 	// Sources are where clients come from, in turn; empty: an address of the kernel's choice.
 	Sources []fleet.SourceSpec
+	// Clients is what they do once they are connected. Those of AtLimit are always idle.
+	Clients Clients
 
 	// Steps are numbers of connections, each more than the one before.
 	Steps []int
@@ -75,11 +78,14 @@ type Options struct {
 	Collect bool
 	// RefuseEviction returns [ErrEviction] instead of loading a broker that could disconnect other clients to admit the run's.
 	RefuseEviction bool
-	// Warn, unless nil, is told before the ramp if RefuseEviction cannot check a target.
+	// Warn, unless nil, is told before the ramp if RefuseEviction cannot check a target, or if some of Workers are not used.
 	Warn func(string)
 
 	// Worker starts a process that ends up in [fleet.Serve].
 	Worker func(context.Context) *exec.Cmd
+	// Workers, unless nil, is the topic of the fleet workers that open the connections instead, an equal part each. Worker and
+	// PerProcess are then not used. The first connection, the control and the clients of AtLimit stay in this process.
+	Workers *crew.Options
 	// Resolve makes a source in this process; nil: only those without a namespace.
 	Resolve func(fleet.SourceSpec) (fleet.Source, error)
 	// Watch, unless nil, is told several times a second how the run stands.
@@ -100,7 +106,7 @@ type Live struct {
 
 // Validate returns all that is wrong with o, joined.
 func (o *Options) Validate() error {
-	var errs []error
+	errs := []error{o.Clients.Validate()}
 	note := func(wrong bool, format string, args ...any) {
 		if wrong {
 			errs = append(errs, fmt.Errorf(format, args...))
@@ -116,7 +122,7 @@ func (o *Options) Validate() error {
 	note(o.MaxLatency < 0 || o.Settle < 0 || o.WarmUp < 0 || o.PerProcess < 0,
 		"maximum latency (%v), settle time (%v), warm-up (%d) and connections per process (%d) must not be negative",
 		o.MaxLatency, o.Settle, o.WarmUp, o.PerProcess)
-	note(o.Worker == nil, "no Worker to start client processes")
+	note(o.Worker == nil && o.Workers == nil, "no Worker to start client processes")
 	for i := range o.Targets {
 		t := &o.Targets[i]
 		note(!t.Addr.IsValid(), "target %s has no address", t.Name)

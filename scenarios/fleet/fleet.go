@@ -59,6 +59,7 @@ type Fleet struct {
 	}
 	sessions sessions
 	agenda   agenda
+	activity activityLog
 	up       atomic.Int64
 	failed   atomic.Int64
 }
@@ -165,6 +166,9 @@ func (f *Fleet) launch(ctx context.Context, c *client) {
 	if up && !renew.IsZero() {
 		f.agenda.add(renew, func() { f.reauthenticate(c) })
 	}
+	if up && c.group.needsKeepAlive() {
+		f.keepAlive(c)
+	}
 	if up && c.group.behaviour().repeats() {
 		// Spread the first requests over the interval by a stride that no group size shares.
 		first := time.Duration(float64(c.group.Every) * fraction(c.index))
@@ -180,13 +184,18 @@ func fraction(i int) float64 {
 }
 
 func (f *Fleet) repeat(c *client, due time.Time) {
-	if _, up := c.work(f.life); !up {
+	round := f.activity.round.Load()
+	got, up := c.work(f.life)
+	if !up {
 		return
 	}
+	f.activity.responded(got.code)
 	next := due.Add(c.group.Every)
 	if now := time.Now(); next.Before(now) {
+		f.activity.fellBehind(now.Sub(next), c.group.Every)
 		next = now
 	}
+	c.answeredRound.Store(round)
 	f.agenda.add(next, func() { f.repeat(c, next) })
 }
 

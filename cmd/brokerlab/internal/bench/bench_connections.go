@@ -22,6 +22,8 @@ type benchOptions struct {
 	benchTarget
 	benchProducts
 	benchGate
+	benchWorkers
+	behaviourFlags
 
 	steps      []int
 	most       int
@@ -72,19 +74,26 @@ The verdict names the limit that was reached, from the target's configs and the 
 when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence
 does not settle the cause, the verdict is "undetermined" and lists the candidates.
 
+Clients are idle, apart from a request after half of connections.max.idle.ms. With --behaviour each sends a request every
+--every, as in "brokerlab fleet run". A step then lasts until every client has had a response. An error, a dropped connection
+or a request that times out ends the run and fails a gate. --target creates --records-topic; elsewhere it must exist.
+
+--workers opens the connections from all "brokerlab fleet worker" processes that are waiting on a topic, an equal part each.
+A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
+
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
 clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark.md.
 
 --compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
 waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
-kernel.overflows or overflows (the sum of all steps), and connect, handshake and admission with .p50, .p90, .p99 or .max.
+kernel.overflows or overflows (the sum of all steps), and connect, handshake, admission and request with .p50, .p90, .p99 or .max.
 Every other figure of --tolerance, such as response.p99 or broker.cpu, stands for its highest step. bytes.idle and bytes.storm
 are lower bounds, except with --target brokerlab; for Java, assert bytes.heap with --gc. See docs/ci.md.
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
-Exit status: 0 the run reached a verdict; 1 it could not start, or was interrupted; 2 it needs --yes or --allow-eviction.
+Exit status: 0 the run reached a verdict; 1 it could not start, lost a worker or was interrupted; 2 it needs --yes or --allow-eviction.
 With --assert or --baseline: 0 all checks
 passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
 		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000
@@ -95,6 +104,8 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
   sudo brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
       --gc --report run.html
   sudo brokerlab bench connections --target kafka --set max.connections=200 --at-limit
+  brokerlab bench connections --bootstrap-server broker1:9092 --workers fleet@kafka:9092 \
+      --max 50000 --behaviour metadata --every 10s --yes
   brokerlab bench connections --compare before.json --compare after.json
   sudo brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
       --assert 'connected=1000' --assert 'admission.p99<10s'
@@ -105,6 +116,8 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	o.benchTarget.flags(c)
 	o.benchProducts.flags(c)
 	o.benchGate.flags(c)
+	o.benchWorkers.flags(c)
+	o.behaviourFlags.flags(c, "idle, metadata or produce")
 	f := c.Flags()
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
 	f.IntVar(&o.most, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
@@ -156,6 +169,7 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 		return err
 	}
 	if o.gating() {
+		o.options.IdleClients = o.measuring() && !o.active()
 		return o.runGated(env, func() error { return o.run(ctx, env) })
 	}
 	if err := o.checkGateFlags(); err != nil {
@@ -168,11 +182,18 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 func (o *benchOptions) measuring() bool { return o.given() || len(o.targets) > 0 }
 
 func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
+	if err := o.checkBehaviour(); err != nil {
+		return err
+	}
 	others, err := loadRuns(o.compare)
 	if err != nil {
 		return err
 	}
 	err = o.checkOutputsWritable()
+	if err != nil {
+		return err
+	}
+	err = o.findWorkers(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -198,7 +219,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	defer release()
-	err = o.fill(options)
+	err = o.fill(ctx, options)
 	if err != nil {
 		return err
 	}
@@ -215,8 +236,8 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
 }
 
-// fill puts what the flags say about the load into options.
-func (o *benchOptions) fill(options *connbench.Options) error {
+// fill puts what the flags say about the load into options, and creates the clients' topic in a temporary lab.
+func (o *benchOptions) fill(ctx context.Context, options *connbench.Options) error {
 	steps, err := o.ramp()
 	if err != nil {
 		return err
@@ -226,6 +247,11 @@ func (o *benchOptions) fill(options *connbench.Options) error {
 	if o.warmUp < 0 {
 		const share, most = 10, 1000
 		options.WarmUp = min(slices.Max(steps)/share, most)
+	}
+	options.Workers = o.crew
+	options.Clients = *o.clientBehaviour()
+	if len(o.targets) > 0 {
+		return o.createTopic(ctx, options)
 	}
 	return nil
 }
