@@ -17,9 +17,9 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// smallHeap is a Kafka that a few hundred TLS clients fill.
+// smallHeap is a Kafka that about 1,600 TLS clients fill. In less room, one more 8 MiB buffer of its controller would matter too much.
 func smallHeap() []string {
-	return []string{"--target", "kafka", "--heap", "64m", "--set", "log.cleaner.dedupe.buffer.size=2000000", "--listener", "SSL"}
+	return []string{"--target", "kafka", "--heap", "128m", "--set", "log.cleaner.dedupe.buffer.size=2000000", "--listener", "SSL"}
 }
 
 // sized is what these tests read of the result of limits size.
@@ -116,7 +116,8 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 			first := size(t, 0, target...)
 			took := time.Since(start)
 			second := size(t, 0, target...)
-			if !within(0.10, second.Ceiling, first.Ceiling) || !within(0.10, second.Proposal, first.Proposal) {
+			agree := func(a, b int) bool { return within(0.10, min(a, b), max(a, b)) }
+			if !agree(first.Ceiling, second.Ceiling) || !agree(first.Proposal, second.Proposal) {
 				t.Errorf("two runs differ: %+v and %+v", first, second)
 			}
 			filled := fillHeap(t, first.Ceiling, target...)
@@ -150,7 +151,7 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 	for name, args := range map[string][]string{
 		"idle process":  {"--target", "brokerlab", "--listener", "SSL", "--memory", "8MiB", "--connections", "100"},
 		"idle heap":     {"--target", "kafka", "--listener", "SSL", "--heap", "176m"},
-		"heap > memory": append(smallHeap(), "--memory", "64MiB"),
+		"heap > memory": append(smallHeap(), "--memory", "128MiB"),
 		"no collection": append(smallHeap(), "--gc=false"),
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -123,7 +123,7 @@ func (c *Clients) record(l *Load) {
 // hold ends a step. It watches the requests of active clients, and counts the clients that failed after the last one had connected.
 // during is the latency of the requests while clients connected, or nil.
 func (r *run) hold(ctx context.Context, s *Step, during *hdrhistogram.Histogram) error {
-	if r.exited() != nil {
+	if r.exited() != nil || r.exhausted() != "" {
 		return nil // the step keeps the connections that the target had
 	}
 	all, err := r.workers.Activity(true)
