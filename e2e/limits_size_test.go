@@ -149,10 +149,12 @@ func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 
 func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 	for name, args := range map[string][]string{
-		"idle process":  {"--target", "brokerlab", "--listener", "SSL", "--memory", "8MiB", "--connections", "100"},
-		"idle heap":     {"--target", "kafka", "--listener", "SSL", "--heap", "176m"},
-		"heap > memory": append(smallHeap(), "--memory", "128MiB"),
-		"no collection": append(smallHeap(), "--gc=false"),
+		"idle process":   {"--target", "brokerlab", "--listener", "SSL", "--memory", "8MiB", "--connections", "100"},
+		"idle heap":      {"--target", "kafka", "--listener", "SSL", "--heap", "176m"},
+		"no start":       {"--target", "kafka", "--listener", "SSL", "--heap", "128m"},
+		"closed clients": {"--target", "brokerlab", "--listener", "SSL", "--memory", "1GiB", "--connections", "100", "--set", "connections.max.idle.ms=2000"},
+		"heap > memory":  append(smallHeap(), "--memory", "128MiB"),
+		"no collection":  append(smallHeap(), "--gc=false"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if slices.Contains(args, "kafka") {
@@ -169,6 +171,24 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 func TestSizingNeverRestartsARunningBroker(t *testing.T) {
 	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").want(t, 2, "--target")
 	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").want(t, 2, "--target")
+}
+
+func TestALabBrokerThatRanOutOfMemoryPassesNoLaterGate(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	l := upBenchLabOf(t, "kafka", t.TempDir(), `subnets: {clients: {cidr: 10.1.0.0/24}}
+nodes: {broker: {kind: kafka, env: {KAFKA_HEAP_OPTS: -Xmx64m}, config: {log.cleaner.dedupe.buffer.size: 2000000}}}
+`)
+	gate := func() result {
+		return brokerlab(t, "bench", "connections", "--lab", l.name, "--steps", "10", "--settle", "0", "--junit", "", "--assert", "connected=10")
+	}
+	gate().want(t, 0)
+	// Kafka allocates a buffer for a request as soon as it has the size: here, 96 MiB.
+	brokerlab(t, "lab", "exec", l.name, "clients", "--", "bash", "-c", `exec 3<>/dev/tcp/broker/9092; printf '\x06\0\0\0' >&3`)
+	kit.Eventually(t, "the gate refuses the broker", func() bool { return gate().code == 2 })
+	if p := finish(t, "lab", "restart", l.name, "broker"); p.cmd.ProcessState.ExitCode() != 0 {
+		t.Fatalf("lab restart:\n%s", p.said())
+	}
+	gate().want(t, 0)
 }
 
 func TestAFullHeapFailsAStepWhoseConditionsHold(t *testing.T) {

@@ -547,6 +547,7 @@ func (o *Owner) status() *Status {
 		p.mu.Lock()
 		n := &st.Nodes[i]
 		n.State, n.Reason, n.Since = p.state, p.reason, p.since
+		n.LogStart = p.from
 		if p.cmd != nil && p.ended != nil && !closed(p.ended) {
 			n.PID = p.cmd.Process.Pid
 		}

@@ -56,6 +56,8 @@ type NodeStatus struct {
 	NetnsCookie uint64           `json:"netnsCookie,omitempty"`
 	Cgroup      string           `json:"cgroup"`
 	Log         string           `json:"log"` // path
+	// LogStart is the offset in Log at which the output of the latest start begins.
+	LogStart int64 `json:"logStart,omitempty"`
 }
 
 // ListenerStatus describes a broker's listener.

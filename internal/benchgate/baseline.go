@@ -116,6 +116,12 @@ func madeStep(r *connbench.Result, want int) bool {
 	return slices.ContainsFunc(r.Steps, func(s connbench.Step) bool { return s.Want == want })
 }
 
+// heapHasGarbage reports whether the baseline is of a release that read the heap without a full collection, and so recorded neither
+// its size nor the JVM's options. Such a figure could hide a regression.
+func (b *baseline) heapHasGarbage() bool {
+	return b.result.Target.MaxHeap == 0 && len(b.result.Target.JVMOptions) == 0
+}
+
 // check compares each checked figure that the baseline has, step by step.
 func (b *baseline) check(r *connbench.Result) []Check {
 	c := connbench.NewComparison([]connbench.Named{{Result: b.result}, {Result: r}})
@@ -127,6 +133,7 @@ func (b *baseline) check(r *connbench.Result) []Check {
 	for i := range c.Figures {
 		switch f := &c.Figures[i]; {
 		case !b.gates(f.Name) || f.Values[0] == nil || missed[f.Step]:
+		case f.Name == "bytes.heap" && b.heapHasGarbage():
 		case f.Step > 0 && !madeStep(r, f.Step):
 			missed[f.Step] = true
 			checks = append(checks, b.checkMissedStep(r, f.Step)...)

@@ -25,6 +25,9 @@ func (r *run) watchMemory() (stop func()) {
 	for _, pid := range info.PIDs {
 		first := slices.IndexFunc(r.o.Targets, func(t Target) bool { return t.PID == pid })
 		w := processWatch{Watch: jvm.Open(pid), pid: pid, target: r.o.Targets[first].Name}
+		if start := r.o.Targets[first].OutputStart; start != nil {
+			w.IncludeOutput(*start)
+		}
 		r.watches = append(r.watches, w)
 		if w.MaxHeap > 0 && (info.MaxHeap == 0 || w.MaxHeap < info.MaxHeap) {
 			info.MaxHeap = w.MaxHeap

@@ -22,6 +22,9 @@ type Target struct {
 	Addr netip.AddrPort
 	// PID is the process behind it, on this machine; 0: not known, and with it neither memory nor processor time.
 	PID int
+	// OutputStart, unless nil, is the offset at which that process began to write to its standard output. An OutOfMemoryError from
+	// before the run then counts too.
+	OutputStart *int64
 	// Pin is the certificate that was verified, see [fleet.TLS]; "" without TLS.
 	Pin string
 	// Control answers questions about the target; nil: nothing is asked.

@@ -30,6 +30,9 @@ var ErrWrongProcess = errors.New("wrong process")
 // begin tries one connection to each target, reads its limits and starts the client processes.
 func (r *run) begin(ctx context.Context) error {
 	r.doing("connecting", 0)
+	if how := r.exhausted(); how != "" {
+		return fmt.Errorf("the target ran out of memory before this run, so restart it: %s", how)
+	}
 	if err := r.guardDescriptors(); err != nil {
 		return err
 	}

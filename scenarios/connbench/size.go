@@ -135,7 +135,7 @@ func MeasureSize(ctx context.Context, o *SizeOptions) (*Size, error) {
 		return nil, err
 	}
 	if o.Restart != nil {
-		s.size.Verification = verifySize(ctx, o, s.size)
+		s.size.Verification = s.verify(ctx)
 	}
 	return s.size, nil
 }
@@ -226,6 +226,16 @@ func (s *sizing) checkReading(ctx context.Context, now *Memory) error {
 	}
 	if s.isJava && now.Heap == nil {
 		return noProposal("the live heap could not be read at %s connections", number(s.up()))
+	}
+	if s.up() == 0 {
+		return nil
+	}
+	activity, err := s.workers.Activity(false)
+	if err != nil {
+		return err
+	}
+	if lost := s.up() - activity.Progress.Up; lost > 0 { // their memory would be missing
+		return noProposal("the broker closed %s of %s connections while they were measured: is %s too low?", number(lost), number(s.up()), maxIdleKey)
 	}
 	return nil
 }

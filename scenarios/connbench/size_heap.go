@@ -113,7 +113,7 @@ func (s *sizing) boundJavaMemory() error {
 	}
 	z.say("--memory %s holds %s, with %.0f %% in reserve", sizeText(z.Memory), parts, 100*z.Reserve)
 	if kernel := z.kernel(); kernel > 0 {
-		bound := Bound{What: "memory", Name: "memory", Why: roomText(allowed, kernel) + " in the kernel"}
+		bound := Bound{What: "memory, with a heap as large as it allows", Name: "memory", Why: roomText(allowed, kernel) + " in the kernel"}
 		z.bound(bound, (float64(z.Memory)-process)/kernel, allowed/kernel)
 	}
 	return nil

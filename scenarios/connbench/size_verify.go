@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/kernel/proc"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -37,7 +38,9 @@ type Verification struct {
 	Text    string        `json:"text"`
 	Clients int           `json:"clients"`
 	Phases  []VerifyPhase `json:"phases"`
-	Log     []string      `json:"log,omitempty"` // the end of the log of a broker that ran out of memory or ended
+	// PeakBytes is the highest resident memory of the broker, plus the kernel's memory for its connections if that is known.
+	PeakBytes int64    `json:"peakBytes,omitempty"`
+	Log       []string `json:"log,omitempty"` // the end of the log of a broker that ran out of memory or ended
 }
 
 // VerifyPhase is one time that all clients tried to connect.
@@ -55,22 +58,27 @@ type verifyFailure struct{ error }
 type verifier struct {
 	*run // of the target's current process
 
-	sizing     *SizeOptions
-	limit      int
-	result     *Verification
-	clients    *fleet.WorkerPopulation
-	processes  *fleet.Workers
-	last       *fleet.Tally
-	stopWatch  func()
-	requestGap time.Duration
+	sizing      *SizeOptions
+	limit       int
+	kernelBytes float64 // of a connection
+	result      *Verification
+	clients     *fleet.WorkerPopulation
+	processes   *fleet.Workers
+	last        *fleet.Tally
+	stopWatch   func()
+	requestGap  time.Duration
 }
 
-// verifySize applies the proposal, connects twice as many clients, and restarts the broker under them.
-func verifySize(ctx context.Context, o *SizeOptions, z *Size) *Verification {
+// verify applies the proposal, connects twice as many clients, and restarts the broker under them.
+func (s *sizing) verify(ctx context.Context) *Verification {
+	z := s.size
 	result := &Verification{Outcome: VerifyPassed, Clients: 2 * z.Proposal, Phases: []VerifyPhase{}}
-	v := &verifier{sizing: o, limit: z.Proposal, result: result, stopWatch: func() {}}
+	v := &verifier{sizing: s.o, limit: z.Proposal, kernelBytes: z.kernel(), result: result, stopWatch: func() {}}
 	v.requestGap = max(verifyEvery, time.Duration(z.Proposal)*time.Second/verifyRequests)
-	err := v.verify(ctx, map[string]string{z.Key: strconv.Itoa(z.Proposal)})
+	err := s.checkLowerLimits()
+	if err == nil {
+		err = v.verify(ctx, map[string]string{z.Key: strconv.Itoa(z.Proposal)})
+	}
 	v.stopWatch()
 	if ctx.Err() != nil {
 		err = ErrInterrupted
@@ -86,6 +94,18 @@ func verifySize(ctx context.Context, o *SizeOptions, z *Size) *Verification {
 		result.Outcome = VerifyFailed
 	}
 	return result
+}
+
+// checkLowerLimits returns an error if another limit of the broker would keep it from admitting the proposal.
+func (s *sizing) checkLowerLimits() error {
+	for i := range s.result.Limits {
+		l := &s.result.Limits[i]
+		total := !l.rate() && !l.perAddress()
+		if total && l.Key != s.size.Key && l.Value < float64(s.size.Proposal) {
+			return fmt.Errorf("the proposal cannot be reached, because %s is lower", l.setting())
+		}
+	}
+	return nil
 }
 
 func (v *verifier) verify(ctx context.Context, configs map[string]string) error {
@@ -132,13 +152,13 @@ func (v *verifier) follow(pid int) {
 func (v *verifier) restart(ctx context.Context, doing string, configs map[string]string) error {
 	v.doing(doing, 0)
 	pid, err := v.sizing.Restart(ctx, configs)
+	if how := v.exhausted(); how != "" { // the new process appends to the log of the old one, and clients connect while it starts
+		return v.fault(doing + ": out of memory: " + how)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", doing, err)
 	}
 	v.follow(pid)
-	for _, w := range v.watches {
-		w.IncludeOutput(0) // clients reconnect while it starts, and its earlier processes have logged no error
-	}
 	return nil
 }
 
@@ -223,19 +243,35 @@ func (v *verifier) take() error {
 
 // checkBroker fails a broker that has run out of memory, has ended or responds with errors.
 func (v *verifier) checkBroker() error {
-	var fault string
 	switch how := v.exhausted(); {
 	case how != "":
-		fault = fmt.Sprintf("out of memory at %s connections: %s", number(v.last.Connected), how)
+		return v.fault(fmt.Sprintf("out of memory at %s connections: %s", number(v.last.Connected), how))
 	case v.exited() != nil:
-		fault = "the broker has ended"
+		return v.fault("the broker has ended")
 	case v.last.Counts[fleet.CountErrors] > 0:
 		return verifyFailure{fmt.Errorf("the broker responded with an error: %s", v.last.LastError)}
-	default:
-		return nil
 	}
+	return v.checkMemory()
+}
+
+// checkMemory fails a broker that has needed more than [SizeOptions.Memory]. The lab does not enforce that size.
+func (v *verifier) checkMemory() error {
+	m, err := proc.PID(v.o.Targets[0].PID).Memory()
+	if err != nil {
+		return err
+	}
+	needed := m.Peak + int64(v.kernelBytes)*int64(v.last.Connected)
+	v.result.PeakBytes = max(v.result.PeakBytes, needed)
+	if allowed := v.sizing.Memory; allowed > 0 && needed > allowed {
+		return verifyFailure{fmt.Errorf("the broker and its sockets needed %s, which is more than --memory %s", sizeText(needed), sizeText(allowed))}
+	}
+	return nil
+}
+
+// fault fails the broker, and keeps the end of its log.
+func (v *verifier) fault(text string) error {
 	v.result.Log = v.watches[0].Log()
-	return verifyFailure{errors.New(fault)}
+	return verifyFailure{errors.New(text)}
 }
 
 // blame fails the broker only if the machine had CPU time to spare.

@@ -93,7 +93,8 @@ func (r *run) readWorkers(s *Step) (err error) {
 		if s.New > 0 {
 			c.ClientMicros = float64(spent.Microseconds()) / float64(s.New)
 		}
-		if r.distributed() {
+		ofTargetsMachine := c == r.wholeStep && len(r.result.Target.PIDs) > 0 // the verdict asks whether the target lacked CPU time
+		if r.distributed() && !ofTargetsMachine {
 			c.BusyCores = busiest.BusyCores
 			c.Processors = busiest.Processors
 		}

@@ -33,7 +33,7 @@ func (r *run) blameWorker(kind Kind, text string) {
 // judgeLost makes a lost worker the verdict, whenever it was lost: its clients may have left before that was noticed.
 func (r *run) judgeLost() {
 	lost := r.workers.Lost()
-	if len(lost) == 0 {
+	if len(lost) == 0 || r.result.Verdict.Kind == EndGone { // the workers' topic may have gone with the target
 		return
 	}
 	first := lost[slices.Min(slices.Collect(maps.Keys(lost)))]

@@ -41,6 +41,9 @@ func Parse(texts []string) (Set, error) {
 		if !ok || key == "" {
 			return nil, fmt.Errorf("invalid --set %q: want KEY=VALUE (example: max.connection.creation.rate=200)", text)
 		}
+		if value == Hidden {
+			return nil, fmt.Errorf("--set %s: %s stands for a secret that was not printed: put in its value", key, Hidden)
+		}
 		set = append(set, Config{Key: key, Value: value})
 	}
 	return set, nil

@@ -27,6 +27,16 @@ var outOfMemory = regexp.MustCompile(
 	`(?:^|^\s*(?:Caused by|Suppressed|Exception): |^Exception in thread ".*" |^(?:Terminating|Aborting) due to |^[\w.$]+(?:Exception|Error): )` +
 		`(java\.lang\.OutOfMemoryError\b.*)`)
 
+// ThrownIn returns the first OutOfMemoryError in the lines of a log, which may be indented; "" if there is none.
+func ThrownIn(log string) string {
+	for line := range strings.Lines(log) {
+		if match := outOfMemory.FindStringSubmatch(strings.TrimSpace(line)); match != nil {
+			return shownLine(match[1])
+		}
+	}
+	return ""
+}
+
 // stackFrame matches the lines of a stack trace below its message.
 var stackFrame = regexp.MustCompile(`^\s+(at \S+\(|\.\.\. \d+ )`)
 

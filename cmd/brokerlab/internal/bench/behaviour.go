@@ -48,6 +48,14 @@ func (o *behaviourFlags) clientBehaviour() *connbench.Clients {
 	return &connbench.Clients{Behaviour: fleet.Behaviour(o.behaviour), Every: o.every, Topic: o.records}
 }
 
+// producedTopic is the topic to which the clients write, or "".
+func (o *behaviourFlags) producedTopic() string {
+	if fleet.Behaviour(o.behaviour) != fleet.Produce {
+		return ""
+	}
+	return o.records
+}
+
 // createTopic creates --records-topic on the broker of --target, which starts without topics.
 func (o *behaviourFlags) createTopic(ctx context.Context, options *connbench.Options) error {
 	cluster, ok := options.Targets[0].Control.(*connbench.Cluster)

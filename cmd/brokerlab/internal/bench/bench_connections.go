@@ -128,7 +128,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	f.IntVar(&o.warmUp, "warm-up", -1, "`connections` to open and close before the first step (-1: a tenth of the last step, at most 1,000)")
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`; 0: do not wait")
 	f.BoolVar(&o.atLimit, "at-limit", false, "at the limit, also measure admission time, request latency and rate accuracy")
-	f.BoolVar(&o.collect, "gc", false, "run a garbage collection in a Java target before reading memory (jcmd; pauses it briefly)")
+	f.BoolVar(&o.collect, "gc", false, "run a full garbage collection in a Java target before reading memory (pauses it; needs jattach or jcmd)")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
 	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare and --baseline")
 	f.StringVar(&o.report, "report", "", "write a report with plots to `FILE` (HTML)")
@@ -214,6 +214,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
+	o.produces = o.producedTopic()
 	options, release, err := o.open(ctx, env, slices.Max(steps), o.yes)
 	if err != nil {
 		return err

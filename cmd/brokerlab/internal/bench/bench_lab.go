@@ -135,7 +135,7 @@ func routesTo(node *netlab.NodeStatus, status *netlab.Status) []route {
 		}
 		for k := range broker.Listeners {
 			l := &broker.Listeners[k]
-			t := connbench.Target{Name: l.Advertised, PID: broker.PID}
+			t := connbench.Target{Name: l.Advertised, PID: broker.PID, OutputStart: &broker.LogStart}
 			if broker == node {
 				t.Addr = netip.AddrPortFrom(node.Addresses[0], l.Port)
 				if advertisedElsewhere(l, node, status) { // the control client dials Name, and has to bypass the proxy too

@@ -40,6 +40,7 @@ type benchTarget struct {
 	subnets  []string
 	tls      benchTLS
 	eviction evictionGuard
+	produces string // the topic to which the clients write, if any
 }
 
 func (o *benchTarget) flags(c *cobra.Command) {
@@ -138,7 +139,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *load, mos
 	if len(o.pids) > 1 && len(o.pids) != len(names) {
 		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(names), "server")))
 	}
-	if err := allowed(ctx, env, names, most, yes); err != nil {
+	if err := allowed(ctx, env, names, loadText(most, o.produces), yes); err != nil {
 		return err
 	}
 	o.eviction.apply(env, t.options)
@@ -163,8 +164,17 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *load, mos
 	return o.from(t)
 }
 
+// loadText says what a target gets. topic is "" unless the clients produce.
+func loadText(connections int, topic string) string {
+	text := fmt.Sprintf("up to %d connections", connections)
+	if topic != "" {
+		text += fmt.Sprintf(", which write records to the topic %q", topic)
+	}
+	return text
+}
+
 // allowed asks whether a target outside of this machine's loopback is meant.
-func allowed(ctx context.Context, env cli.Env, names []string, most int, yes bool) error {
+func allowed(ctx context.Context, env cli.Env, names []string, load string, yes bool) error {
 	var outside []string
 	for _, name := range names {
 		addrs, err := connbench.Addresses(ctx, name)
@@ -179,8 +189,7 @@ func allowed(ctx context.Context, env cli.Env, names []string, most int, yes boo
 	if len(outside) == 0 || yes {
 		return nil
 	}
-	what := fmt.Sprintf("%s is not in a lab or on loopback, and would get up to %d connections",
-		strings.Join(outside, ", "), most)
+	what := fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", strings.Join(outside, ", "), load)
 	if !cli.IsTerminal(env.Stderr) {
 		return cli.NotRun(errors.New(what + ": give --yes to confirm"))
 	}

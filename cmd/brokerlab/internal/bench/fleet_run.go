@@ -99,7 +99,7 @@ func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress
 	if err != nil {
 		return plan, err
 	}
-	if refused := allowed(ctx, env, names, o.connections, o.yes); refused != nil {
+	if refused := allowed(ctx, env, names, loadText(o.connections, o.producedTopic()), o.yes); refused != nil {
 		return plan, refused
 	}
 	t := &load{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}

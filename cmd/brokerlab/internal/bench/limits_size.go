@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -30,6 +32,7 @@ type limitsSizeOptions struct {
 	report      string
 	yes         bool
 	format      cli.Format
+	comparing   bool // several brokers are measured
 }
 
 // LimitsOfSystem are the commands below limits that need Linux.
@@ -101,7 +104,7 @@ func (o *limitsSizeOptions) check() (err error) {
 	if o.report != "" {
 		err = cli.CheckNotInput("--report", o.report, []string{o.Config})
 	}
-	return errors.Join(err, o.products.checkUnused())
+	return cmp.Or(err, cli.CheckOutputPath("--report", o.report), o.products.checkUnused())
 }
 
 func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {
@@ -160,23 +163,45 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 			return nil, needsMemory()
 		}
 	}
+	o.comparing = len(variants) > 1
 	err = o.prepareLabs(ctx)
-	var sizes []namedSize
-	for i := 0; i < len(variants) && err == nil && ctx.Err() == nil; i++ {
-		v := &variants[i]
-		err = o.inLab(ctx, env, v, i, func(l *temporaryLab) error {
-			options := &connbench.SizeOptions{Options: *l.options}
-			if o.verify {
-				options.Restart = l.restart
-			}
-			z, failure := o.measure(ctx, options)
-			if failure == nil {
-				sizes = append(sizes, namedSize{Name: v.name, Size: z})
-			}
-			return failure
-		})
+	if err != nil {
+		return nil, err
 	}
-	return sizes, err
+	var sizes []namedSize
+	for i := range variants {
+		z, err := o.measureVariant(ctx, env, &variants[i], i)
+		if z != nil {
+			sizes = append(sizes, namedSize{Name: variants[i].name, Size: z})
+		}
+		if err = interrupted(ctx, err); err != nil {
+			return sizes, err
+		}
+	}
+	return sizes, nil
+}
+
+func (o *limitsSizeOptions) measureVariant(ctx context.Context, env cli.Env, v *variant, i int) (z *connbench.Size, _ error) {
+	started := false
+	err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
+		started = true
+		options := &connbench.SizeOptions{Options: *l.options}
+		if o.verify {
+			options.Restart = l.restart
+		}
+		z, err = o.measure(ctx, options)
+		return err
+	})
+	if err == nil || started {
+		return z, err
+	}
+	thrown := jvm.ThrownIn(err.Error()) // the error of a start ends with the broker's log
+	if thrown == "" {
+		return nil, err
+	}
+	reason := "the idle broker does not fit: it did not start, with " + thrown +
+		". Give it a larger heap, or lower log.cleaner.dedupe.buffer.size, which takes 128 MiB by default"
+	return &connbench.Size{NoProposal: reason}, nil
 }
 
 func needsMemory() error {

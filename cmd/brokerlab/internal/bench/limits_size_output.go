@@ -22,7 +22,7 @@ type namedSize struct {
 }
 
 func (o *limitsSizeOptions) print(env cli.Env, sizes []namedSize) error {
-	if o.format == cli.FormatJSON && len(sizes) == 1 {
+	if o.format == cli.FormatJSON && !o.comparing {
 		return cli.PrintJSON(env.Stdout, sizes[0])
 	}
 	if o.format == cli.FormatJSON {
@@ -35,7 +35,7 @@ func (o *limitsSizeOptions) print(env cli.Env, sizes []namedSize) error {
 		}
 		z.print(&text)
 	}
-	if len(sizes) > 1 {
+	if o.comparing {
 		text.WriteString("\n")
 		textfmt.Columns(&text, sizeComparison(sizes), 0)
 	}
@@ -87,6 +87,9 @@ func (z namedSize) inconclusive() bool {
 func (z namedSize) configLine() string { return fmt.Sprintf("%s=%d", z.Key, z.Proposal) }
 
 func (z namedSize) target() string {
+	if len(z.Target.Servers) == 0 { // it did not start
+		return z.Name
+	}
 	parts := []string{z.Name, z.Target.Protocol + " at " + strings.Join(z.Target.Servers, ", "), z.Target.Processes()}
 	if z.Target.MaxHeap > 0 {
 		parts = append(parts, "heap "+connbench.FormatSize(float64(z.Target.MaxHeap)))
