@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/action"
 )
 
 // Scenario is the clients and steps of a lab file, checked and with all defaults applied.
@@ -55,6 +56,8 @@ const (
 	ActionPassword    Action = "password"
 	ActionUsePassword Action = "use-password"
 )
+
+func (a Action) traits() action.Traits { return action.Of(a) }
 
 // Step is one step of a scenario.
 type Step struct {

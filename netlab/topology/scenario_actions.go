@@ -70,21 +70,22 @@ func (r *stepResolver) nodeAction(path string, s *Step) {
 	if s.Action == ActionStop && len(r.programs) > 0 {
 		kind, known = "node or program", append(known, natural(r.programs)...)
 	}
-	starts := s.Action == ActionStart || s.Action == ActionRestart
+	does := s.Action.traits()
+	endsPause := does.Resumes || does.Signals()
 	for _, name := range s.Names {
 		switch {
 		case !r.among(path, kind, name, known):
-		case s.Action == ActionResume && !r.paused[name]:
+		case does.Resumes && !r.paused[name]:
 			r.at(path, "node %s is not paused", name)
-		case r.paused[name] && slices.Contains([]Action{ActionPause, ActionStart, ActionAwait}, s.Action):
+		case r.paused[name] && !endsPause:
 			r.at(path, "node %s is paused: resume it first", name)
-		case s.Action == ActionStart && !r.stopped[name]:
+		case does.Starts && !does.Ends && !r.stopped[name]:
 			r.at(path, "node %s is already running: stop or kill it first, or use restart", name)
-		case !starts && r.stopped[name]:
+		case !does.Starts && r.stopped[name]:
 			r.at(path, "node %s is already stopped", name)
 		}
-		r.stopped[name] = slices.Contains([]Action{ActionStop, ActionKill, ActionAwait}, s.Action)
-		r.paused[name] = s.Action == ActionPause
+		r.stopped[name] = does.Stops()
+		r.paused[name] = does.Pauses
 	}
 }
 

@@ -105,7 +105,7 @@ func (r *stepResolver) checkSubnetsAreUsed(steps []Step) {
 		for k := range checks {
 			c := &checks[k]
 			clients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
-			programs := slices.ContainsFunc(steps, func(s Step) bool { return s.Action == ActionExec && slices.Contains(c.Subnets, s.Names[0]) })
+			programs := slices.ContainsFunc(steps, func(s Step) bool { return s.Action.traits().Runs && slices.Contains(c.Subnets, s.Names[0]) })
 			if len(c.Subnets) > 0 && !clients && !programs {
 				text := c.Prefix + "." + c.Metric.Name + " is always 0: no client group or program is in subnet " + c.Prefix
 				r.problems = append(r.problems, Problem{r.file, c.At.Line, c.At.Column, text})

@@ -3,6 +3,7 @@ package topology
 import (
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/condition/action"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
@@ -19,7 +20,7 @@ func (r *stepResolver) nodeChange(path string, f *FileNodeChange, s *Step) {
 	switch {
 	case f == nil:
 		return
-	case s.Action != ActionRestart && s.Action != ActionStart:
+	case !s.Action.traits().Starts:
 		r.at(path, "with has no effect without restart or start")
 	case f.Version == "" && len(f.Config) == 0:
 		r.at(path, "with is empty: want version or config")
@@ -41,10 +42,10 @@ func (r *stepResolver) nodeChange(path string, f *FileNodeChange, s *Step) {
 
 // refusePaused reports a step that would wait for a paused node.
 func (r *stepResolver) refusePaused(path string, s *Step) {
-	toAll := slices.Contains([]Action{ActionACLs, ActionQuota, ActionPassword}, s.Action)
-	toNamed := slices.Contains([]Action{ActionConfig, ActionCertificate, ActionTrust}, s.Action)
+	scope := s.Action.traits().Administers
 	for _, name := range r.lab.nodeNames(func(n *Node) bool { return r.paused[n.Name] && n.Kind != Exec }) {
-		if toAll || toNamed && slices.Contains(s.Names, name) {
+		named := scope == action.NamedBrokers && slices.Contains(s.Names, name)
+		if named || scope == action.AllBrokers {
 			r.at(path, "%s needs a response from node %s, which is paused in this step: resume it first", s.Action, name)
 		}
 	}

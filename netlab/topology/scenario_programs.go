@@ -50,7 +50,7 @@ func (r *stepResolver) isProgram(name string) bool {
 // programAction resolves an action on named programs.
 func (r *stepResolver) programAction(path string, s *Step) {
 	s.Programs, s.Names = s.Names, nil
-	if s.Action != ActionStop && s.Action != ActionAwait {
+	if !s.Action.traits().ChecksExit {
 		r.at(path, "%s is for nodes: end a program with stop or await, and start it with exec", s.Action)
 		return
 	}
@@ -93,7 +93,7 @@ func (r *stepResolver) exit(path string, f *FileStep, s *Step) *Exit {
 	case key == "":
 	case s.Program.Background:
 		r.at(at, "%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await", key)
-	case !slices.Contains([]Action{ActionStop, ActionAwait, ActionExec}, s.Action):
+	case !s.Action.traits().ChecksExit:
 		r.at(at, "%s has no effect without stop, await or exec", key)
 	case s.Action == ActionStop && len(others) > 0:
 		r.at(at, "%s is for programs and nodes of kind exec, and %s is not one", key, others[0])

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/action"
 )
 
 const defaultStepTimeout = 30 * time.Second
@@ -109,7 +110,8 @@ func (s *Step) defaultName() string {
 
 // wait checks that the step waits in one way, and long enough for its conditions to mean something.
 func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
-	program := (s.Action == ActionExec || s.Exit != nil) && !s.Program.Background // the step waits for its end
+	does := s.Action.traits()
+	program := (does.Runs || s.Exit != nil) && !s.Program.Background // the step waits for its end
 	waits := len(f.Until) > 0 || s.For > 0
 	silent := func(c Check) bool { return r.countsOnlySilentClients(s, &c) }
 	switch {
@@ -119,15 +121,15 @@ func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
 		r.at(path+".timeout", "timeout has no effect without until: to wait for a time, use for")
 	case s.Action == ActionNone && !waits && len(f.Assert) == 0:
 		r.at(path, "the step is empty: want an action, until, for or assert")
-	case s.Action == ActionConnect && !waits && len(f.Assert) > 0:
+	case does.Connects && !waits && len(f.Assert) > 0:
 		r.at(path+".assert", "assert would be checked before the clients have connected: add until or for")
-	case s.Action == ActionConnect && len(s.Until) > 0 && !slices.ContainsFunc(s.Until, needsClients):
+	case does.Connects && len(s.Until) > 0 && !slices.ContainsFunc(s.Until, needsClients):
 		r.at(path+".until", "until holds before a client has connected: wait for a condition such as connected, or use for")
-	case s.Action == ActionExec && !program && !waits && len(f.Assert) > 0:
+	case does.Runs && !program && !waits && len(f.Assert) > 0:
 		r.at(path+".assert", "assert would be checked before the background program has done anything: add until or for")
 	case slices.ContainsFunc(s.Until, silent) && !slices.ContainsFunc(s.Until, func(c Check) bool { return !silent(c) && !holdsAtStart(c) }):
 		r.at(path+".until", "clients that send no requests cannot notice %s: give them a behaviour such as metadata", s.Action)
-	case program || slices.Contains([]Action{ActionStop, ActionKill, ActionRestart}, s.Action):
+	case program || does.TakesTime:
 		// These actions take time, in which counters count.
 	case len(s.Until) > 0 && !slices.ContainsFunc(s.Until, func(c Check) bool { return !holdsAtStart(c) }):
 		r.at(path+".until", "until holds at once, because counters start at 0 in each step: use for and assert")
@@ -140,7 +142,7 @@ func (r *stepResolver) wait(path string, f *FileStep, s *Step) {
 
 // Disturbs reports whether the step may break the connections of a group without its clients being told.
 func (s *Step) Disturbs(c *Clients, lab *Lab) bool {
-	if s.Action != ActionCut && s.Action != ActionLink && s.Action != ActionPause {
+	if !slices.Contains(action.Names(), string(s.Action)) || !s.Action.traits().Disturbs { // a program may have made the step
 		return false
 	}
 	betweenNodes := !slices.ContainsFunc(lab.Subnets, func(n Subnet) bool { return slices.Contains(s.Names, n.Name) })

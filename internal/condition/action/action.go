@@ -1,0 +1,87 @@
+// Package action says what each action of a scenario does. The parser, the plan and the runner ask for a trait instead of listing
+// actions, so a new action is not missed in one of them.
+package action
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Scope is which brokers an action sends admin requests to.
+type Scope int
+
+// The scopes.
+const (
+	NoBroker     Scope = iota
+	NamedBrokers       // those among the step's names
+	AllBrokers
+)
+
+// Traits is what an action does to the groups, nodes or programs that its step names.
+type Traits struct {
+	Connects, Disconnects bool // client groups
+	Ends, Starts          bool // a node's process; an action with both ends it first
+	Pauses, Resumes       bool // a node's process
+	Runs                  bool // a user's program
+
+	// Waits is set if the action waits for a program or node to end by itself. Clients are observed meanwhile.
+	Waits bool
+	// ChecksExit is set if the step may have the keys status and output.
+	ChecksExit bool
+	// TakesTime is set if counters count during the action, so that the step may assert them without waiting.
+	TakesTime bool
+	// Administers needs the runner's connection to these brokers.
+	Administers Scope
+	// Disturbs is set if the action may break connections without telling their clients.
+	Disturbs bool
+	// ChangesCredentials is set if the next connection of some group depends on the action.
+	ChangesCredentials bool
+	// ChangesResponses is set if responses to earlier requests say nothing about the lab after the action.
+	ChangesResponses bool
+}
+
+// Stops reports whether a node has no process after the action.
+func (t Traits) Stops() bool { return t.Ends && !t.Starts }
+
+// Signals reports whether the action ends a process itself, which also ends a pause.
+func (t Traits) Signals() bool { return t.Ends && !t.Waits }
+
+// table has a row for each action, by its key in a file.
+//
+//nolint:gochecknoglobals // immutable
+var table = map[string]Traits{
+	"":             {}, // the step only waits or asserts
+	"connect":      {Connects: true},
+	"disconnect":   {Disconnects: true},
+	"stop":         {Ends: true, ChecksExit: true, TakesTime: true},
+	"kill":         {Ends: true, TakesTime: true},
+	"start":        {Starts: true},
+	"restart":      {Ends: true, Starts: true, TakesTime: true},
+	"await":        {Ends: true, Waits: true, ChecksExit: true},
+	"exec":         {Runs: true, Waits: true, ChecksExit: true},
+	"pause":        {Pauses: true, Disturbs: true, ChangesResponses: true},
+	"resume":       {Resumes: true, ChangesResponses: true},
+	"cut":          {Disturbs: true, ChangesResponses: true},
+	"heal":         {ChangesResponses: true},
+	"link":         {Disturbs: true, ChangesResponses: true},
+	"config":       {Administers: NamedBrokers, ChangesResponses: true},
+	"acls":         {Administers: AllBrokers, ChangesResponses: true},
+	"quota":        {Administers: AllBrokers, ChangesResponses: true},
+	"certificate":  {Administers: NamedBrokers, ChangesCredentials: true, ChangesResponses: true},
+	"trust":        {Administers: NamedBrokers, ChangesCredentials: true, ChangesResponses: true},
+	"password":     {Administers: AllBrokers, ChangesCredentials: true, ChangesResponses: true},
+	"use-password": {ChangesCredentials: true, ChangesResponses: true},
+}
+
+// Of returns the traits of an action. It panics for one without a row, which would otherwise seem to do nothing.
+func Of[Name ~string](name Name) Traits {
+	traits, ok := table[string(name)]
+	if !ok {
+		panic(fmt.Sprintf("action %q has no row in the table of package action", name))
+	}
+	return traits
+}
+
+// Names returns the actions that have a row, sorted.
+func Names() []string { return slices.Sorted(maps.Keys(table)) }
