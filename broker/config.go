@@ -171,9 +171,10 @@ type loading struct {
 	settings map[string]setting
 	problems []*PropertyError
 	warnings []string
-	offline  bool             // host names are not looked up
-	jaas     *sasl.JAASFile   // may be nil
-	resolved *provider.Result // may be nil
+	idle     map[string]string // by key, the warning that says that it has no effect at all
+	offline  bool              // host names are not looked up
+	jaas     *sasl.JAASFile    // may be nil
+	resolved *provider.Result  // may be nil
 }
 
 // load makes a Config of the settings. It is usable only if there are no problems afterwards.
@@ -292,6 +293,20 @@ func (l *loading) warn(key, format string, args ...any) {
 		e.Where = s.where
 	}
 	l.warnings = append(l.warnings, e.Error())
+}
+
+// warnIdle warns of a key that has no effect at all.
+func (l *loading) warnIdle(key, format string, args ...any) {
+	l.warn(key, format, args...)
+	l.markIdle(key)
+}
+
+// markIdle records that the latest warning says why a key has no effect.
+func (l *loading) markIdle(key string) {
+	if l.idle == nil {
+		l.idle = map[string]string{}
+	}
+	l.idle[key] = cmp.Or(l.idle[key], l.warnings[len(l.warnings)-1])
 }
 
 // apiKey is a key that a proposal's API is moved to.

@@ -14,6 +14,20 @@ import (
 // it does not judge key stores, look up host names or resolve config providers. where gives the place of a key for messages,
 // such as "lab.yaml:7". The error joins all problems, each a [*PropertyError].
 func CheckProperties(properties map[string]string, where func(key string) string) (warnings []string, err error) {
+	l := checkOwn(properties, where)
+	return l.warnings, l.joined()
+}
+
+// IneffectiveProperties returns, by key, the warnings of [CheckProperties] that say that the key is unknown or has no effect at all.
+// If kafkaListeners is not nil, they are those of [CheckKafkaProperties].
+func IneffectiveProperties(properties map[string]string, kafkaListeners []string, where func(key string) string) map[string]string {
+	if kafkaListeners != nil {
+		return checkKafka(properties, kafkaListeners, where).idle
+	}
+	return checkOwn(properties, where).idle
+}
+
+func checkOwn(properties map[string]string, where func(key string) string) *loading {
 	l := checking(properties, where)
 	provided := l.notResolved()
 	c := l.load(false)
@@ -23,13 +37,18 @@ func CheckProperties(properties map[string]string, where func(key string) string
 			l.warn(key, "%w; brokerlab ignores this property, but Apache Kafka would not start", invalid)
 		}
 	}
-	return l.warnings, l.joined()
+	return l
 }
 
 // CheckKafkaProperties is [CheckProperties] for properties of Apache Kafka, which need not be complete. An unknown key may be a
 // plugin's or another version's, so it is a warning only if it is close to a known one. listeners are the names of the broker's
 // listeners.
 func CheckKafkaProperties(properties map[string]string, listeners []string, where func(key string) string) (warnings []string, err error) {
+	l := checkKafka(properties, listeners, where)
+	return l.warnings, l.joined()
+}
+
+func checkKafka(properties map[string]string, listeners []string, where func(key string) string) *loading {
 	l := checking(properties, where)
 	l.notResolved()
 	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
@@ -39,20 +58,20 @@ func CheckKafkaProperties(properties map[string]string, listeners []string, wher
 		_, read := kafkaconfig.Resolve(key)
 		switch {
 		case prefixed && listener != strings.ToLower(listener):
-			l.warn(key, "has no effect: the listener name must be in lower case")
+			l.warnIdle(key, "has no effect: the listener name must be in lower case")
 		case prefixed && !slices.Contains(listeners, strings.ToUpper(listener)):
-			l.warn(key, "has no effect: there is no listener %s", strings.ToUpper(listener))
+			l.warnIdle(key, "has no effect: there is no listener %s", strings.ToUpper(listener))
 		case prefixed && known && !read:
-			l.warn(key, "has no effect: %s cannot be set per listener", name)
+			l.warnIdle(key, "has no effect: %s cannot be set per listener", name)
 		case known:
 			if invalid := l.invalidInKafka(key); invalid != nil {
 				l.problem(key, "%w", invalid)
 			}
 		case nearestName(rest) != "" && nearestName(rest) != rest:
-			l.warn(key, "%s", unknownText(key))
+			l.warnIdle(key, "%s", unknownText(key))
 		}
 	}
-	return l.warnings, l.joined()
+	return l
 }
 
 // checking is a loading that does not use the network.

@@ -114,7 +114,7 @@ func (l *loading) remote(prefix, key string, servers []string) *RemoteCluster {
 	for name, s := range l.settings {
 		if rest, ok := strings.CutPrefix(name, prefix); ok && clientProperty(rest) {
 			if len(servers) == 0 {
-				l.warn(name, "has no effect without %s", key)
+				l.warnIdle(name, "has no effect without %s", key)
 			}
 			props[rest] = s.value
 		}

@@ -39,7 +39,7 @@ func (l *loading) classify(c *Config, controllers []string, strict bool) {
 		known, note := useOf(key, value, rest, listener, prefixed, names, controllers)
 		switch {
 		case note != "":
-			l.warn(key, "%s", note)
+			l.warnIdle(key, "%s", note)
 		case known == useless:
 			c.Ignored = append(c.Ignored, key)
 		case known == unknown && !slices.Contains(configpush.DeclaredKeys(), key):
@@ -59,6 +59,7 @@ func (l *loading) unknown(key string, strict bool) {
 		l.problems = append(l.problems, e)
 	} else {
 		l.warnings = append(l.warnings, e.Error())
+		l.markIdle(key)
 	}
 }
 

@@ -23,13 +23,13 @@ func zooKeeperEra(key string) bool {
 // zooKeeperSettings warns of the settings of a ZooKeeper-era file whose absence a user would notice.
 func (l *loading) zooKeeperSettings() {
 	if l.settings["zookeeper.connect"].value != "" {
-		l.warn("zookeeper.connect", "has no effect: the ACLs, SCRAM users, topics and dynamic configs in ZooKeeper are not read")
+		l.warnIdle("zookeeper.connect", "has no effect: the ACLs, SCRAM users, topics and dynamic configs in ZooKeeper are not read")
 	}
 	for key, instead := range map[string]string{
 		"port": "listeners", "host.name": "listeners", "advertised.port": "advertised.listeners", "advertised.host.name": "advertised.listeners",
 	} {
 		if _, replaced := l.settings[instead]; !replaced && l.settings[key].value != "" {
-			l.warn(key, "has no effect, as in Kafka since 3.0: set %s=PLAINTEXT://HOST:PORT", instead)
+			l.warnIdle(key, "has no effect, as in Kafka since 3.0: set %s=PLAINTEXT://HOST:PORT", instead)
 		}
 	}
 }

@@ -42,18 +42,19 @@ func (d *differences) lacks(version, name string) bool {
 		kafkahome.Before(version, 3, 8) && slices.Contains(d.AddedIn38, name)
 }
 
-// asInKafka44 returns the configs of a Kafka node that the table of Kafka 4.4 can check, and a warning for each config that the
-// node's version ignores.
-func asInKafka44(n *topology.Node, where func(key string) string) (config map[string]string, warnings []string) {
+// asInKafka44 returns the configs of a Kafka node that the table of Kafka 4.4 can check, and by key a warning for each config
+// that the node's version ignores.
+func asInKafka44(n *topology.Node, where func(key string) string) (config, warnings map[string]string) {
 	if !kafkahome.Before(n.Version, 4, 0) {
 		return n.Config, nil
 	}
 	config = map[string]string{}
+	warnings = map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(n.Config)) {
 		c, known := kafkaconfig.Resolve(key)
 		switch {
 		case known && kafka3().lacks(n.Version, c.Name):
-			warnings = append(warnings, fmt.Sprintf("%s: %s: has no effect: Kafka %s does not have this config", where(key), key, n.Version))
+			warnings[key] = fmt.Sprintf("%s: %s: has no effect: Kafka %s does not have this config", where(key), key, n.Version)
 		case !slices.Contains(kafka3().Unchecked, key):
 			config[key] = n.Config[key]
 		}

@@ -5,6 +5,7 @@ package labconfig
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ func Check(lab *topology.Lab) (warnings []string, err error) {
 		if !n.Serves() {
 			continue
 		}
-		found, refused := checkNode(lab, n)
+		found, refused := CheckNode(lab, n)
 		warnings = appendNew(warnings, found)
 		if refused != nil {
 			problems = appendNew(problems, strings.Split(refused.Error(), "\n"))
@@ -34,17 +35,40 @@ func Check(lab *topology.Lab) (warnings []string, err error) {
 	return warnings, nil
 }
 
-func checkNode(lab *topology.Lab, n *topology.Node) (warnings []string, err error) {
-	source := cmp.Or(n.ConfigSource, &topology.ConfigSource{})
-	where := func(key string) string { return cmp.Or(source.Places[key], "node "+n.Name) }
+// CheckNode is [Check] for one node, which may differ from the lab's node of that name.
+func CheckNode(lab *topology.Lab, n *topology.Node) (warnings []string, err error) {
 	if n.Kind == topology.Kafka {
-		config, ignored := asInKafka44(n, where)
-		warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), where)
-		warnings, err = append(warnings, ignored...), errors.Join(err, checkRelease(n))
+		config, ignored := asInKafka44(n, placeIn(n))
+		warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), placeIn(n))
+		for _, key := range slices.Sorted(maps.Keys(ignored)) {
+			warnings = append(warnings, ignored[key])
+		}
+		err = errors.Join(err, checkRelease(n))
 	} else {
-		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), where)
+		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), placeIn(n))
 	}
-	return slices.Concat(source.Warnings, warnings), err
+	return slices.Concat(sourceOf(n).Warnings, warnings), err
+}
+
+// Ineffective returns, by key, the warnings of [CheckNode] that say that the key is unknown or has no effect at all.
+func Ineffective(lab *topology.Lab, n *topology.Node) map[string]string {
+	if n.Kind != topology.Kafka {
+		return broker.IneffectiveProperties(netlab.BrokerProperties(lab, n), nil, placeIn(n))
+	}
+	config, ignored := asInKafka44(n, placeIn(n))
+	all := map[string]string{}
+	maps.Copy(all, broker.IneffectiveProperties(config, append([]string{}, netlab.KafkaListenerNames(n)...), placeIn(n)))
+	maps.Copy(all, ignored)
+	return all
+}
+
+func sourceOf(n *topology.Node) *topology.ConfigSource {
+	return cmp.Or(n.ConfigSource, &topology.ConfigSource{})
+}
+
+// placeIn returns a function that says where a key of the node was set.
+func placeIn(n *topology.Node) func(key string) string {
+	return func(key string) string { return cmp.Or(sourceOf(n).Places[key], "node "+n.Name) }
 }
 
 func appendNew(all, more []string) []string {
