@@ -5,48 +5,47 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// act carries out the step's action.
-func (r *run) act(ctx context.Context, s *topology.Step) error {
-	var err error
-	switch s.Action {
-	case topology.ActionNone:
-		return nil
-	case topology.ActionConnect:
-		return r.connect(ctx, s.Names)
-	case topology.ActionDisconnect:
-		return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
-	case topology.ActionStop, topology.ActionStart, topology.ActionKill, topology.ActionRestart, topology.ActionAwait:
-		if len(s.Programs) > 0 {
-			return r.endPrograms(ctx, s)
-		}
-		return each(s.Names, func(name string) error { return r.operate(ctx, s, name) })
-	case topology.ActionPause, topology.ActionResume:
-		err = each(s.Names, func(name string) error { return r.setPaused(ctx, name, s.Action == topology.ActionPause) })
-	case topology.ActionExec:
-		return r.exec(ctx, s)
-	case topology.ActionCut:
-		err = r.live.Cut(ctx, s.Names[0], s.Names[1])
-	case topology.ActionHeal:
-		err = r.live.Heal(ctx, s.Names[0], s.Names[1])
-	case topology.ActionLink:
-		err = each(s.Names, func(name string) error { return r.setLink(ctx, name, s.Links[name]) })
-	case topology.ActionConfig:
-		err = each(s.Names, func(name string) error { return r.alterConfigs(ctx, name, s.Configs) })
-	case topology.ActionACLs:
-		err = r.alterACLs(ctx, s)
-	case topology.ActionQuota:
-		err = r.alterQuota(ctx, &s.Quota)
-	case topology.ActionCertificate, topology.ActionTrust:
-		err = r.changeTLS(ctx, s)
-	case topology.ActionPassword:
-		err = r.alterPasswords(ctx, s)
-	case topology.ActionUsePassword:
-		err = r.usePasswords(ctx, s)
+// actions has the function of each action. What else follows from an action is in its row of package action.
+func (r *run) actions() map[topology.Action]func(context.Context, *plan.Step) error {
+	return map[topology.Action]func(context.Context, *plan.Step) error{
+		topology.ActionNone:        func(context.Context, *plan.Step) error { return nil },
+		topology.ActionConnect:     r.connect,
+		topology.ActionDisconnect:  r.disconnect,
+		topology.ActionStop:        r.operate,
+		topology.ActionKill:        r.operate,
+		topology.ActionStart:       r.operate,
+		topology.ActionRestart:     r.operate,
+		topology.ActionAwait:       r.operate,
+		topology.ActionExec:        r.exec,
+		topology.ActionPause:       r.setPaused,
+		topology.ActionResume:      r.setPaused,
+		topology.ActionCut:         func(ctx context.Context, s *plan.Step) error { return r.live.Cut(ctx, s.Names[0], s.Names[1]) },
+		topology.ActionHeal:        func(ctx context.Context, s *plan.Step) error { return r.live.Heal(ctx, s.Names[0], s.Names[1]) },
+		topology.ActionLink:        r.setLinks,
+		topology.ActionConfig:      r.changeConfigs,
+		topology.ActionACLs:        r.alterACLs,
+		topology.ActionQuota:       r.alterQuota,
+		topology.ActionCertificate: r.changeTLS,
+		topology.ActionTrust:       r.changeTLS,
+		topology.ActionPassword:    r.alterPasswords,
+		topology.ActionUsePassword: r.usePasswords,
+	}
+}
+
+// act carries out the step's action, and discards what the clients saw before it if that says nothing about the lab after it.
+func (r *run) act(ctx context.Context, s *plan.Step) error {
+	r.state = s.After
+	err := r.actions()[s.Action](ctx, s)
+	err = errors.Join(err, r.closeDetours(ctx))
+	if !s.Does.ChangesResponses {
+		return err
 	}
 	for i := range r.lab.Scenario.Clients {
 		if c := &r.lab.Scenario.Clients[i]; s.Disturbs(c, r.lab) {
@@ -56,12 +55,8 @@ func (r *run) act(ctx context.Context, s *topology.Step) error {
 	if err == nil {
 		err = r.take()
 	}
-	r.markUntested(s)
-	// Requests from before the change say nothing about it.
 	r.population.ForgetResponses()
-	for _, t := range r.tallies {
-		t.ForgetResponses()
-	}
+	r.ledger.MarkChange()
 	return err
 }
 
@@ -74,38 +69,60 @@ func each(names []string, do func(string) error) error {
 	return nil
 }
 
-func (r *run) setLink(ctx context.Context, name string, change topology.LinkChange) error {
-	subnet, err := r.live.Subnet(name)
-	if err == nil {
-		_, err = subnet.SetLink(ctx, change)
-	}
-	return err
+func (r *run) disconnect(_ context.Context, s *plan.Step) error {
+	return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
 }
 
-// operate stops, kills, awaits, starts or restarts a node.
-func (r *run) operate(ctx context.Context, s *topology.Step, name string) error {
-	action, limit := s.Action, upTime+s.Timeout
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s %s took more than %v", action, name, limit))
+func (r *run) setLinks(ctx context.Context, s *plan.Step) error {
+	return each(s.Names, func(name string) error {
+		subnet, err := r.live.Subnet(name)
+		if err == nil {
+			_, err = subnet.SetLink(ctx, s.Links[name])
+		}
+		return err
+	})
+}
+
+// operate ends or starts the step's programs or nodes.
+func (r *run) operate(ctx context.Context, s *plan.Step) error {
+	if len(s.Programs) > 0 {
+		return r.endPrograms(ctx, s)
+	}
+	return each(s.Names, func(name string) error { return r.operateNode(ctx, s, name) })
+}
+
+// operateNode stops, kills, awaits, starts or restarts a node.
+func (r *run) operateNode(ctx context.Context, s *plan.Step, name string) error {
+	limit := upTime + s.Timeout
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s %s took more than %v", s.Action, name, limit))
 	defer cancel()
 	node, err := r.live.Node(name)
-	if err == nil && !r.stopped[name] {
-		err = r.end(ctx, node, s)
+	if err != nil {
+		return err
 	}
-	if err == nil && (action == topology.ActionStart || action == topology.ActionRestart) {
-		err = r.start(ctx, node, s)
+	// A new static config can make a dynamic one of the runner obsolete. That goes as early as the broker can take it.
+	changes := r.plan.Changes(s, name)
+	if !r.stopped[name] {
+		if err = r.alterConfigs(ctx, name, changes.Dynamic); err == nil {
+			err = r.end(ctx, node, s)
+		}
+		changes.Dynamic = nil
+	}
+	if err == nil && s.Does.Starts {
+		err = r.start(ctx, node, s.Version, changes)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = poll(ctx, settleTime, func() (bool, error) { // until the clients have noticed
+	_, err = wait.Poll(ctx, settleTime, func() (bool, error) { // until the clients have noticed
 		failed := r.take()
-		return r.tallies.sum("").Doubted == 0, failed
+		return r.ledger.Tallies.Sum("").Doubted == 0, failed
 	})
 	return err
 }
 
 // end stops a node, and makes sure that nothing of its process counts any more.
-func (r *run) end(ctx context.Context, node *netlab.Node, s *topology.Step) error {
+func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 	k := r.kernels[node.Name]
 	if err := errors.Join(r.inspect(ctx), k.closeOverflows(ctx)); err != nil {
 		return err
@@ -116,7 +133,7 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *topology.Step) erro
 	switch {
 	case s.Action == topology.ActionKill:
 		stop = node.Kill
-	case s.Action == topology.ActionAwait:
+	case s.Does.Waits:
 		stop = func(ctx context.Context) error { return r.awaitNode(ctx, node, s) }
 	case node.Kind == topology.Exec:
 		stop = func(ctx context.Context) error { return r.stopExecNode(ctx, node, s) }
@@ -127,12 +144,6 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *topology.Step) erro
 	r.stopped[node.Name] = true
 	r.paused.Delete(node.Name)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name == node.Name }, false)
-	r.population.Doubt(func(t fleet.Target) bool { return t.Name != node.Name && r.isExec(t.Name) }, true) // which may lead there
+	r.population.Doubt(func(t fleet.Target) bool { return t.Name != node.Name && r.plan.IsExec(t.Name) }, true) // which may lead there
 	return k.resetMarks()
-}
-
-// isExec reports whether a host that clients connect to is an exec node.
-func (s *Scenario) isExec(host string) bool {
-	n := s.lab.NodeNamed(host)
-	return n != nil && n.Kind == topology.Exec
 }

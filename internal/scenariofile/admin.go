@@ -12,6 +12,8 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -21,45 +23,61 @@ const adminTime = time.Minute
 
 // adminConn is the runner's one connection to a broker. It reconnects at once, to be back before the clients after a restart.
 type adminConn struct {
-	node  *topology.Node
-	fleet *fleet.Fleet
+	node   *topology.Node
+	fleet  *fleet.Fleet
+	client *fleet.Population
+	// detour is nil unless clients can use the broker's inter-broker listener, and so evict the connection.
+	detour *detour
 }
 
 func (r *run) connectAdmins(ctx context.Context) error {
-	if !r.own.connected {
+	if !r.plan.Runner.Connected {
 		return nil
-	}
-	subnet, err := r.live.Subnet(runnerName)
-	if err != nil {
-		return err
 	}
 	r.admins = map[string]*adminConn{}
 	return each(r.lab.ClientBrokers(), func(name string) error {
 		a := &adminConn{node: r.lab.NodeNamed(name)}
-		if a.fleet, err = fleet.New(adminTime); err != nil {
+		group, err := r.runnerGroup(a.node, a.node.Listeners[0])
+		if err != nil {
+			return err
+		}
+		a.fleet, err = fleet.New(adminTime)
+		if err != nil {
 			return err
 		}
 		ginkgo.DeferCleanup(a.fleet.Close)
 		r.admins[name] = a
-		from, to := r.own.route(a.node)
-		l := a.node.Listeners[0]
+		a.client = fleet.NewPopulation(a.fleet, 0)
 		const retry, keepAlive = 5 * time.Millisecond, 250 * time.Millisecond
-		err = fleet.NewPopulation(a.fleet, 0).Connect(fleet.Cohort{
-			Targets: []fleet.Target{{Address: netip.AddrPortFrom(to, l.Port)}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
-			Group: fleet.Group{
-				Name: runnerName, Count: 1, Source: source{subnet, netip.PrefixFrom(from, from.BitLen())}, Protocol: fleet.Protocol(l.Protocol),
-				Username: runnerName, Password: r.own.password, ClientID: runnerName, Behaviour: fleet.Metadata, Every: keepAlive,
-			},
+		group.Behaviour = fleet.Metadata
+		group.Every = keepAlive
+		err = a.client.Connect(fleet.Cohort{
+			Group: group, Targets: []fleet.Target{{Address: group.Target}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
 		})
-		if err != nil {
-			return err
+		if err == nil {
+			err = a.await(ctx)
 		}
-		return a.await(ctx)
+		a.detour = r.detourTo(a.node)
+		return err
 	})
 }
 
-// await waits until the connection is up.
+// runnerGroup describes one connection of the runner to a listener.
+func (r *run) runnerGroup(n *topology.Node, l topology.Listener) (fleet.Group, error) {
+	subnet, err := r.live.Subnet(plan.RunnerName)
+	from, to := r.plan.Runner.Route(n)
+	return fleet.Group{
+		Name: plan.RunnerName, Count: 1, Source: source{subnet, netip.PrefixFrom(from, from.BitLen())}, Target: netip.AddrPortFrom(to, l.Port),
+		Protocol: fleet.Protocol(l.Protocol), Username: plan.RunnerName, Password: r.plan.Runner.Password, ClientID: plan.RunnerName,
+	}, err
+}
+
+// await waits until the connection is up, unless clients may keep it out.
 func (a *adminConn) await(ctx context.Context) error {
+	if a.detour != nil {
+		_, err := wait.Poll(ctx, settleTime, func() (bool, error) { return a.mayBeUsed(), nil })
+		return err
+	}
 	_, err := a.Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	return err
 }
@@ -67,19 +85,23 @@ func (a *adminConn) await(ctx context.Context) error {
 // Request implements [kmsg.Requestor], with versions that every supported broker has.
 func (a *adminConn) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	req.SetVersion(min(req.MaxVersion(), 1))
-	ok, interrupted := poll(ctx, adminTime, func() (bool, error) {
-		resp, err = a.fleet.Call(ctx, 0, req)
+	ok, stopped := wait.Poll(ctx, adminTime, func() (bool, error) {
+		via, unreachable := a.route(ctx)
+		if unreachable != nil {
+			return false, unreachable
+		}
+		resp, err = via.Call(ctx, 0, req)
 		return err == nil, nil
 	})
 	if !ok {
-		return nil, fmt.Errorf("send %s to %s: %w", kmsg.NameForKey(req.Key()), a.node.Name, cmp.Or(interrupted, err))
+		return nil, fmt.Errorf("send %s to %s: %w", kmsg.NameForKey(req.Key()), a.node.Name, cmp.Or(stopped, err))
 	}
 	return resp, nil
 }
 
 // applied waits until the broker reports a change. Kafka responds to a change before its brokers have applied it.
 func (a *adminConn) applied(ctx context.Context, has func() (bool, error)) error {
-	ok, err := poll(ctx, adminTime, has)
+	ok, err := wait.Poll(ctx, adminTime, has)
 	if err == nil && !ok {
 		err = fmt.Errorf("%s has not applied the change within %v", a.node.Name, adminTime)
 	}

@@ -4,35 +4,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
-	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
-// alterConfigs makes those changes that are for the node, in one request.
-func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.ConfigChange) error {
+// changeConfigs carries out a config step.
+func (r *run) changeConfigs(ctx context.Context, s *plan.Step) error {
+	return each(s.Names, func(name string) error { return r.alterConfigs(ctx, name, r.plan.Changes(s, name).Dynamic) })
+}
+
+// alterConfigs changes dynamic configs of a node in one request. "" deletes a key.
+func (r *run) alterConfigs(ctx context.Context, node string, changes map[string]string) error {
+	if len(changes) == 0 {
+		return nil
+	}
 	a := r.admins[node]
 	var configs []labclient.Config
-	for _, c := range changes {
-		one := labclient.Config{Key: c.Key}
-		if c.Value != "" {
-			one.Value = new(r.own.adjust(c.Key, c.Value))
-		}
-		if c.Node != node {
-			continue
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		one := labclient.Config{Key: key}
+		if value := changes[key]; value != "" {
+			one.Value = &value
 		}
 		configs = append(configs, one)
-		if key := r.own.pinned[node]; key != "" && c.Key == "max.connections" {
-			if one.Key = key; one.Value != nil {
-				one.Value = &c.Value
-			}
-			configs = append(configs, one)
-		}
 	}
 	refusal, err := labclient.AlterConfigs(ctx, a, a.node, configs)
 	if refusal.Code != 0 {
@@ -48,7 +48,7 @@ func (r *run) alterConfigs(ctx context.Context, node string, changes []topology.
 	return a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) })
 }
 
-func (r *run) alterACLs(ctx context.Context, s *topology.Step) error {
+func (r *run) alterACLs(ctx context.Context, s *plan.Step) error {
 	add, errAdd := reproduce.Bindings(s.AddACLs)
 	remove, errRemove := reproduce.Bindings(s.RemoveACLs)
 	if err := errors.Join(errAdd, errRemove); err != nil {
@@ -92,7 +92,8 @@ func (a *adminConn) deleteACLs(ctx context.Context, acls []acl.Binding) error {
 	return nil
 }
 
-func (r *run) alterQuota(ctx context.Context, q *topology.Quota) error {
+func (r *run) alterQuota(ctx context.Context, s *plan.Step) error {
+	q := &s.Quota
 	change := func(a *adminConn) error {
 		refusal, err := labclient.AlterQuota(ctx, a, q)
 		if refusal.Code != 0 {

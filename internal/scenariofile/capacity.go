@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sort" //nolint:depguard // slices cannot search a range of numbers
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -44,27 +43,19 @@ type demand struct {
 // demands returns the demand after each step that connects clients.
 func (s *Scenario) demands() []demand {
 	var all []demand
-	running := map[string]bool{}
-	for i := range s.lab.Scenario.Steps {
-		step := &s.lab.Scenario.Steps[i]
-		if step.Action != topology.ActionConnect && step.Action != topology.ActionDisconnect {
-			continue
-		}
-		d := demand{byBroker: map[string]int{}, largest: s.group(step.Names[0])}
+	for _, step := range s.plan.Connects() {
+		d := demand{byBroker: map[string]int{}, largest: s.plan.Group(step.Names[0])}
 		for _, name := range step.Names {
-			running[name] = step.Action == topology.ActionConnect
-			if c := s.group(name); c.Count > d.largest.Count {
+			if c := s.plan.Group(name); c.Count > d.largest.Count {
 				d.largest = c
 			}
 		}
 		for k := range s.lab.Scenario.Clients {
-			if c := &s.lab.Scenario.Clients[k]; running[c.Name] {
+			if c := &s.lab.Scenario.Clients[k]; step.After.Groups[c.Name].Running {
 				d.add(c, s.lab)
 			}
 		}
-		if step.Action == topology.ActionConnect {
-			all = append(all, d)
-		}
+		all = append(all, d)
 	}
 	return all
 }
@@ -78,8 +69,8 @@ func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
 	direct := 0
 	for i, to := range c.To {
 		if lab.NodeNamed(to.Node).Kind != topology.Exec {
-			d.byBroker[to.Node] += divideUp(c.Count-i, len(c.To)) // clients take the targets in turn
-			direct += divideUp(c.Count-i, len(c.To))
+			d.byBroker[to.Node] += plan.DivideUp(c.Count-i, len(c.To)) // clients take the targets in turn
+			direct += plan.DivideUp(c.Count-i, len(c.To))
 		}
 	}
 	d.direct = append(d.direct, direct)
@@ -89,7 +80,7 @@ func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
 // libraries are in processes of their own.
 func (d *demand) addApplications(c *topology.Clients, lab *topology.Lab) {
 	brokers := lab.ClientBrokers()
-	all, toOne := modelOf(c).Connections(c.Count, len(brokers))
+	all, toOne := plan.ModelOf(c).Connections(c.Count, len(brokers))
 	if !c.App.Real {
 		d.total += all
 	}
@@ -98,8 +89,6 @@ func (d *demand) addApplications(c *topology.Clients, lab *topology.Lab) {
 	}
 	d.everywhere += toOne
 }
-
-func divideUp(n, by int) int { return (n + by - 1) / by }
 
 // checkCapacity works out the worker processes, and refuses more clients at one time than this machine or the brokers can hold.
 func (s *Scenario) checkCapacity() error {
@@ -111,11 +100,11 @@ func (s *Scenario) checkCapacity() error {
 	if err != nil {
 		return err
 	}
-	return s.plan(int(min(limit.Max, unlimited)), int(min(free, unlimited)))
+	return s.fit(int(min(limit.Max, unlimited)), int(min(free, unlimited)))
 }
 
-// plan is checkCapacity for a descriptor limit that every process inherits, of which this one has free left for clients.
-func (s *Scenario) plan(limit, free int) error {
+// fit is checkCapacity for a descriptor limit that every process inherits, of which this one has free left for clients.
+func (s *Scenario) fit(limit, free int) error {
 	room := s.workerRoom(free)
 	for _, d := range s.demands() {
 		if short, ok := errors.AsType[*fleet.ShortageError](fleet.CheckMemory(d.total)); ok {
@@ -133,8 +122,8 @@ func (s *Scenario) plan(limit, free int) error {
 		case room*maxWorkers < d.total:
 			return fmt.Errorf("%s: %d clients need more than %d worker processes, because the descriptor limit of %d leaves room for %d in each: "+
 				"use fewer clients, or raise the limit: ulimit -n %d", d.largest.At, d.total, maxWorkers, limit, max(room, 0), s.enoughLimit(limit, free))
-		case divideUp(d.total, room) > s.workers:
-			s.workers = divideUp(d.total, room)
+		case plan.DivideUp(d.total, room) > s.workers:
+			s.workers = plan.DivideUp(d.total, room)
 			s.whyWorkers = fmt.Sprintf("worker processes: %d, for up to %d clients; the descriptor limit of %d leaves room for %d in each",
 				s.workers, d.total, limit, room)
 		}
@@ -145,10 +134,10 @@ func (s *Scenario) plan(limit, free int) error {
 // workerRoom returns how many clients a process with free descriptors can hold. It holds one descriptor for each subnet, and may get
 // one client more than its share of each group.
 func (s *Scenario) workerRoom(free int) int {
-	room := free - workerExtra - len(s.lab.Subnets)
+	room := free - workerExtra - len(s.plan.File.Subnets)
 	for i := range s.lab.Scenario.Clients {
 		one := 1
-		if app := modelOf(&s.lab.Scenario.Clients[i]); app != nil {
+		if app := plan.ModelOf(&s.lab.Scenario.Clients[i]); app != nil {
 			one, _ = app.Connections(1, len(s.lab.ClientBrokers()))
 		}
 		room -= one
@@ -173,7 +162,7 @@ func limitFor(n int) int {
 // fullest returns the broker with the most clients above room, or "".
 func (s *Scenario) fullest(d *demand, room int) (fullest string) {
 	for _, name := range s.lab.ClientBrokers() {
-		if d.byBroker[name] > max(room, d.byBroker[fullest]) && !s.limitsClients(name, room) && s.lab.NodeNamed(name).OpenFiles == 0 {
+		if d.byBroker[name] > max(room, d.byBroker[fullest]) && !s.plan.MayLimitClients(name, room) && s.lab.NodeNamed(name).OpenFiles == 0 {
 			fullest = name
 		}
 	}
@@ -206,7 +195,7 @@ func (s *Scenario) clientsFit(d *demand, free, brokers int) bool {
 	if room <= 0 {
 		return false
 	}
-	workers := divideUp(d.total, room)
+	workers := plan.DivideUp(d.total, room)
 	return workers <= maxWorkers && workers*workerFiles+brokers*observerFiles <= room
 }
 
@@ -217,7 +206,7 @@ func (s *Scenario) enoughBrokers(limit, free int) int {
 		if !slices.ContainsFunc(demands, func(d demand) bool {
 			first := d.everywhere // each group begins with the first broker
 			for _, count := range d.direct {
-				first += divideUp(count, n)
+				first += plan.DivideUp(count, n)
 			}
 			return first > brokerRoom(limit) || !s.clientsFit(&d, free, max(n, len(s.lab.ClientBrokers())))
 		}) {
@@ -234,25 +223,5 @@ func (s *Scenario) enoughLimit(limit, free int) int {
 		return !slices.ContainsFunc(demands, func(d demand) bool {
 			return s.fullest(&d, brokerRoom(limit+more)) != "" || !s.clientsFit(&d, free+more, len(s.lab.ClientBrokers()))
 		})
-	})
-}
-
-// limitsClients reports whether a config or a step may keep a broker below room clients, so that the others are meant to wait.
-func (s *Scenario) limitsClients(broker string, room int) bool {
-	limits := func(key, value string) bool {
-		if strings.HasSuffix(key, "max.connection.creation.rate") || key == overridesKey {
-			return value != ""
-		}
-		n, err := strconv.Atoi(strings.TrimSpace(value))
-		return err == nil && n <= room && (strings.Contains(key, "max.connections") || strings.HasSuffix(key, "max.ssl.connections"))
-	}
-	for key, value := range s.lab.NodeNamed(broker).Config {
-		if limits(key, value) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.lab.Scenario.Steps, func(step topology.Step) bool {
-		return step.Quota.Set["connection_creation_rate"] > 0 ||
-			slices.ContainsFunc(step.Configs, func(c topology.ConfigChange) bool { return c.Node == broker && limits(c.Key, c.Value) })
 	})
 }

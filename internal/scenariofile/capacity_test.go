@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -43,8 +46,8 @@ steps: [%s]
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		s := &Scenario{lab: lab}
-		err = s.plan(limit, free)
+		s := planned(t, lab)
+		err = s.fit(limit, free)
 		got := fmt.Sprint("workers: ", s.workers)
 		if err != nil {
 			got = err.Error()
@@ -56,7 +59,7 @@ steps: [%s]
 }
 
 func TestTheAdviceOfARefusalIsAcceptedWhenFollowed(t *testing.T) {
-	plan := func(brokers, limit int, clients string) error {
+	fit := func(brokers, limit int, clients string) error {
 		const taken = 208 // by the runner
 		lab, err := topology.Parse("s.yaml", fmt.Appendf(nil, `name: s
 brokers: %d
@@ -67,7 +70,7 @@ steps: [{connect: [a, b], until: {connected: 1}}, {connect: c, until: {connected
 		if err != nil {
 			t.Fatal(err)
 		}
-		return (&Scenario{lab: lab}).plan(limit, limit-taken)
+		return planned(t, lab).fit(limit, limit-taken)
 	}
 	number := func(err error, after string) (n int) {
 		_, rest, _ := strings.Cut(fmt.Sprint(err), after)
@@ -81,18 +84,18 @@ steps: [{connect: [a, b], until: {connected: 1}}, {connect: c, until: {connected
 		"groups round up":       {2, 1024, 2578, 1, 1, 4},
 	} {
 		clients := fmt.Sprintf("a: {count: %d}, b: {count: %d}, c: {count: %d}", c.a, c.b, c.c)
-		refusal := plan(c.brokers, c.limit, clients)
+		refusal := fit(c.brokers, c.limit, clients)
 		brokers, limit := number(refusal, "(brokers: "), number(refusal, "ulimit -n ")
 		if brokers != c.wantBrokers || limit == 0 {
 			t.Fatalf("%s: plan = %v, want a limit and %d brokers", name, refusal, c.wantBrokers)
 		}
-		if err := plan(c.brokers, limit, clients); err != nil {
+		if err := fit(c.brokers, limit, clients); err != nil {
 			t.Errorf("%s: with the advised limit of %d: %v", name, limit, err)
 		}
 		if brokers == 0 {
 			continue
 		}
-		if err := plan(brokers, c.limit, clients); err != nil {
+		if err := fit(brokers, c.limit, clients); err != nil {
 			t.Errorf("%s: with the advised %d brokers: %v", name, brokers, err)
 		}
 	}
@@ -119,4 +122,23 @@ func TestAMismatchIsAConnectionThatIsNotOnceInEachSource(t *testing.T) {
 			t.Errorf("%s: countMismatches = %d (%s), want %d", name, got, note, c.want)
 		}
 	}
+}
+
+func TestApplicationsGetWorkersForAllTheirConnections(t *testing.T) {
+	g := gomega.NewWithT(t)
+	lab, err := topology.Load("../../examples/scale/5000-consumers.yaml")
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	s := planned(t, lab)
+	g.Expect(s.fit(20000, 19800)).To(gomega.Succeed())
+	g.Expect(s.workers).To(gomega.Equal(2))
+	g.Expect(s.fit(10000, 9800)).To(gomega.MatchError(gomega.ContainSubstring("more file descriptors than the brokers have")))
+}
+
+func planned(t *testing.T, lab *topology.Lab) *Scenario {
+	t.Helper()
+	p, err := plan.New("s.yaml", lab, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Scenario{plan: p, lab: p.Lab}
 }

@@ -1,18 +1,20 @@
 package scenariofile
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -43,7 +45,7 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 	window := time.Duration(0)
 	for _, name := range r.lab.ClientBrokers() {
 		if b, err := r.readLimits(ctx, name); err == nil {
-			full := b.full(r.own.connected, r.own.pinned[name])
+			full := b.full(plan.AsWritten(r.state, name, b.configs))
 			lines = slices.Concat(lines, full, b.fullAddresses(r.groups()), b.rates(&r.sampler.arrivals, began, len(full) == 0), r.queueCauses(b))
 			window = max(window, b.window())
 		}
@@ -86,29 +88,28 @@ func (r *run) readLimits(ctx context.Context, name string) (*brokerLimits, error
 	return &brokerLimits{reading.Limits, reading.Broker(), name, configs}, nil
 }
 
-// full names the limits on open connections that have no free slot. runner says that one slot of max.connections is the runner's.
-// pinned is the runner's copy of that limit, if it has made one.
-func (b *brokerLimits) full(runner bool, pinned string) []string {
+// full names the limits on open connections that have no free slot, with the keys and values of the written configs.
+func (b *brokerLimits) full(written map[string]string) []string {
+	setting := func(key string) string {
+		if written[key] == "" { // the listener inherits it
+			key = kafkalimits.MaxConnections
+		}
+		return key + "=" + strings.TrimSpace(written[key])
+	}
 	var lines []string
 	for i := range b.usage.Totals {
 		switch limit := b.usage.Totals[i].Limit; {
 		case b.usage.Totals[i].Full == "":
 		case limit.Name == observe.TLSLimit:
-			lines = append(lines, fmt.Sprintf("the TLS listeners of %s are full: %s=%d", b.name, limit.Name, limit.Value))
+			lines = append(lines, fmt.Sprintf("the TLS listeners of %s are full: %s", b.name, setting(limit.Name)))
 		default:
-			if runner {
-				limit.Value--
-			}
-			lines = append(lines, fmt.Sprintf("%s is full: %s=%d", b.name, limit.Name, limit.Value))
+			lines = append(lines, fmt.Sprintf("%s is full: %s", b.name, setting(limit.Name)))
 		}
 	}
 	for i := range b.usage.Listeners {
-		if l := &b.usage.Listeners[i]; l.Full != "" && l.Name != runnerListener && observe.Tightest(l, b.usage.Totals) == l {
-			name := l.Limit.Name
-			if name == pinned {
-				name = kafkalimits.MaxConnections
-			}
-			lines = append(lines, fmt.Sprintf("%s on %s is full: %s=%d", l.Name, b.name, name, l.Limit.Value))
+		l := &b.usage.Listeners[i]
+		if l.Full != "" && l.Name != plan.RunnerListener && observe.Tightest(l, b.usage.Totals) == l {
+			lines = append(lines, fmt.Sprintf("%s on %s is full: %s", l.Name, b.name, setting(l.Limit.Name)))
 		}
 	}
 	return lines
@@ -130,7 +131,7 @@ func (b *brokerLimits) fullQueues() []string {
 }
 
 // fullAddresses names the client addresses that are at their limit, unless their groups were not refused.
-func (b *brokerLimits) fullAddresses(clients groups) []string {
+func (b *brokerLimits) fullAddresses(clients verdict.Groups) []string {
 	const most = 3
 	var lines []string
 	named := slices.ContainsFunc(b.Addresses, func(a protocol.DescribeLimitsResponseAddress) bool { return kafkalimits.IsHostName(a.Address) })
@@ -145,8 +146,8 @@ func (b *brokerLimits) fullAddresses(clients groups) []string {
 		if err != nil || a.Connections < a.Max || named && !override { // an override for a host name may be that of any address
 			continue
 		}
-		from := slices.DeleteFunc(slices.Clone(clients), func(g *group) bool { return !g.comesFrom(addr) })
-		if !slices.ContainsFunc(from, (*group).refused) && (len(from) > 0 || a.Connections == 0) { // without a group, it is a program's
+		from := slices.DeleteFunc(slices.Clone(clients), func(g *verdict.Group) bool { return !comesFrom(g, addr) })
+		if !slices.ContainsFunc(from, (*verdict.Group).Refused) && (len(from) > 0 || a.Connections == 0) { // without a group, it is a program's
 			continue
 		}
 		value := strconv.FormatInt(a.Max, 10)
@@ -158,7 +159,7 @@ func (b *brokerLimits) fullAddresses(clients groups) []string {
 	if len(lines) > most {
 		lines = append(lines[:most-1], fmt.Sprintf("%d more addresses are at their limit on %s", len(lines)-most+1, b.name))
 	}
-	if b.number(kafkalimits.MaxPerIP, 1) == 0 && slices.ContainsFunc(clients, func(g *group) bool { return g.refused() && !g.onlyFrom(own) }) {
+	if b.number(kafkalimits.MaxPerIP, 1) == 0 && slices.ContainsFunc(clients, func(g *verdict.Group) bool { return g.Refused() && !onlyFrom(g, own) }) {
 		lines = append(lines, fmt.Sprintf("%s refuses every address without an override: %s=0", b.name, kafkalimits.MaxPerIP))
 	}
 	return lines
@@ -205,18 +206,15 @@ func (b *brokerLimits) number(key string, unset int64) int64 {
 // address, so this takes the group's attempts as spread evenly over its addresses and the brokers.
 func (r *run) addressRates(period time.Duration) []string {
 	quotas := map[string]float64{}
-	for i := range r.step.Number {
-		q := &r.lab.Scenario.Steps[i].Quota
-		if rate, set := q.Set[kafkalimits.IPCreationRate]; set {
-			quotas[q.Entity["ip"]] = rate
-		} else if slices.Contains(q.Remove, kafkalimits.IPCreationRate) {
-			delete(quotas, q.Entity["ip"])
+	for q, rate := range r.state.Quotas {
+		if q.Name == kafkalimits.IPCreationRate {
+			quotas[q.IP] = rate
 		}
 	}
 	var lines []string
 	for _, g := range r.groups() {
-		entity, addresses := topology.DefaultEntity, g.spec.Count
-		if from := g.spec.From.Addr(); g.onlyFrom([]netip.Addr{from}) {
+		entity, addresses := topology.DefaultEntity, g.Spec.Count
+		if from := g.Spec.From.Addr(); onlyFrom(g, []netip.Addr{from}) {
 			addresses = 1
 			if _, own := quotas[from.String()]; own {
 				entity = from.String()
@@ -226,31 +224,23 @@ func (r *run) addressRates(period time.Duration) []string {
 		}
 		rate, set := quotas[entity]
 		reached := g.Counts[fleet.CountAttempts] - g.Counts[fleet.CountTimeouts] - max(g.Opening-g.Open, 0)
-		if set && g.refused() && float64(reached) > rate*period.Seconds()*float64(addresses*len(r.lab.ClientBrokers())) {
-			lines = append(lines, fmt.Sprintf("group %s has exceeded the quota of ip %s: %s=%g", g.spec.Name, entity, kafkalimits.IPCreationRate, rate))
+		if set && g.Refused() && float64(reached) > rate*period.Seconds()*float64(addresses*len(r.lab.ClientBrokers())) {
+			lines = append(lines, fmt.Sprintf("group %s has exceeded the quota of ip %s: %s=%g", g.Spec.Name, entity, kafkalimits.IPCreationRate, rate))
 		}
 	}
 	return lines
 }
 
-// refused reports whether a broker may have closed the group's connections at once. A library does not tell.
-func (g *group) refused() bool {
-	if g.isReal() {
-		return g.Working < g.running()
+func comesFrom(g *verdict.Group, addr netip.Addr) bool {
+	if len(g.Spec.Addresses) > 0 {
+		return slices.Contains(g.Spec.Addresses, addr)
 	}
-	return cmp.Or(g.Counts[fleet.CountRefused], g.GaveUp) > g.Counts[fleet.CountTimeouts]
-}
-
-func (g *group) comesFrom(addr netip.Addr) bool {
-	if len(g.spec.Addresses) > 0 {
-		return slices.Contains(g.spec.Addresses, addr)
-	}
-	return slices.ContainsFunc(g.spec.Origins(), func(o topology.Origin) bool { return o.From.Contains(addr) })
+	return slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool { return o.From.Contains(addr) })
 }
 
 // onlyFrom reports whether all of the group's addresses are among these.
-func (g *group) onlyFrom(addresses []netip.Addr) bool {
+func onlyFrom(g *verdict.Group, addresses []netip.Addr) bool {
 	other := func(a netip.Addr) bool { return !slices.Contains(addresses, a) }
-	return !slices.ContainsFunc(g.spec.Addresses, other) &&
-		!slices.ContainsFunc(g.spec.Origins(), func(o topology.Origin) bool { return !o.From.IsSingleIP() || other(o.From.Addr()) })
+	return !slices.ContainsFunc(g.Spec.Addresses, other) &&
+		!slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool { return !o.From.IsSingleIP() || other(o.From.Addr()) })
 }

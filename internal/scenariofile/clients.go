@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -42,7 +43,7 @@ func (r *run) origins(c *topology.Clients) ([]fleet.Origin, error) {
 			Addresses: c.Addresses,
 		}
 		if len(c.Addresses) == 0 {
-			origin.FirstAddress = r.firstAddress(c, o.From)
+			origin.FirstAddress = r.plan.FirstAddress(c, o.From)
 		}
 		for _, to := range o.To {
 			origin.Targets = append(origin.Targets, fleet.Target{Name: to.Node, Address: to.Address})
@@ -59,8 +60,8 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 	}
 	cohort := fleet.Cohort{Origins: origins, Rate: c.Rate, Parallel: c.Parallel, Reconnect: reconnect(c), Group: fleet.Group{
 		Name: c.Name, Count: c.Count, Protocol: fleet.Protocol(c.Protocol), Listener: c.Listener.Name,
-		Username: c.User.SASLName(), Password: cmp.Or(r.passwords[c.Name], c.User.Password),
-		Mechanism: r.mechanism(c), TokenLifetime: c.TokenLifetime, NoReauth: c.NoReauth,
+		Username: c.User.SASLName(), Password: r.state.Groups[c.Name].Password,
+		Mechanism: r.plan.Mechanism(c), TokenLifetime: c.TokenLifetime, NoReauth: c.NoReauth,
 		ClientID: c.ClientID, Software: c.Software, SoftwareVersion: c.SoftwareVersion,
 		Behaviour: fleet.Behaviour(c.Behaviour), Every: c.Every, Topic: c.Topic, RecordSize: c.RecordSize,
 	}}
@@ -73,7 +74,7 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 		cohort.Hosts = append(cohort.Hosts, fleet.Host{Name: r.lab.Nodes[i].Name, Addresses: r.lab.Nodes[i].Addresses})
 	}
 	loopback := fleet.Host{Name: "localhost", Addresses: []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}}
-	cohort.Hosts, cohort.App, cohort.Pinned = append(cohort.Hosts, loopback), modelOf(c), r.pinned(c)
+	cohort.Hosts, cohort.App, cohort.Pinned = append(cohort.Hosts, loopback), plan.ModelOf(c), r.plan.Pinned(c)
 	cohort.TLS, err = r.tls(c)
 	return cohort, err
 }
@@ -81,7 +82,7 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 // tls returns the group's certificates. Pinned clients accept any broker, since they cannot know which one they get.
 func (r *run) tls(c *topology.Clients) (fleet.TLS, error) {
 	t := fleet.TLS{Resume: r.lab.TLS.SessionResumption, KeyExchange: tlsparams.Group(r.lab.TLS.KeyExchange)}
-	if !r.pinned(c) {
+	if !r.plan.Pinned(c) {
 		ca, err := os.ReadFile(r.groupTrust(c.Name))
 		if err != nil {
 			return t, err

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -45,7 +47,7 @@ func (r *run) readDescriptors(ctx context.Context, name string) {
 		return // it has no process
 	}
 	before := r.files.pauses[name]
-	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker && n.Config[metricsKey] != "" {
+	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker && n.Config[plan.MetricsKey] != "" {
 		limited, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
 		if counts, err := r.scrape(limited, n, "", "brokerlab_accept_pauses_total"); err == nil { // otherwise /proc alone decides
@@ -86,16 +88,24 @@ func (r *run) noteEnd(name, logFile string) {
 	}
 }
 
-// outOfDescriptors returns a line for each broker that was out of descriptors in this step, and one with the remedy.
-func (r *run) outOfDescriptors(ctx context.Context, s *topology.Step) []string {
+// outOfDescriptors reports the brokers that were out of descriptors in this step, whether it has passed or not. If the limit is this
+// machine's and may be why the step did not pass, it returns a line for each and one with the remedy. Otherwise it adds a note.
+func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
+	if ctx.Err() != nil {
+		return nil
+	}
+	machine := map[string]int{}
 	for _, name := range r.lab.ClientBrokers() {
 		r.readDescriptors(ctx, name)
-		if limit := r.lab.NodeNamed(name).OpenFiles; limit > 0 && r.files.exhausted[name] > 0 { // a limit of the file is under test
-			r.step.Notes = append(r.step.Notes, fmt.Sprintf("%s ran out of file descriptors: open-files is %d", name, limit))
-			delete(r.files.exhausted, name)
+		switch limit := r.files.exhausted[name]; {
+		case limit == 0:
+		case r.lab.NodeNamed(name).OpenFiles > 0 || r.step.Outcome == verdict.Passed: // a limit of the file is under test
+			r.step.Notes = append(r.step.Notes, descriptorNote(r.lab.NodeNamed(name), limit))
+		default:
+			machine[name] = limit
 		}
 	}
-	if len(r.files.exhausted) == 0 {
+	if len(machine) == 0 {
 		return nil
 	}
 	most := 0
@@ -104,12 +114,20 @@ func (r *run) outOfDescriptors(ctx context.Context, s *topology.Step) []string {
 	}
 	var lines []string
 	remedy := fmt.Sprintf("raise the limit (with ulimit -n %d, one broker has room for all %d clients)", limitFor(most), most)
-	for _, name := range slices.Sorted(maps.Keys(r.files.exhausted)) {
-		limit := r.files.exhausted[name]
+	for _, name := range slices.Sorted(maps.Keys(machine)) {
+		limit := machine[name]
 		lines = append(lines, fmt.Sprintf("%s: not measured: %s ran out of file descriptors (limit %d)", s.At, name, limit))
 		if r.lab.NodeNamed(name).Kind == topology.Kafka || limit >= limitFor(most) { // the number of clients does not tell the need
 			remedy = "raise the limit (ulimit -n)"
 		}
 	}
 	return append(lines, remedy+", or use more brokers or fewer clients")
+}
+
+func descriptorNote(n *topology.Node, limit int) string {
+	note := fmt.Sprintf("%s ran out of file descriptors: the limit of this machine is %d", n.Name, limit)
+	if n.OpenFiles > 0 {
+		note = fmt.Sprintf("%s ran out of file descriptors: open-files is %d", n.Name, n.OpenFiles)
+	}
+	return note + ". Apache Kafka can exit there"
 }

@@ -1,7 +1,8 @@
 // Package scenariofile runs scenario files: lab files with the keys clients and steps.
 //
-// [Load] reads a file and refuses what could not run or be measured. [Register] makes each [Scenario] a Ginkgo spec, which package
-// runner runs like any other. The spec builds the lab, carries out the steps in order, and fills the scenario's [Result].
+// [Load] plans a file with package plan, and refuses what this machine could not run. [Register] makes each [Scenario] a Ginkgo
+// spec, which package runner runs like any other. The spec builds the lab, carries out the steps in order, and fills the scenario's
+// [Result].
 //
 // A result is passed only if every condition was measured and held. If something could not be measured, or the load generator or a
 // link was overloaded, it is inconclusive. In reports that is a failed spec, never a skipped one.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/program"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -29,13 +31,13 @@ func (r *run) inspect(ctx context.Context) error {
 		r.watchHeap(n)
 		switch {
 		case n.PID != 0 || r.stopped[n.Name]:
-		case n.Kind == topology.Exec && len(n.Ports) == 0 && n.Reason == cleanExit: // a job that has finished
+		case n.Kind == topology.Exec && len(n.Ports) == 0 && program.Finished(n): // a job that has finished
 			r.finishedEarly[n.Name] = r.finishedEarly[n.Name] || !r.expectsEnd(n.Name)
 		case r.expectsEnd(n.Name):
 			r.endedNode = n.Name
 		default:
 			r.noteEnd(n.Name, n.Log)
-			return failedError{fmt.Errorf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, programLog{path: n.Log}.tail())}
+			return verdict.Failf("node %s has ended, and no step stopped it: %s%s", n.Name, n.Reason, program.Log{Path: n.Log}.Tail())
 		}
 	}
 	return r.checkPrograms()

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/labconfig"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -29,15 +31,69 @@ type Scenario struct {
 	Result   Result   // complete once the spec has run
 	Warnings []string // about the brokers' configs and quotas
 
-	lab *topology.Lab // with the runner's own subnet and listener
-	own access
+	plan *plan.Plan
+	lab  *topology.Lab // the plan's, with the runner's own subnet and listener
 
 	workers    int // processes for the clients; 0: they run in this one
 	whyWorkers string
 }
 
-// Load reads a scenario file. Its error has one line for each problem, with the place in the file.
+// Load reads a scenario file, and refuses one that cannot run on this machine. Its error has one line for each problem, with the
+// place in the file.
 func Load(path string, o Options) (*Scenario, error) {
+	p, err := loadPlan(path, o)
+	if err != nil {
+		return nil, err
+	}
+	shown := o.Set.Configs.Shown()
+	s := &Scenario{plan: p, lab: p.Lab, Warnings: p.Warnings}
+	s.Result = Result{File: path, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}, label: o.Set.Label}
+	if len(shown) > 0 {
+		s.Result.Configs = shown.Map()
+		s.Result.Set = cmp.Or(o.Set.Label.String(), shown.String())
+	}
+	if err := errors.Join(s.checkLibraries(), s.checkCapacity()); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Validate returns the problems of a scenario file that no target and no machine can run, as [Load] reports them for the file as it
+// is. A problem that some --target or --real removes is a warning.
+func Validate(path string) (warnings []string, _ error) {
+	p, refusal := loadPlan(path, Options{})
+	if refusal == nil {
+		return p.Warnings, nil
+	}
+	// Releases differ in their configs, in when they apply them, and in being the start of an upgrade.
+	targets := []*stage.Product{nil, {}, {Kafka: kafkahome.Default}, {Kafka: "4.3.0"}, {Kafka: "3.9.1"}, {Kafka: "3.7.2"}}
+	for _, libraries := range []bool{false, true} {
+		for _, target := range targets {
+			o := Options{Target: target, Real: libraries}
+			if _, err := loadPlan(path, o); err == nil {
+				return append(strings.Split(refusal.Error(), "\n"), path+": runs only with other options, such as "+o.flags()), nil
+			}
+		}
+	}
+	return nil, refusal
+}
+
+// flags are the target and --real as on the command line.
+func (o *Options) flags() string {
+	var words []string
+	if o.Target != nil && o.Target.IsKafka() {
+		words = append(words, "--target kafka:"+o.Target.Kafka)
+	} else if o.Target != nil {
+		words = append(words, "--target brokerlab")
+	}
+	if o.Real {
+		words = append(words, "--real")
+	}
+	return strings.Join(words, " ")
+}
+
+// loadPlan does the part of [Load] that is the same on every machine.
+func loadPlan(path string, o Options) (*plan.Plan, error) {
 	lab, err := topology.Load(path)
 	if err != nil {
 		return nil, err
@@ -45,37 +101,44 @@ func Load(path string, o Options) (*Scenario, error) {
 	if lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
 		return nil, fmt.Errorf("%s:1:1: the file has no steps: add some, or build the lab with brokerlab lab up", path)
 	}
-	if o.Target != nil {
-		if lab, err = retarget(lab, *o.Target); err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-	}
-	s := &Scenario{lab: lab, Result: Result{File: path, Name: lab.Name, Target: title(lab), Outcome: Inconclusive, Steps: []StepResult{}}}
-	if len(o.Set.Configs) > 0 {
-		err = s.set(o.Set)
-		if err != nil {
-			return nil, err
-		}
-	}
-	if o.Real {
-		err = s.makeReal()
-		if err != nil {
-			return nil, err
-		}
-	}
-	if s.Warnings, err = labconfig.Check(lab); err != nil {
-		return nil, err
-	}
-	err = errors.Join(s.checkConfigs(), s.checkSteps(), s.checkQuotas(), s.checkPush(), s.checkApps(), s.checkReal(), s.checkCapacity(),
-		s.checkCertificates(), s.checkLogins())
-	if err == nil && reproduce.Wants(lab) {
-		_, err = reproduce.Open(lab)
-	}
+	lab, err = o.apply(path, lab)
 	if err != nil {
 		return nil, err
 	}
-	s.own, err = addAccess(lab)
-	return s, err
+	p, err := plan.New(path, lab, o.Set.Configs.Shown().Map())
+	if err == nil && reproduce.Wants(lab) {
+		_, err = reproduce.Open(lab)
+	}
+	return p, err
+}
+
+// apply returns the lab as the options change it.
+func (o *Options) apply(path string, lab *topology.Lab) (_ *topology.Lab, err error) {
+	if o.Target != nil {
+		lab, err = retarget(lab, *o.Target)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	if len(o.Set.Configs) > 0 {
+		err = plan.Set(path, lab, o.Set.Configs)
+	}
+	if err == nil && o.Real {
+		err = makeReal(path, lab)
+	}
+	return lab, err
+}
+
+// makeReal gives every app group real: true.
+func makeReal(path string, lab *topology.Lab) error {
+	err := fmt.Errorf("%s: --real needs a group with the key app, such as app: java-consumer, and this file has none", path)
+	for i := range lab.Scenario.Clients {
+		if app := lab.Scenario.Clients[i].App; app != nil {
+			app.Real = true
+			err = nil
+		}
+	}
+	return err
 }
 
 // retarget replaces the lab's brokers. Brokers that share an engine become a Kafka cluster, which needs none.
@@ -91,72 +154,17 @@ func retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
 	return reproduce.Retarget(lab, product)
 }
 
-// title names the products of the lab's brokers.
-func title(lab *topology.Lab) string {
-	var all []string
-	for _, name := range lab.ClientBrokers() {
-		all = append(all, stage.Product{Kafka: lab.NodeNamed(name).Version}.Title())
-	}
-	slices.Sort(all)
-	return strings.Join(slices.Compact(all), " and ")
-}
-
-// set gives all brokers the configs of a run, and records them. Only their combined result must be valid.
-func (s *Scenario) set(run configset.Run) error {
-	var settings []setting
-	for _, c := range run.Configs {
-		switch {
-		case strings.TrimSpace(c.Value) == "":
-			return fmt.Errorf("--set %s: the value is empty", c)
-		case slices.Contains([]string{"listeners", "listener.security.protocol.map", "node.id", "broker.id"}, c.Key):
-			return fmt.Errorf("--set %s: the lab is built from this config, so change it in the file", c.Key)
-		case len(s.lab.ClientBrokers()) == 0:
-			return fmt.Errorf("--set %s: %s has no broker", c.Key, s.Result.File)
+// title names the products of the brokers at the start and, after an upgrade, at the end.
+func title(p *plan.Plan) string {
+	products := func(s *plan.State) string {
+		var all []string
+		for _, name := range p.Lab.ClientBrokers() {
+			all = append(all, stage.Product{Kafka: s.Nodes[name].Static.Version}.Title())
 		}
-		settings = append(settings, setting{where: "--set", key: c.Key, value: c.Value})
+		slices.Sort(all)
+		return strings.Join(slices.Compact(all), " and ")
 	}
-	for _, name := range s.lab.ClientBrokers() {
-		if err := setConfigs(s.lab, s.lab.NodeNamed(name), "--set", settings); err != nil {
-			return err
-		}
-	}
-	shown := run.Configs.Shown()
-	s.Result.Configs = shown.Map()
-	s.Result.label = run.Label
-	s.Result.Set = cmp.Or(run.Label.String(), shown.String())
-	return nil
-}
-
-func (s *Scenario) group(name string) *topology.Clients {
-	all := s.lab.Scenario.Clients
-	return &all[slices.IndexFunc(all, func(c topology.Clients) bool { return c.Name == name })]
-}
-
-// checksOf returns all conditions of a scenario.
-func checksOf(lab *topology.Lab) []*topology.Check {
-	var all []*topology.Check
-	for i := range lab.Scenario.Steps {
-		for _, checks := range [][]topology.Check{lab.Scenario.Steps[i].Until, lab.Scenario.Steps[i].Assert} {
-			for k := range checks {
-				all = append(all, &checks[k])
-			}
-		}
-	}
-	return all
-}
-
-// uses reports whether a condition is about a metric whose name has this prefix.
-func uses(lab *topology.Lab, prefix string) bool {
-	return slices.ContainsFunc(checksOf(lab), func(c *topology.Check) bool { return strings.HasPrefix(c.Metric.Name, prefix) })
-}
-
-// selected returns the brokers that a broker or kernel metric sums.
-func selected(lab *topology.Lab, c *topology.Check) []*topology.Node {
-	var all []*topology.Node
-	for _, name := range lab.ClientBrokers() {
-		if c.Prefix == "" || c.Prefix == name {
-			all = append(all, lab.NodeNamed(name))
-		}
-	}
-	return all
+	first := products(p.Steps[0].Before)
+	last := products(p.Steps[len(p.Steps)-1].After)
+	return strings.Join(slices.Compact([]string{first, last}), ", then ")
 }

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/condition/action"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -111,6 +113,72 @@ func TestARunGetsAllItsConfigsAndIsNamedByThoseThatAreCompared(t *testing.T) {
 			if got := s.lab.NodeNamed("b").Config[c.Key]; !strings.HasPrefix(got, c.Value) { // the runner adds its own overrides
 				t.Errorf("the broker has %s=%s, want %s", c.Key, got, c)
 			}
+		}
+	}
+}
+
+func writeScenario(t *testing.T, nodes, group, steps string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "s.yaml")
+	text := "name: s\nnodes: {" + nodes + "}\nsubnets: {dc: {cidr: 10.0.0.0/12}}\nusers: {alice: {}}\ntopics: {t: {}}\nclients: {a: {" + group + "}}\n" +
+		"steps: [{connect: a, until: {connections: 1}}, " + steps + "]\n"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestAResultNamesBothVersionsOfAnUpgrade(t *testing.T) {
+	s, err := Load(writeScenario(t, "k: {kind: kafka, version: 4.3.0}", "count: 1", "{restart: k, with: {version: 4.4.0}}"), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Result.Target; !strings.Contains(got, "4.3.0") || !strings.Contains(got, "4.4.0") {
+		t.Errorf("target = %q, want both versions", got)
+	}
+}
+
+func TestAPasswordDoesNotChangeWhileAClusterIsStopped(t *testing.T) {
+	s, err := Load(writeScenario(t, "b: {kind: broker}", "count: 1, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256", "{password: {alice: x}}"), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &run{Scenario: s, stopped: map[string]bool{"b": true}}
+	if err = r.alterPasswords(t.Context(), &s.plan.Steps[1]); err == nil || !strings.Contains(err.Error(), "b would keep the old password") {
+		t.Errorf("alterPasswords = %v, want an error about b", err)
+	}
+}
+
+func TestValidationRefusesOnlyWhatNoTargetAndNoMachineCanRun(t *testing.T) {
+	const broker, one = "b: {kind: broker}", "count: 1"
+	for name, c := range map[string]struct {
+		nodes, group, steps string
+		refused, warned     bool
+	}{
+		"valid":                {nodes: broker, group: one},
+		"misspelled key":       {nodes: "b: {kind: broker, config: {max.connection.per.ip: 5}}", group: one, refused: true},
+		"read-only config":     {nodes: broker, group: one, steps: "{config: {b: {quota.window.num: 5}}}", refused: true},
+		"a quota for nobody":   {nodes: broker, group: one, steps: "{quota: {client-id: x, producer_byte_rate: 5}}", refused: true},
+		"no target has both":   {nodes: broker, group: "count: 1, push: {acks: 1}", steps: "{quota: {client-id: a, request_percentage: 5}}", refused: true},
+		"reserved property":    {nodes: broker, group: "count: 1, app: java-producer, topic: t, properties: {bootstrap.servers: x}", refused: true},
+		"only on Kafka":        {nodes: broker, group: one, steps: "{quota: {client-id: a, request_percentage: 5}}", warned: true},
+		"only on brokerlab":    {nodes: "b: {kind: kafka, config: {max.ssl.connections: 5}}", group: one, warned: true},
+		"only from Kafka 4.3":  {nodes: broker, group: one, steps: "{restart: b, with: {version: 4.4.0}}", warned: true},
+		"only with libraries":  {nodes: broker, group: "count: 1, app: java-producer, topic: t, properties: {linger.ms: 5}", warned: true},
+		"only a large machine": {nodes: broker, group: "count: 1000000"},
+	} {
+		warnings, err := Validate(writeScenario(t, c.nodes, c.group, c.steps))
+		if (err != nil) != c.refused || (len(warnings) > 0) != c.warned {
+			t.Errorf("%s: Validate = %q, %v, want refused: %t, warned: %t", name, warnings, err, c.refused, c.warned)
+		}
+	}
+}
+
+func TestEachActionHasAFunction(t *testing.T) {
+	functions := new(run).actions()
+	for _, name := range action.Names() {
+		if functions[topology.Action(name)] == nil {
+			t.Errorf("action %q has no function in run.actions", name)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -23,7 +24,7 @@ type kernelCount struct {
 }
 
 func (r *run) countInKernel(ctx context.Context) error {
-	if !slices.ContainsFunc(checksOf(r.lab), func(c *topology.Check) bool {
+	if !slices.ContainsFunc(r.plan.Checks(), func(c *topology.Check) bool {
 		return c.Metric.Prefix == condition.NodePrefix && strings.HasPrefix(c.Metric.Name, "kernel.")
 	}) {
 		return nil
@@ -49,7 +50,7 @@ func (r *run) observe(ctx context.Context, name string) (*kernelsource.Observer,
 	}
 	target := kernelsource.Target{PID: pid}
 	for _, l := range node.AllListeners() {
-		if l.Name != runnerListener {
+		if l.Name != plan.RunnerListener {
 			target.Ports = append(target.Ports, l.Port)
 		}
 	}

@@ -15,11 +15,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
-
-// mismatchesMetric counts the connections on which the clients, the brokers' lists and the kernel do not agree.
-const mismatchesMetric = "mismatches"
 
 // connection identifies a TCP connection at a broker.
 type connection struct {
@@ -33,7 +31,7 @@ type sightings struct{ clients, list, kernel int }
 
 // observeMismatches compares the connections of the brokers that the condition is about, one by one.
 func (r *run) observeMismatches(ctx context.Context, c *topology.Check) condition.Observation {
-	brokers := selected(r.lab, c)
+	brokers := plan.Selected(r.lab, c)
 	r.progress("comparing the connections of clients, brokers and kernel")
 	open, err := r.openConnections(brokers)
 	if err != nil {
@@ -100,7 +98,7 @@ func (r *run) openConnections(brokers []*topology.Node) ([]connection, error) {
 func clientPorts(n *topology.Node) map[string]uint16 {
 	ports := map[string]uint16{}
 	for _, l := range n.Listeners {
-		if l.Name != runnerListener {
+		if l.Name != plan.RunnerListener {
 			ports[strings.ToUpper(l.Name)] = l.Port
 		}
 	}
@@ -111,6 +109,9 @@ func clientPorts(n *topology.Node) map[string]uint16 {
 func (r *run) listedConnections(ctx context.Context, n *topology.Node) ([]connection, error) {
 	if r.isPaused(n.Name) {
 		return nil, errPaused
+	}
+	if !r.admins[n.Name].mayBeUsed() { // a connection to a client listener would be in the list
+		return nil, r.admins[n.Name].evicted()
 	}
 	resp, err := r.admins[n.Name].Request(ctx, protocol.NewPtrListClientConnectionsRequest())
 	if err != nil {
@@ -158,23 +159,4 @@ func (r *run) heldConnections(ctx context.Context, n *topology.Node) ([]connecti
 		}
 	}
 	return all, nil
-}
-
-// checkMismatches refuses the metric where one of its sources cannot be read.
-func (s *Scenario) checkMismatches(c *topology.Check) error {
-	for _, n := range selected(s.lab, c) {
-		if n.Kind == topology.Kafka {
-			return fmt.Errorf("%s: mismatches cannot be measured: %s is Apache Kafka, which does not list its connections", c.At, n.Name)
-		}
-	}
-	for i := range s.lab.Scenario.Clients {
-		g := &s.lab.Scenario.Clients[i]
-		for _, to := range g.To {
-			if s.lab.NodeNamed(to.Node).Kind == topology.Exec {
-				return fmt.Errorf("%s: mismatches cannot be measured: group %s connects through %s, so the brokers do not see its addresses",
-					c.At, g.Name, to.Node)
-			}
-		}
-	}
-	return nil
 }

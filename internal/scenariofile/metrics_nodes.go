@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/kernel/proc"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -25,10 +26,10 @@ func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Obs
 	if o, ok := r.observeSubnet(ctx, c); ok {
 		return o
 	}
-	if c.Metric.Name == mismatchesMetric {
+	if c.Metric.Name == plan.MismatchesMetric {
 		return r.observeMismatches(ctx, c)
 	}
-	brokers := selected(r.lab, c)
+	brokers := plan.Selected(r.lab, c)
 	running := slices.ContainsFunc(brokers, func(n *topology.Node) bool { return !r.stopped[n.Name] })
 	if !running && (c.Metric.Name == servedMaxMetric || c.Metric.Name == "kernel.overflows") {
 		return condition.Unavailable("the broker is stopped")
@@ -112,7 +113,7 @@ func (r *run) slots(ctx context.Context, n *topology.Node) (map[string]protocol.
 	if err != nil {
 		return nil, err
 	}
-	delete(counts, runnerListener)
+	delete(counts, plan.RunnerListener)
 	slots := map[string]protocol.DescribeKernelResponseBroker{}
 	for listener, count := range counts {
 		slots[listener] = protocol.DescribeKernelResponseBroker{Listed: count}
@@ -125,15 +126,15 @@ func (r *run) scrape(ctx context.Context, n *topology.Node, query, metric string
 	if r.isPaused(n.Name) {
 		return nil, errPaused
 	}
-	subnet, err := r.live.Subnet(runnerName)
+	subnet, err := r.live.Subnet(plan.RunnerName)
 	if err != nil {
 		return nil, err
 	}
-	_, port, err := net.SplitHostPort(n.Config[metricsKey])
+	_, port, err := net.SplitHostPort(n.Config[plan.MetricsKey])
 	if err != nil {
 		return nil, err
 	}
-	from, to := r.own.route(n)
+	from, to := r.plan.Runner.Route(n)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics"+query, http.NoBody)
 	if err != nil {
 		return nil, err

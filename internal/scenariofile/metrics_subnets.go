@@ -52,7 +52,7 @@ func (r *run) hasConnections(subnet string) bool {
 // resetAttempts makes the attempts of subnets count from now.
 func (r *run) resetAttempts() (err error) {
 	r.attempts = map[string]int{}
-	for _, c := range checksOf(r.lab) {
+	for _, c := range r.plan.Checks() {
 		for _, name := range c.Subnets {
 			if _, done := r.attempts[name]; done || c.Metric.Name != attemptsMetric {
 				continue

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -35,8 +36,8 @@ func (r *run) startClients(ctx context.Context, s *stage.Stage, seed int64) erro
 	return errors.Join(err, r.prepareReal(ctx))
 }
 
-func (r *run) connect(ctx context.Context, groups []string) error {
-	groups, err := r.connectReal(ctx, groups)
+func (r *run) connect(ctx context.Context, s *plan.Step) error {
+	groups, err := r.connectReal(ctx, s.Names)
 	if err != nil || len(groups) == 0 {
 		return err
 	}
@@ -45,7 +46,7 @@ func (r *run) connect(ctx context.Context, groups []string) error {
 	}
 	cohorts := make([]fleet.Cohort, len(groups))
 	for i, name := range groups {
-		if cohorts[i], err = r.cohort(r.group(name)); err != nil {
+		if cohorts[i], err = r.cohort(r.plan.Group(name)); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}
 	}
@@ -55,7 +56,7 @@ func (r *run) connect(ctx context.Context, groups []string) error {
 // renew gives a group its current certificate, trust and password. Plain clients use them from their next connection on, and
 // applications after disconnect and connect. The group need not be running.
 func (r *run) renew(group string) error {
-	cohort, err := r.cohort(r.group(group))
+	cohort, err := r.cohort(r.plan.Group(group))
 	if err != nil {
 		return fmt.Errorf("group %s: %w", group, err)
 	}

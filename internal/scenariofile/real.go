@@ -8,12 +8,11 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
-	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
-
-func isReal(c *topology.Clients) bool { return c.App != nil && c.App.Real }
 
 // withReal is a population, and beside it the groups that run real libraries.
 type withReal struct {
@@ -29,10 +28,8 @@ func (r *run) prepareReal(ctx context.Context) error {
 	p := &withReal{population: r.population, waiting: map[string]*realapp.Group{}, groups: map[string][]*realapp.Group{}}
 	r.population, r.real = p, p
 	var names []string
-	for i := range r.lab.Scenario.Steps {
-		if step := &r.lab.Scenario.Steps[i]; step.Action == topology.ActionConnect {
-			names = append(names, step.Names...)
-		}
+	for _, step := range r.plan.Connects() {
+		names = append(names, step.Names...)
 	}
 	return r.launchReal(ctx, names)
 }
@@ -41,8 +38,8 @@ func (r *run) prepareReal(ctx context.Context) error {
 func (r *run) launchReal(ctx context.Context, names []string) error {
 	var launched []string
 	for _, name := range names {
-		c := r.group(name)
-		if !isReal(c) || r.real.waiting[name] != nil {
+		c := r.plan.Group(name)
+		if !plan.IsReal(c) || r.real.waiting[name] != nil {
 			continue
 		}
 		cohort, err := r.cohort(c)
@@ -79,7 +76,7 @@ func (r *run) connectReal(ctx context.Context, names []string) ([]string, error)
 		delete(r.real.waiting, name)
 		r.real.groups[name] = append(r.real.groups[name], g)
 		r.step.Notes = append(r.step.Notes, fmt.Sprintf("%s runs %s", name, g.Library))
-		cohort, err := r.cohort(r.group(name))
+		cohort, err := r.cohort(r.plan.Group(name))
 		if err == nil {
 			err = g.Start(ctx, &cohort.Group)
 		}
@@ -117,11 +114,11 @@ func (p *withReal) ForgetWork() {
 
 func (p *withReal) Take() (map[string]*fleet.Tally, error) {
 	modelled, err := p.population.Take()
-	all := tallies{}
+	all := verdict.Tallies{}
 	maps.Copy(all, modelled)
 	p.each(func(name string, g *realapp.Group) {
 		t, failed := g.Take()
-		all.extend(tallies{name: t})
+		all.Extend(verdict.Tallies{name: t})
 		err = errors.Join(err, failed)
 	})
 	return all, err

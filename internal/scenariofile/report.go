@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -20,7 +22,7 @@ func (s *StepResult) table() report.Table {
 	for i := range s.Checks {
 		c, state := &s.Checks[i], report.Failed
 		switch {
-		case c.Outcome == Passed:
+		case c.Outcome == verdict.Passed:
 			state = report.Passed
 		case c.NoEvidence:
 			state = report.Skipped
@@ -41,7 +43,7 @@ func (r *run) attachStep(s *StepResult) {
 		group := r.lab.Scenario.Clients[i].Name
 		for _, name := range []string{"admission", "request"} {
 			h := fleet.NewHistogram()
-			for _, d := range r.tallies.sum(group).Finished[latencies()[name]] {
+			for _, d := range r.ledger.Tallies.Sum(group).Finished[verdict.Latencies()[name]] {
 				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // it is in range
 			}
 			if h.TotalCount() > 0 {
@@ -53,7 +55,7 @@ func (r *run) attachStep(s *StepResult) {
 
 // attachChecks adds the conditions of all steps as one table, with the steps that did not run.
 func (r *run) attachChecks() {
-	states := map[Outcome]report.State{Passed: report.Passed, Failed: report.Failed, Inconclusive: report.Skipped}
+	states := map[verdict.Outcome]report.State{verdict.Passed: report.Passed, verdict.Failed: report.Failed, verdict.Inconclusive: report.Skipped}
 	var all report.Checks
 	for i := range r.Result.Steps {
 		s := &r.Result.Steps[i]
@@ -65,21 +67,20 @@ func (r *run) attachChecks() {
 			})
 		}
 		switch {
-		case s.Outcome != worstOf(s.Checks):
+		case s.Outcome != verdict.WorstOf(s.Checks):
 			all = append(all, report.Check{Step: step, Name: "step " + string(s.Outcome), State: states[s.Outcome]})
 		case len(s.Checks) == 0:
 			all = append(all, report.Check{Step: step, State: report.Passed})
 		}
 	}
-	for i := len(r.Result.Steps); i < len(r.lab.Scenario.Steps); i++ {
-		all = append(all, report.Check{Step: fmt.Sprintf("%d. %s", i+1, r.lab.Scenario.Steps[i].Name), Name: "did not run", State: report.Skipped})
+	for i := len(r.Result.Steps); i < len(r.plan.Steps); i++ {
+		all = append(all, report.Check{Step: fmt.Sprintf("%d. %s", i+1, r.plan.Steps[i].Name), Name: "did not run", State: report.Skipped})
 	}
 	report.Attach(all)
 	for _, what := range r.Result.Unchecked() {
 		report.Attach(report.Unchecked(what))
 	}
-	runsProgram := slices.ContainsFunc(r.lab.Scenario.Steps, func(s topology.Step) bool { return s.Action == topology.ActionExec })
-	if len(checksOf(r.lab)) == 0 && !runsProgram {
+	if len(r.plan.Checks()) == 0 && !r.plan.RunsPrograms() {
 		report.Attach(report.Unchecked("the clients and brokers: no step has until or assert"))
 	}
 }
@@ -88,7 +89,7 @@ func (r *run) attachChecks() {
 func (r *run) attachNotes() {
 	var all report.Notes
 	for i := range r.Result.Steps {
-		if s := &r.Result.Steps[i]; s.Outcome == Passed {
+		if s := &r.Result.Steps[i]; s.Outcome == verdict.Passed {
 			for _, note := range s.Notes {
 				all = append(all, fmt.Sprintf("Step %d: %s", s.Number, note))
 			}
@@ -101,9 +102,9 @@ func (r *run) attachNotes() {
 
 // countStarted records how many clients have started by the end of a step. A later step may disconnect them.
 func (r *run) countStarted() {
-	for name, t := range r.tallies {
+	for name, t := range r.ledger.Tallies {
 		started := t.Connected + t.Waiting + t.GaveUp
-		if c := r.group(name); c.App != nil {
+		if c := r.plan.Group(name); c.App != nil {
 			started = c.Count - t.NotDue
 		}
 		r.started[name] = max(r.started[name], started)
@@ -117,13 +118,12 @@ func (r *run) attachUnstarted() {
 			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d clients of group %s, not started by the end", c.Count-r.started[c.Name], c.Count, c.Name)))
 		}
 	}
-	last := &r.lab.Scenario.Steps[len(r.lab.Scenario.Steps)-1]
 	for _, g := range r.groups() {
-		checked := slices.ContainsFunc(slices.Concat(last.Until, last.Assert), func(c topology.Check) bool {
-			return c.Metric.Name == "working" && (c.Prefix == "" || c.Prefix == g.spec.Name)
+		checked := slices.ContainsFunc(slices.Concat(r.planned.Until, r.planned.Assert), func(c topology.Check) bool {
+			return c.Metric.Name == "working" && plan.Covers(&c, g.Spec.Name)
 		})
-		if n := g.notWorking(); n > 0 && !checked {
-			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d applications of group %s, not working at the end", n, g.spec.Count, g.spec.Name)))
+		if n := g.NotWorking(); n > 0 && !checked {
+			report.Attach(report.Unchecked(fmt.Sprintf("%d of %d applications of group %s, not working at the end", n, g.Spec.Count, g.Spec.Name)))
 		}
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/program"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
@@ -33,16 +36,18 @@ type Watcher interface {
 func Register(scenarios []*Scenario, w Watcher) {
 	ginkgo.Describe("", ginkgo.Label(Suite), ginkgo.Ordered, ginkgo.ContinueOnFailure, func() {
 		for _, s := range scenarios {
-			s.Result.StepsInFile = len(s.lab.Scenario.Steps)
+			s.Result.StepsInFile = len(s.plan.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
 			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
 				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, began: time.Now()}
-				r.finishedEarly, r.untested = map[string]bool{}, map[string]int{}
-				s.Result.Outcome, s.Result.Steps = Inconclusive, []StepResult{}
+				r.finishedEarly = map[string]bool{}
+				r.state = s.plan.Steps[0].Before
+				r.ledger = verdict.NewLedger(s.plan)
+				s.Result.Outcome, s.Result.Steps = verdict.Inconclusive, []StepResult{}
 				w.Began(&s.Result)
 				s.Result.Outcome, s.Result.Message = r.all(ctx)
 				s.Result.Seconds = time.Since(r.began).Seconds()
-				if s.Result.Outcome != Passed {
+				if s.Result.Outcome != verdict.Passed {
 					ginkgo.Fail(s.Result.Message)
 				}
 			})
@@ -61,32 +66,29 @@ type run struct {
 	real          *withReal             // the same
 	admins        map[string]*adminConn // by node
 	kernels       map[string]*kernelCount
-	attempts      map[string]int   // by subnet, before the step's action; nil until then
-	programs      []*program       // in the background
-	logStarts     map[string]int64 // by node: where the output of its latest start begins
-	finishedEarly map[string]bool  // by exec node: it exited with status 0 while no await expected that
-	endedNode     string           // at the last inspection, a node that had ended before its await; "": none
+	attempts      map[string]int     // by subnet, before the step's action; nil until then
+	programs      []*program.Program // in the background
+	logStarts     map[string]int64   // by node: where the output of its latest start begins
+	finishedEarly map[string]bool    // by exec node: it exited with status 0 while no await expected that
+	endedNode     string             // at the last inspection, a node that had ended before its await; "": none
 	stopped       map[string]bool
 	paused        sync.Map       // the names of nodes; the sampler reads it too
 	started       map[string]int // the most clients of each group that had started at the end of a step
 
-	// untested has the groups that have not tried their credentials since a change of a certificate, trust or password that they
-	// depend on. The value is how many of the attempts that end in this step began before it.
-	untested map[string]int
-
+	planned   *plan.Step
+	state     *plan.State // after the action of planned, from the start of that action on
 	step      *StepResult
-	tallies   tallies // of the step
+	ledger    *verdict.Ledger
 	inspected time.Time
 	files     descriptors
 	heaps     map[string]heapWatch // by Kafka node
-	passwords map[string]string    // by group, once a step has given it another
 	sampler   *sampler
 }
 
 // all builds the lab and runs the steps until one does not pass.
-func (r *run) all(ctx context.Context) (Outcome, string) {
+func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 	if err := r.setUp(ctx); err != nil {
-		return Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
+		return verdict.Inconclusive, fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
 	}
 	r.startSampling(ctx)
 	defer r.closeHeaps()
@@ -94,10 +96,10 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 	defer r.attachChecks()
 	defer r.attachNotes()
 	defer r.attachLinks()
-	for i := range r.lab.Scenario.Steps {
+	for i := range r.plan.Steps {
 		began := time.Now()
-		result := r.runStep(ctx, i)
-		if result.Outcome != Passed || i == len(r.lab.Scenario.Steps)-1 {
+		result := r.runStep(ctx, &r.plan.Steps[i])
+		if result.Outcome != verdict.Passed || i == len(r.plan.Steps)-1 {
 			r.closePrograms(ctx)
 		}
 		r.markStep(ctx, result, began)
@@ -105,22 +107,20 @@ func (r *run) all(ctx context.Context) (Outcome, string) {
 		r.attachStep(result)
 		r.countStarted()
 		r.watcher.StepEnded(result)
-		if result.Outcome != Passed {
+		if result.Outcome != verdict.Passed {
 			return result.Outcome, result.Message
 		}
 	}
 	r.attachUnstarted()
-	return Passed, ""
+	return verdict.Passed, ""
 }
 
 func (r *run) setUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab was not up within %v", upTime))
 	defer cancel()
-	for i := range r.lab.Scenario.Steps {
-		if version := r.lab.Scenario.Steps[i].Version; version != "" {
-			if _, err := kafkahome.Find(version); err != nil {
-				return err
-			}
+	for _, version := range r.plan.Upgrades() {
+		if _, err := kafkahome.Find(version); err != nil {
+			return err
 		}
 	}
 	r.watcher.Progress("building the lab")

@@ -11,64 +11,61 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 const (
-	pollEvery    = 100 * time.Millisecond
 	inspectEvery = time.Second
-	// settleTime is how long the runner waits for what is under way: a request that decides a latency, or a stopped broker's FIN.
-	settleTime = 2 * time.Second
+	settleTime   = verdict.SettleTime
 )
 
-// failedError is a fault of what is under test. Any other error of a step makes it inconclusive.
-type failedError struct{ error }
-
-func (r *run) runStep(ctx context.Context, i int) *StepResult {
-	s, began, before := &r.lab.Scenario.Steps[i], time.Now(), r.groups()
-	r.step = &StepResult{Number: i + 1, Name: s.Name, Line: s.At.Line, Checks: []CheckResult{}, gaveUp: before.lostInOutage()}
-	r.carryUntested(before)
-	r.tallies = tallies{}
+func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
+	began := time.Now()
+	r.planned = s
+	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Checks: []verdict.CheckResult{}}
 	r.progress(s.Name)
-	err := r.perform(ctx, s, before)
-	r.step.Seconds, r.step.Groups, r.step.Outcome = time.Since(began).Seconds(), r.groups().figures(), worstOf(r.step.Checks)
+	err := r.perform(ctx, s, r.ledger.Begin(s))
+	r.step.Seconds = time.Since(began).Seconds()
+	r.step.Groups = r.groups().Figures()
+	r.step.Outcome = verdict.WorstOf(r.step.Checks)
 	var lines []string
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
 	if err != nil {
-		r.step.Outcome, lines = Inconclusive, []string{fmt.Sprintf("%s: %v", s.At, err)}
-		if _, failed := errors.AsType[failedError](err); failed {
-			r.step.Outcome = Failed
+		r.step.Outcome, lines = verdict.Inconclusive, []string{fmt.Sprintf("%s: %v", s.At, err)}
+		if _, failed := errors.AsType[verdict.FailedError](err); failed {
+			r.step.Outcome = verdict.Failed
 		}
 	}
-	if r.step.Outcome != Passed && ctx.Err() == nil {
-		if short := r.outOfDescriptors(ctx, s); len(short) > 0 {
-			r.step.Outcome, lines = Inconclusive, append(short, lines...)
-		}
+	if short := r.outOfDescriptors(ctx, s); len(short) > 0 {
+		r.step.Outcome = verdict.Inconclusive
+		lines = append(short, lines...)
 	}
 	full := r.outOfMemory(ctx)
 	if len(full) > 0 {
-		r.step.Outcome = Failed
+		r.step.Outcome = verdict.Failed
 		lines = append(lines, fmt.Sprintf("%s: a broker ran out of memory", s.At))
 	}
 	for k := range r.step.Checks {
-		if c := &r.step.Checks[k]; c.Outcome != Passed && r.step.Outcome != Passed && (!c.NoEvidence || r.step.Outcome == Inconclusive) {
-			lines = append(lines, c.problem(r.Result.File))
+		if c := &r.step.Checks[k]; c.Outcome != verdict.Passed && r.step.Outcome != verdict.Passed && (!c.NoEvidence || r.step.Outcome == verdict.Inconclusive) {
+			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}
 	if len(lines) > 0 {
 		r.step.Causes = append(full, r.causes(ctx, began)...)
-		r.step.Notes = append(r.step.Notes, r.groups().lastErrors()...)
+		r.step.Notes = append(r.step.Notes, r.groups().LastErrors()...)
 		r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
 	} else {
-		r.step.Notes = append(r.step.Notes, r.groups().absent()...)
+		r.step.Notes = append(r.step.Notes, r.groups().Absent()...)
 	}
 	return r.step
 }
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
-func (r *run) perform(ctx context.Context, s *topology.Step, before groups) error {
+func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) error {
 	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
 	if err := r.resetKernel(ctx); err != nil {
@@ -78,30 +75,31 @@ func (r *run) perform(ctx context.Context, s *topology.Step, before groups) erro
 		r.step.Checks = held
 		return nil
 	}
-	if slices.Contains([]topology.Action{topology.ActionStop, topology.ActionKill, topology.ActionStart, topology.ActionRestart}, s.Action) {
+	if s.Does.Starts || s.Does.Signals() {
 		r.sampler.skipClients()
 		r.sampler.arrivals.forget(s.Names)
 	}
 	if err := r.act(ctx, s); err != nil {
 		return err
 	}
-	if s.Action != topology.ActionExec && (s.Action != topology.ActionAwait || len(s.Names) > 0) { // applications must work after the action, not during it
+	waitedForProgram := s.Does.Runs || (s.Does.Waits && len(s.Programs) > 0)
+	if !waitedForProgram { // applications must work after the action, not during it
 		r.population.ForgetWork()
 	}
 	for node, stopped := range r.stopped {
 		r.sampler.SetStopped(node, stopped)
 	}
-	until, err := r.wait(ctx, s)
+	until, err := r.await(ctx, s)
 	if err != nil {
 		return err
 	}
 	limit := max(s.Timeout, settleTime)
 	for _, g := range r.groups() {
-		if g.spec.App != nil { // working may have to wait for the next record
-			limit = max(limit, g.round+settleTime)
+		if g.Spec.App != nil { // working may have to wait for the next record
+			limit = max(limit, g.Round+settleTime)
 		}
 	}
-	if worstOf(until) != Passed {
+	if verdict.WorstOf(until) != verdict.Passed {
 		limit = settleTime
 		r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
 	}
@@ -118,51 +116,51 @@ func (r *run) perform(ctx context.Context, s *topology.Step, before groups) erro
 	return err
 }
 
-// wait waits for the step's time or conditions, and returns the conditions as they were last.
-func (r *run) wait(ctx context.Context, s *topology.Step) ([]CheckResult, error) {
+// await waits for the step's time or conditions, and returns the conditions as they were last.
+func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, error) {
 	limit, began := s.For, time.Now()
 	if len(s.Until) > 0 {
 		limit = s.Timeout
 	}
-	var checks []CheckResult
-	_, err := poll(ctx, limit, func() (bool, error) {
+	var checks []verdict.CheckResult
+	_, err := wait.Poll(ctx, limit, func() (bool, error) {
 		if err := r.refresh(ctx); err != nil {
 			return false, err
 		}
 		checks = r.evaluate(ctx, "until", s.Until)
 		text := fmt.Sprintf("%.0fs of %v", time.Since(began).Seconds(), limit)
 		for i := range checks {
-			if c := &checks[i]; c.Outcome != Passed && !c.NoEvidence {
+			if c := &checks[i]; c.Outcome != verdict.Passed && !c.NoEvidence {
 				text = fmt.Sprintf("%s is %s, waiting for %s, %s", c.Metric, cmp.Or(c.Observed, "unknown"), c.Expected, text)
 				break
 			}
 		}
 		r.progress(text)
-		return len(checks) > 0 && worstOf(checks) == Passed, nil
+		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed, nil
 	})
 	return checks, err
 }
 
 // assert checks conditions against the step as it has ended. One whose evidence is on its way waits for it, up to limit.
-func (r *run) assert(ctx context.Context, conditions []topology.Check, limit time.Duration) ([]CheckResult, error) {
+func (r *run) assert(ctx context.Context, conditions []topology.Check, limit time.Duration) ([]verdict.CheckResult, error) {
 	checks, began := r.evaluate(ctx, "assert", conditions), time.Now()
 	again := make([]bool, len(checks))
-	long := slices.ContainsFunc(checks, func(c CheckResult) bool { return c.wait > settleTime })
+	long := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime })
 	for i := range checks { // a counter that is 0 must stay so during a long wait, which no other step covers
-		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != Failed && checks[i].Value != nil && *checks[i].Value == 0
+		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && checks[i].Value != nil && *checks[i].Value == 0
 	}
-	if !slices.ContainsFunc(checks, func(c CheckResult) bool { return c.wait > 0 }) {
+	if !slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > 0 }) {
 		return checks, nil
 	}
-	_, err := poll(ctx, limit, func() (bool, error) {
+	_, err := wait.Poll(ctx, limit, func() (bool, error) {
 		if err := r.refresh(ctx); err != nil {
 			return false, err
 		}
 		done := true
 		for i := range checks {
-			if c := &checks[i]; c.wait > 0 || again[i] {
+			if c := &checks[i]; c.Wait > 0 || again[i] {
 				*c = r.evaluate(ctx, "assert", conditions[i:i+1])[0]
-				if c.wait > time.Since(began) {
+				if c.Wait > time.Since(began) {
 					done = false
 					r.progress(c.Metric + " is undecided: " + c.Note)
 				}
@@ -175,51 +173,40 @@ func (r *run) assert(ctx context.Context, conditions []topology.Check, limit tim
 
 // heldBefore returns the until of a connect step if it holds before the new clients have done anything, and otherwise nil. Such a
 // step would end at once, and say nothing about them.
-func (r *run) heldBefore(ctx context.Context, s *topology.Step, before groups) []CheckResult {
-	if s.Action != topology.ActionConnect {
+func (r *run) heldBefore(ctx context.Context, s *plan.Step, before verdict.Groups) []verdict.CheckResult {
+	if !s.Does.Connects {
 		return nil
 	}
-	start := before.atStart(r.lab, s.Names)
-	var checks []CheckResult
+	start := r.ledger.AtStart(before)
+	var checks []verdict.CheckResult
 	for i := range s.Until {
-		var c CheckResult
+		var c verdict.CheckResult
 		if until := &s.Until[i]; until.Metric.Prefix == condition.GroupPrefix {
-			c = start.check("until", until)
+			c = start.Check("until", until)
 		} else {
-			c = judge("until", until, r.observeNodes(ctx, until))
+			c = verdict.Judge("until", until, r.observeNodes(ctx, until))
 		}
-		if c.Outcome != Passed && !c.NoEvidence {
+		if c.Outcome != verdict.Passed && !c.NoEvidence {
 			return nil
 		}
-		c.Outcome, c.NoEvidence = Inconclusive, true
+		c.Outcome, c.NoEvidence = verdict.Inconclusive, true
 		c.Note = fmt.Sprintf("it holds before %s has connected: wait for the new clients", strings.Join(s.Names, ", "))
 		checks = append(checks, c)
 	}
 	return checks
 }
 
-// poll calls done until it reports true, and a last time when the limit has passed.
-func poll(ctx context.Context, limit time.Duration, done func() (bool, error)) (bool, error) {
-	deadline := time.Now().Add(limit)
-	for {
-		last := !time.Now().Before(deadline)
-		if ok, err := done(); ok || err != nil || last {
-			return ok, err
-		}
-		if wait.Sleep(ctx, min(pollEvery, time.Until(deadline))) != nil {
-			return false, context.Cause(ctx)
-		}
-	}
-}
+// groups returns the clients of the current step.
+func (r *run) groups() verdict.Groups { return r.ledger.Groups() }
 
-func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.Check) []CheckResult {
-	results, clients := make([]CheckResult, len(conditions)), r.groups()
+func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.Check) []verdict.CheckResult {
+	results, clients := make([]verdict.CheckResult, len(conditions)), r.groups()
 	for i := range conditions {
 		c := &conditions[i]
 		if c.Metric.Prefix == condition.GroupPrefix {
-			results[i] = clients.check(kind, c)
+			results[i] = clients.Check(kind, c)
 		} else {
-			results[i] = judge(kind, c, r.observeNodes(ctx, c))
+			results[i] = verdict.Judge(kind, c, r.observeNodes(ctx, c))
 		}
 	}
 	return results
@@ -228,7 +215,7 @@ func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.C
 // take adds what the clients have seen since the last call to the step.
 func (r *run) take() error {
 	later, err := r.population.Take()
-	r.tallies.extend(later)
+	r.ledger.Tallies.Extend(later)
 	r.sampleClients(later, false)
 	return err
 }

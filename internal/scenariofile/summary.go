@@ -8,21 +8,22 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // Summary is a whole run of scenario files.
 type Summary struct {
-	Outcome   Outcome   `json:"outcome"`
-	Seed      int64     `json:"seed"`
-	Scenarios []*Result `json:"scenarios"`
+	Outcome   verdict.Outcome `json:"outcome"`
+	Seed      int64           `json:"seed"`
+	Scenarios []*Result       `json:"scenarios"`
 	// Comparisons has a table for each file that ran with several values of a config.
 	Comparisons []report.Table `json:"comparisons,omitempty"`
 }
 
 // Summarize joins the scenarios' results with the runner's report of their specs, and completes both. dir is the report's directory.
 func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
-	s := &Summary{Outcome: Passed, Seed: r.Seed}
+	s := &Summary{Outcome: verdict.Passed, Seed: r.Seed}
 	var targets []string
 	for _, scenario := range scenarios {
 		result := &scenario.Result
@@ -44,7 +45,7 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 			spec.Tables = append(spec.Tables, table)
 		}
 	}
-	r.Target, r.Succeeded = strings.Join(targets, "; "), r.Succeeded && s.Outcome == Passed
+	r.Target, r.Succeeded = strings.Join(targets, "; "), r.Succeeded && s.Outcome == verdict.Passed
 	r.Totals = report.Totals{Specs: len(r.Specs), Passed: r.Totals.Passed, Failed: len(r.Specs) - r.Totals.Passed}
 	return s
 }
@@ -59,13 +60,13 @@ func (r *Result) SpecIn(specs []report.Spec) *report.Spec {
 
 // join takes from a spec what happened outside the steps, and gives it the outcome and the place in the file. No spec stays skipped.
 func (r *Result) join(spec *report.Spec, dir string) {
-	if spec.State != report.Passed && (r.Outcome == Passed || r.Message == "") { // as when the lab could not be removed
-		r.Outcome, r.Message = Inconclusive, cmp.Or(spec.Message, "it did not run")
+	if spec.State != report.Passed && (r.Outcome == verdict.Passed || r.Message == "") { // as when the lab could not be removed
+		r.Outcome, r.Message = verdict.Inconclusive, cmp.Or(spec.Message, "it did not run")
 	}
 	if spec.State == report.Skipped { // as when it was interrupted
 		spec.State, spec.Message = report.Failed, report.Clean(r.Message)
 	}
-	spec.Inconclusive = spec.State == report.Failed && r.Outcome == Inconclusive
+	spec.Inconclusive = spec.State == report.Failed && r.Outcome == verdict.Inconclusive
 	if r.Lab = spec.Lab; spec.Folder != "" {
 		r.Evidence = filepath.Join(dir, spec.Folder)
 	}

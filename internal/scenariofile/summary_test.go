@@ -8,20 +8,21 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 	"github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 func TestInterruptedScenariosAreInconclusiveInTheReportsToo(t *testing.T) {
 	g, dir := gomega.NewWithT(t), t.TempDir()
-	begun := &Scenario{Result: Result{File: "a.yaml", Outcome: Inconclusive, Message: "a.yaml:9:5: interrupted"}}
-	next := &Scenario{Result: Result{File: "b.yaml", Name: "next", Outcome: Inconclusive}}
+	begun := &Scenario{Result: Result{File: "a.yaml", Outcome: verdict.Inconclusive, Message: "a.yaml:9:5: interrupted"}}
+	next := &Scenario{Result: Result{File: "b.yaml", Name: "next", Outcome: verdict.Inconclusive}}
 	checks := report.Checks{{Step: "1. connect", Name: "until connected", Expected: "= 5", Observed: "5", State: report.Passed}}
 	r := report.New("brokerlab", types.Report{SpecialSuiteFailureReasons: []string{"Interrupted by User"}, SpecReports: types.SpecReports{{
 		LeafNodeType: types.NodeTypeIt, LeafNodeText: begun.Result.Title(), State: types.SpecStateInterrupted,
 		Failure: types.Failure{Message: "Interrupted by User"}, ReportEntries: types.ReportEntries{{Value: types.WrapEntryValue(checks)}},
 	}}})
 	summary := Summarize([]*Scenario{begun, next}, r, dir)
-	g.Expect(summary.Scenarios).To(gomega.HaveEach(gomega.HaveField("Outcome", Inconclusive)))
+	g.Expect(summary.Scenarios).To(gomega.HaveEach(gomega.HaveField("Outcome", verdict.Inconclusive)))
 	g.Expect(r.Totals).To(gomega.Equal(report.Totals{Specs: 2, Failed: 2}))
 	g.Expect(r.Write(dir)).To(gomega.Succeed())
 	for name, want := range map[string]string{report.HTMLFile: "2 inconclusive", report.JUnitFile: `errors="2"`, report.JSONFile: `"inconclusive": true`} {

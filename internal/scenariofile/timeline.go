@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -15,6 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -50,7 +50,7 @@ func (r *run) startSampling(ctx context.Context) {
 	for _, n := range r.live.Nodes() {
 		if slices.Contains(r.lab.ClientBrokers(), n.Name) {
 			shown := n.Node
-			shown.Listeners = slices.DeleteFunc(n.AllListeners(), func(l topology.Listener) bool { return l.Name == runnerListener })
+			shown.Listeners = slices.DeleteFunc(n.AllListeners(), func(l topology.Listener) bool { return l.Name == plan.RunnerListener })
 			brokers = append(brokers, &shown)
 		}
 	}
@@ -63,7 +63,7 @@ func (r *run) startSampling(ctx context.Context) {
 		s.observers[name], err = r.observer(ctx, name)
 		return err
 	})
-	s.Recorder, r.sampler = conntimeline.New(brokers, r.shownConfigs), s
+	s.Recorder, r.sampler = conntimeline.New(brokers, r.writtenConfigs), s
 	r.sampleClients(nil, true)
 	r.sampleBrokers(ctx)
 	ctx, cancel := context.WithCancel(ctx)
@@ -84,14 +84,13 @@ func (r *run) startSampling(ctx context.Context) {
 	}
 }
 
-// shownConfigs returns a broker's configs without the runner's slot.
-func (r *run) shownConfigs(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
+// writtenConfigs returns a broker's configs with the limits of the file.
+func (r *run) writtenConfigs(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
 	configs, err := observe.NodeConfigs(r.live, n, dynamic)
-	if limit, _ := strconv.Atoi(configs["max.connections"]); r.own.connected && limit > 0 && limit < math.MaxInt32 {
-		configs["max.connections"] = strconv.Itoa(limit - 1)
+	if err != nil {
+		return nil, err
 	}
-	delete(configs, r.own.pinned[n.Name])
-	return configs, err
+	return plan.AsWritten(r.state, n.Name, configs), nil
 }
 
 // observer returns the kernel's count of a broker's client listeners: that of the conditions, if they have one.
@@ -158,7 +157,7 @@ func (r *run) ended(ctx context.Context, name string) bool {
 }
 
 // sampleClients adds the clients' gauges to the timeline, if a sample is due or now is set.
-func (r *run) sampleClients(groups tallies, now bool) {
+func (r *run) sampleClients(groups verdict.Tallies, now bool) {
 	s := r.sampler
 	at := s.At(time.Now())
 	if !now && at-s.connected.Points[len(s.connected.Points)-1].At < sampleEvery {
@@ -187,13 +186,13 @@ func (s *sampler) skipClients() {
 // markStep adds a step that has just ended, and the counts at its end.
 func (r *run) markStep(ctx context.Context, step *StepResult, began time.Time) {
 	s := r.sampler
-	if len(r.tallies) > 0 {
-		r.sampleClients(r.tallies, true)
+	if len(r.ledger.Tallies) > 0 {
+		r.sampleClients(r.ledger.Tallies, true)
 	}
 	r.sampleBrokers(ctx)
 	s.steps = append(s.steps, report.Step{
 		Number: step.Number, Name: step.Name, At: s.At(began), Until: s.At(time.Now()),
-		Failed: step.Outcome != Passed, Inconclusive: step.Outcome == Inconclusive,
+		Failed: step.Outcome != verdict.Passed, Inconclusive: step.Outcome == verdict.Inconclusive,
 	})
 	r.publish()
 }

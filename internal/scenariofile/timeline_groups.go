@@ -6,6 +6,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -42,19 +43,19 @@ func (l *stepLatency) update(step int, samples []time.Duration) labfeed.Latency 
 	return l.latest
 }
 
-func (r *run) sampleGroups(at time.Duration, now tallies) {
+func (r *run) sampleGroups(at time.Duration, now verdict.Tallies) {
 	all, clients := &r.sampler.groups, r.lab.Scenario.Clients
 	before := all.latest
 	all.latest = make([]labfeed.Group, min(len(clients), groupsShown))
 	for i := range all.latest {
 		c, g := &clients[i], &all.latest[i]
-		t := now.sum(c.Name)
+		t := now.Sum(c.Name)
 		*g = labfeed.Group{Name: c.Name, Count: c.Count, Connected: t.Connected, Waiting: t.Waiting, GaveUp: t.GaveUp}
 		if g.Real = c.App != nil && c.App.Real; g.Real {
 			if g.Connected = t.Working; before != nil { // each step forgets who works, which is no outage
 				g.Connected = min(max(before[i].Connected, t.Working), t.Working+max(t.Undecided-t.NotDue, 0))
 			}
-		} else if step := r.tallies[c.Name]; step != nil {
+		} else if step := r.ledger.Tallies[c.Name]; step != nil {
 			g.Admission = all.admission[i].update(r.step.Number, step.Finished[fleet.AdmissionLatency])
 			g.Request = all.request[i].update(r.step.Number, step.Finished[fleet.RequestLatency])
 		}
@@ -75,8 +76,8 @@ func (r *run) publish() {
 		Title: r.Result.Title(), At: s.At(time.Now()), Resumed: s.groups.resumed, Ended: s.steps,
 		Groups: s.groups.latest, Omitted: len(file.Clients) - len(s.groups.latest),
 	}
-	for i := len(s.steps); i < len(file.Steps); i++ {
-		now.Planned = append(now.Planned, file.Steps[i].Name)
+	for i := len(s.steps); i < len(r.plan.Steps); i++ {
+		now.Planned = append(now.Planned, r.plan.Steps[i].Name)
 	}
 	labfeed.SetScenario(r.live.Name(), now)
 }

@@ -61,7 +61,8 @@ func reserved(key, value string) string {
 	return ""
 }
 
-func (s *Spec) checkReserved() error {
+// CheckReserved refuses the properties that the lab sets itself. It needs no library.
+func (s *Spec) CheckReserved() error {
 	var problems []error
 	for _, key := range slices.Sorted(maps.Keys(s.App.Properties)) {
 		if why := reserved(key, s.App.Properties[key]); why != "" {

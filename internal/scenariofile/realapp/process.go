@@ -164,9 +164,6 @@ func (p *process) close() {
 
 // Check returns why the group cannot run with its library on this machine. It starts the library once, without a broker.
 func Check(ctx context.Context, s *Spec) error {
-	if err := s.checkReserved(); err != nil {
-		return err
-	}
 	dir, err := os.MkdirTemp("", "brokerlab-app")
 	if err != nil {
 		return err

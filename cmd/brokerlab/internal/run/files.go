@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -35,13 +36,13 @@ func runFiles(ctx context.Context, env cli.Env, files []string, o *runOptions, f
 	if err != nil {
 		return cli.NotRun(err)
 	}
-	return cli.Verdict(outcome, map[scenariofile.Outcome]error{
-		scenariofile.Failed:       errors.New("a scenario failed"),
-		scenariofile.Inconclusive: errors.New("a scenario could not run or could not be measured"),
+	return cli.Verdict(outcome, map[verdict.Outcome]error{
+		verdict.Failed:       errors.New("a scenario failed"),
+		verdict.Inconclusive: errors.New("a scenario could not run or could not be measured"),
 	}[outcome])
 }
 
-func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) (scenariofile.Outcome, error) {
+func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) (verdict.Outcome, error) {
 	options, err := o.runnerOptions([]string{scenariofile.Suite}, io.Discard)
 	err = errors.Join(err, o.checkFileFlags(files, flags))
 	if err != nil {
@@ -84,7 +85,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	}
 	summary := scenariofile.Summarize(scenarios, r, o.folder)
 	for _, result := range summary.Scenarios {
-		if spec := result.SpecIn(r.Specs); spec != nil && result.Outcome != scenariofile.Passed {
+		if spec := result.SpecIn(r.Specs); spec != nil && result.Outcome != verdict.Passed {
 			spec.Rerun = o.rerunFile(result, r, flags)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -55,7 +56,7 @@ func (p *stepPrinter) StepEnded(s *scenariofile.StepResult) {
 		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
 	}
 	_ = textfmt.PrintTable(p.out, rows, 3)
-	if s.Outcome == scenariofile.Passed {
+	if s.Outcome == verdict.Passed {
 		for _, note := range s.Notes {
 			_ = textfmt.PrintHanging(p.out, "    ", note)
 		}
@@ -72,11 +73,11 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		text.WriteString("\n" + t.Name + "\n")
 		_ = textfmt.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
 	}
-	counts, unchecked := map[scenariofile.Outcome]int{}, 0
+	counts, unchecked := map[verdict.Outcome]int{}, 0
 	for _, result := range summary.Scenarios {
 		counts[result.Outcome]++
 		unchecked += len(result.Unchecked())
-		if result.Outcome == scenariofile.Passed {
+		if result.Outcome == verdict.Passed {
 			continue
 		}
 		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Shown(result.Title()))
@@ -88,8 +89,8 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			text.WriteString("  run it again: " + spec.Rerun + "\n")
 		}
 	}
-	parts := []string{fmt.Sprintf("%d passed", counts[scenariofile.Passed])}
-	for _, outcome := range []scenariofile.Outcome{scenariofile.Failed, scenariofile.Inconclusive} {
+	parts := []string{fmt.Sprintf("%d passed", counts[verdict.Passed])}
+	for _, outcome := range []verdict.Outcome{verdict.Failed, verdict.Inconclusive} {
 		if counts[outcome] > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", counts[outcome], strings.ToUpper(string(outcome))))
 		}

@@ -1,4 +1,4 @@
-package scenariofile
+package plan
 
 import (
 	"os"
@@ -6,11 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func loadNodeSteps(t *testing.T, steps string) (*Scenario, error) {
+func loadNodeSteps(t *testing.T, steps string) (*Plan, error) {
 	t.Helper()
 	return Load(nodeStepsFile(t, steps), Options{})
 }
@@ -73,7 +71,7 @@ func TestChecksFollowTheStaticConfigsOfRestarts(t *testing.T) {
 	if got := s.identities()[0].principals; !slices.Equal(got, []string{"User:alice", "User:CN=alice"}) {
 		t.Errorf("principals = %q, want those with and without mapping rules", got)
 	}
-	if got := s.settings(&s.lab.Scenario.Steps[4], "b")[0].value; got != "8" {
+	if got := s.Steps[4].settings("b")[0].value; got != "8" {
 		t.Errorf("max.connections without its dynamic config = %s, want 8", got)
 	}
 	if len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "the dynamic config of line 6 overrides it on b") {
@@ -130,23 +128,5 @@ func TestADynamicConfigIsCheckedForTheVersionThatStartsWithIt(t *testing.T) {
 		if _, err := loadNodeSteps(t, steps); (err != nil) != refused || refused && !strings.Contains(err.Error(), "only from server.properties") {
 			t.Errorf("%s: Load = %v, want refused = %t", steps, err, refused)
 		}
-	}
-}
-
-func TestAResultNamesBothVersionsOfAnUpgrade(t *testing.T) {
-	s, err := loadNodeSteps(t, "{restart: k, with: {version: 4.4.0}}")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := s.Result.Target; !strings.Contains(got, "4.3.0") || !strings.Contains(got, "4.4.0") {
-		t.Errorf("target = %q, want both versions", got)
-	}
-}
-
-func TestAnUncheckedStatusIsNamedAsOne(t *testing.T) {
-	r := &run{step: &StepResult{}}
-	err := r.judgeEnding(t.Context(), "await", &program{status: "exit status 2"}, &topology.Exit{AnyStatus: true}, &ending{})
-	if got := r.step.Checks[0].Observed; err != nil || got != "exit status 2" {
-		t.Errorf("judgeEnding = %v with %q, want exit status 2", err, got)
 	}
 }

@@ -1,4 +1,4 @@
-package scenariofile
+package program
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -92,7 +94,7 @@ func (p process) signal(s syscall.Signal) {
 
 // await returns the process when it has ended or meets the condition, or when ctx ends.
 func (p process) await(ctx context.Context, condition func(process) bool) process {
-	_, _ = poll(ctx, math.MaxInt64, func() (bool, error) { // the result shows whether ctx ended first
+	_, _ = wait.Poll(ctx, math.MaxInt64, func() (bool, error) { // the result shows whether ctx ended first
 		p = readProcess(p.pid)
 		return p.ended || condition(p), nil
 	})
@@ -127,7 +129,7 @@ func (p process) terminate(ctx context.Context) []string {
 		}
 	}
 	statuses := terminateAll(ctx, sources)
-	_, _ = poll(ctx, settleTime, func() (bool, error) { // the rest of a pipeline ends with its input
+	_, _ = wait.Poll(ctx, verdict.SettleTime, func() (bool, error) { // the rest of a pipeline ends with its input
 		return !slices.ContainsFunc(filters, func(f process) bool { return !readProcess(f.pid).ended }), nil
 	})
 	statuses = append(statuses, terminateAll(ctx, filters)...)

@@ -1,4 +1,4 @@
-package scenariofile
+package program
 
 import (
 	"os"
@@ -33,8 +33,8 @@ func TestACappedLogKeepsItsLastLinesAndMatchesThoseThatItDropped(t *testing.T) {
 		if line, err := log.find(t.Context(), pattern, nil); line != c.line || (err != nil) != c.unknown {
 			t.Errorf("%s: find = %d, %v, want %d, and an error: %v", name, line, err, c.line, c.unknown)
 		}
-		if text, _ := os.ReadFile(path); len(text) > logLimit || !strings.HasSuffix(log.tail(), "\n| last") {
-			t.Errorf("%s: the log has %d bytes and ends in %q, want at most %d and the last line", name, len(text), log.tail(), logLimit)
+		if text, _ := os.ReadFile(path); len(text) > logLimit || !strings.HasSuffix(log.Tail(), "\n| last") {
+			t.Errorf("%s: the log has %d bytes and ends in %q, want at most %d and the last line", name, len(text), log.Tail(), logLimit)
 		}
 		_ = out.Close()
 	}

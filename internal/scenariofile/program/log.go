@@ -1,4 +1,4 @@
-package scenariofile
+package program
 
 import (
 	"bufio"
@@ -11,53 +11,54 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// programLog is the output of a program: a file from an offset on.
-type programLog struct {
-	path string
-	from int64
+// Log is the output of a program: a file from an offset on.
+type Log struct {
+	Path string
+	From int64
 }
 
-// end returns the size of the file; 0 if there is none.
-func (l programLog) end() int64 {
-	info, err := os.Stat(l.path)
+// End returns the size of the file; 0 if there is none.
+func (l Log) End() int64 {
+	info, err := os.Stat(l.Path)
 	if err != nil {
 		return 0
 	}
 	return info.Size()
 }
 
-// tail returns the last lines, each after a line break; "" if there are none.
-func (l programLog) tail() string {
+// Tail returns the last lines, each after a line break; "" if there are none.
+func (l Log) Tail() string {
 	const mostBytes, mostLines = 4096, 10
-	f, err := os.Open(l.path)
+	f, err := os.Open(l.Path)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()                                                                          //nolint:errcheck // only read
-	text, _ := io.ReadAll(io.NewSectionReader(f, max(l.from, l.end()-mostBytes), mostBytes)) // what could be read is shown
+	text, _ := io.ReadAll(io.NewSectionReader(f, max(l.From, l.End()-mostBytes), mostBytes)) // what could be read is shown
 	lines := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' || r == '\r' })
 	return report.Clean(strings.Join(append([]string{""}, lines[max(len(lines)-mostLines, 0):]...), "\n| "))
 }
 
 // find returns the number of the first line that matches, from 1; 0 if none does. Its memory does not grow with the file or a line.
-func (l programLog) find(ctx context.Context, pattern *regexp.Regexp, progress func(percent int64)) (int, error) {
-	f, err := os.Open(l.path)
+func (l Log) find(ctx context.Context, pattern *regexp.Regexp, progress func(percent int64)) (int, error) {
+	f, err := os.Open(l.Path)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close() //nolint:errcheck // only read
-	size := l.end() - l.from
-	all := io.NewSectionReader(f, l.from, size)
+	size := l.End() - l.From
+	all := io.NewSectionReader(f, l.From, size)
 	in, shown := bufio.NewReaderSize(all, 1<<20), time.Now()
 	for number, at := 1, int64(0); at < size; number++ {
 		length, matches, err := matchLine(in, io.NewSectionReader(all, at, size-at), pattern)
 		if matches || err != nil {
 			return number, err
 		}
-		if at += length; number%64 == 0 && time.Since(shown) > pollEvery {
+		if at += length; number%64 == 0 && time.Since(shown) > wait.PollEvery {
 			if ctx.Err() != nil {
 				return 0, context.Cause(ctx)
 			}

@@ -1,4 +1,4 @@
-package scenariofile
+package verdict
 
 import (
 	"cmp"
@@ -9,15 +9,17 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// tallies is what the clients saw in a period, by group.
-type tallies map[string]*fleet.Tally
+// Tallies is what the clients saw in a period, by group.
+type Tallies map[string]*fleet.Tally
 
-func (all tallies) extend(later tallies) {
+// Extend adds a later period.
+func (all Tallies) Extend(later Tallies) {
 	for name, t := range later {
 		if all[name] == nil {
 			all[name] = fleet.NewTally()
@@ -26,8 +28,8 @@ func (all tallies) extend(later tallies) {
 	}
 }
 
-// sum returns the tally of one group, or of all if group is "".
-func (all tallies) sum(group string) *fleet.Tally {
+// Sum returns the tally of one group, or of all if group is "".
+func (all Tallies) Sum(group string) *fleet.Tally {
 	if t := all[group]; t != nil {
 		return t
 	}
@@ -40,8 +42,8 @@ func (all tallies) sum(group string) *fleet.Tally {
 	return total
 }
 
-// figures returns the gauges and counters by group, as far as each measures them.
-func (all groups) figures() map[string]map[string]int {
+// Figures returns the gauges and counters by group, as far as each measures them.
+func (all Groups) Figures() map[string]map[string]int {
 	figures := map[string]map[string]int{}
 	for _, g := range all {
 		own := map[string]int{"connected": g.Connected, "waiting": g.Waiting, "connections": g.Open, "working": g.Working}
@@ -51,15 +53,15 @@ func (all groups) figures() map[string]map[string]int {
 			}
 		}
 		maps.DeleteFunc(own, func(metric string, _ int) bool { return g.source(metric) == "" })
-		figures[g.spec.Name] = own
+		figures[g.Spec.Name] = own
 	}
 	return figures
 }
 
 // source returns what measures a metric for the group, or "" if nothing does.
-func (g *group) source(metric string) string {
+func (g *Group) source(metric string) string {
 	switch {
-	case g.spec.App == nil && metric == "working", unacknowledged(g.spec, metric):
+	case g.Spec.App == nil && metric == "working", plan.Unacknowledged(g.Spec, metric):
 		return ""
 	case !g.isReal():
 		return "clients"
@@ -71,25 +73,19 @@ func (g *group) source(metric string) string {
 	return ""
 }
 
-// unacknowledged reports whether a metric needs the responses that a group with acks 0 does not get.
-func unacknowledged(c *topology.Clients, metric string) bool {
-	name, _, _ := strings.Cut(metric, ".") // without a percentile
-	return c.Acks == "0" && slices.Contains([]string{"responses", "errors", "denied", "throttled", "records", "request"}, name)
-}
-
-// lastErrors explains a step that did not pass by the groups that met an error. It says so if a group has recovered since.
-func (all groups) lastErrors() []string {
+// LastErrors explains a step that did not pass by the groups that met an error. It says so if a group has recovered since.
+func (all Groups) LastErrors() []string {
 	var lines []string
 	for _, g := range all {
 		well, word, state := g.Connected, "connected", fmt.Sprintf("%d connected, %d waiting; last error", g.Connected, g.Waiting)
-		if g.spec.App != nil {
-			well, word, state = g.Working, "working", fmt.Sprintf("%d of %d working; last error", g.Working, g.spec.Count)
+		if g.Spec.App != nil {
+			well, word, state = g.Working, "working", fmt.Sprintf("%d of %d working; last error", g.Working, g.Spec.Count)
 		}
-		if well == g.spec.Count && g.Counts[fleet.CountErrors] == 0 {
+		if well == g.Spec.Count && g.Counts[fleet.CountErrors] == 0 {
 			state = "all " + word + "; recovered from"
 		}
 		if why := g.why(); why != "" {
-			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.spec.Name, state, report.Clean(why)))
+			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.Spec.Name, state, report.Clean(why)))
 		}
 	}
 	const most = 20
@@ -99,49 +95,49 @@ func (all groups) lastErrors() []string {
 	return lines
 }
 
-// notWorking returns how many of the group's applications are known not to work.
-func (g *group) notWorking() int {
-	if g.spec.App == nil {
+// NotWorking returns how many of the group's applications are known not to work.
+func (g *Group) NotWorking() int {
+	if g.Spec.App == nil {
 		return 0
 	}
 	return g.running() - g.Working - max(g.Undecided-g.NotDue, 0)
 }
 
 // why returns the group's latest error. Applications that do not work without one are too slow.
-func (g *group) why() string {
-	if g.LastError == "" && g.notWorking() > 0 {
+func (g *Group) why() string {
+	if g.LastError == "" && g.NotWorking() > 0 {
 		return "a produce, fetch or commit has been unfinished for more than " + condition.Overdue.String()
 	}
 	return g.LastError
 }
 
-// latencies are the fleet's names of the metrics.
-func latencies() map[string]fleet.Latency {
+// Latencies are the fleet's names of the metrics.
+func Latencies() map[string]fleet.Latency {
 	return map[string]fleet.Latency{
 		"connect": fleet.ConnectLatency, "handshake": fleet.TLSLatency, "admission": fleet.AdmissionLatency, "request": fleet.RequestLatency,
 	}
 }
 
-// absent names the clients that the step's conditions may not cover, although it passed.
-func (all groups) absent() []string {
+// Absent names the clients that the step's conditions may not cover, although it passed.
+func (all Groups) Absent() []string {
 	var lines []string
 	for _, g := range all {
 		say := func(n int, text, lastError string) {
 			if n > 0 {
-				lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %d of %d %s: %s", g.spec.Name, n, g.spec.Count, text, report.Clean(lastError)), ": "))
+				lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %d of %d %s: %s", g.Spec.Name, n, g.Spec.Count, text, report.Clean(lastError)), ": "))
 			}
 		}
 		pace := "rate"
-		if g.spec.Parallel > 0 {
+		if g.Spec.Parallel > 0 {
 			pace = "rate or parallel"
 		}
 		say(g.NotDue, "clients have not started yet, because of their "+pace, "")
-		if g.predatesChange() && !g.isReal() {
+		if g.predatesChange() {
 			say(g.running(), "clients have not connected since the change", "")
 		}
 		switch {
-		case g.spec.App != nil:
-			say(g.notWorking(), "applications are not working", g.why())
+		case g.Spec.App != nil:
+			say(g.NotWorking(), "applications are not working", g.why())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
 		case g.fresh && g.Connected == 0 && g.waited:
@@ -151,11 +147,11 @@ func (all groups) absent() []string {
 	return lines
 }
 
-// check judges a condition on a client metric.
-func (all groups) check(kind string, c *topology.Check) CheckResult {
+// Check judges a condition on a client metric.
+func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	m, until := &c.Metric, kind == "until"
-	covered := slices.DeleteFunc(slices.Clone(all), func(g *group) bool { return c.Prefix != "" && c.Prefix != g.spec.Name })
-	measured := slices.DeleteFunc(slices.Clone(covered), func(g *group) bool { return g.source(m.Name) == "" })
+	covered := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !plan.Covers(c, g.Spec.Name) })
+	measured := slices.DeleteFunc(slices.Clone(covered), func(g *Group) bool { return g.source(m.Name) == "" })
 	t := measured.sum(m.Latency != "")
 	var o condition.Observation
 	switch {
@@ -170,16 +166,17 @@ func (all groups) check(kind string, c *topology.Check) CheckResult {
 	default:
 		o = gauge(t, m.Name, until)
 	}
-	if i := slices.IndexFunc(covered, func(g *group) bool { return g.isReal() && g.source(m.Name) == "" }); i >= 0 {
-		o = condition.Unavailable(fmt.Sprintf("the library of group %s does not report %s", covered[i].spec.Name, m.Name))
+	if i := slices.IndexFunc(covered, func(g *Group) bool { return g.isReal() && g.source(m.Name) == "" }); i >= 0 {
+		o = condition.Unavailable(fmt.Sprintf("the library of group %s does not report %s", covered[i].Spec.Name, m.Name))
 	} else {
-		o.Gaps = measured.gaps(c, &o, until)
+		q := question{Check: c, seen: &o, isUntil: until, groups: measured, total: t}
+		o.Gaps = q.gaps()
 	}
-	return judge(kind, c, o)
+	return Judge(kind, c, o)
 }
 
 // sum adds the groups' tallies. Latencies are costly to sum, and are left out unless samples is set.
-func (all groups) sum(samples bool) *fleet.Tally {
+func (all Groups) sum(samples bool) *fleet.Tally {
 	total := fleet.NewTally()
 	for _, g := range all {
 		t := *g.Tally
@@ -194,7 +191,7 @@ func (all groups) sum(samples bool) *fleet.Tally {
 }
 
 // sources names what measures a metric for the groups.
-func (all groups) sources(metric string) string {
+func (all Groups) sources(metric string) string {
 	var names []string
 	for _, g := range all {
 		names = append(names, g.source(metric))
@@ -221,7 +218,7 @@ func gauge(t *fleet.Tally, name string, until bool) condition.Observation {
 // percentile counts what has not finished with its wait so far, as a lower bound. Some connect, handshake or request is always under
 // way: it is left to the next step, unless it has already taken longer than all that finished.
 func percentile(t *fleet.Tally, m *condition.Metric) condition.Observation {
-	name := latencies()[m.Latency]
+	name := Latencies()[m.Latency]
 	pending, finished := t.Pending[name], t.Finished[name]
 	if name != fleet.AdmissionLatency && len(finished) > 0 {
 		slowest := slices.Max(finished)

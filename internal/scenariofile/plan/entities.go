@@ -1,4 +1,4 @@
-package scenariofile
+package plan
 
 import (
 	"errors"
@@ -17,40 +17,32 @@ import (
 
 // entityCheck compares the entities of quota and acls steps with the groups.
 type entityCheck struct {
-	*Scenario
+	*checker
 
 	groups   []identity
 	others   bool // clients that the file does not describe may connect, or set quotas
 	problems []string
 }
 
-// checkQuotas checks the users, client IDs and addresses of quota steps, and the principals and hosts of acls steps.
-func (s *Scenario) checkQuotas() error {
-	e := entityCheck{Scenario: s, groups: s.identities()}
-	steps := s.lab.Scenario.Steps
-	e.others = slices.ContainsFunc(s.lab.Nodes, func(n topology.Node) bool { return n.Kind == topology.Exec || len(n.Expose) > 0 }) ||
-		slices.ContainsFunc(steps, func(step topology.Step) bool { return step.Action == topology.ActionExec }) ||
-		slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
-	set := map[[4]string]bool{}
-	for i := range steps {
-		step := &steps[i]
+// checkEntities checks the users, client IDs and addresses of quota steps, and the principals and hosts of acls steps.
+func (p *checker) checkEntities() error {
+	e := entityCheck{checker: p, groups: p.identities()}
+	e.others = slices.ContainsFunc(p.File.Nodes, func(n topology.Node) bool { return n.Kind == topology.Exec || len(n.Expose) > 0 }) ||
+		p.RunsPrograms() || slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
+	for i := range p.Steps {
+		step := &p.Steps[i]
 		entity := step.Quota.Entity
-		quota := func(key string) [4]string { return [4]string{entity["user"], entity["client-id"], entity["ip"], key} }
 		for _, key := range step.Quota.Remove {
-			if !set[quota(key)] {
+			if _, set := step.Before.Quotas[quotaOf(&step.Quota, key)]; !set {
 				e.report(step, true, "there is no %s to remove: name the same user, client-id or ip as the step that set it", key)
 			}
-			delete(set, quota(key))
-		}
-		for key := range step.Quota.Set {
-			set[quota(key)] = true
 		}
 		if len(step.Quota.Set) > 0 {
 			e.quotaClients(step, entity["user"], entity["client-id"])
 			e.quotaAddress(step, entity["ip"])
 		}
 		for k := range step.AddACLs {
-			e.acl(step, &step.AddACLs[k], step.AddACLs[k].Permission == "DENY" && !s.allowsEveryone())
+			e.acl(step, &step.AddACLs[k], step.AddACLs[k].Permission == "DENY" && !p.allowsEveryone())
 		}
 		for k := range step.RemoveACLs {
 			e.acl(step, &step.RemoveACLs[k], false)
@@ -63,8 +55,8 @@ func (s *Scenario) checkQuotas() error {
 }
 
 // report adds a problem or a warning.
-func (e *entityCheck) report(step *topology.Step, refuse bool, format string, args ...any) {
-	to := &e.Warnings
+func (e *entityCheck) report(step *Step, refuse bool, format string, args ...any) {
+	to := &e.warnings
 	if refuse && !e.others {
 		to = &e.problems
 	}
@@ -74,13 +66,13 @@ func (e *entityCheck) report(step *topology.Step, refuse bool, format string, ar
 }
 
 // allowsEveryone reports whether an ACL for anybody can lock the groups out, by being the first on its resource.
-func (s *Scenario) allowsEveryone() bool {
-	return slices.ContainsFunc(s.brokerConfigs(), func(config map[string]string) bool {
+func (p *Plan) allowsEveryone() bool {
+	return slices.ContainsFunc(p.brokerConfigs(), func(config map[string]string) bool {
 		return strings.EqualFold(strings.TrimSpace(config["allow.everyone.if.no.acl.found"]), "true")
 	})
 }
 
-func (e *entityCheck) quotaClients(step *topology.Step, user, clientID string) {
+func (e *entityCheck) quotaClients(step *Step, user, clientID string) {
 	groups := e.groups
 	if user != "" && user != topology.DefaultEntity {
 		groups = e.withPrincipal(step, "User:"+user, true)
@@ -95,7 +87,7 @@ func (e *entityCheck) quotaClients(step *topology.Step, user, clientID string) {
 	}
 }
 
-func (e *entityCheck) quotaAddress(step *topology.Step, ip string) {
+func (e *entityCheck) quotaAddress(step *Step, ip string) {
 	a, err := netip.ParseAddr(ip)
 	if err != nil {
 		return // none, or the default
@@ -105,8 +97,8 @@ func (e *entityCheck) quotaAddress(step *topology.Step, ip string) {
 	if e.anyFrom(e.groups, only) {
 		return
 	}
-	if slices.ContainsFunc(e.lab.Subnets, func(s topology.Subnet) bool { return slices.ContainsFunc(s.Prefixes, only.Overlaps) }) ||
-		slices.ContainsFunc(e.lab.Nodes, func(n topology.Node) bool { return slices.Contains(n.Addresses, a) }) {
+	if slices.ContainsFunc(e.File.Subnets, func(s topology.Subnet) bool { return slices.ContainsFunc(s.Prefixes, only.Overlaps) }) ||
+		slices.ContainsFunc(e.File.Nodes, func(n topology.Node) bool { return slices.Contains(n.Addresses, a) }) {
 		e.report(step, false, "no group reaches a broker from %s: a group with from: %[1]s would", a)
 		return
 	}
@@ -117,7 +109,7 @@ func (e *entityCheck) anyFrom(groups []identity, hosts netip.Prefix) bool {
 	return slices.ContainsFunc(groups, func(id identity) bool { return e.comesFrom(id.Clients, hosts) })
 }
 
-func (e *entityCheck) acl(step *topology.Step, a *topology.ACL, restricts bool) {
+func (e *entityCheck) acl(step *Step, a *topology.ACL, restricts bool) {
 	groups, who := e.groups, "no group"
 	if a.Principal != acl.Everybody {
 		groups, who = e.withPrincipal(step, a.Principal, restricts), fmt.Sprintf("no group with the principal %.200q", a.Principal)
@@ -139,13 +131,13 @@ func (e *entityCheck) acl(step *topology.Step, a *topology.ACL, restricts bool) 
 
 // withPrincipal returns the groups that have a principal, and reports the step if there is none. restricts is true for a quota or a
 // DENY.
-func (e *entityCheck) withPrincipal(step *topology.Step, name string, restricts bool) []identity {
+func (e *entityCheck) withPrincipal(step *Step, name string, restricts bool) []identity {
 	groups := slices.DeleteFunc(slices.Clone(e.groups), func(id identity) bool { return !slices.Contains(id.principals, name) })
 	if len(groups) > 0 {
 		return groups
 	}
 	written := func(p string) string { // as the step's key takes it
-		if step.Action == topology.ActionQuota {
+		if len(step.Quota.Entity) > 0 {
 			p = strings.TrimPrefix(p, "User:")
 		}
 		return fmt.Sprintf("%.200q", p)
@@ -171,8 +163,8 @@ func (e *entityCheck) withPrincipal(step *topology.Step, name string, restricts 
 			hint += fmt.Sprintf(" and %d more", len(all)-most)
 		}
 	}
-	declared := name == principal.Anonymous || slices.ContainsFunc(e.lab.Users, func(u topology.User) bool { return isNameOf(&u, name) }) ||
-		slices.ContainsFunc(e.lab.ACLs, func(a topology.ACL) bool { return a.Principal == name })
+	declared := name == principal.Anonymous || slices.ContainsFunc(e.File.Users, func(u topology.User) bool { return isNameOf(&u, name) }) ||
+		slices.ContainsFunc(e.File.ACLs, func(a topology.ACL) bool { return a.Principal == name })
 	e.report(step, restricts && !declared, "no group has the principal %.200q%s", name, hint)
 	return nil
 }
@@ -183,8 +175,8 @@ func isNameOf(u *topology.User, name string) bool {
 }
 
 // isNamed reports whether a step sets a quota or a DENY for the principal.
-func (s *Scenario) isNamed(name string) bool {
-	return slices.ContainsFunc(s.lab.Scenario.Steps, func(step topology.Step) bool {
+func (p *Plan) isNamed(name string) bool {
+	return p.anyStep(func(step *Step) bool {
 		return "User:"+step.Quota.Entity["user"] == name ||
 			slices.ContainsFunc(step.AddACLs, func(a topology.ACL) bool { return a.Principal == name && a.Permission == "DENY" })
 	})

@@ -1,4 +1,4 @@
-package scenariofile
+package program
 
 import (
 	"bytes"
@@ -14,9 +14,9 @@ import (
 // A step's log is in /run, which is memory. Above logLimit bytes it is cut to about its last logKept.
 const logLimit, logKept = 8 << 20, 1 << 20
 
-// programOutput is what a program has printed: see [programLog].
-type programOutput interface {
-	tail() string
+// output is what a program has printed: see [Log].
+type output interface {
+	Tail() string
 	find(ctx context.Context, pattern *regexp.Regexp, progress func(percent int64)) (int, error)
 }
 
@@ -118,9 +118,9 @@ func (l *cappedLog) hold() (release func()) {
 	return l.mu.Unlock
 }
 
-func (l *cappedLog) tail() string {
+func (l *cappedLog) Tail() string {
 	defer l.hold()()
-	return programLog{path: l.file.Name()}.tail()
+	return Log{Path: l.file.Name()}.Tail()
 }
 
 // find accepts only the pattern that the log was created with.

@@ -1,4 +1,4 @@
-package scenariofile
+package plan
 
 import (
 	"os"
@@ -7,12 +7,10 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
-
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // loadGroup loads a scenario with one group, a, in line 5, and one condition.
-func loadGroup(t *testing.T, config, group, until string) (*Scenario, error) {
+func loadGroup(t *testing.T, config, group, until string) (*Plan, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "s.yaml")
 	text := "name: s\nnodes: {broker1: {kind: broker, config: {" + config + "}}, lb: {kind: exec, cmd: [sleep, '9'], ports: [9092]}}\n" +
@@ -63,14 +61,4 @@ func TestAGroupThatStaysWhereApplicationsWouldNotGetsAWarning(t *testing.T) {
 			t.Errorf("warnings of {%s} with {%s} = %q, want %q", c.group, c.config, got, c.want)
 		}
 	}
-}
-
-func TestApplicationsGetWorkersForAllTheirConnections(t *testing.T) {
-	g := NewWithT(t)
-	lab, err := topology.Load("../../examples/scale/5000-consumers.yaml")
-	g.Expect(err).NotTo(HaveOccurred())
-	s := &Scenario{lab: lab}
-	g.Expect(s.plan(20000, 19800)).To(Succeed())
-	g.Expect(s.workers).To(Equal(2))
-	g.Expect(s.plan(10000, 9800)).To(MatchError(ContainSubstring("more file descriptors than the brokers have")))
 }

@@ -1,4 +1,4 @@
-package scenariofile
+package verdict
 
 import (
 	"maps"
@@ -31,7 +31,7 @@ func TestACounterShowsItsDenominatorAndHasNoEvidenceWithoutOne(t *testing.T) {
 		{fleet.Tally{Connected: 1, Counts: counts{fleet.CountResponses: 1}}, "denied = 0", "0 of 1 response", Passed},
 	} {
 		c.tally.Started = true
-		got := groups{groupOf("busy", &c.tally)}.check("assert", parseCheck(t, c.condition))
+		got := Groups{groupOf("busy", &c.tally)}.Check("assert", parseCheck(t, c.condition))
 		if got.Outcome != c.want || got.Note != c.note || got.NoEvidence != (c.want == Inconclusive) {
 			t.Errorf("%s on %+v = %+v, want %s (%s)", c.condition, c.tally, got, c.want, c.note)
 		}
@@ -50,7 +50,7 @@ func TestAStepNeedsOneConditionWithEvidence(t *testing.T) {
 		{[]CheckResult{passed, {Outcome: Inconclusive}}, Inconclusive},
 		{[]CheckResult{none, {Outcome: Failed}}, Failed},
 	} {
-		if got := worstOf(c.checks); got != c.want {
+		if got := WorstOf(c.checks); got != c.want {
 			t.Errorf("worstOf(%+v) = %s, want %s", c.checks, got, c.want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestAnUpperBoundAfterUntilWaitsForTheFirstAttemptOfEachNewGroup(t *testing.
 	for text, waits := range map[string]bool{
 		"failed = 0": true, "other.refused < 3": true, "busy.failed = 0": false, "other.connected = 0": false, "other.attempts = 10": false,
 	} {
-		if got := (groups{busy, other}).check("assert", parseCheck(t, text)); got.wait > time.Hour != waits || got.Outcome == Passed == waits {
+		if got := (Groups{busy, other}).Check("assert", parseCheck(t, text)); got.Wait > time.Hour != waits || got.Outcome == Passed == waits {
 			t.Errorf("%s = %+v, want waiting: %t", text, got, waits)
 		}
 	}
@@ -72,12 +72,12 @@ func TestAnUpperBoundAfterUntilWaitsForTheFirstAttemptOfEachNewGroup(t *testing.
 func TestClientsThatGaveUpEarlierInAnOutageCountInItsAdmission(t *testing.T) {
 	samples := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Second}}
 	busy, other := groupOf("busy", &fleet.Tally{Started: true, Waiting: 1}), groupOf("other", &fleet.Tally{GaveUp: 1, GivenUp: samples})
-	other.gaveUp = groups{busy, other}.lostInOutage()["other"]
+	other.gaveUp = Groups{busy, other}.lostInOutage()["other"]
 	busy.Tally, other.Tally = &fleet.Tally{Started: true, Connected: 1, Finished: samples}, &fleet.Tally{GaveUp: 1}
-	if got := (groups{busy, other}).check("assert", parseCheck(t, "admission.max < 9s")); got.Outcome != Inconclusive {
+	if got := (Groups{busy, other}).Check("assert", parseCheck(t, "admission.max < 9s")); got.Outcome != Inconclusive {
 		t.Errorf("admission.max = %+v, want it inconclusive", got)
 	}
-	if got := (groups{busy, other}).lostInOutage(); len(got) > 0 {
+	if got := (Groups{busy, other}).lostInOutage(); len(got) > 0 {
 		t.Errorf("lostInOutage() after the outage = %v, want none", got)
 	}
 }
@@ -86,8 +86,8 @@ func TestApplicationsReportOnlyWhatTheyMeasure(t *testing.T) {
 	g := groupOf("busy", &fleet.Tally{
 		Started: true, Requests: true, Open: 20, Working: 6, Undecided: 1, LastError: "refused", Counts: counts{fleet.CountResponses: 6},
 	})
-	g.spec.App = &topology.App{Real: true}
-	all := groups{g}
+	g.Spec.App = &topology.App{Real: true}
+	all := Groups{g}
 	for text, want := range map[string]string{
 		"working >= 6":     "passed library",
 		"working = 10":     "failed library",
@@ -97,14 +97,14 @@ func TestApplicationsReportOnlyWhatTheyMeasure(t *testing.T) {
 		"denied = 0":       "passed library: 0 of 6 responses",
 		"dropped = 0":      "inconclusive the library of group busy does not report dropped",
 	} {
-		if got := all.check("assert", parseCheck(t, text)); string(got.Outcome)+" "+got.Note != want {
+		if got := all.Check("assert", parseCheck(t, text)); string(got.Outcome)+" "+got.Note != want {
 			t.Errorf("%s = %s %s, want %s", text, got.Outcome, got.Note, want)
 		}
 	}
-	if got := all.check("assert", parseCheck(t, "working = 7")).wait; got != 3*time.Second {
+	if got := all.Check("assert", parseCheck(t, "working = 7")).Wait; got != 3*time.Second {
 		t.Errorf("the wait for working = %v, want every and 2s", got)
 	}
-	got := strings.Join(slices.Concat(slices.Sorted(maps.Keys(all.figures()["busy"])), all.absent(), all.lastErrors()), "|")
+	got := strings.Join(slices.Concat(slices.Sorted(maps.Keys(all.Figures()["busy"])), all.Absent(), all.LastErrors()), "|")
 	const want = "attempts|connections|denied|errors|records|responses|working|" +
 		"busy: 3 of 10 applications are not working: refused|busy: 6 of 10 working; last error: refused"
 	if got != want {

@@ -1,4 +1,4 @@
-package scenariofile
+package plan
 
 import (
 	"cmp"
@@ -22,12 +22,12 @@ type identity struct {
 }
 
 // identities returns the identity of each group.
-func (s *Scenario) identities() []identity {
-	configs := s.brokerConfigs()
-	all := make([]identity, len(s.lab.Scenario.Clients))
+func (p *Plan) identities() []identity {
+	configs := p.brokerConfigs()
+	all := make([]identity, len(p.File.Scenario.Clients))
 	for i := range all {
 		id := &all[i]
-		id.Clients = &s.lab.Scenario.Clients[i]
+		id.Clients = &p.File.Scenario.Clients[i]
 		id.uncertain = id.App != nil && len(id.App.Properties) > 0
 		for _, config := range configs {
 			id.authenticate(config)
@@ -37,15 +37,13 @@ func (s *Scenario) identities() []identity {
 }
 
 // brokerConfigs returns every configuration that a broker has during the scenario. Both products get the same access settings.
-func (s *Scenario) brokerConfigs() []map[string]string {
+func (p *Plan) brokerConfigs() []map[string]string {
 	var all []map[string]string
-	for _, name := range s.lab.ClientBrokers() {
-		n := *s.lab.NodeNamed(name)
-		all = append(all, netlab.BrokerProperties(s.lab, &n))
-		for i := range s.lab.Scenario.Steps {
-			if settings := s.settings(&s.lab.Scenario.Steps[i], name); len(settings) > 0 {
-				n = withSettings(&n, settings)
-				all = append(all, netlab.BrokerProperties(s.lab, &n))
+	for _, name := range p.File.ClientBrokers() {
+		all = append(all, netlab.BrokerProperties(p.File, p.File.NodeNamed(name)))
+		for i := range p.Steps {
+			if s := &p.Steps[i]; len(s.settings(name)) > 0 {
+				all = append(all, netlab.BrokerProperties(p.File, s.After.Nodes[name].inEffect()))
 			}
 		}
 	}
@@ -80,10 +78,10 @@ func credential(u *topology.User) principal.Credential {
 }
 
 // comesFrom reports whether a broker can see a client of the group at an address in the range.
-func (s *Scenario) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
+func (p *Plan) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
 	direct := c.App != nil // an application leaves an exec node for the advertised addresses
 	for _, to := range c.To {
-		n := s.lab.NodeNamed(to.Node)
+		n := p.File.NodeNamed(to.Node)
 		if n.Kind == topology.Exec && slices.ContainsFunc(n.Addresses, hosts.Contains) {
 			return true
 		}
@@ -97,8 +95,8 @@ func (s *Scenario) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
 		if !o.From.Overlaps(hosts) {
 			continue
 		}
-		first := s.firstAddress(c, o.From)
-		for i := range divideUp(c.Count, len(origins)) {
+		first := p.FirstAddress(c, o.From)
+		for i := range DivideUp(c.Count, len(origins)) {
 			if hosts.Contains(fleet.Nth(o.From, first+i)) {
 				return true
 			}
@@ -107,14 +105,17 @@ func (s *Scenario) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
 	return false
 }
 
-// firstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.
-func (s *Scenario) firstAddress(c *topology.Clients, from netip.Prefix) (first int) {
-	for i := range s.lab.Scenario.Clients {
-		other := &s.lab.Scenario.Clients[i]
+// FirstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.
+func (p *Plan) FirstAddress(c *topology.Clients, from netip.Prefix) (first int) {
+	for i := range p.File.Scenario.Clients {
+		other := &p.File.Scenario.Clients[i]
 		origins := other.Origins()
 		if other.Name < c.Name && slices.ContainsFunc(origins, func(o topology.Origin) bool { return o.From == from }) {
-			first += divideUp(other.Count, len(origins))
+			first += DivideUp(other.Count, len(origins))
 		}
 	}
 	return first
 }
+
+// DivideUp divides and rounds up.
+func DivideUp(n, by int) int { return (n + by - 1) / by }

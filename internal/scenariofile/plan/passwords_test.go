@@ -1,4 +1,4 @@
-package scenariofile
+package plan
 
 import (
 	"os"
@@ -10,7 +10,7 @@ import (
 )
 
 // loadLogins loads a file with the group a, whose first step connects it.
-func loadLogins(t *testing.T, config, group, steps string, kafka bool) (*Scenario, error) {
+func loadLogins(t *testing.T, config, group, steps string, kafka bool) (*Plan, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s.yaml")
 	text := "name: s\nnodes: {b: {kind: broker, config: {" + config + "}}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nusers: {alice: {}}\ntopics: {t: {}}\n" +
@@ -78,7 +78,7 @@ func TestAGroupUsesItsOwnMechanismOrOneOfItsListener(t *testing.T) {
 		s, err := loadLogins(t, "sasl.enabled.mechanisms: '"+c.enabled+"'", "listener: SASL_SSL, user: alice, "+c.group, "", true)
 		if err != nil {
 			t.Errorf("%+v: Load = %v", c, err)
-		} else if got := s.mechanism(s.group("a")); got != c.want {
+		} else if got := s.Mechanism(s.Group("a")); got != c.want {
 			t.Errorf("%+v: mechanism = %q", c, got)
 		}
 	}

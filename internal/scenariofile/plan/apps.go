@@ -1,0 +1,146 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// IsReal reports whether a group runs a real library.
+func IsReal(c *topology.Clients) bool { return c.App != nil && c.App.Real }
+
+// ModelOf returns the model of a group's application, or nil if the group has none.
+func ModelOf(c *topology.Clients) *fleet.App {
+	if c.App == nil {
+		return nil
+	}
+	return &fleet.App{Name: c.App.Name, GroupID: c.App.GroupID, Properties: c.App.Properties}
+}
+
+// Pinned reports whether a plain group connects through an exec node.
+func (p *Plan) Pinned(c *topology.Clients) bool {
+	return c.App == nil && slices.ContainsFunc(c.To, func(e topology.Endpoint) bool { return p.IsExec(e.Node) })
+}
+
+// Round returns the time in which each of a group's applications sends a request to every leader. A producer takes the partitions in turn.
+func (p *Plan) Round(c *topology.Clients) time.Duration {
+	if c.App == nil || c.App.Consumer() || len(p.File.ClientBrokers()) == 1 {
+		return c.Every
+	}
+	return c.Every * time.Duration(realapp.Partitions(p.File, c.Topic))
+}
+
+// checkApps refuses what a model would ignore, and warns of plain groups that do not go where applications would.
+func (p *checker) checkApps() error {
+	var problems []error
+	for _, c := range p.groups() {
+		if c.App == nil {
+			p.warnOfRoute(c)
+			continue
+		}
+		if !c.App.Real {
+			problems = append(problems, checkModel(c))
+		}
+		p.warnOfKeptCredentials(c)
+	}
+	for _, check := range p.Checks() {
+		covered := func(c topology.Clients) bool { return c.App != nil && Covers(check, c.Name) }
+		if check.Metric.Name == "working" && !slices.ContainsFunc(p.File.Scenario.Clients, covered) {
+			problems = append(problems, fmt.Errorf("%s: working counts applications, and this condition covers no group with the key app: "+
+				"add app, or use connected", check.At))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// warnOfKeptCredentials warns of each certificate, trust or password that a group's applications never load. They read these when
+// they start, so a change is lost if another replaces it before the next connect, or if no connect follows.
+func (p *checker) warnOfKeptCredentials(c *topology.Clients) {
+	var lost []*Step
+	for i := range p.Steps {
+		step := &p.Steps[i]
+		earlier := step.Before.Groups[c.Name].unloaded[step.Action]
+		if earlier != nil && step.changesOwnCredentials(c.Name) && !step.repeats(earlier, c.Name) {
+			lost = append(lost, earlier)
+		}
+	}
+	lost = slices.AppendSeq(lost, maps.Values(p.Steps[len(p.Steps)-1].After.Groups[c.Name].unloaded))
+	slices.SortFunc(lost, func(a, b *Step) int { return a.Number - b.Number })
+	for _, step := range lost {
+		p.warn("%s: the applications of group %s never load this change: disconnect and connect them", step.At, c.Name)
+	}
+}
+
+// repeats reports whether the step gives a group the same trust or password as an earlier step. Each certificate is a new one.
+func (s *Step) repeats(earlier *Step, group string) bool {
+	sameTrust := slices.Equal(s.Trust[group], earlier.Trust[group])
+	return s.Certificate.User == "" && sameTrust && s.Passwords[group] == earlier.Passwords[group]
+}
+
+func checkModel(c *topology.Clients) error {
+	var problems []error
+	app := c.App
+	if limit, config := ModelOf(c).MaxRecordSize(); c.RecordSize > limit {
+		problems = append(problems, fmt.Errorf("%s: record-size is %d bytes, and the default %s of %s leaves room for %d: "+
+			"use smaller records, or real: true with that property", c.At, c.RecordSize, config, app.Name, limit))
+	}
+	if app.Version != "" {
+		problems = append(problems, fmt.Errorf("%s: version chooses the release of a real library: add real: true, or remove version", app.Places["version"]))
+	}
+	for _, key := range slices.Sorted(maps.Keys(app.Properties)) {
+		one := fleet.App{Name: app.Name, Properties: map[string]string{key: app.Properties[key]}}
+		if err := one.Validate(); err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", app.Places["properties."+key], err))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// warnOfRoute warns if a plain group stays at its targets, while a broker advertises another address.
+func (p *checker) warnOfRoute(c *topology.Clients) {
+	broker := p.File.NodeNamed(c.Broker)
+	switch fleet.Behaviour(c.Behaviour) {
+	case fleet.Produce, fleet.Consume:
+		if !p.Pinned(c) || len(p.File.With(broker, broker.Kind)) > 1 {
+			return // they follow their leader
+		}
+	case fleet.Idle, fleet.Metadata:
+	default:
+		return // they stand for no application
+	}
+	for _, to := range c.To {
+		if !p.IsExec(to.Node) {
+			broker = p.File.NodeNamed(to.Node)
+		}
+		host, port := advertisedAt(broker, c.Listener.Name)
+		if !slices.ContainsFunc(c.To, func(e topology.Endpoint) bool {
+			return int(e.Address.Port()) == port && (strings.EqualFold(e.Node, host) || e.Address.Addr().String() == host)
+		}) {
+			p.warn("%s: group %s stays at %s, but real clients would go on to %s, which %s advertises: "+
+				"give the group an app to test that", c.At, c.Name, to.Node, net.JoinHostPort(host, strconv.Itoa(port)), broker.Name)
+			return
+		}
+	}
+}
+
+// advertisedAt returns the address that a broker advertises for a listener.
+func advertisedAt(n *topology.Node, listener string) (host string, port int) {
+	endpoints := serverconfig.AdvertisedEndpoints(n.Config)
+	for _, l := range n.Listeners {
+		endpoints = append(endpoints, serverconfig.Endpoint{Name: l.Name, Host: serverconfig.AdvertisedHost(l.Host, n.Name), Port: int(l.Port)})
+	}
+	if i := slices.IndexFunc(endpoints, func(e serverconfig.Endpoint) bool { return strings.EqualFold(e.Name, listener) }); i >= 0 {
+		return endpoints[i].Host, endpoints[i].Port
+	}
+	return n.Name, 0
+}

@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/labconfig"
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// A limit that is silently ignored would let a scenario pass without having been tested. So what lab up only warns about is an
+// error here, wherever the scenario itself names the config.
+
+// checkConfigs refuses misspelled keys of the file, keys that Kafka lacks, and changes that would fail or have no effect.
+func (p *checker) checkConfigs() error {
+	var problems []error
+	for _, name := range p.File.ClientBrokers() {
+		problems = append(problems, p.checkStatic(p.File.NodeNamed(name)))
+	}
+	invalid := map[string]bool{} // nodes whose later states have an invalid config, which was reported
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		if len(s.Configs) == 0 && s.Version == "" {
+			continue
+		}
+		check := p.checkStart
+		if !s.Does.Starts {
+			check = p.checkAlter
+			problems = append(problems, p.checkRestarts(s))
+		}
+		for _, name := range s.Names {
+			if invalid[name] {
+				continue
+			}
+			err := check(s, name)
+			invalid[name] = err != nil
+			problems = append(problems, err)
+		}
+	}
+	return sortedLines(errors.Join(problems...))
+}
+
+// sortedLines sorts the lines of an error, and drops those that several nodes repeat.
+func sortedLines(err error) error {
+	if err == nil {
+		return nil
+	}
+	lines := strings.Split(err.Error(), "\n")
+	slices.Sort(lines)
+	return errors.New(strings.Join(slices.Compact(lines), "\n"))
+}
+
+// checkStatic refuses the keys in the scenario file that no broker would use. One that only Apache Kafka uses is a warning: the file
+// may be meant for both.
+func (p *checker) checkStatic(n *topology.Node) error {
+	var problems []error
+	ineffective := labconfig.Ineffective(p.File, n)
+	ignored := ignoredConfigs(p.File, n)
+	for _, key := range slices.Sorted(maps.Keys(n.Config)) {
+		where := placeOf(n, key)
+		inScenario := strings.HasPrefix(where, p.path+":") // a production server.properties has many keys that do not matter here
+		switch err := missingInKafka(n, key); {
+		case err != nil:
+			problems = append(problems, fmt.Errorf("%s: %w", where, err))
+		case !inScenario:
+		case ineffective[key] != "":
+			problems = append(problems, errors.New(ineffective[key]))
+		case ignored[key] != "" && !slices.Contains(p.warnings, ignored[key]):
+			p.warn("%s", ignored[key])
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func placeOf(n *topology.Node, key string) string {
+	return cmp.Or(n.ConfigSource, &topology.ConfigSource{}).Places[key]
+}
+
+// ignoredConfigs has, by key, a message for each config of a brokerlab broker that only Apache Kafka uses.
+func ignoredConfigs(lab *topology.Lab, n *topology.Node) map[string]string {
+	if n.Kind != topology.Broker {
+		return nil
+	}
+	all := map[string]string{}
+	for _, key := range broker.IgnoredProperties(netlab.BrokerProperties(lab, n)) {
+		all[key] = fmt.Sprintf("%s: %s: has no effect on a brokerlab broker; Apache Kafka uses it (--target kafka)", placeOf(n, key), key)
+	}
+	return all
+}
+
+func missingInKafka(n *topology.Node, key string) error {
+	if n.Kind == topology.Kafka && (key == "max.ssl.connections" || strings.HasPrefix(key, "client.config.")) {
+		return fmt.Errorf("%s is Apache Kafka, which has no %s and would ignore it", n.Name, key)
+	}
+	return nil
+}
+
+// checkAlter returns why a broker would refuse or ignore a config step. The broker gets the step's keys in one request, so only their
+// combined result must be valid.
+func (p *checker) checkAlter(s *Step, node string) error {
+	var problems []error
+	var checkable []setting
+	for _, c := range s.settings(node) {
+		switch config, known := kafkaconfig.Resolve(c.key); {
+		case known && config.Mode == kafkaconfig.ReadOnly:
+			problems = append(problems, fmt.Errorf("%s: %s cannot be changed while a broker runs: set it in the node's config, or with a restart",
+				c.where, c.key))
+		case !config.OnlyDynamic:
+			checkable = append(checkable, c)
+		}
+	}
+	return errors.Join(append(problems, checkSettings(p.File, s.Before.Nodes[node].inEffect(), s.At.String(), checkable))...)
+}
+
+// Set gives all brokers of a lab the configs of --set. Only their combined result must be valid.
+func Set(path string, lab *topology.Lab, configs configset.Set) error {
+	const where = "--set"
+	var settings []setting
+	for _, c := range configs {
+		switch {
+		case strings.TrimSpace(c.Value) == "":
+			return fmt.Errorf("--set %s: the value is empty", c)
+		case slices.Contains([]string{"listeners", "listener.security.protocol.map", "node.id", "broker.id"}, c.Key):
+			return fmt.Errorf("--set %s: the lab is built from this config, so change it in the file", c.Key)
+		case len(lab.ClientBrokers()) == 0:
+			return fmt.Errorf("--set %s: %s has no broker", c.Key, path)
+		}
+		settings = append(settings, setting{where: where, key: c.Key, value: c.Value})
+	}
+	for _, name := range lab.ClientBrokers() {
+		n := lab.NodeNamed(name)
+		if err := checkSettings(lab, n, where, settings); err != nil {
+			return err
+		}
+		*n = *withSettings(n, settings)
+	}
+	return nil
+}
+
+// checkSettings returns why a node would refuse or ignore a change of its configs, which is at a place.
+func checkSettings(lab *topology.Lab, n *topology.Node, place string, settings []setting) error {
+	for _, c := range settings {
+		if err := missingInKafka(n, c.key); err != nil {
+			return fmt.Errorf("%s: %w", c.where, err)
+		}
+	}
+	changed := withSettings(n, settings)
+	if _, err := labconfig.CheckNode(lab, changed); err != nil {
+		refused, _ := errors.AsType[*broker.PropertyError](err)
+		if refused != nil && slices.ContainsFunc(settings, func(c setting) bool { return c.where == refused.Where }) {
+			return err
+		}
+		return fmt.Errorf("%s: %w", place, err) // the error is about a key that the change leaves as it is
+	}
+	var problems []error
+	ineffective := labconfig.Ineffective(lab, changed)
+	ignored := ignoredConfigs(lab, changed)
+	for _, c := range settings {
+		_, known := kafkaconfig.Resolve(c.key)
+		uncheckable := n.Kind == topology.Kafka || c.deleted // for an unknown key, these give no warning
+		if why := cmp.Or(ineffective[c.key], ignored[c.key]); why != "" {
+			problems = append(problems, errors.New(why))
+		} else if !known && uncheckable {
+			problems = append(problems, fmt.Errorf("%s: unknown broker config %s", c.where, c.key))
+		}
+	}
+	return errors.Join(problems...)
+}

@@ -1,0 +1,54 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// Options are --target and --set.
+type Options struct {
+	Target *stage.Product
+	Set    configset.Set
+}
+
+func withSet(t *testing.T, texts ...string) Options {
+	t.Helper()
+	set, err := configset.Parse(texts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Options{Set: set}
+}
+
+// Load plans a file.
+func Load(path string, o Options) (*Plan, error) {
+	lab, err := topology.Load(path)
+	if err == nil && o.Target != nil {
+		lab, err = reproduce.Retarget(lab, *o.Target)
+	}
+	if err == nil && len(o.Set) > 0 {
+		err = Set(path, lab, o.Set)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return New(path, lab, o.Set.Map())
+}
+
+// mustPlan plans the text of a file.
+func mustPlan(t *testing.T, text string) *Plan {
+	t.Helper()
+	lab, err := topology.Parse("s.yaml", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := New("s.yaml", lab, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}

@@ -1,0 +1,219 @@
+package verdict
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file has the rules of evidence. Each returns a gap: values that the metric could also have, because some clients have not
+// been heard from. A condition passes only if it holds for all of them. The first gap that it does not hold for is reported.
+
+// untilTimeout is the wait of a gap that only the step's timeout bounds.
+const untilTimeout = time.Duration(math.MaxInt64)
+
+// question is a condition, and what was observed of the groups that measure it.
+type question struct {
+	*topology.Check
+	seen    *condition.Observation
+	isUntil bool
+	groups  Groups
+	total   *fleet.Tally // of the groups
+}
+
+func (q *question) counts(counters ...fleet.Counter) bool {
+	return slices.Contains(counters, fleet.Counter(q.Metric.Name))
+}
+
+// countsResponses reports whether the metric counts a part of the responses.
+func (q *question) countsResponses() bool {
+	return q.counts(fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled)
+}
+
+// isSilent reports whether the metric needs responses, and a group that sends requests got none.
+func (q *question) isSilent(g *Group) bool {
+	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
+	sends := g.Requests && g.running() > 0
+	return needsResponses && sends && g.Counts[fleet.CountResponses] == 0
+}
+
+// mayBeHigher is the gap of a value that has no upper bound.
+func (q *question) mayBeHigher(wait time.Duration, why string, args ...any) *condition.Gap {
+	return &condition.Gap{Why: fmt.Sprintf(why, args...), Low: q.seen.Low, High: math.Inf(1), Wait: wait}
+}
+
+// mayBeAnything is the gap of a value that says nothing, however long the step waits.
+func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, High: math.Inf(1)} }
+
+// gaps applies all rules.
+func (q *question) gaps() []condition.Gap {
+	ofEachGroup := []func(*question, *Group) *condition.Gap{
+		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled, isHiddenByOthers,
+	}
+	ofAllGroups := []func(*question) *condition.Gap{neverConnected, applicationsAreUndecided, clientsAreNotDue, gotNoResponse, allGaveUp}
+	var found []*condition.Gap
+	for _, rule := range ofEachGroup {
+		for _, g := range q.groups {
+			found = append(found, rule(q, g))
+		}
+	}
+	for _, rule := range ofAllGroups {
+		found = append(found, rule(q))
+	}
+	var gaps []condition.Gap
+	for _, gap := range found {
+		if gap != nil {
+			gaps = append(gaps, *gap)
+		}
+	}
+	return gaps
+}
+
+// noAttemptHasEnded waits for the first result of a group that the step has just connected.
+//
+// Example: {connect: [a, b], until: {a.connected: 5}, assert: {failed: 0}}. The step can end while b is still in its handshake.
+func noAttemptHasEnded(q *question, g *Group) *condition.Gap {
+	isUpperBound := q.Metric.Counter && q.HoldsAtZero()
+	justStarted := g.fresh && g.waited
+	if !isUpperBound || !justStarted || g.tried() {
+		return nil
+	}
+	return q.mayBeHigher(untilTimeout, "no attempt of group %s has ended yet", g.Spec.Name)
+}
+
+const untried = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"
+
+// credentialsAreUntried does not count connections from before a change of a certificate, trust or password.
+//
+// Example: {password: {alice: new}, for: 5s, assert: {failed: 0}}. Open connections stay, so nobody has tried the old password.
+func credentialsAreUntried(q *question, g *Group) *condition.Gap {
+	if !q.counts(fleet.CountFailed) || !g.predatesChange() {
+		return nil
+	}
+	return q.mayBeHigher(SettleTime, untried, g.Spec.Name)
+}
+
+// connectionsWillExpire does not count connected clients that will need credentials which they have not tried.
+//
+// Example: after that password step, connected: 5 for a group with lifetime: 1m. In a minute all five may be locked out.
+func connectionsWillExpire(q *question, g *Group) *condition.Gap {
+	if q.Metric.Name != "connected" || !g.expires() {
+		return nil
+	}
+	low := q.seen.Low
+	for _, other := range q.groups {
+		if other.expires() {
+			low -= float64(other.Connected)
+		}
+	}
+	return &condition.Gap{Why: fmt.Sprintf(untried, g.Spec.Name), Low: max(low, 0), High: q.seen.High, Wait: SettleTime}
+}
+
+// sendsWithoutAcks does not trust the connections of a producer that gets no responses, once something may have broken them.
+//
+// Example: {cut: [dc, broker1], for: 5s, assert: {dropped: 0}} for a group with acks: 0. Its writes still succeed, into a buffer.
+func sendsWithoutAcks(q *question, g *Group) *condition.Gap {
+	switch {
+	case g.Spec.Acks != "0" || !q.counts(fleet.CountDropped, fleet.CountTimeouts):
+		return nil
+	case g.Counts[fleet.CountErrors] > 0:
+		return q.mayBeHigher(0, "group %s has acks: 0 and got errors before it could send records", g.Spec.Name)
+	case g.Unconfirmed > 0:
+		return q.mayBeHigher(0, "group %s has acks: 0, so nothing shows that its connections still work", g.Spec.Name)
+	}
+	return nil
+}
+
+// isStillThrottled counts the clients that wait out a throttle time from an earlier response.
+//
+// Example: throttled: 0 in the step after a quota. The broker has muted the clients, so there is no response to count.
+func isStillThrottled(q *question, g *Group) *condition.Gap {
+	silent := q.isSilent(g)
+	matters := silent || q.Metric.Latency == "request" || q.counts(fleet.CountThrottled)
+	if g.Throttled == 0 || !matters {
+		return nil
+	}
+	gap := q.mayBeHigher(SettleTime, "group %s is still throttled: %d of its clients had a throttle time in their latest response",
+		g.Spec.Name, g.Throttled)
+	if q.Metric.Counter && !silent { // each such client adds at most one
+		gap.High = q.seen.High + float64(q.total.Throttled)
+	}
+	return gap
+}
+
+// isHiddenByOthers does not let one group's responses stand for a group that got none.
+//
+// Example: errors: 0 over the groups a and b, where a got 100 responses and b cannot connect.
+func isHiddenByOthers(q *question, g *Group) *condition.Gap {
+	ofSeveral := q.Prefix == "" && q.seen.Measured
+	if !ofSeveral || !q.isSilent(g) {
+		return nil
+	}
+	return q.mayBeHigher(SettleTime, "group %s got no response in this step: wait longer, or check the other groups by name", g.Spec.Name)
+}
+
+// neverConnected decides nothing about clients that do not run yet.
+//
+// Example: late.connected: 0 before the step that connects the group late.
+func neverConnected(q *question) *condition.Gap {
+	if q.total.Started {
+		return nil
+	}
+	return mayBeAnything("no step has connected these clients yet")
+}
+
+// applicationsAreUndecided waits until each application has had the time to reach every leader.
+//
+// Example: working: 0 right after a cut, for producers that send every 10 s and have not tried yet.
+func applicationsAreUndecided(q *question) *condition.Gap {
+	if q.Metric.Name != "working" || q.total.Undecided == 0 {
+		return nil
+	}
+	why := fmt.Sprintf("%d applications have not heard from every leader in this step yet", q.total.Undecided)
+	gap := &condition.Gap{Why: why, Low: q.seen.Low, High: q.seen.High}
+	for _, g := range q.groups {
+		if g.Undecided > 0 {
+			gap.Wait = max(gap.Wait, g.Round+SettleTime)
+		}
+	}
+	return gap
+}
+
+// clientsAreNotDue does not end a wait on the latency of the first few clients.
+//
+// Example: until: {admission.p99: < 1s} for 1,000 clients with rate: 10. The first client alone would meet it.
+func clientsAreNotDue(q *question) *condition.Gap {
+	waitsForLatency := q.isUntil && q.Metric.Latency != ""
+	if !waitsForLatency || q.total.NotDue == 0 {
+		return nil
+	}
+	return mayBeAnything(fmt.Sprintf("%d clients are not due yet", q.total.NotDue))
+}
+
+// gotNoResponse decides nothing about responses if there were none.
+//
+// Example: denied: 0 for idle clients, which send no request that an ACL could deny.
+func gotNoResponse(q *question) *condition.Gap {
+	if !q.countsResponses() || q.total.Counts[fleet.CountResponses] > 0 {
+		return nil
+	}
+	return mayBeAnything("the clients got no response in this step (only metadata, produce and consume clients send requests)")
+}
+
+// allGaveUp decides no counter for clients that no longer do anything.
+//
+// Example: refused: 0 after a limit was lifted, for clients without reconnect that the limit had refused.
+func allGaveUp(q *question) *condition.Gap {
+	t := q.total
+	noneRuns := t.Connected+t.Waiting+t.NotDue == 0
+	gaveUpEarlier := t.GaveUp > 0 && len(t.Counts) == 0
+	if !q.Metric.Counter || !noneRuns || !gaveUpEarlier {
+		return nil
+	}
+	return mayBeAnything("all of these clients gave up in an earlier step, and do not reconnect")
+}

@@ -1,0 +1,153 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Group is a client group in one step.
+type Group struct {
+	*fleet.Tally
+	Spec  *topology.Clients
+	Round time.Duration // in which an application sends a request to every leader
+
+	gaveUp  []time.Duration // see [Groups.lostInOutage]
+	fresh   bool            // the step connected it
+	waited  bool            // the step has until
+	stopped bool            // a step has disconnected it
+	changed bool            // see [Ledger.untested]
+	earlier int             // of the attempts that end in this step, those that began before that change
+}
+
+// Groups are those that have been connected, sorted by name.
+type Groups []*Group
+
+// lostInOutage returns, by group, the admission waits of the clients that gave up while others still wait. A later step measures the
+// admission of those others, so these count in it too.
+func (all Groups) lostInOutage() map[string][]time.Duration {
+	lost := map[string][]time.Duration{}
+	if all.sum(false).Waiting == 0 {
+		return lost
+	}
+	for _, g := range all {
+		if g.GaveUp > 0 {
+			lost[g.Spec.Name] = slices.Concat(g.gaveUp, g.GivenUp[fleet.AdmissionLatency])
+		}
+	}
+	return lost
+}
+
+func (g *Group) isReal() bool { return plan.IsReal(g.Spec) }
+
+// running returns how many clients are due, and have neither given up nor been disconnected.
+func (g *Group) running() int {
+	if g.Spec.App == nil || g.stopped {
+		return g.Connected + g.Waiting
+	}
+	return g.Spec.Count - g.NotDue
+}
+
+// endedAttempts returns how many attempts had a result in the step.
+func (g *Group) endedAttempts() int {
+	opened, lost := g.Counts[fleet.CountOpened], g.Counts[fleet.CountRefused]+g.Counts[fleet.CountFailed]
+	if slices.Contains([]fleet.Behaviour{fleet.Silent, fleet.HalfHello, fleet.HalfSASL}, fleet.Behaviour(g.Spec.Behaviour)) {
+		return max(opened, lost) // their connections can be refused after they were opened
+	}
+	return opened + lost
+}
+
+// judgedAttempts returns how many attempts in the step had their credentials accepted or rejected. A refused attempt ends before that.
+func (g *Group) judgedAttempts() int {
+	if g.isReal() { // a library does not report how they end, so no condition rests on this count
+		return g.Counts[fleet.CountAttempts]
+	}
+	return g.Counts[fleet.CountOpened] + g.Counts[fleet.CountFailed]
+}
+
+// predatesChange reports whether all of the group's connections are from before a change of its credentials.
+func (g *Group) predatesChange() bool {
+	return g.changed && g.running() > 0 && g.judgedAttempts() <= g.earlier
+}
+
+// expires reports whether the group's clients will close their connections, and have not tried the credentials that they then need.
+func (g *Group) expires() bool { return g.predatesChange() && g.Spec.Lifetime > 0 }
+
+// Refused reports whether a broker may have closed the group's connections at once. A library does not tell.
+func (g *Group) Refused() bool {
+	if g.isReal() {
+		return g.Working < g.running()
+	}
+	return cmp.Or(g.Counts[fleet.CountRefused], g.GaveUp) > g.Counts[fleet.CountTimeouts]
+}
+
+// tried reports whether one of the group's attempts had a result in the step.
+func (g *Group) tried() bool {
+	if g.isReal() {
+		return g.Undecided < g.Spec.Count || g.Open > 0
+	}
+	return g.endedAttempts()+g.Counts[fleet.CountDropped] > 0
+}
+
+// basis returns the denominator of a counter, and its unit.
+func (g *Group) basis(name fleet.Counter) (n int, unit string) {
+	connections := max(g.Connected, g.Open-g.Opening) + g.Counts[fleet.CountDropped]
+	if g.Spec.Lifetime > 0 { // most of them are closed by now
+		connections = max(connections, g.Counts[fleet.CountOpened])
+	}
+	lost := g.Counts[fleet.CountRefused] + g.Counts[fleet.CountFailed]
+	switch name { //nolint:exhaustive // the others are parts of the responses
+	case fleet.CountRefused, fleet.CountFailed:
+		return g.endedAttempts(), "attempt"
+	case fleet.CountDropped:
+		return connections, "connection"
+	case fleet.CountTimeouts:
+		return connections + lost, "connection"
+	case fleet.CountAttempts:
+		return max(g.running(), min(g.Spec.Count, g.Counts[name]+g.Counts[fleet.CountDropped]+lost)), "client"
+	case fleet.CountResponses, fleet.CountRecords:
+		n = g.Counts[fleet.CountResponses] + len(g.Pending[fleet.RequestLatency]) + len(g.GivenUp[fleet.RequestLatency])
+		switch { // a client that cannot send its request is evidence too
+		case g.isReal():
+			n += max(g.running()+g.NotDue-g.Working-g.Undecided, 0)
+		case g.Requests:
+			n += max(g.Waiting, lost+g.Counts[fleet.CountDropped])
+		}
+		return n, "due request"
+	}
+	return g.Counts[fleet.CountResponses], "response"
+}
+
+// count reads a counter with its denominator.
+func (all Groups) count(name fleet.Counter) condition.Observation {
+	var value, of, pending int
+	unit := "client"
+	for _, g := range all {
+		var n int
+		n, unit = g.basis(name)
+		value, of, pending = value+g.Counts[name], of+n, pending+g.Opening
+	}
+	link := "of"
+	if name == fleet.CountAttempts || name == fleet.CountRecords {
+		link = "for"
+	}
+	note := fmt.Sprintf("%d %s %d %s", value, link, of, unit)
+	if of != 1 {
+		note += "s"
+	}
+	if pending > 0 && (unit == "attempt" || name == fleet.CountTimeouts) {
+		note += fmt.Sprintf(", %d pending", pending)
+	}
+	if source := all.sources(string(name)); source != "clients" {
+		note = source + ": " + note
+	}
+	o := condition.Exactly(float64(value), note)
+	o.Empty = of == 0 && value == 0
+	return o
+}

@@ -1,0 +1,105 @@
+package verdict
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// Ledger has what the clients saw in the current step, and the doubts that earlier steps have left.
+type Ledger struct {
+	Tallies Tallies
+
+	plan *plan.Plan
+	step *plan.Step
+	// lost has, by group, the admission waits of the clients that gave up earlier in an outage that goes on.
+	lost map[string][]time.Duration
+	// untested has the groups that have not tried their credentials since a change of a certificate, trust or password that they
+	// depend on. The value is how many of the attempts that end in this step began before it.
+	untested map[string]int
+}
+
+// NewLedger returns the ledger before the first step.
+func NewLedger(p *plan.Plan) *Ledger { return &Ledger{plan: p, untested: map[string]int{}} }
+
+// Begin starts a step with empty tallies, and returns the groups as the previous step has left them.
+func (l *Ledger) Begin(s *plan.Step) Groups {
+	before := l.Groups()
+	l.lost = before.lostInOutage()
+	l.carryUntested(before)
+	l.step = s
+	l.Tallies = Tallies{}
+	return before
+}
+
+// Groups returns the clients of the current step.
+func (l *Ledger) Groups() Groups {
+	var all Groups
+	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
+		spec := l.plan.Group(name)
+		earlier, changed := l.untested[name]
+		all = append(all, &Group{
+			Tally:   l.Tallies[name],
+			Spec:    spec,
+			Round:   l.plan.Round(spec),
+			gaveUp:  l.lost[name],
+			stopped: l.step.After.Groups[name].Disconnected,
+			fresh:   l.step.Does.Connects && l.step.IsAbout(name),
+			waited:  len(l.step.Until) > 0,
+			changed: changed,
+			earlier: earlier,
+		})
+	}
+	return all
+}
+
+// MarkChange records that the step's action has just changed the lab. Responses so far say nothing about the change, and the groups
+// whose credentials it affects have not tried them.
+func (l *Ledger) MarkChange() {
+	for _, g := range l.Groups() {
+		if slices.Contains(l.step.Affected, g.Spec.Name) {
+			l.untested[g.Spec.Name] = g.judgedAttempts() + g.Opening
+		}
+		g.ForgetResponses()
+	}
+}
+
+// carryUntested keeps, for the next step, the groups that have still not met a change.
+func (l *Ledger) carryUntested(ended Groups) {
+	for _, g := range ended {
+		delete(l.untested, g.Spec.Name)
+		if g.changed && g.judgedAttempts() <= g.earlier {
+			l.untested[g.Spec.Name] = min(g.earlier-g.judgedAttempts(), g.Opening) // the others were refused
+		}
+	}
+}
+
+// AtStart returns the groups as they are when the current step has just started those that it names. before is the result of
+// [Ledger.Begin].
+func (l *Ledger) AtStart(before Groups) Groups {
+	var start Groups
+	for _, g := range before {
+		if l.step.IsAbout(g.Spec.Name) {
+			continue
+		}
+		state := *g.Tally
+		state.Counts = nil
+		state.Finished = nil
+		state.Pending = nil
+		state.GivenUp = nil
+		start = append(start, &Group{Tally: &state, Spec: g.Spec, stopped: g.stopped})
+	}
+	for _, name := range l.step.Names {
+		c := l.plan.Group(name)
+		t := &fleet.Tally{Started: true, Waiting: c.Count}
+		if c.Rate > 0 || c.Parallel > 0 {
+			t.Waiting = 1
+			t.NotDue = c.Count - 1
+		}
+		start = append(start, &Group{Tally: t, Spec: c, fresh: true, waited: true})
+	}
+	return start
+}
