@@ -27,7 +27,8 @@ type scenarioRun struct {
 	Outcome   string
 	Scenarios []struct {
 		File, Outcome, Message, Lab string
-		Steps                       []struct{ Causes []string }
+		Seconds                     float64
+		Steps                       []struct{ Causes, Notes []string }
 	}
 }
 

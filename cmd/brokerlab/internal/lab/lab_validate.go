@@ -23,6 +23,9 @@ with all defaults applied.
 The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
 is a warning on standard error. Key stores and host names are checked only when the broker starts.
 
+A file with steps is planned as "brokerlab run" plans it. It is invalid if run would refuse it on every target and machine, as for
+a misspelled key. What only some targets refuse is a warning.
+
 Exit status: 0 if the file is valid, 2 if it is not.`,
 		Example: `  brokerlab lab init --example quickstart
   brokerlab lab validate quickstart.yaml`,
@@ -32,7 +35,7 @@ Exit status: 0 if the file is valid, 2 if it is not.`,
 			if err != nil {
 				return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
 			}
-			err = checkConfigs(env, lab)
+			err = checkFile(env, args[0], lab)
 			if err != nil {
 				return err
 			}
