@@ -129,7 +129,7 @@ func reopenRegular(handle *os.File) (*os.File, *syscall.Stat_t, error) {
 	if stat.Mode&unix.S_IFMT != unix.S_IFREG {
 		return nil, nil, errors.New("not a regular file")
 	}
-	f, err := os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NONBLOCK, 0) //nolint:gosec // our own descriptor
+	f, err := os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	return f, &stat, withoutPath(err)
 }
 

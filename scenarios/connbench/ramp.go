@@ -366,14 +366,7 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 		return false, err
 	}
 	s.Bottleneck = r.bottleneck(&s)
-	if r.exhausted() == "" {
-		s.Settled = r.settled(ctx, settling)
-		s.Listing = r.listing(ctx)
-	}
-	s.perConnection(r.result.Baseline, r.inside.count())
-	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
-		r.unknown("kernel memory per connection: other programs opened or closed sockets meanwhile")
-	}
+	r.readIdle(ctx, &s)
 	if err := errors.Join(r.hold(ctx, &s, latencies[fleet.RequestLatency]), r.rereadWorkers(&s)); err != nil {
 		return false, err
 	}
@@ -382,6 +375,18 @@ func (r *run) step(ctx context.Context, want int) (more bool, _ error) {
 	r.mu.Unlock()
 	late := r.o.MaxLatency > 0 && s.First.P99 > r.o.MaxLatency.Microseconds()
 	return s.complete() && !late && r.pausedWorker(&s) == "" && r.exhausted() == "", nil
+}
+
+// readIdle adds to a step what its connections cost once they rest. A target that is out of memory is left alone.
+func (r *run) readIdle(ctx context.Context, s *Step) {
+	if r.exhausted() == "" {
+		s.Settled = r.settled(ctx, settling)
+		s.Listing = r.listing(ctx)
+	}
+	s.perConnection(r.result.Baseline, r.inside.count())
+	if s.Settled != nil && s.Settled.Kernel != nil && s.KernelBytes == nil {
+		r.unknown("kernel memory per connection: other programs opened or closed sockets meanwhile")
+	}
 }
 
 func (s *Step) latencies(all map[fleet.Latency]*hdrhistogram.Histogram) {

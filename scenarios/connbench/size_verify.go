@@ -51,8 +51,8 @@ type VerifyPhase struct {
 	Seconds  float64 `json:"seconds"` // until the broker was full
 }
 
-// verifyFailure is a fault of the broker. Any other error makes the verification inconclusive.
-type verifyFailure struct{ error }
+// brokerError is a fault of the broker. Any other error makes the verification inconclusive.
+type brokerError struct{ error }
 
 // verifier is a verification under way.
 type verifier struct {
@@ -90,7 +90,7 @@ func (s *sizing) verify(ctx context.Context) *Verification {
 	}
 	result.Text = err.Error()
 	result.Outcome = VerifyInconclusive
-	if _, failed := errors.AsType[verifyFailure](err); failed {
+	if _, failed := errors.AsType[brokerError](err); failed {
 		result.Outcome = VerifyFailed
 	}
 	return result
@@ -220,7 +220,7 @@ func (v *verifier) await(ctx context.Context, what string, count func() (int, er
 // checkAdmitted checks that a full broker keeps its clients, and admits no more.
 func (v *verifier) checkAdmitted(since clock) error {
 	if v.last.Connected > v.limit {
-		return verifyFailure{fmt.Errorf("the broker admitted %s clients, so the limit does not hold on this listener", number(v.last.Connected))}
+		return brokerError{fmt.Errorf("the broker admitted %s clients, so the limit does not hold on this listener", number(v.last.Connected))}
 	}
 	if dropped := v.last.Counts[fleet.CountDropped]; dropped > 0 {
 		return v.blame(number(dropped)+" admitted clients lost their connection", since)
@@ -249,7 +249,7 @@ func (v *verifier) checkBroker() error {
 	case v.exited() != nil:
 		return v.fault("the broker has ended")
 	case v.last.Counts[fleet.CountErrors] > 0:
-		return verifyFailure{fmt.Errorf("the broker responded with an error: %s", v.last.LastError)}
+		return brokerError{fmt.Errorf("the broker responded with an error: %s", v.last.LastError)}
 	}
 	return v.checkMemory()
 }
@@ -263,7 +263,7 @@ func (v *verifier) checkMemory() error {
 	needed := m.Peak + int64(v.kernelBytes)*int64(v.last.Connected)
 	v.result.PeakBytes = max(v.result.PeakBytes, needed)
 	if allowed := v.sizing.Memory; allowed > 0 && needed > allowed {
-		return verifyFailure{fmt.Errorf("the broker and its sockets needed %s, which is more than --memory %s", sizeText(needed), sizeText(allowed))}
+		return brokerError{fmt.Errorf("the broker and its sockets needed %s, which is more than --memory %s", sizeText(needed), sizeText(allowed))}
 	}
 	return nil
 }
@@ -271,7 +271,7 @@ func (v *verifier) checkMemory() error {
 // fault fails the broker, and keeps the end of its log.
 func (v *verifier) fault(text string) error {
 	v.result.Log = v.watches[0].Log()
-	return verifyFailure{errors.New(text)}
+	return brokerError{errors.New(text)}
 }
 
 // blame fails the broker only if the machine had CPU time to spare.
@@ -280,5 +280,5 @@ func (v *verifier) blame(seen string, since clock) error {
 	if cpu.BusyCores == 0 || cpu.BusyCores > busyShare*float64(cpu.Processors) {
 		return fmt.Errorf("%s, possibly for lack of CPU time: %s%s. Use a machine with more CPUs", seen, cpu.saturated(), v.notRuledOut())
 	}
-	return verifyFailure{fmt.Errorf("%s, although CPUs were free; the last error of a client: %s", seen, v.last.LastError)}
+	return brokerError{fmt.Errorf("%s, although CPUs were free; the last error of a client: %s", seen, v.last.LastError)}
 }

@@ -6,7 +6,6 @@ import (
 	"html/template"
 	"math"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -110,13 +109,17 @@ func (c *chart) numberAxis(labels []string, at func(i int) time.Duration) {
 	last := at(len(labels) - 1)
 	c.end = last + last/margin + 1
 	c.Ticks = nil
-	for i := len(labels) - 1; i >= 0; i-- {
+	for i, text := range slices.Backward(labels) {
 		if len(c.Ticks) == 0 || c.Ticks[0].At-c.x(at(i)) >= tickRoom {
-			c.Ticks = slices.Insert(c.Ticks, 0, tick{c.x(at(i)), labels[i]})
+			c.Ticks = slices.Insert(c.Ticks, 0, tick{c.x(at(i)), text})
 		}
 	}
 	label := func(position time.Duration) string {
-		return labels[sort.Search(len(labels)-1, func(i int) bool { return at(i) >= position })]
+		i := 0
+		for i < len(labels)-1 && at(i) < position {
+			i++
+		}
+		return labels[i]
 	}
 	c.span = func(from, to time.Duration) string { return between(label(from), label(to)) }
 }

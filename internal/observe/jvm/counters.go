@@ -46,7 +46,7 @@ type counterEntry struct {
 // openCounters opens the file to which a JVM maps its counters.
 func openCounters(pid int) (*os.File, error) {
 	dir := "/proc/" + strconv.Itoa(pid)
-	maps, err := os.ReadFile(dir + "/maps") //nolint:gosec // of the process that the user named
+	maps, err := os.ReadFile(dir + "/maps")
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func openRegular(name string, flags int) (*os.File, error) {
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
-	return os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|flags, 0) //nolint:gosec // a file of the process that the user named
+	return os.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|flags, 0)
 }
 
 func readCounters(file *os.File) (counters, error) {

@@ -38,7 +38,7 @@ func ThrownIn(log string) string {
 }
 
 // stackFrame matches the lines of a stack trace below its message.
-var stackFrame = regexp.MustCompile(`^\s+(at \S+\(|\.\.\. \d+ )`)
+var stackFrame = regexp.MustCompile(`^\s+(at \S+\(|\.{3} \d+ )`)
 
 // logs are the log files of one process: its standard output and error, and Kafka's server.log.
 type logs struct {

@@ -60,7 +60,10 @@ func New(path string, lab *topology.Lab, set map[string]string) (*Plan, error) {
 		return nil, err
 	}
 	p.Warnings = c.warnings
-	return p, p.addRunner()
+	if err := p.addRunner(); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 // checker refuses what a plan cannot test, and collects warnings. It does not change the plan.
@@ -81,7 +84,7 @@ func (p *Plan) planSteps() {
 		s := &p.Steps[i]
 		*s = Step{Step: &written[i], Number: i + 1, Does: action.Of(written[i].Action), Before: state}
 		s.Affected = p.affectedGroups(s)
-		state = p.stateAfter(s)
+		state = stateAfter(s)
 		s.After = state
 	}
 	p.lookAhead()

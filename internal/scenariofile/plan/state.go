@@ -54,8 +54,8 @@ func (p *Plan) initialState() *State {
 	return s
 }
 
-func (p *Plan) stateAfter(s *Step) *State {
-	return &State{Nodes: nodesAfter(s), Groups: p.groupsAfter(s), Quotas: quotasAfter(s)}
+func stateAfter(s *Step) *State {
+	return &State{Nodes: nodesAfter(s), Groups: groupsAfter(s), Quotas: quotasAfter(s)}
 }
 
 func nodesAfter(s *Step) map[string]Node {
@@ -96,7 +96,7 @@ func dynamicAfter(s *Step, node string) map[string]topology.ConfigChange {
 	return dynamic
 }
 
-func (p *Plan) groupsAfter(s *Step) map[string]Group {
+func groupsAfter(s *Step) map[string]Group {
 	startsOrStops := s.Does.Connects || s.Does.Disconnects
 	if !startsOrStops && !s.Does.ChangesCredentials {
 		return s.Before.Groups

@@ -174,7 +174,8 @@ func (o *limitsSizeOptions) measureVariants(ctx context.Context, env cli.Env) ([
 		if z != nil {
 			sizes = append(sizes, namedSize{Name: variants[i].name, Size: z})
 		}
-		if err = interrupted(ctx, err); err != nil {
+		err = interrupted(ctx, err)
+		if err != nil {
 			return sizes, err
 		}
 	}
