@@ -34,6 +34,24 @@ func TestAConfigStepIsAppliedAfterClientsHaveEvictedTheRunner(t *testing.T) {
 	}
 }
 
+func TestTheRunnerNeverEvictsAClientNorLeavesItItsSlot(t *testing.T) {
+	kit.Long(t, "it waits for the runner's timeouts")
+	file := writeFile(t, t.TempDir(), "both.yaml", `name: both
+nodes: {broker1: {kind: broker, config: {max.connections: 30, inter.broker.listener.name: SSL}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {a: {count: 15, listener: SSL, user: alice}, b: {count: 30, listener: PLAINTEXT}}
+steps:
+  - {connect: b, until: {connected: 30}}
+  - {connect: a, until: {a.connected: 15}}
+  - {for: 1s}
+  - {config: {broker1: {max.connections: 50}}, for: 1s, assert: {b.dropped: 0}}
+`)
+	if code, r := runScenarios(t, file); code == 1 { // the broker chooses whom it evicts, so the runner may have stayed
+		t.Errorf("run = exit 1, want a pass or an inconclusive step: %+v", r)
+	}
+}
+
+// The change that lets the clients in can evict the runner before its response, so either config step may be the one that ends the run.
 func TestARunnerThatNoListenerAdmitsSaysSoAtOnce(t *testing.T) {
 	kit.Long(t, "it waits for the runner's timeouts")
 	file := writeFile(t, t.TempDir(), "evicting.yaml", evictingHead+`  - {config: {broker1: {listener.name.ssl.max.connections: 9}}, until: {connected: 9}}

@@ -43,6 +43,9 @@ func (r *run) actions() map[topology.Action]func(context.Context, *plan.Step) er
 func (r *run) act(ctx context.Context, s *plan.Step) error {
 	r.state = s.After
 	err := r.actions()[s.Action](ctx, s)
+	if err != nil {
+		r.state = s.Before // a cause must not name a limit that was refused
+	}
 	err = errors.Join(err, r.closeDetours(ctx))
 	if !s.Does.ChangesResponses {
 		return err
@@ -102,11 +105,14 @@ func (r *run) operateNode(ctx context.Context, s *plan.Step, name string) error 
 	}
 	// A new static config can make a dynamic one of the runner obsolete. That goes as early as the broker can take it.
 	changes := r.plan.Changes(s, name)
-	if !r.stopped[name] {
-		if err = r.alterConfigs(ctx, name, changes.Dynamic); err == nil {
-			err = r.end(ctx, node, s)
-		}
+	before := s.Before.Node(name)
+	responds := !before.Stopped && !before.Paused
+	if len(changes.Dynamic) > 0 && responds && r.admins[name].mayBeUsed() {
+		err = r.alterConfigs(ctx, name, changes.Dynamic)
 		changes.Dynamic = nil
+	}
+	if err == nil && !before.Stopped {
+		err = r.end(ctx, node, s)
 	}
 	if err == nil && s.Does.Starts {
 		err = r.start(ctx, node, s.Version, changes)

@@ -26,7 +26,7 @@ type adminConn struct {
 	node   *topology.Node
 	fleet  *fleet.Fleet
 	client *fleet.Population
-	// detour is nil unless clients can use the broker's inter-broker listener, and so evict the connection.
+	// detour is nil unless clients use the broker's inter-broker listener, and so evict the connection.
 	detour *detour
 }
 
@@ -72,11 +72,15 @@ func (r *run) runnerGroup(n *topology.Node, l topology.Listener) (fleet.Group, e
 	}, err
 }
 
-// await waits until the connection is up, unless clients may keep it out.
+// await waits until the connection is up, unless the clients of the inter-broker listener alone keep it out. A client of another
+// listener that has taken its slot would be one more than the file allows.
 func (a *adminConn) await(ctx context.Context) error {
 	if a.detour != nil {
-		_, err := wait.Poll(ctx, settleTime, func() (bool, error) { return a.mayBeUsed(), nil })
-		return err
+		back, err := a.awaitReturn(ctx)
+		if back || err != nil {
+			return err
+		}
+		return a.checkDetour(ctx)
 	}
 	_, err := a.Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	return err
@@ -87,6 +91,9 @@ func (a *adminConn) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Re
 	req.SetVersion(min(req.MaxVersion(), 1))
 	ok, stopped := wait.Poll(ctx, adminTime, func() (bool, error) {
 		via, unreachable := a.route(ctx)
+		if unreachable != nil && err != nil {
+			return false, fmt.Errorf("the response was lost, so the change may have been applied: %w", unreachable)
+		}
 		if unreachable != nil {
 			return false, unreachable
 		}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -24,16 +27,21 @@ const detourTime = 3 * time.Second
 type detour struct {
 	listener string
 	group    func() (fleet.Group, error)
-	open     *fleet.Fleet // nil unless the current action has needed it
+	// hasOtherClients reports whether the broker has clients on its other listeners.
+	hasOtherClients func(context.Context) (bool, error)
+	open            *fleet.Fleet // nil unless the current action has needed it
 }
 
-// detourTo returns nil if clients cannot use the node's inter-broker listener.
+// detourTo returns nil if no group or program uses the node's inter-broker listener.
 func (r *run) detourTo(n *topology.Node) *detour {
 	l, ok := plan.InterBrokerListener(n)
-	if !ok {
+	usesIt := func(c topology.Clients) bool { return c.Listener.Name == l.Name }
+	used := r.plan.RunsPrograms() || slices.ContainsFunc(r.lab.Scenario.Clients, usesIt)
+	if !ok || !used {
 		return nil
 	}
-	return &detour{listener: l.Name, group: func() (fleet.Group, error) {
+	d := &detour{listener: l.Name}
+	d.group = func() (fleet.Group, error) {
 		g, errGroup := r.runnerGroup(n, l)
 		var errTLS error
 		g.TLS, errTLS = r.tls(&topology.Clients{Name: plan.RunnerName, Protocol: l.Protocol, User: topology.User{Name: plan.RunnerName}})
@@ -42,7 +50,35 @@ func (r *run) detourTo(n *topology.Node) *detour {
 			g.Mechanism = netlab.Mechanism(n, l)
 		}
 		return g, errors.Join(errGroup, errTLS)
-	}}
+	}
+	d.hasOtherClients = func(ctx context.Context) (bool, error) {
+		b, err := r.readLimits(ctx, n.Name)
+		if err != nil {
+			return false, err
+		}
+		return slices.ContainsFunc(b.usage.Listeners, func(other observe.Listener) bool {
+			forClients := slices.ContainsFunc(n.Listeners, func(own topology.Listener) bool { return strings.EqualFold(own.Name, other.Name) })
+			exempt := strings.EqualFold(other.Name, l.Name) || other.Name == plan.RunnerListener
+			return forClients && !exempt && other.Open().N > 0
+		}), nil
+	}
+	return d
+}
+
+// awaitReturn reports whether the connection is up within a moment.
+func (a *adminConn) awaitReturn(ctx context.Context) (bool, error) {
+	return wait.Poll(ctx, settleTime, func() (bool, error) { return a.mayBeUsed(), nil })
+}
+
+// checkDetour returns an error if the runner's absence or its detour would change what the clients of other listeners see: they can
+// have its slot, and a new connection to the inter-broker listener evicts one of them.
+func (a *adminConn) checkDetour(ctx context.Context) error {
+	others, err := a.detour.hasOtherClients(ctx)
+	if others {
+		return fmt.Errorf("%s is full and does not admit the runner's connection, so clients outside its inter-broker listener %s can exceed "+
+			"max.connections by one, and a change would evict one of them: use fewer clients on one of the listeners", a.node.Name, a.detour.listener)
+	}
+	return err
 }
 
 // mayBeUsed is false if the connection can be evicted and is not up.
@@ -68,8 +104,11 @@ func (a *adminConn) route(ctx context.Context) (*fleet.Fleet, error) {
 	if d.open != nil {
 		return d.open, nil
 	}
-	if back, err := wait.Poll(ctx, settleTime, func() (bool, error) { return a.mayBeUsed(), nil }); back || err != nil {
+	if back, err := a.awaitReturn(ctx); back || err != nil {
 		return a.fleet, err
+	}
+	if err := a.checkDetour(ctx); err != nil {
+		return nil, err
 	}
 	g, err := d.group()
 	if err == nil {
@@ -96,7 +135,8 @@ func (r *run) closeDetours(ctx context.Context) error {
 		err := a.detour.open.Close()
 		a.detour.open = nil
 		if admitted {
-			r.step.Notes = append(r.step.Notes, fmt.Sprintf("%v: the runner used that listener, and kernel.served.max counts from then on", a.evicted()))
+			note := fmt.Sprintf("%v: the runner used that listener, with the rights that it has there, and kernel.served.max counts from then on", a.evicted())
+			r.step.Notes = append(r.step.Notes, note)
 		}
 		const closeTime = 250 * time.Millisecond // for the broker to close its end
 		return errors.Join(err, wait.Sleep(ctx, closeTime), r.kernels[name].resetMarks())

@@ -51,7 +51,7 @@ func (s *Scenario) demands() []demand {
 			}
 		}
 		for k := range s.lab.Scenario.Clients {
-			if c := &s.lab.Scenario.Clients[k]; step.After.Groups[c.Name].Running {
+			if c := &s.lab.Scenario.Clients[k]; step.After.Group(c.Name).Running {
 				d.add(c, s.lab)
 			}
 		}

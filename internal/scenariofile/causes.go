@@ -206,7 +206,7 @@ func (b *brokerLimits) number(key string, unset int64) int64 {
 // address, so this takes the group's attempts as spread evenly over its addresses and the brokers.
 func (r *run) addressRates(period time.Duration) []string {
 	quotas := map[string]float64{}
-	for q, rate := range r.state.Quotas {
+	for q, rate := range r.state.Quotas() {
 		if q.Name == kafkalimits.IPCreationRate {
 			quotas[q.IP] = rate
 		}

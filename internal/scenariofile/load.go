@@ -41,7 +41,11 @@ type Scenario struct {
 // Load reads a scenario file, and refuses one that cannot run on this machine. Its error has one line for each problem, with the
 // place in the file.
 func Load(path string, o Options) (*Scenario, error) {
-	p, err := loadPlan(path, o)
+	lab, err := topology.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	p, err := newPlan(path, lab, o)
 	if err != nil {
 		return nil, err
 	}
@@ -60,8 +64,8 @@ func Load(path string, o Options) (*Scenario, error) {
 
 // Validate returns the problems of a scenario file that no target and no machine can run, as [Load] reports them for the file as it
 // is. A problem that some --target or --real removes is a warning.
-func Validate(path string) (warnings []string, _ error) {
-	p, refusal := loadPlan(path, Options{})
+func Validate(path string, lab *topology.Lab) (warnings []string, _ error) {
+	p, refusal := newPlan(path, lab, Options{})
 	if refusal == nil {
 		return p.Warnings, nil
 	}
@@ -70,7 +74,7 @@ func Validate(path string) (warnings []string, _ error) {
 	for _, libraries := range []bool{false, true} {
 		for _, target := range targets {
 			o := Options{Target: target, Real: libraries}
-			if _, err := loadPlan(path, o); err == nil {
+			if _, err := newPlan(path, lab, o); err == nil {
 				return append(strings.Split(refusal.Error(), "\n"), path+": runs only with other options, such as "+o.flags()), nil
 			}
 		}
@@ -92,16 +96,12 @@ func (o *Options) flags() string {
 	return strings.Join(words, " ")
 }
 
-// loadPlan does the part of [Load] that is the same on every machine.
-func loadPlan(path string, o Options) (*plan.Plan, error) {
-	lab, err := topology.Load(path)
-	if err != nil {
-		return nil, err
-	}
+// newPlan does the part of [Load] that is the same on every machine.
+func newPlan(path string, lab *topology.Lab, o Options) (*plan.Plan, error) {
 	if lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
 		return nil, fmt.Errorf("%s:1:1: the file has no steps: add some, or build the lab with brokerlab lab up", path)
 	}
-	lab, err = o.apply(path, lab)
+	lab, err := o.apply(path, lab)
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +112,12 @@ func loadPlan(path string, o Options) (*plan.Plan, error) {
 	return p, err
 }
 
-// apply returns the lab as the options change it.
-func (o *Options) apply(path string, lab *topology.Lab) (_ *topology.Lab, err error) {
+// apply returns a copy of a lab as the options change it.
+func (o *Options) apply(path string, written *topology.Lab) (lab *topology.Lab, err error) {
+	lab = new(*written)
+	lab.Nodes = slices.Clone(lab.Nodes)
+	lab.Scenario = new(*lab.Scenario)
+	lab.Scenario.Clients = slices.Clone(lab.Scenario.Clients)
 	if o.Target != nil {
 		lab, err = retarget(lab, *o.Target)
 		if err != nil {
@@ -133,8 +137,9 @@ func (o *Options) apply(path string, lab *topology.Lab) (_ *topology.Lab, err er
 func makeReal(path string, lab *topology.Lab) error {
 	err := fmt.Errorf("%s: --real needs a group with the key app, such as app: java-consumer, and this file has none", path)
 	for i := range lab.Scenario.Clients {
-		if app := lab.Scenario.Clients[i].App; app != nil {
-			app.Real = true
+		if c := &lab.Scenario.Clients[i]; c.App != nil {
+			c.App = new(*c.App)
+			c.App.Real = true
 			err = nil
 		}
 	}
@@ -159,7 +164,7 @@ func title(p *plan.Plan) string {
 	products := func(s *plan.State) string {
 		var all []string
 		for _, name := range p.Lab.ClientBrokers() {
-			all = append(all, stage.Product{Kafka: s.Nodes[name].Static.Version}.Title())
+			all = append(all, stage.Product{Kafka: s.Node(name).Static.Version}.Title())
 		}
 		slices.Sort(all)
 		return strings.Join(slices.Compact(all), " and ")

@@ -31,18 +31,20 @@ func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
 		options                Options
 		want                   string
 	}{
-		"no steps":          {want: "s.yaml:1:1: the file has no steps"},
-		"no assertion":      {steps: "{connect: a, for: 1s}, {exec: {in: dc, cmd: x, background: true}}", want: "the steps check nothing"},
-		"misspelled config": {config: "max.conections: 5", steps: check, want: "s.yaml:2: max.conections"},
-		"misspelled --set":  {steps: check, options: withSet(t, "max.conections=5"), want: "--set: max.conections"},
-		"invalid --set":     {steps: check, options: withSet(t, "max.connections=many"), want: "many"},
-		"ignored --set":     {steps: check, options: withSet(t, "num.replica.fetchers=2"), want: "--set: num.replica.fetchers"},
-		"misspelled step":   {steps: check + ", {config: {b: {max.conections: 5}}}", want: "s.yaml:5:60: max.conections"},
-		"static config":     {steps: check + ", {config: {b: {quota.window.num: 5}}}", want: "cannot be changed while a broker runs"},
-		"no authorizer":     {steps: check + ", {acls: {add: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]}}", want: "would not enforce ACLs"},
-		"unenforced quota":  {steps: check + ", {quota: {user: alice, request_percentage: 5}}", want: "does not enforce request_percentage: use kind: kafka"},
-		"mutation quota":    {steps: check + ", {quota: {user: alice, controller_mutation_rate: 5}}", want: "does not enforce controller_mutation_rate: use kind: kafka"},
-		"unused client ID":  {steps: check + ", {quota: {client-id: b, producer_byte_rate: 5}}", want: `no group has the client-id "b"`},
+		"no steps":           {want: "s.yaml:1:1: the file has no steps"},
+		"no assertion":       {steps: "{connect: a, for: 1s}, {exec: {in: dc, cmd: x, background: true}}", want: "the steps check nothing"},
+		"misspelled config":  {config: "max.conections: 5", steps: check, want: "s.yaml:2: max.conections"},
+		"removed config":     {config: "zookeeper.session.timeout.ms: 5", steps: check, want: "s.yaml:2: zookeeper.session.timeout.ms"},
+		"second misspelling": {steps: check + ", {config: {b: {max.conections: 5}}}, {config: {b: {max.connection: 5}}}", want: "max.connection: "},
+		"misspelled --set":   {steps: check, options: withSet(t, "max.conections=5"), want: "--set: max.conections"},
+		"invalid --set":      {steps: check, options: withSet(t, "max.connections=many"), want: "many"},
+		"ignored --set":      {steps: check, options: withSet(t, "num.replica.fetchers=2"), want: "--set: num.replica.fetchers"},
+		"misspelled step":    {steps: check + ", {config: {b: {max.conections: 5}}}", want: "s.yaml:5:60: max.conections"},
+		"static config":      {steps: check + ", {config: {b: {quota.window.num: 5}}}", want: "cannot be changed while a broker runs"},
+		"no authorizer":      {steps: check + ", {acls: {add: [{principal: 'User:a', operation: READ, resource: 'Topic:t'}]}}", want: "would not enforce ACLs"},
+		"unenforced quota":   {steps: check + ", {quota: {user: alice, request_percentage: 5}}", want: "does not enforce request_percentage: use kind: kafka"},
+		"mutation quota":     {steps: check + ", {quota: {user: alice, controller_mutation_rate: 5}}", want: "does not enforce controller_mutation_rate: use kind: kafka"},
+		"unused client ID":   {steps: check + ", {quota: {client-id: b, producer_byte_rate: 5}}", want: `no group has the client-id "b"`},
 		"another's quota": {
 			steps: check + ", {quota: {user: alice, producer_byte_rate: 5}}, {quota: {user: alice, client-id: a, producer_byte_rate: none}}",
 			want:  "there is no producer_byte_rate to remove",
@@ -167,7 +169,12 @@ func TestValidationRefusesOnlyWhatNoTargetAndNoMachineCanRun(t *testing.T) {
 		"only with libraries":  {nodes: broker, group: "count: 1, app: java-producer, topic: t, properties: {linger.ms: 5}", warned: true},
 		"only a large machine": {nodes: broker, group: "count: 1000000"},
 	} {
-		warnings, err := Validate(writeScenario(t, c.nodes, c.group, c.steps))
+		path := writeScenario(t, c.nodes, c.group, c.steps)
+		lab, err := topology.Load(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		warnings, err := Validate(path, lab)
 		if (err != nil) != c.refused || (len(warnings) > 0) != c.warned {
 			t.Errorf("%s: Validate = %q, %v, want refused: %t, warned: %t", name, warnings, err, c.refused, c.warned)
 		}

@@ -39,7 +39,7 @@ func (s *Scenario) checkRealCapacity(specs []*realapp.Spec) error {
 		for _, spec := range specs {
 			if step.IsAbout(spec.Name) {
 				added = append(added, spec)
-			} else if step.After.Groups[spec.Name].Running {
+			} else if step.After.Group(spec.Name).Running {
 				running = append(running, spec)
 			}
 		}

@@ -69,12 +69,12 @@ func (p *checker) warnOfKeptCredentials(c *topology.Clients) {
 	var lost []*Step
 	for i := range p.Steps {
 		step := &p.Steps[i]
-		earlier := step.Before.Groups[c.Name].unloaded[step.Action]
+		earlier := step.Before.Group(c.Name).unloaded[step.Action]
 		if earlier != nil && step.changesOwnCredentials(c.Name) && !step.repeats(earlier, c.Name) {
 			lost = append(lost, earlier)
 		}
 	}
-	lost = slices.AppendSeq(lost, maps.Values(p.Steps[len(p.Steps)-1].After.Groups[c.Name].unloaded))
+	lost = slices.AppendSeq(lost, maps.Values(p.Steps[len(p.Steps)-1].After.Group(c.Name).unloaded))
 	slices.SortFunc(lost, func(a, b *Step) int { return a.Number - b.Number })
 	for _, step := range lost {
 		p.warn("%s: the applications of group %s never load this change: disconnect and connect them", step.At, c.Name)

@@ -161,6 +161,6 @@ func (p *Plan) affects(step *Step, name string, c *topology.Clients) bool {
 
 // clientAuth returns the ssl.client.auth that a broker's listener has at a step.
 func (p *Plan) clientAuth(at *Step, broker string, l topology.Listener) string {
-	config := netlab.BrokerProperties(p.File, at.Before.Nodes[broker].inEffect())
+	config := netlab.BrokerProperties(p.File, at.Before.Node(broker).inEffect())
 	return strings.ToLower(cmp.Or(config[serverconfig.ClientAuthKey(config, l.Name, l.Protocol)], "none"))
 }

@@ -41,7 +41,10 @@ func (p *checker) checkConfigs() error {
 				continue
 			}
 			err := check(s, name)
-			invalid[name] = err != nil
+			if err != nil {
+				_, refused := labconfig.CheckNode(p.File, s.After.Node(name).inEffect())
+				invalid[name] = refused != nil
+			}
 			problems = append(problems, err)
 		}
 	}
@@ -67,12 +70,15 @@ func (p *checker) checkStatic(n *topology.Node) error {
 	for _, key := range slices.Sorted(maps.Keys(n.Config)) {
 		where := placeOf(n, key)
 		inScenario := strings.HasPrefix(where, p.path+":") // a production server.properties has many keys that do not matter here
+		_, known := kafkaconfig.Resolve(key)
 		switch err := missingInKafka(n, key); {
 		case err != nil:
 			problems = append(problems, fmt.Errorf("%s: %w", where, err))
 		case !inScenario:
 		case ineffective[key] != "":
 			problems = append(problems, errors.New(ineffective[key]))
+		case ignored[key] != "" && !known: // such as a key that Kafka 4 has removed
+			problems = append(problems, errors.New(ignored[key]))
 		case ignored[key] != "" && !slices.Contains(p.warnings, ignored[key]):
 			p.warn("%s", ignored[key])
 		}
@@ -117,7 +123,7 @@ func (p *checker) checkAlter(s *Step, node string) error {
 			checkable = append(checkable, c)
 		}
 	}
-	return errors.Join(append(problems, checkSettings(p.File, s.Before.Nodes[node].inEffect(), s.At.String(), checkable))...)
+	return errors.Join(append(problems, checkSettings(p.File, s.Before.Node(node).inEffect(), s.At.String(), checkable))...)
 }
 
 // Set gives all brokers of a lab the configs of --set. Only their combined result must be valid.

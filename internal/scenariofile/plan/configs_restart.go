@@ -36,7 +36,7 @@ func (p *Plan) timingOf(s *Step, c *topology.ConfigChange) timing {
 		return atOnce
 	}
 	restart := p.restartBeforeChecks(s, c.Node)
-	n := cmp.Or(restart, s).After.Nodes[c.Node].Static
+	n := cmp.Or(restart, s).After.Node(c.Node).Static
 	readsSnapshot := n.Kind != topology.Kafka || !kafkahome.Before(n.Version, 4, 4)
 	switch {
 	case config.Listener != "" || !readsSnapshot:
@@ -129,7 +129,7 @@ func buildsLab(key string) bool {
 
 // checkStart returns why a broker would refuse or ignore the key with of a step that starts it.
 func (p *checker) checkStart(s *Step, node string) error {
-	before := s.Before.Nodes[node]
+	before := s.Before.Node(node)
 	switch {
 	case s.Version == "":
 	case before.Static.Kind != topology.Kafka:
@@ -153,7 +153,7 @@ func (p *checker) checkStart(s *Step, node string) error {
 		}
 	}
 	n := before.inEffect()
-	n.Version = s.After.Nodes[node].Static.Version
+	n.Version = s.After.Node(node).Static.Version
 	if err := checkSettings(p.File, n, s.At.String(), s.settings(node)); err != nil || changes {
 		return err
 	}

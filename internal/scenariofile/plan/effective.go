@@ -18,9 +18,9 @@ import (
 // Configs are the configs of a broker.
 type Configs struct{ Static, Dynamic map[string]string }
 
-// Effective returns a node's configs with the runner's additions. No other function knows these.
+// Effective returns a node's configs with the runner's additions. Only this file knows which those are.
 func (p *Plan) Effective(s *State, node string) Configs {
-	state := s.Nodes[node]
+	state := s.Node(node)
 	n := withSettings(state.Static, nil)
 	c := Configs{Static: n.Config, Dynamic: map[string]string{}}
 	for key, change := range state.Dynamic {
@@ -136,7 +136,7 @@ func difference(before, after map[string]string) map[string]string {
 // AsWritten returns a copy of a broker's actual configs in which the connection limits are those of the state, as reports show them.
 func AsWritten(s *State, node string, actual map[string]string) map[string]string {
 	written := maps.Clone(actual)
-	n := s.Nodes[node]
+	n := s.Node(node)
 	for _, key := range []string{limitKey, interBrokerLimit(n.Static)} {
 		delete(written, key)
 		if value := n.Config(key); value != "" {

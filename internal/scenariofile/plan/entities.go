@@ -33,7 +33,7 @@ func (p *checker) checkEntities() error {
 		step := &p.Steps[i]
 		entity := step.Quota.Entity
 		for _, key := range step.Quota.Remove {
-			if _, set := step.Before.Quotas[quotaOf(&step.Quota, key)]; !set {
+			if step.Before.quotas.get(quotaOf(&step.Quota, key), step.Before.steps) == nil {
 				e.report(step, true, "there is no %s to remove: name the same user, client-id or ip as the step that set it", key)
 			}
 		}

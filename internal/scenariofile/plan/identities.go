@@ -43,7 +43,7 @@ func (p *Plan) brokerConfigs() []map[string]string {
 		all = append(all, netlab.BrokerProperties(p.File, p.File.NodeNamed(name)))
 		for i := range p.Steps {
 			if s := &p.Steps[i]; len(s.settings(name)) > 0 {
-				all = append(all, netlab.BrokerProperties(p.File, s.After.Nodes[name].inEffect()))
+				all = append(all, netlab.BrokerProperties(p.File, s.After.Node(name).inEffect()))
 			}
 		}
 	}

@@ -100,7 +100,7 @@ func (p *checker) checkAction(step *Step) error {
 	}
 	for _, name := range p.File.ClientBrokers() {
 		n := p.File.NodeNamed(name)
-		if len(step.AddACLs)+len(step.RemoveACLs) > 0 && step.Before.Nodes[name].Config(authorizerKey) == "" {
+		if len(step.AddACLs)+len(step.RemoveACLs) > 0 && step.Before.Node(name).Config(authorizerKey) == "" {
 			return fmt.Errorf("%s would not enforce ACLs: set %s in its config", name, authorizerKey)
 		}
 		for _, key := range slices.Sorted(maps.Keys(step.Quota.Set)) {

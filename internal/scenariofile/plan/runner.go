@@ -84,7 +84,7 @@ func (p *Plan) addRunner() error {
 
 func (p *Plan) accessTo(n *topology.Node) *brokerAccess {
 	b := &brokerAccess{listener: topology.Listener{Name: RunnerListener, Protocol: "PLAINTEXT", Port: freePort(n.Ports)}}
-	if slices.ContainsFunc(p.States(), func(s *State) bool { return s.Nodes[n.Name].Config(authorizerKey) != "" }) {
+	if slices.ContainsFunc(p.States(), func(s *State) bool { return s.Node(n.Name).Config(authorizerKey) != "" }) {
 		b.listener.Protocol = "SASL_PLAINTEXT"
 	}
 	if n.Config[MetricsKey] == "" && n.Kind == topology.Broker {

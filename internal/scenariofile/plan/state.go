@@ -3,17 +3,58 @@ package plan
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // State is the lab between two steps. It has the file's values, never the runner's. States share what a step leaves as it is, so
-// nothing in them may be changed.
+// nothing that they return may be changed.
 type State struct {
-	Nodes  map[string]Node
-	Groups map[string]Group
-	Quotas map[Quota]float64
+	steps  int // that have run
+	nodes  history[string, Node]
+	groups history[string, Group]
+	quotas history[Quota, *float64] // nil: removed
+}
+
+// Node returns the state of a node.
+func (s *State) Node(name string) Node { return s.nodes.get(name, s.steps) }
+
+// Group returns the state of a client group.
+func (s *State) Group(name string) Group { return s.groups.get(name, s.steps) }
+
+// Quotas returns the quotas that are set.
+func (s *State) Quotas() map[Quota]float64 {
+	all := map[Quota]float64{}
+	for q := range s.quotas {
+		if value := s.quotas.get(q, s.steps); value != nil {
+			all[q] = *value
+		}
+	}
+	return all
+}
+
+// history has the values that each key has had, so that a plan grows with its changes and not with its steps times its keys.
+type history[K comparable, V any] map[K][]version[V]
+
+type version[V any] struct {
+	step  int // that set it; 0: the file
+	value V
+}
+
+// set must be called in the order of the steps.
+func (h history[K, V]) set(key K, step int, value V) {
+	h[key] = append(h[key], version[V]{step, value})
+}
+
+// get returns the value after a step, or the zero value.
+func (h history[K, V]) get(key K, step int) (value V) {
+	later, _ := slices.BinarySearchFunc(h[key], step+1, func(v version[V], step int) int { return v.step - step })
+	if later == 0 {
+		return value
+	}
+	return h[key][later-1].value
 }
 
 // Node is the state of a node.
@@ -43,47 +84,57 @@ func quotaOf(q *topology.Quota, name string) Quota {
 }
 
 func (p *Plan) initialState() *State {
-	s := &State{Nodes: map[string]Node{}, Groups: map[string]Group{}, Quotas: map[Quota]float64{}}
+	s := &State{nodes: history[string, Node]{}, groups: history[string, Group]{}, quotas: history[Quota, *float64]{}}
 	for i := range p.File.Nodes {
 		n := &p.File.Nodes[i]
-		s.Nodes[n.Name] = Node{Static: n}
+		s.nodes.set(n.Name, 0, Node{Static: n})
 	}
 	for _, c := range p.groups() {
-		s.Groups[c.Name] = Group{Password: c.User.Password}
+		s.groups.set(c.Name, 0, Group{Password: c.User.Password})
 	}
 	return s
 }
 
+// stateAfter records what a step changes.
 func stateAfter(s *Step) *State {
-	return &State{Nodes: nodesAfter(s), Groups: groupsAfter(s), Quotas: quotasAfter(s)}
+	after := *s.Before
+	after.steps = s.Number
+	after.changeNodes(s)
+	after.changeGroups(s)
+	for _, name := range s.Quota.Remove {
+		after.quotas.set(quotaOf(&s.Quota, name), s.Number, nil)
+	}
+	for name, value := range s.Quota.Set {
+		after.quotas.set(quotaOf(&s.Quota, name), s.Number, &value)
+	}
+	return &after
 }
 
-func nodesAfter(s *Step) map[string]Node {
-	changesProcess := s.Does.Starts || s.Does.Ends || s.Does.Pauses || s.Does.Resumes
-	if !changesProcess && len(s.Configs) == 0 {
-		return s.Before.Nodes
+func (s *State) changeNodes(step *Step) {
+	does := step.Does
+	changesProcess := does.Starts || does.Ends || does.Pauses || does.Resumes
+	if !changesProcess && len(step.Configs) == 0 {
+		return
 	}
-	nodes := maps.Clone(s.Before.Nodes)
-	for _, name := range s.Names {
-		n := nodes[name]
+	for _, name := range step.Names {
+		n := s.Node(name)
 		if changesProcess {
-			n.Stopped = s.Does.Stops()
-			n.Paused = s.Does.Pauses
+			n.Stopped = does.Stops()
+			n.Paused = does.Pauses
 		}
-		if s.Does.Starts {
-			n.Static = withSettings(n.Static, s.settings(name))
-			n.Static.Version = cmp.Or(s.Version, n.Static.Version)
+		if does.Starts {
+			n.Static = withSettings(n.Static, step.settings(name))
+			n.Static.Version = cmp.Or(step.Version, n.Static.Version)
 		} else {
-			n.Dynamic = dynamicAfter(s, name)
+			n.Dynamic = dynamicAfter(step, name)
 		}
-		nodes[name] = n
+		s.nodes.set(name, step.Number, n)
 	}
-	return nodes
 }
 
 func dynamicAfter(s *Step, node string) map[string]topology.ConfigChange {
 	dynamic := map[string]topology.ConfigChange{}
-	maps.Copy(dynamic, s.Before.Nodes[node].Dynamic)
+	maps.Copy(dynamic, s.Before.Node(node).Dynamic)
 	for _, c := range s.Configs {
 		switch {
 		case c.Node != node:
@@ -96,27 +147,26 @@ func dynamicAfter(s *Step, node string) map[string]topology.ConfigChange {
 	return dynamic
 }
 
-func groupsAfter(s *Step) map[string]Group {
-	startsOrStops := s.Does.Connects || s.Does.Disconnects
-	if !startsOrStops && !s.Does.ChangesCredentials {
-		return s.Before.Groups
+func (s *State) changeGroups(step *Step) {
+	if step.Does.Connects || step.Does.Disconnects {
+		for _, name := range step.Names {
+			g := s.Group(name)
+			g.Running = step.Does.Connects
+			g.Disconnected = step.Does.Disconnects
+			if step.Does.Connects {
+				g.unloaded = nil
+			}
+			s.groups.set(name, step.Number, g)
+		}
 	}
-	groups := maps.Clone(s.Before.Groups)
-	for name, g := range groups {
-		if startsOrStops && s.IsAbout(name) {
-			g.Running = s.Does.Connects
-			g.Disconnected = s.Does.Disconnects
+	for _, name := range step.Affected {
+		if step.changesOwnCredentials(name) {
+			g := s.Group(name)
+			g.Password = cmp.Or(step.Passwords[name], g.Password)
+			g.unloaded = with(g.unloaded, step.Action, step)
+			s.groups.set(name, step.Number, g)
 		}
-		if s.Does.Connects && s.IsAbout(name) {
-			g.unloaded = nil
-		}
-		if s.changesOwnCredentials(name) {
-			g.Password = cmp.Or(s.Passwords[name], g.Password)
-			g.unloaded = with(g.unloaded, s.Action, s)
-		}
-		groups[name] = g
 	}
-	return groups
 }
 
 // with returns a copy of a map that also has this key.
@@ -125,20 +175,6 @@ func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	maps.Copy(changed, m)
 	changed[key] = value
 	return changed
-}
-
-func quotasAfter(s *Step) map[Quota]float64 {
-	if len(s.Quota.Set)+len(s.Quota.Remove) == 0 {
-		return s.Before.Quotas
-	}
-	quotas := maps.Clone(s.Before.Quotas)
-	for _, name := range s.Quota.Remove {
-		delete(quotas, quotaOf(&s.Quota, name))
-	}
-	for name, value := range s.Quota.Set {
-		quotas[quotaOf(&s.Quota, name)] = value
-	}
-	return quotas
 }
 
 // Config returns the value of a config that is in effect; "" if the file does not set it.
@@ -172,7 +208,7 @@ func (s *Step) settings(node string) []setting {
 		}
 		one := setting{where: c.At.String(), key: c.Key, value: c.Value, deleted: c.Value == ""}
 		if one.deleted && !s.Does.Starts {
-			one.value = s.Before.Nodes[node].Static.Config[c.Key]
+			one.value = s.Before.Node(node).Static.Config[c.Key]
 		}
 		all = append(all, one)
 	}

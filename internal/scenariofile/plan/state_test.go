@@ -31,8 +31,8 @@ steps:
 	}
 	var got []facts
 	for _, s := range p.States() {
-		n, g := s.Nodes["b"], s.Groups["a"]
-		rate := s.Quotas[Quota{IP: "10.1.0.1", Name: "connection_creation_rate"}]
+		n, g := s.Node("b"), s.Group("a")
+		rate := s.Quotas()[Quota{IP: "10.1.0.1", Name: "connection_creation_rate"}]
 		got = append(got, facts{n.Config("max.connections"), g.Password, rate, g.Running, g.Disconnected, n.Paused, n.Stopped})
 	}
 	want := []facts{

@@ -46,7 +46,7 @@ func (l *Ledger) Groups() Groups {
 			Spec:    spec,
 			Round:   l.plan.Round(spec),
 			gaveUp:  l.lost[name],
-			stopped: l.step.After.Groups[name].Disconnected,
+			stopped: l.step.After.Group(name).Disconnected,
 			fresh:   l.step.Does.Connects && l.step.IsAbout(name),
 			waited:  len(l.step.Until) > 0,
 			changed: changed,

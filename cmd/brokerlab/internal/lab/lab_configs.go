@@ -29,7 +29,7 @@ func checkFile(env cli.Env, path string, lab *topology.Lab) error {
 	if err != nil {
 		return showFindings(env, lab, warnings, err)
 	}
-	planned, err := scenariofile.Validate(path)
+	planned, err := scenariofile.Validate(path, lab)
 	for _, w := range planned {
 		if !slices.Contains(warnings, w) {
 			warnings = append(warnings, w)

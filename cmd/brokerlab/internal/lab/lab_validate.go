@@ -24,7 +24,7 @@ The config of each broker is checked too: an invalid value is an error, and a ke
 is a warning on standard error. Key stores and host names are checked only when the broker starts.
 
 A file with steps is planned as "brokerlab run" plans it. It is invalid if run would refuse it on every target and machine, as for
-a misspelled key. What only some targets refuse is a warning.
+a misspelled key. A step or group that only some targets refuse is a warning.
 
 Exit status: 0 if the file is valid, 2 if it is not.`,
 		Example: `  brokerlab lab init --example quickstart
