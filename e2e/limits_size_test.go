@@ -153,7 +153,7 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 		"idle heap":      {"--target", "kafka", "--listener", "SSL", "--heap", "176m"},
 		"no start":       {"--target", "kafka", "--listener", "SSL", "--heap", "128m"},
 		"closed clients": {"--target", "brokerlab", "--listener", "SSL", "--memory", "1GiB", "--connections", "100", "--set", "connections.max.idle.ms=2000"},
-		"heap > memory":  append(smallHeap(), "--memory", "128MiB"),
+		"heap > memory":  append(smallHeap(), "--memory", "160MiB"),
 		"no collection":  append(smallHeap(), "--gc=false"),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -171,6 +171,16 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 func TestSizingNeverRestartsARunningBroker(t *testing.T) {
 	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").want(t, 2, "--target")
 	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").want(t, 2, "--target")
+}
+
+func TestAGateDoesNotPassOnAJVMThatStallsAndHidesItsHeap(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	needKafka(t, "4.4.0")
+	t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC -XX:+PerfDisableSharedMem")
+	args := "bench connections --steps 300,4000 --settle 0 --timeout 4s --junit= --assert connected>=300"
+	if status := decodeRun(t, new(any), append(strings.Fields(args), smallHeap()...)...); status != 2 {
+		t.Errorf("the gate = exit %d, want 2", status)
+	}
 }
 
 func TestALabBrokerThatRanOutOfMemoryPassesNoLaterGate(t *testing.T) {

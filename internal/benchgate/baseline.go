@@ -48,7 +48,7 @@ func newBaseline(o *Options) (*baseline, error) {
 
 // unfitReason is why r cannot be a baseline, or "". A worse run would pass against the last step of a ramp that was cut off.
 func unfitReason(r *connbench.Result) string {
-	if r.Verdict.Kind == connbench.EndGone || r.Verdict.Kind == connbench.EndMemory || stoppedShort(r) {
+	if mayBeDown(r) || stoppedShort(r) {
 		return r.Verdict.Text
 	}
 	return cmp.Or(voidReason(r), unservedReason(r))

@@ -136,6 +136,14 @@ func stoppedShort(r *connbench.Result) bool {
 	return r.Verdict.Kind == connbench.EndFiles && len(r.Verdict.Failures) == 0
 }
 
+// mayBeDown reports whether the target has ended or run out of memory, or is a JVM that stopped responding and hides its heap.
+func mayBeDown(r *connbench.Result) bool {
+	v := &r.Verdict
+	suspected := slices.ContainsFunc(v.Candidates, func(c connbench.Candidate) bool { return c.Name == string(connbench.EndMemory) })
+	isJVM := slices.Contains(r.Target.Programs, "java")
+	return v.Kind == connbench.EndGone || v.Kind == connbench.EndMemory || (suspected && isJVM)
+}
+
 // checkEnd keeps a ramp that ended early from passing on the figures of fewer connections than were asked for. A check of the limit or
 // of the number of connections says whether that end was expected, and then there is nothing to add.
 func (g *Gate) checkEnd(r *connbench.Result) []Check {
@@ -145,7 +153,7 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 		return c.Metric.Name == "limit" || c.Metric.Name == "connected"
 	})
 	switch reached := connected(r); {
-	case r.Verdict.Kind == connbench.EndGone || r.Verdict.Kind == connbench.EndMemory:
+	case mayBeDown(r):
 		return []Check{notMeasured(Completion, "the target stayed up", r.Verdict.Text)}
 	case r.Verdict.Kind == connbench.EndLatency:
 		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: condition.Failed, Note: r.Verdict.Text}}

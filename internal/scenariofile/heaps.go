@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // heapWatch follows the memory of the latest process of a Kafka node.
@@ -39,6 +40,11 @@ func (r *run) watchHeap(n *netlab.NodeStatus) {
 	w := heapWatch{Watch: jvm.Open(n.PID), pid: n.PID}
 	w.IncludeOutput(r.logStarts[n.Name])
 	r.heaps[n.Name] = w
+	if unread := w.Unread(); unread != "" && !known {
+		what := fmt.Sprintf("whether %s has %s", n.Name, unread)
+		r.step.Notes = append(r.step.Notes, "not checked: "+what)
+		report.Attach(report.Unchecked(what))
+	}
 }
 
 func (r *run) closeHeaps() {

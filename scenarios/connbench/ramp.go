@@ -77,7 +77,9 @@ func Run(ctx context.Context, o *Options) (*Result, error) {
 	err := r.measure(ctx)
 	stopSampling()
 	// The signal that interrupts a run may also have ended its workers.
-	if ended := r.end(context.WithoutCancel(ctx)); ctx.Err() == nil {
+	ended := r.end(context.WithoutCancel(ctx))
+	lostWorker := err != nil && r.result.Verdict.Kind == EndWorkerLost // closing reports it a second time
+	if ctx.Err() == nil && !lostWorker {
 		err = errors.Join(err, ended)
 	}
 	r.result.Seconds, r.result.Windows = time.Since(r.started).Seconds(), &r.windows

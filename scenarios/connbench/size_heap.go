@@ -46,6 +46,10 @@ func (s *sizing) fitSampleToHeap(ctx context.Context) error {
 		return noProposal("the live heap cannot be read: %v", err)
 	}
 	z.Base.Heap = &live
+	if z.Memory > 0 && z.Memory <= z.Target.MaxHeap {
+		return noProposal("the heap of %s does not fit into --memory %s. --memory is the whole process; leave it out to size by the heap alone",
+			sizeText(z.Target.MaxHeap), sizeText(z.Memory))
+	}
 	safe := int((s.usableHeap() - float64(live)) / 2 / assumedCost)
 	if safe < leastSample {
 		return noProposal("the idle broker takes %s of its heap of %s, which leaves too little for connections. Give it a larger heap%s",
@@ -80,6 +84,11 @@ func (s *sizing) boundHeap() error {
 	worst := z.largest(func(k *KindSize) float64 { return *k.Heap })
 	if idle <= 0 {
 		return noProposal("the live heap did not grow with %s idle connections: the broker must have no other load", number(s.sample))
+	}
+	for _, k := range z.Kinds {
+		if *k.Heap < idle/2 { // each kind has the buffers of an idle connection
+			return noProposal("the heap changed for other reasons while connections were %s: use an idle broker, or raise --connections", k.Kind)
+		}
 	}
 	room := s.usableHeap() - float64(live)
 	z.say("the idle broker takes %s of its heap of %s%s", sizeText(live), sizeText(z.Target.MaxHeap), s.dedupeAdvice(live))

@@ -325,6 +325,8 @@ func (r *run) waiting(ctx context.Context, v *Verdict, t *Target, e *evidence, f
 		v.attribute(causes{possible: append(r.unreadShortages(), Candidate{Name: string(EndSlow), Why: why})}, seen)
 	case busy:
 		v.Kind, v.Side, v.Text = EndSlow, "both", late+": "+cpu.saturated()
+	case slices.ContainsFunc(r.watches, func(w processWatch) bool { return w.Unread() != "" }):
+		v.attribute(causes{possible: r.unreadShortages()}, seen)
 	case queued:
 		v.Text = late + ": " + acceptQueueFull
 	default:

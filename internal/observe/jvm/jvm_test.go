@@ -222,6 +222,20 @@ func TestTheLiveHeapHasNoGarbageWhateverTheFlags(t *testing.T) {
 	}
 }
 
+func TestTheLiveHeapHasNoDeadObjectsThatACollectorLeavesInPlace(t *testing.T) {
+	start := compile(t)
+	for _, collector := range []string{"Serial", "Parallel"} {
+		f := start(t, "-XX:+Use"+collector+"GC", "-Xmx512m", "-Xms512m")
+		empty := must(LiveHeap(t.Context(), f.pid))
+		for round := range 2 {
+			f.do(t, "hold 10", "collect", "pin", "collect", "drop")
+			if live := must(LiveHeap(t.Context(), f.pid)); live > empty+(1<<20) {
+				t.Errorf("%s, round %d: %d bytes are live, and %d were without the dropped objects", collector, round, live, empty)
+			}
+		}
+	}
+}
+
 func TestTheLiveHeapNeedsOnlyOneOfTheTools(t *testing.T) {
 	f := compile(t)(t)
 	jattach := needProgram(t, "jattach")

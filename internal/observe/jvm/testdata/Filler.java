@@ -5,6 +5,7 @@ import java.util.*;
 /** Uses memory as each line of its input says, and writes "done" to its standard error after each. */
 public class Filler {
     static final List<Object> held = new LinkedList<>();
+    static final List<Object> pinned = new LinkedList<>();
     static PrintStream log = System.out;
 
     public static void main(String[] args) throws IOException {
@@ -25,6 +26,7 @@ public class Filler {
             case "print": log.println(words[1]); break;
             case "log": log.close(); log = new PrintStream(new FileOutputStream(words[1]), true); break;
             case "hold": hold(Integer.parseInt(words[1])); break;
+            case "pin": pinned.add(new byte[100]); break; // stays, above what is held
             case "drop": held.clear(); break;
             case "collect": for (int i = 0; i < 5; i++) System.gc(); break;
             case "heap": hold(Integer.MAX_VALUE / 1024); break;
