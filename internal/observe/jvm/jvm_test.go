@@ -285,3 +285,10 @@ func TestOnlyAThrownErrorCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestAnErrorInTheHandlerOfAnotherIsAFullHeap(t *testing.T) {
+	w := &Watch{MaxHeap: 64 << 20}
+	if how := w.explain(`java.lang.OutOfMemoryError thrown from the UncaughtExceptionHandler in thread "main"`); !strings.Contains(how, "64 MiB") {
+		t.Errorf("explain() = %q, want the size of the heap", how)
+	}
+}

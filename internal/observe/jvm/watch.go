@@ -101,10 +101,12 @@ func (w *Watch) Exhausted() string {
 }
 
 func (w *Watch) explain(thrown string) string {
-	switch lower := strings.ToLower(thrown); {
+	lower := strings.ToLower(thrown)
+	inHandler := strings.Contains(lower, "uncaughtexceptionhandler") // the JVM had no room even to report an error
+	switch {
 	case strings.Contains(lower, "direct buffer memory"):
 		return "its direct memory is full: its log has " + thrown
-	case strings.Contains(lower, "java heap space"), strings.Contains(lower, "gc overhead limit"):
+	case inHandler, strings.Contains(lower, "java heap space"), strings.Contains(lower, "gc overhead limit"):
 		return w.heapIsFull() + ": its log has " + thrown
 	default:
 		return "its log has " + thrown
