@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
 func TestLeadersAreHintedAtOnlyInVersionsThatHaveThat(t *testing.T) {
@@ -16,6 +18,7 @@ func TestLeadersAreHintedAtOnlyInVersionsThatHaveThat(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := dial(t, all[0].Addr("PLAINTEXT"))
+	testenv.Eventually(t, "broker 1 knows the others", func() bool { return len(topicsOf(r, "spread").Brokers) == len(all) })
 	described := topicsOf(r, "spread").Topics[0]
 	for _, p := range described.Partitions {
 		if p.Leader == 1 {
