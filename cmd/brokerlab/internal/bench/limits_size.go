@@ -43,7 +43,7 @@ func LimitsOfSystem() []func(cli.Env) *cobra.Command {
 func newLimitsSize(env cli.Env) *cobra.Command {
 	var o limitsSizeOptions
 	c := &cobra.Command{
-		Use:   "size (--target PRODUCT | --lab LAB | --bootstrap-server HOST:PORT --pid N)",
+		Use:   "size (--target PRODUCT | --lab LAB | --bootstrap-server ADDR --pid N)",
 		Short: "Find how many TLS connections a broker can hold, and propose a limit",
 		Long: `Measure what a TLS connection costs a broker on this machine. Print at how many idle connections the broker runs out, what
 runs out first, and the config line to set. Three kinds of connection are measured in turn: idle after one response, stalled in
