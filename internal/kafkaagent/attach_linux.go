@@ -134,12 +134,12 @@ func (p *process) runTool(ctx context.Context, cmd *exec.Cmd, output io.Writer) 
 		_ = cmd.Wait()
 		done <- struct{}{}
 	}()
-	if err := p.await(ctx, func() bool { return len(done) > 0 }); err != nil {
+	err := p.await(ctx, func() bool { return len(done) > 0 })
+	if err != nil {
 		_ = cmd.Process.Kill()
-		<-done
-		return err
 	}
-	return nil
+	<-done // only a receive orders Wait before the caller's use of cmd and output
+	return err
 }
 
 // load runs the tool that loads the agent.
