@@ -14,7 +14,7 @@ import (
 )
 
 // The calibration runs each model beside its library on Apache Kafka. Each group has a subnet of its own, in which the kernel counts
-// its connections and attempts. With -v it prints the table of docs/benchmarks.md.
+// its connections and attempts. With -v it prints them. The verdicts of single applications are compared in internal/scenariofile.
 
 // calibrated is the number of applications in each group.
 const calibrated = 10
@@ -143,7 +143,8 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 	return all
 }
 
-// calibrate requires the same verdict of model and library, open connections within 20 %, and attempts within a factor of two.
+// calibrate requires open connections within 20 %, and attempts within a factor of two. The same number must work, except where the
+// applications compete for connections.
 func (s *situation) calibrate(t *testing.T, samples int) {
 	t.Helper()
 	all := s.measure(t, samples)

@@ -52,12 +52,7 @@ func Metrics() []Metric {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: name != "connected" && name != "waiting"})
 	}
 	for _, latency := range []string{"connect", "handshake", "admission", "request"} {
-		for _, p := range []struct {
-			suffix  string
-			percent int
-		}{{".p50", 50}, {".p90", 90}, {".p99", 99}, {".max", 100}} {
-			all = append(all, Metric{Name: latency + p.suffix, Unit: Duration, Prefix: GroupPrefix, Latency: latency, Percent: p.percent})
-		}
+		all = append(all, percentiles(latency)...)
 	}
 	all = append(all, Metric{Name: "broker.rss", Unit: Bytes, Prefix: NodePrefix})
 	for _, name := range []string{"broker.connections", "kernel.established", "kernel.tls", "kernel.served", "kernel.served.max", "kernel.overflows"} {
@@ -66,9 +61,21 @@ func Metrics() []Metric {
 	return all
 }
 
+// percentiles returns the metrics of a latency.
+func percentiles(latency string) []Metric {
+	var all []Metric
+	for _, p := range []struct {
+		suffix  string
+		percent int
+	}{{".p50", 50}, {".p90", 90}, {".p99", 99}, {".max", 100}} {
+		all = append(all, Metric{Name: latency + p.suffix, Unit: Duration, Prefix: GroupPrefix, Latency: latency, Percent: p.percent})
+	}
+	return all
+}
+
 // ScenarioMetrics are [Metrics] and those that only scenario files have.
 func ScenarioMetrics() []Metric {
-	all := Metrics()
+	all := append(Metrics(), percentiles("delay")...)
 	for _, name := range []string{"timeouts", "responses", "errors", "records"} {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}

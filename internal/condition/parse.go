@@ -148,3 +148,14 @@ func nearest(name string, known []string) string {
 	const maxErrors = 3
 	return textfmt.NearestFold(name, known, min(maxErrors, len(name)/2))
 }
+
+// KeyError is a problem with one key of a map, so that the caller can add the key's place in its file.
+type KeyError struct {
+	error
+	Key string
+}
+
+// KeyErrorf returns a [KeyError].
+func KeyErrorf(key, format string, args ...any) error {
+	return &KeyError{fmt.Errorf(format, args...), key}
+}

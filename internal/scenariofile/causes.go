@@ -19,8 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// causes names what keeps clients out at the end of a step: stopped nodes, cuts, and limits that were observed to be reached. What
-// cannot be read is left out.
+// causes names what keeps clients out at the end of a step: stopped nodes, cuts, what the groups that suffered have met, and limits that
+// were observed to be reached. What cannot be read is left out.
 func (r *run) causes(ctx context.Context, began time.Time) []string {
 	if ctx.Err() != nil {
 		return nil
@@ -40,6 +40,7 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 		for _, c := range status.Cuts {
 			lines = append(lines, fmt.Sprintf("the network between %s and %s is cut", min(c.A, c.B), max(c.A, c.B)))
 		}
+		lines = slices.Concat(lines, r.withoutFailover(status.Cuts), r.groupCauses(status.Links))
 	}
 	r.sampleBrokers(ctx)
 	window := time.Duration(0)

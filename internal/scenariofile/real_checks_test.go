@@ -16,7 +16,7 @@ func TestLoadRefusesWhatARealGroupCannotDoOrReport(t *testing.T) {
 		"parallel":        {app + ", parallel: 2", works, "use rate instead of parallel"},
 		"a reset":         {app, works + ", {disconnect: a, how: rst}", "cannot disconnect with how: rst"},
 		"its own metric":  {app, "{connect: a, until: {a.refused: '> 0'}}", "s.yaml:6:30: refused cannot be measured: group a runs a real library"},
-		"a sum":           {app, "{connect: a, until: {connected: 1}}", "reports only\n  working, connections, attempts"},
+		"a sum":           {app, "{connect: a, until: {connected: 1}}", "reports only\n  working, delay, responses"},
 		"a latency":       {app, "{connect: a, for: 1s, assert: {request.p99: '< 1s'}}", "request.p99 cannot be measured"},
 		"mismatches":      {app, "{connect: a, for: 1s, assert: {b.mismatches: 0}}", "mismatches cannot be measured: group a runs a real library"},
 		"other brokers":   {app + ", properties: {bootstrap.servers: x}", works, "remove the property bootstrap.servers"},

@@ -41,7 +41,7 @@ func (r *run) attachStep(s *StepResult) {
 	report.Attach(s.table())
 	for i := range r.lab.Scenario.Clients {
 		group := r.lab.Scenario.Clients[i].Name
-		for _, name := range []string{"admission", "request"} {
+		for _, name := range []string{"admission", "request", "delay"} {
 			h := fleet.NewHistogram()
 			for _, d := range r.ledger.Tallies.Sum(group).Finished[verdict.Latencies()[name]] {
 				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // it is in range

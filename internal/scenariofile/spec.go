@@ -39,10 +39,7 @@ func Register(scenarios []*Scenario, w Watcher) {
 			s.Result.StepsInFile = len(s.plan.Steps)
 			at := types.CodeLocation{FileName: s.Result.File, LineNumber: 1}
 			ginkgo.It(s.Result.Title(), at, func(ctx ginkgo.SpecContext) {
-				r := &run{Scenario: s, watcher: w, stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, began: time.Now()}
-				r.finishedEarly = map[string]bool{}
-				r.state = s.plan.Steps[0].Before
-				r.ledger = verdict.NewLedger(s.plan)
+				r := newRun(s, w)
 				s.Result.Outcome, s.Result.Steps = verdict.Inconclusive, []StepResult{}
 				w.Began(&s.Result)
 				s.Result.Outcome, s.Result.Message = r.all(ctx)
@@ -83,6 +80,13 @@ type run struct {
 	files     descriptors
 	heaps     map[string]heapWatch // by Kafka node
 	sampler   *sampler
+}
+
+func newRun(s *Scenario, w Watcher) *run {
+	return &run{
+		Scenario: s, watcher: w, began: time.Now(), state: s.plan.Steps[0].Before, ledger: verdict.NewLedger(s.plan),
+		stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, finishedEarly: map[string]bool{},
+	}
 }
 
 // all builds the lab and runs the steps until one does not pass.

@@ -56,7 +56,7 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	}
 	if len(lines) > 0 {
 		r.step.Causes = slices.Concat(full, r.causes(ctx, began))
-		r.step.Notes = append(r.step.Notes, r.groups().LastErrors()...)
+		r.step.Notes = append(r.step.Notes, slices.Concat(r.groups().LastErrors(), r.groups().SlowestRequests(r.step.Checks))...)
 		r.step.Message = strings.Join(slices.Concat(lines, r.step.Causes, r.step.Notes), "\n")
 	} else {
 		r.step.Notes = append(r.step.Notes, r.groups().Absent()...)

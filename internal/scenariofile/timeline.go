@@ -41,6 +41,7 @@ type sampler struct {
 
 	connected, waiting report.Series
 	groups             groupLines
+	apps               map[string]*appLines // by group
 	steps              []report.Step
 }
 
@@ -59,6 +60,7 @@ func (r *run) startSampling(ctx context.Context) {
 		clients += r.lab.Scenario.Clients[i].Count
 	}
 	s := &sampler{every: max(sampleEvery, time.Duration(clients)*perClient), observers: map[string]*kernelsource.Observer{}}
+	s.apps = newAppLines(r.lab.Scenario.Clients)
 	s.uncounted = each(r.lab.ClientBrokers(), func(name string) (err error) {
 		s.observers[name], err = r.observer(ctx, name)
 		return err
@@ -160,6 +162,9 @@ func (r *run) ended(ctx context.Context, name string) bool {
 func (r *run) sampleClients(groups verdict.Tallies, now bool) {
 	s := r.sampler
 	at := s.At(time.Now())
+	if !now {
+		r.noteDelays(groups)
+	}
 	if !now && at-s.connected.Points[len(s.connected.Points)-1].At < sampleEvery {
 		return
 	}
@@ -168,6 +173,7 @@ func (r *run) sampleClients(groups verdict.Tallies, now bool) {
 		connected.Value, waiting.Value = connected.Value+float64(t.Connected), waiting.Value+float64(t.Waiting)
 	}
 	s.connected.Points, s.waiting.Points = append(s.connected.Points, connected), append(s.waiting.Points, waiting)
+	r.sampleApps(at, groups)
 	r.sampleGroups(at, groups)
 }
 
@@ -221,4 +227,5 @@ func (r *run) attachTimeline() {
 		t.Note += fmt.Sprintf(" Only the first %d of %d groups by name have a line.", groupsShown, n)
 	}
 	report.Attach(t)
+	r.attachApps()
 }

@@ -45,16 +45,13 @@ func (l *stepLatency) update(step int, samples []time.Duration) labfeed.Latency 
 
 func (r *run) sampleGroups(at time.Duration, now verdict.Tallies) {
 	all, clients := &r.sampler.groups, r.lab.Scenario.Clients
-	before := all.latest
 	all.latest = make([]labfeed.Group, min(len(clients), groupsShown))
 	for i := range all.latest {
 		c, g := &clients[i], &all.latest[i]
 		t := now.Sum(c.Name)
 		*g = labfeed.Group{Name: c.Name, Count: c.Count, Connected: t.Connected, Waiting: t.Waiting, GaveUp: t.GaveUp}
 		if g.Real = c.App != nil && c.App.Real; g.Real {
-			if g.Connected = t.Working; before != nil { // each step forgets who works, which is no outage
-				g.Connected = min(max(before[i].Connected, t.Working), t.Working+max(t.Undecided-t.NotDue, 0))
-			}
+			g.Connected = r.sampler.apps[c.Name].workingNow()
 		} else if step := r.ledger.Tallies[c.Name]; step != nil {
 			g.Admission = all.admission[i].update(r.step.Number, step.Finished[fleet.AdmissionLatency])
 			g.Request = all.request[i].update(r.step.Number, step.Finished[fleet.RequestLatency])

@@ -3,6 +3,10 @@ package fleet
 import (
 	"context"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
 // application is a member with several connections. Its state machine runs on the member's goroutine and never waits for the
@@ -12,9 +16,12 @@ import (
 type application struct {
 	*member
 	library *library
+	health  *health.App
 
-	now, alarm time.Time // of this pass of the state machine; the earliest time at which it has more to do
-	missing    bool      // in this pass, it needed a connection that it does not have
+	now, alarm time.Time     // of this pass of the state machine; the earliest time at which it has more to do
+	missing    bool          // in this pass, it needed a connection that it does not have
+	late       time.Duration // of this pass, after its alarm
+	unsure     string        // why, in this pass, the library may have an error that the model has not
 
 	bootstrapped  bool      // it has had metadata at some time
 	known         bool      // it uses the brokers of its metadata, not the bootstrap servers
@@ -30,37 +37,40 @@ type application struct {
 	coordinator *peer
 	partitions  []partition
 
-	round  time.Time // when the next record or fetch is due
-	unsent job       // what is due while the partitions are not known
-	nextTo int       // the partition of the next record
+	round time.Time // when the next record or commit is due
+	// uncommitted is the latest round whose commit has neither ended nor been counted as an error; zero: none.
+	uncommitted time.Time
+	backlog
 
 	// Guarded by the population's lock. Only the state machine changes peers, so it reads them without the lock.
 	peers []*peer
 	inbox []func()
-	work  work
 }
 
 // job is a request that an application has to send.
 type job struct {
 	due     time.Time // since when it is wanted; zero: it is not
-	count   int       // the records that wait
 	running bool
 	retry   time.Time // it is not sent earlier
 	tries   int       // since its last success
-	outcome outcome
+	code    int16     // of its latest response
+	sent    time.Time // of that request, if it failed
 }
 
-// outcome is the result of the latest request of a kind.
-type outcome struct {
-	sent time.Time
-	ok   bool
+// refusal returns the error of the job's latest response if the library does not retry it, and otherwise 0.
+func (t *job) refusal() int16 {
+	if retriable(t.code) {
+		return 0
+	}
+	return t.code
 }
 
 // partition is a partition of the application's topic, and its Produce or Fetch.
 type partition struct {
 	job
 	cursor
-	leader *peer
+	leader  *peer
+	records []time.Time // that a producer has queued, by when they were due
 }
 
 // want makes the job due, unless it already is.
@@ -72,7 +82,8 @@ func (t *job) want(since time.Time) {
 
 // newApplication makes m an application. The caller holds the population's lock.
 func newApplication(m *member) {
-	a := &application{member: m, library: m.cohort.library, nextTo: m.index}
+	a := &application{member: m, library: m.cohort.library, health: m.cohort.health.Add(m.index)}
+	a.nextTo = m.index
 	m.app = a
 	for i := range m.route.targets {
 		p := a.newPeer(int32(-1 - i))
@@ -87,6 +98,7 @@ func (a *application) begin(ctx context.Context) {
 		a.connect(ctx, p)
 	}
 	a.round = a.now.Add(time.Duration(float64(a.cohort.Every) * fraction(a.index)))
+	a.health.Start(a.instant(a.now), a.instant(a.round))
 	a.metadata.want(a.now)
 	if a.library.idempotent {
 		a.producerID.want(a.now)
@@ -95,7 +107,6 @@ func (a *application) begin(ctx context.Context) {
 		a.lookup.want(a.now)
 		a.offsets.want(a.now)
 		a.commit.want(a.now)
-		a.unsent.want(a.now)
 	}
 }
 
@@ -103,7 +114,14 @@ func (a *application) begin(ctx context.Context) {
 func (a *application) advance(ctx context.Context) bool {
 	var inbox []func()
 	a.update(func(*Tally) { inbox, a.inbox = a.inbox, nil })
-	a.now, a.alarm, a.missing = time.Now(), time.Time{}, false
+	a.now = time.Now()
+	a.late = 0
+	if !a.alarm.IsZero() {
+		a.late = a.now.Sub(a.alarm)
+	}
+	a.alarm = time.Time{}
+	a.missing = false
+	a.unsure = ""
 	for _, handle := range inbox {
 		handle()
 	}
@@ -116,7 +134,11 @@ func (a *application) advance(ctx context.Context) bool {
 			a.begin(ctx)
 		}
 		a.reap()
-		a.tick()
+		if a.library.consumer {
+			a.poll()
+		} else {
+			a.sendRecords()
+		}
 		a.askCluster(ctx)
 		a.askCoordinator(ctx)
 		a.askLeaders(ctx)
@@ -145,45 +167,52 @@ func (a *application) post(handle func()) {
 	a.wake()
 }
 
-// tick adds the records, fetches and commits that have become due.
-func (a *application) tick() {
-	for ; a.reached(a.round); a.round = a.round.Add(a.cohort.Every) {
-		a.unsent.want(a.round)
-		a.unsent.count++
-		if a.library.consumer {
-			a.commit.want(a.round)
-		}
-	}
-	if a.unsent.due.IsZero() || len(a.partitions) == 0 {
-		return
-	}
-	if a.library.consumer {
-		for i := range a.partitions {
-			a.partitions[i].want(a.unsent.due)
-		}
-	} else {
-		for range a.unsent.count {
-			p := &a.partitions[a.nextTo%len(a.partitions)]
-			p.want(a.unsent.due)
-			p.count++
-			a.nextTo++
-		}
-	}
-	a.unsent = job{}
-}
+func (a *application) instant(t time.Time) health.Instant { return a.population.instant(t) }
 
-// settle ends a request of a job. A retriable error keeps the job due. Any other error is a result that the application sees.
+// settle ends a request of a job. An error keeps the job due.
 func (a *application) settle(t *job, sent time.Time, code int16) {
-	t.running = false
 	if code == 0 {
-		*t = job{outcome: outcome{sent, true}}
+		if t.code != 0 {
+			a.cohort.health.Retract(errorName(t.code))
+		}
+		*t = job{}
 		return
 	}
+	t.running = false
+	t.code = code
+	t.sent = sent
 	t.retry = a.now.Add(a.backoff.grown(retryBackoff, retryBackoffMax, t.tries))
 	t.tries++
-	if !retriable(code) {
-		t.outcome = outcome{sent, false}
+	if retriable(code) {
+		a.warn(errorName(code))
 	}
+}
+
+// warn reports an error that the library retries.
+func (a *application) warn(text string) { a.cohort.health.Warn(a.instant(time.Now()), text) }
+
+// count counts an operation that has ended for the application.
+func (a *application) count(began time.Time, code int16) {
+	outcome := health.OK
+	if isDenial(code) {
+		outcome = health.Denied
+	} else if code != 0 {
+		outcome = health.Error
+	}
+	a.cohort.health.Ended(a.instant(a.now), a.instant(began), outcome, errorName(code))
+}
+
+// countError counts an operation that the library has given up.
+func (a *application) countError(began time.Time, text string) {
+	a.cohort.health.Ended(a.instant(a.now), a.instant(began), health.Error, text)
+}
+
+// errorName returns the name of an error code; "" for 0.
+func errorName(code int16) string {
+	if code == 0 {
+		return ""
+	}
+	return kerr.TypedErrorForCode(code).Message
 }
 
 // end closes the connections. It returns true while a goroutine still holds one, whose result will wake the state machine.

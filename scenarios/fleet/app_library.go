@@ -1,11 +1,9 @@
 package fleet
 
 import (
-	"fmt"
 	"maps"
+	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -20,10 +18,16 @@ type App struct {
 	Properties map[string]string `json:"properties,omitempty"`
 }
 
-// Validate returns an error for an unknown name, and for a property that the model does not implement or whose value is invalid.
+// Validate returns an error for an unknown name, and for a property that the model does not implement or that the library rejects.
 func (a *App) Validate() error {
 	_, err := a.library()
 	return err
+}
+
+// PropertyNames returns the properties that the model implements, sorted.
+func (a *App) PropertyNames() []string {
+	l := libraries()[a.Name]
+	return slices.Sorted(maps.Keys(l.properties()))
 }
 
 // Connections returns the most connections that count applications keep to a cluster: in all, and to a single broker.
@@ -59,7 +63,7 @@ func (c *Cohort) applyApp() (*library, error) {
 	return l, nil
 }
 
-// library is what differs between client libraries. The calibration test in e2e compares each model with its library.
+// library is what differs between client libraries. Generated tests compare each model with its library.
 type library struct {
 	software, release string
 	consumer          bool
@@ -86,6 +90,22 @@ type library struct {
 
 	metadataAge time.Duration // after which it refreshes its metadata
 	idle        time.Duration // after which it closes a connection; 0: never
+
+	// blocks is set if a producer's application waits while the library has no metadata or no room, for maxBlock at most.
+	blocks   bool
+	maxBlock time.Duration
+	delivery time.Duration // after which a record expires
+	// bufferRecords and bufferBytes bound a producer's queue.
+	bufferRecords, bufferBytes int
+	// needsFirstLogin is set if it never asks for a producer ID again once a login for that request has failed.
+	needsFirstLogin bool
+
+	// failsCommits is set if a commit fails when it finds no coordinator. Otherwise it waits for one, for commitWait at least.
+	failsCommits bool
+	commitWait   time.Duration
+
+	// unmodelled is why the model cannot follow the library with these properties, or "".
+	unmodelled string
 }
 
 const (
@@ -98,10 +118,13 @@ func libraries() map[string]library {
 	java := library{
 		software: javaSoftware, release: "4.4.0", reconnect: Preset("java"), maxBatch: 1 << 20, maxBatchConfig: "max.request.size",
 		bootstraps: 2, rebootstraps: true, metadataAge: 5 * time.Minute, idle: 9 * time.Minute,
+		blocks: true, maxBlock: time.Minute, delivery: 2 * time.Minute, bufferRecords: math.MaxInt32, bufferBytes: 32 << 20,
+		needsFirstLogin: true, failsCommits: true,
 	}
 	rd := library{
 		software: "librdkafka", release: "2.16.0", reconnect: Preset("librdkafka"), maxBatch: 1_000_000, maxBatchConfig: "message.max.bytes",
 		rebootstraps: true, restarts: true, scan: time.Second, metadataAge: 5 * time.Minute,
+		delivery: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second,
 	}
 	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd
 	javaProducer.idempotent = true
@@ -113,71 +136,16 @@ func libraries() map[string]library {
 	}
 }
 
-// library returns the application's library with its properties applied.
-func (a *App) library() (*library, error) {
-	l, known := libraries()[a.Name]
-	if !known {
-		return nil, fmt.Errorf("unknown app %.100q: want one of %s", a.Name, strings.Join(slices.Sorted(maps.Keys(libraries())), ", "))
-	}
-	setters := l.properties()
-	for _, key := range slices.Sorted(maps.Keys(a.Properties)) {
-		set := setters[key]
-		if set == nil {
-			return nil, fmt.Errorf("the model of %s does not implement %.100q: run the library with real: true, or use one of %s",
-				a.Name, key, strings.Join(slices.Sorted(maps.Keys(setters)), ", "))
-		}
-		if want := set(strings.TrimSpace(a.Properties[key])); want != "" {
-			return nil, fmt.Errorf("invalid %s %.100q: want %s", key, a.Properties[key], want)
-		}
-	}
-	if _, given := a.Properties["reconnect.backoff.max.ms"]; !given && l.software == javaSoftware && a.Properties["reconnect.backoff.ms"] != "" {
-		l.reconnect.Max = l.reconnect.Backoff // Java's backoff then does not grow
-	}
-	l.reconnect.Max = max(l.reconnect.Max, l.reconnect.Backoff)
-	if l.reconnect.SetupMax > 0 {
-		l.reconnect.SetupMax = max(l.reconnect.SetupMax, l.reconnect.Setup)
-	}
-	if l.restarts { // librdkafka derives the time between searches from its backoff
-		l.search = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
-	}
-	return &l, nil
+// capacity returns how many records a producer can queue.
+func (l *library) capacity(recordSize int) int {
+	const overhead = 10 // of a record in a batch
+	return min(l.bufferRecords, l.bufferBytes/(recordSize+overhead))
 }
 
-// properties returns a setter for each config that the model implements. A setter returns what it wants if the value is invalid.
-func (l *library) properties() map[string]func(value string) (want string) {
-	millis := func(to *time.Duration) func(string) string {
-		return func(value string) string {
-			const most = 3_600_000
-			n, err := strconv.Atoi(value)
-			if err != nil || n < 1 || n > most {
-				return fmt.Sprintf("milliseconds, from 1 to %d", most)
-			}
-			*to = time.Duration(n) * time.Millisecond
-			return ""
-		}
+// unsentTimeout returns how long a record may wait for metadata.
+func (l *library) unsentTimeout() time.Duration {
+	if l.blocks {
+		return l.maxBlock
 	}
-	choice := func(to *bool, yes, no string) func(string) string {
-		return func(value string) string {
-			if *to = strings.EqualFold(value, yes); *to || strings.EqualFold(value, no) {
-				return ""
-			}
-			return yes + " or " + no
-		}
-	}
-	all := map[string]func(string) string{
-		"reconnect.backoff.ms":               millis(&l.reconnect.Backoff),
-		"reconnect.backoff.max.ms":           millis(&l.reconnect.Max),
-		"socket.connection.setup.timeout.ms": millis(&l.reconnect.Setup),
-		"connections.max.idle.ms":            millis(&l.idle),
-		"metadata.recovery.strategy":         choice(&l.rebootstraps, "rebootstrap", "none"),
-	}
-	if l.software == javaSoftware {
-		all["request.timeout.ms"], all["metadata.max.age.ms"] = millis(&l.reconnect.Request), millis(&l.metadataAge)
-	} else {
-		all["socket.timeout.ms"], all["topic.metadata.refresh.interval.ms"] = millis(&l.reconnect.Request), millis(&l.metadataAge)
-	}
-	if !l.consumer {
-		all["enable.idempotence"] = choice(&l.idempotent, "true", "false")
-	}
-	return all
+	return l.delivery
 }

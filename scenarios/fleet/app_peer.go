@@ -16,14 +16,13 @@ const coordinatorNode = math.MaxInt32
 // machine owns its fields, and it counts in the group's tally as any member's connection does.
 type peer struct {
 	member
-	node     int32 // negative for a bootstrap server
-	listed   bool  // the application may use it for any request
-	busy     bool  // an attempt or a request is under way
-	up       bool  // held is set up
-	down     bool  // its latest attempt or connection failed
-	retired  bool  // held is to be closed
-	used     time.Time
-	produced outcome // of the latest record that it was sent
+	node    int32 // negative for a bootstrap server
+	listed  bool  // the application may use it for any request
+	busy    bool  // an attempt or a request is under way
+	up      bool  // held is set up
+	down    bool  // its latest attempt or connection failed
+	retired bool  // held is to be closed
+	used    time.Time
 }
 
 func (a *application) newPeer(node int32) *peer {
@@ -77,6 +76,9 @@ func (a *application) reap() {
 		if r := p.close(FIN); r.Outcome != ClosedByClient && !retired {
 			a.unreachable = r.Phase == Connecting
 			a.lose(p, p.backoff.next(&r, wasUp))
+			if r.failedLogin() {
+				a.failLogin()
+			}
 		}
 	}
 }
@@ -85,13 +87,8 @@ func (a *application) reap() {
 func (a *application) lose(p *peer, retry time.Time) {
 	p.down, p.due = true, retry
 	a.refresh()
-	if p == a.coordinator {
-		a.forgetCoordinator()
-	}
-	for i := range a.partitions {
-		if part := &a.partitions[i]; part.leader == p && a.library.consumer { // a real consumer always has a fetch under way
-			part.want(a.now)
-		}
+	if a.library.consumer {
+		a.loseAsConsumer(p)
 	}
 }
 
@@ -244,10 +241,4 @@ func (a *application) rebootstrap() {
 			a.partitions[i].leader = nil
 		}
 	}
-}
-
-func (a *application) forgetCoordinator() {
-	a.coordinator = nil
-	a.lookup.want(a.now)
-	a.commit.want(a.now)
 }

@@ -219,6 +219,9 @@ func (m *member) unresolved(target Target) time.Time {
 		t.Counts[CountAttempts]++
 		t.Counts[CountRefused]++
 		t.LastError = fmt.Sprintf("a broker advertises %s, which has no address that the clients can reach", target.Name)
+		if m.app != nil {
+			m.app.warn(t.LastError)
+		}
 	})
 	now := time.Now()
 	return m.backoff.next(&Record{Started: now, Ended: now, Outcome: Unreachable}, false)

@@ -92,18 +92,30 @@ func (m *member) responded(t *Tally, r *reply) {
 		return
 	}
 	t.Finished[RequestLatency] = append(t.Finished[RequestLatency], time.Since(sent))
-	t.Counts[CountResponses]++
-	t.Counts[CountRecords] += r.records
 	if r.throttle > 0 {
 		t.Counts[CountThrottled]++
 	}
+	if m.app != nil {
+		return // it counts what the application sees
+	}
+	t.Counts[CountResponses]++
+	t.Counts[CountRecords] += r.records
 	if r.code != 0 {
 		t.Counts[CountErrors]++
 		t.LastError = kerr.TypedErrorForCode(r.code).Message
 	}
-	if r.code == kerr.TopicAuthorizationFailed.Code || r.code == kerr.GroupAuthorizationFailed.Code || r.code == kerr.ClusterAuthorizationFailed.Code {
+	if isDenial(r.code) {
 		t.Counts[CountDenied]++
 	}
+}
+
+func isDenial(code int16) bool {
+	return code == kerr.TopicAuthorizationFailed.Code || code == kerr.GroupAuthorizationFailed.Code || code == kerr.ClusterAuthorizationFailed.Code
+}
+
+// failedLogin reports whether the connection ended in a TLS or SASL error.
+func (r *Record) failedLogin() bool {
+	return r.Outcome == TLSFailed || r.Outcome == SASLFailed || r.Outcome == ReauthFailed
 }
 
 // ended counts the end of the member's connection.
@@ -124,7 +136,7 @@ func (m *member) ended(t *Tally, r *Record) {
 		return
 	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // no socket could be set up
 		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s", r.Group, r.Error))
-	case r.Outcome == TLSFailed || r.Outcome == SASLFailed || r.Outcome == ReauthFailed:
+	case r.failedLogin():
 		t.Counts[CountFailed]++
 	case r.First == 0:
 		t.Counts[CountRefused]++
@@ -140,6 +152,9 @@ func (m *member) ended(t *Tally, r *Record) {
 		host := cmp.Or(m.target.Name, r.Remote.Addr().String())
 		t.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
 	}
+	if m.app != nil {
+		m.app.connectionFailed(t, r, m.target.Name)
+	}
 }
 
 // leave ends the member. If it was still to be admitted, at first or again, its wait stays in the tally.
@@ -148,6 +163,9 @@ func (m *member) leave(t *Tally) {
 		t.GivenUp[AdmissionLatency] = append(t.GivenUp[AdmissionLatency], wait)
 	}
 	m.state = gone
+	if m.app != nil {
+		m.app.health.Stop(m.population.instant(time.Now()))
+	}
 }
 
 // addState adds the member to the gauges of t.
@@ -167,9 +185,6 @@ func (m *member) addState(t *Tally, now time.Time) {
 		if m.cohort.behaviour().authenticates() {
 			t.Pending[AdmissionLatency] = append(t.Pending[AdmissionLatency], now.Sub(m.since))
 		}
-	}
-	if m.app != nil {
-		m.app.addWork(t, now)
 	}
 }
 

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
 // Cohort is a group of a [Population].
@@ -54,11 +59,12 @@ type Target struct {
 type Population struct {
 	fleet *Fleet
 	seed  int64
+	began time.Time // before all of its instants
 
 	mu      sync.Mutex // guards what follows, and the shared fields of cohorts and members
 	cohorts map[string]*cohort
 	since   time.Time // responses to requests from before are not counted
-	working time.Time // an application's results from before are not counted
+	cpu     health.CPUWatch
 	err     error
 }
 
@@ -67,6 +73,7 @@ type cohort struct {
 	Cohort
 	ready   *group
 	library *library        // of App
+	health  *health.Group   // of App
 	life    context.Context //nolint:containedctx // its members have no goroutine to hold it
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -93,8 +100,10 @@ func (c *cohort) connections() iter.Seq[*member] {
 
 // NewPopulation returns a population without clients, which ends with the fleet. The seed decides all jitter.
 func NewPopulation(f *Fleet, seed int64) *Population {
-	return &Population{fleet: f, seed: seed, cohorts: map[string]*cohort{}}
+	return &Population{fleet: f, seed: seed, began: time.Now().Add(-time.Second), cohorts: map[string]*cohort{}}
 }
+
+func (p *Population) instant(t time.Time) health.Instant { return t.Sub(p.began) }
 
 // Connect starts the clients of groups that are not running, and returns at once.
 func (p *Population) Connect(cohorts ...Cohort) error {
@@ -140,6 +149,9 @@ func (p *Population) start(c *cohort, now time.Time) {
 	_, _ = name.Write([]byte(c.Name)) // a hash never fails
 	members, routes := make([]*member, c.share.part(c.Count)), c.routes()
 	c.members = members
+	if c.library != nil {
+		c.health = health.NewGroup(health.Spec{Consumer: c.library.consumer, Every: c.Every, Patience: condition.Overdue})
+	}
 	c.running.Add(len(members))
 	for k := range members {
 		i := c.share.number(k)
@@ -180,6 +192,10 @@ func (p *Population) Disconnect(name string, how How) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.members = nil
+	if c.health != nil {
+		c.tally.AddHealth(c.health.Take(p.instant(time.Now())))
+		c.health = nil
+	}
 	return p.err
 }
 
@@ -227,6 +243,9 @@ func (p *Population) ForgetResponses() {
 	p.since = time.Now()
 	for _, c := range p.cohorts {
 		c.tally.ForgetResponses()
+		if c.health != nil {
+			c.health.ForgetResponses(p.instant(p.since))
+		}
 	}
 }
 
@@ -234,7 +253,11 @@ func (p *Population) ForgetResponses() {
 func (p *Population) ForgetWork() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.working = time.Now()
+	for _, c := range p.cohorts {
+		if c.health != nil {
+			c.health.ForgetWork(p.instant(time.Now()))
+		}
+	}
 }
 
 // Take returns, for each group that has been connected, the events since the last call and the current state. An error means that
@@ -243,6 +266,7 @@ func (p *Population) Take() (map[string]*Tally, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
+	starved := sync.OnceValue(func() time.Duration { return p.cpu.Take(p.instant(now), os.Getpid()) })
 	all := map[string]*Tally{}
 	for name, c := range p.cohorts {
 		t := c.tally
@@ -253,6 +277,11 @@ func (p *Population) Take() (map[string]*Tally, error) {
 		}
 		for m := range c.connections() {
 			m.addConnection(t, now)
+		}
+		if c.health != nil {
+			t.AddHealth(c.health.Take(p.instant(time.Now())))
+			t.Health.Starved = starved()
+			t.Health.Unmodelled = cmp.Or(c.library.unmodelled, t.Health.Unmodelled)
 		}
 	}
 	return all, p.err

@@ -27,6 +27,7 @@ type reply struct {
 	throttle time.Duration
 	records  int
 	none     bool // the request has no response
+	behind   bool // the partition has more records than the response
 	lookup   bool // the request only prepared a Produce or Fetch
 	// leader is the partition's leader, if the request asked for it. alone is set if the cluster has no other broker.
 	leader *kmsg.MetadataResponseBroker
@@ -203,5 +204,6 @@ func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) reply {
 		c.offset = batch.FirstOffset + int64(batch.LastOffsetDelta) + 1
 		r.records += int(batch.NumRecords)
 	}
+	r.behind = r.records > 0 && c.offset < p.HighWatermark
 	return r
 }

@@ -3,6 +3,8 @@ package fleet
 import (
 	"maps"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
 // Counter names a kind of event that the clients of a [Population] count.
@@ -27,6 +29,9 @@ const (
 // AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is connected.
 const AdmissionLatency Latency = "admission"
 
+// DelayLatency runs from when an application's record or commit was due until it succeeded.
+const DelayLatency Latency = "delay"
+
 // Tally is what a group of a [Population] saw in a period, and its state at the end of it. Create one with [NewTally].
 type Tally struct {
 	Started   bool // the group has been connected at some time
@@ -48,6 +53,8 @@ type Tally struct {
 	// Working is the applications whose latest request to each leader since [Population.ForgetWork] succeeded, with none overdue.
 	// Undecided is those that have neither a result since then nor anything overdue, and those that are not due.
 	Working, Undecided int
+	// Health explains Working, and the errors and delays of applications. Its fields may change in any release.
+	Health health.Details
 	// Pending are the waits so far of what is under way.
 	Pending map[Latency][]time.Duration
 
@@ -73,6 +80,7 @@ func (t *Tally) Extend(later *Tally) {
 	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
 	t.Throttled, t.Requests = later.Throttled, later.Requests
 	t.Open, t.Opening, t.Working, t.Undecided = later.Open, later.Opening, later.Working, later.Undecided
+	t.Health.Extend(&later.Health)
 	t.addEvents(later)
 }
 
@@ -91,8 +99,24 @@ func (t *Tally) Add(other *Tally) {
 	t.Opening += other.Opening
 	t.Working += other.Working
 	t.Undecided += other.Undecided
+	t.Health.Add(&other.Health)
 	appendSamples(t.Pending, other.Pending)
 	t.addEvents(other)
+}
+
+// AddHealth adds what applications have reported. It is for brokerlab's own runner.
+func (t *Tally) AddHealth(r *health.Report) {
+	other := NewTally()
+	other.Working = r.Working
+	other.Undecided = r.Undecided
+	other.Health = r.Details
+	other.LastError = r.LastError
+	other.Finished[DelayLatency] = r.Delays
+	other.Pending[DelayLatency] = r.Waiting
+	other.GivenUp[DelayLatency] = r.GivenUp
+	other.Counts = map[Counter]int{CountResponses: r.Responses, CountErrors: r.Errors, CountDenied: r.Denied, CountRecords: r.Records}
+	maps.DeleteFunc(other.Counts, func(_ Counter, n int) bool { return n == 0 })
+	t.Add(other)
 }
 
 func (t *Tally) addEvents(other *Tally) {
@@ -118,4 +142,5 @@ func (t *Tally) ForgetResponses() {
 		delete(t.Counts, name)
 	}
 	delete(t.Finished, RequestLatency)
+	t.Health.UnsureErrors = ""
 }

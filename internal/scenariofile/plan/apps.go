@@ -19,6 +19,20 @@ import (
 // IsReal reports whether a group runs a real library.
 func IsReal(c *topology.Clients) bool { return c.App != nil && c.App.Real }
 
+// Family returns the name of a client metric without its percentile.
+func Family(metric string) string {
+	name, _, _ := strings.Cut(metric, ".")
+	return name
+}
+
+// AppMetrics are the families that follow from what an application sees, whether it is a model or a real library.
+func AppMetrics() []string {
+	return []string{"working", "delay", "responses", "errors", "denied", "records"}
+}
+
+// NeedsApp reports whether only applications have a metric.
+func NeedsApp(metric string) bool { return metric == "working" || Family(metric) == "delay" }
+
 // ModelOf returns the model of a group's application, or nil if the group has none.
 func ModelOf(c *topology.Clients) *fleet.App {
 	if c.App == nil {
@@ -50,14 +64,16 @@ func (p *checker) checkApps() error {
 		}
 		if !c.App.Real {
 			problems = append(problems, checkModel(c))
+			p.warnOfIdleModel(c)
 		}
 		p.warnOfKeptCredentials(c)
 	}
 	for _, check := range p.Checks() {
 		covered := func(c topology.Clients) bool { return c.App != nil && Covers(check, c.Name) }
-		if check.Metric.Name == "working" && !slices.ContainsFunc(p.File.Scenario.Clients, covered) {
-			problems = append(problems, fmt.Errorf("%s: working counts applications, and this condition covers no group with the key app: "+
-				"add app, or use connected", check.At))
+		if name := Family(check.Metric.Name); NeedsApp(name) && !slices.ContainsFunc(p.File.Scenario.Clients, covered) {
+			instead := map[string]string{"working": "connected", "delay": "request"}[name]
+			problems = append(problems, fmt.Errorf("%s: %s is a metric of applications, and this condition covers no group with the key app: "+
+				"add app, or use %s", check.At, name, instead))
 		}
 	}
 	return errors.Join(problems...)
@@ -85,25 +101,6 @@ func (p *checker) warnOfKeptCredentials(c *topology.Clients) {
 func (s *Step) repeats(earlier *Step, group string) bool {
 	sameTrust := slices.Equal(s.Trust[group], earlier.Trust[group])
 	return s.Certificate.User == "" && sameTrust && s.Passwords[group] == earlier.Passwords[group]
-}
-
-func checkModel(c *topology.Clients) error {
-	var problems []error
-	app := c.App
-	if limit, config := ModelOf(c).MaxRecordSize(); c.RecordSize > limit {
-		problems = append(problems, fmt.Errorf("%s: record-size is %d bytes, and the default %s of %s leaves room for %d: "+
-			"use smaller records, or real: true with that property", c.At, c.RecordSize, config, app.Name, limit))
-	}
-	if app.Version != "" {
-		problems = append(problems, fmt.Errorf("%s: version chooses the release of a real library: add real: true, or remove version", app.Places["version"]))
-	}
-	for _, key := range slices.Sorted(maps.Keys(app.Properties)) {
-		one := fleet.App{Name: app.Name, Properties: map[string]string{key: app.Properties[key]}}
-		if err := one.Validate(); err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", app.Places["properties."+key], err))
-		}
-	}
-	return errors.Join(problems...)
 }
 
 // warnOfRoute warns if a plain group stays at its targets, while a broker advertises another address.

@@ -41,7 +41,7 @@ func TestKeysThatAnApplicationWouldIgnoreAreRefused(t *testing.T) {
 		NewWithT(t).Expect(err).To(MatchError(And(ContainSubstring("s.yaml:5:"), ContainSubstring(want))), group)
 	}
 	_, err := loadGroup(t, "", "behaviour: consume, topic: t", "working: 2")
-	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("s.yaml:6:30: working counts applications")))
+	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("s.yaml:6:30: working is a metric of applications")))
 }
 
 func TestAGroupThatStaysWhereApplicationsWouldNotGetsAWarning(t *testing.T) {

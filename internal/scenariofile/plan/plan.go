@@ -84,7 +84,7 @@ func (p *Plan) planSteps() {
 		s := &p.Steps[i]
 		*s = Step{Step: &written[i], Number: i + 1, Does: action.Of(written[i].Action), Before: state}
 		s.Affected = p.affectedGroups(s)
-		state = stateAfter(s)
+		state = stateAfter(s, p.File.Scenario.Clients)
 		s.After = state
 	}
 	p.lookAhead()

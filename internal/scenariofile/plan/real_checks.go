@@ -13,9 +13,7 @@ import (
 )
 
 // realMetrics are the client metrics that a real library and the kernel report.
-func realMetrics() []string {
-	return []string{"working", "connections", "attempts", "responses", "errors", "denied", "records"}
-}
+func realMetrics() []string { return append(AppMetrics(), "connections", "attempts") }
 
 // checkReal refuses what real groups cannot do or report.
 func (p *checker) checkReal() error {
@@ -57,7 +55,7 @@ func (p *checker) checkRealKeys(c *topology.Clients) error {
 
 func checkRealMetric(check *topology.Check, groups []*topology.Clients) error {
 	m := &check.Metric
-	if m.Name != MismatchesMetric && (m.Prefix != condition.GroupPrefix || slices.Contains(realMetrics(), m.Name)) {
+	if m.Name != MismatchesMetric && (m.Prefix != condition.GroupPrefix || slices.Contains(realMetrics(), Family(m.Name))) {
 		return nil
 	}
 	for _, c := range groups {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -80,8 +79,7 @@ func (p *checker) checkListing(c *topology.Check) error {
 
 // Unacknowledged reports whether a metric needs the responses that a group with acks 0 does not get.
 func Unacknowledged(c *topology.Clients, metric string) bool {
-	name, _, _ := strings.Cut(metric, ".") // without a percentile
-	return c.Acks == "0" && slices.Contains([]string{"responses", "errors", "denied", "throttled", "records", "request"}, name)
+	return c.Acks == "0" && slices.Contains([]string{"responses", "errors", "denied", "throttled", "records", "request"}, Family(metric))
 }
 
 func (p *checker) checkAcks(check *topology.Check) error {

@@ -64,6 +64,8 @@ type Node struct {
 	Static *topology.Node
 	// Dynamic has the configs that config steps have set and not deleted.
 	Dynamic map[string]topology.ConfigChange
+
+	stores stores
 }
 
 // Group is the state of a client group.
@@ -72,6 +74,8 @@ type Group struct {
 	Disconnected bool   // a step has disconnected it, and no later one has connected it
 	Password     string // that its clients send
 
+	stores stores // as the steps have left them
+	loaded stores // as they were when it was last connected
 	// unloaded has, by action, the step whose change of the group's own credentials its applications have not loaded yet.
 	unloaded map[topology.Action]*Step
 }
@@ -96,11 +100,12 @@ func (p *Plan) initialState() *State {
 }
 
 // stateAfter records what a step changes.
-func stateAfter(s *Step) *State {
+func stateAfter(s *Step, groups []topology.Clients) *State {
 	after := *s.Before
 	after.steps = s.Number
 	after.changeNodes(s)
 	after.changeGroups(s)
+	after.changeStores(s, groups)
 	for _, name := range s.Quota.Remove {
 		after.quotas.set(quotaOf(&s.Quota, name), s.Number, nil)
 	}
@@ -155,6 +160,7 @@ func (s *State) changeGroups(step *Step) {
 			g.Disconnected = step.Does.Disconnects
 			if step.Does.Connects {
 				g.unloaded = nil
+				g.loaded = g.stores
 			}
 			s.groups.set(name, step.Number, g)
 		}

@@ -29,16 +29,20 @@ import java.util.stream.Collectors;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
+import org.apache.kafka.clients.Metadata;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetCommitCallback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.errors.AuthorizationException;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.FetchResponse;
@@ -164,8 +168,8 @@ public class App {
             if (consumes) {
                 consume();
             }
-            for (long wait = phase; ; wait = 0) {
-                produce(wait);
+            while (true) {
+                produce();
                 Thread.sleep(PAUSE_MS);
             }
         } catch (Exception e) {
@@ -174,27 +178,36 @@ public class App {
     }
 
     /** Returns when the producer has had a fatal error. */
-    void produce(long wait) throws InterruptedException {
+    void produce() throws ReflectiveOperationException, InterruptedException {
         var producer = newProducer(servers);
-        next = System.nanoTime() + wait;
-        emit("up", id, next);
+        Field field = KafkaProducer.class.getDeclaredField("metadata"); // partitionsFor() can block
+        field.setAccessible(true);
+        var metadata = (Metadata) field.get(producer);
+        up();
         while (true) {
             TimeUnit.NANOSECONDS.sleep(next - System.nanoTime());
             long began = due();
             int partition = (int) (turn++ % partitions);
+            Node leader = metadata.fetch().leaderFor(new TopicPartition(topic, partition));
+            if (leader != null) {
+                emit("leader", id, leader.id(), partition);
+            }
+            emit("sent", id, began, partition);
             try {
-                producer.send(new ProducerRecord<>(topic, partition, null, value), (metadata, e) -> {
-                    emit("produced", id, began, partition, e == null ? 1 : 0);
-                    done(began, began, e);
-                    if (e == null) {
-                        emit("records", id, began, 1);
-                    }
-                });
+                producer.send(new ProducerRecord<>(topic, partition, null, value), (result, e) -> produced(began, partition, e));
             } catch (KafkaException | IllegalStateException e) {
-                done(began, began, e);
+                produced(began, partition, e);
                 producer.close(Duration.ZERO);
                 return;
             }
+        }
+    }
+
+    void produced(long began, int partition, Exception e) {
+        emit("produced", id, began, partition, e == null ? 1 : 0);
+        ended(began, e);
+        if (e == null) {
+            emit("records", id, began, 1);
         }
     }
 
@@ -208,33 +221,48 @@ public class App {
             all.add(new TopicPartition(topic, p));
         }
         consumer.assign(all);
-        next = System.nanoTime() + phase;
-        emit("up", id, next);
-        long unsent = 0; // the commit that is due
+        up();
+        boolean unsent = false; // a commit is due
+        long paused = 0; // when the latest pause began
+        int errors = 0;
         while (true) {
             long began = System.nanoTime();
             try {
                 if (!committing && began >= next) {
                     committing = true;
-                    unsent = due();
+                    unsent = true;
                 }
-                if (unsent != 0 && hasPositions(consumer, all)) { // without offsets the library would send nothing
-                    long commit = unsent;
-                    unsent = 0;
-                    consumer.commitAsync((offsets, e) -> {
-                        committing = false;
-                        done(commit, began, e);
-                    });
+                if (unsent && hasPositions(consumer, all)) { // without offsets the library would send nothing
+                    unsent = false;
+                    commit(consumer, due());
                 }
                 int records = consumer.poll(Duration.ofNanos(committing ? POLL_NS : Math.max(0, Math.min(POLL_NS, next - began)))).count();
                 if (records > 0) {
                     emit("records", id, began, records);
                 }
             } catch (KafkaException e) {
-                emit("failed", id, began, "*");
-                ended(began, e);
-                Thread.sleep(PAUSE_MS);
+                // A fetch and a metadata request from before a pause can each leave an error for after it.
+                long sent = began - paused < TimeUnit.MILLISECONDS.toNanos(2 * PAUSE_MS) ? paused : began;
+                emit("failed", id, sent, "*");
+                ended(sent, e);
+                if (errors++ % 2 == 0) {
+                    paused = began;
+                    Thread.sleep(PAUSE_MS);
+                }
             }
+        }
+    }
+
+    void commit(KafkaConsumer<?, ?> consumer, long began) {
+        OffsetCommitCallback done = (offsets, e) -> {
+            committing = false;
+            emit("committed", id, began, e == null ? 1 : 0);
+            ended(began, e);
+        };
+        try {
+            consumer.commitAsync(done);
+        } catch (KafkaException e) { // after a failed login, instead of the callback
+            done.onComplete(null, e);
         }
     }
 
@@ -247,17 +275,19 @@ public class App {
         }
     }
 
-    /** Announces a produce or commit, and skips the intervals that the application has missed. */
-    long due() {
-        long now = System.nanoTime();
-        next += (Math.max(now - next, 0) / every + 1) * every;
-        emit("due", id, now);
-        return now;
+    /** Begins the schedule. A later client keeps it. */
+    void up() {
+        if (next == 0) {
+            next = System.nanoTime() + phase;
+            emit("up", id, next);
+        }
     }
 
-    void done(long due, long began, Exception e) {
-        emit("done", id, began, due, e == null ? 1 : 0);
-        ended(began, e);
+    /** Returns the time of a produce or commit, and skips the intervals that the application has missed. */
+    long due() {
+        long now = Math.max(System.nanoTime(), next);
+        next += ((now - next) / every + 1) * every;
+        return now;
     }
 
     void ended(long began, Throwable e) {
@@ -332,6 +362,10 @@ public class App {
         }
 
         void sending(ClientRequest request) {
+            if (request.apiKey() == ApiKeys.OFFSET_COMMIT) {
+                int node = Integer.parseInt(request.destination());
+                emit("coordinator", id, Math.min(node, Integer.MAX_VALUE - node)); // the library keeps it apart from the broker
+            }
             if (request.requestBuilder() instanceof FetchRequest.Builder) {
                 var fetch = (FetchRequest.Builder) request.requestBuilder();
                 if (fetch.metadata().isFull()) {
@@ -339,7 +373,13 @@ public class App {
                 }
                 fetch.removed().forEach(p -> brokers.remove(p.partition(), request.destination()));
                 fetch.fetchData().keySet().forEach(p -> brokers.put(p.partition(), request.destination()));
+                emit("leader", id, request.destination(), partitionsAt(request.destination(), Set.of()));
             }
+        }
+
+        String partitionsAt(String broker, Set<Integer> except) {
+            return brokers.keySet().stream().filter(p -> brokers.get(p).equals(broker) && !except.contains(p))
+                .map(String::valueOf).collect(Collectors.joining(","));
         }
 
         void received(ClientResponse response) {
@@ -347,15 +387,13 @@ public class App {
                 return; // the library tries again
             }
             long began = System.nanoTime() - TimeUnit.MILLISECONDS.toNanos(response.requestLatencyMs());
-            var errors = new HashMap<Integer, Errors>();
+            var errors = new HashSet<Integer>();
             for (var t : ((FetchResponse) response.responseBody()).data().responses()) {
-                t.partitions().stream().filter(p -> p.errorCode() != 0).forEach(p -> errors.put(p.partitionIndex(), Errors.forCode(p.errorCode())));
+                t.partitions().stream().filter(p -> p.errorCode() != 0).forEach(p -> errors.add(p.partitionIndex()));
             }
-            emit("fetched", id, began, brokers.keySet().stream().filter(p -> brokers.get(p).equals(response.destination()) && !errors.containsKey(p))
-                .map(String::valueOf).collect(Collectors.joining(",")));
-            errors.keySet().forEach(p -> emit("failed", id, began, p));
-            if (!errors.containsValue(Errors.TOPIC_AUTHORIZATION_FAILED)) { // poll() throws that one
-                ended(began, errors.values().stream().findAny().map(Errors::exception).orElse(null));
+            emit("fetched", id, began, partitionsAt(response.destination(), errors));
+            if (errors.isEmpty()) { // the library retries an error, or poll() throws it
+                ended(began, null);
             }
         }
     }

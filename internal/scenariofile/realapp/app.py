@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import resource
@@ -18,10 +19,16 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 PAUSE = 1.0
 POLL = 0.1
 DENIED = (KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.GROUP_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED)
+FAILED_LOGIN = (KafkaError._AUTHENTICATION, KafkaError._SSL)
+TLS_ALERT = "SSL alert number"  # with TLS 1.3, a rejected certificate is an error of the first read
+LOGIN_NS = 500_000_000  # the library does not say when a failed login began, and a broker delays its response
 
 # poll() does not show an empty fetch response, and the statistics do not tell it from one with an error. The debug log does.
 REQUEST = re.compile(r"(.*): Fetch topic \S+ \[(\d+)\] at offset (\d+)")
 RESPONSE = re.compile(r'(.*): Topic \S+ \[(\d+)\] MessageSet size -?\d+, error "([^"]*)"')
+# It also names the brokers.
+LEADER = re.compile(r"\S+ \[(\d+)\]: delegating to broker \S+/(\d+) ")
+COORDINATOR = re.compile(r'Group ".*" changing coordinator -?\d+ -> (\d+)$')
 
 
 def emit(*words: object) -> None:
@@ -73,7 +80,7 @@ class App:
         self.joined = threading.Event()
         self.next = 0  # when the next produce or commit is due
         self.fatal = False
-        self.commit_due = self.commit_sent = 0  # of the unfinished commit
+        self.commit_sent = 0  # of the unfinished commit
         self.offsets: dict[int, int] = {}  # to commit, by partition
         self.sent: dict[str, int] = {}  # when the latest fetch began, by broker
         self.counted: dict[str, set[str]] = {}  # the outcomes of that fetch, by broker
@@ -81,34 +88,38 @@ class App:
     def run(self) -> None:
         emit("thread", self.id, threading.get_native_id())
         self.joined.wait()
-        wait = self.phase
         while True:
             self.fatal = False
-            (self.consume if self.group.consumes else self.produce)(wait)
-            wait = 0
+            (self.consume if self.group.consumes else self.produce)()
             time.sleep(PAUSE)
 
-    def produce(self, wait: int) -> None:
+    def produce(self) -> None:
         """Returns when the producer has had a fatal error."""
-        producer = Producer(self.config)
-        self.up(wait)
+        producer = Producer({**self.config, "debug": "topic"})
+        self.up()
         while not self.fatal:
             left = (self.next - time.monotonic_ns()) / 1e9
-            producer.poll(max(left, 0))
+            try:
+                producer.poll(max(left, 0))
+            except KafkaException as e:  # a fatal error does not go to on_error
+                self.ended(time.monotonic_ns(), e.args[0])
+                break
             if time.monotonic_ns() >= self.next:
                 self.send(producer, self.due())
-        producer.purge()
-        producer.flush(PAUSE)
+        with contextlib.suppress(KafkaException):  # the same error again
+            producer.purge()
+            producer.flush(PAUSE)
 
     def send(self, producer: Producer, began: int) -> None:
         partition = self.turn % self.group.partitions
 
         def delivered(error: KafkaError | None, _message: Message | None) -> None:
             emit("produced", self.id, began, partition, int(error is None))
-            self.done(began, began, error)
+            self.ended(began, error)
             if error is None:
                 emit("records", self.id, began, 1)
 
+        emit("sent", self.id, began, partition)
         try:
             producer.produce(self.group.topic, self.group.value, partition=partition, on_delivery=delivered)
         except BufferError:
@@ -118,11 +129,11 @@ class App:
             self.fatal = True
         self.turn += 1
 
-    def consume(self, wait: int) -> None:
-        consumer = Consumer({**self.config, "debug": "fetch,msg", "on_commit": self.on_commit})
+    def consume(self) -> None:
+        consumer = Consumer({**self.config, "debug": "fetch,msg,topic,cgrp", "on_commit": self.on_commit})
         partitions = [TopicPartition(self.group.topic, p) for p in range(self.group.partitions)]
         consumer.assign(partitions)
-        self.up(wait)
+        self.up()
         retry = 0.0  # when to look for partitions that an error has left without a position
         while True:
             self.commit(consumer)
@@ -137,7 +148,8 @@ class App:
         """Returns False after an error."""
         began = time.monotonic_ns()
         records, ok = 0, True
-        for message in consumer.consume(500, POLL if self.commit_due else min(POLL, max(self.next - began, 0) / 1e9)):
+        left = (self.next - began) / 1e9
+        for message in consumer.consume(500, min(POLL, max(left, 0)) if self.can_commit() else POLL):
             error = message.error()
             if error is None:
                 self.offsets[message.partition()] = message.offset() + 1
@@ -150,33 +162,33 @@ class App:
             emit("records", self.id, began, records)
         return ok
 
+    def can_commit(self) -> bool:
+        return not self.commit_sent and len(self.offsets) == self.group.partitions
+
     def commit(self, consumer: Consumer) -> None:
-        if not self.commit_due and time.monotonic_ns() >= self.next:
-            self.commit_due = self.due()
-        if self.commit_due and not self.commit_sent and len(self.offsets) == self.group.partitions:
-            self.commit_sent = time.monotonic_ns()
+        if self.can_commit() and time.monotonic_ns() >= self.next:
+            self.commit_sent = self.due()
             # Without explicit offsets the library sends nothing if there was no new record.
             consumer.commit(offsets=[TopicPartition(self.group.topic, p, offset) for p, offset in self.offsets.items()], asynchronous=True)
 
     def on_commit(self, error: KafkaError | None, partitions: list[TopicPartition]) -> None:
         if self.commit_sent and (error is None or error.code() != KafkaError._NO_OFFSET):  # that is from enable.auto.commit
-            self.done(self.commit_due, self.commit_sent, error or next((p.error for p in partitions if p.error), None))
-            self.commit_due = self.commit_sent = 0
+            error = error or next((p.error for p in partitions if p.error), None)
+            emit("committed", self.id, self.commit_sent, int(error is None))
+            self.ended(self.commit_sent, error)
+            self.commit_sent = 0
 
-    def up(self, wait: int) -> None:
-        self.next = time.monotonic_ns() + wait
-        emit("up", self.id, self.next)
+    def up(self) -> None:
+        """Begins the schedule. A later client keeps it."""
+        if not self.next:
+            self.next = time.monotonic_ns() + self.phase
+            emit("up", self.id, self.next)
 
     def due(self) -> int:
-        """Announces a produce or commit, and skips the intervals that the application has missed."""
+        """Returns the time of a produce or commit, and skips the intervals that the application has missed."""
         now = time.monotonic_ns()
-        self.next += (max(now - self.next, 0) // self.group.every + 1) * self.group.every
-        emit("due", self.id, now)
+        self.next += ((now - self.next) // self.group.every + 1) * self.group.every
         return now
-
-    def done(self, due: int, began: int, error: KafkaError | None) -> None:
-        emit("done", self.id, began, due, int(error is None))
-        self.ended(began, error)
 
     def ended(self, began: int, error: KafkaError | None) -> None:
         if error is None:
@@ -186,12 +198,18 @@ class App:
 
     def on_error(self, error: KafkaError) -> None:
         self.fatal = self.fatal or error.fatal()
-        if error.code() != KafkaError._ALL_BROKERS_DOWN:  # it follows the error that has the cause
+        if error.code() in FAILED_LOGIN or TLS_ALERT in error.str():
+            self.ended(time.monotonic_ns() - LOGIN_NS, error)
+        elif error.code() != KafkaError._ALL_BROKERS_DOWN:  # it follows the error that has the cause
             os.write(1, f"WARN {describe(error)[:500]}\n".encode(errors="replace"))
 
     def log(self, level: int, _format: str, facility: str, _client: str, text: str) -> None:
         if level >= 30 or facility == "FAIL":
             os.write(1, f"WARN {text.split(']: ', 1)[-1][:500]}\n".encode(errors="replace"))
+        elif facility == "BRKDELGT" and (leader := LEADER.search(text)):
+            emit("leader", self.id, leader[2], leader[1])
+        elif facility == "CGRPCOORD" and (coordinator := COORDINATOR.search(text)):
+            emit("coordinator", self.id, coordinator[1])
         elif facility != "FETCH":
             return
         elif request := REQUEST.match(text):
@@ -203,8 +221,11 @@ class App:
 
     def fetched(self, broker: str, partition: int, result: str) -> None:
         began = self.sent.get(broker, 0)
+        if result != "Success" and "authorization failed" not in result:
+            os.write(1, f"WARN {result[:500]}\n".encode(errors="replace"))  # the library retries it, or poll() returns it
+            return
         emit("fetched" if result == "Success" else "failed", self.id, began, partition)
-        outcome = "ok" if result == "Success" else "denied" if "authorization failed" in result else "error"
+        outcome = "ok" if result == "Success" else "denied"
         if outcome not in self.counted.setdefault(broker, set()):  # one response has a line for each partition
             self.counted[broker].add(outcome)
             emit("ended", self.id, began, outcome, "" if outcome == "ok" else result)

@@ -11,8 +11,8 @@ func TestTheCountThatARefusalNamesIsTheLargestThatFits(t *testing.T) {
 	for want, machine := range map[string]Resources{
 		"MiB of memory": {1 << 30, plenty, plenty}, "threads": {plenty, 1000, plenty}, "file descriptors": {plenty, plenty, 1024},
 	} {
-		other, _ := consumers()
-		g, _ := consumers()
+		other, _ := oneApp(t, "java-consumer")
+		g, _ := oneApp(t, "java-consumer")
 		other.spec.Count, g.spec.Count = 10, 100_000
 		groups := []*Spec{other.spec, g.spec}
 		err := CheckCapacity(groups, machine)

@@ -146,11 +146,21 @@ func (s *Spec) addTLS(config map[string]string, ca, pem string) {
 
 // patience returns how long an operation may be unfinished. A wait that the properties ask for does not count.
 func (s *Spec) patience() time.Duration {
+	return condition.Overdue + s.longestOf("linger.ms", "queue.buffering.max.ms", "fetch.max.wait.ms", "fetch.wait.max.ms")
+}
+
+// fetchWait returns how long a broker may hold an empty fetch: the libraries' default, or what the properties ask for if that is more.
+func (s *Spec) fetchWait() time.Duration {
+	return max(500*time.Millisecond, s.longestOf("fetch.max.wait.ms", "fetch.wait.max.ms"))
+}
+
+// longestOf returns the largest of these properties, which are in milliseconds; 0 if none is set.
+func (s *Spec) longestOf(keys ...string) time.Duration {
 	longest := 0.0
-	for _, key := range []string{"linger.ms", "queue.buffering.max.ms", "fetch.max.wait.ms", "fetch.wait.max.ms"} {
+	for _, key := range keys {
 		if ms, err := strconv.ParseFloat(strings.TrimSpace(s.App.Properties[key]), 64); err == nil {
 			longest = max(longest, ms)
 		}
 	}
-	return condition.Overdue + time.Duration(longest*float64(time.Millisecond))
+	return time.Duration(longest * float64(time.Millisecond))
 }

@@ -2,7 +2,7 @@
 // app.py. A group has one process for each subnet and address family that it comes from, and one thread for each application.
 //
 // [Check] tries the library and the properties before a lab exists. [Launch] starts the processes in the lab, and they then wait.
-// [Group.Start] starts the applications. The programs only report events; application.go decides from them who is working. Source
+// [Group.Start] starts the applications. The programs only report events; package health derives the metrics from them. Source
 // addresses, attempts and open connections are the kernel's, through bpf/source.
 //
 // A program reads lines of URL-encoded words, and exits at the end of its input:
@@ -16,12 +16,14 @@
 //
 //	ready LIBRARY, rejected ERROR, unknown KEY KEYS   the result of prepare
 //	thread APP ID                                     the thread waits for joined
-//	up APP DUE                                        it has a new client
-//	due APP DUE                                       a produce or commit is due
-//	done APP BEGAN DUE 1|0                            it has succeeded or failed
-//	produced APP BEGAN PARTITION 1|0                  a record for this partition has been acknowledged, or has failed
+//	up APP DUE                                        it has a client, and its first record or commit is due then
+//	sent APP BEGAN PARTITION                          it gives the library a record
+//	produced APP BEGAN PARTITION 1|0                  that record has been acknowledged, or has failed
+//	committed APP BEGAN 1|0                           a commit has succeeded or failed
 //	fetched APP BEGAN PARTITIONS                      a fetch has succeeded for these partitions
-//	failed APP BEGAN PARTITIONS|*                     or has failed
-//	ended APP BEGAN ok|error|denied ERROR             an operation to count
+//	failed APP BEGAN PARTITIONS|*                     or has failed with an error that the library does not retry
+//	leader APP NODE PARTITIONS                        the library sends these partitions' requests to a broker
+//	coordinator APP NODE                              and its commits
+//	ended APP BEGAN ok|error|denied ERROR             an operation or a failed login, to count
 //	records APP BEGAN COUNT                           records to count
 package realapp

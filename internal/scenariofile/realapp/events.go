@@ -1,11 +1,12 @@
 package realapp
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
 // fields are the words of an event. The first word that is missing or invalid sets bad.
@@ -47,74 +48,75 @@ func (f *fields) partitions(i, count int) []int {
 	return all
 }
 
+// partition returns one partition, of which there are count.
+func (f *fields) partition(i, count int) int {
+	n := f.number(i)
+	f.bad = f.bad || n >= count
+	return n
+}
+
 func (p *part) event(words []string) error {
-	p.group.mu.Lock()
-	defer p.group.mu.Unlock()
 	f := &fields{words: words}
 	if app := f.number(1); !f.bad && app < len(p.apps) {
-		p.apply(app, f)
-		if !f.bad {
+		if apply := p.parse(app, f); !f.bad {
+			apply()
 			return nil
 		}
 	}
 	return fmt.Errorf("invalid event %.200q", strings.Join(words, " "))
 }
 
-func (p *part) apply(app int, f *fields) {
-	g, a, at := p.group, &p.apps[app], instant(f.number(2))
+// parse reads an event, and returns its effect. That must not be called if f is bad.
+func (p *part) parse(app int, f *fields) (apply func()) {
+	g, a := p.group, p.apps[app].App
+	second := f.number(2)
+	at := health.Instant(second)
 	switch kind := f.text(0); kind {
 	case "thread":
-		if !f.bad {
-			g.running.Go(func() { p.join(app, int(at)) }) // it can take milliseconds
-		}
+		return func() { g.running.Go(func() { p.join(app, second) }) } // it can take milliseconds
 	case "up":
-		a.up(now(), at)
-	case "due":
-		if f.bad = f.bad || a.pending == nil; !f.bad {
-			a.pending[at], a.next = true, at+g.spec.Every
-		}
-	case "done":
-		delete(a.pending, instant(f.number(3)))
-		a.periodic.note(at, f.text(4) == "1")
-		a.next = max(a.next, now()) // the thread may have been blocked until now
-	case "fetched", "failed":
-		for _, partition := range f.partitions(3, len(a.fetches)) {
-			a.fetched(partition, at, now(), kind == "fetched")
-		}
+		return func() { a.Start(now(), at) }
+	case "sent":
+		partition := f.partition(3, g.partitions)
+		return func() { a.Sent(partition, at) }
 	case "produced":
-		if partition := f.number(3); !f.bad && partition < len(a.records) {
-			a.records[partition].note(at, f.text(4) == "1")
-		}
+		result := health.Result{Partition: f.partition(3, g.partitions), Through: at, Began: at, OK: f.text(4) == "1"}
+		result.SameLeader = func(int) bool { return len(g.brokers) == 1 }
+		return func() { a.Produced(now(), result) }
+	case "committed":
+		ok := f.text(3) == "1"
+		return func() { a.Committed(now(), at, ok) }
+	case "fetched", "failed":
+		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Fetched(now(), at, partition, kind == "fetched") })
+	case "leader":
+		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Route(now(), partition, g.brokerName(second)) })
+	case "coordinator":
+		return func() { a.Route(now(), health.Coordinator, g.brokerName(second)) }
 	case "ended":
-		g.ended(at, f.text(3), f.text(4))
+		outcome, known := map[string]health.Outcome{"ok": health.OK, "error": health.Error, "denied": health.Denied}[f.text(3)]
+		text := f.text(4)
+		f.bad = f.bad || !known
+		return func() { g.health.Ended(now(), at, outcome, text) }
 	case "records":
-		if at >= g.responses {
-			g.tally.Counts[fleet.CountRecords] += f.number(3)
+		n := f.number(3)
+		return func() { g.health.Records(at, n) }
+	}
+	f.bad = true
+	return nil
+}
+
+func forEach(partitions []int, do func(partition int)) func() {
+	return func() {
+		for _, partition := range partitions {
+			do(partition)
 		}
-	default:
-		f.bad = true
 	}
 }
 
-func (g *Group) ended(began instant, outcome, text string) {
-	if began < g.responses {
-		return
-	}
-	g.tally.Counts[fleet.CountResponses]++
-	if outcome == "denied" {
-		g.tally.Counts[fleet.CountDenied]++
-	}
-	if outcome != "ok" {
-		g.tally.Counts[fleet.CountErrors]++
-		g.tally.LastError, g.explained = text, true
-	}
+// brokerName returns the node of the lab that has this node ID.
+func (g *Group) brokerName(id int) string {
+	return cmp.Or(g.brokers[strconv.Itoa(id)], fmt.Sprintf("node %d", id))
 }
 
 // warning keeps the library's latest warning: an operation that cannot reach its broker fails only after minutes.
-func (p *part) warning(text string) {
-	p.group.mu.Lock()
-	defer p.group.mu.Unlock()
-	if !p.group.explained && p.apps[0].started {
-		p.group.tally.LastError = text
-	}
-}
+func (p *part) warning(text string) { p.group.health.Warn(now(), text) }

@@ -1,7 +1,6 @@
 package realapp
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,11 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/bpf/source"
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -32,15 +33,20 @@ type Group struct {
 	stop    context.CancelFunc // of the goroutine that starts the applications
 	running sync.WaitGroup
 	stopped bool
-	// lastError is the latest error since all applications last worked.
-	lastError string
+	tally   *fleet.Tally // what the next Take begins with
 
-	mu        sync.Mutex // guards what follows, and the applications
-	tally     *fleet.Tally
-	responses instant // operations that began before are not counted
-	work      instant // and those that began before this do not show who works
-	explained bool    // an operation has failed since then, which says more than a warning does
-	err       error
+	health     *health.Group
+	partitions int
+	brokers    map[string]string // the names of the cluster's, by node.id
+
+	mu  sync.Mutex // guards err
+	err error
+}
+
+// application is one thread of a process.
+type application struct {
+	*health.App
+	started atomic.Bool
 }
 
 // part is the applications of one origin, and their process.
@@ -52,12 +58,26 @@ type part struct {
 	apps     []application
 	kernel   *source.Clients // set before the process starts
 	attempts int             // that a tally has had
+	pid      atomic.Int64    // 0 until the process has started
+	cpu      health.CPUWatch
 }
 
-func now() instant {
+// now reads CLOCK_MONOTONIC, which the programs share with this process.
+func now() health.Instant {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &t) // this clock always exists
-	return instant(t.Nano())
+	return health.Instant(t.Nano())
+}
+
+func newGroup(s *Spec) *Group {
+	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally(), partitions: Partitions(s.Lab, s.Topic), brokers: map[string]string{}}
+	g.health = health.NewGroup(health.Spec{Consumer: s.App.Consumer(), Every: s.Every, Patience: s.patience(), FetchWait: s.fetchWait()})
+	for _, name := range s.Lab.ClientBrokers() {
+		if n := s.Lab.NodeNamed(name); n.ClusterName() == s.Lab.NodeNamed(s.Broker).ClusterName() {
+			g.brokers[n.Config["node.id"]] = name
+		}
+	}
+	return g
 }
 
 // Launch starts the group's processes, without applications. model is the group as a fleet would run it.
@@ -74,7 +94,8 @@ func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, model *fleet.Cohort) 
 	if err != nil {
 		return nil, err
 	}
-	g, origins := &Group{spec: s, dir: dir, stop: func() {}, tally: fleet.NewTally()}, model.Origins
+	g, origins := newGroup(s), model.Origins
+	g.dir = dir
 	for i, o := range s.Origins() {
 		first := firstOf(i, s.Count, len(origins))
 		addresses := make([]netip.Addr, firstOf(i+1, s.Count, len(origins))-first)
@@ -89,6 +110,7 @@ func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, model *fleet.Cohort) 
 		p := g.newPart(first, len(addresses), o.To)
 		p.process, err = s.startProcess(ctx, config, p, func(ctx context.Context, c netlab.Command) error {
 			c.Args, c.Family = args, addresses[0]
+			c.Started = func(process *os.Process) { p.pid.Store(int64(process.Pid)) }
 			c.Cgroup = func(dir string) (failed error) {
 				p.kernel, failed = source.Attach(dir, addresses)
 				return failed
@@ -112,11 +134,8 @@ func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
 		p.servers = append(p.servers, net.JoinHostPort(e.Node, strconv.Itoa(int(e.Address.Port()))))
 	}
 	for i := range p.apps {
-		if g.spec.App.Consumer() {
-			p.apps[i].fetches = make([]fetch, Partitions(g.spec.Lab, g.spec.Topic))
-		} else if len(g.spec.Lab.ClientBrokers()) > 1 {
-			p.apps[i].records = make([]result, Partitions(g.spec.Lab, g.spec.Topic))
-		}
+		p.apps[i].App = g.health.Add(first + i)
+		p.apps[i].SetPartitions(g.partitions)
 	}
 	return p
 }
@@ -153,9 +172,7 @@ func (g *Group) Start(ctx context.Context, login *fleet.Group) error {
 				case <-ctx.Done():
 					return
 				}
-				g.mu.Lock()
-				p.apps[k].started = true
-				g.mu.Unlock()
+				p.apps[k].started.Store(true)
 				p.send("start", k, index, int64(s.Every)/int64(s.Count)*int64(index), strings.Join(p.servers, ","))
 			}
 		})
@@ -169,15 +186,17 @@ func (g *Group) Stop() error {
 		return nil
 	}
 	g.stop()
+	ended := now()
 	var problems []error
 	for _, p := range g.parts {
 		problems = append(problems, p.check())
 		p.close()
 	}
 	g.running.Wait()
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	for _, p := range g.parts {
+		for i := range p.apps {
+			p.apps[i].Stop(ended)
+		}
 		if p.kernel != nil {
 			_, err := p.count(g.tally)
 			problems = append(problems, err, p.kernel.Close())
@@ -188,63 +207,39 @@ func (g *Group) Stop() error {
 }
 
 // ForgetResponses is [fleet.Population.ForgetResponses].
-func (g *Group) ForgetResponses() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.responses = now()
-	g.tally.ForgetResponses()
-}
+func (g *Group) ForgetResponses() { g.health.ForgetResponses(now()) }
 
 // ForgetWork is [fleet.Population.ForgetWork].
-func (g *Group) ForgetWork() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.work, g.explained = now(), false
-}
+func (g *Group) ForgetWork() { g.health.ForgetWork(now()) }
 
 // Take returns the events since the last call and the current state. After an error, such as a process that has died, the tally
 // says nothing about the brokers.
 func (g *Group) Take() (*fleet.Tally, error) {
 	g.mu.Lock()
-	defer g.mu.Unlock()
-	t, at, patience, problems := g.tally, now(), g.spec.patience(), []error{g.err}
-	g.tally, t.Started, t.Requests = fleet.NewTally(), true, true
+	problems := []error{g.err}
+	g.mu.Unlock()
+	t := g.tally
+	g.tally = fleet.NewTally()
+	t.Started = true
+	t.Requests = true
+	t.AddHealth(g.health.Take(now()))
 	for _, p := range g.parts {
 		counts, err := p.count(t)
 		problems = append(problems, p.check(), err)
+		t.Health.Starved = max(t.Health.Starved, p.cpu.Take(now(), int(p.pid.Load())))
 		for i, count := range counts {
 			a := &p.apps[i]
-			v := a.judge(at, g.work, patience)
 			switch t.Open += count.Open; {
-			case !a.started:
+			case !a.started.Load():
 				t.NotDue++
-			case count.Open > 0 || v == working:
+			case count.Open > 0 || a.Works(now()):
 				t.Connected++
 			default:
 				t.Waiting++
 			}
-			switch v {
-			case working:
-				t.Working++
-			case undecided:
-				t.Undecided++
-			case notWorking:
-			}
 		}
 	}
-	g.keepError(t)
 	return t, errors.Join(problems...)
-}
-
-// keepError repeats the latest error until all applications work again: librdkafka reports a lasting error only once.
-func (g *Group) keepError(t *fleet.Tally) {
-	g.lastError = cmp.Or(t.LastError, g.lastError)
-	switch {
-	case g.stopped || t.Working == g.spec.Count:
-		g.lastError = ""
-	case t.Working+t.Undecided < g.spec.Count:
-		t.LastError = cmp.Or(g.lastError, fmt.Sprintf("a produce, fetch or commit has been unfinished for more than %v", g.spec.patience()))
-	}
 }
 
 // count returns the kernel's count for each application, and adds the new attempts to t.

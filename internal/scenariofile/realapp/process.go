@@ -61,12 +61,18 @@ func (s *Spec) startProcess(ctx context.Context, config map[string]string, l lis
 		close(p.ended)
 	}()
 	p.configure(config)
+	p.prepare()
+	return p, nil
+}
+
+// prepare has the program check its configs. See [process.ready].
+func (p *process) prepare() {
+	s := p.spec
 	role := "producer"
 	if s.App.Consumer() {
 		role = "consumer"
 	}
 	p.send("prepare", role, s.Topic, Partitions(s.Lab, s.Topic), int64(s.Every), s.RecordSize)
-	return p, nil
 }
 
 // configure sets the configs of the applications that start later.
@@ -176,15 +182,18 @@ func Check(ctx context.Context, s *Spec) error {
 	if s.App.Java() && len(s.App.Properties) == 0 {
 		return nil // not worth the start of a JVM
 	}
-	p, err := s.startProcess(ctx, s.config(), nil, func(ctx context.Context, c netlab.Command) error {
-		cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the embedded program
-		cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, c.Stdin, c.Stdout, c.Stderr, time.Second
-		return cmd.Run()
-	})
+	p, err := s.startProcess(ctx, s.config(), nil, func(ctx context.Context, c netlab.Command) error { return runHere(ctx, args, &c) })
 	if err != nil {
 		return err
 	}
 	defer p.close()
 	_, err = p.ready(ctx)
 	return err
+}
+
+// runHere runs a program outside any lab.
+func runHere(ctx context.Context, args []string, c *netlab.Command) error {
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the embedded program
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, c.Stdin, c.Stdout, c.Stderr, time.Second
+	return cmd.Run()
 }

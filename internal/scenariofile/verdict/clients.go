@@ -61,13 +61,13 @@ func (all Groups) Figures() map[string]map[string]int {
 // source returns what measures a metric for the group, or "" if nothing does.
 func (g *Group) source(metric string) string {
 	switch {
-	case g.Spec.App == nil && metric == "working", plan.Unacknowledged(g.Spec, metric):
+	case g.Spec.App == nil && plan.NeedsApp(metric), plan.Unacknowledged(g.Spec, metric):
 		return ""
 	case !g.isReal():
 		return "clients"
 	case metric == "connections" || metric == "attempts":
 		return "kernel"
-	case slices.Contains([]string{"working", "responses", "errors", "denied", "records"}, metric):
+	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
 		return "library"
 	}
 	return ""
@@ -80,6 +80,9 @@ func (all Groups) LastErrors() []string {
 		well, word, state := g.Connected, "connected", fmt.Sprintf("%d connected, %d waiting; last error", g.Connected, g.Waiting)
 		if g.Spec.App != nil {
 			well, word, state = g.Working, "working", fmt.Sprintf("%d of %d working; last error", g.Working, g.Spec.Count)
+		}
+		if g.isWaiting() {
+			state = strings.TrimSuffix(state, "; last error")
 		}
 		if well == g.Spec.Count && g.Counts[fleet.CountErrors] == 0 {
 			state = "all " + word + "; recovered from"
@@ -95,26 +98,11 @@ func (all Groups) LastErrors() []string {
 	return lines
 }
 
-// NotWorking returns how many of the group's applications are known not to work.
-func (g *Group) NotWorking() int {
-	if g.Spec.App == nil {
-		return 0
-	}
-	return g.running() - g.Working - max(g.Undecided-g.NotDue, 0)
-}
-
-// why returns the group's latest error. Applications that do not work without one are too slow.
-func (g *Group) why() string {
-	if g.LastError == "" && g.NotWorking() > 0 {
-		return "a produce, fetch or commit has been unfinished for more than " + condition.Overdue.String()
-	}
-	return g.LastError
-}
-
 // Latencies are the fleet's names of the metrics.
 func Latencies() map[string]fleet.Latency {
 	return map[string]fleet.Latency{
 		"connect": fleet.ConnectLatency, "handshake": fleet.TLSLatency, "admission": fleet.AdmissionLatency, "request": fleet.RequestLatency,
+		"delay": fleet.DelayLatency,
 	}
 }
 
@@ -138,6 +126,7 @@ func (all Groups) Absent() []string {
 		switch {
 		case g.Spec.App != nil:
 			say(g.NotWorking(), "applications are not working", g.why())
+			lines = slices.Concat(lines, g.outage(), g.raceForSlots())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
 		case g.fresh && g.Connected == 0 && g.waited:
@@ -156,7 +145,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	var o condition.Observation
 	switch {
 	case m.Latency != "":
-		o = percentile(t, m)
+		o = percentile(t, m, measured.sources(m.Name))
 	case m.Counter:
 		o = measured.count(fleet.Counter(m.Name))
 	case m.Name == "connections":
@@ -166,13 +155,30 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	default:
 		o = gauge(t, m.Name, until)
 	}
-	if i := slices.IndexFunc(covered, func(g *Group) bool { return g.isReal() && g.source(m.Name) == "" }); i >= 0 {
-		o = condition.Unavailable(fmt.Sprintf("the library of group %s does not report %s", covered[i].Spec.Name, m.Name))
-	} else {
-		q := question{Check: c, seen: &o, isUntil: until, groups: measured, total: t}
-		o.Gaps = q.gaps()
+	if why := covered.cannotMeasure(m.Name); why != "" {
+		return Judge(kind, c, condition.Unavailable(why))
 	}
-	return Judge(kind, c, o)
+	q := question{Check: c, seen: &o, isUntil: until, groups: measured, total: t}
+	o.Gaps = q.gaps()
+	result := Judge(kind, c, o)
+	if why := q.starvation(); result.Outcome == Failed && why != "" {
+		result.Outcome = Inconclusive
+		result.Note = why
+	}
+	return result
+}
+
+// cannotMeasure returns why one of the groups leaves a metric unknown, or "".
+func (all Groups) cannotMeasure(metric string) string {
+	for _, g := range all {
+		if g.isReal() && g.source(metric) == "" {
+			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, metric)
+		}
+		if g.Health.Unmodelled != "" && slices.Contains(plan.AppMetrics(), plan.Family(metric)) {
+			return fmt.Sprintf("group %s: %s: %s", g.Spec.Name, g.Health.Unmodelled, useReal)
+		}
+	}
+	return ""
 }
 
 // sum adds the groups' tallies. Latencies are costly to sum, and are left out unless samples is set.
@@ -180,6 +186,7 @@ func (all Groups) sum(samples bool) *fleet.Tally {
 	total := fleet.NewTally()
 	for _, g := range all {
 		t := *g.Tally
+		t.Health.Outages = nil // they are by group
 		if samples {
 			total.GivenUp[fleet.AdmissionLatency] = append(total.GivenUp[fleet.AdmissionLatency], g.gaveUp...)
 		} else {
@@ -217,22 +224,28 @@ func gauge(t *fleet.Tally, name string, until bool) condition.Observation {
 
 // percentile counts what has not finished with its wait so far, as a lower bound. Some connect, handshake or request is always under
 // way: it is left to the next step, unless it has already taken longer than all that finished.
-func percentile(t *fleet.Tally, m *condition.Metric) condition.Observation {
+func percentile(t *fleet.Tally, m *condition.Metric, source string) condition.Observation {
 	name := Latencies()[m.Latency]
 	pending, finished := t.Pending[name], t.Finished[name]
 	if name != fleet.AdmissionLatency && len(finished) > 0 {
-		slowest := slices.Max(finished)
-		pending = slices.DeleteFunc(slices.Clone(pending), func(d time.Duration) bool { return d <= slowest })
+		usual := slices.Max(finished)
+		if name == fleet.DelayLatency { // a backlog is no request that happens to be under way
+			usual = min(usual, condition.Overdue)
+		}
+		pending = slices.DeleteFunc(slices.Clone(pending), func(d time.Duration) bool { return d <= usual })
 	}
 	samples := condition.Samples{Finished: finished, Waiting: slices.Concat(pending, t.GivenUp[name])}
+	if name == fleet.DelayLatency && len(samples.Waiting) > 0 { // their ages are not known
+		samples.Waiting = append(samples.Waiting, make([]time.Duration, t.Health.Unlisted)...)
+	}
 	o := samples.Percentile(m.Percent)
 	switch n := len(samples.Waiting); {
 	case !o.Measured:
 		o.Note = "no samples in this step"
 	case n > 0:
-		o.Note = fmt.Sprintf("clients: %d of %d samples did not finish", n, n+len(finished))
+		o.Note = fmt.Sprintf("%s: %d of %d samples did not finish", source, n, n+len(finished))
 	default:
-		o.Note = fmt.Sprintf("clients: %d samples", len(finished))
+		o.Note = fmt.Sprintf("%s: %d samples", source, len(finished))
 	}
 	return o
 }

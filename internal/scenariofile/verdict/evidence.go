@@ -35,9 +35,11 @@ func (q *question) countsResponses() bool {
 	return q.counts(fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled)
 }
 
+func (q *question) isDelay() bool { return q.Metric.Latency == "delay" }
+
 // isSilent reports whether the metric needs responses, and a group that sends requests got none.
 func (q *question) isSilent(g *Group) bool {
-	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
+	needsResponses := q.countsResponses() || q.Metric.Latency == "request" || q.isDelay()
 	sends := g.Requests && g.running() > 0
 	return needsResponses && sends && g.Counts[fleet.CountResponses] == 0
 }
@@ -53,7 +55,8 @@ func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, 
 // gaps applies all rules.
 func (q *question) gaps() []condition.Gap {
 	ofEachGroup := []func(*question, *Group) *condition.Gap{
-		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled, isHiddenByOthers,
+		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
+		aLeaderIsUntried, recordsStillWait, isHiddenByOthers, libraryMayHaveMoreErrors,
 	}
 	ofAllGroups := []func(*question) *condition.Gap{neverConnected, applicationsAreUndecided, clientsAreNotDue, gotNoResponse, allGaveUp}
 	var found []*condition.Gap
@@ -144,6 +147,39 @@ func isStillThrottled(q *question, g *Group) *condition.Gap {
 		gap.High = q.seen.High + float64(q.total.Throttled)
 	}
 	return gap
+}
+
+// aLeaderIsUntried does not trust the delays of applications that have not had a result from every leader since the action.
+//
+// Example: {cut: [dc, broker3], for: 1s, assert: {delay.max: < 1s}}. The producers' next record for broker3 is not due yet.
+func aLeaderIsUntried(q *question, g *Group) *condition.Gap {
+	if !q.isDelay() || g.Undecided <= g.NotDue {
+		return nil
+	}
+	return q.mayBeHigher(g.Round+SettleTime, "%d applications of group %s have not heard from every leader in this step yet",
+		g.Undecided-g.NotDue, g.Spec.Name)
+}
+
+// recordsStillWait gives a record that has failed the time until its leader gets the next one.
+//
+// Example: delay.max: < 1m right after a DENY is removed, for producers that send every 10 s.
+func recordsStillWait(q *question, g *Group) *condition.Gap {
+	if !q.isDelay() || !math.IsInf(q.seen.High, 1) || g.Health.Oldest.Request == "" {
+		return nil
+	}
+	return q.mayBeHigher(g.Round+SettleTime, "the delay of group %s is still growing: %s has not succeeded yet",
+		g.Spec.Name, describe(g.Health.Oldest))
+}
+
+// libraryMayHaveMoreErrors does not bound the errors of a model where those of its library depend on timing.
+//
+// Example: errors: 0 across a short restart, for Java consumers. A commit that falls into it fails, and one that does not succeeds.
+func libraryMayHaveMoreErrors(q *question, g *Group) *condition.Gap {
+	matters := q.counts(fleet.CountErrors) || q.counts(fleet.CountDenied) && g.Counts[fleet.CountDenied] > 0
+	if !matters || g.Health.UnsureErrors == "" {
+		return nil
+	}
+	return q.mayBeHigher(0, "group %s is a model, and %s: %s", g.Spec.Name, g.Health.UnsureErrors, useReal)
 }
 
 // isHiddenByOthers does not let one group's responses stand for a group that got none.

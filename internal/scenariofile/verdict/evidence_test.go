@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -16,7 +17,7 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 	}
 	connects := func(g *Group) { g.Counts[fleet.CountOpened]++ }
 	responds := func(g *Group) { g.Counts[fleet.CountResponses]++ }
-	fast := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Millisecond}}
+	fast := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Millisecond}, fleet.DelayLatency: {time.Millisecond}}
 	for name, c := range map[string]struct {
 		rule      func(*question) *condition.Gap
 		condition string
@@ -48,6 +49,14 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 		"undecided applications": {
 			rule: applicationsAreUndecided, condition: "busy.working = 0", tally: fleet.Tally{Undecided: 5},
 			spec: topology.Clients{App: &topology.App{}}, evidence: func(g *Group) { g.Undecided = 0 },
+		},
+		"an untried leader": {
+			rule: each(aLeaderIsUntried), condition: "busy.delay.max < 1s", tally: fleet.Tally{Undecided: 5, Finished: fast},
+			spec: topology.Clients{App: &topology.App{}}, evidence: func(g *Group) { g.Undecided = 0 },
+		},
+		"unsure errors": {
+			rule: each(libraryMayHaveMoreErrors), condition: "errors = 0", tally: fleet.Tally{Health: health.Details{UnsureErrors: "why"}},
+			evidence: func(g *Group) { g.Health.UnsureErrors = "" },
 		},
 		"not due": {
 			rule: clientsAreNotDue, condition: "admission.p99 < 1s", tally: fleet.Tally{Connected: 1, NotDue: 9, Finished: fast},

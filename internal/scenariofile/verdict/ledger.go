@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -90,6 +91,7 @@ func (l *Ledger) AtStart(before Groups) Groups {
 		state.Finished = nil
 		state.Pending = nil
 		state.GivenUp = nil
+		state.Health = health.Details{Unmodelled: g.Health.Unmodelled}
 		start = append(start, &Group{Tally: &state, Spec: g.Spec, stopped: g.stopped})
 	}
 	for _, name := range l.step.Names {

@@ -1,0 +1,171 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+const (
+	healthHead   = "name: health\ntopics: {t: {partitions: 3}}\nusers: {alice: {password: first}}\n"
+	singleBroker = "nodes: {broker1: {kind: broker}}\n"
+	plainSubnet  = "subnets: {dc: {cidr: 10.1.0.0/24}}\n"
+	scramGroup   = "topic: t, every: 250ms, listener: SASL_PLAINTEXT, user: alice, mechanism: SCRAM-SHA-256"
+	startGroup   = "  - {connect: a, until: {working: 1}, timeout: 2m}\n"
+)
+
+// suffering is a scenario in which an application suffers. Its model and its library must end with the same status.
+type suffering struct {
+	name, file string
+	status     int
+	words      []string // of the message, or of the last step's notes
+	quick      bool     // make test-more runs the model
+}
+
+func sufferings() []suffering {
+	return []suffering{
+		{
+			name: "a producer on half its quota", status: 1, words: []string{"producer_byte_rate=500000", "Produce of partition", "at broker1"}, quick: true,
+			file: "nodes: {broker1: {kind: broker, config: {quota.window.num: 2}}}\n" + plainSubnet +
+				"clients: {a: {count: 1, app: java-producer, topic: t, every: 100ms, record-size: 100KiB}}\nsteps:\n" + startGroup +
+				"  - {quota: {client-id: a, producer_byte_rate: 500000}, for: 10s, assert: {working: 1}}\n",
+		},
+		{
+			name: "failed logins are errors", status: 1, words: []string{"assert errors"}, quick: true,
+			file: "nodes: {broker1: {kind: broker, config: {connections.max.reauth.ms: 2000}}}\n" + plainSubnet +
+				"clients: {a: {count: 1, app: java-producer, " + scramGroup + "}}\nsteps:\n" + startGroup +
+				"  - {password: {alice: other}, for: 6s, assert: {errors: 0}}\n",
+		},
+		{
+			name: "a Java producer stays broken after a failed first login", status: 1, words: []string{"until working"},
+			file: singleBroker + plainSubnet + "clients: {a: {count: 1, app: java-producer, " + scramGroup + "}}\nsteps:\n" +
+				"  - password: {alice: other}\n  - {connect: a, until: {errors: '>= 3'}, timeout: 2m}\n" +
+				"  - {password: {alice: first}, until: {working: 1}, timeout: 8s}\n",
+		},
+		{
+			name: "each record waits out a timeout", status: 1, words: []string{"assert delay.max", "idle-timeout 2s", "at broker1"},
+			file: singleBroker + "subnets: {dc: {cidr: 10.1.0.0/24, link: {idle-timeout: 2s}}}\n" +
+				"clients: {a: {count: 1, app: java-producer, topic: t, every: 8s, properties: {request.timeout.ms: 3000}}}\nsteps:\n" + startGroup +
+				"  - {for: 14s, assert: {errors: 0, delay.max: '< 1s'}}\n",
+		},
+		{
+			name: "a step that passes names the outage", status: 0, words: []string{"1 of 1 applications did not work"}, quick: true,
+			file: singleBroker + plainSubnet + "clients: {a: {count: 1, app: librdkafka-consumer, topic: t, every: 250ms}}\nsteps:\n" + startGroup +
+				"  - {pause: broker1, for: 4s}\n  - {resume: broker1, until: {working: 1}, assert: {delay.max: ['> 3s', '< 1m']}}\n",
+		},
+		{
+			name: "records expire", status: 1, words: []string{"assert errors", "loss 100%"},
+			file: singleBroker + "subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 1ms}}}\n" +
+				"clients: {a: {count: 1, app: librdkafka-producer, topic: t, properties: {message.timeout.ms: 3000}}}\nsteps:\n" + startGroup +
+				"  - {link: {dc: {loss: 100%}}, for: 8s, assert: {errors: 0}}\n",
+		},
+		{
+			name: "an engine has no failover", status: 1, words: []string{"no failover", "broker2"},
+			file: "brokers: 3\n" + plainSubnet + "clients: {a: {count: 1, app: java-consumer, topic: t}}\nsteps:\n" + startGroup +
+				"  - {kill: broker2, for: 4s, assert: {working: 1}}\n",
+		},
+		{
+			name: "a broker does not trust the CA", status: 1, words: []string{"broker1 does not trust the CA new"},
+			file: "nodes: {broker1: {kind: broker, config: {listener.name.ssl.ssl.client.auth: required}}}\n" + plainSubnet +
+				"clients: {a: {count: 1, app: librdkafka-producer, topic: t, listener: SSL, user: alice}}\nsteps:\n" +
+				"  - certificate: {user: alice, ca: new}\n  - {connect: a, for: 5s, assert: {working: 1}}\n",
+		},
+	}
+}
+
+func (c *suffering) run(t *testing.T, flags ...string) {
+	t.Helper()
+	code, r := runScenarios(t, append(flags, writeFile(t, t.TempDir(), "s.yaml", healthHead+c.file))...)
+	s := r.Scenarios[0]
+	text := s.Message
+	if len(s.Steps) > 0 {
+		text += strings.Join(s.Steps[len(s.Steps)-1].Notes, "\n")
+	}
+	if code != c.status || slices.ContainsFunc(c.words, func(word string) bool { return !strings.Contains(text, word) }) {
+		t.Errorf("run = exit %d with %q, want exit %d with %q", code, text, c.status, c.words)
+	}
+	t.Log(text)
+}
+
+func TestAModelShowsThatAnApplicationSuffers(t *testing.T) {
+	for _, c := range sufferings() {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			if !c.quick {
+				kit.Long(t, "it waits through an outage")
+			}
+			c.run(t)
+		})
+	}
+}
+
+func TestALibraryShowsThatAnApplicationSuffers(t *testing.T) {
+	kit.Long(t, "it runs the libraries through outages")
+	needRealLibraries(t)
+	for _, c := range sufferings() {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			c.run(t, "--real")
+		})
+	}
+}
+
+func TestAModelThatCannotFollowItsLibraryPointsToIt(t *testing.T) {
+	file := writeFile(t, t.TempDir(), "s.yaml", healthHead+singleBroker+plainSubnet+
+		"clients: {a: {count: 1, app: java-consumer, topic: t, properties: {request.timeout.ms: 400}}}\n"+
+		"steps: [{connect: a, for: 1s, assert: {working: 1}}]\n")
+	if code, r := runScenarios(t, file); code != 2 || !strings.Contains(r.Scenarios[0].Message, "--real") {
+		t.Errorf("run = exit %d with %q, want exit 2 and --real", code, r.Scenarios[0].Message)
+	}
+}
+
+func TestTheReportChartsWorkingAndDelayOfModels(t *testing.T) {
+	dir := t.TempDir()
+	file := writeFile(t, dir, "s.yaml", healthHead+singleBroker+plainSubnet+
+		"clients: {a: {count: 1, app: java-producer, topic: t, every: 100ms}}\nsteps:\n"+startGroup+
+		"  - {for: 1s}\n  - {pause: broker1, until: {working: 0}}\n")
+	if code, r := runScenarios(t, file, "--report-dir", dir); code != 0 {
+		t.Fatalf("run = exit %d, want 0: %+v", code, r)
+	}
+	var report struct {
+		Specs []struct {
+			Timelines []struct {
+				Name   string
+				Series []struct{ Points []struct{ Value float64 } }
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(read(t, filepath.Join(dir, "report.json"))), &report); err != nil {
+		t.Fatal(err)
+	}
+	charts := report.Specs[0].Timelines
+	if len(charts) != 3 {
+		t.Fatalf("the report has %d timelines, want those of the clients, working and delay", len(charts))
+	}
+	working, delay := charts[1].Series[0].Points, charts[2].Series[0].Points
+	if !slices.Contains(working, struct{ Value float64 }{1}) || working[len(working)-1].Value != 0 || delay[len(delay)-1].Value < 2 {
+		t.Errorf("working = %v and delay = %v, want a fall from 1 to 0 and a rise to 2 s", working, delay)
+	}
+	if page := read(t, filepath.Join(dir, "report.html")); !strings.Contains(page, charts[1].Name) || !strings.Contains(page, charts[2].Name) {
+		t.Errorf("report.html lacks the chart %q or %q", charts[1].Name, charts[2].Name)
+	}
+}
+
+// The JVM shares one CPU with the lab, and its 150 applications all begin with a TLS handshake.
+func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
+	kit.Long(t, "it overloads a CPU")
+	needRealLibraries(t)
+	file := writeFile(t, t.TempDir(), "s.yaml", healthHead+singleBroker+plainSubnet+
+		"clients: {a: {count: 150, app: java-producer, topic: t, listener: SSL, user: alice, every: 100ms, real: true}}\n"+
+		"steps: [{connect: a, until: {working: 150}, timeout: 3m, assert: {delay.max: '< 2s'}}]\n")
+	cmd := exec.CommandContext(t.Context(), "taskset", "--cpu-list", "0", path(t), "run", "--wait", "no", file)
+	out, _ := cmd.CombinedOutput()
+	if code := cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(string(out), "no CPU") {
+		t.Errorf("run = exit %d, want 2 and the lack of CPU time:\n%s", code, out)
+	}
+}

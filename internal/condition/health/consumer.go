@@ -1,0 +1,87 @@
+package health
+
+import "cmp"
+
+// FetchDue reports that a consumer needs a fetch before its schedule says so.
+func (a *App) FetchDue(partition int, at Instant) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	l := &a.partitions[partition]
+	l.due = min(l.due, at)
+}
+
+// Fetched reports that a partition's fetch has succeeded, or has failed with an error that the application sees.
+func (a *App) Fetched(now, began Instant, partition int, ok bool) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	a.fetched(now, began, partition, ok)
+}
+
+// PollFailed reports an error of the consumer that is about all partitions.
+func (a *App) PollFailed(now, began Instant) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	for i := range a.partitions {
+		a.fetched(now, began, i, false)
+	}
+}
+
+func (a *App) fetched(now, began Instant, partition int, ok bool) {
+	l := &a.partitions[partition]
+	began = max(began, l.began) // a partition has one fetch at a time, and an error of poll is known after the fetch that it is about
+	if wait := a.group.spec.FetchWait; wait > 0 {
+		a.ended(now, began, partition, ok, now+wait)
+		l.due = now
+	} else {
+		a.ended(now, began, partition, ok, began)
+	}
+}
+
+// Committed reports that a commit has succeeded or failed.
+func (a *App) Committed(now, began Instant, ok bool) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	a.ended(now, began, Coordinator, ok, began)
+}
+
+// ended notes the result of a commit or fetch that was for all that is due until through.
+func (a *App) ended(now, began Instant, partition int, ok bool, through Instant) {
+	if a.next == 0 {
+		return
+	}
+	l := a.lane(partition)
+	if l.failedSince != 0 || a.isOverdue(now, l.due) {
+		a.noteOutage(now)
+	}
+	if ok {
+		l.served = max(l.served, through)
+		a.finishRounds(now, partition)
+	}
+	l.settle(now, min(cmp.Or(l.due, began), began), began, ok)
+	l.due = a.dueAfter(began)
+}
+
+// dueAfter returns the first instant of the schedule after t, from the next unfinished one on.
+func (a *App) dueAfter(t Instant) Instant {
+	if t < a.next {
+		return a.next
+	}
+	every := a.group.spec.Every
+	return a.next + ((t-a.next)/every+1)*every
+}
+
+// finishRounds ends the delay of what has now been committed, and fetched from all partitions. last is the lane that they waited for.
+func (a *App) finishRounds(now Instant, last int) {
+	if a.commits.served < a.next {
+		return
+	}
+	served := now
+	for _, l := range a.lanes() {
+		served = min(served, l.served)
+	}
+	r := &a.group.report
+	for ; a.next <= served; a.next += a.group.spec.Every {
+		r.Delays = append(r.Delays, now-a.next)
+		r.noteDelay(a.operation(last, a.lane(last).broker, now-a.next))
+	}
+}

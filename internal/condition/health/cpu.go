@@ -1,0 +1,52 @@
+package health
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// CPUWatch measures how long the applications of a process could not run. It divides time into windows of at least a second. A window
+// counts if one thread was ready to run and had no CPU for most of it, so the short waits of a busy machine do not add up. The zero
+// value is ready to use.
+type CPUWatch struct {
+	read  Instant                  // when the window began
+	waits map[string]time.Duration // by thread, since its start
+	late  time.Duration
+}
+
+// Late reports that work in the process began this long after it was due. That shows a queue of goroutines, which the kernel cannot see.
+func (w *CPUWatch) Late(by time.Duration) { w.late = max(w.late, by) }
+
+// Take returns the time without a CPU since the last call. It is 0 if the kernel has no scheduler statistics.
+func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
+	window := now - w.read
+	if window < time.Second {
+		return 0
+	}
+	before := w.waits
+	longest := w.late
+	*w = CPUWatch{read: now, waits: threadWaits(pid)}
+	for thread, wait := range w.waits {
+		longest = max(longest, wait-before[thread])
+	}
+	if before == nil || longest < window/2 {
+		return 0
+	}
+	return min(longest, window)
+}
+
+// threadWaits returns the time that each thread of a process has spent in a run queue.
+func threadWaits(pid int) map[string]time.Duration {
+	waits := map[string]time.Duration{}
+	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
+	for _, path := range paths {
+		var running, waiting time.Duration
+		text, _ := os.ReadFile(path) //nolint:gosec // the thread may have ended
+		if _, err := fmt.Sscan(string(text), &running, &waiting); err == nil {
+			waits[path] = waiting
+		}
+	}
+	return waits
+}

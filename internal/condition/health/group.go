@@ -1,0 +1,169 @@
+package health
+
+import (
+	"sync"
+	"time"
+)
+
+// Instant is a reading of a monotonic clock, of the caller's choice. It is above 0.
+type Instant = time.Duration
+
+// Spec describes the applications of a group.
+type Spec struct {
+	Consumer bool
+	Every    time.Duration
+	// Patience is how long a request may be unfinished in an application that works.
+	Patience time.Duration
+	// FetchWait is how long a broker holds an empty fetch. If it is above 0, a consumer always has a fetch under way. Otherwise it
+	// fetches when a commit is due.
+	FetchWait time.Duration
+}
+
+// Group is the applications of a client group. It and its applications are safe for concurrent use.
+type Group struct {
+	spec Spec
+
+	mu        sync.Mutex // guards what follows, and the applications
+	apps      []*App
+	report    Report
+	responses Instant // operations that began before are not counted
+	work      Instant // and those that began before this do not show who works
+	failure   note    // the latest error that an application saw
+	warning   note    // the latest that a library retried
+}
+
+// note is a text, and when it was reported.
+type note struct {
+	text string
+	at   Instant
+}
+
+// NewGroup returns a group without applications.
+func NewGroup(spec Spec) *Group { return &Group{spec: spec} }
+
+// Add adds an application that has not started. index is its number among all of the client group's.
+func (g *Group) Add(index int) *App {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	a := &App{group: g, index: index, partitions: make([]lane, 1)}
+	g.apps = append(g.apps, a)
+	return a
+}
+
+// ForgetResponses discards the counts so far, and those of the operations that are under way. Delays stay: an outage is no less one
+// because a later action has ended it.
+func (g *Group) ForgetResponses(now Instant) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.responses = now
+	r := &g.report
+	r.Responses = 0
+	r.Errors = 0
+	r.Denied = 0
+	r.Records = 0
+}
+
+// ForgetWork makes each application show again that it works.
+func (g *Group) ForgetWork(now Instant) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.work = now
+}
+
+// Outcome is how an operation ended for the application.
+type Outcome int
+
+// The outcomes.
+const (
+	OK Outcome = iota
+	Error
+	Denied // an authorization error
+)
+
+// Ended counts a record, commit, fetch or login that has ended. text describes an error.
+func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if outcome != OK {
+		g.failure = note{text, now}
+	}
+	failedLate := outcome != OK && now-g.responses > g.spec.Patience // such as a record that has expired
+	if began < g.responses && !failedLate {
+		return
+	}
+	g.report.Responses++
+	if outcome != OK {
+		g.report.Errors++
+		g.report.LastError = text
+	}
+	if outcome == Denied {
+		g.report.Denied++
+	}
+}
+
+// Records counts records that were acknowledged or fetched.
+func (g *Group) Records(began Instant, n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if began >= g.responses {
+		g.report.Records += n
+	}
+}
+
+// Warn reports an error that the library retries without telling the application.
+func (g *Group) Warn(now Instant, text string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.warning = note{text, now}
+}
+
+// Retract forgets a warning whose request has succeeded.
+func (g *Group) Retract(text string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.warning.text == text {
+		g.warning = note{}
+	}
+}
+
+// mostListed bounds a report of thousands of applications in a long outage.
+const mostListed = 20_000
+
+// Take returns the events since the last call, and the state now.
+func (g *Group) Take(now Instant) *Report {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := &g.report
+	for _, a := range g.apps {
+		switch a.state(now) {
+		case working:
+			r.Working++
+		case undecided:
+			r.Undecided++
+		case notWorking:
+			g.noteBroken(now, a)
+		case stopped:
+			continue
+		}
+		a.listWaiting(now, &r.Waiting, max(mostListed/len(g.apps), 1))
+	}
+	taken := *r
+	g.report = Report{}
+	return &taken
+}
+
+// noteBroken reports an application that does not work.
+func (g *Group) noteBroken(now Instant, a *App) {
+	operation, lastSuccess := a.noteOutage(now)
+	r := &g.report
+	if operation.Wait <= r.Oldest.Wait {
+		return
+	}
+	r.Oldest = operation
+	r.Problem = ""
+	for _, n := range []note{g.warning, g.failure} { // an error that the application saw says more
+		if n.at > lastSuccess {
+			r.Problem = n.text
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package health
+
+// Sent reports that a producer has given its library a record. The record stands for all that was due until then and has not been sent.
+func (a *App) Sent(partition int, at Instant) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	l := &a.partitions[partition]
+	for ; a.next != 0 && a.next <= at; a.next += a.group.spec.Every {
+		l.waiting = append(l.waiting, a.next)
+	}
+}
+
+// Result is the end of a partition's records.
+type Result struct {
+	Partition int
+	Through   Instant // the records are those that were sent until then
+	Began     Instant // of the request, or when the application sent the last of them
+	OK        bool
+	// SameLeader reports whether the result also shows if another partition can be written. It must not call the group.
+	SameLeader func(partition int) bool
+}
+
+// Produced reports that records have been acknowledged, or have failed for good.
+func (a *App) Produced(now Instant, r Result) {
+	a.group.mu.Lock()
+	defer a.group.mu.Unlock()
+	a.noteOutage(now)
+	own := &a.partitions[r.Partition]
+	ended := cutThrough(&own.waiting, r.Through)
+	due := r.Through
+	if len(ended) > 0 {
+		due = ended[0]
+	}
+	if r.OK {
+		a.finish(now, r.Partition, ended)
+	} else {
+		own.lost = append(own.lost, ended...)
+	}
+	for i := range a.partitions {
+		l := &a.partitions[i]
+		if i != r.Partition && !r.SameLeader(i) {
+			continue
+		}
+		if r.OK {
+			a.finish(now, i, cutThrough(&l.lost, r.Began))
+		}
+		l.settle(now, due, r.Began, r.OK)
+	}
+}
+
+// finish ends the delay of a partition's records.
+func (a *App) finish(now Instant, partition int, records []Instant) {
+	r := &a.group.report
+	for _, due := range records {
+		r.Delays = append(r.Delays, now-due)
+	}
+	if len(records) > 0 {
+		r.noteDelay(a.operation(partition, a.partitions[partition].broker, now-records[0]))
+	}
+}

@@ -1,0 +1,97 @@
+package health
+
+import (
+	"time"
+)
+
+// Report is what a group's applications did since the previous report, and their state now.
+type Report struct {
+	// Working is the applications whose latest request to each leader since [Group.ForgetWork] succeeded, with none overdue. Undecided is
+	// those that have neither all these results nor anything overdue.
+	Working, Undecided int
+	// Responses counts the records, commits and fetches that have ended. Errors are those that the application saw fail.
+	Responses, Errors, Denied, Records int
+	// LastError is the latest of those errors.
+	LastError string
+
+	Delays  []time.Duration // of the records and commits that succeeded
+	Waiting []time.Duration // the ages of those that have not
+	GivenUp []time.Duration // the ages of those that were overdue or had failed when their application was stopped
+
+	Details
+}
+
+// Details explain the metrics of a period. The zero value is empty.
+type Details struct {
+	// Unlisted is how many more records and commits wait than [Report.Waiting] has room for. Each application's oldest is listed.
+	Unlisted int
+	// Oldest is what has waited longest now, among the applications that do not work.
+	Oldest Operation
+	// Problem is the latest error or warning since that request last succeeded.
+	Problem string
+	// Slowest is what took longest in the period.
+	Slowest Operation
+	// Outages has the longest time that each application did not work, by its index in the group.
+	Outages map[int]time.Duration
+	// Starved is how long the applications could not run for lack of CPU time. See [CPUWatch].
+	Starved time.Duration
+
+	// UnsureErrors is why a library may have had more errors than its model, or "".
+	UnsureErrors string
+	// Unmodelled is why a model says nothing about its library, or "".
+	Unmodelled string
+}
+
+// Operation is a record, commit or fetch.
+type Operation struct {
+	Request   string // Produce, Fetch or OffsetCommit; "" for none
+	Partition int    // -1 for a commit, and for a record that has not been sent
+	Broker    string // "" if the application knows none
+	Wait      time.Duration
+}
+
+// Extend adds the period that followed: events are added, and the state is replaced.
+func (d *Details) Extend(later *Details) {
+	d.Unlisted = later.Unlisted
+	d.Oldest = later.Oldest
+	d.Problem = later.Problem
+	d.Starved += later.Starved
+	d.addEvents(later)
+}
+
+// Add adds other applications in the same period.
+func (d *Details) Add(other *Details) {
+	d.Unlisted += other.Unlisted
+	if other.Oldest.Wait > d.Oldest.Wait {
+		d.Oldest = other.Oldest
+		d.Problem = other.Problem
+	}
+	d.Starved = max(d.Starved, other.Starved)
+	d.addEvents(other)
+}
+
+func (d *Details) addEvents(other *Details) {
+	d.noteDelay(other.Slowest)
+	for index, outage := range other.Outages {
+		d.noteOutage(index, outage)
+	}
+	if other.UnsureErrors != "" {
+		d.UnsureErrors = other.UnsureErrors
+	}
+	if other.Unmodelled != "" {
+		d.Unmodelled = other.Unmodelled
+	}
+}
+
+func (d *Details) noteDelay(o Operation) {
+	if o.Wait > d.Slowest.Wait {
+		d.Slowest = o
+	}
+}
+
+func (d *Details) noteOutage(index int, outage time.Duration) {
+	if d.Outages == nil {
+		d.Outages = map[int]time.Duration{}
+	}
+	d.Outages[index] = max(d.Outages[index], outage)
+}

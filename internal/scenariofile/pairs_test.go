@@ -1,0 +1,187 @@
+package scenariofile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/onsi/ginkgo/v2"
+
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// The ways in which the verdicts of a pair can relate.
+const (
+	falsePass    = "passes for the model and fails for the library"
+	falseFailure = "fails for the model alone"
+	unmeasured   = "is not measured for the model alone"
+	libraryFails = "fails for the library"
+)
+
+// finding is a pair's condition in a step, and how its verdicts relate.
+type finding struct {
+	pair, step   int
+	metric, kind string
+}
+
+// relate returns the kinds of finding of a condition.
+func relate(model, library verdict.Outcome) []string {
+	var kinds []string
+	if library == verdict.Failed {
+		kinds = append(kinds, libraryFails)
+	}
+	switch {
+	case model == library, library == verdict.Inconclusive:
+		return kinds
+	case model == verdict.Passed:
+		return append(kinds, falsePass)
+	case model == verdict.Failed:
+		return append(kinds, falseFailure)
+	}
+	return append(kinds, unmeasured)
+}
+
+type quietWatcher struct{}
+
+func (quietWatcher) Began(*Result)         {}
+func (quietWatcher) Progress(string)       {}
+func (quietWatcher) StepEnded(*StepResult) {}
+
+// runPairs runs every step, also after one that has failed, and returns the findings with their descriptions.
+func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[finding]string {
+	r := newRun(s, quietWatcher{})
+	if err := r.setUp(ctx); err != nil {
+		ginkgo.Fail(err.Error())
+	}
+	r.startSampling(ctx)
+	defer r.sampler.stop()
+	defer r.closeHeaps()
+	defer r.closePrograms(ctx)
+	found := map[finding]string{}
+	for i := range s.plan.Steps {
+		planned := &s.plan.Steps[i]
+		step := r.runStep(ctx, planned)
+		if len(step.Checks) < len(planned.Assert) || len(step.Checks) == 0 && step.Outcome != verdict.Passed {
+			ginkgo.Fail(fmt.Sprintf("step %d did not run: %s", step.Number, step.Message))
+		}
+		checks := map[string]verdict.CheckResult{}
+		for _, c := range step.Checks {
+			checks[c.Metric] = c
+		}
+		for k, p := range l.pairs {
+			for _, c := range pairConditions() {
+				model := checks[fmt.Sprintf("model%d.%s", k, c[0])]
+				library := checks[fmt.Sprintf("library%d.%s", k, c[0])]
+				for _, kind := range relate(model.Outcome, library.Outcome) {
+					found[finding{k, i, c[0], kind}] = fmt.Sprintf("step %d (%.40s), %s %s\n  {%s}\n  model %s (%s) %s\n  library %s (%s) %s",
+						step.Number, step.Name, c[0], kind, p.keys,
+						model.Observed, model.Note, notesOf(step, "model", k), library.Observed, library.Note, notesOf(step, "library", k))
+				}
+			}
+		}
+	}
+	return found
+}
+
+func notesOf(step *StepResult, side string, pair int) string {
+	ofOther := func(note string) bool { return !strings.HasPrefix(note, fmt.Sprintf("%s%d:", side, pair)) }
+	return strings.Join(slices.DeleteFunc(slices.Clone(step.Notes), ofOther), "; ")
+}
+
+// pairCounts counts the pairs that have a finding of some kinds.
+type pairCounts struct{ all, onKafka, libraryFails, falsePasses, differedOnce, imprecise int }
+
+func (c *pairCounts) add(l *pairLab, found map[finding]string, repeated map[finding]string) {
+	pairsWith := func(findings map[finding]string, kinds ...string) int {
+		pairs := map[int]bool{}
+		for f := range findings {
+			if slices.Contains(kinds, f.kind) {
+				pairs[f.pair] = true
+			}
+		}
+		return len(pairs)
+	}
+	c.all += len(l.pairs)
+	if l.kafka {
+		c.onKafka += len(l.pairs)
+	}
+	c.libraryFails += pairsWith(found, libraryFails)
+	c.differedOnce += pairsWith(found, falsePass) - pairsWith(repeated, falsePass)
+	c.falsePasses += pairsWith(repeated, falsePass)
+	c.imprecise += pairsWith(repeated, falseFailure, unmeasured)
+}
+
+func numberFromEnv(t *testing.T, name string, unset uint64) uint64 {
+	t.Helper()
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), fmt.Sprint(unset)), 10, 32)
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	return n
+}
+
+// BROKERLAB_PAIRS is the number of pairs, and BROKERLAB_PAIRS_SEED the seed of the first lab. A lab with a difference runs again, which counts
+// if the same condition has it in the same step.
+func TestModelsPassNothingThatTheirLibrariesFail(t *testing.T) {
+	testenv.Long(t, "it runs the client libraries through outages")
+	testenv.NeedRoot(t)
+	python, _ := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../../build/clients/venv/bin/python"))
+	if _, err := os.Stat(python); err != nil {
+		t.Skip("missing dependency: confluent-kafka is not installed: make client-libraries installs it")
+	}
+	if _, err := kafkahome.Find("4.4.0"); err != nil {
+		t.Skip("missing dependency: Kafka 4.4.0 is not installed: make kafka installs it")
+	}
+	t.Setenv("BROKERLAB_PYTHON", python)
+	t.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1") // five JVMs start at once
+	var counts pairCounts
+	first := numberFromEnv(t, "BROKERLAB_PAIRS_SEED", 1)
+	for i := range (numberFromEnv(t, "BROKERLAB_PAIRS", 20) + pairsPerLab - 1) / pairsPerLab {
+		describePairs(t, generatePairLab(first+i), &counts)
+	}
+	stage.RunSuite(t, "pairs")
+	t.Logf("%d pairs, %d on Kafka: %d libraries fail a condition, %d false passes (%d more did not repeat), %d not measured or failed for the model alone",
+		counts.all, counts.onKafka, counts.libraryFails, counts.falsePasses, counts.differedOnce, counts.imprecise)
+	const enoughForShares = 100
+	if counts.all >= enoughForShares && (3*counts.libraryFails < counts.all || 10*counts.imprecise > counts.all) {
+		t.Error("want a third of the libraries to fail a condition, and at most a tenth of the models to be imprecise")
+	}
+}
+
+// describePairs adds the specs of a lab.
+func describePairs(t *testing.T, l *pairLab, counts *pairCounts) {
+	t.Helper()
+	ginkgo.Describe(l.title(), ginkgo.Ordered, func() {
+		var found map[finding]string
+		ginkgo.It("runs", func(ctx ginkgo.SpecContext) { found = runPairs(ctx, l, planPairs(t, l)) })
+		ginkgo.It("has no false pass that repeats", func(ctx ginkgo.SpecContext) {
+			repeated := maps.Clone(found)
+			maps.DeleteFunc(repeated, func(f finding, _ string) bool { return f.kind == libraryFails })
+			for _, text := range slices.Sorted(maps.Values(repeated)) {
+				t.Logf("%s: %s", l.title(), text)
+			}
+			if len(repeated) > 0 && os.Getenv("ONCE") == "" {
+				again := runPairs(ctx, l, planPairs(t, l))
+				maps.DeleteFunc(repeated, func(f finding, _ string) bool { return again[f] == "" })
+			}
+			counts.add(l, found, repeated)
+			for f, text := range repeated {
+				if f.kind == falsePass {
+					t.Errorf("%s: again: %s", l.title(), text)
+				} else {
+					t.Logf("%s: again: step %d, pair %d, %s %s", l.title(), f.step+1, f.pair, f.metric, f.kind)
+				}
+			}
+		})
+	})
+}

@@ -1,0 +1,153 @@
+package verdict
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// useReal is the remedy wherever a model cannot follow its library.
+const useReal = "run it with --real"
+
+// NotWorking returns how many of the group's applications are known not to work.
+func (g *Group) NotWorking() int {
+	if g.Spec.App == nil {
+		return 0
+	}
+	return g.running() - g.Working - max(g.Undecided-g.NotDue, 0)
+}
+
+// Suffered reports whether some of the group's clients got no service for a time in the step.
+func (g *Group) Suffered() bool {
+	if g.Spec.App != nil {
+		return len(g.Health.Outages) > 0 || g.Counts[fleet.CountErrors] > 0
+	}
+	return g.Counts[fleet.CountFailed]+g.Counts[fleet.CountTimeouts] > 0
+}
+
+// isWaiting reports whether an application that does not work waits for a request.
+func (g *Group) isWaiting() bool { return g.NotWorking() > 0 && g.Health.Oldest.Request != "" }
+
+// why returns the group's latest error. For applications that do not work, it is the request that they wait for, and its error.
+func (g *Group) why() string {
+	if !g.isWaiting() {
+		return g.LastError
+	}
+	oldest := g.Health.Oldest
+	text := fmt.Sprintf("%s has not succeeded for %v", describe(oldest), rounded(oldest.Wait))
+	if g.Health.Problem == "" {
+		return text
+	}
+	return text + "; last error: " + g.Health.Problem
+}
+
+// describe names a request and its broker.
+func describe(o health.Operation) string {
+	text := o.Request
+	if o.Partition >= 0 {
+		text += fmt.Sprintf(" of partition %d", o.Partition)
+	}
+	if o.Broker == "" {
+		return text + ", for which no broker is known,"
+	}
+	return text + " at " + o.Broker
+}
+
+func rounded(d time.Duration) time.Duration {
+	if d < time.Second {
+		return d.Round(time.Millisecond)
+	}
+	return d.Round(100 * time.Millisecond)
+}
+
+// outage says for how long applications stopped working during the step, unless that is the outage which lasts at its end.
+func (g *Group) outage() []string {
+	outages := g.Health.Outages
+	if len(outages) == 0 {
+		return nil
+	}
+	longest := g.longestOutage()
+	stillLasts := len(outages) <= g.NotWorking() && longest <= g.Health.Oldest.Wait
+	if stillLasts {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: %d of %d applications did not work for up to %v", g.Spec.Name, len(outages), g.Spec.Count, rounded(longest))}
+}
+
+// raceForSlots warns that a limit has admitted some of the models' connections and refused others. An application needs several, so the
+// order of the attempts decides how many work.
+func (g *Group) raceForSlots() []string {
+	partlyAdmitted := g.Open > g.Opening && g.Counts[fleet.CountRefused] > 0
+	hasRivals := g.Spec.Count > 1 && g.NotWorking() > 0
+	if g.isReal() || !partlyAdmitted || !hasRivals {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: if these models compete for connections, the library may have another number working: %s", g.Spec.Name, useReal)}
+}
+
+// IsLateIn reports whether a condition is about the group's delay, and did not pass.
+func (g *Group) IsLateIn(c CheckResult) bool { //nolint:gocritic // for slices.ContainsFunc
+	metric := strings.TrimPrefix(c.Metric, g.Spec.Name+".")
+	return g.Spec.App != nil && c.Outcome != Passed && plan.Family(metric) == "delay"
+}
+
+// SlowestRequests explains the conditions on delay that did not pass, for the groups that work again.
+func (all Groups) SlowestRequests(checks []CheckResult) []string {
+	var lines []string
+	for _, g := range all {
+		if slowest := g.Health.Slowest; slowest.Wait > g.Health.Oldest.Wait && slices.ContainsFunc(checks, g.IsLateIn) {
+			lines = append(lines, fmt.Sprintf("%s: the longest delay: %s succeeded after %v", g.Spec.Name, describe(slowest), rounded(slowest.Wait)))
+		}
+	}
+	return lines
+}
+
+// starvation returns why a condition may fail for this machine's sake, or "". That needs applications that had no CPU for so long that
+// the condition could hold without that time.
+//
+// Example: delay.max: < 1s for 200 Java producers that start their TLS handshakes together on two cores.
+func (q *question) starvation() string {
+	starved := q.total.Health.Starved
+	if starved == 0 || !q.seen.Measured {
+		return ""
+	}
+	without := condition.Between(q.seen.Low, q.seen.High, "")
+	if q.Metric.Latency != "" {
+		without.Low = max(without.Low-starved.Seconds(), 0)
+	}
+	for _, g := range q.groups {
+		switch {
+		case !g.isOnlyStarved():
+		case q.Metric.Name == "working":
+			without.High += float64(g.NotWorking())
+		case q.counts(fleet.CountResponses, fleet.CountRecords):
+			without.High = math.Inf(1)
+		case q.counts(fleet.CountErrors): // timeouts
+			without.Low -= float64(g.Counts[fleet.CountErrors] - g.Counts[fleet.CountDenied])
+		}
+	}
+	if q.Check.Check(without).Outcome == condition.Failed {
+		return ""
+	}
+	return fmt.Sprintf("the clients had no CPU for %v of this step: use fewer clients, a rate, or a faster machine", rounded(starved))
+}
+
+// isOnlyStarved reports whether the group's applications stopped working, and for no longer than a lack of CPU time explains.
+func (g *Group) isOnlyStarved() bool {
+	explained := g.Health.Starved > 0 && g.longestOutage() <= g.Health.Starved+condition.Overdue
+	return explained && len(g.Health.Outages) > 0 && g.Counts[fleet.CountDenied] == 0
+}
+
+func (g *Group) longestOutage() (longest time.Duration) {
+	for _, outage := range g.Health.Outages {
+		longest = max(longest, outage)
+	}
+	return longest
+}

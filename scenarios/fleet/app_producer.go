@@ -1,0 +1,137 @@
+package fleet
+
+import (
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/condition/health"
+)
+
+// backlog is a producer's records that have not ended. Those that have a partition are in its queue.
+type backlog struct {
+	unsent  []time.Time // by when they were due: the library has no metadata or no room for them
+	queued  int         // in all partitions
+	nextTo  int         // the partition of the next record
+	blocked bool        // the application waits in its call of send
+	broken  bool        // the library will never get a producer ID
+}
+
+// sendRecords gives the library the records that are due, and fails those that have waited too long.
+func (a *application) sendRecords() {
+	a.expireRecords()
+	for {
+		a.queueRecords()
+		if a.library.blocks && len(a.unsent) > 0 {
+			a.blocked = true
+			return
+		}
+		if late := a.now.Sub(a.round); a.blocked && late > 0 { // the application skips the rounds that it has missed
+			a.round = a.round.Add(late.Truncate(a.cohort.Every))
+		}
+		a.blocked = false
+		if !a.reached(a.round) {
+			return
+		}
+		a.unsent = append(a.unsent, a.round)
+		a.round = a.round.Add(a.cohort.Every)
+	}
+}
+
+// queueRecords gives each unsent record a partition or an error, until one has to wait.
+func (a *application) queueRecords() {
+	for ; len(a.unsent) > 0; a.unsent = a.unsent[1:] {
+		due := a.unsent[0]
+		refused := a.refusedLookup()
+		full := a.queued >= a.library.capacity(a.cohort.RecordSize)
+		hasMetadata := len(a.partitions) > 0 && (a.known || !a.library.blocks)
+		switch {
+		case refused != nil:
+			a.failUnsent(due)
+			a.count(refused.sent, refused.code)
+		case hasMetadata && !full:
+			a.queue(due)
+		case full && !a.library.blocks:
+			a.failUnsent(due)
+			a.countError(due, "the producer's queue is full")
+		case a.reached(due.Add(a.library.unsentTimeout())):
+			a.failUnsent(due)
+			a.countError(due, "a record timed out while it waited for metadata or for room in the producer's buffer")
+		default:
+			return
+		}
+	}
+}
+
+// refusedLookup returns the request whose error the library gives to each new record, or nil.
+func (a *application) refusedLookup() *job {
+	for _, t := range []*job{&a.metadata, &a.producerID} {
+		if t.refusal() != 0 {
+			return t
+		}
+	}
+	return nil
+}
+
+func (a *application) queue(due time.Time) {
+	part := &a.partitions[a.nextTo%len(a.partitions)]
+	a.nextTo++
+	a.queued++
+	part.records = append(part.records, due)
+	part.want(due)
+	a.health.Sent(int(part.partition), a.instant(due))
+	a.reached(due.Add(a.library.delivery))
+}
+
+// failUnsent reports the loss of a record that has no partition, which shows that none can be written.
+func (a *application) failUnsent(due time.Time) {
+	at := a.instant(due)
+	a.health.Sent(0, at)
+	a.health.Produced(a.instant(a.now), health.Result{Through: at, Began: at, SameLeader: func(int) bool { return true }})
+}
+
+// expireRecords fails the records that have reached the delivery timeout, also if their request is under way.
+func (a *application) expireRecords() {
+	for i := range a.partitions {
+		part := &a.partitions[i]
+		for len(part.records) > 0 && a.reached(part.records[0].Add(a.library.delivery)) {
+			due := part.records[0]
+			part.batch = max(part.batch-1, 0)
+			a.endRecords(part, 1, due, false)
+			a.countError(due, "a record expired at the delivery timeout")
+		}
+	}
+}
+
+// produced ends the records of a partition's Produce request.
+func (a *application) produced(part *partition, sent time.Time, code int16) {
+	for _, due := range a.endRecords(part, part.batch, sent, code == 0) {
+		a.count(due, code)
+		if code == 0 {
+			a.cohort.health.Records(a.instant(due), 1)
+		}
+	}
+}
+
+// endRecords removes the first n records of a partition, and returns them.
+func (a *application) endRecords(part *partition, n int, began time.Time, ok bool) []time.Time {
+	ended := part.records[:n]
+	part.records = part.records[n:]
+	a.queued -= n
+	part.due = time.Time{}
+	if len(part.records) > 0 {
+		part.want(part.records[0])
+	}
+	if n > 0 {
+		a.health.Produced(a.instant(a.now), health.Result{
+			Partition: int(part.partition), Through: a.instant(ended[n-1]), Began: a.instant(began), OK: ok,
+			SameLeader: func(other int) bool { return a.partitions[other].leader == part.leader },
+		})
+	}
+	return ended
+}
+
+// failLogin reacts to a TLS or SASL error.
+func (a *application) failLogin() {
+	if a.library.needsFirstLogin && !a.producerID.due.IsZero() {
+		a.broken = true
+	}
+}
