@@ -89,7 +89,6 @@ func (c *suffering) run(t *testing.T, flags ...string) {
 	if code != c.status || slices.ContainsFunc(c.words, func(word string) bool { return !strings.Contains(text, word) }) {
 		t.Errorf("run = exit %d with %q, want exit %d with %q", code, text, c.status, c.words)
 	}
-	t.Log(text)
 }
 
 func TestAModelShowsThatAnApplicationSuffers(t *testing.T) {

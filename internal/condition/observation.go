@@ -47,6 +47,8 @@ type Samples struct {
 	Finished []time.Duration
 	// Waiting are the waits so far of the clients that have not finished.
 	Waiting []time.Duration
+	// Unlisted is how many more have not finished, and have waited for an unknown time.
+	Unlisted int
 }
 
 // Percentile is the nearest-rank percentile of all samples, in seconds; 100 is the maximum. Its Low counts each waiting client with its
@@ -57,9 +59,13 @@ func (s *Samples) Percentile(percent int) Observation {
 		return Unavailable("no samples")
 	}
 	slices.Sort(all)
-	rank := max(1, (len(all)*percent+99)/100)
-	if rank > len(s.Finished) {
-		return AtLeast(all[rank-1].Seconds(), "clients")
+	rank := max(1, ((len(all)+s.Unlisted)*percent+99)/100)
+	low := 0.0
+	if rank > s.Unlisted {
+		low = all[rank-s.Unlisted-1].Seconds()
 	}
-	return Between(all[rank-1].Seconds(), slices.Sorted(slices.Values(s.Finished))[rank-1].Seconds(), "clients")
+	if rank > len(s.Finished) {
+		return AtLeast(low, "clients")
+	}
+	return Between(low, slices.Sorted(slices.Values(s.Finished))[rank-1].Seconds(), "clients")
 }

@@ -122,7 +122,7 @@ func generatePairLab(seed uint64) *pairLab {
 	first := random.IntN(len(pairApps()))
 	for i := range pairsPerLab {
 		p := pair{app: pairApps()[(first+i)%len(pairApps())], listener: listeners[i%len(listeners)]}
-		topic := "t, record-size: 2KiB"
+		topic := oneOf(random, "t", "t", "wide") + ", record-size: 2KiB"
 		if strings.HasSuffix(p.app, "consumer") {
 			topic = fmt.Sprintf("%s, group: g%d", oneOf(random, "t", "t", "empty"), i) // so both have the same coordinator
 		}
@@ -217,7 +217,7 @@ defaults:
       quota.window.num: 2
 subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 1ms}}}
 users: {admin: {}, alice: {password: secret}}
-topics: {t: {partitions: 3}, empty: {partitions: 3}}
+topics: {t: {partitions: 3}, empty: {partitions: 3}, wide: {partitions: 30}}
 acls: [{principal: "User:*", operation: ALL, resource: "Topic:*"}, {principal: "User:*", operation: ALL, resource: "Group:*"}]
 clients:
 %s

@@ -25,6 +25,7 @@ const (
 	falsePass    = "passes for the model and fails for the library"
 	falseFailure = "fails for the model alone"
 	unmeasured   = "is not measured for the model alone"
+	unverified   = "passes for the model and is not measured for the library"
 	libraryFails = "fails for the library"
 )
 
@@ -41,6 +42,8 @@ func relate(model, library verdict.Outcome) []string {
 		kinds = append(kinds, libraryFails)
 	}
 	switch {
+	case model == verdict.Passed && library == verdict.Inconclusive:
+		return []string{unverified}
 	case model == library, library == verdict.Inconclusive:
 		return kinds
 	case model == verdict.Passed:
@@ -99,7 +102,7 @@ func notesOf(step *StepResult, side string, pair int) string {
 }
 
 // pairCounts counts the pairs that have a finding of some kinds.
-type pairCounts struct{ all, onKafka, libraryFails, falsePasses, differedOnce, imprecise int }
+type pairCounts struct{ all, onKafka, libraryFails, falsePasses, differedOnce, imprecise, unverified int }
 
 func (c *pairCounts) add(l *pairLab, found map[finding]string, repeated map[finding]string) {
 	pairsWith := func(findings map[finding]string, kinds ...string) int {
@@ -119,6 +122,7 @@ func (c *pairCounts) add(l *pairLab, found map[finding]string, repeated map[find
 	c.differedOnce += pairsWith(found, falsePass) - pairsWith(repeated, falsePass)
 	c.falsePasses += pairsWith(repeated, falsePass)
 	c.imprecise += pairsWith(repeated, falseFailure, unmeasured)
+	c.unverified += pairsWith(repeated, unverified)
 }
 
 func numberFromEnv(t *testing.T, name string, unset uint64) uint64 {
@@ -145,16 +149,18 @@ func TestModelsPassNothingThatTheirLibrariesFail(t *testing.T) {
 	t.Setenv("BROKERLAB_PYTHON", python)
 	t.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1") // five JVMs start at once
 	var counts pairCounts
-	first := numberFromEnv(t, "BROKERLAB_PAIRS_SEED", 1)
+	first := numberFromEnv(t, "BROKERLAB_PAIRS_SEED", 19) // a lab with brokerlab's broker, and one with Kafka
 	for i := range (numberFromEnv(t, "BROKERLAB_PAIRS", 20) + pairsPerLab - 1) / pairsPerLab {
 		describePairs(t, generatePairLab(first+i), &counts)
 	}
 	stage.RunSuite(t, "pairs")
-	t.Logf("%d pairs, %d on Kafka: %d libraries fail a condition, %d false passes (%d more did not repeat), %d not measured or failed for the model alone",
-		counts.all, counts.onKafka, counts.libraryFails, counts.falsePasses, counts.differedOnce, counts.imprecise)
+	t.Logf("%d pairs, %d on Kafka: %d libraries fail a condition; %d false passes, and %d that did not repeat; "+
+		"%d not measured or failed for the model alone; %d passed for the model and not measured for the library",
+		counts.all, counts.onKafka, counts.libraryFails, counts.falsePasses, counts.differedOnce, counts.imprecise, counts.unverified)
 	const enoughForShares = 100
-	if counts.all >= enoughForShares && (3*counts.libraryFails < counts.all || 10*counts.imprecise > counts.all) {
-		t.Error("want a third of the libraries to fail a condition, and at most a tenth of the models to be imprecise")
+	tooManyUndecided := 10*max(counts.imprecise, counts.unverified) > counts.all
+	if counts.all >= enoughForShares && (3*counts.libraryFails < counts.all || tooManyUndecided) {
+		t.Error("want a third of the libraries to fail a condition, and at most a tenth of the pairs in each of the last two counts")
 	}
 }
 
@@ -170,7 +176,7 @@ func describePairs(t *testing.T, l *pairLab, counts *pairCounts) {
 			for _, text := range slices.Sorted(maps.Values(repeated)) {
 				t.Logf("%s: %s", l.title(), text)
 			}
-			if len(repeated) > 0 && os.Getenv("ONCE") == "" {
+			if len(repeated) > 0 {
 				again := runPairs(ctx, l, planPairs(t, l))
 				maps.DeleteFunc(repeated, func(f finding, _ string) bool { return again[f] == "" })
 			}

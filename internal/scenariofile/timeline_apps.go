@@ -1,10 +1,12 @@
 package scenariofile
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
@@ -66,13 +68,17 @@ func (r *run) sampleApps(at time.Duration, now verdict.Tallies) {
 // attachApps adds the charts of working and delay.
 func (r *run) attachApps() {
 	s := r.sampler
-	working := report.Timeline{Name: "Working applications", Steps: s.steps}
+	working := report.Timeline{
+		Name: "Working applications", Steps: s.steps,
+		Note: fmt.Sprintf("An application that gets no response counts until its request is %v overdue.", condition.Overdue),
+	}
 	delay := report.Timeline{
 		Name: "Delay of applications", Unit: "s", Steps: s.steps,
 		Note: "Each point is the longest delay that has ended since the previous one, or the age of the oldest record or commit that waits.",
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.apps)) {
-		lines, source := s.apps[name], "model"
+		lines := s.apps[name]
+		source := "model"
 		if plan.IsReal(r.plan.Group(name)) {
 			source = "library"
 		}

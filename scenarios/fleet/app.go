@@ -204,7 +204,7 @@ func (a *application) count(began time.Time, code int16) {
 
 // countError counts an operation that the library has given up.
 func (a *application) countError(began time.Time, text string) {
-	a.cohort.health.Ended(a.instant(a.now), a.instant(began), health.Error, text)
+	a.cohort.health.Ended(a.instant(a.now), a.instant(began), health.GaveUp, text)
 }
 
 // errorName returns the name of an error code; "" for 0.

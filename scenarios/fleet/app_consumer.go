@@ -20,6 +20,9 @@ const (
 	mayFailCommits = "its library may report an error while the coordinator is not available"
 )
 
+// throttledConsumer is why a model cannot follow a consumer that meets a quota.
+const throttledConsumer = "the progress of a throttled consumer depends on the size of its fetches, which the model does not follow"
+
 // poll makes a commit and a fetch of each partition due, once in each round.
 func (a *application) poll() {
 	for ; a.reached(a.round); a.round = a.round.Add(a.cohort.Every) {
@@ -51,6 +54,9 @@ func (a *application) endRound(t *job, sent time.Time) {
 func (a *application) fetched(part *partition, sent time.Time, r *reply) {
 	a.endRound(&part.job, sent)
 	a.health.Fetched(a.instant(a.now), a.instant(sent), int(part.partition), r.code == 0)
+	if isDenial(r.code) && a.library.deniedBackoff > 0 {
+		part.retry = a.now.Add(a.library.deniedBackoff)
+	}
 	if r.behind {
 		part.want(a.now)
 	}
@@ -61,7 +67,7 @@ func (a *application) fetched(part *partition, sent time.Time, r *reply) {
 
 // countFetch counts a Fetch response.
 func (a *application) countFetch(sent time.Time, r *reply) {
-	a.cohort.health.Records(a.instant(sent), r.records)
+	a.cohort.health.Records(a.instant(a.now), a.instant(sent), r.records)
 	if retriable(r.code) {
 		return
 	}
@@ -122,7 +128,7 @@ func (a *application) foundCoordinator(r kmsg.Response) (code int16) {
 	resp := as[*kmsg.FindCoordinatorResponse](r)
 	if resp.ErrorCode == 0 {
 		a.coordinator = a.peerAt(coordinatorNode, resp.Host, resp.Port)
-		a.health.Route(a.instant(a.now), health.Coordinator, a.coordinator.next.Name)
+		a.health.Route(a.instant(a.now), health.Coordinator, a.coordinator.name())
 	} else if retriable(resp.ErrorCode) {
 		a.unsure = mayFailCommits
 	}

@@ -103,6 +103,8 @@ type library struct {
 	// failsCommits is set if a commit fails when it finds no coordinator. Otherwise it waits for one, for commitWait at least.
 	failsCommits bool
 	commitWait   time.Duration
+	// deniedBackoff, unless 0, is how long it waits before it fetches a partition again that was denied.
+	deniedBackoff time.Duration
 
 	// unmodelled is why the model cannot follow the library with these properties, or "".
 	unmodelled string
@@ -124,7 +126,7 @@ func libraries() map[string]library {
 	rd := library{
 		software: "librdkafka", release: "2.16.0", reconnect: Preset("librdkafka"), maxBatch: 1_000_000, maxBatchConfig: "message.max.bytes",
 		rebootstraps: true, restarts: true, scan: time.Second, metadataAge: 5 * time.Minute,
-		delivery: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second,
+		delivery: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second, deniedBackoff: 5 * time.Second,
 	}
 	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd
 	javaProducer.idempotent = true

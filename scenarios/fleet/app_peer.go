@@ -22,6 +22,7 @@ type peer struct {
 	up      bool  // held is set up
 	down    bool  // its latest attempt or connection failed
 	retired bool  // held is to be closed
+	paced   int   // how many more requests are as small as a throttled library's
 	used    time.Time
 }
 
@@ -44,6 +45,14 @@ func (a *application) peerAt(node int32, host string, port int32) *peer {
 		p.retire()
 	}
 	return p
+}
+
+// name returns the peer's host name, or its address if a broker advertises that.
+func (p *peer) name() string {
+	if p.next.Name != "" {
+		return p.next.Name
+	}
+	return p.next.Address.String()
 }
 
 // retire has the peer's connection closed.
@@ -172,6 +181,7 @@ func (a *application) send(ctx context.Context, p *peer, req kmsg.Request, jobs 
 			r := handle(resp, sent)
 			r.throttle = throttleOf(resp)
 			p.due = a.now.Add(r.throttle)
+			p.pace(r.throttle > 0)
 			a.update(func(t *Tally) { a.responded(t, p, &r) })
 		})
 	}()

@@ -56,6 +56,7 @@ func (a *application) queueRecords() {
 			a.failUnsent(due)
 			a.countError(due, "a record timed out while it waited for metadata or for room in the producer's buffer")
 		default:
+			a.doubtTimeout(due, a.library.unsentTimeout())
 			return
 		}
 	}
@@ -79,13 +80,14 @@ func (a *application) queue(due time.Time) {
 	part.want(due)
 	a.health.Sent(int(part.partition), a.instant(due))
 	a.reached(due.Add(a.library.delivery))
+	a.doubtTimeout(due, a.library.delivery)
 }
 
-// failUnsent reports the loss of a record that has no partition, which shows that none can be written.
+// failUnsent reports the loss of a record that has no partition.
 func (a *application) failUnsent(due time.Time) {
 	at := a.instant(due)
 	a.health.Sent(0, at)
-	a.health.Produced(a.instant(a.now), health.Result{Through: at, Began: at, SameLeader: func(int) bool { return true }})
+	a.health.Produced(a.instant(a.now), health.Result{Through: at, Began: at})
 }
 
 // expireRecords fails the records that have reached the delivery timeout, also if their request is under way.
@@ -97,16 +99,52 @@ func (a *application) expireRecords() {
 			part.batch = max(part.batch-1, 0)
 			a.endRecords(part, 1, due, false)
 			a.countError(due, "a record expired at the delivery timeout")
+			a.unsure = mayExpire
 		}
+		if len(part.records) > 0 {
+			a.doubtTimeout(part.records[0], a.library.delivery)
+		}
+	}
+}
+
+const mayExpire = "its library may give up records that come this close to their timeout"
+
+// doubtTimeout notes that a record waits so long that it would time out in a library whose retry comes a backoff later.
+func (a *application) doubtTimeout(due time.Time, timeout time.Duration) {
+	const stalled = 250 * time.Millisecond
+	near := max(timeout-a.library.reconnect.Max-retryBackoffMax, stalled)
+	if a.reached(due.Add(near)) {
+		a.unsure = mayExpire
+	}
+}
+
+// batchSize returns the most records of one partition in a request for several. A model has one request in flight, so it sends large
+// ones. Under a quota that would get its backlog through in a burst, which the many small requests of a library cannot.
+func (p *peer) batchSize(partitions int) int {
+	const requestBytes, pacedBytes, recordOverhead = 1_000_000, 16 << 10, 16
+	bytes := requestBytes / partitions
+	if p.paced > 0 {
+		bytes = min(bytes, pacedBytes)
+	}
+	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
+}
+
+// pace notes whether a response had a throttle time.
+func (p *peer) pace(throttled bool) {
+	const requests = 10
+	p.paced = max(p.paced-1, 0)
+	if throttled {
+		p.paced = requests
 	}
 }
 
 // produced ends the records of a partition's Produce request.
 func (a *application) produced(part *partition, sent time.Time, code int16) {
+	part.job = job{} // an error ends these records, and does not hold back later ones
 	for _, due := range a.endRecords(part, part.batch, sent, code == 0) {
 		a.count(due, code)
 		if code == 0 {
-			a.cohort.health.Records(a.instant(due), 1)
+			a.cohort.health.Records(a.instant(a.now), a.instant(due), 1)
 		}
 	}
 }
@@ -123,7 +161,6 @@ func (a *application) endRecords(part *partition, n int, began time.Time, ok boo
 	if n > 0 {
 		a.health.Produced(a.instant(a.now), health.Result{
 			Partition: int(part.partition), Through: a.instant(ended[n-1]), Began: a.instant(began), OK: ok,
-			SameLeader: func(other int) bool { return a.partitions[other].leader == part.leader },
 		})
 	}
 	return ended

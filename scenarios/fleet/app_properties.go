@@ -166,7 +166,7 @@ func (l *library) javaProperties() map[string]property {
 		"connections.max.idle.ms":            millis{to: &l.idle, least: anyLong, most: mostLong, modelled: shortest},
 		"request.timeout.ms":                 millis{to: &l.reconnect.Request, most: mostInt, modelled: shortest},
 		"metadata.max.age.ms":                millis{to: &l.metadataAge, most: mostLong},
-		"delivery.timeout.ms":                millis{to: &l.delivery, most: mostInt},
+		"delivery.timeout.ms":                millis{to: &l.delivery, most: mostInt, modelled: time.Second},
 		"max.block.ms":                       millis{to: &l.maxBlock, most: mostLong, modelled: jvmStart},
 		"enable.idempotence":                 choice{&l.idempotent, []string{"true"}, []string{"false"}},
 	}

@@ -26,7 +26,8 @@ func (a *application) askCluster(ctx context.Context) {
 		{&a.metadata, func() kmsg.Request { return metadataRequest(a.cohort.Topic) }, a.learn},
 	} {
 		abandoned := a.broken && r.job == &a.producerID
-		if !a.ready(r.job) || abandoned || metadataFirst && r.job != &a.metadata {
+		needsMetadata := metadataFirst && r.job != &a.metadata
+		if !a.ready(r.job) || abandoned || needsMetadata {
 			continue
 		}
 		p := a.anyBroker(ctx)
@@ -87,7 +88,7 @@ func (a *application) learn(r kmsg.Response) (code int16) {
 		if part.leader == nil {
 			code = cmp.Or(code, kerr.LeaderNotAvailable.Code)
 		} else {
-			a.health.Route(a.instant(a.now), i, part.leader.next.Name)
+			a.health.Route(a.instant(a.now), i, part.leader.name())
 		}
 	}
 	return code
@@ -135,8 +136,7 @@ func (a *application) askLeader(ctx context.Context, p *peer, due []*partition) 
 	}
 	cursors, jobs := make([]*cursor, len(due)), make([]*job, len(due))
 	for i, part := range due {
-		const batchBytes, recordOverhead = 1_000_000, 16
-		part.batch = min(len(part.records), max(batchBytes/len(due)/(a.cohort.RecordSize+recordOverhead), 1))
+		part.batch = min(len(part.records), p.batchSize(len(due)))
 		cursors[i], jobs[i] = &part.cursor, &part.job
 	}
 	a.send(ctx, p, build(a.cohort.Topic, cursors...), jobs, func(resp kmsg.Response, sent time.Time) reply {

@@ -14,7 +14,8 @@ import (
 func (a *application) publish(t *Tally) {
 	a.population.cpu.Late(a.late)
 	if a.library.consumer && slices.ContainsFunc(a.peers, func(p *peer) bool { return p.throttled }) {
-		t.Health.Unmodelled = "a throttled consumer's progress depends on the size of its fetches, which the model does not follow"
+		t.Health.Unseen = never
+		t.Health.UnseenWhy = throttledConsumer + ": run it with --real"
 	}
 	if a.unsure != "" {
 		t.Health.UnsureErrors = a.unsure
@@ -38,6 +39,9 @@ func (a *application) responded(t *Tally, p *peer, r *reply) {
 	}
 	if p.sent.After(a.disturbed) {
 		a.disturbed = time.Time{}
+	}
+	if a.library.consumer && r.throttle > 0 && p.sent.After(a.population.since) {
+		t.Health.Unmodelled = throttledConsumer
 	}
 	if retriable(r.code) {
 		r.code, r.lookup = 0, r.records == 0
@@ -64,7 +68,7 @@ func (a *application) connectionFailed(t *Tally, r *Record, broker string) {
 		a.warn(text)
 		return
 	}
-	a.cohort.health.Ended(a.instant(r.Ended), a.instant(r.Started), health.Error, text)
+	a.cohort.health.Ended(a.instant(r.Ended), a.instant(r.Started), health.LoginFailed, text)
 	if r.Started.After(a.population.since) {
 		t.Health.UnsureErrors = ownPace
 	}

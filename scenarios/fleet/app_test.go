@@ -65,8 +65,9 @@ func TestAnApplicationFollowsItsLeaderAndAConsumerReadsEachRecordOnce(t *testing
 
 	c.App, c.Count = &fleet.App{Name: "librdkafka-consumer", GroupID: "g"}, 1
 	_, consumed := populate(t, c)
+	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountResponses, 20)) // a record that was under way has arrived by now
 	written := int(cluster.PartitionInfo("t", 0).HighWatermark + cluster.PartitionInfo("t", 1).HighWatermark)
-	g.Eventually(consumed, time.Minute).Should(And(counted(fleet.CountResponses, 20), counted(fleet.CountRecords, written)))
+	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountRecords, written))
 	g.Consistently(consumed).Should(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, written)))
 }
 

@@ -142,5 +142,5 @@ func (t *Tally) ForgetResponses() {
 		delete(t.Counts, name)
 	}
 	delete(t.Finished, RequestLatency)
-	t.Health.UnsureErrors = ""
+	t.Health.ForgetResponses()
 }

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"time"
@@ -149,7 +148,7 @@ func (a *App) noteOutage(now Instant) (oldest Operation, lastSuccess Instant) {
 			since = l.oldest()
 		}
 		if wait := max(now-since, 1); since != 0 && wait > oldest.Wait {
-			oldest = a.operation(partition, cmp.Or(l.successor, l.broker), wait)
+			oldest = a.operation(partition, l.leader(), wait)
 			lastSuccess = l.succeeded
 		}
 	}

@@ -14,12 +14,13 @@ type CPUWatch struct {
 	read  Instant                  // when the window began
 	waits map[string]time.Duration // by thread, since its start
 	late  time.Duration
+	run   time.Duration // the waits of the latest windows, if each of them has counted
 }
 
 // Late reports that work in the process began this long after it was due. That shows a queue of goroutines, which the kernel cannot see.
 func (w *CPUWatch) Late(by time.Duration) { w.late = max(w.late, by) }
 
-// Take returns the time without a CPU since the last call. It is 0 if the kernel has no scheduler statistics.
+// Take returns the time without a CPU in the windows in a row that have counted until now. It is 0 until the current window ends.
 func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	window := now - w.read
 	if window < time.Second {
@@ -27,6 +28,7 @@ func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	}
 	before := w.waits
 	longest := w.late
+	run := w.run
 	*w = CPUWatch{read: now, waits: threadWaits(pid)}
 	for thread, wait := range w.waits {
 		longest = max(longest, wait-before[thread])
@@ -34,7 +36,8 @@ func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	if before == nil || longest < window/2 {
 		return 0
 	}
-	return min(longest, window)
+	w.run = run + min(longest, window)
+	return w.run
 }
 
 // threadWaits returns the time that each thread of a process has spent in a run queue.

@@ -59,6 +59,7 @@ func (g *Group) ForgetResponses(now Instant) {
 	r := &g.report
 	r.Responses = 0
 	r.Errors = 0
+	r.Unanswered = 0
 	r.Denied = 0
 	r.Records = 0
 }
@@ -73,11 +74,13 @@ func (g *Group) ForgetWork(now Instant) {
 // Outcome is how an operation ended for the application.
 type Outcome int
 
-// The outcomes.
+// The outcomes. The first three are a broker's response.
 const (
 	OK Outcome = iota
 	Error
-	Denied // an authorization error
+	Denied      // an authorization error
+	LoginFailed // a TLS or SASL error
+	GaveUp      // the library has failed it without a response, as at a timeout
 )
 
 // Ended counts a record, commit, fetch or login that has ended. text describes an error.
@@ -87,27 +90,38 @@ func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
 	if outcome != OK {
 		g.failure = note{text, now}
 	}
-	failedLate := outcome != OK && now-g.responses > g.spec.Patience // such as a record that has expired
-	if began < g.responses && !failedLate {
+	if g.predatesChange(now, began, outcome) {
 		return
 	}
-	g.report.Responses++
+	r := &g.report
+	if outcome == LoginFailed || outcome == GaveUp {
+		r.Unanswered++
+	} else {
+		r.Responses++
+	}
 	if outcome != OK {
-		g.report.Errors++
-		g.report.LastError = text
+		r.Errors++
+		r.LastError = text
 	}
 	if outcome == Denied {
-		g.report.Denied++
+		r.Denied++
 	}
 }
 
 // Records counts records that were acknowledged or fetched.
-func (g *Group) Records(began Instant, n int) {
+func (g *Group) Records(now, began Instant, n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if began >= g.responses {
+	if !g.predatesChange(now, began, OK) {
 		g.report.Records += n
 	}
+}
+
+// predatesChange reports whether a result may be a broker's decision from before [Group.ForgetResponses].
+func (g *Group) predatesChange(now, began Instant, outcome Outcome) bool {
+	wasUnderWay := began < g.responses && now-g.responses <= g.spec.Patience
+	wasStuck := outcome == OK && g.responses-began > g.spec.Patience // so it is the change that has let it through
+	return wasUnderWay && !wasStuck && outcome != GaveUp
 }
 
 // Warn reports an error that the library retries without telling the application.

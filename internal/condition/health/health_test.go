@@ -23,12 +23,10 @@ func started(spec Spec) (*Group, *App) {
 	return g, a
 }
 
-func otherLeaders(int) bool { return false }
-
 // produce sends a record, which ends 10 ms later.
 func produce(a *App, partition int, at Instant, ok bool) {
 	a.Sent(partition, at)
-	a.Produced(at+10*ms, Result{Partition: partition, Through: at, Began: at, OK: ok, SameLeader: otherLeaders})
+	a.Produced(at+10*ms, Result{Partition: partition, Through: at, Began: at, OK: ok})
 }
 
 func wantState(t *testing.T, r *Report, working, undecided int) {
@@ -54,8 +52,10 @@ func TestAProducerWorksOnceEveryLeaderHasAcknowledgedALaterRecord(t *testing.T) 
 	g.ForgetWork(start + 1600*ms)
 	wantState(t, g.Take(start+1700*ms), 0, 1)
 
+	a.Route(start+1800*ms, 0, "broker1")
+	a.Route(start+1800*ms, 1, "broker1")
 	a.Sent(0, start+2*s)
-	a.Produced(start+2010*ms, Result{Through: start + 2*s, Began: start + 2*s, OK: true, SameLeader: func(int) bool { return true }})
+	a.Produced(start+2010*ms, Result{Through: start + 2*s, Began: start + 2*s, OK: true})
 	wantState(t, g.Take(start+2500*ms), 1, 0)
 }
 
@@ -74,7 +74,7 @@ func TestTheOldestWaitingRecordDecidesThoughLaterOnesSucceed(t *testing.T) {
 		t.Errorf("oldest = %v, want %v", r.Oldest, want)
 	}
 
-	a.Produced(start+3600*ms, Result{Through: start, Began: start, OK: true, SameLeader: otherLeaders})
+	a.Produced(start+3600*ms, Result{Through: start, Began: start, OK: true})
 	r = g.Take(start + 3700*ms)
 	wantState(t, r, 1, 0)
 	if want := (Operation{"Produce", 0, "broker1", 3600 * ms}); r.Slowest != want || r.Outages[7] != 3600*ms {
@@ -141,18 +141,29 @@ func TestAFetchThatTheBrokerHoldsIsNoDelay(t *testing.T) {
 	wantTimes(t, "delays", g.Take(start+1020*ms).Delays, 10*ms, 10*ms)
 }
 
-func TestOnlyLaterOperationsAndLateErrorsCountAfterAChange(t *testing.T) {
-	g := NewGroup(Spec{Patience: 2 * s})
-	g.Ended(start-s, start-s, Error, "before")
-	g.ForgetResponses(start)
-	g.Ended(start+ms, start-ms, Denied, "under way")
-	g.Records(start-ms, 7)
-	g.Ended(start+2*ms, start+ms, OK, "")
-	g.Records(start+ms, 3)
-	g.Ended(start+3*ms, start+ms, Denied, "denied")
-	g.Ended(start+30*s, start-5*s, Error, "expired")
-	if r := g.Take(start + 31*s); r.Responses != 3 || r.Errors != 2 || r.Denied != 1 || r.Records != 3 || r.LastError != "expired" {
-		t.Errorf("report = %+v, want 3 responses, 2 errors, 1 denied, 3 records and the last error expired", r)
+func TestAfterAChangeOnlyEarlierDecisionsOfABrokerAreLeftOut(t *testing.T) {
+	for name, c := range map[string]struct {
+		began, ended      Instant
+		outcome           Outcome
+		responses, errors int
+	}{
+		"a later request":              {start + ms, start + 2*ms, OK, 1, 0},
+		"a later denial":               {start + ms, start + 2*ms, Denied, 1, 1},
+		"a later login":                {start + ms, start + 2*ms, LoginFailed, 0, 1},
+		"a request under way":          {start - ms, start + ms, OK, 0, 0},
+		"a denial under way":           {start - ms, start + ms, Denied, 0, 0},
+		"a login under way":            {start - ms, start + ms, LoginFailed, 0, 0},
+		"a record that expires":        {start - s, start + ms, GaveUp, 0, 1},
+		"a backlog that gets through":  {start - 5*s, start + ms, OK, 1, 0},
+		"a denial after a long outage": {start - s, start + 5*s, Denied, 1, 1},
+	} {
+		g := NewGroup(Spec{Patience: 2 * s})
+		g.Ended(start-s, start-s, Error, "before")
+		g.ForgetResponses(start)
+		g.Ended(c.ended, c.began, c.outcome, "")
+		if r := g.Take(c.ended); r.Responses != c.responses || r.Errors != c.errors {
+			t.Errorf("%s: %d responses and %d errors, want %d and %d", name, r.Responses, r.Errors, c.responses, c.errors)
+		}
 	}
 }
 
@@ -194,7 +205,7 @@ func TestOnlyALongWaitForACPUCountsAsStarvation(t *testing.T) {
 	const noProcess = 0
 	var w CPUWatch
 	w.Take(start, noProcess)
-	for i, c := range []struct{ late, want time.Duration }{{100 * ms, 0}, {800 * ms, 800 * ms}, {0, 0}} {
+	for i, c := range []struct{ late, want time.Duration }{{100 * ms, 0}, {800 * ms, 800 * ms}, {600 * ms, 1400 * ms}, {0, 0}, {600 * ms, 600 * ms}} {
 		w.Late(c.late)
 		if got := w.Take(start+time.Duration(i+1)*s, noProcess); got != c.want {
 			t.Errorf("after %v without a CPU, Take = %v, want %v", c.late, got, c.want)

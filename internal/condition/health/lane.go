@@ -37,9 +37,12 @@ func (l *lane) settle(now, due, began Instant, ok bool) {
 	}
 	l.succeeded = now
 	l.failedSince = 0
-	l.broker = cmp.Or(l.successor, l.broker)
+	l.broker = l.leader()
 	l.successor = ""
 }
+
+// leader returns the broker that the lane's requests go to now.
+func (l *lane) leader() string { return cmp.Or(l.successor, l.broker) }
 
 // oldest returns when the oldest unfinished operation was due, which may be in the future; 0 if there is none.
 func (l *lane) oldest() Instant {

@@ -16,11 +16,10 @@ type Result struct {
 	Through   Instant // the records are those that were sent until then
 	Began     Instant // of the request, or when the application sent the last of them
 	OK        bool
-	// SameLeader reports whether the result also shows if another partition can be written. It must not call the group.
-	SameLeader func(partition int) bool
 }
 
-// Produced reports that records have been acknowledged, or have failed for good.
+// Produced reports that records have been acknowledged, or have failed for good. That also shows whether the other partitions of their
+// leader can be written.
 func (a *App) Produced(now Instant, r Result) {
 	a.group.mu.Lock()
 	defer a.group.mu.Unlock()
@@ -36,9 +35,11 @@ func (a *App) Produced(now Instant, r Result) {
 	} else {
 		own.lost = append(own.lost, ended...)
 	}
+	leader := own.leader()
 	for i := range a.partitions {
 		l := &a.partitions[i]
-		if i != r.Partition && !r.SameLeader(i) {
+		sameLeader := leader != "" && l.leader() == leader
+		if i != r.Partition && !sameLeader {
 			continue
 		}
 		if r.OK {

@@ -9,7 +9,8 @@ type Report struct {
 	// Working is the applications whose latest request to each leader since [Group.ForgetWork] succeeded, with none overdue. Undecided is
 	// those that have neither all these results nor anything overdue.
 	Working, Undecided int
-	// Responses counts the records, commits and fetches that have ended. Errors are those that the application saw fail.
+	// Responses counts the records, commits and fetches that a broker has answered. Errors is what the application saw fail, with or
+	// without a response.
 	Responses, Errors, Denied, Records int
 	// LastError is the latest of those errors.
 	LastError string
@@ -33,9 +34,14 @@ type Details struct {
 	Slowest Operation
 	// Outages has the longest time that each application did not work, by its index in the group.
 	Outages map[int]time.Duration
-	// Starved is how long the applications could not run for lack of CPU time. See [CPUWatch].
+	// Unanswered is how many of the errors were no response: failed logins, and what a library has given up.
+	Unanswered int
+	// Starved is the longest time for which the applications could not run for lack of CPU time. See [CPUWatch].
 	Starved time.Duration
 
+	// Unseen is how much longer a delay may have been than the samples show, and UnseenWhy the reason.
+	Unseen    time.Duration
+	UnseenWhy string
 	// UnsureErrors is why a library may have had more errors than its model, or "".
 	UnsureErrors string
 	// Unmodelled is why a model says nothing about its library, or "".
@@ -55,7 +61,6 @@ func (d *Details) Extend(later *Details) {
 	d.Unlisted = later.Unlisted
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
-	d.Starved += later.Starved
 	d.addEvents(later)
 }
 
@@ -66,11 +71,23 @@ func (d *Details) Add(other *Details) {
 		d.Oldest = other.Oldest
 		d.Problem = other.Problem
 	}
-	d.Starved = max(d.Starved, other.Starved)
 	d.addEvents(other)
 }
 
+// ForgetResponses removes what follows from the responses so far.
+func (d *Details) ForgetResponses() {
+	d.Unanswered = 0
+	d.UnsureErrors = ""
+	d.Unmodelled = ""
+}
+
 func (d *Details) addEvents(other *Details) {
+	d.Unanswered += other.Unanswered
+	d.Starved = max(d.Starved, other.Starved)
+	if other.Unseen > d.Unseen {
+		d.Unseen = other.Unseen
+		d.UnseenWhy = other.UnseenWhy
+	}
 	d.noteDelay(other.Slowest)
 	for index, outage := range other.Outages {
 		d.noteOutage(index, outage)

@@ -69,6 +69,7 @@ func (p *checker) checkApps() error {
 		p.warnOfKeptCredentials(c)
 	}
 	for _, check := range p.Checks() {
+		p.warnOfSparseRecords(check)
 		covered := func(c topology.Clients) bool { return c.App != nil && Covers(check, c.Name) }
 		if name := Family(check.Metric.Name); NeedsApp(name) && !slices.ContainsFunc(p.File.Scenario.Clients, covered) {
 			instead := map[string]string{"working": "connected", "delay": "request"}[name]
@@ -77,6 +78,22 @@ func (p *checker) checkApps() error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// warnOfSparseRecords warns if a bound on delay.max is below the time between two requests to one broker.
+func (p *checker) warnOfSparseRecords(check *topology.Check) {
+	if check.Metric.Name != "delay.max" || !check.HoldsAtZero() {
+		return
+	}
+	for _, c := range p.groups() {
+		if c.App == nil || !Covers(check, c.Name) {
+			continue
+		}
+		between := min(p.Round(c), c.Every*time.Duration(len(p.File.ClientBrokers())))
+		if between.Seconds() > check.Value {
+			p.warn("%s: group %s reaches a broker only every %v, so delay.max can miss an outage of that length: shorten every", check.At, c.Name, between)
+		}
+	}
 }
 
 // warnOfKeptCredentials warns of each certificate, trust or password that a group's applications never load. They read these when

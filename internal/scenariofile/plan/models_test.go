@@ -3,6 +3,7 @@ package plan
 import (
 	"strings"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 )
@@ -74,5 +75,15 @@ steps:
 	for step, want := range map[int]float64{5: 0, 6: 1, 7: 2} {
 		_, rate, _ := p.ByteRateQuota(p.Steps[step].After, a)
 		g.Expect(rate).To(Equal(want), "step %d", step+1)
+		g.Expect(p.NewQuotaWindow(&p.Steps[step], a) == 11*time.Second).To(Equal(want > 0), "step %d", step+1)
+	}
+}
+
+func TestABoundOnDelayBelowTheTimeBetweenRecordsGetsAWarning(t *testing.T) {
+	for condition, warnings := range map[string]int{`delay.max: "< 1s"`: 1, `delay.max: "< 2s"`: 0, `delay.p99: "< 1s"`: 0, `delay.max: "> 1s"`: 0} {
+		p, err := loadGroup(t, "", "app: java-producer, topic: t, every: 2s", condition)
+		if err != nil || len(p.Warnings) != warnings {
+			t.Errorf("%s: %v, %v, want %d warnings", condition, p, err, warnings)
+		}
 	}
 }

@@ -2,7 +2,9 @@ package plan
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -41,4 +43,20 @@ func (q Quota) Entity() string {
 		parts = append(parts, "client-id "+q.ClientID)
 	}
 	return strings.Join(parts, " with ")
+}
+
+// NewQuotaWindow returns the time over which the broker measures the quota that a step has just set for a group; 0 if it has set none.
+func (p *Plan) NewQuotaWindow(step *Step, c *topology.Clients) time.Duration {
+	if len(step.Quota.Set) == 0 {
+		return 0
+	}
+	q, _, ok := p.ByteRateQuota(step.After, c)
+	if _, set := step.Quota.Set[q.Name]; !ok || !set || q != quotaOf(&step.Quota, q.Name) {
+		return 0
+	}
+	number := func(key string, unset int) int {
+		n, _ := strconv.Atoi(strings.TrimSpace(step.After.Node(c.Broker).Config(key))) // 0 if it is not set
+		return cmp.Or(n, unset)
+	}
+	return time.Duration(number("quota.window.num", 11)*number("quota.window.size.seconds", 1)) * time.Second
 }

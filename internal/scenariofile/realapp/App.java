@@ -33,14 +33,17 @@ import org.apache.kafka.clients.Metadata;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetCommitCallback;
+import org.apache.kafka.clients.consumer.RetriableCommitFailedException;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerConfig;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.Cluster;
 import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigDef;
+import org.apache.kafka.common.errors.AuthenticationException;
 import org.apache.kafka.common.errors.AuthorizationException;
+import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
@@ -68,6 +71,7 @@ public class App {
     long next; // when the next produce or commit is due
     long turn;
     boolean committing;
+    Cluster cluster; // whose leaders have been reported
 
     App(String[] start) {
         id = Integer.parseInt(start[1]);
@@ -188,17 +192,31 @@ public class App {
             TimeUnit.NANOSECONDS.sleep(next - System.nanoTime());
             long began = due();
             int partition = (int) (turn++ % partitions);
-            Node leader = metadata.fetch().leaderFor(new TopicPartition(topic, partition));
-            if (leader != null) {
-                emit("leader", id, leader.id(), partition);
-            }
+            leaders(metadata);
             emit("sent", id, began, partition);
             try {
-                producer.send(new ProducerRecord<>(topic, partition, null, value), (result, e) -> produced(began, partition, e));
+                producer.send(new ProducerRecord<>(topic, partition, null, value), (result, e) -> {
+                    leaders(metadata);
+                    produced(began, partition, e);
+                });
             } catch (KafkaException | IllegalStateException e) {
                 produced(began, partition, e);
                 producer.close(Duration.ZERO);
                 return;
+            }
+        }
+    }
+
+    /** Reports the partitions' leaders, if the producer has new metadata. */
+    synchronized void leaders(Metadata metadata) {
+        Cluster latest = metadata.fetch();
+        if (latest == cluster) {
+            return;
+        }
+        cluster = latest;
+        for (var partition : cluster.partitionsForTopic(topic)) {
+            if (partition.leader() != null && partition.leader().id() >= 0 && partition.partition() < partitions) {
+                emit("leader", id, partition.leader().id(), partition.partition());
             }
         }
     }
@@ -291,18 +309,28 @@ public class App {
     }
 
     void ended(long began, Throwable e) {
-        String outcome = e == null ? "ok" : "error";
+        emit("ended", id, began, e == null ? "ok" : outcome(e), e == null ? "" : describe(e));
+    }
+
+    static String outcome(Throwable e) {
         for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-            outcome = cause instanceof AuthorizationException ? "denied" : outcome;
+            if (cause instanceof AuthorizationException) {
+                return "denied";
+            }
+            if (cause instanceof AuthenticationException) {
+                return "login";
+            }
         }
-        emit("ended", id, began, outcome, e == null ? "" : describe(e));
+        return e instanceof RetriableException ? "gave-up" : "error";
     }
 
     static String describe(Throwable e) {
+        String prefix = e instanceof RetriableCommitFailedException ? "a commit failed: " : "";
         while (e.getCause() instanceof KafkaException) {
             e = e.getCause();
         }
-        String text = e.getClass().getSimpleName() + ": " + e.getMessage() + (e.getCause() == null ? "" : ": " + e.getCause());
+        String text = e.getClass().getSimpleName() + (e.getMessage() == null ? "" : ": " + e.getMessage());
+        text = prefix + text + (e.getCause() == null ? "" : ": " + e.getCause());
         return text.substring(0, Math.min(text.length(), 500));
     }
 

@@ -40,6 +40,14 @@ def describe(error: KafkaError) -> str:
     return f"{error.name()}: {error.str()}"
 
 
+def outcome_of(error: KafkaError) -> str:
+    if error.code() in DENIED:
+        return "denied"
+    if error.code() in FAILED_LOGIN or TLS_ALERT in error.str():
+        return "login"
+    return "gave-up" if error.code() < KafkaError.UNKNOWN else "error"  # the library's own codes are below Kafka's
+
+
 class Group:
     """What the applications have in common."""
 
@@ -194,11 +202,11 @@ class App:
         if error is None:
             emit("ended", self.id, began, "ok", "")
         else:
-            emit("ended", self.id, began, "denied" if error.code() in DENIED else "error", describe(error))
+            emit("ended", self.id, began, outcome_of(error), describe(error))
 
     def on_error(self, error: KafkaError) -> None:
         self.fatal = self.fatal or error.fatal()
-        if error.code() in FAILED_LOGIN or TLS_ALERT in error.str():
+        if outcome_of(error) == "login":
             self.ended(time.monotonic_ns() - LOGIN_NS, error)
         elif error.code() != KafkaError._ALL_BROKERS_DOWN:  # it follows the error that has the cause
             os.write(1, f"WARN {describe(error)[:500]}\n".encode(errors="replace"))

@@ -149,9 +149,12 @@ func (s *Spec) patience() time.Duration {
 	return condition.Overdue + s.longestOf("linger.ms", "queue.buffering.max.ms", "fetch.max.wait.ms", "fetch.wait.max.ms")
 }
 
+// usualFetchWait is the default of both libraries.
+const usualFetchWait = 500 * time.Millisecond
+
 // fetchWait returns how long a broker may hold an empty fetch: the libraries' default, or what the properties ask for if that is more.
 func (s *Spec) fetchWait() time.Duration {
-	return max(500*time.Millisecond, s.longestOf("fetch.max.wait.ms", "fetch.wait.max.ms"))
+	return max(usualFetchWait, s.longestOf("fetch.max.wait.ms", "fetch.wait.max.ms"))
 }
 
 // longestOf returns the largest of these properties, which are in milliseconds; 0 if none is set.

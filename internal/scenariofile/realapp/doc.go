@@ -24,6 +24,6 @@
 //	failed APP BEGAN PARTITIONS|*                     or has failed with an error that the library does not retry
 //	leader APP NODE PARTITIONS                        the library sends these partitions' requests to a broker
 //	coordinator APP NODE                              and its commits
-//	ended APP BEGAN ok|error|denied ERROR             an operation or a failed login, to count
+//	ended APP BEGAN OUTCOME ERROR                     an operation to count: ok, error, denied, login or gave-up
 //	records APP BEGAN COUNT                           records to count
 package realapp

@@ -81,7 +81,6 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 		return func() { a.Sent(partition, at) }
 	case "produced":
 		result := health.Result{Partition: f.partition(3, g.partitions), Through: at, Began: at, OK: f.text(4) == "1"}
-		result.SameLeader = func(int) bool { return len(g.brokers) == 1 }
 		return func() { a.Produced(now(), result) }
 	case "committed":
 		ok := f.text(3) == "1"
@@ -93,13 +92,15 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 	case "coordinator":
 		return func() { a.Route(now(), health.Coordinator, g.brokerName(second)) }
 	case "ended":
-		outcome, known := map[string]health.Outcome{"ok": health.OK, "error": health.Error, "denied": health.Denied}[f.text(3)]
+		outcome, known := map[string]health.Outcome{
+			"ok": health.OK, "error": health.Error, "denied": health.Denied, "login": health.LoginFailed, "gave-up": health.GaveUp,
+		}[f.text(3)]
 		text := f.text(4)
 		f.bad = f.bad || !known
 		return func() { g.health.Ended(now(), at, outcome, text) }
 	case "records":
 		n := f.number(3)
-		return func() { g.health.Records(at, n) }
+		return func() { g.health.Records(now(), at, n) }
 	}
 	f.bad = true
 	return nil

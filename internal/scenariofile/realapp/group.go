@@ -136,6 +136,11 @@ func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
 	for i := range p.apps {
 		p.apps[i].App = g.health.Add(first + i)
 		p.apps[i].SetPartitions(g.partitions)
+		for partition := range g.partitions {
+			if len(g.brokers) == 1 { // whatever the library reports
+				p.apps[i].Route(now(), partition, g.spec.Broker)
+			}
+		}
 	}
 	return p
 }
@@ -223,13 +228,18 @@ func (g *Group) Take() (*fleet.Tally, error) {
 	t.Started = true
 	t.Requests = true
 	t.AddHealth(g.health.Take(now()))
+	if wait := g.spec.fetchWait(); wait > usualFetchWait {
+		t.Health.Unseen = wait
+		t.Health.UnseenWhy = fmt.Sprintf("a fetch may be held for %v, which hides a shorter outage: shorten the fetch wait", wait)
+	}
 	for _, p := range g.parts {
 		counts, err := p.count(t)
 		problems = append(problems, p.check(), err)
 		t.Health.Starved = max(t.Health.Starved, p.cpu.Take(now(), int(p.pid.Load())))
 		for i, count := range counts {
 			a := &p.apps[i]
-			switch t.Open += count.Open; {
+			t.Open += count.Open
+			switch {
 			case !a.started.Load():
 				t.NotDue++
 			case count.Open > 0 || a.Works(now()):

@@ -101,8 +101,11 @@ func (g *Group) IsLateIn(c CheckResult) bool { //nolint:gocritic // for slices.C
 // SlowestRequests explains the conditions on delay that did not pass, for the groups that work again.
 func (all Groups) SlowestRequests(checks []CheckResult) []string {
 	var lines []string
+	worst := all.sum(false).Health
 	for _, g := range all {
-		if slowest := g.Health.Slowest; slowest.Wait > g.Health.Oldest.Wait && slices.ContainsFunc(checks, g.IsLateIn) {
+		slowest := g.Health.Slowest
+		standsOut := slowest.Wait > g.Health.Oldest.Wait && slowest.Wait >= max(worst.Slowest.Wait, worst.Oldest.Wait)/10
+		if standsOut && slices.ContainsFunc(checks, g.IsLateIn) {
 			lines = append(lines, fmt.Sprintf("%s: the longest delay: %s succeeded after %v", g.Spec.Name, describe(slowest), rounded(slowest.Wait)))
 		}
 	}

@@ -140,3 +140,22 @@ func TestModelsThatCompeteForConnectionsGetAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsWithoutAResponseAreEvidenceOnlyOfErrors(t *testing.T) {
+	g := apps(nil, seconds(8))
+	g.Counts = counts{fleet.CountErrors: 8}
+	g.Health.Unanswered = 8
+	for text, want := range map[string]Outcome{"errors > 0": Passed, "errors = 0": Failed, "denied = 0": Inconclusive, "responses > 0": Failed} {
+		if got := (Groups{g}).Check("assert", parseCheck(t, text)); got.Outcome != want {
+			t.Errorf("%s = %+v, want %s", text, got, want)
+		}
+	}
+}
+
+func TestARecordThatHasFailedIsNotMerelyUnderWay(t *testing.T) {
+	g := apps(seconds(3), seconds(1))
+	g.Health.Oldest = health.Operation{Request: "Produce", Wait: time.Second}
+	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.max < 5s")); got.Outcome != Inconclusive {
+		t.Errorf("delay.max = %+v, want it inconclusive", got)
+	}
+}

@@ -232,14 +232,17 @@ func percentile(t *fleet.Tally, m *condition.Metric, source string) condition.Ob
 		if name == fleet.DelayLatency { // a backlog is no request that happens to be under way
 			usual = min(usual, condition.Overdue)
 		}
+		if name == fleet.DelayLatency && t.Health.Oldest.Request != "" { // nor is one that has failed
+			usual = 0
+		}
 		pending = slices.DeleteFunc(slices.Clone(pending), func(d time.Duration) bool { return d <= usual })
 	}
 	samples := condition.Samples{Finished: finished, Waiting: slices.Concat(pending, t.GivenUp[name])}
-	if name == fleet.DelayLatency && len(samples.Waiting) > 0 { // their ages are not known
-		samples.Waiting = append(samples.Waiting, make([]time.Duration, t.Health.Unlisted)...)
+	if name == fleet.DelayLatency && len(samples.Waiting) > 0 {
+		samples.Unlisted = t.Health.Unlisted
 	}
 	o := samples.Percentile(m.Percent)
-	switch n := len(samples.Waiting); {
+	switch n := len(samples.Waiting) + samples.Unlisted; {
 	case !o.Measured:
 		o.Note = "no samples in this step"
 	case n > 0:

@@ -56,7 +56,7 @@ func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, 
 func (q *question) gaps() []condition.Gap {
 	ofEachGroup := []func(*question, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
-		aLeaderIsUntried, recordsStillWait, isHiddenByOthers, libraryMayHaveMoreErrors,
+		quotaIsUntried, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
 	}
 	ofAllGroups := []func(*question) *condition.Gap{neverConnected, applicationsAreUndecided, clientsAreNotDue, gotNoResponse, allGaveUp}
 	var found []*condition.Gap
@@ -149,6 +149,22 @@ func isStillThrottled(q *question, g *Group) *condition.Gap {
 	return gap
 }
 
+// quotaIsUntried lets applications run for one window of a new quota. A broker throttles nobody before their bytes have filled it.
+//
+// Example: {quota: {user: alice, producer_byte_rate: 1000}, until: {working: 5}}. The first records succeed, whatever the quota.
+func quotaIsUntried(q *question, g *Group) *condition.Gap {
+	isWorking := q.Metric.Name == "working"
+	if g.newQuota == 0 || !isWorking && !q.isDelay() {
+		return nil
+	}
+	gap := q.mayBeHigher(untilTimeout, "group %s has not run for a whole window of its new quota yet: wait longer", g.Spec.Name)
+	if isWorking {
+		gap.Low = 0
+		gap.High = q.seen.High
+	}
+	return gap
+}
+
 // aLeaderIsUntried does not trust the delays of applications that have not had a result from every leader since the action.
 //
 // Example: {cut: [dc, broker3], for: 1s, assert: {delay.max: < 1s}}. The producers' next record for broker3 is not due yet.
@@ -171,11 +187,23 @@ func recordsStillWait(q *question, g *Group) *condition.Gap {
 		g.Spec.Name, describe(g.Health.Oldest))
 }
 
+// aDelayMayBeUnseen adds the time in which a consumer would not have noticed an outage.
+//
+// Example: delay.max: < 1s across a pause of 4 s, for a real consumer with fetch.max.wait.ms: 10000.
+func aDelayMayBeUnseen(q *question, g *Group) *condition.Gap {
+	if !q.isDelay() || g.Health.Unseen == 0 {
+		return nil
+	}
+	why := fmt.Sprintf("group %s: %s", g.Spec.Name, g.Health.UnseenWhy)
+	return &condition.Gap{Why: why, Low: q.seen.Low, High: q.seen.High + g.Health.Unseen.Seconds()}
+}
+
 // libraryMayHaveMoreErrors does not bound the errors of a model where those of its library depend on timing.
 //
 // Example: errors: 0 across a short restart, for Java consumers. A commit that falls into it fails, and one that does not succeeds.
 func libraryMayHaveMoreErrors(q *question, g *Group) *condition.Gap {
-	matters := q.counts(fleet.CountErrors) || q.counts(fleet.CountDenied) && g.Counts[fleet.CountDenied] > 0
+	isDenied := q.counts(fleet.CountDenied) && g.Counts[fleet.CountDenied] > 0
+	matters := q.counts(fleet.CountErrors) || isDenied
 	if !matters || g.Health.UnsureErrors == "" {
 		return nil
 	}
@@ -238,7 +266,11 @@ func gotNoResponse(q *question) *condition.Gap {
 	if !q.countsResponses() || q.total.Counts[fleet.CountResponses] > 0 {
 		return nil
 	}
-	return mayBeAnything("the clients got no response in this step (only metadata, produce and consume clients send requests)")
+	const why = "the clients got no response in this step (only metadata, produce and consume clients send requests)"
+	if q.seen.Low > 0 { // an application has errors without one
+		return q.mayBeHigher(0, why)
+	}
+	return mayBeAnything(why)
 }
 
 // allGaveUp decides no counter for clients that no longer do anything.

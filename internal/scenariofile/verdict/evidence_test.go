@@ -54,6 +54,14 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 			rule: each(aLeaderIsUntried), condition: "busy.delay.max < 1s", tally: fleet.Tally{Undecided: 5, Finished: fast},
 			spec: topology.Clients{App: &topology.App{}}, evidence: func(g *Group) { g.Undecided = 0 },
 		},
+		"a new quota": {
+			rule: each(quotaIsUntried), condition: "busy.working = 5", tally: fleet.Tally{Working: 5},
+			spec: topology.Clients{App: &topology.App{}}, group: Group{newQuota: time.Second}, evidence: func(g *Group) { g.newQuota = 0 },
+		},
+		"an unseen delay": {
+			rule: each(aDelayMayBeUnseen), condition: "busy.delay.max < 1s", spec: topology.Clients{App: &topology.App{}},
+			tally: fleet.Tally{Finished: fast, Health: health.Details{Unseen: time.Minute}}, evidence: func(g *Group) { g.Health.Unseen = 0 },
+		},
 		"unsure errors": {
 			rule: each(libraryMayHaveMoreErrors), condition: "errors = 0", tally: fleet.Tally{Health: health.Details{UnsureErrors: "why"}},
 			evidence: func(g *Group) { g.Health.UnsureErrors = "" },

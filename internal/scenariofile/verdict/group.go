@@ -24,6 +24,8 @@ type Group struct {
 	stopped bool            // a step has disconnected it
 	changed bool            // see [Ledger.untested]
 	earlier int             // of the attempts that end in this step, those that began before that change
+
+	newQuota time.Duration // until a window of the quota that the step has set for its applications has passed
 }
 
 // Groups are those that have been connected, sorted by name.
@@ -120,6 +122,9 @@ func (g *Group) basis(name fleet.Counter) (n int, unit string) {
 			n += max(g.Waiting, lost+g.Counts[fleet.CountDropped])
 		}
 		return n, "due request"
+	}
+	if name == fleet.CountErrors && g.Health.Unanswered > 0 {
+		return g.Counts[fleet.CountResponses] + g.Health.Unanswered, "result"
 	}
 	return g.Counts[fleet.CountResponses], "response"
 }

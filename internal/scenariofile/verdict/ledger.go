@@ -21,6 +21,8 @@ type Ledger struct {
 	// untested has the groups that have not tried their credentials since a change of a certificate, trust or password that they
 	// depend on. The value is how many of the attempts that end in this step began before it.
 	untested map[string]int
+	// quotaSettles has, by group, when a whole window of the quota that this step has set for it will have passed.
+	quotaSettles map[string]time.Time
 }
 
 // NewLedger returns the ledger before the first step.
@@ -32,6 +34,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	l.lost = before.lostInOutage()
 	l.carryUntested(before)
 	l.step = s
+	l.quotaSettles = map[string]time.Time{}
 	l.Tallies = Tallies{}
 	return before
 }
@@ -52,6 +55,8 @@ func (l *Ledger) Groups() Groups {
 			waited:  len(l.step.Until) > 0,
 			changed: changed,
 			earlier: earlier,
+
+			newQuota: max(time.Until(l.quotaSettles[name]), 0),
 		})
 	}
 	return all
@@ -63,6 +68,9 @@ func (l *Ledger) MarkChange() {
 	for _, g := range l.Groups() {
 		if slices.Contains(l.step.Affected, g.Spec.Name) {
 			l.untested[g.Spec.Name] = g.judgedAttempts() + g.Opening
+		}
+		if g.Spec.App != nil {
+			l.quotaSettles[g.Spec.Name] = time.Now().Add(l.plan.NewQuotaWindow(l.step, g.Spec))
 		}
 		g.ForgetResponses()
 	}
