@@ -29,10 +29,10 @@ func nodeAt(lab *topology.Lab, host string) *topology.Node {
 	return nil
 }
 
-// ownHosts is a node's name, in lower case, and its addresses.
+// ownHosts is a node's name, in lower case, and its addresses, also the spare ones.
 func ownHosts(n *topology.Node) []string {
 	hosts := []string{strings.ToLower(n.Name)}
-	for _, a := range n.Addresses {
+	for _, a := range slices.Concat(n.Addresses, n.Spare) {
 		hosts = append(hosts, a.String())
 	}
 	return hosts

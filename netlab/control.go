@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
@@ -21,6 +22,9 @@ type request struct {
 	Kafka *kafkahome.Home `json:"kafka,omitempty"`
 	// Config, for opRestart of a broker: the static configs to change.
 	Config map[string]string `json:"config,omitempty"`
+
+	// Addresses, for opMove: the node's new ones.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
 
 	// For opLink: the subnet ("" for all that have a link), and what to change.
 	Subnet string              `json:"subnet,omitempty"`
@@ -40,6 +44,7 @@ const (
 	opRestart = "restart" // a node, gracefully; replies when it is ready
 	opPause   = "pause"   // a node
 	opResume  = "resume"  // a node
+	opMove    = "move"    // gives a node other addresses
 	opLink    = "link"    // changes links; replies with their status
 	opTLS     = "tls"     // replaces key stores or trust stores
 )

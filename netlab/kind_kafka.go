@@ -251,7 +251,7 @@ func (c cluster) complete(config map[string]string, n *topology.Node) {
 	for _, one := range c.nodes {
 		super = append(super, "User:CN="+one.Name)
 		if !c.alone() {
-			for _, a := range one.Addresses {
+			for _, a := range slices.Concat(one.Addresses, one.Spare) {
 				add(a)
 			}
 		}
@@ -261,7 +261,7 @@ func (c cluster) complete(config map[string]string, n *topology.Node) {
 	}
 	for _, face := range c.faces {
 		super = append(super, faceOf(n, face))
-		for _, a := range face.Addresses {
+		for _, a := range slices.Concat(face.Addresses, face.Spare) {
 			add(a)
 		}
 	}

@@ -2,6 +2,7 @@ package netlab
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -109,7 +110,7 @@ func (h home) writeHosts(lab *topology.Lab) error {
 	for _, v4 := range []bool{false, true} {
 		for _, v6 := range []bool{false, true} {
 			text := hosts(lab, v4 || !v6, v6 || !v4)
-			if err := os.WriteFile(h.path(hostsFile(v4, v6)), []byte(text), 0o644); err != nil { //nolint:gosec // like /etc/hosts
+			if err := overwrite(h.path(hostsFile(v4, v6)), text); err != nil {
 				return err
 			}
 		}
@@ -117,6 +118,20 @@ func (h home) writeHosts(lab *topology.Lab) error {
 	// Without this a program that asks for any other name would wait for the machine's name server, which it cannot reach.
 	const nobody = "# a lab has no DNS\nnameserver 127.0.0.1\noptions timeout:1 attempts:1\n"
 	return os.WriteFile(h.path("resolv.conf"), []byte(nobody), 0o644) //nolint:gosec // like /etc/resolv.conf
+}
+
+// overwrite changes a file in place, because running programs have it mounted. It is never empty or cut short meanwhile: a shorter text
+// gets blank lines.
+func overwrite(path, text string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // like /etc/hosts
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err == nil {
+		_, err = f.WriteString(text + strings.Repeat("\n", max(int(info.Size())-len(text), 0)))
+	}
+	return errors.Join(err, f.Close())
 }
 
 // hosts is the text of a hosts file with addresses of these families.

@@ -292,6 +292,7 @@ func withoutIPv6(lab *topology.Lab, why string) (*topology.Lab, []Skipped, error
 	for i := range lab.Nodes {
 		n := lab.Nodes[i]
 		n.Addresses = nil
+		n.Spare = slices.DeleteFunc(slices.Clone(n.Spare), netip.Addr.Is6)
 		for _, a := range lab.Nodes[i].Addresses {
 			if a.Is6() {
 				skipped = append(skipped, Skipped{n.Name, a.String(), why})

@@ -40,6 +40,7 @@ func memberMAC() []byte        { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 2}
 type member struct {
 	name     string
 	prefixes []netip.Prefix // what the router sends there
+	spare    []netip.Prefix // what it would send there after a move
 	subnet   bool           // prefixes are local as a whole
 	link     *topology.Link // nil: a veth pair
 
@@ -52,13 +53,20 @@ func members(lab *topology.Lab) []member {
 	var all []member
 	for i := range lab.Nodes {
 		m := member{name: lab.Nodes[i].Name}
-		for _, a := range lab.Nodes[i].Addresses {
-			m.prefixes = append(m.prefixes, netip.PrefixFrom(a, a.BitLen()))
-		}
+		m.prefixes = hostPrefixes(lab.Nodes[i].Addresses)
+		m.spare = hostPrefixes(lab.Nodes[i].Spare)
 		all = append(all, m)
 	}
 	for i := range lab.Subnets {
 		all = append(all, member{name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, subnet: true, link: lab.Subnets[i].Link})
+	}
+	return all
+}
+
+func hostPrefixes(addresses []netip.Addr) []netip.Prefix {
+	var all []netip.Prefix
+	for _, a := range addresses {
+		all = append(all, netip.PrefixFrom(a, a.BitLen()))
 	}
 	return all
 }

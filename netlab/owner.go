@@ -434,6 +434,8 @@ func (o *Owner) operate(ctx context.Context, i int, r request) error {
 		return p.stop(ctx)
 	case opKill:
 		return p.kill(ctx)
+	case opMove:
+		return o.move(i, r.Addresses)
 	case opPause, opResume:
 		p.op.Lock()
 		defer p.op.Unlock()

@@ -111,7 +111,8 @@ func (l *Lab) between(ctx context.Context, what, a, b string, do func(*netlink.R
 	defer router.Close() //nolint:errcheck // entered for this only
 	return router.Do(func() error {
 		for i, from := range ends {
-			for _, to := range all[ends[1-i]].prefixes {
+			other := &all[ends[1-i]]
+			for _, to := range slices.Concat(other.prefixes, other.spare) { // a cut outlasts a move
 				r := rule(cutPriority, to)
 				r.IifName, r.Type = routerLink(from), actBlackhole
 				if err := do(r); err != nil {

@@ -114,6 +114,9 @@ func (r *run) operateNode(ctx context.Context, s *plan.Step, name string) error 
 	if err == nil && !before.Stopped {
 		err = r.end(ctx, node, s)
 	}
+	if err == nil && s.Addresses != nil {
+		err = r.move(ctx, node, s.Addresses)
+	}
 	if err == nil && s.Does.Starts {
 		err = r.start(ctx, node, s.Version, changes)
 	}

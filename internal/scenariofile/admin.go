@@ -52,7 +52,7 @@ func (r *run) connectAdmins(ctx context.Context) error {
 		group.Behaviour = fleet.Metadata
 		group.Every = keepAlive
 		err = a.client.Connect(fleet.Cohort{
-			Group: group, Targets: []fleet.Target{{Address: group.Target}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
+			Group: group, Targets: []fleet.Target{{Name: name, Address: group.Target}}, Reconnect: fleet.Reconnect{Backoff: retry, Max: retry},
 		})
 		if err == nil {
 			err = a.await(ctx)
@@ -65,7 +65,7 @@ func (r *run) connectAdmins(ctx context.Context) error {
 // runnerGroup describes one connection of the runner to a listener.
 func (r *run) runnerGroup(n *topology.Node, l topology.Listener) (fleet.Group, error) {
 	subnet, err := r.live.Subnet(plan.RunnerName)
-	from, to := r.plan.Runner.Route(n)
+	from, to := r.plan.Runner.Route(r.located(n.Name))
 	return fleet.Group{
 		Name: plan.RunnerName, Count: 1, Source: source{subnet, netip.PrefixFrom(from, from.BitLen())}, Target: netip.AddrPortFrom(to, l.Port),
 		Protocol: fleet.Protocol(l.Protocol), Username: plan.RunnerName, Password: r.plan.Runner.Password, ClientID: plan.RunnerName,

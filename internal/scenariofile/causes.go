@@ -35,6 +35,9 @@ func (r *run) causes(ctx context.Context, began time.Time) []string {
 		} else if r.isPaused(n.Name) {
 			lines = append(lines, n.Name+" is paused")
 		}
+		if now := r.located(n.Name).Addresses; !slices.Equal(now, r.lab.NodeNamed(n.Name).Addresses) {
+			lines = append(lines, fmt.Sprintf("%s has moved to %s, and its old address is silent", n.Name, now[0]))
+		}
 	}
 	if status, err := r.live.Inspect(ctx); err == nil {
 		for _, c := range status.Cuts {

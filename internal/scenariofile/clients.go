@@ -46,7 +46,8 @@ func (r *run) origins(c *topology.Clients) ([]fleet.Origin, error) {
 			origin.FirstAddress = r.plan.FirstAddress(c, o.From)
 		}
 		for _, to := range o.To {
-			origin.Targets = append(origin.Targets, fleet.Target{Name: to.Node, Address: to.Address})
+			now := r.located(to.Node).Addr(to.Address.Addr().Is6())
+			origin.Targets = append(origin.Targets, fleet.Target{Name: to.Node, Address: netip.AddrPortFrom(now, to.Address.Port())})
 		}
 		all = append(all, origin)
 	}
@@ -71,7 +72,8 @@ func (r *run) cohort(c *topology.Clients) (fleet.Cohort, error) {
 		cohort.Push = append(cohort.Push, fleet.Config{Key: key, Value: c.Push[key]})
 	}
 	for i := range r.lab.Nodes {
-		cohort.Hosts = append(cohort.Hosts, fleet.Host{Name: r.lab.Nodes[i].Name, Addresses: r.lab.Nodes[i].Addresses})
+		n := r.located(r.lab.Nodes[i].Name)
+		cohort.Hosts = append(cohort.Hosts, fleet.Host{Name: n.Name, Addresses: n.Addresses})
 	}
 	loopback := fleet.Host{Name: "localhost", Addresses: []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}}
 	cohort.Hosts, cohort.App, cohort.Pinned = append(cohort.Hosts, loopback), plan.ModelOf(c), r.plan.Pinned(c)

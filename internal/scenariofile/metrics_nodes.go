@@ -134,7 +134,7 @@ func (r *run) scrape(ctx context.Context, n *topology.Node, query, metric string
 	if err != nil {
 		return nil, err
 	}
-	from, to := r.plan.Runner.Route(n)
+	from, to := r.plan.Runner.Route(r.located(n.Name))
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(to.String(), port)+"/metrics"+query, http.NoBody)
 	if err != nil {
 		return nil, err

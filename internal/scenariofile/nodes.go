@@ -3,6 +3,7 @@ package scenariofile
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/onsi/ginkgo/v2"
@@ -11,6 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 var errPaused = errors.New("the broker is paused")
@@ -53,6 +56,26 @@ func (r *run) awaitNode(ctx context.Context, node *netlab.Node, s *plan.Step) er
 		return verdict.Failf("await: expected node %s to end within %v, observed that it is still running", node.Name, s.Timeout)
 	}
 	return errors.Join(r.judgeEnding(ctx, string(s.Action), p, s.Exit, &program.Ending{}), node.Stop(ctx)) // which ends its children
+}
+
+// move gives a stopped node other addresses. The clients learn them first, so that no attempt hangs at an old one by chance.
+func (r *run) move(ctx context.Context, node *netlab.Node, to []netip.Addr) error {
+	host := fleet.Host{Name: node.Name, Addresses: to}
+	r.moved.Store(node.Name, to)
+	r.population.Move(host)
+	if a := r.admins[node.Name]; a != nil {
+		a.client.Move(host)
+	}
+	return node.Move(ctx, to)
+}
+
+// located returns a node with the addresses that it has now. The sampler may call it too.
+func (r *run) located(name string) *topology.Node {
+	n := *r.lab.NodeNamed(name)
+	if moved, ok := r.moved.Load(name); ok {
+		n.Addresses, _ = moved.([]netip.Addr)
+	}
+	return &n
 }
 
 // start starts a stopped node with another version, unless that is "", and changed configs.

@@ -15,6 +15,7 @@ type population interface {
 	Connect(cohorts ...fleet.Cohort) error
 	Disconnect(name string, how fleet.How) error
 	Renew(g fleet.Group) error
+	Move(host fleet.Host)
 	Doubt(match func(fleet.Target) bool, probe bool)
 	Disturb(name string)
 	ForgetResponses()

@@ -70,6 +70,7 @@ type run struct {
 	endedNode     string             // at the last inspection, a node that had ended before its await; "": none
 	stopped       map[string]bool
 	paused        sync.Map       // the names of nodes; the sampler reads it too
+	moved         sync.Map       // the addresses of the nodes that a step has moved, by name; the sampler reads it too
 	started       map[string]int // the most clients of each group that had started at the end of a step
 
 	planned   *plan.Step

@@ -60,6 +60,9 @@ type Node struct {
 	Ports     []uint16          `json:"ports"`               // what it listens on when it is ready, exposed ports included, ascending
 	OpenFiles int               `json:"openFiles,omitempty"` // the soft and hard limit of descriptors; 0: inherited
 
+	// Spare are addresses that the node may move to. They are in its certificate, and nothing reaches them until then.
+	Spare []netip.Addr `json:"spare,omitempty"`
+
 	// ConfigSource is for messages about Config. It is nil where the file gives no config, and in a lab that is read back from its state.
 	ConfigSource *ConfigSource `json:"-"`
 }

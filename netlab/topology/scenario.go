@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -75,6 +76,7 @@ type Step struct {
 	Links               map[string]LinkChange // by subnet
 	Configs             []ConfigChange        // dynamic ones for config, static ones for restart and start
 	Version             string                // of Apache Kafka, for restart and start; "": it stays
+	Addresses           []netip.Addr          // that restart or start moves its node to; nil: it stays
 	AddACLs, RemoveACLs []ACL
 	Quota               Quota
 	Program             Program

@@ -20,7 +20,7 @@ type FileStep struct {
 	Kill Strings `json:"kill,omitempty"`
 	// Action: stop and start these nodes, one after another.
 	Restart Strings `json:"restart,omitempty"`
-	// What restart or start changes: the Kafka version, or static configs.
+	// What restart or start changes: the Kafka version, static configs, or the addresses.
 	With *FileNodeChange `json:"with,omitempty"`
 	// Action: freeze these nodes, as a long garbage collection does. The kernel still completes connections into their accept queues.
 	Pause Strings `json:"pause,omitempty"`

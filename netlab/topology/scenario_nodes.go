@@ -13,6 +13,8 @@ type FileNodeChange struct {
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
 	// For broker and kafka: server.properties keys to change. An empty value removes the key.
 	Config map[string]Text `json:"config,omitempty"`
+	// For one broker or kafka node: its new IP addresses. Its name resolves to them from now on, and packets to the old ones are dropped.
+	Addresses Strings `json:"addresses,omitempty"`
 }
 
 // nodeChange resolves the key with, which is at path.
@@ -22,8 +24,8 @@ func (r *stepResolver) nodeChange(path string, f *FileNodeChange, s *Step) {
 		return
 	case !s.Action.traits().Starts:
 		r.at(path, "with has no effect without restart or start")
-	case f.Version == "" && len(f.Config) == 0:
-		r.at(path, "with is empty: want version or config")
+	case f.Version == "" && len(f.Config) == 0 && len(f.Addresses) == 0:
+		r.at(path, "with is empty: want version, config or addresses")
 	case f.Version != "":
 		var err error
 		if s.Version, err = kafkahome.ParseVersion(f.Version); err != nil {
@@ -37,6 +39,9 @@ func (r *stepResolver) nodeChange(path string, f *FileNodeChange, s *Step) {
 		for _, key := range inFileOrder(r.resolver, path+".config", f.Config) {
 			s.Configs = append(s.Configs, ConfigChange{r.position(path + ".config." + key), name, key, string(f.Config[key])})
 		}
+	}
+	if len(f.Addresses) > 0 && s.Action.traits().Starts {
+		r.move(path+".addresses", f.Addresses, s)
 	}
 }
 

@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -21,12 +22,13 @@ type stepResolver struct {
 	scope  condition.Scope
 	groups []Clients
 
-	connected map[string]bool    // by group
-	stopped   map[string]bool    // by node
-	paused    map[string]bool    // by node
-	programs  map[string]bool    // by name, once a step has started it: whether it runs
-	cut       map[[2]string]bool // by sorted pair
-	links     map[string]Link    // by subnet, once a step has changed it
+	connected map[string]bool         // by group
+	stopped   map[string]bool         // by node
+	paused    map[string]bool         // by node
+	programs  map[string]bool         // by name, once a step has started it: whether it runs
+	cut       map[[2]string]bool      // by sorted pair
+	links     map[string]Link         // by subnet, once a step has changed it
+	moved     map[string][]netip.Addr // by node, once a step has moved it
 }
 
 func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
@@ -40,7 +42,7 @@ func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
 			Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers(), Subnets: append(natural(r.sets), lab.subnetNames()...),
 		},
 		connected: map[string]bool{}, stopped: map[string]bool{}, paused: map[string]bool{}, programs: map[string]bool{},
-		cut: map[[2]string]bool{}, links: map[string]Link{},
+		cut: map[[2]string]bool{}, links: map[string]Link{}, moved: map[string][]netip.Addr{},
 	}
 }
 

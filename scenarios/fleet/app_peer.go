@@ -40,7 +40,7 @@ func (a *application) peerAt(node int32, host string, port int32) *peer {
 		a.update(func(*Tally) { a.peers = append(a.peers, a.newPeer(node)) })
 	}
 	p := a.peers[i]
-	if target := a.cohort.resolve(host, uint16(port), a.route.targets[0].Address.Addr()); target != p.next {
+	if target := p.resolve(host, uint16(port), a.route.targets[0].Address.Addr()); target != p.next {
 		p.next = target
 		p.retire()
 	}

@@ -22,18 +22,19 @@ type member struct {
 	wakes      atomic.Int32 // calls of wake since the member last rested
 	probe      atomic.Bool  // a probe is to be sent
 
-	id      int32 // its place in the fleet, which each connection takes over; -1 before the first
-	backoff backoff
-	cursor  cursor
-	held    *client       // the connection, once it is set up
-	next    Target        // of the next attempt
-	turn    int           // the position in the cohort's targets
-	slot    chan struct{} // it holds one place in this during its first attempt, if the cohort has Parallel
-	hops    int           // consecutive moves to a leader
-	due     time.Time     // of the next request if held is set, or else of the next attempt
-	planned time.Time     // of the next request, between two connections; zero before the first
-	expires time.Time     // when held has reached the cohort's Lifetime
-	timer   *time.Timer
+	id        int32 // its place in the fleet, which each connection takes over; -1 before the first
+	backoff   backoff
+	cursor    cursor
+	held      *client       // the connection, once it is set up
+	next      Target        // of the next attempt
+	byAddress Target        // the latest that a broker has advertised without a name
+	turn      int           // the position in the cohort's targets
+	slot      chan struct{} // it holds one place in this during its first attempt, if the cohort has Parallel
+	hops      int           // consecutive moves to a leader
+	due       time.Time     // of the next request if held is set, or else of the next attempt
+	planned   time.Time     // of the next request, between two connections; zero before the first
+	expires   time.Time     // when held has reached the cohort's Lifetime
+	timer     *time.Timer
 
 	// Guarded by the population's lock.
 	state     memberState
@@ -129,6 +130,7 @@ func (m *member) lifeLeft() time.Duration {
 
 // newClient begins an attempt. The caller owns the client.
 func (m *member) newClient(ctx context.Context, target Target) (*client, error) {
+	target = m.located(target)
 	c, err := m.population.fleet.placeClient(m.route.groupAt(target), m.index, m.id)
 	if err != nil {
 		return nil, err
@@ -272,6 +274,7 @@ func (m *member) closeClient(c *client, how How) Record {
 func (m *member) retry(due time.Time, wasConnected bool) bool {
 	if !wasConnected {
 		m.turn++
+		m.byAddress = Target{}
 		m.next = m.route.targets[m.turn%len(m.route.targets)]
 	}
 	m.due, m.hops = due, 0
@@ -301,8 +304,8 @@ func (m *member) request(ctx context.Context, c *client) (leader *Target, thrott
 	if r.leader == nil || !m.cohort.followsLeaders() || r.alone && m.cohort.Pinned {
 		return nil, r.throttle, true
 	}
-	target := m.cohort.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
-	if target.Address == c.group.Target {
+	target := m.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
+	if m.located(target).Address == c.group.Target {
 		return nil, r.throttle, true
 	}
 	return &target, 0, true

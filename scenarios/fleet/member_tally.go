@@ -148,7 +148,7 @@ func (m *member) ended(t *Tally, r *Record) {
 		Pushing: "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
 	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, during[r.Phase], r.Error)
-	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return to.Address == r.Remote }) {
+	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return m.located(to).Address == r.Remote }) {
 		host := cmp.Or(m.target.Name, r.Remote.Addr().String())
 		t.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
 	}

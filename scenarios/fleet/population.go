@@ -77,6 +77,7 @@ type cohort struct {
 	life    context.Context //nolint:containedctx // its members have no goroutine to hold it
 	stop    context.CancelFunc
 	running sync.WaitGroup
+	moved   sync.Map // the addresses of hosts, by name: see [Population.Move]
 
 	members []*member // nil once it is disconnected
 	how     How

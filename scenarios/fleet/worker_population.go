@@ -33,6 +33,7 @@ type populationCall struct {
 	How     How      `json:"how,omitempty"`
 	Targets []string `json:"targets,omitempty"`
 	Probe   bool     `json:"probe,omitempty"`
+	Host    Host     `json:"host,omitzero"`
 	Renewed Group    `json:"renewed,omitzero"`
 }
 
@@ -41,6 +42,7 @@ const (
 	callConnect     = "connect"
 	callDisconnect  = "disconnect"
 	callRenew       = "renew"
+	callMove        = "move"
 	callDoubt       = "doubt"
 	callDisturb     = "disturb"
 	callForget      = "forget"
@@ -100,6 +102,9 @@ func (p *WorkerPopulation) Renew(g Group) error {
 	_, err := p.call(&populationCall{Method: callRenew, Renewed: g})
 	return err
 }
+
+// Move is [Population.Move].
+func (p *WorkerPopulation) Move(host Host) { p.tell(&populationCall{Method: callMove, Host: host}) }
 
 // Doubt is [Population.Doubt], but match gets only the name of a target.
 func (p *WorkerPopulation) Doubt(match func(Target) bool, probe bool) {
@@ -164,6 +169,8 @@ func (s *server) callPopulation(c *populationCall, a *answer) error {
 		err = p.Disconnect(c.Group, c.How)
 	case callRenew:
 		err = p.Renew(c.Renewed)
+	case callMove:
+		p.Move(c.Host)
 	case callDoubt:
 		p.Doubt(func(t Target) bool { return slices.Contains(c.Targets, t.Name) }, c.Probe)
 	case callDisturb:

@@ -137,7 +137,7 @@ func (p *checker) checkStart(s *Step, node string) error {
 	case before.Static.Version == s.Version:
 		return fmt.Errorf("%s: %s already runs Kafka %s: start it with another version", s.At, node, s.Version)
 	}
-	changes := s.Version != ""
+	changes := s.Version != "" || s.Addresses != nil
 	withDefaults := netlab.BrokerProperties(p.File, before.Static)
 	for _, c := range s.settings(node) {
 		if buildsLab(c.key) {

@@ -98,7 +98,7 @@ func (e *entityCheck) quotaAddress(step *Step, ip string) {
 		return
 	}
 	if slices.ContainsFunc(e.File.Subnets, func(s topology.Subnet) bool { return slices.ContainsFunc(s.Prefixes, only.Overlaps) }) ||
-		slices.ContainsFunc(e.File.Nodes, func(n topology.Node) bool { return slices.Contains(n.Addresses, a) }) {
+		slices.ContainsFunc(e.File.Nodes, func(n topology.Node) bool { return slices.Contains(slices.Concat(n.Addresses, n.Spare), a) }) {
 		e.report(step, false, "no group reaches a broker from %s: a group with from: %[1]s would", a)
 		return
 	}

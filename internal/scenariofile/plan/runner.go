@@ -119,7 +119,7 @@ func freeAddress(lab *topology.Lab, candidates ...string) netip.Addr {
 		inSubnet := slices.ContainsFunc(lab.Subnets, func(s topology.Subnet) bool {
 			return slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
 		})
-		if !inSubnet && !slices.ContainsFunc(lab.Nodes, func(n topology.Node) bool { return slices.Contains(n.Addresses, a) }) {
+		if !inSubnet && !slices.ContainsFunc(lab.Nodes, func(n topology.Node) bool { return slices.Contains(slices.Concat(n.Addresses, n.Spare), a) }) {
 			return a
 		}
 	}

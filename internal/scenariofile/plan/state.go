@@ -60,7 +60,7 @@ func (h history[K, V]) get(key K, step int) (value V) {
 // Node is the state of a node.
 type Node struct {
 	Stopped, Paused bool
-	// Static has the version and the configs of the node's latest start.
+	// Static has the version, the configs and the addresses of the node's latest start.
 	Static *topology.Node
 	// Dynamic has the configs that config steps have set and not deleted.
 	Dynamic map[string]topology.ConfigChange
@@ -73,6 +73,9 @@ type Group struct {
 	Running      bool
 	Disconnected bool   // a step has disconnected it, and no later one has connected it
 	Password     string // that its clients send
+
+	// Moved is a broker that has moved since the group was connected, or "".
+	Moved string
 
 	stores stores // as the steps have left them
 	loaded stores // as they were when it was last connected
@@ -106,6 +109,7 @@ func stateAfter(s *Step, groups []topology.Clients) *State {
 	after.changeNodes(s)
 	after.changeGroups(s)
 	after.changeStores(s, groups)
+	after.noteMove(s, groups)
 	for _, name := range s.Quota.Remove {
 		after.quotas.set(quotaOf(&s.Quota, name), s.Number, nil)
 	}
@@ -130,6 +134,9 @@ func (s *State) changeNodes(step *Step) {
 		if does.Starts {
 			n.Static = withSettings(n.Static, step.settings(name))
 			n.Static.Version = cmp.Or(step.Version, n.Static.Version)
+			if step.Addresses != nil {
+				n.Static.Addresses = step.Addresses
+			}
 		} else {
 			n.Dynamic = dynamicAfter(step, name)
 		}
@@ -161,6 +168,7 @@ func (s *State) changeGroups(step *Step) {
 			if step.Does.Connects {
 				g.unloaded = nil
 				g.loaded = g.stores
+				g.Moved = ""
 			}
 			s.groups.set(name, step.Number, g)
 		}
@@ -171,6 +179,19 @@ func (s *State) changeGroups(step *Step) {
 			g.Password = cmp.Or(step.Passwords[name], g.Password)
 			g.unloaded = with(g.unloaded, step.Action, step)
 			s.groups.set(name, step.Number, g)
+		}
+	}
+}
+
+// noteMove records a step's move in the groups that run.
+func (s *State) noteMove(step *Step, groups []topology.Clients) {
+	if step.Addresses == nil {
+		return
+	}
+	for i := range groups {
+		if g := s.Group(groups[i].Name); g.Running {
+			g.Moved = step.Names[0]
+			s.groups.set(groups[i].Name, step.Number, g)
 		}
 	}
 }

@@ -16,6 +16,15 @@ import (
 // useReal is the remedy wherever a model cannot follow its library.
 const useReal = "run it with --real"
 
+// unmodelled returns why the group's models say nothing about their library, or "".
+func (g *Group) unmodelled() string {
+	runsModels := g.Spec.App != nil && !g.isReal() && !g.stopped
+	if runsModels && g.moved != "" {
+		return g.moved + " has moved, and a model does not cache names as its library does"
+	}
+	return g.Health.Unmodelled
+}
+
 // NotWorking returns how many of the group's applications are known not to work.
 func (g *Group) NotWorking() int {
 	if g.Spec.App == nil {

@@ -174,8 +174,8 @@ func (all Groups) cannotMeasure(metric string) string {
 		if g.isReal() && g.source(metric) == "" {
 			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, metric)
 		}
-		if g.Health.Unmodelled != "" && slices.Contains(plan.AppMetrics(), plan.Family(metric)) {
-			return fmt.Sprintf("group %s: %s: %s", g.Spec.Name, g.Health.Unmodelled, useReal)
+		if why := g.unmodelled(); why != "" && slices.Contains(plan.AppMetrics(), plan.Family(metric)) {
+			return fmt.Sprintf("group %s: %s: %s", g.Spec.Name, why, useReal)
 		}
 	}
 	return ""

@@ -24,6 +24,7 @@ type Group struct {
 	stopped bool            // a step has disconnected it
 	changed bool            // see [Ledger.untested]
 	earlier int             // of the attempts that end in this step, those that began before that change
+	moved   string          // a broker that has moved since the group was connected
 
 	newQuota time.Duration // until a window of the quota that the step has set for its applications has passed
 }

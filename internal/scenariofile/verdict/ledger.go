@@ -55,6 +55,7 @@ func (l *Ledger) Groups() Groups {
 			waited:  len(l.step.Until) > 0,
 			changed: changed,
 			earlier: earlier,
+			moved:   l.step.After.Group(name).Moved,
 
 			newQuota: max(time.Until(l.quotaSettles[name]), 0),
 		})
@@ -100,7 +101,7 @@ func (l *Ledger) AtStart(before Groups) Groups {
 		state.Pending = nil
 		state.GivenUp = nil
 		state.Health = health.Details{Unmodelled: g.Health.Unmodelled}
-		start = append(start, &Group{Tally: &state, Spec: g.Spec, stopped: g.stopped})
+		start = append(start, &Group{Tally: &state, Spec: g.Spec, stopped: g.stopped, moved: g.moved})
 	}
 	for _, name := range l.step.Names {
 		c := l.plan.Group(name)

@@ -1,0 +1,71 @@
+package topology
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// move resolves the new addresses of a step's node, and makes them spare addresses of that node.
+func (r *stepResolver) move(path string, texts []string, s *Step) {
+	if len(s.Names) != 1 {
+		r.at(path, "addresses belong to one node, and this step has %d: use a step for each", len(s.Names))
+		return
+	}
+	n := r.lab.NodeNamed(s.Names[0])
+	if n == nil {
+		return // that has been reported
+	}
+	for i, text := range texts {
+		at := fmt.Sprintf("%s[%d]", path, i)
+		a, ok := r.address(at, text)
+		switch {
+		case !ok:
+			return
+		case slices.Contains(s.Addresses, a):
+			r.at(at, "%s is in the list twice", a)
+		case !n.Addr(a.Is6()).IsValid():
+			r.at(at, "node %s has no address of the family of %s: give it one from the start", n.Name, a)
+		case !slices.Contains(n.Addresses, a) && !slices.Contains(n.Spare, a):
+			r.claim(at, netip.PrefixFrom(a, a.BitLen()), "node "+n.Name)
+			n.Spare = append(n.Spare, a)
+		}
+		s.Addresses = append(s.Addresses, a)
+	}
+	if why := r.whyNotMoved(n, s.Addresses); why != "" {
+		r.at(path, "node %s cannot move: %s", n.Name, why)
+	}
+	r.moved[n.Name] = s.Addresses
+}
+
+// whyNotMoved returns why a move would have no effect, or would break more than a real one does; otherwise "".
+func (r *stepResolver) whyNotMoved(n *Node, to []netip.Addr) string {
+	current, moved := r.moved[n.Name]
+	if !moved {
+		current = n.Addresses
+	}
+	isNew := func(a netip.Addr) bool { return !slices.Contains(current, a) }
+	isBound := func(l Listener) bool {
+		host, err := netip.ParseAddr(strings.Trim(l.Host, "[]"))
+		return err == nil && slices.Contains(n.Addresses, host)
+	}
+	switch {
+	case !slices.ContainsFunc(to, isNew):
+		return "it already has these addresses"
+	case len(n.Expose) > 0:
+		return "its exposed ports would not follow: remove expose"
+	case slices.ContainsFunc(n.Listeners, isBound):
+		return "a listener is bound to its old address: leave out the listener's host"
+	case n.Addr(false).IsValid() && !slices.ContainsFunc(to, netip.Addr.Is4):
+		return "it needs a new IPv4 address too"
+	case slices.ContainsFunc(to, netip.Addr.Is6):
+		return ""
+	}
+	for i := range r.groups {
+		if g := &r.groups[i]; slices.ContainsFunc(g.Origins(), func(o Origin) bool { return o.From.Addr().Is6() }) && n.Addr(true).IsValid() {
+			return fmt.Sprintf("group %s connects over IPv6, so it needs a new IPv6 address too", g.Name)
+		}
+	}
+	return ""
+}
