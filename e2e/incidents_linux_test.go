@@ -68,12 +68,22 @@ func TestTheQuickIncidentsOfTheMakefileExist(t *testing.T) {
 	}
 }
 
+// needsLibraries reports whether the incident runs a real library without --real.
+func (i incident) needsLibraries() bool {
+	return strings.Contains(i.text, "real: true") || strings.Contains(i.text, "subscribe: true")
+}
+
 func TestIncidentsPass(t *testing.T) {
+	usePython(t)
 	for _, i := range incidents(t) {
 		t.Run(i.name, func(t *testing.T) {
 			t.Parallel()
 			if i.hasKafkaNodes() {
 				kit.Long(t, "it starts Apache Kafka")
+				needKafka(t, "4.4.0")
+			}
+			if i.needsLibraries() {
+				needInstalledPython(t)
 				needKafka(t, "4.4.0")
 			}
 			for _, version := range regexp.MustCompile(`\bversion: ([\d.]+)`).FindAllStringSubmatch(i.text, -1) {
@@ -86,7 +96,7 @@ func TestIncidentsPass(t *testing.T) {
 
 func TestIncidentsPassOnApacheKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each incident")
-	needKafka(t, "4.4.0")
+	needRealLibraries(t)
 	for _, i := range incidents(t) {
 		if !i.hasKafkaNodes() && !i.needsBrokerlab() {
 			t.Run(i.name, func(t *testing.T) {
@@ -101,7 +111,7 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	kit.Long(t, "it starts the libraries, and Apache Kafka, for each incident")
 	needRealLibraries(t)
 	for _, i := range incidents(t) {
-		if strings.Contains(i.text, "app:") {
+		if strings.Contains(i.text, "app:") && !i.needsLibraries() {
 			t.Run(i.name, func(t *testing.T) {
 				t.Parallel()
 				i.run(t, "--real")

@@ -15,17 +15,28 @@ import (
 )
 
 // needLibrdkafka points brokerlab at the Python of make client-libraries, unless BROKERLAB_PYTHON names one.
+// usePython names the Python of make client-libraries, unless the caller has named another. Parallel tests cannot call it.
+func usePython(t *testing.T) {
+	t.Helper()
+	python, err := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../build/clients/venv/bin/python"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("BROKERLAB_PYTHON", python)
+}
+
+func needInstalledPython(t *testing.T) {
+	t.Helper()
+	if _, err := os.Stat(os.Getenv("BROKERLAB_PYTHON")); err != nil {
+		t.Skip("missing dependency: confluent-kafka is not installed: make client-libraries installs it")
+	}
+}
+
 func needLibrdkafka(t *testing.T) {
 	t.Helper()
 	needRoot(t)
-	python, err := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../build/clients/venv/bin/python"))
-	if err == nil {
-		_, err = os.Stat(python)
-	}
-	if err != nil {
-		t.Skip("missing dependency: confluent-kafka is not installed: make client-libraries installs it")
-	}
-	t.Setenv("BROKERLAB_PYTHON", python)
+	usePython(t)
+	needInstalledPython(t)
 }
 
 func needRealLibraries(t *testing.T) {

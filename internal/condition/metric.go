@@ -23,12 +23,14 @@ const (
 // Prefix says what may stand in front of a metric.
 type Prefix int
 
-// Client metrics take the name of a client group, broker and kernel metrics that of a node. The metrics of a subnet need its name.
+// Client metrics take the name of a client group, broker and kernel metrics that of a node. The metrics of a subnet or a program need
+// its name.
 const (
 	NoPrefix Prefix = iota
 	GroupPrefix
 	NodePrefix
 	SubnetPrefix
+	ProgramPrefix
 )
 
 // Metric is something that a condition can be about.
@@ -76,7 +78,7 @@ func percentiles(latency string) []Metric {
 // ScenarioMetrics are [Metrics] and those that only scenario files have.
 func ScenarioMetrics() []Metric {
 	all := append(Metrics(), percentiles("delay")...)
-	for _, name := range []string{"timeouts", "responses", "errors", "records"} {
+	for _, name := range []string{"timeouts", "responses", "errors", "records", "rebalances"} {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}
 	return append(all, Metric{Name: "working", Prefix: GroupPrefix}, Metric{Name: "connections", Prefix: GroupPrefix},

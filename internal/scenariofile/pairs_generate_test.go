@@ -35,7 +35,7 @@ func propertyValues() map[string][]string {
 		"reconnect.backoff.ms":               {"0", "500", "2000"},
 		"reconnect.backoff.max.ms":           {"200", "3000"},
 		"socket.connection.setup.timeout.ms": {"2000", "60000"},
-		"connections.max.idle.ms":            {"-1", "0", "2000"},
+		"connections.max.idle.ms":            {"-1", "0", "2000", "5000", "60000"},
 		"metadata.recovery.strategy":         {"none", "rebootstrap"},
 		"enable.idempotence":                 {"true", "false"},
 		"request.timeout.ms":                 {"1000", "3000", "60000"},
@@ -56,12 +56,14 @@ type episode struct {
 	steps  []string
 }
 
+// connectAll waits for no multiple of every. A model's request would otherwise always race with the next action, and its library's never.
+const connectAll = "connect: GROUPS, for: 8130ms"
+
 func episodes() []episode {
 	deny := func(operation, resource string) episode {
 		acl := fmt.Sprintf(`[{principal: "User:*", permission: DENY, operation: %s, resource: "%s"}]`, operation, resource)
 		return episode{name: "deny " + operation + " on " + resource, steps: []string{"acls: {add: " + acl + "}, for: 7s", "acls: {remove: " + acl + "}, for: 9s"}}
 	}
-	const again = "connect: GROUPS, for: 8s"
 	return []episode{
 		{name: "restart", steps: []string{"restart: BROKERS, for: 9s"}},
 		{name: "stop", steps: []string{"stop: BROKER, for: 8s", "start: BROKER, for: 14s"}},
@@ -83,12 +85,13 @@ func episodes() []episode {
 			"certificate: {node: BROKER, ca: new}, for: 5s", "restart: BROKER, for: 8s", "certificate: {node: BROKER, ca: lab}, for: 14s",
 		}},
 		{name: "client of an unknown CA", steps: []string{
-			"certificate: {user: alice, ca: new}", "disconnect: GROUPS", again, "trust: {BROKER: [lab, new]}, for: 14s",
+			"certificate: {user: alice, ca: new}", "disconnect: GROUPS", connectAll, "trust: {BROKER: [lab, new]}, for: 14s",
 		}},
 		{name: "rotated password", steps: []string{"password: {alice: other}, for: 5s", "restart: BROKER, for: 8s", "password: {alice: secret}, for: 14s"}},
 		{name: "late password", before: []string{"password: {alice: other}"}, steps: []string{"password: {alice: secret}, for: 14s"}},
-		{name: "wrong password", steps: []string{"use-password: {SCRAM}", "disconnect: GROUPS", again}},
+		{name: "wrong password", steps: []string{"use-password: {SCRAM}", "disconnect: GROUPS", connectAll}},
 		{name: "denied from the start", before: deny("ALL", "Topic:*").steps[:1], steps: deny("ALL", "Topic:*").steps[1:]},
+		{name: "move", steps: []string{"restart: BROKER, with: {addresses: [192.0.2.11]}, for: 9s", "disconnect: GROUPS", connectAll}},
 		{name: "program", steps: []string{"exec: {name: job, in: dc, background: true, cmd: [sleep, '2']}", "await: job, for: 3s"}},
 	}
 }
@@ -109,12 +112,11 @@ type pairLab struct {
 
 func oneOf[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
 
-// generatePairLab returns the lab of a seed. Twenty seeds in a row have every episode, and four of them run on Kafka.
+// generatePairLab returns the lab of a seed. The seeds take the episodes in turn, and every fifth runs on Kafka.
 func generatePairLab(seed uint64) *pairLab {
 	random := rand.New(rand.NewPCG(seed, 0))
 	all := episodes()
-	turn := seed + seed/uint64(len(all)) // so that Kafka meets every episode in time
-	l := &pairLab{seed: seed, kafka: seed%5 == 0, brokers: oneOf(random, 1, 1, 3), episodes: []episode{all[turn%uint64(len(all))]}}
+	l := &pairLab{seed: seed, kafka: seed%5 == 0, brokers: oneOf(random, 1, 1, 3), episodes: []episode{all[seed%uint64(len(all))]}}
 	if second := oneOf(random, all...); random.IntN(3) == 0 && second.before == nil && second.name != l.episodes[0].name {
 		l.episodes = append(l.episodes, second)
 	}
@@ -191,7 +193,7 @@ func (l *pairLab) file() string {
 		step, _, _ = strings.Cut(step, ", for: ")
 		steps = append(steps, "  - {"+step+"}")
 	}
-	all := []string{"connect: GROUPS, for: 8s"}
+	all := []string{connectAll}
 	for _, e := range l.episodes {
 		all = append(all, e.steps...)
 	}

@@ -85,7 +85,11 @@ func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[finding]string {
 			for _, c := range pairConditions() {
 				model := checks[fmt.Sprintf("model%d.%s", k, c[0])]
 				library := checks[fmt.Sprintf("library%d.%s", k, c[0])]
-				for _, kind := range relate(model.Outcome, library.Outcome) {
+				kinds := relate(model.Outcome, library.Outcome)
+				if planned.Addresses != nil { // no model is measured after a move, so that is no imprecision
+					kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == unmeasured })
+				}
+				for _, kind := range kinds {
 					found[finding{k, i, c[0], kind}] = fmt.Sprintf("step %d (%.40s), %s %s\n  {%s}\n  model %s (%s) %s\n  library %s (%s) %s",
 						step.Number, step.Name, c[0], kind, p.keys,
 						model.Observed, model.Note, notesOf(step, "model", k), library.Observed, library.Note, notesOf(step, "library", k))
@@ -149,7 +153,7 @@ func TestModelsPassNothingThatTheirLibrariesFail(t *testing.T) {
 	t.Setenv("BROKERLAB_PYTHON", python)
 	t.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1") // five JVMs start at once
 	var counts pairCounts
-	first := numberFromEnv(t, "BROKERLAB_PAIRS_SEED", 19) // a lab with brokerlab's broker, and one with Kafka
+	first := numberFromEnv(t, "BROKERLAB_PAIRS_SEED", 19) // a move on brokerlab's broker, and a lab with Kafka
 	for i := range (numberFromEnv(t, "BROKERLAB_PAIRS", 20) + pairsPerLab - 1) / pairsPerLab {
 		describePairs(t, generatePairLab(first+i), &counts)
 	}

@@ -28,6 +28,7 @@ func (r *run) exec(ctx context.Context, s *plan.Step) error {
 	if err != nil {
 		return err
 	}
+	r.named[p.Name] = p
 	if s.Program.Background {
 		r.programs = append(r.programs, p)
 		if _, err = p.Wait(ctx, startTime, noTick); err != nil {

@@ -28,7 +28,7 @@ func (r *run) judgeEnding(ctx context.Context, kind string, p *program.Program, 
 func (r *run) endPrograms(ctx context.Context, s *plan.Step) error {
 	return each(s.Programs, func(name string) error {
 		p := r.programs[slices.IndexFunc(r.programs, func(p *program.Program) bool { return p.Name == name && !p.Closed })]
-		if p.EndedUnnoticed() && s.Does.Signals() {
+		if p.EndedUnnoticed() && s.Does.Signals() && !s.Exit.MustRun {
 			r.step.Notes = append(r.step.Notes, fmt.Sprintf("the %s had ended before stop", p.Title))
 		}
 		return r.endAndJudge(ctx, p, s)

@@ -8,9 +8,11 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -21,11 +23,30 @@ type withReal struct {
 	// waiting has the processes for each group's next connect, which are started early so that no step waits for a JVM.
 	waiting map[string]*realapp.Group
 	groups  map[string][]*realapp.Group // each time that a group was connected; only the last may be running
+	owners  map[subscription]*health.Owners
+}
+
+// subscription is a consumer group and its topic. Several client groups can share one.
+type subscription struct{ cluster, group, topic string }
+
+// specOf returns what a real group is launched with.
+func (r *run) specOf(c *topology.Clients) *realapp.Spec {
+	s := &realapp.Spec{Clients: c, Lab: r.lab}
+	if !c.App.Subscribe {
+		return s
+	}
+	key := subscription{r.lab.NodeNamed(c.Broker).ClusterName(), c.App.GroupID, c.Topic}
+	if r.real.owners[key] == nil {
+		r.real.owners[key] = health.NewOwners(realapp.Partitions(r.lab, c.Topic))
+	}
+	s.Owners = r.real.owners[key]
+	return s
 }
 
 // prepareReal starts the processes of the real groups that a step connects.
 func (r *run) prepareReal(ctx context.Context) error {
 	p := &withReal{population: r.population, waiting: map[string]*realapp.Group{}, groups: map[string][]*realapp.Group{}}
+	p.owners = map[subscription]*health.Owners{}
 	r.population, r.real = p, p
 	var names []string
 	for _, step := range r.plan.Connects() {
@@ -46,7 +67,7 @@ func (r *run) launchReal(ctx context.Context, names []string) error {
 		if err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}
-		g, err := realapp.Launch(ctx, r.live, &realapp.Spec{Clients: c, Lab: r.lab}, &cohort)
+		g, err := realapp.Launch(ctx, r.live, r.specOf(c), &cohort)
 		if err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}

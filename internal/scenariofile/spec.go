@@ -63,11 +63,12 @@ type run struct {
 	real          *withReal             // the same
 	admins        map[string]*adminConn // by node
 	kernels       map[string]*kernelCount
-	attempts      map[string]int     // by subnet, before the step's action; nil until then
-	programs      []*program.Program // in the background
-	logStarts     map[string]int64   // by node: where the output of its latest start begins
-	finishedEarly map[string]bool    // by exec node: it exited with status 0 while no await expected that
-	endedNode     string             // at the last inspection, a node that had ended before its await; "": none
+	attempts      map[string]int              // by subnet, before the step's action; nil until then
+	programs      []*program.Program          // in the background
+	named         map[string]*program.Program // the latest of each name
+	logStarts     map[string]int64            // by node: where the output of its latest start begins
+	finishedEarly map[string]bool             // by exec node: it exited with status 0 while no await expected that
+	endedNode     string                      // at the last inspection, a node that had ended before its await; "": none
 	stopped       map[string]bool
 	paused        sync.Map       // the names of nodes; the sampler reads it too
 	moved         sync.Map       // the addresses of the nodes that a step has moved, by name; the sampler reads it too
@@ -87,6 +88,7 @@ func newRun(s *Scenario, w Watcher) *run {
 	return &run{
 		Scenario: s, watcher: w, began: time.Now(), state: s.plan.Steps[0].Before, ledger: verdict.NewLedger(s.plan),
 		stopped: map[string]bool{}, started: map[string]int{}, logStarts: map[string]int64{}, finishedEarly: map[string]bool{},
+		named: map[string]*program.Program{},
 	}
 }
 

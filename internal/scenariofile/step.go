@@ -66,6 +66,9 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
 func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) error {
+	for _, p := range r.named {
+		p.BeginStep(s)
+	}
 	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
 	if err := r.resetKernel(ctx); err != nil {
@@ -147,7 +150,9 @@ func (r *run) assert(ctx context.Context, conditions []topology.Check, limit tim
 	again := make([]bool, len(checks))
 	long := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime })
 	for i := range checks { // a counter that is 0 must stay so during a long wait, which no other step covers
-		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && checks[i].Value != nil && *checks[i].Value == 0
+		isZero := checks[i].Value != nil && *checks[i].Value == 0
+		isAboutOutput := conditions[i].Line != nil
+		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && (isZero || isAboutOutput)
 	}
 	if !slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > 0 }) {
 		return checks, nil
@@ -180,12 +185,7 @@ func (r *run) heldBefore(ctx context.Context, s *plan.Step, before verdict.Group
 	start := r.ledger.AtStart(before)
 	var checks []verdict.CheckResult
 	for i := range s.Until {
-		var c verdict.CheckResult
-		if until := &s.Until[i]; until.Metric.Prefix == condition.GroupPrefix {
-			c = start.Check("until", until)
-		} else {
-			c = verdict.Judge("until", until, r.observeNodes(ctx, until))
-		}
+		c := r.check(ctx, "until", &s.Until[i], start)
 		if c.Outcome != verdict.Passed && !c.NoEvidence {
 			return nil
 		}
@@ -202,14 +202,19 @@ func (r *run) groups() verdict.Groups { return r.ledger.Groups() }
 func (r *run) evaluate(ctx context.Context, kind string, conditions []topology.Check) []verdict.CheckResult {
 	results, clients := make([]verdict.CheckResult, len(conditions)), r.groups()
 	for i := range conditions {
-		c := &conditions[i]
-		if c.Metric.Prefix == condition.GroupPrefix {
-			results[i] = clients.Check(kind, c)
-		} else {
-			results[i] = verdict.Judge(kind, c, r.observeNodes(ctx, c))
-		}
+		results[i] = r.check(ctx, kind, &conditions[i], clients)
 	}
 	return results
+}
+
+func (r *run) check(ctx context.Context, kind string, c *topology.Check, clients verdict.Groups) verdict.CheckResult {
+	if c.Metric.Prefix == condition.GroupPrefix {
+		return clients.Check(kind, c)
+	}
+	if c.Metric.Prefix == condition.ProgramPrefix {
+		return r.named[c.Prefix].CheckOutput(kind, c)
+	}
+	return verdict.Judge(kind, c, r.observeNodes(ctx, c))
 }
 
 // take adds what the clients have seen since the last call to the step.

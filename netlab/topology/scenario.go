@@ -118,6 +118,7 @@ type Program struct {
 type Exit struct {
 	Status             int
 	AnyStatus          bool           // Status is not checked
+	MustRun            bool           // stop has no status, so a program that has already ended does not pass
 	Output             *regexp.Regexp // that a line must match; nil: any output
 	StatusAt, OutputAt Position
 }
@@ -129,6 +130,8 @@ type Check struct {
 	At Position
 	// Subnets are those that the metric of a subnet sums. Other metrics have none.
 	Subnets []string
+	// Line is what the lines of a program's output are matched with. The condition is about the number of new lines that match.
+	Line *regexp.Regexp
 }
 
 // scenario resolves the keys clients and steps. It returns nil if the file has neither.

@@ -12,6 +12,7 @@ import (
 type App struct {
 	Name       string // such as java-consumer
 	Real       bool   // the library runs, not a model of it
+	Subscribe  bool   // consumers join their group; Real is then set
 	Version    string // of Kafka's Java client; "": the default
 	GroupID    string // of a consumer
 	Properties map[string]string
@@ -35,8 +36,9 @@ func (r *resolver) clientApp(path string, f *FileClients, c *Clients) {
 		}
 	}
 	if f.App == "" && !r.written(path+".app") {
-		given(map[string]bool{"real": f.Real != "", "version": f.Version != "", "group": f.Group != "", "properties": len(f.Properties) > 0},
-			func(key string) { r.at(path+"."+key, "%s needs the key app, such as app: java-consumer", key) })
+		given(map[string]bool{
+			"real": f.Real != "", "version": f.Version != "", "group": f.Group != "", "properties": len(f.Properties) > 0, "subscribe": f.Subscribe != "",
+		}, func(key string) { r.at(path+"."+key, "%s needs the key app, such as app: java-consumer", key) })
 		return
 	}
 	r.among(path+".app", "app", f.App, []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"})
@@ -61,6 +63,26 @@ func (r *resolver) clientApp(path string, f *FileClients, c *Clients) {
 		r.at(path+".group", "group is the group.id of a consumer, and has no effect with app %s", a.Name)
 	}
 	r.appLibrary(path, f, a)
+	r.appSubscribe(path, f, a)
+}
+
+// appSubscribe resolves the key subscribe.
+func (r *resolver) appSubscribe(path string, f *FileClients, a *App) {
+	at := path + ".subscribe"
+	if f.Subscribe == "" && !r.written(at) {
+		return
+	}
+	var err error
+	a.Subscribe, err = strconv.ParseBool(string(f.Subscribe))
+	switch {
+	case err != nil:
+		r.at(at, "invalid subscribe %.100q: want true or false", f.Subscribe)
+	case !a.Consumer():
+		r.at(at, "subscribe is for consumers, and has no effect with app %s", a.Name)
+	case a.Subscribe && f.Real != "" && !a.Real:
+		r.at(at, "a model cannot join a group: remove real: false")
+	}
+	a.Real = a.Real || a.Subscribe
 }
 
 // appLibrary resolves the keys real and version.

@@ -10,14 +10,18 @@ import (
 
 const rangeExample = `[">= 3", "<= 6"]`
 
-// checks resolves the conditions of until or assert.
-func (r *stepResolver) checks(path string, given map[string]Text) []Check {
+// checks resolves the conditions of until, which waits, or of assert.
+func (r *stepResolver) checks(path string, given map[string]Text, s *Step, waits bool) []Check {
 	if len(given) == 0 && r.written(path) {
 		r.at(path, "has no conditions: want METRIC: VALUE, such as connected: 100")
 	}
 	var all []Check
 	for _, metric := range inFileOrder(r.resolver, path, given) {
 		at := path + "." + metric
+		if checks, isOne := r.outputCheck(at, metric, string(given[metric]), s, waits); isOne {
+			all = append(all, checks...)
+			continue
+		}
 		conditions := r.conditions(at, metric, string(given[metric]))
 		for i := range conditions {
 			switch c := &conditions[i]; {

@@ -10,7 +10,7 @@ type FileStep struct {
 	Disconnect Strings `json:"disconnect,omitempty"`
 	// How disconnect closes connections. vanish sends no packet. Default: fin.
 	How string `json:"how,omitempty" jsonschema:"enum=fin,enum=rst,enum=vanish"`
-	// Action: stop these nodes gracefully. Or send SIGTERM to these named programs, wait for them, and check status and output.
+	// Action: stop these nodes gracefully. Or send SIGTERM to these named programs, which must still run unless the step has status, wait for them, and check status and output.
 	Stop Strings `json:"stop,omitempty"`
 	// Action: wait until these named programs or nodes have ended by themselves. A node needs status or output, and may already end in the step before.
 	Await Strings `json:"await,omitempty"`
@@ -53,13 +53,13 @@ type FileStep struct {
 	Status Text `json:"status,omitempty"`
 	// A regular expression that a line of the program's standard output or standard error must match.
 	Output string `json:"output,omitempty"`
-	// Wait until all of these conditions hold: METRIC: VALUE, METRIC: "OP VALUE", or a list such as METRIC: [">= 3", "<= 6"].
+	// Wait until all of these conditions hold: METRIC: VALUE, METRIC: "OP VALUE", or a list such as METRIC: [">= 3", "<= 6"]. PROGRAM.prints: PATTERN waits for a new line of a named program.
 	Until map[string]Text `json:"until,omitempty"`
 	// How long until may wait, and how long exec, stop and await wait for a program or a node to end. Default: 30s.
 	Timeout Text `json:"timeout,omitempty"`
 	// Wait for this long, such as 10s.
 	For Text `json:"for,omitempty"`
-	// Conditions that must hold after the wait, written like those of until.
+	// Conditions that must hold after the wait, written like those of until. PROGRAM.never-prints: PATTERN fails on a new line that matches.
 	Assert map[string]Text `json:"assert,omitempty"`
 }
 

@@ -15,6 +15,8 @@ type FileClients struct {
 	Real Text `json:"real,omitempty"`
 	// The release of Apache Kafka whose client a real Java application uses, such as 3.9 or 3.9.1. Default: 4.4.0.
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
+	// true: the consumers subscribe to the topic and share its partitions, instead of each assigning itself all. It implies real: true. Default: false.
+	Subscribe Text `json:"subscribe,omitempty"`
 	// The group.id of a consumer application. Default: the name of this client group.
 	Group string `json:"group,omitempty"`
 	// Client configs of an application, by the library's names. A model takes only those that it implements.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
 )
 
 func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
@@ -83,6 +85,7 @@ func (r *stepResolver) exit(path string, f *FileStep, s *Step) *Exit {
 		}
 		key, e.StatusAt, e.Status = "status", r.position(path+".status"), int(n)
 	}
+	e.MustRun = s.Action == ActionStop && len(s.Programs) > 0 && key != "status"
 	e.AnyStatus = s.Action == ActionAwait && len(s.Names) > 0 && key != "status"
 	others := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(s.Names, n.Name) })
 	switch at := path + "." + key; {
@@ -119,4 +122,33 @@ func (r *resolver) linePattern(path, pattern string) *regexp.Regexp {
 		r.at(path, "output %.100q matches every line: want text that the program prints, such as 'lost 0 records'", pattern)
 	}
 	return re
+}
+
+// The conditions on a program's output, written as NAME.prints and NAME.never-prints.
+const (
+	printsMetric      = "prints"
+	neverPrintsMetric = "never-prints"
+)
+
+// outputCheck resolves a condition on the new lines of a program's output. isOne is false for any other metric.
+func (r *stepResolver) outputCheck(path, metric, pattern string, s *Step, waits bool) (checks []Check, isOne bool) {
+	i := strings.LastIndexByte(metric, '.')
+	name := metric[:max(i, 0)]
+	kind := metric[i+1:]
+	if kind != printsMetric && kind != neverPrintsMetric {
+		return nil, false
+	}
+	runsInStep := r.programs[name] || slices.Contains(s.Programs, name) || s.Program.Name == name
+	switch {
+	case !r.isProgram(name):
+		r.at(path, "%s needs the name of a program that an exec step has started, as in app.%s", metric, kind)
+	case !runsInStep:
+		r.at(path, "program %s has ended in an earlier step, and prints no more", name)
+	case waits && kind == neverPrintsMetric:
+		r.at(path, "until cannot wait for a line that never comes: move %s to assert", metric)
+	}
+	scope := condition.Scope{Metrics: []condition.Metric{{Name: kind, Prefix: condition.ProgramPrefix, Counter: true}}}
+	c, _ := scope.ParsePair(kind, map[string]string{printsMetric: "> 0", neverPrintsMetric: "0"}[kind]) // both are valid
+	c.Prefix = name
+	return []Check{{Condition: c, At: r.position(path), Line: r.linePattern(path, pattern)}}, true
 }

@@ -77,7 +77,8 @@ func (r *stepResolver) step(path string, f *FileStep) Step {
 	s.Exit = r.exit(path, f, &s)
 	s.Timeout = r.duration(path, "timeout", f.Timeout, defaultStepTimeout)
 	s.For = r.duration(path, "for", f.For, 0)
-	s.Until, s.Assert = r.checks(path+".until", f.Until), r.checks(path+".assert", f.Assert)
+	s.Until = r.checks(path+".until", f.Until, &s, true)
+	s.Assert = r.checks(path+".assert", f.Assert, &s, false)
 	r.wait(path, f, &s)
 	silent := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
 	if slices.Contains(slices.Collect(maps.Values(r.paused)), true) && slices.ContainsFunc(slices.Concat(s.Until, s.Assert), silent) {

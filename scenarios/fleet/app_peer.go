@@ -88,6 +88,8 @@ func (a *application) reap() {
 			if r.failedLogin() {
 				a.failLogin()
 			}
+		} else if idle && a.library.reconnect.FromAttempt { // its backoff grows with each attempt, also with those that succeed
+			p.due = p.backoff.next(&r, wasUp)
 		}
 	}
 }

@@ -24,6 +24,8 @@ const (
 	CountDenied    Counter = "denied"    // of errors, the authorization errors
 	CountThrottled Counter = "throttled" // of responses, those with a throttle time
 	CountRecords   Counter = "records"   // acknowledged or fetched
+
+	CountRebalances Counter = "rebalances" // the assignments that consumers of a real library have received
 )
 
 // AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is connected.
@@ -114,7 +116,9 @@ func (t *Tally) AddHealth(r *health.Report) {
 	other.Finished[DelayLatency] = r.Delays
 	other.Pending[DelayLatency] = r.Waiting
 	other.GivenUp[DelayLatency] = r.GivenUp
-	other.Counts = map[Counter]int{CountResponses: r.Responses, CountErrors: r.Errors, CountDenied: r.Denied, CountRecords: r.Records}
+	other.Counts = map[Counter]int{
+		CountResponses: r.Responses, CountErrors: r.Errors, CountDenied: r.Denied, CountRecords: r.Records, CountRebalances: r.Rebalances,
+	}
 	maps.DeleteFunc(other.Counts, func(_ Counter, n int) bool { return n == 0 })
 	t.Add(other)
 }

@@ -15,6 +15,10 @@ type App struct {
 	stopped    bool
 	partitions []lane // one stands for all until their number is known
 	commits    lane
+
+	// Of a consumer that subscribes.
+	heartbeats lane
+	owns       int // partitions
 }
 
 type state int
@@ -30,6 +34,9 @@ const (
 // Coordinator stands for a consumer's commits where a partition is expected.
 const Coordinator = -1
 
+// membership stands for its heartbeats.
+const membership = -2
+
 // Start reports that the application has a client, and when its first record or commit is due. A later client keeps that schedule.
 func (a *App) Start(now, first Instant) {
 	a.group.mu.Lock()
@@ -44,6 +51,9 @@ func (a *App) Start(now, first Instant) {
 			a.partitions[i].due = now
 		}
 	}
+	if a.subscribes() {
+		a.join(now)
+	}
 }
 
 // Stop reports that a step has ended the application. What is merely under way is not given up.
@@ -52,6 +62,9 @@ func (a *App) Stop(now Instant) {
 	defer a.group.mu.Unlock()
 	if operation, _ := a.noteOutage(now); operation.Request != "" {
 		a.listWaiting(now, &a.group.report.GivenUp, max(mostListed/len(a.group.apps), 1))
+	}
+	for i := range a.partitions {
+		a.release(now, i)
 	}
 	a.stopped = true
 }
@@ -87,14 +100,20 @@ func (a *App) lane(partition int) *lane {
 	return &a.partitions[partition]
 }
 
-// lanes yields each lane with its partition.
+// lanes yields each lane that shows whether the application works, with its partition. A commit shows that a consumer is a member of its
+// group, so heartbeats matter only for one without partitions.
 func (a *App) lanes() iter.Seq2[int, *lane] {
 	return func(yield func(int, *lane) bool) {
+		if a.isIdleMember() {
+			yield(membership, &a.heartbeats)
+			return
+		}
 		if a.group.spec.Consumer && !yield(Coordinator, &a.commits) {
 			return
 		}
 		for i := range a.partitions {
-			if !yield(i, &a.partitions[i]) {
+			reads := a.partitions[i].owned || !a.subscribes()
+			if reads && !yield(i, &a.partitions[i]) {
 				return
 			}
 		}
@@ -128,9 +147,13 @@ func (a *App) state(now Instant) state {
 // operation describes a lane's request.
 func (a *App) operation(partition int, broker string, wait time.Duration) Operation {
 	o := Operation{Request: "Produce", Partition: partition, Broker: broker, Wait: wait}
-	if partition == Coordinator {
+	switch {
+	case partition == membership:
+		o.Request = "Heartbeat"
+		o.Broker = a.commits.leader()
+	case partition == Coordinator:
 		o.Request = "OffsetCommit"
-	} else if a.group.spec.Consumer {
+	case a.group.spec.Consumer:
 		o.Request = "Fetch"
 	}
 	return o
@@ -160,7 +183,7 @@ func (a *App) noteOutage(now Instant) (oldest Operation, lastSuccess Instant) {
 
 // listWaiting appends the ages of the oldest records or commits that have not succeeded, and counts the others as unlisted.
 func (a *App) listWaiting(now Instant, to *[]time.Duration, room int) {
-	if a.next == 0 {
+	if a.next == 0 || a.isIdleMember() {
 		return
 	}
 	var ages []time.Duration

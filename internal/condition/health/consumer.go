@@ -24,10 +24,19 @@ func (a *App) PollFailed(now, began Instant) {
 	for i := range a.partitions {
 		a.fetched(now, began, i, false)
 	}
+	if a.isIdleMember() {
+		a.heartbeat(now, began, false)
+	}
 }
 
 func (a *App) fetched(now, began Instant, partition int, ok bool) {
 	l := &a.partitions[partition]
+	if a.subscribes() && !l.owned {
+		return
+	}
+	if a.subscribes() && ok {
+		a.group.spec.Owners.read(now, partition)
+	}
 	began = max(began, l.began) // a partition has one fetch at a time, and an error of poll is known after the fetch that it is about
 	if wait := a.group.spec.FetchWait; wait > 0 {
 		a.ended(now, began, partition, ok, now+wait)
@@ -46,7 +55,7 @@ func (a *App) Committed(now, began Instant, ok bool) {
 
 // ended notes the result of a commit or fetch that was for all that is due until through.
 func (a *App) ended(now, began Instant, partition int, ok bool, through Instant) {
-	if a.next == 0 {
+	if a.next == 0 || a.isIdleMember() {
 		return
 	}
 	l := a.lane(partition)

@@ -17,6 +17,11 @@ type Spec struct {
 	// FetchWait is how long a broker holds an empty fetch. If it is above 0, a consumer always has a fetch under way. Otherwise it
 	// fetches when a commit is due.
 	FetchWait time.Duration
+
+	// Owners is set for consumers that subscribe, and is the same for all that share a consumer group and a topic.
+	Owners *Owners
+	// Heartbeat is the time between two heartbeats of such a consumer.
+	Heartbeat time.Duration
 }
 
 // Group is the applications of a client group. It and its applications are safe for concurrent use.
@@ -30,6 +35,7 @@ type Group struct {
 	work      Instant // and those that began before this do not show who works
 	failure   note    // the latest error that an application saw
 	warning   note    // the latest that a library retried
+	gapsRead  int     // how many of the gaps of Owners it has reported, or has not been running for
 }
 
 // note is a text, and when it was reported.
@@ -148,6 +154,9 @@ func (g *Group) Take(now Instant) *Report {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := &g.report
+	if g.spec.Owners != nil {
+		g.reportMembers(now)
+	}
 	for _, a := range g.apps {
 		switch a.state(now) {
 		case working:

@@ -70,14 +70,14 @@ func TestTheOldestWaitingRecordDecidesThoughLaterOnesSucceed(t *testing.T) {
 	r := g.Take(start + 3500*ms)
 	wantState(t, r, 0, 0)
 	wantTimes(t, "waiting", r.Waiting, 3500*ms)
-	if want := (Operation{"Produce", 0, "broker2", 3500 * ms}); r.Oldest != want {
+	if want := (Operation{Request: "Produce", Broker: "broker2", Wait: 3500 * ms}); r.Oldest != want {
 		t.Errorf("oldest = %v, want %v", r.Oldest, want)
 	}
 
 	a.Produced(start+3600*ms, Result{Through: start, Began: start, OK: true})
 	r = g.Take(start + 3700*ms)
 	wantState(t, r, 1, 0)
-	if want := (Operation{"Produce", 0, "broker1", 3600 * ms}); r.Slowest != want || r.Outages[7] != 3600*ms {
+	if want := (Operation{Request: "Produce", Broker: "broker1", Wait: 3600 * ms}); r.Slowest != want || r.Outages[7] != 3600*ms {
 		t.Errorf("slowest = %v, outages = %v, want %v and that outage", r.Slowest, r.Outages, want)
 	}
 }

@@ -19,6 +19,7 @@ type lane struct {
 	// A consumer's commits or fetches.
 	due    Instant // of the next one, or of the one that is under way
 	served Instant // what was due until then has succeeded
+	owned  bool    // a consumer that subscribes has the partition
 
 	broker    string
 	successor string // the leader since a change that came while the lane waited for broker

@@ -12,6 +12,8 @@ type Report struct {
 	// Responses counts the records, commits and fetches that a broker has answered. Errors is what the application saw fail, with or
 	// without a response.
 	Responses, Errors, Denied, Records int
+	// Rebalances counts the assignments that the members of a consumer group have received.
+	Rebalances int
 	// LastError is the latest of those errors.
 	LastError string
 
@@ -26,6 +28,8 @@ type Report struct {
 type Details struct {
 	// Unlisted is how many more records and commits wait than [Report.Waiting] has room for. Each application's oldest is listed.
 	Unlisted int
+	// Unheard is how many members of a consumer group have had no heartbeat since [Group.ForgetWork], and so could not know of a rebalance.
+	Unheard int
 	// Oldest is what has waited longest now, among the applications that do not work.
 	Oldest Operation
 	// Problem is the latest error or warning since that request last succeeded.
@@ -50,15 +54,17 @@ type Details struct {
 
 // Operation is a record, commit or fetch.
 type Operation struct {
-	Request   string // Produce, Fetch or OffsetCommit; "" for none
-	Partition int    // -1 for a commit, and for a record that has not been sent
+	Request   string // Produce, Fetch, OffsetCommit or Heartbeat; "" for none
+	Partition int    // below 0 if it has none
 	Broker    string // "" if the application knows none
 	Wait      time.Duration
+	Unowned   bool // the fetch waited for a member of the group to take the partition
 }
 
 // Extend adds the period that followed: events are added, and the state is replaced.
 func (d *Details) Extend(later *Details) {
 	d.Unlisted = later.Unlisted
+	d.Unheard = later.Unheard
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
 	d.addEvents(later)
@@ -67,6 +73,7 @@ func (d *Details) Extend(later *Details) {
 // Add adds other applications in the same period.
 func (d *Details) Add(other *Details) {
 	d.Unlisted += other.Unlisted
+	d.Unheard += other.Unheard
 	if other.Oldest.Wait > d.Oldest.Wait {
 		d.Oldest = other.Oldest
 		d.Problem = other.Problem

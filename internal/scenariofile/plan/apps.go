@@ -47,7 +47,11 @@ func (p *Plan) Pinned(c *topology.Clients) bool {
 }
 
 // Round returns the time in which each of a group's applications sends a request to every leader. A producer takes the partitions in turn.
+// A consumer that subscribes also sends a heartbeat in it.
 func (p *Plan) Round(c *topology.Clients) time.Duration {
+	if Subscribes(c) {
+		return max(c.Every, (&realapp.Spec{Clients: c, Lab: p.File}).Heartbeat())
+	}
 	if c.App == nil || c.App.Consumer() || len(p.File.ClientBrokers()) == 1 {
 		return c.Every
 	}
@@ -89,7 +93,10 @@ func (p *checker) warnOfSparseRecords(check *topology.Check) {
 		if c.App == nil || !Covers(check, c.Name) {
 			continue
 		}
-		between := min(p.Round(c), c.Every*time.Duration(len(p.File.ClientBrokers())))
+		between := c.Every
+		if !c.App.Consumer() {
+			between = min(p.Round(c), c.Every*time.Duration(len(p.File.ClientBrokers())))
+		}
 		if between.Seconds() > check.Value {
 			p.warn("%s: group %s reaches a broker only every %v, so delay.max can miss an outage of that length: shorten every", check.At, c.Name, between)
 		}

@@ -38,6 +38,9 @@ func checkProperties(app *topology.App) []error {
 		if !ok {
 			return append(problems, err)
 		}
+		if app.Consumer() && isMemberProperty(invalid.Key) {
+			err = fmt.Errorf("%s is for consumers that join their group: add subscribe: true", invalid.Key)
+		}
 		problems = append(problems, fmt.Errorf("%s: %w", app.Places["properties."+invalid.Key], err))
 		delete(model.Properties, invalid.Key)
 	}

@@ -55,7 +55,7 @@ func New(path string, lab *topology.Lab, set map[string]string) (*Plan, error) {
 	p.planSteps()
 	c := &checker{Plan: p, warnings: warnings}
 	err = errors.Join(c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),
-		c.checkCertificates(), c.checkLogins())
+		c.checkCertificates(), c.checkLogins(), c.checkSubscribers())
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // realMetrics are the client metrics that a real library and the kernel report.
-func realMetrics() []string { return append(AppMetrics(), "connections", "attempts") }
+func realMetrics() []string { return append(AppMetrics(), "connections", "attempts", RebalancesMetric) }
 
 // checkReal refuses what real groups cannot do or report.
 func (p *checker) checkReal() error {

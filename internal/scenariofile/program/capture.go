@@ -33,6 +33,7 @@ type cappedLog struct {
 	match   int // the first dropped line that matches, from 1
 	cutLine int // the last line that has lost its beginning, from 1
 	err     error
+	lines   newLines
 }
 
 // newCappedLog returns a log and the pipe to it, which the caller closes. The copying ends with the pipe's last writer.
@@ -67,6 +68,9 @@ func (l *cappedLog) copy(fd uintptr) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, _ := syscall.Read(int(fd), l.buffer) // it does not block, so the only error is EAGAIN
+	if n > 0 {
+		l.lines.write(l.buffer[:n])
+	}
 	if n > 0 && l.err == nil {
 		_, l.err = l.file.Write(l.buffer[:n])
 		if l.size += n; l.size > logLimit && l.err == nil {

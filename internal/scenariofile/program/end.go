@@ -131,6 +131,11 @@ func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e
 		if len(e.left) > 0 {
 			status.Note += "; killed " + processNames(e.left)
 		}
+	case want.MustRun && !e.signalled && len(e.left) == 0:
+		status.Expected = "still running"
+		status.Observed = "ended with " + observed
+		status.Outcome = verdict.Failed
+		status.Note = fmt.Sprintf("the %s had ended before stop: for one that ends by itself, use await", p.Title)
 	case passed && len(e.left) > 0:
 		status.Outcome, status.Observed = verdict.Inconclusive, ""
 		status.Note = fmt.Sprintf("the %s ended before %s, whose exit status is lost: start it with exec, or wait for it", p.Title, processNames(e.left))

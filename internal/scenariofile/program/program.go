@@ -27,6 +27,7 @@ type Program struct {
 	At    topology.Position
 
 	log      output
+	captured *cappedLog // the same, unless the program is a node
 	lab      *netlab.Lab
 	mark     string // an environment variable that only its processes have
 	pid      int
@@ -38,8 +39,9 @@ type Program struct {
 	// left receives the processes that have outlived a named program.
 	left chan []process
 
-	noted  bool // the result says that it has exited
-	Closed bool // the result has its verdict
+	endedEarlier bool // before the current step
+	noted        bool // the result says that it has exited
+	Closed       bool // the result has its verdict
 }
 
 // Start starts the program of a step in a lab, in the directory dir.
@@ -61,6 +63,8 @@ func Start(ctx context.Context, lab *netlab.Lab, s *plan.Step, dir string) (*Pro
 		return nil, err
 	}
 	p.log = log
+	p.captured = log
+	p.BeginStep(s)
 	started := make(chan int, 1)
 	c := netlab.Command{Args: s.Program.Cmd, Dir: dir, Stdout: out, Stderr: out, Started: func(p *os.Process) { started <- p.Pid }}
 	c.Env = []string{"BROKERLAB_LAB=" + lab.Name(), "BROKERLAB_LAB_DIR=" + lab.Folder(), p.mark}

@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -23,6 +24,7 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.Random;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -31,6 +33,7 @@ import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.Metadata;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetCommitCallback;
 import org.apache.kafka.clients.consumer.RetriableCommitFailedException;
@@ -57,7 +60,10 @@ public class App {
     static final long PAUSE_MS = 1000;
     static final long POLL_NS = 100_000_000;
     static final Map<String, Object> PROPERTIES = new HashMap<>();
+    static final long CLOSE_MS = 4000;
     static boolean consumes;
+    static boolean subscribes;
+    static volatile boolean stopping;
     static String topic;
     static int partitions;
     static long every;
@@ -71,6 +77,9 @@ public class App {
     long next; // when the next produce or commit is due
     long turn;
     boolean committing;
+    Thread thread;
+    /** The partitions of a subscriber, and whether each has been fetched, so that it has an offset to commit. */
+    final Map<Integer, Boolean> owned = new ConcurrentHashMap<>();
     Cluster cluster; // whose leaders have been reported
 
     App(String[] start) {
@@ -100,19 +109,27 @@ public class App {
                     prepare(words);
                     break;
                 case "start":
-                    apps.put(words[1], new App(words));
-                    new Thread(apps.get(words[1])::run, "application-" + words[1]).start();
+                    var app = new App(words);
+                    apps.put(words[1], app);
+                    app.thread = new Thread(app::run, "application-" + words[1]);
+                    app.thread.start();
                     break;
                 default:
                     apps.get(words[1]).joined.release();
             }
+        }
+        stopping = subscribes;
+        long deadline = System.currentTimeMillis() + CLOSE_MS;
+        for (App app : subscribes ? apps.values() : List.<App>of()) {
+            app.thread.join(Math.max(deadline - System.currentTimeMillis(), 1));
         }
         Runtime.getRuntime().halt(0);
     }
 
     /** Checks the properties with a client that cannot connect, which also loads the library's classes. */
     static void prepare(String[] words) throws IOException {
-        consumes = words[1].equals("consumer");
+        subscribes = words[1].equals("subscriber");
+        consumes = subscribes || words[1].equals("consumer");
         topic = words[2];
         partitions = Integer.parseInt(words[3]);
         every = Long.parseLong(words[4]);
@@ -137,7 +154,7 @@ public class App {
         try {
             push.parse(PROPERTIES); // the reporter would only log an invalid value
             if (consumes) {
-                newConsumer("127.0.0.1:0").close();
+                newConsumer("127.0.0.1:0", 0).close();
             } else {
                 newProducer("127.0.0.1:0").close(Duration.ZERO);
             }
@@ -161,8 +178,10 @@ public class App {
         return new KafkaProducer<>(config(servers), new ByteArraySerializer(), new ByteArraySerializer());
     }
 
-    static KafkaConsumer<byte[], byte[]> newConsumer(String servers) {
-        return new KafkaConsumer<>(config(servers), new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    static KafkaConsumer<byte[], byte[]> newConsumer(String servers, int index) {
+        var config = config(servers);
+        config.computeIfPresent("group.instance.id", (key, id) -> id.toString().replace("{i}", String.valueOf(index)));
+        return new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     }
 
     void run() {
@@ -171,6 +190,7 @@ public class App {
             joined.acquire();
             if (consumes) {
                 consume();
+                return;
             }
             while (true) {
                 produce();
@@ -230,7 +250,7 @@ public class App {
     }
 
     void consume() throws ReflectiveOperationException, InterruptedException {
-        var consumer = newConsumer(servers);
+        var consumer = newConsumer(servers, index);
         if (!new FetchObserver().install(consumer)) {
             throw new IllegalStateException("cannot observe the fetches of this consumer");
         }
@@ -238,19 +258,23 @@ public class App {
         for (int p = 0; p < partitions; p++) {
             all.add(new TopicPartition(topic, p));
         }
-        consumer.assign(all);
+        if (subscribes) {
+            consumer.subscribe(List.of(topic), new Assignments());
+        } else {
+            consumer.assign(all);
+        }
         up();
         boolean unsent = false; // a commit is due
         long paused = 0; // when the latest pause began
         int errors = 0;
-        while (true) {
+        while (!stopping) {
             long began = System.nanoTime();
             try {
                 if (!committing && began >= next) {
                     committing = true;
                     unsent = true;
                 }
-                if (unsent && hasPositions(consumer, all)) { // without offsets the library would send nothing
+                if (unsent && (subscribes ? hasFetchedAll() : hasPositions(consumer, all))) { // without offsets the library would send nothing
                     unsent = false;
                     commit(consumer, due());
                 }
@@ -268,6 +292,34 @@ public class App {
                     Thread.sleep(PAUSE_MS);
                 }
             }
+        }
+        try {
+            consumer.close(); // it leaves its group, unless it is a static member
+        } catch (KafkaException e) {
+            System.out.println("WARN " + describe(e));
+        }
+    }
+
+    boolean hasFetchedAll() {
+        return !owned.isEmpty() && !owned.containsValue(false);
+    }
+
+    /** Reports a subscriber's assignments. A lost partition counts as revoked. */
+    class Assignments implements ConsumerRebalanceListener {
+        @Override
+        public void onPartitionsAssigned(Collection<TopicPartition> added) {
+            added.forEach(p -> owned.put(p.partition(), false));
+            emit("assigned", id, System.nanoTime(), numbers(added));
+        }
+
+        @Override
+        public void onPartitionsRevoked(Collection<TopicPartition> revoked) {
+            revoked.forEach(p -> owned.remove(p.partition()));
+            emit("revoked", id, System.nanoTime(), numbers(revoked));
+        }
+
+        String numbers(Collection<TopicPartition> some) {
+            return join(some.stream().map(TopicPartition::partition).collect(Collectors.toList()));
         }
     }
 
@@ -334,6 +386,11 @@ public class App {
         return text.substring(0, Math.min(text.length(), 500));
     }
 
+    /** Returns a list of partitions for an event, without those that the topic has gained during the run. */
+    static String join(List<Integer> numbers) {
+        return numbers.stream().filter(p -> p < partitions).map(String::valueOf).collect(Collectors.joining(","));
+    }
+
     static void emit(Object... words) {
         var line = new StringBuilder("@");
         for (Object word : words) {
@@ -390,7 +447,7 @@ public class App {
         }
 
         void sending(ClientRequest request) {
-            if (request.apiKey() == ApiKeys.OFFSET_COMMIT) {
+            if (request.apiKey() == ApiKeys.OFFSET_COMMIT || request.apiKey() == ApiKeys.JOIN_GROUP || isHeartbeat(request.apiKey())) {
                 int node = Integer.parseInt(request.destination());
                 emit("coordinator", id, Math.min(node, Integer.MAX_VALUE - node)); // the library keeps it apart from the broker
             }
@@ -401,25 +458,41 @@ public class App {
                 }
                 fetch.removed().forEach(p -> brokers.remove(p.partition(), request.destination()));
                 fetch.fetchData().keySet().forEach(p -> brokers.put(p.partition(), request.destination()));
-                emit("leader", id, request.destination(), partitionsAt(request.destination(), Set.of()));
+                emit("leader", id, request.destination(), join(partitionsAt(request.destination(), Set.of())));
             }
         }
 
-        String partitionsAt(String broker, Set<Integer> except) {
-            return brokers.keySet().stream().filter(p -> brokers.get(p).equals(broker) && !except.contains(p))
-                .map(String::valueOf).collect(Collectors.joining(","));
+        List<Integer> partitionsAt(String broker, Set<Integer> except) {
+            return brokers.keySet().stream().filter(p -> brokers.get(p).equals(broker) && !except.contains(p)).collect(Collectors.toList());
+        }
+
+        boolean isHeartbeat(ApiKeys key) {
+            return key == ApiKeys.HEARTBEAT || key.name().equals("CONSUMER_GROUP_HEARTBEAT");
+        }
+
+        void heartbeat(long began, Set<Errors> errors) {
+            if (errors.contains(Errors.REBALANCE_IN_PROGRESS)) {
+                emit("heartbeat", id, began, "rebalancing");
+            } else {
+                emit("heartbeat", id, began, Set.of(Errors.NONE).containsAll(errors) ? 1 : 0);
+            }
         }
 
         void received(ClientResponse response) {
+            long began = System.nanoTime() - TimeUnit.MILLISECONDS.toNanos(response.requestLatencyMs());
+            if (subscribes && response.hasResponse() && isHeartbeat(response.requestHeader().apiKey())) {
+                heartbeat(began, response.responseBody().errorCounts().keySet());
+            }
             if (!(response.responseBody() instanceof FetchResponse) || ((FetchResponse) response.responseBody()).error() != Errors.NONE) {
                 return; // the library tries again
             }
-            long began = System.nanoTime() - TimeUnit.MILLISECONDS.toNanos(response.requestLatencyMs());
             var errors = new HashSet<Integer>();
             for (var t : ((FetchResponse) response.responseBody()).data().responses()) {
                 t.partitions().stream().filter(p -> p.errorCode() != 0).forEach(p -> errors.add(p.partitionIndex()));
             }
-            emit("fetched", id, began, partitionsAt(response.destination(), errors));
+            List<Integer> fetched = partitionsAt(response.destination(), errors);
+            fetched.forEach(p -> owned.replace(p, true));
+            emit("fetched", id, began, join(fetched));
             if (errors.isEmpty()) { // the library retries an error, or poll() throws it
                 ended(began, null);
             }

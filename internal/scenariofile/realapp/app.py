@@ -18,6 +18,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 
 PAUSE = 1.0
 POLL = 0.1
+CLOSE = 4.0
 DENIED = (KafkaError.TOPIC_AUTHORIZATION_FAILED, KafkaError.GROUP_AUTHORIZATION_FAILED, KafkaError.CLUSTER_AUTHORIZATION_FAILED)
 FAILED_LOGIN = (KafkaError._AUTHENTICATION, KafkaError._SSL)
 TLS_ALERT = "SSL alert number"  # with TLS 1.3, a rejected certificate is an error of the first read
@@ -29,15 +30,18 @@ RESPONSE = re.compile(r'(.*): Topic \S+ \[(\d+)\] MessageSet size -?\d+, error "
 # It also names the brokers.
 LEADER = re.compile(r"\S+ \[(\d+)\]: delegating to broker \S+/(\d+) ")
 COORDINATOR = re.compile(r'Group ".*" changing coordinator -?\d+ -> (\d+)$')
+# And it shows a subscriber's heartbeats. A second line follows a response that has an error.
+HEARTBEAT = re.compile(r"Received (ConsumerGroup)?HeartbeatResponse .* rtt ([\d.]+)ms")
+HEARTBEAT_ERROR = re.compile(r"[Hh]eartbeat (error response|failed)")
 
 
 def emit(*words: object) -> None:
-    line = "\t".join(["@"] + [re.sub(r"[\t\r\n]", " ", str(word))[:500] for word in words]) + "\n"
+    line = "\t".join(["@"] + [re.sub(r"[\t\r\n]", " ", str(word)) for word in words]) + "\n"
     os.write(1, line.encode(errors="replace"))
 
 
 def describe(error: KafkaError) -> str:
-    return f"{error.name()}: {error.str()}"
+    return f"{error.name()}: {error.str()}"[:500]
 
 
 def outcome_of(error: KafkaError) -> str:
@@ -53,7 +57,9 @@ class Group:
 
     def __init__(self, properties: dict[str, str], words: list[str]) -> None:
         self.properties = properties
-        self.consumes = words[1] == "consumer"
+        self.subscribes = words[1] == "subscriber"
+        self.consumes = self.subscribes or words[1] == "consumer"
+        self.stopping = False
         self.topic = words[2]
         self.partitions, self.every = int(words[3]), int(words[4])
         self.value = os.urandom(int(words[5]))
@@ -85,9 +91,14 @@ class App:
         self.group = group
         self.id, self.turn, self.phase = int(words[1]), int(words[2]), int(words[3])
         self.config: dict[str, Any] = {**group.properties, "bootstrap.servers": words[4], "logger": self, "error_cb": self.on_error}
+        if "group.instance.id" in self.config:
+            self.config["group.instance.id"] = self.config["group.instance.id"].replace("{i}", words[2])
+        self.thread = threading.Thread(target=self.run, daemon=True)
         self.joined = threading.Event()
+        self.owned = set() if group.subscribes else set(range(group.partitions))
         self.next = 0  # when the next produce or commit is due
         self.fatal = False
+        self.last_failed = 0  # when the latest record that has failed was sent
         self.commit_sent = 0  # of the unfinished commit
         self.offsets: dict[int, int] = {}  # to commit, by partition
         self.sent: dict[str, int] = {}  # when the latest fetch began, by broker
@@ -96,9 +107,12 @@ class App:
     def run(self) -> None:
         emit("thread", self.id, threading.get_native_id())
         self.joined.wait()
+        if self.group.consumes:
+            self.consume()
+            return
         while True:
             self.fatal = False
-            (self.consume if self.group.consumes else self.produce)()
+            self.produce()
             time.sleep(PAUSE)
 
     def produce(self) -> None:
@@ -121,36 +135,69 @@ class App:
     def send(self, producer: Producer, began: int) -> None:
         partition = self.turn % self.group.partitions
 
-        def delivered(error: KafkaError | None, _message: Message | None) -> None:
+        def delivered(error: KafkaError | None, _message: Message | None, cause: int = began) -> None:
             emit("produced", self.id, began, partition, int(error is None))
-            self.ended(began, error)
+            self.ended(cause, error)
             if error is None:
                 emit("records", self.id, began, 1)
+            else:
+                self.last_failed = began
 
         emit("sent", self.id, began, partition)
         try:
             producer.produce(self.group.topic, self.group.value, partition=partition, on_delivery=delivered)
         except BufferError:
             delivered(KafkaError(KafkaError._QUEUE_FULL), None)
-        except KafkaException as e:  # the library would refuse every record until its next metadata refresh
-            delivered(e.args[0], None)
+        except KafkaException as e:  # the library repeats an earlier record's error until its next metadata refresh
+            delivered(e.args[0], None, self.last_failed or began)
             self.fatal = True
         self.turn += 1
 
     def consume(self) -> None:
-        consumer = Consumer({**self.config, "debug": "fetch,msg,topic,cgrp", "on_commit": self.on_commit})
+        debug = "fetch,msg,topic,cgrp,protocol" if self.group.subscribes else "fetch,msg,topic,cgrp"
+        consumer = Consumer({**self.config, "debug": debug, "on_commit": self.on_commit})
         partitions = [TopicPartition(self.group.topic, p) for p in range(self.group.partitions)]
-        consumer.assign(partitions)
+        if self.group.subscribes:
+            consumer.subscribe([self.group.topic], on_assign=self.on_assign, on_revoke=self.on_revoke)
+        else:
+            consumer.assign(partitions)
         self.up()
         retry = 0.0  # when to look for partitions that an error has left without a position
-        while True:
-            self.commit(consumer)
-            if not self.poll(consumer):
+        while not self.group.stopping:
+            try:
+                self.commit(consumer)
+                ok = self.poll(consumer)
+            except KafkaException as e:  # a fatal error, such as that of a fenced member
+                self.poll_failed(time.monotonic_ns(), e.args[0])
+                ok = False
+                time.sleep(PAUSE)
+            if not ok and not self.group.subscribes:
                 retry = retry or time.monotonic() + PAUSE
             if retry and time.monotonic() >= retry:
                 retry = 0.0
                 if len(self.offsets) < len(partitions):  # the library does not repeat a failed OffsetFetch
                     consumer.assign(partitions)
+        with contextlib.suppress(KafkaException):
+            consumer.close()  # it leaves its group, unless it is a static member
+
+    def on_assign(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
+        added = self.numbers(partitions)
+        self.owned |= added
+        self.offsets = {p: offset for p, offset in self.offsets.items() if p not in added}
+        emit("assigned", self.id, time.monotonic_ns(), ",".join(map(str, added)))
+
+    def on_revoke(self, _consumer: Consumer, partitions: list[TopicPartition]) -> None:
+        """Also gets the partitions that are lost."""
+        revoked = self.numbers(partitions)
+        self.owned -= revoked
+        emit("revoked", self.id, time.monotonic_ns(), ",".join(map(str, revoked)))
+
+    def numbers(self, partitions: list[TopicPartition]) -> set[int]:
+        return {p.partition for p in partitions if p.partition < self.group.partitions}
+
+    def poll_failed(self, began: int, error: KafkaError) -> None:
+        emit("failed", self.id, began, "*")
+        self.ended(began, error)
 
     def poll(self, consumer: Consumer) -> bool:
         """Returns False after an error."""
@@ -163,21 +210,20 @@ class App:
                 self.offsets[message.partition()] = message.offset() + 1
                 records += 1
             elif error.code() != KafkaError._PARTITION_EOF:
-                emit("failed", self.id, began, "*")
-                self.ended(began, error)
+                self.poll_failed(began, error)
                 ok = False
         if records:
             emit("records", self.id, began, records)
         return ok
 
     def can_commit(self) -> bool:
-        return not self.commit_sent and len(self.offsets) == self.group.partitions
+        return not self.commit_sent and bool(self.owned) and self.owned <= self.offsets.keys()
 
     def commit(self, consumer: Consumer) -> None:
         if self.can_commit() and time.monotonic_ns() >= self.next:
             self.commit_sent = self.due()
             # Without explicit offsets the library sends nothing if there was no new record.
-            consumer.commit(offsets=[TopicPartition(self.group.topic, p, offset) for p, offset in self.offsets.items()], asynchronous=True)
+            consumer.commit(offsets=[TopicPartition(self.group.topic, p, self.offsets[p]) for p in self.owned], asynchronous=True)
 
     def on_commit(self, error: KafkaError | None, partitions: list[TopicPartition]) -> None:
         if self.commit_sent and (error is None or error.code() != KafkaError._NO_OFFSET):  # that is from enable.auto.commit
@@ -212,6 +258,8 @@ class App:
             os.write(1, f"WARN {describe(error)[:500]}\n".encode(errors="replace"))
 
     def log(self, level: int, _format: str, facility: str, _client: str, text: str) -> None:
+        if self.group.subscribes:
+            self.log_heartbeat(text)
         if level >= 30 or facility == "FAIL":
             os.write(1, f"WARN {text.split(']: ', 1)[-1][:500]}\n".encode(errors="replace"))
         elif facility == "BRKDELGT" and (leader := LEADER.search(text)):
@@ -226,6 +274,13 @@ class App:
             self.offsets.setdefault(int(request[2]), int(request[3]))
         elif response := RESPONSE.match(text):
             self.fetched(response[1], int(response[2]), response[3])
+
+    def log_heartbeat(self, text: str) -> None:
+        now = time.monotonic_ns()
+        if response := HEARTBEAT.search(text):
+            emit("heartbeat", self.id, now - int(float(response[2]) * 1e6), 1)
+        elif HEARTBEAT_ERROR.search(text):
+            emit("heartbeat", self.id, now, "rebalancing" if "rebalance in progress" in text else 0)
 
     def fetched(self, broker: str, partition: int, result: str) -> None:
         began = self.sent.get(broker, 0)
@@ -259,9 +314,14 @@ def main() -> None:
             group.check()
         elif words[0] == "start":
             apps[words[1]] = App(group, words)
-            threading.Thread(target=apps[words[1]].run, daemon=True).start()
+            apps[words[1]].thread.start()
         else:
             apps[words[1]].joined.set()
+    deadline = time.monotonic() + CLOSE
+    subscribers = [app for app in apps.values() if app.group.subscribes]
+    for app in subscribers:
+        app.group.stopping = True
+        app.thread.join(max(deadline - time.monotonic(), 0))
     os._exit(0)
 
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/condition/health"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -21,6 +22,8 @@ import (
 type Spec struct {
 	*topology.Clients
 	Lab *topology.Lab
+	// Owners is that of the consumer group, for a group that subscribes and is launched.
+	Owners *health.Owners
 }
 
 func (s *Spec) sasl() bool { return strings.HasPrefix(s.Listener.Protocol, "SASL") }
@@ -72,6 +75,9 @@ func (s *Spec) CheckReserved() error {
 	return errors.Join(problems...)
 }
 
+// instanceID is the config of a static member. The programs replace {i} in it by the application's number.
+const instanceID = "group.instance.id"
+
 // config returns the client configs, without those for security.
 func (s *Spec) config() map[string]string {
 	config := map[string]string{"client.id": s.ClientID}
@@ -79,6 +85,9 @@ func (s *Spec) config() map[string]string {
 		config["group.id"], config["auto.offset.reset"], config["enable.auto.commit"] = s.App.GroupID, "earliest", "false"
 	}
 	maps.Copy(config, s.App.Properties)
+	if id := config[instanceID]; s.App.Subscribe && id != "" && s.Count > 1 && !strings.Contains(id, "{i}") {
+		config[instanceID] = id + "-{i}" // members with the same one would fence each other
+	}
 	if Pushes(s.App) && !strings.Contains(config["metric.reporters"], "brokerlab.ConfigPush") {
 		config["metric.reporters"] = strings.TrimSuffix("brokerlab.ConfigPush,"+config["metric.reporters"], ",")
 	}
@@ -166,4 +175,21 @@ func (s *Spec) longestOf(keys ...string) time.Duration {
 		}
 	}
 	return time.Duration(longest * float64(time.Millisecond))
+}
+
+// UsesConsumerProtocol reports whether a group's consumers use the group protocol of KIP-848, and not the classic one.
+func UsesConsumerProtocol(app *topology.App) bool {
+	return strings.EqualFold(strings.TrimSpace(app.Properties["group.protocol"]), "consumer")
+}
+
+// Heartbeat returns the time between two heartbeats of a group that subscribes; 0 for any other.
+func (s *Spec) Heartbeat() time.Duration {
+	if !s.App.Subscribe {
+		return 0
+	}
+	if !UsesConsumerProtocol(s.App) {
+		return cmp.Or(s.longestOf("heartbeat.interval.ms"), 3*time.Second)
+	}
+	ms, _ := strconv.Atoi(strings.TrimSpace(s.Lab.NodeNamed(s.Broker).Config["group.consumer.heartbeat.interval.ms"])) // 0 if it is not set
+	return cmp.Or(time.Duration(ms)*time.Millisecond, 5*time.Second)
 }

@@ -5,10 +5,10 @@
 // [Group.Start] starts the applications. The programs only report events; package health derives the metrics from them. Source
 // addresses, attempts and open connections are the kernel's, through bpf/source.
 //
-// A program reads lines of URL-encoded words, and exits at the end of its input:
+// A program reads lines of URL-encoded words, and exits at the end of its input. Subscribers first close their consumers:
 //
 //	set KEY VALUE                                  a client config, for the applications that start later
-//	prepare ROLE TOPIC PARTITIONS EVERY SIZE       check the configs
+//	prepare ROLE TOPIC PARTITIONS EVERY SIZE       check the configs; ROLE is producer, consumer or subscriber
 //	start APP INDEX PHASE SERVERS                  start a thread; its first produce or commit is due PHASE after its client exists
 //	joined APP                                     the thread is in its cgroup, and may create its client
 //
@@ -24,6 +24,9 @@
 //	failed APP BEGAN PARTITIONS|*                     or has failed with an error that the library does not retry
 //	leader APP NODE PARTITIONS                        the library sends these partitions' requests to a broker
 //	coordinator APP NODE                              and its commits
+//	assigned APP NOW PARTITIONS                       a subscriber has received an assignment, which adds these
+//	revoked APP NOW PARTITIONS                        it has given them up, or has lost them
+//	heartbeat APP BEGAN 1|0|rebalancing               the result of its heartbeat
 //	ended APP BEGAN OUTCOME ERROR                     an operation to count: ok, error, denied, login or gave-up
 //	records APP BEGAN COUNT                           records to count
 package realapp

@@ -32,12 +32,6 @@ func (f *fields) number(i int) int {
 // partitions returns a list of partitions, of which there are count.
 func (f *fields) partitions(i, count int) []int {
 	var all []int
-	if f.text(i) == "*" {
-		for p := range count {
-			all = append(all, p)
-		}
-		return all
-	}
 	for word := range strings.FieldsFuncSeq(f.text(i), func(r rune) bool { return r == ',' }) {
 		if p, err := strconv.Atoi(word); err == nil && p >= 0 && p < count {
 			all = append(all, p)
@@ -86,11 +80,17 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 		ok := f.text(3) == "1"
 		return func() { a.Committed(now(), at, ok) }
 	case "fetched", "failed":
+		if f.text(3) == "*" {
+			return func() { a.PollFailed(now(), at) }
+		}
 		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Fetched(now(), at, partition, kind == "fetched") })
 	case "leader":
 		return forEach(f.partitions(3, g.partitions), func(partition int) { a.Route(now(), partition, g.brokerName(second)) })
 	case "coordinator":
 		return func() { a.Route(now(), health.Coordinator, g.brokerName(second)) }
+	case "assigned", "revoked", "heartbeat":
+		f.bad = f.bad || !g.spec.App.Subscribe
+		return g.parseMembership(a, at, f)
 	case "ended":
 		outcome, known := map[string]health.Outcome{
 			"ok": health.OK, "error": health.Error, "denied": health.Denied, "login": health.LoginFailed, "gave-up": health.GaveUp,
@@ -104,6 +104,22 @@ func (p *part) parse(app int, f *fields) (apply func()) {
 	}
 	f.bad = true
 	return nil
+}
+
+// parseMembership is [part.parse] for the events of a subscriber.
+func (g *Group) parseMembership(a *health.App, at health.Instant, f *fields) (apply func()) {
+	if f.text(0) == "heartbeat" {
+		result := f.text(3)
+		if result == "rebalancing" {
+			return a.Rebalancing
+		}
+		return func() { a.Heartbeat(now(), at, result == "1") }
+	}
+	partitions := f.partitions(3, g.partitions)
+	if f.text(0) == "assigned" {
+		return func() { a.Assigned(now(), partitions) }
+	}
+	return func() { a.Revoked(now(), partitions) }
 }
 
 func forEach(partitions []int, do func(partition int)) func() {

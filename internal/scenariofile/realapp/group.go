@@ -71,7 +71,9 @@ func now() health.Instant {
 
 func newGroup(s *Spec) *Group {
 	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally(), partitions: Partitions(s.Lab, s.Topic), brokers: map[string]string{}}
-	g.health = health.NewGroup(health.Spec{Consumer: s.App.Consumer(), Every: s.Every, Patience: s.patience(), FetchWait: s.fetchWait()})
+	g.health = health.NewGroup(health.Spec{
+		Consumer: s.App.Consumer(), Every: s.Every, Patience: s.patience(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
+	})
 	for _, name := range s.Lab.ClientBrokers() {
 		if n := s.Lab.NodeNamed(name); n.ClusterName() == s.Lab.NodeNamed(s.Broker).ClusterName() {
 			g.brokers[n.Config["node.id"]] = name
@@ -191,7 +193,6 @@ func (g *Group) Stop() error {
 		return nil
 	}
 	g.stop()
-	ended := now()
 	var problems []error
 	for _, p := range g.parts {
 		problems = append(problems, p.check())
@@ -200,7 +201,7 @@ func (g *Group) Stop() error {
 	g.running.Wait()
 	for _, p := range g.parts {
 		for i := range p.apps {
-			p.apps[i].Stop(ended)
+			p.apps[i].Stop(now())
 		}
 		if p.kernel != nil {
 			_, err := p.count(g.tally)

@@ -72,6 +72,9 @@ func (p *process) prepare() {
 	if s.App.Consumer() {
 		role = "consumer"
 	}
+	if s.App.Subscribe {
+		role = "subscriber"
+	}
 	p.send("prepare", role, s.Topic, Partitions(s.Lab, s.Topic), int64(s.Every), s.RecordSize)
 }
 
@@ -163,7 +166,11 @@ func (p *process) died() error {
 // close ends the program, and returns when its sockets are closed.
 func (p *process) close() {
 	_ = p.input.Close() // a pipe
-	defer time.AfterFunc(time.Second, p.stop).Stop()
+	limit := time.Second
+	if p.spec.App.Subscribe {
+		limit += 4 * time.Second // for which the program waits until its consumers have left their group
+	}
+	defer time.AfterFunc(limit, p.stop).Stop()
 	<-p.ended
 	p.stop()
 }

@@ -69,6 +69,21 @@ func describe(o health.Operation) string {
 	return text + " at " + o.Broker
 }
 
+func describeDelay(o health.Operation) string {
+	if o.Unowned {
+		return fmt.Sprintf("partition %d had no owner for %v", o.Partition, rounded(o.Wait))
+	}
+	return fmt.Sprintf("%s succeeded after %v", describe(o), rounded(o.Wait))
+}
+
+// unowned says that a partition had no owner for longer than a request may take.
+func (g *Group) unowned() []string {
+	if slowest := g.Health.Slowest; slowest.Unowned && slowest.Wait > condition.Overdue {
+		return []string{g.Spec.Name + ": " + describeDelay(slowest)}
+	}
+	return nil
+}
+
 func rounded(d time.Duration) time.Duration {
 	if d < time.Second {
 		return d.Round(time.Millisecond)
@@ -115,7 +130,7 @@ func (all Groups) SlowestRequests(checks []CheckResult) []string {
 		slowest := g.Health.Slowest
 		standsOut := slowest.Wait > g.Health.Oldest.Wait && slowest.Wait >= max(worst.Slowest.Wait, worst.Oldest.Wait)/10
 		if standsOut && slices.ContainsFunc(checks, g.IsLateIn) {
-			lines = append(lines, fmt.Sprintf("%s: the longest delay: %s succeeded after %v", g.Spec.Name, describe(slowest), rounded(slowest.Wait)))
+			lines = append(lines, fmt.Sprintf("%s: the longest delay: %s", g.Spec.Name, describeDelay(slowest)))
 		}
 	}
 	return lines

@@ -61,7 +61,9 @@ func (all Groups) Figures() map[string]map[string]int {
 // source returns what measures a metric for the group, or "" if nothing does.
 func (g *Group) source(metric string) string {
 	switch {
-	case g.Spec.App == nil && plan.NeedsApp(metric), plan.Unacknowledged(g.Spec, metric):
+	case metric == plan.RebalancesMetric && plan.Subscribes(g.Spec):
+		return "library"
+	case metric == plan.RebalancesMetric, g.Spec.App == nil && plan.NeedsApp(metric), plan.Unacknowledged(g.Spec, metric):
 		return ""
 	case !g.isReal():
 		return "clients"
@@ -126,7 +128,7 @@ func (all Groups) Absent() []string {
 		switch {
 		case g.Spec.App != nil:
 			say(g.NotWorking(), "applications are not working", g.why())
-			lines = slices.Concat(lines, g.outage(), g.raceForSlots())
+			lines = slices.Concat(lines, g.outage(), g.unowned(), g.raceForSlots())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
 		case g.fresh && g.Connected == 0 && g.waited:
@@ -171,7 +173,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 // cannotMeasure returns why one of the groups leaves a metric unknown, or "".
 func (all Groups) cannotMeasure(metric string) string {
 	for _, g := range all {
-		if g.isReal() && g.source(metric) == "" {
+		if g.isReal() && g.source(metric) == "" && metric != plan.RebalancesMetric {
 			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, metric)
 		}
 		if why := g.unmodelled(); why != "" && slices.Contains(plan.AppMetrics(), plan.Family(metric)) {

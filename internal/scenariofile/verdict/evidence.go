@@ -57,6 +57,7 @@ func (q *question) gaps() []condition.Gap {
 	ofEachGroup := []func(*question, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
+		membersAreUnheard,
 	}
 	ofAllGroups := []func(*question) *condition.Gap{neverConnected, applicationsAreUndecided, clientsAreNotDue, gotNoResponse, allGaveUp}
 	var found []*condition.Gap
@@ -208,6 +209,16 @@ func libraryMayHaveMoreErrors(q *question, g *Group) *condition.Gap {
 		return nil
 	}
 	return q.mayBeHigher(0, "group %s is a model, and %s: %s", g.Spec.Name, g.Health.UnsureErrors, useReal)
+}
+
+// membersAreUnheard waits for a heartbeat of each member of a consumer group, which is how it learns of a rebalance.
+//
+// Example: {disconnect: a, for: 1s, assert: {b.rebalances: 0}}. The members of b send a heartbeat every 3 s.
+func membersAreUnheard(q *question, g *Group) *condition.Gap {
+	if !q.counts(fleet.CountRebalances) || g.Health.Unheard == 0 {
+		return nil
+	}
+	return q.mayBeHigher(2*g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
 }
 
 // isHiddenByOthers does not let one group's responses stand for a group that got none.

@@ -54,6 +54,10 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 			rule: each(aLeaderIsUntried), condition: "busy.delay.max < 1s", tally: fleet.Tally{Undecided: 5, Finished: fast},
 			spec: topology.Clients{App: &topology.App{}}, evidence: func(g *Group) { g.Undecided = 0 },
 		},
+		"unheard members": {
+			rule: each(membersAreUnheard), condition: "rebalances = 0", tally: fleet.Tally{Health: health.Details{Unheard: 1}},
+			spec: topology.Clients{Count: 1, App: &topology.App{Real: true, Subscribe: true}}, evidence: func(g *Group) { g.Health.Unheard = 0 },
+		},
 		"a new quota": {
 			rule: each(quotaIsUntried), condition: "busy.working = 5", tally: fleet.Tally{Working: 5},
 			spec: topology.Clients{App: &topology.App{}}, group: Group{newQuota: time.Second}, evidence: func(g *Group) { g.newQuota = 0 },

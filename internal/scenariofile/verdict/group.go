@@ -112,6 +112,8 @@ func (g *Group) basis(name fleet.Counter) (n int, unit string) {
 		return connections, "connection"
 	case fleet.CountTimeouts:
 		return connections + lost, "connection"
+	case fleet.CountRebalances:
+		return g.running(), "member"
 	case fleet.CountAttempts:
 		return max(g.running(), min(g.Spec.Count, g.Counts[name]+g.Counts[fleet.CountDropped]+lost)), "client"
 	case fleet.CountResponses, fleet.CountRecords:
@@ -140,7 +142,7 @@ func (all Groups) count(name fleet.Counter) condition.Observation {
 		value, of, pending = value+g.Counts[name], of+n, pending+g.Opening
 	}
 	link := "of"
-	if name == fleet.CountAttempts || name == fleet.CountRecords {
+	if name == fleet.CountAttempts || name == fleet.CountRecords || name == fleet.CountRebalances {
 		link = "for"
 	}
 	note := fmt.Sprintf("%d %s %d %s", value, link, of, unit)

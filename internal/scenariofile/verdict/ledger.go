@@ -21,6 +21,8 @@ type Ledger struct {
 	// untested has the groups that have not tried their credentials since a change of a certificate, trust or password that they
 	// depend on. The value is how many of the attempts that end in this step began before it.
 	untested map[string]int
+	// starved has, by group, the time without a CPU of an earlier step, if the outage that it caused goes on.
+	starved map[string]time.Duration
 	// quotaSettles has, by group, when a whole window of the quota that this step has set for it will have passed.
 	quotaSettles map[string]time.Time
 }
@@ -33,6 +35,12 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	before := l.Groups()
 	l.lost = before.lostInOutage()
 	l.carryUntested(before)
+	l.starved = map[string]time.Duration{}
+	for _, g := range before {
+		if g.isWaiting() && g.isOnlyStarved() {
+			l.starved[g.Spec.Name] = g.Health.Starved
+		}
+	}
 	l.step = s
 	l.quotaSettles = map[string]time.Time{}
 	l.Tallies = Tallies{}
@@ -45,6 +53,8 @@ func (l *Ledger) Groups() Groups {
 	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
 		spec := l.plan.Group(name)
 		earlier, changed := l.untested[name]
+		details := &l.Tallies[name].Health
+		details.Starved = max(details.Starved, l.starved[name])
 		all = append(all, &Group{
 			Tally:   l.Tallies[name],
 			Spec:    spec,
