@@ -80,7 +80,7 @@ steps:
   - {name: the old address is silent, exec: {in: dc, cmd: [timeout, "1", bash, -c, "exec 3<>/dev/tcp/192.0.2.10/9092"]}, status: 124}
   - {connect: late, until: {late.working: 1}, timeout: 1m}
   - {cut: [dc, broker1], until: {late.working: 0}}
-  - heal: [dc, broker1]
+  - {heal: [dc, broker1], until: {a.connected: 3, late.working: 1}}
   - stop: broker1
   - {start: broker1, with: {addresses: [192.0.2.10, "2001:db8:9::10"]}, until: {a.connected: 3, b.connected: 2}, timeout: 1m}
   - {name: a model is not measured, for: 100ms, assert: {late.working: 1}}

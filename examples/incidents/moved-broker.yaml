@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../../docs/lab.schema.json
-# A broker returns at a new address, as a replaced pod does, and clients go on trying the old one.
+# A broker's machine is lost, and the broker returns at a new address, but producers go on waiting for the old one.
 #
-# The trouble: librdkafka caches a name for broker.address.ttl, and nothing answers at the old address. Each attempt there takes
-# socket.connection.setup.timeout.ms, which is 30 s. A JVM caches names for 30 s too, unless you set networkaddress.cache.ttl.
-# The remedy: a short cache, and a setup timeout of a few seconds.
+# The trouble: a machine that is gone closes no connection, and its address answers nothing. A producer looks the name up again only when
+# its request has timed out, which takes a minute in librdkafka. The broker has long been back by then.
+# The remedy: request and setup timeouts of a few seconds. A JVM also caches names, for networkaddress.cache.ttl or 30 s.
 #
 #   sudo brokerlab run examples/incidents/moved-broker.yaml
 #   sudo brokerlab run examples/incidents/moved-broker.yaml --target kafka
@@ -19,30 +19,30 @@ topics:
   orders: {partitions: 1}
 
 clients:
-  cached:
-    count: 2
-    app: librdkafka-producer
-    real: true # a model does not cache names
-    topic: orders
-    properties: {broker.address.ttl: 3600000, metadata.recovery.strategy: none}
+  defaults: {count: 2, app: librdkafka-producer, real: true, topic: orders} # a model is not measured after a move
   tuned:
     count: 2
     app: librdkafka-producer
     real: true
     topic: orders
-    properties: {broker.address.ttl: 1000, metadata.recovery.strategy: none, socket.connection.setup.timeout.ms: 2000}
+    properties: {socket.timeout.ms: 3000, socket.connection.setup.timeout.ms: 2000}
 
 steps:
-  - connect: [cached, tuned]
+  - connect: [defaults, tuned]
     until: {working: 4}
     timeout: 2m
 
-  - name: the broker is replaced, and the tuned producers follow its name
-    restart: broker1
+  - {name: the machine is lost, cut: [dc, broker1]}
+  - kill: broker1
+  - name: the broker starts on another one
+    start: broker1
     with: {addresses: [192.0.2.11]}
-    until: {tuned.working: 2}
-    timeout: 1m
 
-  - name: the others still try the old address
+  - name: the tuned producers follow its name
+    heal: [dc, broker1]
+    until: {tuned.working: 2}
+    timeout: 30s
+
+  - name: the others still wait for the old address
     for: 3s
-    assert: {cached.working: 0, cached.records: 0, tuned.working: 2}
+    assert: {defaults.working: 0, defaults.records: 0, tuned.working: 2}

@@ -58,7 +58,7 @@ func (r *run) awaitNode(ctx context.Context, node *netlab.Node, s *plan.Step) er
 	return errors.Join(r.judgeEnding(ctx, string(s.Action), p, s.Exit, &program.Ending{}), node.Stop(ctx)) // which ends its children
 }
 
-// move gives a stopped node other addresses. The clients learn them first, so that no attempt hangs at an old one by chance.
+// move gives a stopped node other addresses. The clients learn them first, so that no attempt hangs at an old one.
 func (r *run) move(ctx context.Context, node *netlab.Node, to []netip.Addr) error {
 	host := fleet.Host{Name: node.Name, Addresses: to}
 	r.moved.Store(node.Name, to)

@@ -144,8 +144,8 @@ func (m *member) newClient(ctx context.Context, target Target) (*client, error) 
 		m.client, m.target, m.doubted, m.sampled, m.counted = c, target, time.Time{}, "", false
 		m.disturbed = time.Time{}
 	})
-	if ctx.Err() != nil {
-		c.sock.interrupt() // member.interrupt may have come before m.client was set
+	if ctx.Err() != nil || m.located(target) != target {
+		c.sock.interrupt() // member.interrupt or a move may have come before m.client was set
 	}
 	return c, nil
 }

@@ -3,12 +3,17 @@ package fleet
 import "net/netip"
 
 // Move gives a host other addresses in the groups that run. Each later attempt to connect to it by name uses them: the clients do not
-// cache names. Open connections stay.
+// cache names. Open connections stay, and attempts that have none yet end.
 func (p *Population) Move(host Host) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.cohorts {
 		c.moved.Store(host.Name, host.Addresses)
+		for m := range c.connections() {
+			if m.client != nil && m.target.Name == host.Name && m.client.record().Connect == 0 {
+				m.client.sock.interrupt()
+			}
+		}
 	}
 }
 

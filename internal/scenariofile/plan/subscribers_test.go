@@ -20,10 +20,9 @@ func TestGroupSettingsThatNothingTestsGetAWarning(t *testing.T) {
 		{"group.consumer.session.timeout.ms: 50000", "subscribe: true", 1},
 		{"group.consumer.session.timeout.ms: 50000", modern, 0},
 	} {
-		p, err := loadGroup(t, c.config, "app: java-consumer, topic: t, "+c.group, "working: 2")
-		g := NewWithT(t)
-		g.Expect(err).NotTo(HaveOccurred())
-		g.Expect(p.Warnings).To(HaveLen(c.warnings), "%+v", c)
+		p := mustPlan(t, "name: s\nnodes: {broker1: {kind: broker, config: {"+c.config+"}}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n"+
+			"clients: {a: {count: 1, topic: t, app: java-consumer, "+c.group+"}}\nsteps: [{connect: a, until: {working: 1}}]\n")
+		NewWithT(t).Expect(p.Warnings).To(HaveLen(c.warnings), "%+v", c)
 	}
 }
 
