@@ -61,7 +61,7 @@ const connectAll = "connect: GROUPS, for: 8130ms"
 
 func episodes() []episode {
 	deny := func(operation, resource string) episode {
-		acl := fmt.Sprintf(`[{principal: "User:*", permission: DENY, operation: %s, resource: "%s"}]`, operation, resource)
+		acl := fmt.Sprintf(`[{principal: "User:*", permission: DENY, operation: %s, resource: %q}]`, operation, resource)
 		return episode{name: "deny " + operation + " on " + resource, steps: []string{"acls: {add: " + acl + "}, for: 7s", "acls: {remove: " + acl + "}, for: 9s"}}
 	}
 	return []episode{

@@ -78,8 +78,8 @@ func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[finding]string {
 			ginkgo.Fail(fmt.Sprintf("step %d did not run: %s", step.Number, step.Message))
 		}
 		checks := map[string]verdict.CheckResult{}
-		for _, c := range step.Checks {
-			checks[c.Metric] = c
+		for k := range step.Checks {
+			checks[step.Checks[k].Metric] = step.Checks[k]
 		}
 		for k, p := range l.pairs {
 			for _, c := range pairConditions() {
@@ -108,7 +108,7 @@ func notesOf(step *StepResult, side string, pair int) string {
 // pairCounts counts the pairs that have a finding of some kinds.
 type pairCounts struct{ all, onKafka, libraryFails, falsePasses, differedOnce, imprecise, unverified int }
 
-func (c *pairCounts) add(l *pairLab, found map[finding]string, repeated map[finding]string) {
+func (c *pairCounts) add(l *pairLab, found, repeated map[finding]string) {
 	pairsWith := func(findings map[finding]string, kinds ...string) int {
 		pairs := map[int]bool{}
 		for f := range findings {
@@ -131,7 +131,7 @@ func (c *pairCounts) add(l *pairLab, found map[finding]string, repeated map[find
 
 func numberFromEnv(t *testing.T, name string, unset uint64) uint64 {
 	t.Helper()
-	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), fmt.Sprint(unset)), 10, 32)
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv(name), strconv.FormatUint(unset, 10)), 10, 32)
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}

@@ -66,9 +66,6 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 
 // perform carries out the action, waits, and checks the conditions. It leaves them in the step's result.
 func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) error {
-	for _, p := range r.named {
-		p.BeginStep(s)
-	}
 	r.resetDescriptors(ctx)
 	r.population.ForgetWork()
 	if err := r.resetKernel(ctx); err != nil {
@@ -114,6 +111,9 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 		err = fmt.Errorf("assert is not measured, because node %s has ended: move it to the step that awaits the node", r.endedNode)
 	}
 	if err == nil { // otherwise the conditions were not measured on the lab that the file describes
+		for _, p := range r.named {
+			p.EndStep(s, r.plan.Next(s), asserted)
+		}
 		r.step.Checks = append(append(r.step.Checks, until...), asserted...)
 	}
 	return err
@@ -151,8 +151,7 @@ func (r *run) assert(ctx context.Context, conditions []topology.Check, limit tim
 	long := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime })
 	for i := range checks { // a counter that is 0 must stay so during a long wait, which no other step covers
 		isZero := checks[i].Value != nil && *checks[i].Value == 0
-		isAboutOutput := conditions[i].Line != nil
-		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && (isZero || isAboutOutput)
+		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && isZero
 	}
 	if !slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > 0 }) {
 		return checks, nil

@@ -59,11 +59,12 @@ func (r *stepResolver) whyNotMoved(n *Node, to []netip.Addr) string {
 		return "a listener is bound to its old address: leave out the listener's host"
 	case n.Addr(false).IsValid() && !slices.ContainsFunc(to, netip.Addr.Is4):
 		return "it needs a new IPv4 address too"
-	case slices.ContainsFunc(to, netip.Addr.Is6):
+	case slices.ContainsFunc(to, netip.Addr.Is6) || !n.Addr(true).IsValid():
 		return ""
 	}
+	isIPv6 := func(o Origin) bool { return o.From.Addr().Is6() }
 	for i := range r.groups {
-		if g := &r.groups[i]; slices.ContainsFunc(g.Origins(), func(o Origin) bool { return o.From.Addr().Is6() }) && n.Addr(true).IsValid() {
+		if g := &r.groups[i]; slices.ContainsFunc(g.Origins(), isIPv6) {
 			return fmt.Sprintf("group %s connects over IPv6, so it needs a new IPv6 address too", g.Name)
 		}
 	}

@@ -148,7 +148,11 @@ func (r *stepResolver) outputCheck(path, metric, pattern string, s *Step, waits 
 		r.at(path, "until cannot wait for a line that never comes: move %s to assert", metric)
 	}
 	scope := condition.Scope{Metrics: []condition.Metric{{Name: kind, Prefix: condition.ProgramPrefix, Counter: true}}}
-	c, _ := scope.ParsePair(kind, map[string]string{printsMetric: "> 0", neverPrintsMetric: "0"}[kind]) // both are valid
+	lines := "> 0"
+	if kind == neverPrintsMetric {
+		lines = "0"
+	}
+	c, _ := scope.ParsePair(kind, lines) // both are valid
 	c.Prefix = name
 	return []Check{{Condition: c, At: r.position(path), Line: r.linePattern(path, pattern)}}, true
 }

@@ -21,7 +21,7 @@ func TestAProducerThatFallsBehindStopsWorkingThoughItsRequestsSucceed(t *testing
 	c.Every = 100 * time.Millisecond
 	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
-		cluster.SleepControl(func() { time.Sleep(5 * c.Every) })
+		cluster.SleepControl(func() { time.Sleep(5 * c.Every) }) //nolint:forbidigo // the broker is slow
 		return nil, nil, false
 	})
 	_, tally := populate(t, c)

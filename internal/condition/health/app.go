@@ -18,7 +18,9 @@ type App struct {
 
 	// Of a consumer that subscribes.
 	heartbeats lane
-	owns       int // partitions
+	owns       int     // partitions
+	heard      Instant // its first heartbeat since the group has forgotten its work, unless one has failed since
+	idleSince  Instant // its first heartbeat since it has had no partitions
 }
 
 type state int
@@ -135,6 +137,9 @@ func (a *App) state(now Instant) state {
 		return notWorking
 	}
 	worst := working
+	if a.awaitsShare(now) {
+		worst = undecided
+	}
 	for _, l := range a.lanes() {
 		if a.isOverdue(now, l.oldest()) {
 			return notWorking

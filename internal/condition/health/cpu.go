@@ -46,7 +46,7 @@ func threadWaits(pid int) map[string]time.Duration {
 	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid)) // the pattern is valid
 	for _, path := range paths {
 		var running, waiting time.Duration
-		text, _ := os.ReadFile(path) //nolint:gosec // the thread may have ended
+		text, _ := os.ReadFile(path) // the thread may have ended
 		if _, err := fmt.Sscan(string(text), &running, &waiting); err == nil {
 			waits[path] = waiting
 		}

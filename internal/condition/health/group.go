@@ -179,6 +179,9 @@ func (g *Group) Take(now Instant) *Report {
 func (g *Group) noteBroken(now Instant, a *App) {
 	operation, lastSuccess := a.noteOutage(now)
 	r := &g.report
+	if a.isIdleMember() {
+		r.Waiting = append(r.Waiting, operation.Wait)
+	}
 	if operation.Wait <= r.Oldest.Wait {
 		return
 	}

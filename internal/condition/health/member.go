@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // The events of a consumer that subscribes.
@@ -21,7 +22,7 @@ func (a *App) Assigned(now Instant, partitions []int) {
 		if l := &a.partitions[partition]; !l.owned {
 			*l = lane{owned: true, due: now, served: now, broker: l.leader()}
 			a.owns++
-			a.group.spec.Owners.claim(partition)
+			a.group.spec.Owners.claim(partition, a.owns == 1)
 		}
 	}
 }
@@ -30,12 +31,21 @@ func (a *App) Assigned(now Instant, partitions []int) {
 func (a *App) Revoked(now Instant, partitions []int) {
 	a.group.mu.Lock()
 	defer a.group.mu.Unlock()
-	a.noteOutage(now)
+	if a.isIdleMember() { // librdkafka revokes nothing after each failed attempt to join
+		return
+	}
+	outage, _ := a.noteOutage(now)
 	for _, partition := range partitions {
 		a.release(now, partition)
 	}
-	if a.isIdleMember() { // it has to show again that it is a member
-		a.heartbeats = lane{due: now + a.group.spec.Heartbeat}
+	if !a.isIdleMember() {
+		return
+	}
+	a.heartbeats = lane{due: now + a.group.spec.Heartbeat} // it has to show again that it is a member
+	a.heard = 0
+	a.idleSince = 0
+	if outage.Wait > a.group.spec.Patience { // which goes on until then
+		a.heartbeats.due = now - outage.Wait
 	}
 }
 
@@ -48,13 +58,35 @@ func (a *App) Heartbeat(now, began Instant, ok bool) {
 
 func (a *App) heartbeat(now, began Instant, ok bool) {
 	if a.isIdleMember() {
-		a.noteOutage(now)
+		if outage, _ := a.noteOutage(now); ok && outage.Request != "" { // it has no rounds that would show it
+			a.group.report.Delays = append(a.group.report.Delays, outage.Wait)
+			a.group.report.noteDelay(outage)
+		}
 	}
 	l := &a.heartbeats
-	l.settle(now, began, max(began, l.began), ok)
-	if ok {
-		l.due = now + a.group.spec.Heartbeat
+	l.settle(now, min(began, l.due), max(began, l.began), ok)
+	if !ok {
+		a.heard = 0
+		return
 	}
+	l.due = now + a.group.spec.Heartbeat
+	a.idleSince = cmp.Or(a.idleSince, now)
+	if a.heard <= a.group.work && began > a.group.work {
+		a.heard = now
+	}
+}
+
+// isHeard reports whether a member has had a heartbeat since [Group.ForgetWork], and the time to act on the assignment in it.
+func (a *App) isHeard(now Instant) bool {
+	const toAct = 500 * time.Millisecond
+	return a.heard > a.group.work && now-a.heard > toAct
+}
+
+// awaitsShare reports whether a member without partitions may still get some. Another has to give them up first, at its next heartbeat.
+func (a *App) awaitsShare(now Instant) bool {
+	const heartbeats = 3
+	isRecent := now-a.idleSince < heartbeats*a.group.spec.Heartbeat
+	return a.isIdleMember() && isRecent && !a.group.spec.Owners.isSpread()
 }
 
 // Rebalancing reports that a heartbeat has told the consumer to join its group again. That is no error.
@@ -62,6 +94,7 @@ func (a *App) Rebalancing() {
 	a.group.mu.Lock()
 	defer a.group.mu.Unlock()
 	a.heartbeats.began = 0
+	a.heard = 0
 }
 
 func (a *App) subscribes() bool { return a.group.spec.Owners != nil }
@@ -83,7 +116,7 @@ func (a *App) release(now Instant, partition int) {
 	if l := &a.partitions[partition]; l.owned {
 		l.owned = false
 		a.owns--
-		a.group.spec.Owners.release(min(a.next, now), now, partition)
+		a.group.spec.Owners.release(min(a.next, now), partition, a.owns == 0)
 	}
 }
 
@@ -93,7 +126,7 @@ func (g *Group) reportMembers(now Instant) {
 	running := false
 	for _, a := range g.apps {
 		running = running || a.next != 0 && !a.stopped
-		if !a.stopped && a.heartbeats.shows(g.work) != working {
+		if !a.stopped && !a.isHeard(now) {
 			r.Unheard++
 		}
 	}

@@ -21,19 +21,25 @@ func read(a *App, at Instant, partitions ...int) {
 	a.Committed(at, at, true)
 }
 
-func TestAMemberWorksIfItReadsItsOwnPartitionsOrHasNone(t *testing.T) {
+func TestAMemberWorksIfItReadsItsOwnPartitionsOrIsLeftWithout(t *testing.T) {
 	first, second, a, b := members()
 	wantState(t, first.Take(start+10*ms), 0, 1)
 	a.Assigned(start+100*ms, []int{0, 1})
 	b.Assigned(start+100*ms, nil)
 	read(a, start+200*ms, 0, 1)
-	for _, g := range []*Group{first, second} {
-		r := g.Take(start + 300*ms)
-		wantState(t, r, 1, 0)
-		if r.Rebalances != 1 || r.Unheard != 0 {
-			t.Errorf("%d rebalances and %d unheard, want 1 and 0", r.Rebalances, r.Unheard)
-		}
+	r := first.Take(start + 700*ms)
+	wantState(t, r, 1, 0)
+	if r.Rebalances != 1 || r.Unheard != 0 {
+		t.Errorf("%d rebalances and %d unheard, want 1 and 0", r.Rebalances, r.Unheard)
 	}
+	wantState(t, second.Take(start+700*ms), 0, 1) // it may still get one of the two
+
+	third := first.Add(8)
+	third.SetPartitions(2)
+	third.Start(start+s, start+s)
+	a.Revoked(start+s, []int{1})
+	third.Assigned(start+s, []int{1})
+	wantState(t, second.Take(start+s), 1, 0)
 	second.ForgetWork(start + s)
 	if r := second.Take(start + 2*s); r.Undecided != 1 || r.Unheard != 1 {
 		t.Errorf("before its next heartbeat, report = %+v, want the member undecided and unheard", r)
@@ -47,8 +53,8 @@ func TestAConsumerThatCannotJoinDoesNotWorkAndItsPartitionsAreLate(t *testing.T)
 	g, _, _, _ := members()
 	r := g.Take(start + 5500*ms)
 	wantState(t, r, 0, 0)
-	if len(r.Waiting) != 12 || slices.Max(r.Waiting) != 5500*ms || !r.Slowest.Unowned {
-		t.Errorf("waiting = %v, slowest = %v, want six rounds of two partitions without an owner", r.Waiting, r.Slowest)
+	if len(r.Waiting) != 13 || slices.Max(r.Waiting) != 5500*ms || !r.Slowest.Unowned {
+		t.Errorf("waiting = %v, slowest = %v, want a heartbeat, and six rounds of two partitions without an owner", r.Waiting, r.Slowest)
 	}
 }
 
@@ -75,14 +81,22 @@ func TestAPartitionIsLateFromItsOwnersEndUntilAnotherHasReadIt(t *testing.T) {
 	wantTimes(t, "waiting", r.Waiting)
 }
 
-func TestTheOutageOfAMemberCountsThoughItsSuccessorWasFirst(t *testing.T) {
-	first, _, a, b := members()
+func TestAMemberThatIsCutOffIsLateUntilItReturnsAndItsPartitionsUntilAnotherReadsThem(t *testing.T) {
+	first, second, a, b := members()
 	a.Assigned(start, []int{0, 1})
+	b.Assigned(start, nil)
 	read(a, start+100*ms, 0, 1)
+	b.Heartbeat(start+3*s, start+3*s, true)
 	b.Assigned(start+6*s, []int{0, 1})
 	read(b, start+6100*ms, 0, 1)
+	if r := second.Take(start + 6200*ms); slices.Max(r.Delays) != 6*s {
+		t.Errorf("the successor's delays = %v, want up to 6s since the last fetch", r.Delays)
+	}
 	a.Revoked(start+7*s, []int{0, 1})
-	if r := first.Take(start + 7*s); slices.Max(r.Delays) != 6*s {
-		t.Errorf("delays = %v, want up to 6s since the round that the member did not finish", r.Delays)
+	wantTimes(t, "the successor's delays after the member has noticed", second.Take(start+7*s).Delays)
+	wantState(t, first.Take(start+7*s), 0, 0)
+	a.Assigned(start+20100*ms, nil)
+	if r := first.Take(start + 21*s); slices.Max(r.Delays) != 20*s || r.Outages[7] != 20*s {
+		t.Errorf("the member's delays = %v and outages = %v, want 20s", r.Delays, r.Outages)
 	}
 }

@@ -11,13 +11,15 @@ import (
 type Owners struct {
 	mu         sync.Mutex
 	begun      bool
+	holders    int // the members that have a partition
 	partitions []ownership
 	ended      []gap
 }
 
 type ownership struct {
-	owners int     // one that has lost its membership may not know yet
-	since  Instant // from when it has not been read; 0: it is
+	owners   int     // one that has lost its membership may not know yet
+	since    Instant // from when it has not been read; 0: it is
+	lastRead Instant
 }
 
 // gap is a time in which a partition had no owner.
@@ -42,30 +44,48 @@ func (o *Owners) begin(now Instant) int {
 	return len(o.ended)
 }
 
-func (o *Owners) claim(partition int) {
+// claim notes that a member has got a partition. If another still thinks that it has it, nobody has read it since that one did.
+func (o *Owners) claim(partition int, isFirst bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.partitions[partition].owners++
+	p := &o.partitions[partition]
+	if p.owners > 0 {
+		p.since = cmp.Or(p.since, p.lastRead)
+	}
+	p.owners++
+	if isFirst {
+		o.holders++
+	}
 }
 
 // release notes that a member no longer has a partition, which it has not read since then.
-func (o *Owners) release(since, now Instant, partition int) {
+func (o *Owners) release(since Instant, partition int, isLast bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p := &o.partitions[partition]
 	p.owners--
 	if p.owners == 0 {
 		p.since = min(cmp.Or(p.since, since), since)
-	} else if since < now { // its successor was first
-		o.ended = append(o.ended, gap{partition, since, now})
 	}
+	if isLast {
+		o.holders--
+	}
+}
+
+// isSpread reports whether each partition has an owner of its own, so that none is left for a further member.
+func (o *Owners) isSpread() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.holders >= len(o.partitions)
 }
 
 // read notes that an owner has fetched a partition.
 func (o *Owners) read(now Instant, partition int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if p := &o.partitions[partition]; p.since != 0 {
+	p := &o.partitions[partition]
+	p.lastRead = now
+	if p.since != 0 {
 		o.ended = append(o.ended, gap{partition, p.since, now})
 		p.since = 0
 	}

@@ -47,10 +47,10 @@ func (p *Plan) Pinned(c *topology.Clients) bool {
 }
 
 // Round returns the time in which each of a group's applications sends a request to every leader. A producer takes the partitions in turn.
-// A consumer that subscribes also sends a heartbeat in it.
+// A consumer that subscribes also gets its partitions in it, which takes up to three heartbeats.
 func (p *Plan) Round(c *topology.Clients) time.Duration {
 	if Subscribes(c) {
-		return max(c.Every, (&realapp.Spec{Clients: c, Lab: p.File}).Heartbeat())
+		return max(c.Every, 3*(&realapp.Spec{Clients: c, Lab: p.File}).Heartbeat())
 	}
 	if c.App == nil || c.App.Consumer() || len(p.File.ClientBrokers()) == 1 {
 		return c.Every

@@ -3,7 +3,6 @@ package plan
 import (
 	"strings"
 	"testing"
-	"time"
 
 	. "github.com/onsi/gomega"
 )
@@ -75,7 +74,7 @@ steps:
 	for step, want := range map[int]float64{5: 0, 6: 1, 7: 2} {
 		_, rate, _ := p.ByteRateQuota(p.Steps[step].After, a)
 		g.Expect(rate).To(Equal(want), "step %d", step+1)
-		g.Expect(p.NewQuotaWindow(&p.Steps[step], a) == 11*time.Second).To(Equal(want > 0), "step %d", step+1)
+		g.Expect(p.NewQuotaWindow(&p.Steps[step], a).Seconds()).To(Equal(11*min(want, 1)), "step %d", step+1)
 	}
 }
 

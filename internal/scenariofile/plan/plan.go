@@ -130,6 +130,14 @@ func (p *Plan) States() []*State {
 	return all
 }
 
+// Next returns the step after s, or nil.
+func (p *Plan) Next(s *Step) *Step {
+	if s.Number == len(p.Steps) {
+		return nil
+	}
+	return &p.Steps[s.Number]
+}
+
 // RunsPrograms reports whether a step runs a user's program.
 func (p *Plan) RunsPrograms() bool { return p.anyStep(func(s *Step) bool { return s.Does.Runs }) }
 

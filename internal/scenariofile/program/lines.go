@@ -3,7 +3,6 @@ package program
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
@@ -14,21 +13,21 @@ import (
 // longestLine is the most of a line that the conditions on new lines can search.
 const longestLine = 1 << 20
 
-// newLines matches the lines that a program begins to print during a step. Its log's mutex guards it.
+// newLines matches the lines that a program prints during a step. Its log's mutex guards it.
 type newLines struct {
-	first    map[*regexp.Regexp]*string // the first line that matches, by pattern; nil until then
-	count    int                        // of the lines that have ended
-	tooLong  bool                       // one of them could not be searched
-	partial  []byte                     // the line that has not ended
-	earlier  bool                       // it began before the step
-	printing bool                       // the program has printed something, in any step
+	first    map[*topology.Check]*string // the first line that matches, by condition; nil until then
+	count    int                         // of the lines that have ended
+	tooLong  bool                        // one of them could not be searched
+	partial  []byte                      // the line that has not ended
+	earlier  bool                        // it began before the step
+	printing bool                        // the program has printed something, in any step
 }
 
-// watch begins a step with these patterns.
-func (n *newLines) watch(patterns []*regexp.Regexp) {
-	*n = newLines{first: map[*regexp.Regexp]*string{}, earlier: n.earlier || len(n.partial) > 0, printing: n.printing}
-	for _, pattern := range patterns {
-		n.first[pattern] = nil
+// watch begins a step with these conditions.
+func (n *newLines) watch(checks []*topology.Check) {
+	*n = newLines{first: map[*topology.Check]*string{}, partial: n.partial, earlier: len(n.partial) > 0, printing: n.printing}
+	for _, c := range checks {
+		n.first[c] = nil
 	}
 }
 
@@ -41,63 +40,81 @@ func (n *newLines) write(text []byte) {
 		if !bytes.HasSuffix(part, []byte{'\n'}) {
 			continue
 		}
-		if !n.earlier {
-			n.count++
-			n.match(n.partial)
+		n.count++
+		for c := range n.first {
+			n.first[c] = n.matchOf(c, true)
 		}
 		n.partial = n.partial[:0]
 		n.earlier = false
 	}
 }
 
-func (n *newLines) match(line []byte) {
-	line = bytes.TrimRight(line, "\r\n")
-	for pattern, found := range n.first {
-		if found == nil && pattern.Match(line) {
-			n.first[pattern] = new(fmt.Sprintf("%.200s", line))
-		}
+// matchOf returns the first new line that matches, or nil. With current, the line that is being printed counts too. One that began in an
+// earlier step can be a forbidden line, but not the one that a step waits for.
+func (n *newLines) matchOf(c *topology.Check, current bool) *string {
+	isNew := !n.earlier || isForbidden(c)
+	counts := current && isNew && len(n.partial) > 0
+	if n.first[c] != nil || !counts {
+		return n.first[c]
 	}
+	if line := bytes.TrimRight(n.partial, "\r\n"); c.Line.Match(line) {
+		return new(fmt.Sprintf("%.200s", line))
+	}
+	return nil
 }
 
-// matchOf returns the first new line that matches, or nil. With unended, a line that has no line break yet counts too.
-func (n *newLines) matchOf(pattern *regexp.Regexp, unended bool) *string {
-	if n.first[pattern] == nil && unended && !n.earlier && len(n.partial) > 0 && pattern.Match(n.partial) {
-		return new(fmt.Sprintf("%.200s", n.partial))
-	}
-	return n.first[pattern]
-}
+// isForbidden reports whether a condition is never-prints.
+func isForbidden(c *topology.Check) bool { return c.HoldsAtZero() }
 
-// patternsOf returns the patterns of a step's conditions on a program's output.
-func patternsOf(s *plan.Step, program string) []*regexp.Regexp {
-	var all []*regexp.Regexp
+// checksOf returns those of a step's conditions that are about the program's output.
+func (p *Program) checksOf(s *plan.Step) []*topology.Check {
+	var all []*topology.Check
 	for _, checks := range [][]topology.Check{s.Until, s.Assert} {
 		for i := range checks {
-			if checks[i].Line != nil && checks[i].Prefix == program {
-				all = append(all, checks[i].Line)
+			if checks[i].Line != nil && checks[i].Prefix == p.Name {
+				all = append(all, &checks[i])
 			}
 		}
 	}
 	return all
 }
 
-// BeginStep makes the lines that the program prints from now on the new ones.
-func (p *Program) BeginStep(s *plan.Step) {
+// EndStep judges the conditions of a step's assert on the program's output once more, into results. In the same instant the lines become
+// those of the next step, which may be nil, so none is lost between the two.
+func (p *Program) EndStep(s, next *plan.Step, results []verdict.CheckResult) {
+	ended := p.HasEnded()
 	defer p.captured.hold()()
-	p.captured.lines.watch(patternsOf(s, p.Name))
-	p.endedEarlier = p.HasEnded()
+	for i := range s.Assert {
+		if c := &s.Assert[i]; c.Line != nil && c.Prefix == p.Name {
+			results[i] = p.judgeOutput("assert", c, ended)
+		}
+	}
+	if next != nil {
+		p.captured.lines.watch(p.checksOf(next))
+		p.endedEarlier = ended
+	}
 }
 
 // CheckOutput judges a condition on the new lines of the program's output.
 func (p *Program) CheckOutput(kind string, c *topology.Check) verdict.CheckResult {
 	ended := p.HasEnded()
 	defer p.captured.hold()()
+	return p.judgeOutput(kind, c, ended)
+}
+
+// judgeOutput is [Program.CheckOutput] while the log is held. ended is whether the program had ended before that.
+func (p *Program) judgeOutput(kind string, c *topology.Check, ended bool) verdict.CheckResult {
 	lines := &p.captured.lines
-	forbidden := c.HoldsAtZero()
+	forbidden := isForbidden(c)
+	expected := "a line like "
+	if forbidden {
+		expected = "no line like "
+	}
 	r := verdict.CheckResult{
-		Kind: kind, Line: c.At.Line, Column: c.At.Column, Metric: c.Prefix + "." + c.Metric.Name, Expected: shortPattern(c.Line.String()),
+		Kind: kind, Line: c.At.Line, Column: c.At.Column, Metric: c.Prefix + "." + c.Metric.Name, Expected: expected + shortPattern(c.Line.String()),
 		Observed: "no such line", Outcome: verdict.Failed, Note: fmt.Sprintf("%d new lines of the %s", lines.count, p.Title),
 	}
-	line := lines.matchOf(c.Line, forbidden || ended)
+	line := lines.matchOf(c, forbidden || ended)
 	if (line == nil) == forbidden {
 		r.Outcome = verdict.Passed
 	}

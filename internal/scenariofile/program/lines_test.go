@@ -4,10 +4,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 func TestOnlyLinesThatBeginInTheStepAreNew(t *testing.T) {
-	pattern := regexp.MustCompile(`ready$`)
+	pattern := lineCheck(`ready$`, condition.Greater)
 	for name, c := range map[string]struct {
 		before  string
 		during  []string
@@ -22,7 +25,7 @@ func TestOnlyLinesThatBeginInTheStepAreNew(t *testing.T) {
 	} {
 		var n newLines
 		n.write([]byte(c.before))
-		n.watch([]*regexp.Regexp{pattern})
+		n.watch([]*topology.Check{pattern})
 		for _, text := range c.during {
 			n.write([]byte(text))
 		}
@@ -33,9 +36,9 @@ func TestOnlyLinesThatBeginInTheStepAreNew(t *testing.T) {
 }
 
 func TestAnUnendedLineCanBeForbiddenAndALongOneIsNoticed(t *testing.T) {
-	pattern := regexp.MustCompile(`ERROR`)
+	pattern := lineCheck(`ERROR`, condition.Equal)
 	var n newLines
-	n.watch([]*regexp.Regexp{pattern})
+	n.watch([]*topology.Check{pattern})
 	n.write([]byte(strings.Repeat("x", longestLine) + "ERROR\n"))
 	if n.matchOf(pattern, true) != nil || !n.tooLong {
 		t.Errorf("a long line: tooLong = %t, want it noticed and not searched", n.tooLong)
@@ -44,4 +47,20 @@ func TestAnUnendedLineCanBeForbiddenAndALongOneIsNoticed(t *testing.T) {
 	if n.matchOf(pattern, true) == nil {
 		t.Error("a line without a line break does not match")
 	}
+}
+
+func TestAForbiddenLineCountsInTheStepInWhichItEnds(t *testing.T) {
+	forbidden := lineCheck(`^sending ERROR$`, condition.Equal)
+	var n newLines
+	n.write([]byte("sending "))
+	n.watch([]*topology.Check{forbidden})
+	n.write([]byte("ERROR\n"))
+	if n.matchOf(forbidden, false) == nil {
+		t.Error("a line that spans two steps does not match")
+	}
+}
+
+// lineCheck compares the number of lines that match with 0.
+func lineCheck(pattern string, op condition.Op) *topology.Check {
+	return &topology.Check{Condition: condition.Condition{Op: op}, Line: regexp.MustCompile(pattern)}
 }

@@ -64,7 +64,9 @@ func Start(ctx context.Context, lab *netlab.Lab, s *plan.Step, dir string) (*Pro
 	}
 	p.log = log
 	p.captured = log
-	p.BeginStep(s)
+	release := log.hold()
+	log.lines.watch(p.checksOf(s))
+	release()
 	started := make(chan int, 1)
 	c := netlab.Command{Args: s.Program.Cmd, Dir: dir, Stdout: out, Stderr: out, Started: func(p *os.Process) { started <- p.Pid }}
 	c.Env = []string{"BROKERLAB_LAB=" + lab.Name(), "BROKERLAB_LAB_DIR=" + lab.Folder(), p.mark}

@@ -118,10 +118,12 @@ public class App {
                     apps.get(words[1]).joined.release();
             }
         }
-        stopping = subscribes;
-        long deadline = System.currentTimeMillis() + CLOSE_MS;
-        for (App app : subscribes ? apps.values() : List.<App>of()) {
-            app.thread.join(Math.max(deadline - System.currentTimeMillis(), 1));
+        if (subscribes) {
+            stopping = true;
+            long deadline = System.currentTimeMillis() + CLOSE_MS;
+            for (App app : apps.values()) {
+                app.thread.join(Math.max(deadline - System.currentTimeMillis(), 1));
+            }
         }
         Runtime.getRuntime().halt(0);
     }

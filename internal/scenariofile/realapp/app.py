@@ -96,6 +96,7 @@ class App:
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.joined = threading.Event()
         self.owned = set() if group.subscribes else set(range(group.partitions))
+        self.heartbeat: tuple[int, int] | None = None  # when the latest began and ended, until it is reported
         self.next = 0  # when the next produce or commit is due
         self.fatal = False
         self.last_failed = 0  # when the latest record that has failed was sent
@@ -167,6 +168,7 @@ class App:
             try:
                 self.commit(consumer)
                 ok = self.poll(consumer)
+                self.confirm_heartbeat()
             except KafkaException as e:  # a fatal error, such as that of a fenced member
                 self.poll_failed(time.monotonic_ns(), e.args[0])
                 ok = False
@@ -196,6 +198,7 @@ class App:
         return {p.partition for p in partitions if p.partition < self.group.partitions}
 
     def poll_failed(self, began: int, error: KafkaError) -> None:
+        self.heartbeat = None
         emit("failed", self.id, began, "*")
         self.ended(began, error)
 
@@ -278,9 +281,16 @@ class App:
     def log_heartbeat(self, text: str) -> None:
         now = time.monotonic_ns()
         if response := HEARTBEAT.search(text):
-            emit("heartbeat", self.id, now - int(float(response[2]) * 1e6), 1)
+            self.heartbeat = self.heartbeat or (now - int(float(response[2]) * 1e6), now)
         elif HEARTBEAT_ERROR.search(text):
+            self.heartbeat = None
             emit("heartbeat", self.id, now, "rebalancing" if "rebalance in progress" in text else 0)
+
+    def confirm_heartbeat(self) -> None:
+        """Reports a heartbeat as successful once no line about its error can follow."""
+        if self.heartbeat and time.monotonic_ns() - self.heartbeat[1] > POLL * 1e9:
+            emit("heartbeat", self.id, self.heartbeat[0], 1)
+            self.heartbeat = None
 
     def fetched(self, broker: str, partition: int, result: str) -> None:
         began = self.sent.get(broker, 0)

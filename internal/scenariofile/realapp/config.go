@@ -182,7 +182,7 @@ func UsesConsumerProtocol(app *topology.App) bool {
 	return strings.EqualFold(strings.TrimSpace(app.Properties["group.protocol"]), "consumer")
 }
 
-// Heartbeat returns the time between two heartbeats of a group that subscribes; 0 for any other.
+// Heartbeat returns the longest time between two heartbeats of a group that subscribes; 0 for any other.
 func (s *Spec) Heartbeat() time.Duration {
 	if !s.App.Subscribe {
 		return 0
@@ -190,6 +190,19 @@ func (s *Spec) Heartbeat() time.Duration {
 	if !UsesConsumerProtocol(s.App) {
 		return cmp.Or(s.longestOf("heartbeat.interval.ms"), 3*time.Second)
 	}
-	ms, _ := strconv.Atoi(strings.TrimSpace(s.Lab.NodeNamed(s.Broker).Config["group.consumer.heartbeat.interval.ms"])) // 0 if it is not set
-	return cmp.Or(time.Duration(ms)*time.Millisecond, 5*time.Second)
+	const key, usual = "group.consumer.heartbeat.interval.ms", "5000"
+	values := []string{cmp.Or(s.Lab.NodeNamed(s.Broker).Config[key], usual)}
+	for i := range s.Lab.Scenario.Steps {
+		for _, c := range s.Lab.Scenario.Steps[i].Configs {
+			if c.Key == key {
+				values = append(values, cmp.Or(c.Value, usual))
+			}
+		}
+	}
+	longest := 0
+	for _, value := range values {
+		ms, _ := strconv.Atoi(strings.TrimSpace(value)) // the plan has checked it
+		longest = max(longest, ms)
+	}
+	return time.Duration(longest) * time.Millisecond
 }

@@ -1,7 +1,7 @@
 package realapp
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +19,8 @@ func oneApp(t *testing.T, app string) (*Group, *part) {
 			Nodes:  []topology.Node{{Name: "b", Kind: topology.Broker, Config: map[string]string{"node.id": "4"}}},
 		},
 	})
-	return g, g.newPart(0, 1, nil)
+	p := g.newPart(0, 1, nil)
+	return g, p
 }
 
 func TestEventsReachTheGroupsMetrics(t *testing.T) {
@@ -28,7 +29,7 @@ func TestEventsReachTheGroupsMetrics(t *testing.T) {
 		"java-consumer": {"up 0 T", "coordinator 0 4", "fetched 0 T 0,1", "committed 0 T 1"},
 	} {
 		g, p := oneApp(t, app)
-		at := fmt.Sprint(int64(now()))
+		at := strconv.FormatInt(int64(now()), 10)
 		for _, event := range append(events, "ended 0 T ok ", "ended 0 T denied no", "records 0 T 3") {
 			if err := p.event(strings.Split(strings.Replace(event, "T", at, 1), " ")); err != nil {
 				t.Fatal(err)

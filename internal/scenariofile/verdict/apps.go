@@ -16,13 +16,16 @@ import (
 // useReal is the remedy wherever a model cannot follow its library.
 const useReal = "run it with --real"
 
-// unmodelled returns why the group's models say nothing about their library, or "".
-func (g *Group) unmodelled() string {
+// unmodelled returns why a metric of the group's models says nothing about their library, or "".
+func (g *Group) unmodelled(metric string) string {
 	runsModels := g.Spec.App != nil && !g.isReal() && !g.stopped
-	if runsModels && g.moved != "" {
+	switch {
+	case runsModels && g.moved != "":
 		return g.moved + " has moved, and a model does not cache names as its library does"
+	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
+		return g.Health.Unmodelled
 	}
-	return g.Health.Unmodelled
+	return ""
 }
 
 // NotWorking returns how many of the group's applications are known not to work.
@@ -117,7 +120,7 @@ func (g *Group) raceForSlots() []string {
 }
 
 // IsLateIn reports whether a condition is about the group's delay, and did not pass.
-func (g *Group) IsLateIn(c CheckResult) bool { //nolint:gocritic // for slices.ContainsFunc
+func (g *Group) IsLateIn(c CheckResult) bool {
 	metric := strings.TrimPrefix(c.Metric, g.Spec.Name+".")
 	return g.Spec.App != nil && c.Outcome != Passed && plan.Family(metric) == "delay"
 }

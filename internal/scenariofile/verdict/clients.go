@@ -176,7 +176,7 @@ func (all Groups) cannotMeasure(metric string) string {
 		if g.isReal() && g.source(metric) == "" && metric != plan.RebalancesMetric {
 			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, metric)
 		}
-		if why := g.unmodelled(); why != "" && slices.Contains(plan.AppMetrics(), plan.Family(metric)) {
+		if why := g.unmodelled(metric); why != "" {
 			return fmt.Sprintf("group %s: %s: %s", g.Spec.Name, why, useReal)
 		}
 	}

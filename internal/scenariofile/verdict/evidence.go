@@ -218,7 +218,7 @@ func membersAreUnheard(q *question, g *Group) *condition.Gap {
 	if !q.counts(fleet.CountRebalances) || g.Health.Unheard == 0 {
 		return nil
 	}
-	return q.mayBeHigher(2*g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
+	return q.mayBeHigher(g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
 }
 
 // isHiddenByOthers does not let one group's responses stand for a group that got none.
