@@ -142,3 +142,13 @@ func TestTheExamplesOfOwnProgramsSurviveARestart(t *testing.T) {
 		})
 	}
 }
+
+func TestASubscriberThatMayNotReadItsTopicDoesNotWork(t *testing.T) {
+	needLibrdkafka(t)
+	expectScenario(t, 1, "assert working", healthHead+plainSubnet+`nodes:
+  broker1: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}
+acls: [{principal: "User:*", operation: READ, resource: "Group:*"}]
+clients: {a: {count: 2, app: librdkafka-consumer, subscribe: true, topic: t, properties: {group.protocol: consumer}}}
+steps: [{connect: a, for: 2s, assert: {working: "> 0"}}]
+`)
+}

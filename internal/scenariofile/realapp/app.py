@@ -32,7 +32,8 @@ LEADER = re.compile(r"\S+ \[(\d+)\]: delegating to broker \S+/(\d+) ")
 COORDINATOR = re.compile(r'Group ".*" changing coordinator -?\d+ -> (\d+)$')
 # And it shows a subscriber's heartbeats. A second line follows a response that has an error.
 HEARTBEAT = re.compile(r"Received (ConsumerGroup)?HeartbeatResponse .* rtt ([\d.]+)ms")
-HEARTBEAT_ERROR = re.compile(r"[Hh]eartbeat (error response|failed)")
+HEARTBEAT_ERROR = re.compile(r"[Hh]eartbeat (error response|failed)|Retrying \w*HeartbeatRequest")
+GENERATION = re.compile(r"Heartbeat (for group|of member) .* generation id (-?\d+)")
 
 
 def emit(*words: object) -> None:
@@ -97,6 +98,7 @@ class App:
         self.joined = threading.Event()
         self.owned = set() if group.subscribes else set(range(group.partitions))
         self.heartbeat: tuple[int, int] | None = None  # when the latest began and ended, until it is reported
+        self.is_member = False  # its latest heartbeat was sent as one, and has not failed
         self.next = 0  # when the next produce or commit is due
         self.fatal = False
         self.last_failed = 0  # when the latest record that has failed was sent
@@ -280,10 +282,13 @@ class App:
 
     def log_heartbeat(self, text: str) -> None:
         now = time.monotonic_ns()
-        if response := HEARTBEAT.search(text):
+        if request := GENERATION.search(text):
+            self.is_member = int(request[2]) > 0
+        elif (response := HEARTBEAT.search(text)) and self.is_member:
             self.heartbeat = self.heartbeat or (now - int(float(response[2]) * 1e6), now)
         elif HEARTBEAT_ERROR.search(text):
             self.heartbeat = None
+            self.is_member = False  # until its next request: the last retry can fail without a line
             emit("heartbeat", self.id, now, "rebalancing" if "rebalance in progress" in text else 0)
 
     def confirm_heartbeat(self) -> None:
