@@ -13,9 +13,9 @@ import (
 // publish records the state of the application after a pass of its state machine.
 func (a *application) publish(t *Tally) {
 	a.population.cpu.Late(a.late)
-	if a.library.consumer && slices.ContainsFunc(a.peers, func(p *peer) bool { return p.throttled }) {
+	if slices.ContainsFunc(a.peers, func(p *peer) bool { return p.throttled }) {
 		t.Health.Unseen = never
-		t.Health.UnseenWhy = throttledConsumer + ": run it with --real"
+		t.Health.UnseenWhy = "a quota throttles the model, and its library may wait longer: run it with --real"
 	}
 	if a.unsure != "" {
 		t.Health.UnsureErrors = a.unsure

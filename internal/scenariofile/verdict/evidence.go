@@ -56,7 +56,7 @@ func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, 
 func (q *question) gaps() []condition.Gap {
 	ofEachGroup := []func(*question, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
-		quotaIsUntried, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
+		quotaIsUntried, modelIsThrottled, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
 		membersAreUnheard,
 	}
 	ofAllGroups := []func(*question) *condition.Gap{neverConnected, applicationsAreUndecided, clientsAreNotDue, gotNoResponse, allGaveUp}
@@ -164,6 +164,18 @@ func quotaIsUntried(q *question, g *Group) *condition.Gap {
 		gap.High = q.seen.High
 	}
 	return gap
+}
+
+// modelIsThrottled does not let a throttled model show that it keeps up. Its library sends other requests, and so waits other times.
+//
+// Example: working: 1 for a producer that needs a third more than its quota. Its oldest record is sometimes overdue, and sometimes not.
+func modelIsThrottled(q *question, g *Group) *condition.Gap {
+	isThrottled := g.Spec.App != nil && g.Throttled+g.Counts[fleet.CountThrottled] > 0
+	if q.Metric.Name != "working" || !isThrottled {
+		return nil
+	}
+	why := fmt.Sprintf("group %s is a model that a quota throttles: %s", g.Spec.Name, useReal)
+	return &condition.Gap{Why: why, High: q.seen.High, Wait: SettleTime}
 }
 
 // aLeaderIsUntried does not trust the delays of applications that have not had a result from every leader since the action.

@@ -58,6 +58,10 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 			rule: each(membersAreUnheard), condition: "rebalances = 0", tally: fleet.Tally{Health: health.Details{Unheard: 1}},
 			spec: topology.Clients{Count: 1, App: &topology.App{Real: true, Subscribe: true}}, evidence: func(g *Group) { g.Health.Unheard = 0 },
 		},
+		"a throttled model": {
+			rule: each(modelIsThrottled), condition: "busy.working = 5", tally: fleet.Tally{Working: 5, Throttled: 1},
+			spec: topology.Clients{App: &topology.App{}}, evidence: func(g *Group) { g.Throttled = 0 },
+		},
 		"a new quota": {
 			rule: each(quotaIsUntried), condition: "busy.working = 5", tally: fleet.Tally{Working: 5},
 			spec: topology.Clients{App: &topology.App{}}, group: Group{newQuota: time.Second}, evidence: func(g *Group) { g.newQuota = 0 },
