@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// CPUWatch measures how long the applications of a process could not run. It divides time into windows of at least a second. A window
-// counts if one thread was ready to run and had no CPU for most of it, so the short waits of a busy machine do not add up. The zero
-// value is ready to use.
+// CPUWatch measures how long the applications of a process were starved. It divides time into windows of at least a second. Starvation
+// begins with a window in which one thread was ready to run and had no CPU for half of the time, and lasts while that is a quarter. So the
+// short waits of a busy machine do not add up. The zero value is ready to use.
 type CPUWatch struct {
 	read  Instant                  // when the window began
 	waits map[string]time.Duration // by thread, since its start
 	late  time.Duration
-	run   time.Duration // the waits of the latest windows, if each of them has counted
+	run   time.Duration // for which the starvation has lasted; 0: there is none
 }
 
 // Late reports that work in the process began this long after it was due. That shows a queue of goroutines, which the kernel cannot see.
 func (w *CPUWatch) Late(by time.Duration) { w.late = max(w.late, by) }
 
-// Take returns the time without a CPU in the windows in a row that have counted until now. It is 0 until the current window ends.
+// Take returns for how long the process has been starved until now. It is 0 until the current window ends.
 func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	window := now - w.read
 	if window < time.Second {
@@ -33,10 +33,14 @@ func (w *CPUWatch) Take(now Instant, pid int) time.Duration {
 	for thread, wait := range w.waits {
 		longest = max(longest, wait-before[thread])
 	}
-	if before == nil || longest < window/2 {
+	enough := window / 2
+	if run > 0 {
+		enough = window / 4
+	}
+	if before == nil || longest < enough {
 		return 0
 	}
-	w.run = run + min(longest, window)
+	w.run = run + window
 	return w.run
 }
 

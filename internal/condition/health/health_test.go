@@ -205,7 +205,7 @@ func TestOnlyALongWaitForACPUCountsAsStarvation(t *testing.T) {
 	const noProcess = 0
 	var w CPUWatch
 	w.Take(start, noProcess)
-	for i, c := range []struct{ late, want time.Duration }{{100 * ms, 0}, {800 * ms, 800 * ms}, {600 * ms, 1400 * ms}, {0, 0}, {600 * ms, 600 * ms}} {
+	for i, c := range []struct{ late, want time.Duration }{{300 * ms, 0}, {800 * ms, s}, {300 * ms, 2 * s}, {0, 0}, {600 * ms, s}} {
 		w.Late(c.late)
 		if got := w.Take(start+time.Duration(i+1)*s, noProcess); got != c.want {
 			t.Errorf("after %v without a CPU, Take = %v, want %v", c.late, got, c.want)
