@@ -45,7 +45,38 @@ type Command struct {
 type Script struct {
 	Commands []Command // in the order in which they run
 	Warnings []string
-	Partial  bool // a warning says that ACLs may be missing
+	Partial  bool     // a warning says that ACLs may be missing
+	Assumed  []string // the variables that are assumed not to be set when the script starts
+	Unread   []Note   // each place where ACLs may be missing: the reasons for Partial
+	Others   []Call   // every other simple command that may run, in order
+}
+
+// Note is a remark about one line. Its text does not name the file or the line.
+type Note struct {
+	Line int
+	Text string
+}
+
+// Call is a simple command that is not a [Command]. Builtins that only affect the shell are left out, and so are echo and printf
+// if they only print to the terminal. Words and Input may contain passwords.
+type Call struct {
+	Line int
+	// Words are expanded, with unknown pieces as the script writes them. Each redirection to or from a file follows as two
+	// words, such as ">" and "client.properties".
+	Words       []string
+	Input       string // its here-document or here-string
+	RunsCode    bool   // it has a note in [Script.Unread]
+	Conditional bool   // it is not certain to run
+}
+
+// Options say how a script is started. With the zero value, its environment and arguments are not known, but defaults apply.
+type Options struct {
+	Env        map[string]string // exported variables that are set when the script starts
+	Unknown    []string          // variables that may be set, to a value that is not known; a default does not apply
+	AnyUnknown bool              // any variable outside Env may be set
+	Args       []string          // $1 and those after it, if HasArgs
+	HasArgs    bool
+	LinesAbove int // the text begins on line LinesAbove+1 of the file
 }
 
 var (
@@ -66,8 +97,13 @@ func Is(name string, text []byte) bool {
 }
 
 // Read reads a whole script or refuses it. Each problem and warning begins with name:line.
-func Read(name, text string) (script *Script, err error) {
-	s := &shell{name: name, said: map[string]bool{}, reached: map[*syntax.Stmt]bool{}, unknowns: map[string]string{}}
+func Read(name, text string) (*Script, error) {
+	return ReadWith(name, text, Options{})
+}
+
+// ReadWith is [Read] for a script whose environment or arguments are known.
+func ReadWith(name, text string, o Options) (script *Script, err error) {
+	s := &shell{name: name, said: map[string]bool{}, reached: map[*syntax.Stmt]bool{}}
 	s.scope = scope{vars: map[string]expand.Variable{}, funcs: map[string]*syntax.Stmt{}}
 	defer func() {
 		if p := recover(); p != nil { // a limit, or a construct at which package expand gives up
@@ -77,16 +113,23 @@ func Read(name, text string) (script *Script, err error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("%s: the script is larger than the limit of %d MiB: split it into several files", name, maxBytes>>20)
 	}
-	s.unknown("$@") // lookup compares arguments with it
-	s.source(text, 0)
-	defaults := name + ": these are assumed not to be set when the script starts, so their defaults apply: $" + strings.Join(s.assumed, ", $")
-	if len(s.problems) > 0 && len(s.assumed) > 0 {
+	s.inherits = o.AnyUnknown
+	for variable, value := range o.Env {
+		s.vars[variable] = expand.Variable{Set: true, Exported: true, Kind: expand.String, Str: value}
+	}
+	s.forget(o.Unknown...)
+	if o.HasArgs {
+		s.vars["@"] = array(o.Args)
+	}
+	s.source(text, o.LinesAbove)
+	defaults := name + ": these are assumed not to be set when the script starts, so their defaults apply: $" + strings.Join(s.Assumed, ", $")
+	if len(s.problems) > 0 && len(s.Assumed) > 0 {
 		s.problems = append(s.problems, errors.New(defaults))
 	}
 	if len(s.problems) > 0 {
 		return nil, errors.Join(s.problems...)
 	}
-	if len(s.assumed) > 0 && len(s.Commands) > 0 {
+	if len(s.Assumed) > 0 && len(s.Commands) > 0 {
 		s.Warnings = append(s.Warnings, defaults)
 	}
 	return &s.Script, nil
@@ -110,7 +153,7 @@ func (s *shell) source(text string, linesAbove int) {
 			if s.line, s.Partial = linesAbove+int(st.Pos().Line()), true; len(s.Commands)+len(s.problems) == 0 {
 				s.refuse("the script never runs this command, and no other that changes ACLs: if another script calls it, join the two")
 			}
-			s.warn("the script never runs this command, so it is not read")
+			s.note("the script never runs this command, so it is not read")
 		}
 	}
 }
@@ -152,7 +195,7 @@ func (s *shell) say(format string, args []any) (string, bool) {
 	key := fmt.Sprint(s.line, format)
 	first := !s.said[key]
 	s.said[key] = true
-	return s.shown(fmt.Sprintf("%s:%d: %s", s.name, s.line, fmt.Sprintf(format, args...))), first
+	return show(fmt.Sprintf("%s:%d: %s", s.name, s.line, fmt.Sprintf(format, args...))), first
 }
 
 func (s *shell) refuse(format string, args ...any) {
@@ -244,7 +287,7 @@ func (s *shell) record(args aclcommand.Args, prefix, words []string) {
 	}
 	for name := range strings.FieldsSeq(connections) {
 		for i, value := range args[name] {
-			args[name][i] = s.shown(value)
+			args[name][i] = show(value)
 		}
 	}
 	if !args.Has("bootstrap-server") && !args.Has("bootstrap-controller") { // ZooKeeper, or a wrapper that adds the option
@@ -254,15 +297,15 @@ func (s *shell) record(args aclcommand.Args, prefix, words []string) {
 	if err != nil {
 		s.refuse("kafka-acls refuses this command: %.300s", err)
 	}
-	c := Command{cmp.Or(s.caller, s.line), words, args, s.shown(strings.Join(prefix, " ")), planned, ""}
+	c := Command{cmp.Or(s.caller, s.line), words, args, show(strings.Join(prefix, " ")), planned, ""}
 	switch {
 	case !args.Has("remove"):
 	case !args.Has("force"):
 		c.Guess = "without --force it asks first"
 	case s.mayEnd > 0:
 		c.Guess = fmt.Sprint("the script may end at line ", s.mayEnd)
-	case len(s.assumed) > 0:
-		c.Guess = "$" + s.assumed[0] + " may be set when the script starts"
+	case len(s.Assumed) > 0:
+		c.Guess = "$" + s.Assumed[0] + " may be set when the script starts"
 	case !runs.MatchString(c.Prefix):
 		c.Guess = "the words before kafka-acls are not known to run it"
 	}

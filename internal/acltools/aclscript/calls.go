@@ -2,6 +2,7 @@ package aclscript
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -112,7 +113,7 @@ func (s *shell) call(c *syntax.CallExpr) {
 // function gives ACLs the line of the outermost call with arguments of its own, which main "$@" is not.
 func (s *shell) function(body *syntax.Stmt, args []string) {
 	caller, doubt := s.caller, s.doubts[inFunction]
-	if len(args) > 0 && args[0] != s.unknown("$@") {
+	if len(args) > 0 && args[0] != Unknown("$@") {
 		s.caller = cmp.Or(caller, s.line)
 	}
 	s.local("@")
@@ -157,7 +158,7 @@ func (s *shell) builtin(name string, args []string) bool {
 
 func (s *shell) shift(count string) {
 	n, err := strconv.Atoi(count)
-	if all := s.Get("@").List; err != nil || n < 0 || slices.Contains(all[:min(n, len(all))], s.unknown("$@")) {
+	if all := s.Get("@").List; err != nil || n < 0 || slices.Contains(all[:min(n, len(all))], Unknown("$@")) {
 		s.forget("@")
 	} else if n <= len(all) {
 		s.set("@", array(all[n:]))
@@ -185,6 +186,9 @@ func (s *shell) program(words []string) {
 		s.forget(identifier.FindAllString(text+" REPLY OPTARG MAPFILE", -1)...)
 	}
 	if prints.MatchString(name) && (!s.captured || !changes.MatchString(text)) {
+		if s.captured || name != "echo" && name != "printf" && name != ":" {
+			s.addOther(words)
+		}
 		return
 	}
 	for i, word := range words {
@@ -220,11 +224,28 @@ func (s *shell) other(words []string, text string) {
 			s.unread(name)
 		}
 	}
+	s.addOther(words)
+}
+
+func (s *shell) addOther(words []string) {
+	call := Call{Line: s.line, Input: show(s.input), Conditional: s.doubt() > 0}
+	for _, word := range slices.Concat(words, s.redirections) {
+		call.Words = append(call.Words, show(word))
+	}
+	call.RunsCode = slices.ContainsFunc(s.Unread, func(n Note) bool { return n.Line == s.line })
+	s.Others = append(s.Others, call)
+}
+
+func (s *shell) note(text string) {
+	s.Partial = true
+	if note := (Note{s.line, text}); !slices.Contains(s.Unread, note) {
+		s.Unread = append(s.Unread, note)
+	}
+	s.warn("%s", text)
 }
 
 func (s *shell) unread(command string) {
-	s.Partial = true
-	s.warn("the code that %.100q runs is not read, and may change ACLs", s.shown(command))
+	s.note(fmt.Sprintf("the code that %.100q runs is not read, and may change ACLs", show(command)))
 }
 
 // forgetAll follows code that may set any variable.
@@ -236,7 +257,17 @@ func (s *shell) forgetAll() {
 // child follows the script of another shell, which knows none of the variables of this one.
 func (s *shell) child(prefix []string, script string, args []string) {
 	defer func(outer scope) { s.scope = outer }(s.scope)
+	outer := s.vars
 	s.vars, s.funcs, s.restore = map[string]expand.Variable{"@": array(args)}, map[string]*syntax.Stmt{}, nil
-	s.prefix, s.inherits = slices.Concat(s.prefix, prefix), true
+	s.prefix = slices.Concat(s.prefix, prefix)
+	direct := shells.MatchString(prefix[0])
+	s.inherits = s.inherits || !direct
+	for name, v := range outer {
+		if direct && v.Exported {
+			s.vars[name] = v
+		} else if name != "@" && name != "IFS" {
+			s.forget(name)
+		}
+	}
 	s.source(script, s.line-1)
 }

@@ -41,9 +41,9 @@ type shell struct {
 	mayEnd             int // the first line at which the script may end early
 	work               int
 
-	unknowns         map[string]string // by their sources
-	sources, assumed []string
-	globbed          bool // during an expansion
+	redirections []string
+	input        string
+	globbed      bool // during an expansion
 
 	reached  map[*syntax.Stmt]bool
 	said     map[string]bool
@@ -112,8 +112,21 @@ func (s *shell) stmt(st *syntax.Stmt) {
 	s.spend(0)
 	s.reached[st], s.line = true, s.linesAbove+int(st.Pos().Line())
 	defer func(outer bool) { s.captured = outer }(s.captured)
+	s.redirections = nil
+	s.input = ""
 	for _, r := range st.Redirs {
-		if changes.MatchString(s.literal(r.Word) + s.literal(r.Hdoc)) {
+		target := s.literal(r.Word)
+		document := s.literal(r.Hdoc)
+		switch r.Op {
+		case syntax.Hdoc, syntax.DashHdoc:
+			s.input = document
+		case syntax.WordHdoc:
+			s.input = target + "\n"
+		case syntax.DplIn, syntax.DplOut:
+		default:
+			s.redirections = append(s.redirections, r.Op.String(), target)
+		}
+		if changes.MatchString(target + document) {
 			s.refuse("the commands in a here-document are not read: move them into a script of their own")
 		}
 		s.captured = s.captured || r.Op != syntax.DplOut

@@ -11,37 +11,6 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// An unknown value is one character of Unicode's private use planes, so that it survives joining, splitting and a second parse.
-const (
-	firstUnknown = 0xf0000
-	maxUnknowns  = 0xfff0
-)
-
-func isUnknown(text string) bool {
-	return strings.ContainsFunc(text, func(r rune) bool { return r >= firstUnknown })
-}
-
-// unknown returns a value that messages show as source.
-func (s *shell) unknown(source string) string {
-	if s.unknowns[source] == "" {
-		s.unknowns[source] = string(rune(firstUnknown + min(len(s.sources), maxUnknowns)))
-		s.sources = append(s.sources, source)
-	}
-	return s.unknowns[source]
-}
-
-func (s *shell) shown(text string) string {
-	var out strings.Builder
-	for _, r := range text {
-		if i := int(r - firstUnknown); i >= 0 && i < len(s.sources) {
-			out.WriteString(s.sources[i])
-		} else {
-			out.WriteRune(r)
-		}
-	}
-	return out.String()
-}
-
 func scalar(value string) expand.Variable {
 	return expand.Variable{Set: true, Kind: expand.String, Str: value}
 }
@@ -53,12 +22,12 @@ func array(values []string) expand.Variable {
 // lookup returns a variable or an argument, if the script decides it.
 func (s *shell) lookup(name string) (v expand.Variable, decided bool) {
 	args, given := s.vars["@"]
-	open := !given || args.Kind != expand.Indexed || slices.ContainsFunc(args.List, func(a string) bool { return a == s.unknowns["$@"] })
+	open := !given || args.Kind != expand.Indexed || slices.ContainsFunc(args.List, func(a string) bool { return a == Unknown("$@") })
 	switch n, err := strconv.Atoi(name); {
 	case name == "*":
 		return args, given
 	case err == nil && n > 0 && n <= len(args.List):
-		return scalar(args.List[n-1]), args.List[n-1] != s.unknowns["$@"]
+		return scalar(args.List[n-1]), args.List[n-1] != Unknown("$@")
 	case err == nil && n > 0:
 		return v, !open
 	}
@@ -71,9 +40,9 @@ func (s *shell) Get(name string) expand.Variable {
 	v, decided := s.lookup(name)
 	switch {
 	case !decided && (name == "@" || name == "*"):
-		return array([]string{s.unknown("$@")})
+		return array([]string{Unknown("$@")})
 	case !decided:
-		return scalar(s.unknown("$" + name))
+		return scalar(Unknown("$" + name))
 	}
 	s.spend(len(v.Str) + len(strings.Join(v.List, " ")))
 	return v
@@ -84,6 +53,7 @@ func (*shell) Each(func(string, expand.Variable) bool) {}
 // set assigns a variable. In doubt its value becomes unknown, and only the name of Kafka's tool is remembered.
 func (s *shell) set(name string, v expand.Variable) {
 	old := s.vars[name]
+	v.Exported = old.Exported
 	if old.ReadOnly || len(v.Str) > maxValue || s.doubt() > 0 && (!tool.MatchString(v.Str) || old.Str != "" && !tool.MatchString(old.Str)) {
 		s.forget(name)
 	} else {
@@ -94,11 +64,12 @@ func (s *shell) set(name string, v expand.Variable) {
 func (s *shell) forget(names ...string) {
 	for _, name := range names {
 		s.spend(0)
-		v := scalar(s.unknown("$" + name))
+		v := scalar(Unknown("$" + name))
 		if name == "@" {
 			v = array([]string{v.Str})
 		}
 		v.ReadOnly = s.vars[name].ReadOnly
+		v.Exported = s.vars[name].Exported
 		s.vars[name] = v
 	}
 }
@@ -122,18 +93,18 @@ func (s *shell) resolve(parts []syntax.WordPart) *syntax.Word {
 			parts[i] = &syntax.DblQuoted{Parts: s.resolve(p.Parts).Parts}
 		case *syntax.CmdSubst:
 			s.subshell(true, p.Stmts...)
-			if parts[i] = (&syntax.Lit{Value: s.unknown(substitution)}); findsTool.MatchString(written(p)) {
+			if parts[i] = (&syntax.Lit{Value: Unknown(substitution)}); findsTool.MatchString(written(p)) {
 				parts[i] = &syntax.Lit{Value: "kafka-acls"}
 			}
 		case *syntax.ProcSubst, *syntax.ArithmExp:
 			s.skip(p)
-			parts[i] = &syntax.Lit{Value: s.unknown(substitution)}
+			parts[i] = &syntax.Lit{Value: Unknown(substitution)}
 		case *syntax.ParamExp:
 			if known := s.parameter(p); known != nil {
 				parts[i] = known
 			} else {
 				s.skip(p)
-				parts[i] = &syntax.Lit{Value: s.unknown("${" + p.Param.Value + "...}")}
+				parts[i] = &syntax.Lit{Value: Unknown("${" + p.Param.Value + "...}")}
 			}
 		}
 	}
@@ -159,7 +130,7 @@ func (s *shell) parameter(p *syntax.ParamExp) *syntax.ParamExp {
 		return nil
 	case p.Slice != nil:
 		n, err := strconv.Atoi(lit(p.Slice.Offset))
-		if err != nil || n < 1 || p.Slice.Length != nil || p.Param.Value != "@" || slices.Contains(s.Get("@").List, s.unknown("$@")) {
+		if err != nil || n < 1 || p.Slice.Length != nil || p.Param.Value != "@" || slices.Contains(s.Get("@").List, Unknown("$@")) {
 			return nil
 		}
 	case p.Exp != nil:
@@ -179,8 +150,8 @@ func (s *shell) withDefault(param *syntax.Lit, e *syntax.Expansion) *syntax.Para
 		return nil
 	case v.Str != "", v.Set && !orNull, e.Word == nil:
 		return &syntax.ParamExp{Param: param}
-	case !decided && !slices.Contains(s.assumed, param.Value):
-		s.assumed = append(s.assumed, param.Value)
+	case !decided && !slices.Contains(s.Assumed, param.Value):
+		s.Assumed = append(s.Assumed, param.Value)
 	}
 	word := s.resolve(e.Word.Parts)
 	if assigns(e.Op) {
@@ -196,7 +167,7 @@ func (s *shell) literal(word *syntax.Word) string {
 	text, err := expand.Literal(s.config(), s.resolve(word.Parts))
 	s.spend(len(text))
 	if err != nil {
-		return s.unknown(substitution)
+		return Unknown(substitution)
 	}
 	return text
 }
@@ -207,9 +178,9 @@ func (s *shell) fields(words ...*syntax.Word) (fields []string) {
 		for field, err := range expand.FieldsSeq(s.config(), s.resolve(word.Parts)) {
 			s.spend(len(field))
 			if err != nil {
-				field = s.unknown(substitution)
+				field = Unknown(substitution)
 			} else if s.globbed && (strings.HasPrefix(field, "*") || strings.Contains(field, "/")) {
-				field = s.unknown(s.shown(field) + " (file names, without quotes)")
+				field = Unknown(show(field) + " (file names, without quotes)")
 			}
 			fields, s.globbed = append(fields, field), false
 		}
