@@ -1,0 +1,148 @@
+// Package gitbase copies a file or a directory out of a git revision, so that it can be compared with the work tree.
+// [Open] creates the copy and [Base.Close] removes it. The package never changes the repository. It runs no checkout,
+// hook, filter or fetch, so the copy has the bytes that were committed, without conversion of line endings.
+package gitbase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// Base is a path as a revision has it.
+type Base struct {
+	// Path is a private temporary copy. A file is copied with the whole revision, because it may name any other file.
+	// Symbolic links are copied as they are, and may point out of the copy.
+	Path string
+	// Missing is true if the revision lacks the path. Path is then an empty directory.
+	Missing bool
+	// Ignored lists the files and directories of the work tree that git ignores, and that neither the index nor the
+	// revision has. They are relative to the path.
+	Ignored []string
+	// Submodules lists those below the path, in the revision or in the index. They are not copied.
+	Submodules []Submodule
+
+	ref       string
+	temporary string // corresponds to the root of the repository
+}
+
+// Submodule is a submodule below the compared path.
+type Submodule struct {
+	Path string // relative to the compared path
+	// Changed is true if the index or the submodule's HEAD has another commit than the revision, or if only one side
+	// has the submodule. Uncommitted edits inside the submodule do not count.
+	Changed bool
+}
+
+// Open copies path as the revision ref has it, from the repository that contains path. The work tree may lack the path.
+// It is an error if both sides lack it, or if it is new and git ignores it: there would be nothing to compare.
+func Open(ctx context.Context, ref, path string) (*Base, error) {
+	if ref == "" || strings.HasPrefix(ref, "-") {
+		return nil, fmt.Errorf("invalid git revision %q: it must not be empty or start with a dash (example: origin/main)", ref)
+	}
+	path, err := absolute(path)
+	if err != nil {
+		return nil, err
+	}
+	current, err := resolve(path, linkOnDisk)
+	if err != nil {
+		return nil, err
+	}
+	repo, err := findRepository(current)
+	if err != nil {
+		return nil, err
+	}
+	rev, err := repo.revision(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	base := &Base{ref: ref}
+	if base.temporary, err = temporaryDirectory(); err != nil {
+		return nil, err
+	}
+	if err = base.fill(ctx, rev, path, current); err != nil {
+		return nil, errors.Join(fmt.Errorf("read %s at %s: %w", path, ref, err), base.Close())
+	}
+	return base, nil
+}
+
+// Shown replaces the temporary location in a message by REF:path-in-repository.
+func (b *Base) Shown(text string) string {
+	return strings.NewReplacer(b.temporary+"/", b.ref+":", b.temporary, b.ref+":.").Replace(text)
+}
+
+// Close removes the copy. It is safe to call twice.
+func (b *Base) Close() error { return os.RemoveAll(b.temporary) }
+
+// temporaryDirectory returns a path without links, so that [Base.Shown] also finds it after a reader resolved it.
+func temporaryDirectory() (string, error) {
+	parent, err := absolute(os.TempDir())
+	if err != nil {
+		return "", err
+	}
+	if parent, err = filepath.EvalSymlinks(parent); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(parent, "brokerlab-base-")
+}
+
+// fill creates the copy and sets the exported fields. current is where path leads in the work tree.
+func (b *Base) fill(ctx context.Context, rev revision, path, current string) error {
+	root, err := os.OpenRoot(b.temporary)
+	if err != nil {
+		return err
+	}
+	defer root.Close() //nolint:errcheck // each file is closed when it is written
+	found, err := rev.locate(ctx, path)
+	if err != nil {
+		return err
+	}
+	b.Path = filepath.Join(b.temporary, found.path)
+	var entries []entry
+	switch found.mode {
+	case modeMissing:
+		if _, err = os.Stat(current); err != nil {
+			return fmt.Errorf("neither the revision nor the work tree has it: %w", err)
+		}
+		b.Missing = true
+		err = root.MkdirAll(found.path, 0o700)
+	case modeDirectory:
+		entries, err = rev.copyTree(ctx, root, found.id, found.path)
+	default:
+		err = b.copyFile(ctx, root, rev, path)
+	}
+	if err != nil {
+		return err
+	}
+	name, _ := below(rev.top, current)
+	if b.Ignored, err = rev.ignored(ctx, name, entries, b.Missing); err != nil {
+		return err
+	}
+	b.Submodules, err = rev.submodules(ctx, name, entries)
+	return err
+}
+
+// copyFile copies the whole revision. If path is a link in the repository, b.Path becomes that link: readers take the
+// format from its name, and look for other files beside it.
+func (b *Base) copyFile(ctx context.Context, root *os.Root, rev revision, path string) error {
+	if _, err := rev.copyTree(ctx, root, rev.tree, "."); err != nil {
+		return fmt.Errorf("copy the whole revision, because a file may name others: %w", err)
+	}
+	directory, file := filepath.Split(path)
+	parent, err := rev.locate(ctx, directory)
+	if errors.Is(err, errOutside) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	name := filepath.Join(parent.path, file)
+	if _, err = root.Stat(name); err != nil {
+		return fmt.Errorf("%w: %w", errOutside, err)
+	}
+	b.Path = filepath.Join(b.temporary, name)
+	return nil
+}
