@@ -213,10 +213,10 @@ func (r row) severalValues() string {
 // finish checks what only the whole file shows.
 func (r *columnReader) finish() {
 	switch without := r.set.withoutHost; {
-	case r.set.columnClusters.conflict():
+	case r.set.columnClusters.several():
 		r.refuse(r.set.columnClusters.line, "the ACLs belong to several clusters: %s. Keep those of one cluster in a copy of the file", &r.set.columnClusters)
 	case without.line > 0 && r.set.withHost.line > 0:
-		r.advised, r.set.withoutHost = true, place{}
+		r.advised = true
 		r.problems = append(r.problems, fmt.Errorf("%s: this ACL has no host, unlike the one %s: add it (* for all hosts)", without, r.set.withHost.from(without.file)))
 	case r.withoutHost > 0 && len(r.entries) > 0:
 		r.warn(r.withoutHost, "there is no Host, as in the output of Confluent Cloud: all ACLs are read with the host *")

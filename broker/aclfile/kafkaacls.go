@@ -128,7 +128,8 @@ func (l *listingReader) endBlock() {
 	}
 	key := listKey{l.principal, b.resource}
 	first, twice := l.set.listed[key]
-	if l.set.listed[key] = (definition{place{l.name, b.line}, entries}); !twice {
+	if !twice {
+		l.set.listed[key] = definition{place{l.name, b.line}, entries}
 		return
 	}
 	shared, differing := compareEntries(first.entries, entries)

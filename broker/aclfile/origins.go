@@ -10,7 +10,6 @@ import (
 type origins struct {
 	names []string
 	more  bool
-	told  bool
 	line  int // where the second one first appears
 }
 
@@ -28,13 +27,6 @@ func (o *origins) add(line int, name string) {
 }
 
 func (o *origins) several() bool { return len(o.names) > 1 }
-
-// conflict is several, but true only once: later files of a set are not to blame.
-func (o *origins) conflict() bool {
-	first := o.several() && !o.told
-	o.told = o.several()
-	return first
-}
 
 func (o *origins) String() string {
 	quoted := make([]string, len(o.names))

@@ -27,9 +27,9 @@ func (p *reading) strimzi(text []byte) {
 	p.kafkaUsers = &KafkaUsers{}
 	s.documents(text, func(root *yaml.Node) { s.resource(root, 0) })
 	switch {
-	case s.set.labels.conflict():
+	case s.set.labels.several():
 		p.refuse(s.set.labels.line, "the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s", &s.set.labels, s.set.first.from(p.name), selectOne)
-	case s.set.namespaces.conflict():
+	case s.set.namespaces.several():
 		p.refuse(s.set.namespaces.line, "the KafkaUsers are in several namespaces, and a User Operator watches only one: %s (the first user is %s). %s", &s.set.namespaces, s.set.first.from(p.name), selectOne)
 	case s.set.unlabelled.line > 0 && len(s.set.labels.names) > 0:
 		p.warnings = append(p.warnings, fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it", s.set.unlabelled, clusterLabel))
@@ -54,10 +54,14 @@ func (s *strimziReader) resource(n *yaml.Node, depth int) {
 		for _, item := range s.list("items", items) {
 			s.resource(item, depth+1)
 		}
+		return
 	case kind == "":
 		s.refuse(n.Line, "not a Strimzi KafkaUser: the document has no kind. %s", derivedACLs)
 	default:
 		s.otherKind(n, kind, fields)
+	}
+	if s.set.Visit != nil {
+		s.set.Visit(n)
 	}
 }
 
@@ -152,8 +156,9 @@ func (s *strimziReader) record(key userKey, user definition) {
 		if _, differing := compareEntries(first.entries, user.entries); differing > 0 {
 			s.refuse(user.line, "the KafkaUser %q is defined twice with different ACLs (also %s): keep one definition", shorten(key.name), first.from(s.name))
 		}
+	} else {
+		s.set.users[key] = user
 	}
-	s.set.users[key] = user
 	if len(user.entries) == 0 {
 		return
 	}

@@ -68,7 +68,7 @@ func (p *reading) terraform(text []byte) {
 	case len(p.problems) > 0:
 	case !s.shown && (version != "4" || !seen):
 		p.refuse(1, "not a Terraform state of version 4 with a list of resources (version is %q): %s, or %s", shorten(version), pullState, listInstead)
-	case s.set.stateClusters.conflict():
+	case s.set.stateClusters.several():
 		p.refuse(s.set.stateClusters.line, "the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.set.stateClusters)
 	case s.providers.several():
 		p.warn(s.providers.line, "the ACLs of several providers are read as those of one cluster: %s", &s.providers)
