@@ -32,10 +32,11 @@ func hasKey(variables map[string]container.Variable, key func(variable string) s
 
 // parseCompose reads the environment of a Kafka service.
 func parseCompose(name, text string, o Options) (*File, error) {
-	services, warnings, err := container.ParseCompose(name, o.Dir, text, o.lookup(), o.Check)
+	project, err := container.ParseCompose(name, o.Dir, text, o.lookup(), o.Check)
 	if err != nil {
 		return nil, err
 	}
+	services := project.Services
 	var brokers []string
 	for i := range services {
 		if s := &services[i]; s.Name == o.Service || isBroker(s) {
@@ -49,30 +50,24 @@ func parseCompose(name, text string, o Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := fromService(name, &services[slices.IndexFunc(services, func(s container.Service) bool { return s.Name == chosen })], warnings, o)
-	if err == nil && o.Compare {
-		f.addOthers(name, chosen, services, o)
-	}
-	return f, err
+	return fromService(name, &services[slices.IndexFunc(services, func(s container.Service) bool { return s.Name == chosen })], project.Warnings, o)
 }
 
-// addOthers sets Others and Commands. A node that cannot be read as a whole has the settings of its variables.
-func (f *File) addOthers(name, chosen string, services []container.Service, o Options) {
-	for i := range services {
-		s := &services[i]
-		f.Commands = append(f.Commands, s.Command, s.Variables["KAFKA_OPTS"].Value)
-		if s.Name == chosen || !isBroker(s) && !hasKey(s.Variables, anyImageKey, onlyBrokerKey) {
-			continue
-		}
-		other, err := fromService(name, s, nil, o)
-		if err != nil {
-			other = &File{Settings: map[string]Setting{}}
-			for _, v := range s.Variables {
-				other.Settings[anyImageKey(v.Name)] = Setting{Value: v.Value}
-			}
-		}
-		f.Others = append(f.Others, other)
+// NodeSettings returns the settings of a container that is a Kafka broker or controller, and nil for any other. A node that cannot
+// be read as a whole has the settings of its variables.
+func NodeSettings(s *container.Service) map[string]Setting {
+	if !isBroker(s) && !hasKey(s.Variables, anyImageKey, onlyBrokerKey) {
+		return nil
 	}
+	if f, err := fromService("", s, nil, Options{Compare: true}); err == nil {
+		return f.Settings
+	}
+	settings := map[string]Setting{}
+	for _, name := range slices.Sorted(maps.Keys(s.Variables)) {
+		v := s.Variables[name]
+		settings[anyImageKey(name)] = Setting{Value: v.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown}
+	}
+	return settings
 }
 
 // noBroker is the error for a file in which no service is seen to be a broker.

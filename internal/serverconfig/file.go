@@ -22,9 +22,6 @@ type File struct {
 	JAASFile    string   // the host's path of the container's JAAS file, if it is mounted
 	Librdkafka  bool     // the file is one of kcat or librdkafka
 	Release     Release
-	// With [Options.Compare], Others are the other Kafka nodes of a Compose file, and Commands has each service's command and KAFKA_OPTS.
-	Others   []*File
-	Commands []string
 }
 
 // Release is the Apache Kafka release that a file names. Its fields may be empty, or placeholders.
@@ -150,6 +147,17 @@ func (f *File) warn(where, format string, args ...any) {
 // value is the trimmed value of a key, or "".
 func (f *File) value(key string) string { return javaprops.Trim(f.Settings[key].Value) }
 
+// SeveralBrokersError is a file that needs [Options.Service].
+type SeveralBrokersError struct {
+	File    string
+	Brokers []string
+	Flag    string
+}
+
+func (e *SeveralBrokersError) Error() string {
+	return fmt.Sprintf("%s has %d brokers (%s): choose one with %s", e.File, len(e.Brokers), strings.Join(e.Brokers, ", "), e.Flag)
+}
+
 // choose returns the one of a file's brokers to read.
 func (o Options) choose(file string, brokers []string) (string, error) {
 	list := strings.Join(brokers, ", ")
@@ -157,7 +165,7 @@ func (o Options) choose(file string, brokers []string) (string, error) {
 	case o.Service == "" && len(brokers) == 1:
 		return brokers[0], nil
 	case o.Service == "":
-		return "", fmt.Errorf("%s has %d brokers (%s): choose one with %s", file, len(brokers), list, o.ServiceFlag)
+		return "", &SeveralBrokersError{File: file, Brokers: brokers, Flag: o.ServiceFlag}
 	case !slices.Contains(brokers, o.Service):
 		return "", fmt.Errorf("%s: %s has no broker %q (brokers: %s)", o.ServiceFlag, file, o.Service, list)
 	}

@@ -10,24 +10,29 @@ import (
 )
 
 // Sides is a setup before and after a change.
-type Sides struct {
-	Before, After *aclsource.Setup
-	Doubt         string // see [aclsource.Setup.Next]
-}
+type Sides aclsource.Review
 
-// Unproven says why the sides may differ in more than they show.
-func (s Sides) Unproven() []string {
-	if s.Doubt == "" {
-		return nil
+// Unproven says why a client may lose a permission that the sides do not show. Unlike a comparison of decisions, that also depends on
+// the files and settings that are unread and have not changed.
+func (s Sides) Unproven() (all []string) {
+	for _, doubt := range s.Doubts {
+		all = append(all, doubt.Text)
 	}
-	return []string{s.Doubt}
+	if len(all) == 0 {
+		all = s.After.Unchecked()
+	}
+	return all
 }
 
 // Upgrade returns one setup on Kafka before 4.4 and on 4.4.
 func Upgrade(s *aclsource.Setup) Sides {
 	before, after := *s, *s
 	before.Version, after.Version = kafkaversion.Version{Name: "4.3", Known: true, Source: "--upgrade"}, kafkaversion.Version{Name: "4.4", CIDR: true, Known: true, Source: "--upgrade"}
-	return Sides{Before: &before, After: &after}
+	sides := Sides{Before: &before, After: &after}
+	for _, text := range s.Unread {
+		sides.Doubts = append(sides.Doubts, aclsource.Doubt{Text: text, Weight: aclsource.Uncompared})
+	}
+	return sides
 }
 
 // Before44 returns the sides with a Kafka before 4.4 in place of an assumed version.
@@ -44,7 +49,9 @@ func (s Sides) with(change func(*aclsource.Setup)) Sides {
 	before, after := *s.Before, *s.After
 	change(&before)
 	change(&after)
-	return Sides{&before, &after, s.Doubt}
+	s.Before = &before
+	s.After = &after
+	return s
 }
 
 // Open reports for each side whether it is known to have no authorizer, so that it allows every request.

@@ -1,5 +1,9 @@
 // Package aclsource loads everything that decides access: ACLs from files or from a live cluster, the broker properties and
-// the Kafka version.
+// the Kafka version. It never runs a file.
+//
+// Each part of a file ends in one of four ways. It is evaluated, as ACLs or settings. It has no bearing on access, which package
+// filekind must know from its kind. It is a gap, where ACLs may be that were not read. Or it is a passage, which may bear on access
+// and is compared only as text. [LoadReview] reports a [Doubt] for each gap and passage that a change touches.
 package aclsource
 
 import (
@@ -23,9 +27,10 @@ import (
 
 // Options say where a setup comes from. At most one of Files and Cluster may be set.
 type Options struct {
-	Files  []string  // files and directories; "-" is Stdin
-	Format string    // of all files; "" detects each file's format
-	Stdin  io.Reader // read only for "-"
+	Files   []string  // files and directories; "-" is Stdin
+	Format  string    // of all files; "" detects each file's format
+	Exclude []string  // patterns of the files in directories to leave out
+	Stdin   io.Reader // read only for "-"
 
 	Cluster     *kgo.Client // the caller closes it, and bounds the requests with the context
 	ClusterName string      // for messages, usually the bootstrap servers
@@ -41,8 +46,14 @@ type Options struct {
 	CopyOnly bool
 	// IgnoreSettings does not look for settings in Files.
 	IgnoreSettings bool
+	// Review is for callers that report [Setup.Unread] and [Setup.Unclear]. A directory's files are then no reason for an error.
+	Review bool
 
-	optionalService bool // Service is not an error without settings
+	optionalService  bool              // Service is not an error without settings
+	propertiesInside bool              // Properties is relative to Files, even if the working directory has such a file
+	replacesSettings bool              // a change names its new settings, so those in Files do not count
+	otherSide        []string          // the files that Files are compared with
+	leftOut          map[string]string // why paths below the directory count as absent
 }
 
 // Setup is everything that decides access.
@@ -51,8 +62,10 @@ type Setup struct {
 	ACLs    []acl.Binding // as stored, in the order of the files; evaluate them through [Setup.Policy]
 	Entries []Entry       // the same ACLs with their places
 
-	Read, Skipped []File // see [Setup.Summary]
-	SettingsFrom  string // the file that Config is from, or ""
+	Read, ReadInPart, Skipped []File   // see [Setup.Summary]
+	Unread                    []string // for each file that may have more ACLs than were read: where and why
+	Unclear                   error    // why the files give no settings, although they have a broker
+	SettingsFrom              string   // the file that Config is from, or ""
 
 	KafkaUsers aclfile.KafkaUsers // the other fields of Strimzi files
 
@@ -62,9 +75,7 @@ type Setup struct {
 	Version       kafkaversion.Version
 	Warnings      []string // for standard error
 
-	inputs            []*input    // also those that were skipped
-	candidates        []candidate // the files that may have settings
-	couldHaveSettings bool        // the files are of a kind that is kept with settings
+	settingsDir string // the absolute directory of SettingsFrom
 }
 
 // File is a file of a setup.
@@ -84,37 +95,51 @@ func Load(ctx context.Context, o Options) (*Setup, error) {
 	if o.Cluster != nil && len(o.Files) > 0 {
 		return nil, errors.New("the ACLs must come from either files or a cluster")
 	}
-	return load(ctx, o)
-}
-
-func load(ctx context.Context, o Options) (*Setup, error) {
-	s := &Setup{From: strings.Join(o.Files, ", ")}
-	r, err := s.readFiles(o)
-	s.couldHaveSettings = s.couldHaveSettings || len(r.candidates) > 0 || r.set.StrimziCluster() != ""
-	settingsErr := r.findSettings(o)
-	if settingsErr == nil {
-		settingsErr = s.readSettings(o)
-	}
-	if settingsErr != nil || err != nil {
-		return nil, errors.Join(settingsErr, err)
-	}
-	if s.ACLs = Bindings(s.Entries); o.Cluster == nil {
-		s.Version, err = kafkaversion.ForFiles(o.KafkaVersion, s.Config)
-	} else {
-		err = s.readCluster(ctx, o)
+	r, err := newReader(o)
+	if err == nil {
+		err = r.read(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return s, nil
+	return r.Setup, nil
 }
 
+// read fills the setup.
+func (r *reader) read(ctx context.Context) error {
+	o := r.options
+	r.readFiles()
+	settingsErr := r.findSettings()
+	if settingsErr == nil {
+		settingsErr = r.readSettings(o)
+	}
+	err := errors.Join(settingsErr, r.refusals())
+	if err != nil {
+		return err
+	}
+	r.judgeSettings()
+	r.judgeUnparsed()
+	r.listFiles()
+	if len(r.Entries)+len(r.candidates)+len(r.Unread) == 0 {
+		for _, path := range o.Files {
+			r.warn((&input{path: path}).name() + " has no ACLs")
+		}
+	}
+	if o.Cluster != nil {
+		return r.readCluster(ctx, o)
+	}
+	r.ACLs = Bindings(r.Entries)
+	r.Version, err = kafkaversion.ForFiles(o.KafkaVersion, r.Config)
+	return err
+}
+
+// readSettings applies Config and the options. Without a Config, it takes Kafka's defaults.
 func (s *Setup) readSettings(o Options) (err error) {
 	if s.Config == nil {
-		if s.SettingsFrom = o.Properties; o.Properties == "" && o.optionalService {
+		if o.optionalService || s.Unclear != nil {
 			o.Service = ""
 		}
-		if s.Config, err = serverconfig.LoadService(o.Properties, o.Service, o.Overrides); err != nil {
+		if s.Config, err = serverconfig.LoadService("", o.Service, o.Overrides); err != nil {
 			return err
 		}
 	}

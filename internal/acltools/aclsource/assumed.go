@@ -1,5 +1,7 @@
 package aclsource
 
+import "slices"
+
 // AllowEveryoneKey is the broker config that opens resources without ACLs.
 const AllowEveryoneKey = "allow.everyone.if.no.acl.found"
 
@@ -15,3 +17,14 @@ func (s *Setup) AllowEveryoneAssumed() bool {
 	_, given := s.Config.Properties[AllowEveryoneKey]
 	return !s.AllowEveryone && !given && !s.WholeConfig()
 }
+
+// Unchecked names the ACLs and settings of the files that could not be read.
+func (s *Setup) Unchecked() []string {
+	all := slices.Clone(s.Unread)
+	if s.Unclear != nil {
+		all = append(all, unclearSettings+firstLine(s.Unclear))
+	}
+	return all
+}
+
+const unclearSettings = "the broker's settings are not known: "

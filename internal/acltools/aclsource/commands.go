@@ -11,23 +11,25 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
 )
 
-// ScriptFormat is the name of the input format of shell scripts with kafka-acls commands.
-const ScriptFormat = "script"
+// This file applies kafka-acls commands to the ACLs that have been read.
 
-// readScript applies a script's commands to the ACLs of the files before it.
-func (r *reader) readScript(in *input) error {
-	script, err := aclscript.Read(in.name(), string(in.text))
-	if err != nil {
-		return err
-	}
-	r.Warnings, r.partial = append(r.Warnings, script.Warnings...), r.partial || script.Partial
-	stored := map[acl.Binding]bool{}
-	for _, c := range script.Commands {
+const (
+	maxComparisons  = 5_000_000 // the filters of all removals times the ACLs that they are compared with
+	maxDestinations = 100
+)
+
+// applyCommands applies the commands of a script. stored has the ACLs that the script has added.
+func (r *reader) applyCommands(in *input, commands []aclscript.Command, stored map[acl.Binding]bool) error {
+	known := len(r.destinations)
+	for i := range commands {
+		c := &commands[i]
 		apply := r.add
 		if c.Args.Has("remove") {
 			apply = r.remove
 		}
-		if err := cmp.Or(r.checkCluster(in.name(), &c), apply(in, &c, stored)); err != nil {
+		if err := cmp.Or(r.checkCluster(in, c), apply(in, c, stored)); err != nil {
+			r.destinations = r.destinations[:known]
+			r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool { return e.File == in.path && stored[e.Binding] })
 			return err
 		}
 	}
@@ -40,37 +42,43 @@ func (r *reader) add(in *input, c *aclscript.Command, stored map[acl.Binding]boo
 			unchecked := b
 			unchecked.Host = acl.AnyHost // which hosts a broker accepts depends on its version
 			if refused := acl.Validate(unchecked, 0); refused != nil {
-				return fmt.Errorf("%s:%d: a broker refuses this ACL: %s", in.name(), c.Line, refused.Message)
+				return fmt.Errorf("%s: a broker refuses this ACL: %s", in.place(c.Line), refused.Message)
 			}
 			if !stored[b] {
-				stored[b], r.Entries = true, append(r.Entries, Entry{aclfile.Entry{Binding: b, Line: c.Line}, in.path})
+				stored[b] = true
+				r.granted[b] = true
+				r.Entries = append(r.Entries, Entry{aclfile.Entry{Binding: b, Line: c.Line}, in.path})
 			}
 		}
 	}
 	return nil
 }
 
-const (
-	maxComparisons  = 5_000_000 // the filters of all removals times the ACLs that they are compared with
-	maxDestinations = 100
-)
-
 // removal is a command with --remove.
 type removal struct {
-	file, place string
-	filters     []acl.Filter
+	script  *input
+	place   string
+	filters []acl.Filter
+	own     map[acl.Binding]bool // the ACLs that its script adds
 }
 
 func (m *removal) matches(e Entry) bool {
 	return slices.ContainsFunc(m.filters, func(f acl.Filter) bool { return f.Matches(e.Binding) })
 }
 
-// firstMatch returns the first ACL that a removal deletes, or nil. With otherFiles it leaves out those of the removal's own file.
-func (r *reader) firstMatch(m *removal, otherFiles bool) (*Entry, error) {
-	if r.comparisons += len(m.filters) * len(r.Entries); r.comparisons > maxComparisons {
+// isOrdered reports whether it is known that an ACL is added before or after the removal. Named files run in their order.
+func (m *removal) isOrdered(e Entry) bool {
+	isNamedScript := !m.script.found() && m.script.owner == nil
+	return isNamedScript || (e.File == m.script.path && m.own[e.Binding])
+}
+
+// firstMatch returns the first ACL that a removal matches, among those whose order is known or among the others. It is nil for none.
+func (r *reader) firstMatch(m *removal, ordered bool) (*Entry, error) {
+	r.comparisons += len(m.filters) * len(r.Entries)
+	if r.comparisons > maxComparisons {
 		return nil, fmt.Errorf("%s: removals times ACLs exceed the limit of %d: use the output of kafka-acls.sh --list", m.place, maxComparisons)
 	}
-	if i := slices.IndexFunc(r.Entries, func(e Entry) bool { return (!otherFiles || e.File != m.file) && m.matches(e) }); i >= 0 {
+	if i := slices.IndexFunc(r.Entries, func(e Entry) bool { return m.matches(e) && m.isOrdered(e) == ordered }); i >= 0 {
 		return &r.Entries[i], nil
 	}
 	return nil, nil //nolint:nilnil // no ACL matches
@@ -78,25 +86,25 @@ func (r *reader) firstMatch(m *removal, otherFiles bool) (*Entry, error) {
 
 // remove deletes ACLs only if the command certainly does.
 func (r *reader) remove(in *input, c *aclscript.Command, stored map[acl.Binding]bool) error {
-	m := &removal{file: in.path, place: fmt.Sprint(in.name(), ":", c.Line)}
+	m := &removal{script: in, place: in.place(c.Line), own: stored}
 	for _, change := range c.Changes {
 		m.filters = append(m.filters, change.Filters()...)
 	}
-	if in.found {
-		r.removals = append(r.removals, m)
-	}
-	first, err := r.firstMatch(m, false)
+	r.removals = append(r.removals, m)
+	first, err := r.firstMatch(m, true)
 	if first == nil {
+		in.addPassage(c.Line, Minor, "a removal of ACLs that only a running cluster can have", strings.Join(c.Words, " "))
 		return err
 	}
 	if len(r.destinations) > 1 {
 		c.Guess = "the commands may address different clusters"
 	}
 	if c.Guess != "" {
-		return fmt.Errorf("%s: this removal of %s may not take effect, because %s: delete both in a copy, or use the output of kafka-acls.sh --list", m.place, first.Text(), c.Guess)
+		return fmt.Errorf("%s: this removal of %s may not take effect, because %s: delete both in a copy, or use the output of kafka-acls.sh --list",
+			m.place, first.Text(), c.Guess)
 	}
 	r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool {
-		removed := (!in.found || e.File == in.path) && m.matches(e)
+		removed := m.matches(e) && m.isOrdered(e)
 		if removed {
 			delete(stored, e.Binding)
 		}
@@ -105,16 +113,20 @@ func (r *reader) remove(in *input, c *aclscript.Command, stored map[acl.Binding]
 	return nil
 }
 
-// checkRemovals refuses a script of a directory that removes an ACL of another file, whichever was read first.
-func (r *reader) checkRemovals() error {
+// checkRemovals refuses a script that removes an ACL of another, unless their order is known.
+func (r *reader) checkRemovals() {
 	for _, m := range r.removals {
-		if e, err := r.firstMatch(m, true); err != nil {
-			return err
-		} else if e != nil {
-			return fmt.Errorf("%s: this removes %s, and a directory does not say which file runs first: name the files in their order", m.place, e.Text())
+		file := m.script.file()
+		isNamedScript := !file.found() && file == m.script
+		if isNamedScript || file.err != nil {
+			continue
+		}
+		var e *Entry
+		e, file.err = r.firstMatch(m, false)
+		if e != nil {
+			file.err = fmt.Errorf("%s: this removes %s, and a directory does not say which file runs first: name the files in their order", m.place, e.Text())
 		}
 	}
-	return nil
 }
 
 // destination is where a command is sent.
@@ -123,34 +135,54 @@ type destination struct{ file, place, servers, prefix string }
 // hosts returns the host names that mean the same on every machine.
 func (d destination) hosts() (hosts []string) {
 	for server := range strings.SplitSeq(d.servers, ",") {
-		if host := server[:max(strings.LastIndexByte(server, ':'), 0)]; !slices.Contains([]string{"", "localhost", "127.0.0.1", "[::1]"}, host) && !strings.Contains(host, "$") {
+		host := server[:max(strings.LastIndexByte(server, ':'), 0)]
+		isLocal := slices.Contains([]string{"", "localhost", "127.0.0.1", "[::1]"}, host)
+		if !isLocal && !strings.Contains(host, "$") {
 			hosts = append(hosts, host)
 		}
 	}
 	return hosts
 }
 
+// isSame reports whether two commands have the same servers. A local address is another one in another container.
+func (d destination) isSame(other destination) bool {
+	sameContainer := d.prefix == other.prefix || d.prefix == "" || other.prefix == ""
+	return d.servers == other.servers && (sameContainer || len(d.hosts()) > 0)
+}
+
+// isOtherCluster reports whether two commands name brokers, or ZooKeeper servers, and have none in common.
+func (d destination) isOtherCluster(other destination) bool {
+	own := d.hosts()
+	others := other.hosts()
+	if len(own) == 0 || len(others) == 0 {
+		return false
+	}
+	sameKind := strings.Contains(own[0], "=") == strings.Contains(others[0], "=") // as in zookeeper.connect=HOST
+	return sameKind && !slices.ContainsFunc(own, func(host string) bool { return slices.Contains(others, host) })
+}
+
 // checkCluster refuses commands for different hosts. It warns of other differences, which one cluster often has too.
-func (r *reader) checkCluster(file string, c *aclscript.Command) error {
-	place := fmt.Sprint(file, ":", c.Line)
-	d := destination{file, place, strings.Join(slices.Concat(c.Args["bootstrap-server"], c.Args["authorizer-properties"]), ","), c.Prefix}
+func (r *reader) checkCluster(in *input, c *aclscript.Command) error {
+	servers := strings.Join(slices.Concat(c.Args["bootstrap-server"], c.Args["authorizer-properties"]), ",")
+	d := destination{in.name(), in.place(c.Line), servers, c.Prefix}
 	for _, other := range r.destinations {
-		a, b := other.hosts(), d.hosts()
 		switch {
-		case other.servers == d.servers && (other.prefix == d.prefix || d.prefix == "" || other.prefix == "" || len(a) > 0):
-			warning := fmt.Sprintf("%s: %.100q is assumed to be the same cluster in all scripts: if it is not, name the scripts of one", other.place, d.servers)
-			if other.file != file && strings.Contains(d.servers, "$") && !slices.Contains(r.Warnings, warning) {
-				r.Warnings = append(r.Warnings, warning)
+		case d.isSame(other):
+			if other.file != d.file && strings.Contains(d.servers, "$") {
+				r.mayBeSeveral = true
+				r.warn(fmt.Sprintf("%s: %.100q is assumed to be the same cluster in all scripts: if it is not, name the scripts of one", other.place, d.servers))
 			}
 			return nil
-		case len(r.destinations) > maxDestinations, len(a) > 0 && len(b) > 0 && strings.Contains(a[0], "=") == strings.Contains(b[0], "=") && !slices.ContainsFunc(a, func(h string) bool { return slices.Contains(b, h) }):
-			return fmt.Errorf("%s: the commands address %.100q and, at %s, %.100q: keep those of one cluster in a copy, with one address", place, d.servers, other.place, other.servers)
+		case len(r.destinations) > maxDestinations, d.isOtherCluster(other):
+			return fmt.Errorf("%s: the commands address %.100q and, at %s, %.100q: keep those of one cluster in a copy, with one address",
+				d.place, d.servers, other.place, other.servers)
 		}
 	}
-	if r.destinations = append(r.destinations, d); len(r.destinations) > 1 {
-		first := r.destinations[0]
-		r.Warnings = append(r.Warnings, fmt.Sprintf("%s: %.100q and, at %s, %.100q are assumed to be one cluster: if they are two, keep the commands of one",
-			place, d.servers, first.place, first.servers))
+	r.destinations = append(r.destinations, d)
+	if first := r.destinations[0]; len(r.destinations) > 1 {
+		r.mayBeSeveral = true
+		r.warn(fmt.Sprintf("%s: %.100q and, at %s, %.100q are assumed to be one cluster: if they are two, keep the commands of one",
+			d.place, d.servers, first.place, first.servers))
 	}
 	return nil
 }

@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
-	"github.com/brokerlab/brokerlab/internal/texttable"
-	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // Entry is an ACL and its place. File is "" and Line is 0 for the ACLs of a cluster.
@@ -31,138 +29,234 @@ func Bindings(entries []Entry) []acl.Binding {
 	return all
 }
 
-// reader reads the files of a setup in order.
+// reader reads the files of a setup, and keeps what a comparison needs to know about them.
 type reader struct {
 	*Setup
 
+	options      Options
 	format       aclfile.Format
 	set          *aclfile.Set
-	hasUsers     bool          // a KafkaUser has ACLs
-	partial      bool          // a warning says that ACLs may be missing
+	inputs       []*input            // also those that are skipped
+	byName       map[string][]*input // those and the entries of ConfigMaps, by the last part of their location
+	hasDirectory bool
+	mayBeSeveral bool // the files may be for several clusters
+	warned       map[string]bool
+
+	candidates []candidate // for the broker's settings
+	processes  []*process
+	kubernetes kubernetes
+
 	destinations []destination // of the commands of scripts
-	removals     []*removal    // of the scripts that were found in a directory
-	comparisons  int           // of removals with ACLs
+	granted      map[acl.Binding]bool
+	removals     []*removal
+	comparisons  int // of removals with ACLs
 }
 
-// readFiles adds the ACLs of files and directories. The error joins the problems of all files.
-func (s *Setup) readFiles(o Options) (r *reader, err error) {
-	r = &reader{Setup: s, set: aclfile.NewSet(), format: aclfile.Format(o.Format)}
+// newReader finds and loads the files.
+func newReader(o Options) (r *reader, err error) {
+	r = &reader{
+		Setup: &Setup{From: strings.Join(o.Files, ", ")}, options: o, set: aclfile.NewSet(), format: aclfile.Format(o.Format),
+		warned: map[string]bool{}, granted: map[acl.Binding]bool{},
+	}
 	if o.Format != "" && o.Format != ScriptFormat {
 		if r.format, err = aclfile.ParseInputFormat(o.Format); err != nil {
-			return r, fmt.Errorf("%w, %s", err, ScriptFormat)
+			return nil, fmt.Errorf("%w, %s", err, ScriptFormat)
 		}
 	}
-	s.inputs, err = r.gather(o)
-	inputs, errs := s.inputs, []error{err}
-	labFiles := map[string]bool{}
-	for _, in := range inputs {
-		if in.kind == labFile {
-			in.lab, err = topology.ParseChecked(in.name(), in.text, in.check)
-			errs = append(errs, err)
-			addSideFiles(labFiles, in.lab)
-		}
-	}
-	for _, in := range inputs {
-		switch {
-		case in.found && labFiles[realPath(in.path)]:
-			s.Read = append(s.Read, File{in.path, "part of a lab file"})
-		case in.lab != nil:
-			errs = append(errs, r.readLab(in, slices.ContainsFunc(inputs, func(other *input) bool {
-				return other != in && (other.kind == aclFile || other.lab != nil && len(other.lab.ACLs)+len(other.lab.ACLFile) > 0) && !labFiles[realPath(other.path)]
-			})))
-		case in.kind == aclFile, in.kind == settingsFile:
-			errs = append(errs, r.read(in))
-		}
-	}
-	if len(s.Entries) == 0 && len(r.candidates) == 0 {
-		for _, path := range o.Files {
-			s.Warnings = append(s.Warnings, (&input{path: path}).name()+" has no ACLs")
-		}
-	}
-	return r, errors.Join(append(errs, r.checkRemovals())...)
+	return r, r.gather()
 }
 
-func (r *reader) read(in *input) error {
-	compose := in.found && in.kind == aclFile && composeFile.Match(in.text) && !aclscript.Is(in.path, in.text)
-	if compose && r.format == "" {
-		in.kind, in.partial = settingsFile, true
-		r.Warnings = append(r.Warnings, in.path+" mentions ACLs, but the commands of a Compose file are not read: move them to a script")
+// readFiles sets Entries. Scripts come after all other files have been parsed, because containers give them their variables.
+func (r *reader) readFiles() {
+	r.applyFormat()
+	r.parseLabs()
+	r.parseComposeFiles()
+	for _, in := range r.applied() {
+		r.parse(in)
 	}
-	if in.kind == settingsFile || compose || bytes.Contains(in.text, []byte("strimzi.io")) && kafkaResource.Match(in.text) {
-		r.candidates = append(r.candidates, candidate{input: in})
+	r.parsePods()
+	r.findBearing()
+	r.readProcesses()
+	for _, in := range r.inputs {
+		if in.isApplied() {
+			in.err = r.addEntries(in)
+		}
+		r.readEmbeddedScripts(in)
 	}
-	if in.kind == settingsFile {
+	r.checkRemovals()
+	r.checkKafkaUsers()
+}
+
+// isApplied reports whether a file is read by itself, and has not been refused.
+func (in *input) isApplied() bool { return in.err == nil && in.partOf == "" && in.isParsed() }
+
+func (r *reader) applied() []*input {
+	return slices.DeleteFunc(slices.Clone(r.inputs), func(in *input) bool { return !in.isApplied() })
+}
+
+// texts returns the files, and the texts inside of them.
+func (r *reader) texts() []*input {
+	all := slices.Clone(r.inputs)
+	for _, in := range r.inputs {
+		all = append(all, in.embedded...)
+	}
+	return all
+}
+
+// applyFormat gives the files with ACLs the format that the user has stated.
+func (r *reader) applyFormat() {
+	for _, in := range r.applied() {
+		switch {
+		case r.format == "", in.kind == filekind.Lab, in.kind == filekind.Settings, in.kind == filekind.Compose:
+		case in.found() && in.kind != filekind.ACLs && !filekind.HasACLs(in.text):
+		case r.format == ScriptFormat:
+			in.kind = filekind.Script
+		case r.format == aclfile.Strimzi:
+			in.kind = filekind.Manifest
+		default:
+			in.kind = filekind.ACLs
+		}
+	}
+}
+
+func (r *reader) parse(in *input) {
+	switch in.kind {
+	case filekind.Settings:
+		r.addCandidates(in)
+	case filekind.Manifest:
+		in.err = r.parseManifest(in)
+	case filekind.ACLs:
+		in.err = r.parseACLs(in)
+	default:
+	}
+}
+
+func (r *reader) parseACLs(in *input) error {
+	file, err := r.loadACLs(in, r.format)
+	if err == nil {
+		in.addRole("ACLs")
+		r.keepACLs(in, file)
 		return nil
 	}
-	note, err := r.readACLs(in)
-	in.partial, r.partial, r.Read = r.partial, false, append(r.Read, File{in.path, note})
-	if err != nil && in.found {
-		return fmt.Errorf("%w\n%s seems to have ACLs, so it is not skipped: if it is not applied, move it to a directory whose name starts with a dot", err, in.path)
+	hasCommands := bytes.Contains(in.text, []byte("--allow-principal")) && !bytes.Contains(in.text, []byte("ACLs for resource `"))
+	if hasCommands && r.format == "" {
+		return fmt.Errorf("%s has kafka-acls commands, but is not a shell script: copy them into a file NAME.sh, or use --from %s", in.name(), ScriptFormat)
 	}
 	return err
 }
 
-// readACLs also returns what kind of file it is.
-func (r *reader) readACLs(in *input) (note string, err error) {
-	if r.format == ScriptFormat || r.format == "" && aclscript.Is(in.path, in.text) {
-		return "script", r.readScript(in)
-	}
-	file, err := r.set.Load(bytes.NewReader(in.text), in.name(), r.format)
-	if err != nil && r.format == "" && bytes.Contains(in.text, []byte("--allow-principal")) && !bytes.Contains(in.text, []byte("ACLs for resource `")) {
-		err = fmt.Errorf("%s has kafka-acls commands, but is not a shell script: copy them into a file NAME.sh, or use --from %s", in.name(), ScriptFormat)
-	}
-	if err != nil {
-		return "", err
-	}
+func (r *reader) keepACLs(in *input, file *aclfile.File) {
+	in.entries = file.Entries
 	r.KafkaUsers.Add(file.KafkaUsers)
-	r.Warnings, r.partial = append(r.Warnings, file.Warnings...), r.partial || file.Partial
-	r.hasUsers = r.hasUsers || file.KafkaUsers != nil && len(file.Entries) > 0
-	r.Entries = slices.Grow(r.Entries, len(file.Entries))
-	for _, e := range file.Entries {
+	r.warn(file.Warnings...)
+	if file.Partial {
+		r.addGap(in, gap{message: file.Warnings[0]})
+	}
+}
+
+// addEntries adds the ACLs of a file to those of the files before it.
+func (r *reader) addEntries(in *input) error {
+	switch in.kind {
+	case filekind.Lab:
+		return r.readLab(in)
+	case filekind.Script:
+		return r.readScript(in)
+	default:
+	}
+	r.Entries = slices.Grow(r.Entries, len(in.entries))
+	for _, e := range in.entries {
 		r.Entries = append(r.Entries, Entry{Entry: e, File: in.path})
 	}
-	return "ACLs", nil
+	in.entries = nil
+	return nil
 }
 
-// readLab adds the ACLs and the brokers of a lab. A lab file beside other ACL files is usually a copy of them, and would hide a change.
-func (r *reader) readLab(in *input, otherACLs bool) error {
-	created, omitted, err := LabEntries(in.lab)
-	if in.found && otherACLs && len(created) > 0 {
-		return fmt.Errorf("%s is a lab file with all ACLs of a cluster, and other files have ACLs too: name the files instead of the directory", in.path)
-	}
-	r.Entries, r.Read = slices.Concat(r.Entries, created, omitted), append(r.Read, File{in.path, "lab file"})
-	for i := range in.lab.Nodes {
-		if n := &in.lab.Nodes[i]; n.Serves() && !in.lab.Behind(n) {
-			r.candidates = append(r.candidates, candidate{in, n})
+func (r *reader) readEmbeddedScripts(in *input) {
+	for _, part := range in.embedded {
+		if part.kind != filekind.Script {
+			continue
+		}
+		if err := r.readScript(part); err != nil {
+			r.refuse(part, err)
 		}
 	}
-	return err
 }
 
-func addSideFiles(to map[string]bool, lab *topology.Lab) {
-	if lab == nil {
-		return
-	}
-	paths := []string{lab.ACLFile, lab.OmittedACLFile, lab.UserFile}
-	if n := len(lab.Expect); n > 0 {
-		paths = append(paths, lab.Expect[n-1].File)
-	}
-	for _, path := range paths {
-		to[realPath(path)] = true
-	}
-}
-
-func readText(path string, stdin io.Reader) ([]byte, error) {
-	if path == "-" {
-		if stdin == nil {
-			return nil, errors.New("ACLs cannot be read from standard input here: give a file")
+func (r *reader) warn(warnings ...string) {
+	for _, text := range warnings {
+		if !r.warned[text] {
+			r.warned[text] = true
+			r.Warnings = append(r.Warnings, text)
 		}
-		return texttable.ReadText(stdin, "standard input", aclfile.MaxBytes)
 	}
-	file, err := os.Open(path)
+}
+
+// addGap records that ACLs of a file may be missing, and warns of it.
+func (r *reader) addGap(in *input, g gap) {
+	in.opaque = true
+	file := in.file()
+	file.gaps = append(file.gaps, g)
+	r.warn(g.message)
+}
+
+// refuse makes a gap of a text that a reader has refused.
+func (r *reader) refuse(in *input, err error) {
+	first := firstLine(err)
+	if !strings.HasPrefix(first, in.name()) {
+		first = in.name() + ": " + first
+	}
+	r.addGap(in, gap{message: first, refused: true, code: string(in.text)})
+}
+
+// refusals joins the errors of the files. With [Options.Review], those of a directory's files become gaps instead.
+func (r *reader) refusals() error {
+	const mostShown = 20
+	var errs []error
+	for _, in := range r.inputs {
+		switch {
+		case in.err == nil:
+		case !in.found():
+			errs = append(errs, in.err)
+		case r.options.Review:
+			r.refuse(in, in.err)
+		default:
+			errs = append(errs, fmt.Errorf("%w\n%s seems to have ACLs, so it is not skipped: if it is not applied, use %s", in.err, in.path, in.excludeFlag()))
+		}
+	}
+	if more := len(errs) - mostShown; more > 0 {
+		errs = append(errs[:mostShown], fmt.Errorf("and %s that cannot be read", textfmt.Plural(more, "more file")))
+	}
+	return errors.Join(errs...)
+}
+
+// excludeFlag is the flag that leaves a file of a directory out.
+func (in *input) excludeFlag() string {
+	literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "{", `\{`, "}", `\}`).Replace(in.within)
+	if !strings.Contains(literal, "/") {
+		literal = "./" + literal
+	}
+	return "--exclude " + textfmt.ShellQuote(literal)
+}
+
+// ReadWhole reads one ACL file, and refuses it if it can be read only in part.
+func ReadWhole(path string) ([]Entry, error) {
+	r, err := newReader(Options{})
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close() //nolint:errcheck // it is only read
-	return texttable.ReadText(file, path, aclfile.MaxBytes)
+	in := &input{path: path, location: realPath(path)}
+	if in.text, err = readText(path, nil); err != nil {
+		return nil, fmt.Errorf("read ACLs: %w", err)
+	}
+	in.kind = r.kindOfNamed(in)
+	if in.kind == filekind.Lab || in.kind == filekind.Compose { // they name further files
+		in.kind = filekind.ACLs
+	}
+	r.inputs = []*input{in}
+	r.readFiles()
+	r.judgeUnparsed()
+	if in.err == nil && len(in.gaps) > 0 {
+		return r.Entries, errors.New(strings.Join(r.Warnings, "\n"))
+	}
+	return r.Entries, in.err
 }

@@ -1,201 +1,219 @@
 package aclsource
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/bmatcuk/doublestar/v4"
+
 	"github.com/brokerlab/brokerlab/broker/aclfile"
-	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
 	"github.com/brokerlab/brokerlab/internal/texttable"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
+
+// This file finds the files of a setup, and loads their text.
 
 // Limits of one directory tree.
 const (
 	maxTreeEntries = 50_000
-	headBytes      = 1 << 20 // of a file, to tell its kind
 	maxTreeBytes   = 2 * aclfile.MaxBytes
 )
 
-type kind int
-
-const (
-	otherFile kind = iota
-	aclFile
-	labFile
-	settingsFile // may turn out not to be a broker's
-)
-
-// input is a file to read.
-type input struct {
-	path         string
-	text         []byte
-	kind         kind
-	found        bool   // in a directory
-	root, within string // the real path of that directory, and the path below it
-	partial      bool   // it may bear on access in ways that were not read
-	lab          *topology.Lab
+// gather loads the files and walks the directories.
+func (r *reader) gather() error {
+	for _, pattern := range r.options.Exclude {
+		if pattern == "" || !doublestar.ValidatePattern(pattern) {
+			return fmt.Errorf("--exclude: invalid pattern %q (examples: old, '*.tf', 'env/*/test')", pattern)
+		}
+	}
+	var errs []error
+	for _, name := range r.options.Files {
+		if isDirectory(name) {
+			r.hasDirectory = true
+			errs = append(errs, r.walk(name))
+			continue
+		}
+		in := &input{path: name, location: realPath(name)}
+		in.text, in.err = readText(name, r.options.Stdin)
+		in.kind = r.kindOfNamed(in)
+		r.inputs = append(r.inputs, in)
+	}
+	return errors.Join(errs...)
 }
 
-// check refuses a file that one of a directory names, unless it is a regular file of that directory: its author may be a stranger.
-func (in *input) check(path string) error {
-	within, _ := filepath.Rel(in.root, realPath(path))
-	info, err := os.Stat(path)
-	if in.found && (!filepath.IsLocal(within) || strings.Contains(strings.ToLower(within), ".git/") || path != filepath.Clean(path) || err == nil && !info.Mode().IsRegular()) {
-		return fmt.Errorf("%s is not a regular file of the directory, and is not read: if you trust %s, name it or a directory that has both", path, in.path)
+// kindOfNamed returns the kind of a file that the user has named. It is never skipped.
+func (r *reader) kindOfNamed(in *input) filekind.Kind {
+	kind := filekind.OfContent(in.path, in.text)
+	onlySettings := kind == filekind.Settings && len(r.options.Files) < 2
+	if kind == filekind.Unknown || onlySettings {
+		return filekind.ACLs
 	}
+	return kind
+}
+
+// tree is a directory that is being walked.
+type tree struct {
+	*reader
+
+	dir, root string          // as it was given, and without links
+	seen      map[string]bool // the real paths of the files that will be read
+	entries   int
+	size      int
+}
+
+// walk adds the files below a directory, in lexical order.
+func (r *reader) walk(dir string) error {
+	t := &tree{reader: r, dir: dir, root: realPath(dir), seen: map[string]bool{}}
+	return filepath.WalkDir(dir+string(filepath.Separator), t.visit)
+}
+
+func (t *tree) visit(name string, entry fs.DirEntry, err error) error {
+	t.entries++
+	if err != nil || t.entries == 1 {
+		return err
+	}
+	if t.entries > maxTreeEntries || t.size > maxTreeBytes {
+		return fmt.Errorf("%s has more than %d files or %d MiB of text: name a smaller directory, or use --exclude",
+			t.dir, maxTreeEntries, maxTreeBytes>>20)
+	}
+	within, _ := filepath.Rel(t.dir, name) // name is below dir
+	in := &input{path: name, location: realPath(name), root: t.root, within: within, leftOut: t.options.leftOut}
+	if why := t.whyLeftOut(within); why != "" {
+		t.Skipped = append(t.Skipped, File{name, why})
+		if entry.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	}
+	if entry.IsDir() || t.seen[in.location] {
+		return nil
+	}
+	in.load()
+	t.seen[in.location] = in.isParsed()
+	t.size += len(in.text)
+	t.inputs = append(t.inputs, in)
 	return nil
 }
 
-func (in *input) name() string {
-	if in.path == "-" {
-		return "standard input"
-	}
-	return in.path
-}
-
-var (
-	labKey        = regexp.MustCompile(`(?m)^(nodes|subnets):`)
-	kindKey       = regexp.MustCompile(`(?m)^kind:`)
-	kafkaResource = regexp.MustCompile(`(?m)\bkind["']?: *["']?Kafka["']?\s*($|[,}#])`)
-	// aclMark is in the ACL files that can be read, or in those of other tools.
-	aclMark = regexp.MustCompile(`(?im)\bkind["']?: *["']?Kafka(User)?\b|^[ \t]*([^#\s].*)?(kafka-acls(\.sh|\.bat)?["']? +[-$"\\]|--(allow|deny)-principal|[=/]kafka-acls(\.sh)?["')]*$)|ACLs for (resource|principal)|\(principal=|kafka_acl\b` +
-		`|^[^#\n]*\bacls? create\b|^[\s"-]*acls"?:|^[\s"-]*principal"?: *"?\w+:|^users:\s*\n\s+\S+:\s*\n\s+(topics|groups|clusters|transactional_ids):`)
-	operationWord   = regexp.MustCompile(`(?i)operation`)
-	resourceWord    = regexp.MustCompile(`(?i)resource|pattern`)
-	permissionWord  = regexp.MustCompile(`(?i)(\b|_)(allow|deny)\b|permission`)
-	settingKey      = regexp.MustCompile(`(?im)^[^#\n]*(listeners|` + accessKeys + `)`)
-	notData         = regexp.MustCompile(`(?i)\.(md|markdown|rst|adoc|html?|log|svg)$|(^|/)(readme[^/.]*|license|changelog)(\.txt)?$|(\.(bak|orig|disabled)|~)$`)
-	hiddenDirectory = regexp.MustCompile(`(^|/)\.[^/]*/`)
-	accessText      = regexp.MustCompile(`(?i)(\b|_)acls?(\b|_)|-principal|KafkaUser|authoriz|listeners|env_file|LoginModule|` + accessKeys)
-	accessName      = regexp.MustCompile(`(?i)kustomization|chart\.|helmfile|values.*\.ya?ml$|\.tpl$|trust|jaas`)
-	composeFile     = regexp.MustCompile(`(?m)^services:`)
-	kustomizeFile   = regexp.MustCompile(`(?m)^apiVersion: *["']?kustomize\.config|^kind: *Kustomization|^patches\w*:|\A(\s*(#.*|---)\n)*[-\s[{"]*(op|path)"?: *"?(add|remove|replace|/spec)`)
-	namedACLs       = regexp.MustCompile(`(?i)(\b|_)acls?(\b|_)[^/]*\.(xlsx?|ods|csv|txt|ya?ml|jsonl?|sh)$`)
-)
-
-const accessKeys = `super[._]?users|authorizer[._]?class|allow[._]?everyone|ssl[._]?client[._]?auth|mapping[._]?rules`
-
-// kindOf tells what a file seems to be. It errs towards ACLs: a file that is skipped by mistake hides permissions.
-func kindOf(text []byte) kind {
-	head := text[:min(len(text), headBytes)]
-	words := operationWord.Match(head) && resourceWord.Match(head) && permissionWord.Match(head)
+// whyLeftOut says why a file or directory is not looked at, or returns "".
+func (t *tree) whyLeftOut(within string) string {
 	switch {
-	case labKey.Match(head) && !kindKey.Match(head):
-		return labFile
-	case aclMark.Match(head):
-		return aclFile
-	case settingKey.Match(head) && (!words || serverconfig.IsBrokerFile("", text, func(string) error { return fs.ErrNotExist })):
-		return settingsFile
-	case words, bytes.Contains(text, []byte("KafkaUser")):
-		return aclFile
+	case path.Base(within) == ".git":
+		return "hidden directory"
+	case t.options.excludes(t.dir, within):
+		return "--exclude"
 	}
-	return otherFile
+	return t.options.leftOut[within]
 }
 
-// gather reads the files and walks the directories.
-func (r *reader) gather(o Options) (inputs []*input, err error) {
-	var errs []error
-	for _, path := range o.Files {
-		if info, statErr := os.Stat(path); statErr == nil && info.IsDir() && path != "-" {
-			found, walkErr := r.walk(path)
-			inputs, errs, r.couldHaveSettings = append(inputs, found...), append(errs, walkErr), true
-			continue
-		}
-		in := &input{path: path, kind: aclFile}
-		if in.text, err = readText(path, o.Stdin); err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if k := kindOf(in.text); k == labFile || k == settingsFile && len(o.Files) > 1 {
-			in.kind = k
-		}
-		inputs = append(inputs, in)
+// excludes reports whether a pattern matches a path below dir. It may match the last part of the path, all of it, or the path as
+// messages show it on either side of a change.
+func (o *Options) excludes(dir, within string) bool {
+	names := []string{path.Base(within), within, path.Join(dir, within)}
+	for _, other := range o.otherSide {
+		names = append(names, path.Join(other, within))
 	}
-	return inputs, errors.Join(errs...)
+	for _, pattern := range o.Exclude {
+		matches := func(name string) bool { return doublestar.MatchUnvalidated(path.Clean(pattern), name) }
+		candidates := names
+		if strings.HasPrefix(pattern, "./") {
+			candidates = names[1:]
+		}
+		if slices.ContainsFunc(candidates, matches) {
+			return true
+		}
+	}
+	parent := path.Dir(within)
+	return parent != "." && o.excludes(dir, parent)
 }
 
-// walk returns the files below a directory that may have ACLs or settings, in lexical order.
-func (r *reader) walk(dir string) (inputs []*input, err error) {
-	root, seen := realPath(dir), map[string]bool{}
-	entries, size := 0, int64(0)
-	err = filepath.WalkDir(dir+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
-		entries++
-		if err != nil || entries == 1 {
-			return err
-		}
-		target := realPath(path)
-		info, err := os.Stat(target)
-		in := &input{path: path, found: true, root: root}
-		in.within, _ = filepath.Rel(dir, path)
-		switch within, _ := filepath.Rel(root, target); {
-		case entries > maxTreeEntries || size > maxTreeBytes:
-			return fmt.Errorf("%s has more than %d files or %d MiB of text: name a smaller directory, or the files", dir, maxTreeEntries, maxTreeBytes>>20)
-		case d.IsDir() && d.Name() == ".git":
-			r.skip(path, "hidden directory")
-			return fs.SkipDir
-		case d.Name() == ".git": // of a git worktree
-		case err != nil || !filepath.IsLocal(within) || strings.Contains(strings.ToLower(within), ".git/") || info.IsDir() && !d.IsDir():
-			r.skip(path, "link")
-			r.Warnings = append(r.Warnings, path+" is a link to nothing, to a directory or out of this one, and is not read: if it has ACLs or settings, name it too")
-			target, _ = os.Readlink(path)
-			in.text, in.partial, inputs = []byte(target), true, append(inputs, in)
-		case info.IsDir(), seen[target]:
-		case !info.Mode().IsRegular():
-			r.skip(path, "not a regular file")
-		case notData.MatchString(path):
-			r.skip(path, "documentation, log or backup")
-		default:
-			err = r.found(in)
-			seen[target], inputs, size = in.kind != otherFile, append(inputs, in), size+int64(len(in.text))
-			return err
-		}
-		return nil
-	})
-	return inputs, err
+var hiddenDirectory = regexp.MustCompile(`(^|/)\.[^/]*/`)
+
+// load sets the kind and the text of a file in a directory. Documents and binary files get no text.
+func (in *input) load() {
+	in.hidden = hiddenDirectory.MatchString(in.within)
+	info, err := os.Stat(in.location)
+	isFile := err == nil && info.Mode().IsRegular() && in.isInside(in.location)
+	if !isFile {
+		target, _ := os.Readlink(in.path) // a pipe or a device has none
+		in.text = []byte(target)
+		in.special = true
+	}
+	if filekind.IsDocument(in.within) {
+		in.kind = filekind.Document
+	} else if isFile {
+		in.err = in.loadText(info.Size())
+	}
 }
 
-// found reads a file of a directory. One that is skipped has the kind otherFile, and a digest as its text.
-func (r *reader) found(in *input) error {
+func (in *input) loadText(size int64) error {
 	file, err := os.Open(in.path)
 	if err != nil {
 		return err
 	}
 	defer file.Close() //nolint:errcheck // it is only read
-	content, err := io.ReadAll(io.LimitReader(file, headBytes))
-	head, why := []byte(texttable.Text(content)), "no ACLs or broker settings"
-	switch binary := bytes.IndexByte(head, 0) >= 0 && !bytes.HasPrefix(head, []byte("#!")); {
-	case err != nil:
-	case hiddenDirectory.MatchString(in.within):
-		why = "in a hidden directory"
-	case kustomizeFile.Match(head):
-		why, r.Warnings = "Kustomize", append(r.Warnings, in.path+" is not applied: give the output of kustomize build instead of the directory")
-	case binary && namedACLs.MatchString(in.path), !binary && (len(content) == headBytes || kindOf(head) != otherFile):
-		in.text, err = readText(in.path, nil)
-		in.kind = kindOf(in.text)
+	content, err := io.ReadAll(io.LimitReader(file, filekind.HeadBytes))
+	if err != nil {
+		return err
 	}
-	if sum := sha256.Sum256(content); in.kind == otherFile {
-		r.skip(in.path, why)
-		in.text, in.partial = sum[:], why == "Kustomize" || accessText.Match(head) || accessName.MatchString(in.within)
+	head := []byte(texttable.Text(content))
+	in.kind = filekind.Of(in.within, head)
+	isText := !filekind.IsBinary(head)
+	if isText && size <= filekind.HeadBytes {
+		in.text = head
 	}
-	return err
+	isLong := isText && size > filekind.HeadBytes && !in.hidden
+	if !isLong && !in.isParsed() {
+		return nil
+	}
+	whole, err := readText(in.path, nil)
+	switch {
+	case err == nil:
+		in.text = whole
+		if isLong && !in.isParsed() {
+			in.kind = filekind.Of(in.within, whole)
+		}
+	case in.kind == filekind.ACLs, filekind.HasACLs(head):
+		return err
+	case isLong:
+		in.kind = filekind.Unknown
+	}
+	return nil
 }
 
-func (r *reader) skip(path, why string) { r.Skipped = append(r.Skipped, File{path, why}) }
+func readText(name string, stdin io.Reader) ([]byte, error) {
+	if name == "-" {
+		if stdin == nil {
+			return nil, errors.New("ACLs cannot be read from standard input here: give a file")
+		}
+		return texttable.ReadText(stdin, "standard input", aclfile.MaxBytes)
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() //nolint:errcheck // it is only read
+	return texttable.ReadText(file, name, aclfile.MaxBytes)
+}
+
+func isDirectory(name string) bool {
+	info, err := os.Stat(name)
+	return name != "-" && err == nil && info.IsDir()
+}
 
 // realPath is an absolute path without links, as far as the file exists.
-func realPath(path string) string {
-	path, _ = filepath.Abs(path) // fails only without a working directory
-	if target, err := filepath.EvalSymlinks(path); err == nil {
+func realPath(name string) string {
+	name, _ = filepath.Abs(name) // fails only without a working directory
+	if target, err := filepath.EvalSymlinks(name); err == nil {
 		return target
 	}
-	return filepath.Join(realPath(filepath.Dir(path)), filepath.Base(path))
+	return filepath.Join(realPath(filepath.Dir(name)), filepath.Base(name))
 }

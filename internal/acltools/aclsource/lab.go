@@ -3,10 +3,11 @@ package aclsource
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -47,15 +48,57 @@ func binding(a *topology.ACL) (acl.Binding, error) {
 	}, errors.Join(errT, errO, errK, errP)
 }
 
-// ReadWhole reads one ACL file, and refuses it if it can be read only in part.
-func ReadWhole(path string) ([]Entry, error) {
-	text, err := readText(path, nil)
+// parseLabs parses the lab files, and marks the files that they name.
+func (r *reader) parseLabs() {
+	parts := map[string]bool{}
+	for _, in := range r.applied() {
+		if in.kind != filekind.Lab {
+			continue
+		}
+		if in.lab, in.err = topology.ParseChecked(in.name(), in.text, in.check); in.err != nil {
+			continue
+		}
+		names := []string{in.lab.ACLFile, in.lab.OmittedACLFile, in.lab.UserFile}
+		if n := len(in.lab.Expect); n > 0 {
+			names = append(names, in.lab.Expect[n-1].File)
+		}
+		for _, name := range names {
+			parts[realPath(name)] = true
+		}
+	}
+	for _, in := range r.inputs {
+		if in.found() && parts[in.location] {
+			in.partOf = "a lab file"
+		}
+	}
+}
+
+// readLab adds the ACLs and the brokers of a lab. A lab file beside other ACL files is usually a copy of them, and would hide a change.
+func (r *reader) readLab(in *input) error {
+	created, omitted, err := LabEntries(in.lab)
 	if err != nil {
-		return nil, fmt.Errorf("read ACLs: %w", err)
+		return err
 	}
-	r := &reader{Setup: &Setup{}, set: aclfile.NewSet()}
-	if _, err = r.readACLs(&input{path: path, text: text}); err == nil && r.partial {
-		err = errors.New(strings.Join(r.Warnings, "\n"))
+	hasOtherACLs := slices.ContainsFunc(r.inputs, func(other *input) bool { return other != in && other.seemsToHaveACLs() })
+	if in.found() && hasOtherACLs && len(created) > 0 {
+		return fmt.Errorf("%s is a lab file with all ACLs of a cluster, and other files have ACLs too: name the files instead of the directory", in.path)
 	}
-	return r.Entries, err
+	r.Entries = slices.Concat(r.Entries, created, omitted)
+	in.addRole("lab file")
+	for i := range in.lab.Nodes {
+		if n := &in.lab.Nodes[i]; n.Serves() && !in.lab.Behind(n) {
+			r.candidates = append(r.candidates, candidate{input: in, broker: n.Name, node: n})
+		}
+	}
+	return nil
+}
+
+func (in *input) seemsToHaveACLs() bool {
+	switch {
+	case in.partOf != "", !in.isParsed():
+		return false
+	case in.lab != nil:
+		return len(in.lab.ACLs) > 0 || in.lab.ACLFile != ""
+	}
+	return in.kind == filekind.ACLs || filekind.HasACLs(in.text)
 }

@@ -1,6 +1,7 @@
 package aclsource
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,6 +24,19 @@ func patternText(p acl.Pattern) string {
 	return text
 }
 
+// CommandText is the shell command that applies an action of kafka-acls, such as "--add", to an ACL.
+func CommandText(action string, b acl.Binding) string {
+	permission := strings.ToLower(b.Permission.String())
+	operation := strings.ReplaceAll(b.Operation.String(), "_", "")
+	resource := strings.NewReplacer("_", "-", "user", "user-principal").Replace(strings.ToLower(b.Type.String()))
+	resource += " " + textfmt.ShellQuote(b.Name)
+	if b.Kind == acl.Prefixed {
+		resource += " --resource-pattern-type prefixed"
+	}
+	return fmt.Sprintf("kafka-acls.sh --bootstrap-server \"$BOOTSTRAP\" %s \\\n  --%s-principal %s --%s-host %s \\\n  --operation %s --%s",
+		action, permission, textfmt.ShellQuote(b.Principal), permission, textfmt.ShellQuote(b.Host), operation, resource)
+}
+
 // Text is the ACL after its place.
 func (e *Entry) Text() string { return Placed(e.File, e.Line, Text(e.Binding)) }
 
@@ -32,6 +46,41 @@ func Placed(file string, line int, text string) string {
 		return text
 	}
 	return fmt.Sprintf("%s:%d: %s", textfmt.Shown(file), line, text)
+}
+
+func firstLine(err error) string {
+	first, _, _ := strings.Cut(err.Error(), "\n")
+	return first
+}
+
+// listFiles records what became of each file. One is listed as read only if all of it was.
+func (r *reader) listFiles() {
+	inputs := slices.Clone(r.inputs)
+	if r.hasDirectory {
+		slices.SortStableFunc(inputs, func(a, b *input) int { return strings.Compare(a.path, b.path) })
+	}
+	for _, in := range inputs {
+		if len(in.gaps) > 0 {
+			r.Unread = append(r.Unread, in.gaps[0].message)
+		}
+		if in.partOf != "" {
+			in.addRole("part of " + in.partOf)
+		}
+		hasUnreadPart := slices.ContainsFunc(in.embedded, func(part *input) bool { return part.skipped == notUnderstood })
+		if len(in.gaps) > 0 || hasUnreadPart {
+			in.skipped = notUnderstood
+		}
+		if len(in.roles) == 0 {
+			r.Skipped = append(r.Skipped, File{in.path, cmp.Or(in.skipped, noBearing)})
+		}
+		for _, role := range in.roles {
+			if in.skipped == "" {
+				r.Read = append(r.Read, File{in.path, role})
+			} else {
+				r.ReadInPart = append(r.ReadInPart, File{in.path, role})
+			}
+		}
+	}
 }
 
 // Summary says which files were read and which were skipped, for standard error. It is empty if the arguments say it all.
@@ -56,6 +105,7 @@ func (s *Setup) Summary() string {
 		}
 	}
 	list("read", s.Read)
+	list("partly understood", s.ReadInPart)
 	if len(s.Skipped) == 0 && text.String() == textfmt.Hanging("read (ACLs): ", textfmt.Shown(s.From)) {
 		return ""
 	}

@@ -21,11 +21,15 @@ const (
 
 func doubtOf(t *testing.T, before, after string) string {
 	t.Helper()
-	_, doubt, err := load(t, before).Next(t.Context(), aclsource.Options{Files: []string{after}}, aclsource.Change{})
+	review, err := aclsource.LoadReview(t.Context(), aclsource.Options{Files: []string{before}}, aclsource.Change{Files: []string{after}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return doubt
+	var texts []string
+	for _, doubt := range review.Doubts {
+		texts = append(texts, doubt.Text)
+	}
+	return strings.Join(texts, "\n")
 }
 
 func link(t *testing.T, target, name string) {
@@ -40,7 +44,7 @@ func TestFileThatIsNotReadInFullIsADoubtOnlyIfItDiffers(t *testing.T) {
 		".ci/x.sh": grantEve, "kustomization.yaml": "resources: [a.yaml]\n", "values.yaml": "kafka:\n  superUsers:\n  - eve\n", "Chart.yaml": "version: 1\n",
 		"open.yaml": "- op: remove\n  path: /spec/kafka/authorization\n", "truststore.jks": "\x00",
 		"part.sh":      grantEve + "f() { " + strings.TrimSpace(grantEve) + "; }\n",
-		"compose.yaml": "services:\n  init:\n    image: x\n    command: " + grantEve,
+		"compose.yaml": "services:\n  init:\n    image: x\n    command: " + strings.Replace(grantEve, "eve", "$$(whoami)-$WHO", 1),
 		"patch.yaml":   "apiVersion: kafka.strimzi.io/v1\nkind: Kafka\nmetadata: {name: prod}\nspec: {kafka: {authorization: null}}\n",
 	} {
 		script := grantEve
@@ -72,10 +76,10 @@ func TestNewLinkIsADoubtAndUnrelatedFilesAreNot(t *testing.T) {
 	}
 	link(t, "../out", "new/more")
 	link(t, ".", "old/self")
-	if doubt := doubtOf(t, "new", "old"); !strings.HasPrefix(doubt, `"self"`) {
+	if doubt := doubtOf(t, "new", "old"); !strings.HasPrefix(doubt, "old/self ") {
 		t.Errorf("doubt = %q, want the link to a directory", doubt)
 	}
-	if doubt := doubtOf(t, "old", "new"); !strings.HasPrefix(doubt, `"more"`) {
+	if doubt := doubtOf(t, "old", "new"); !strings.HasPrefix(doubt, "new/more ") {
 		t.Errorf("doubt = %q, want the link", doubt)
 	}
 }
@@ -154,7 +158,7 @@ func TestKafkaUserThatStopsBeingAppliedIsADoubt(t *testing.T) {
 		}
 	}
 	tree(t, "old/b", kafkaUser("bob", "prod", "t"), "old/c", user, "new/b", kafkaUser("bob", "", "t"), "new/c", user)
-	if doubt := doubtOf(t, "old", "new"); !strings.HasPrefix(doubt, `"b"`) {
+	if doubt := doubtOf(t, "old", "new"); !strings.HasPrefix(doubt, "new/b:") {
 		t.Errorf("one user without a label: doubt = %q, want its file", doubt)
 	}
 	tree(t, "a", kafkaUser("x", "prdo", "t"), "b", user)

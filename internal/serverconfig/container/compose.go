@@ -17,7 +17,15 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// Service is a service of a Compose file.
+// Compose is a Compose file, with the files that it refers to.
+type Compose struct {
+	Services  []Service // sorted by name
+	Warnings  []string  // say which other files were merged or left out
+	Overrides []string  // the absolute paths of the files that were merged over it
+	EnvFiles  []string  // and of the environment files that were read
+}
+
+// Service is a service of a Compose file, or a container of a Kubernetes pod.
 type Service struct {
 	Name      string
 	Image     Variable
@@ -27,6 +35,12 @@ type Service struct {
 	Mounts    Mounts
 	Supplied  []string // the container's paths of named volumes, configs and secrets, whose content is not read
 	Err       error    // why the environment is incomplete; it matters only if the service is used
+
+	Args         []string // what it runs: its entrypoint and command as words, with variables replaced
+	Written      Variable // the text of Args before it is split into words, and where a script in it begins
+	Interpolated []string // the variables that Compose replaces in Args
+	EnvFiles     []string // the sources of its variables, as they are written
+	Condition    string   // the fields that decide whether it starts, such as profiles
 }
 
 // Mounts are the files and directories of the host in a container, by their path in the container.
@@ -43,31 +57,36 @@ func (m Mounts) HostPath(inside string) (string, bool) {
 	return "", false
 }
 
-// ParseCompose reads the services of a Compose file, sorted by name, and says which other files it merged or left out. text is
-// from [texttable.Text]. The files that it refers to, and .env, are read from dir, unless check refuses them.
-func ParseCompose(name, dir, text string, lookup Lookup, check func(string) error) (services []Service, warnings []string, err error) {
+// ParseCompose reads a Compose file. text is from [texttable.Text]. The files that it refers to, and .env, are read from dir, unless
+// check refuses them.
+func ParseCompose(name, dir, text string, lookup Lookup, check func(string) error) (c *Compose, err error) {
+	c = &Compose{}
 	p := &project{name: name, dir: dir, check: check, places: map[[2]string]Variable{}, scanned: map[string]bool{}}
 	p.scope = scope{shell: lookup, layers: []map[string]Variable{{}}, inserted: new(int)}
 	info, absent := os.Stat(p.path(".env"))
-	if invalid := p.envFile(p.scope, p.layers[0], ".env", false); invalid != nil && absent == nil && !info.IsDir() {
-		return nil, nil, invalid
+	isFile := absent == nil && !info.IsDir()
+	if invalid := p.envFile(p.scope, p.layers[0], ".env", false); invalid != nil && isFile && !errors.Is(invalid, fs.ErrNotExist) {
+		return nil, invalid
 	}
 	for _, file := range p.fileNames() {
 		content := text
 		if !p.isOwn(file) {
-			warnings = append(warnings, fmt.Sprintf("%s: merged with %s, as by docker compose without -f", name, file))
+			c.Warnings = append(c.Warnings, fmt.Sprintf("%s: merged with %s, as by docker compose without -f", name, file))
+			if slices.ContainsFunc(p.files, func(f types.ConfigFile) bool { return p.isOwn(f.Filename) }) {
+				c.Overrides = append(c.Overrides, p.path(file))
+			}
 			if content, err = p.read(file); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 		}
 		content = templateValue.ReplaceAllString(content, "$1'$2'")
 		if invalid := p.scan(file, content); invalid != nil {
-			return nil, nil, invalid
+			return nil, invalid
 		}
 		p.files = append(p.files, types.ConfigFile{Filename: file, Content: []byte(content)})
 	}
 	if include, ok := p.places[[2]string{"", "include="}]; ok {
-		warnings = append(warnings, fmt.Sprintf("%s:%d: included files are not read; docker compose config merges them", include.File, include.Line))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%s:%d: included files are not read; docker compose config merges them", include.File, include.Line))
 	}
 	// A file that extends names may be missing, which concerns only the services that use extends.
 	plain, err := p.merge(false)
@@ -78,10 +97,11 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 			if s.Err = p.service(&s, cmp.Or(extended[key], plain[key])); fields["extends"] != nil && extendErr != nil {
 				s.Err = p.problem(key, "extends", extendErr)
 			}
-			services = append(services, s)
+			c.Services = append(c.Services, s)
 		}
 	}
-	return services, warnings, err
+	c.EnvFiles = p.envFiles
+	return c, err
 }
 
 func (p *project) problem(service, field string, err error) error {
@@ -97,6 +117,8 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	var spec struct {
 		Image                      string
 		Build, Entrypoint, Command any
+		Profiles, Scale            any
+		Deploy                     struct{ Replicas any }
 		Environment                types.MappingWithEquals
 		EnvFile                    []struct{ Path, Format, Required any } `yaml:"env_file"`
 		Volumes, Configs, Secrets  []struct{ Source, Target string }
@@ -107,6 +129,9 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	s.Image = p.expand(p.place(s.Name, "image", spec.Image), spec.Image, template.Substitute)
 	s.Partial = spec.Image == "" && spec.Build == nil
 	s.Command = strings.Trim(fmt.Sprint(cmp.Or(spec.Entrypoint, ""), " ", cmp.Or(spec.Command, "")), " []")
+	s.Condition = fmt.Sprint(spec.Profiles, spec.Scale, spec.Deploy.Replicas)
+	p.addArgs(s, "entrypoint", spec.Entrypoint)
+	p.addArgs(s, "command", spec.Command)
 	for _, volume := range spec.Volumes {
 		source, target, _ := strings.Cut(p.text(strings.TrimPrefix(volume.Source+":"+volume.Target, ":")), ":") // a variable may hold both
 		if target, _, _ = strings.Cut(target, ":"); strings.ContainsAny(source, "./$") && target != "" {
@@ -129,6 +154,7 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	inFiles := p.scope
 	inFiles.layers = []map[string]Variable{p.layers[0], environment, s.Variables}
 	for _, file := range spec.EnvFile {
+		s.EnvFiles = append(s.EnvFiles, fmt.Sprint(file.Path))
 		err := p.envFile(inFiles, s.Variables, p.text(fmt.Sprint(file.Path)), file.Format == "raw")
 		if errors.Is(err, fs.ErrNotExist) && fmt.Sprint(file.Required) != "false" {
 			problems = p.problem(s.Name, "env_file", fmt.Errorf("%w; copy it here too, or use the output of docker compose config", err))
@@ -140,7 +166,43 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	return problems
 }
 
+// addArgs adds the words of an entrypoint or a command. Compose replaces variables first, and then splits a string into words.
+func (p *project) addArgs(s *Service, field string, value any) {
+	s.Interpolated = append(s.Interpolated, slices.Sorted(maps.Keys(template.ExtractVariables(map[string]any{field: value}, nil)))...)
+	switch value := value.(type) {
+	case string:
+		text := p.expand(p.place(s.Name, field, value), value, template.Substitute)
+		var words types.ShellCommand
+		if words.DecodeMapstructure(text.Value) != nil {
+			words = []string{Placeholder}
+		}
+		s.addArgs(text, words...)
+	case []any:
+		for _, item := range value {
+			raw := fmt.Sprint(item)
+			at := cmp.Or(p.places[[2]string{"services." + s.Name, raw}], p.place(s.Name, field, ""))
+			text := p.expand(at, raw, template.Substitute)
+			s.addArgs(text, text.Value)
+		}
+	}
+}
+
+// addArgs adds words, which are written as text. The longest text gives the place, because that is the script.
+func (s *Service) addArgs(text Variable, words ...string) {
+	s.Args = append(s.Args, words...)
+	if len(text.Value) > len(s.Written.Value) {
+		s.Written.File = text.File
+		s.Written.Line = text.Line
+		if strings.Contains(text.Value, "\n") { // a block begins below its key
+			s.Written.Line++
+		}
+	}
+	s.Written.Value += text.Value + " "
+	s.Written.Assumed = cmp.Or(s.Written.Assumed, text.Assumed)
+}
+
 func (p *project) envFile(s scope, into map[string]Variable, name string, raw bool) error {
+	p.envFiles = append(p.envFiles, p.path(name))
 	text, err := p.read(name)
 	return cmp.Or(err, s.parseEnv(into, p.shown(name), text, raw))
 }

@@ -29,6 +29,7 @@ type project struct {
 	check     func(path string) error // may be nil
 	files     []types.ConfigFile
 	places    map[[2]string]Variable // by service or "", and by NAME=value or NAME
+	envFiles  []string
 	scanned   map[string]bool
 	size      int // of the files, with aliases expanded
 }
@@ -52,11 +53,20 @@ func (p *project) fileNames() []string {
 		return []string{own}
 	}
 	for _, name := range []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"} {
-		if _, err := os.Stat(p.path(name)); err == nil && defaultName.MatchString(own) {
+		if defaultName.MatchString(own) && p.exists(name) {
 			return []string{own, name}
 		}
 	}
 	return []string{own}
+}
+
+// exists reports whether a file is there, and check does not say otherwise.
+func (p *project) exists(name string) bool {
+	if p.check != nil && errors.Is(p.check(p.path(name)), fs.ErrNotExist) {
+		return false
+	}
+	_, err := os.Stat(p.path(name))
+	return err == nil
 }
 
 func (p *project) isOwn(name string) bool { return p.path(name) == p.path(filepath.Base(p.name)) }

@@ -1,5 +1,6 @@
-// Package container reads the environment of a container from an environment file or a Docker Compose file. compose-go merges
-// files and replaces variables; this package adds the place of each value and bounds the input. It knows nothing of Kafka.
+// Package container reads the environment and the command of a container from an environment file, a Docker Compose file or a
+// Kubernetes pod. compose-go merges files and replaces variables;
+// this package adds the place of each value and bounds the input. It knows nothing of Kafka.
 //
 // A variable that the files do not define is never taken as empty: the value that needs it is marked as not known. No error
 // contains a value, and nothing is read from the network.

@@ -42,7 +42,10 @@ result holds for every address, name and principal. "TOPIC (at least one)" is WR
 needs unless it has IDEMPOTENT_WRITE on the cluster.
 
 BEFORE and AFTER are files or directories in any format that acls export reads. With --bootstrap-server the cluster's ACLs are
-BEFORE, and only AFTER is given.
+BEFORE, and only AFTER is given. With --base REF, BEFORE is the same path in that git revision, and is empty if REF lacks it.
+
+In a directory, a file that cannot be read and has not changed is named, and the other files are compared. The decisions are
+"the same" only if every changed file was understood in full or has no bearing on access. --exclude leaves files out.
 
 Each side has the broker settings of its own files, such as a Strimzi Kafka resource. --properties, --set, --super-users,
 --allow-everyone and --kafka-version apply to both sides, and the --new- flags only to AFTER. With a --new- flag, AFTER may be left
@@ -55,8 +58,8 @@ where CIDR hosts begin to match.
 A principal's changes with the same operations and addresses are one group. The names under a prefix or * that the same ACLs
 decide are counted, not listed. --all and --format json list every change. The limit is 1,000,000 changes.
 
-Exit status: 0 every decision is the same, 1 some differ or a setting changes who can connect, 2 the ACLs cannot be read, no
-file has any, or only AFTER has settings.
+Exit status: 0 every decision is the same, 1 some differ or a setting changes who can connect, 2 changed ACLs cannot be read,
+no file has any, or no decision differs but a change was not understood.
 
 --connections names the clients of snapshots (connections list --format json) or recordings (connections record) that would lose a
 permission. --log names the requests of an authorizer log at DEBUG that would be denied. Give the input of every broker and
@@ -82,6 +85,8 @@ Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 
 	c.PreRun = nil // the arguments are two sets of ACLs
 	f.Lookup("acls").Usage, f.Lookup("acls").Hidden = "with --upgrade: a further `file` of the same set of ACLs; may be repeated", false
 	f.BoolVar(&o.upgrade, "upgrade", false, "compare one set of ACLs on Kafka before 4.4 and on 4.4")
+	f.StringVar(&o.base, "base", "", "compare one path of the work tree with this git revision, `REF`")
+	c.MarkFlagsMutuallyExclusive("base", "upgrade")
 	f.StringArrayVar(&o.connections, "connections", nil, "name the clients of this `snapshot` that would lose a permission, - is standard input; may be repeated")
 	cli.AddAssumedPrincipals(c, &o.assumed)
 	cli.AddLogs(c, &o.logs, "authorizer")
@@ -124,8 +129,10 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 	if err != nil {
 		return err
 	}
-	return cli.Verdict(outcomeOf(len(report.changes)+report.unevaluated(), report.unproven), nil)
+	return cli.Verdict(report.outcome(), nil)
 }
+
+const inconclusive condition.Outcome = "inconclusive"
 
 // outcomeOf returns the result of a check.
 func outcomeOf(failures int, unproven []string) condition.Outcome {
@@ -133,7 +140,7 @@ func outcomeOf(failures int, unproven []string) condition.Outcome {
 	case failures > 0:
 		return condition.Failed
 	case len(unproven) > 0:
-		return "inconclusive"
+		return inconclusive
 	}
 	return condition.Passed
 }
@@ -178,8 +185,8 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	if err != nil {
 		return nil, err
 	}
-	r := &diffReport{same: "Every decision is the same.", settings: s.Settings(), unproven: s.Unproven(), open: s.Open()}
-	files := strings.NewReplacer("\nread", "; read", "\nskipped", "; skipped").Replace(s.After.Summary())
+	r := &diffReport{same: "Every decision is the same.", settings: s.Settings(), doubts: s.Doubts, unchecked: s.After.Unchecked(), kept: s.Kept, open: s.Open()}
+	files := strings.NewReplacer("\nread", "; read", "\npartly", "; partly", "\nskipped", "; skipped").Replace(s.After.Summary())
 	r.inputs = append([]string{strings.Join(strings.Fields(files), " ")}, s.After.Warnings...)
 	a, b := s.Policies()
 	if r.changes, err = evaluate(ctx, env, "resources compared", a, b); err != nil {
@@ -204,7 +211,7 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	case o.upgrade:
 		r.same, r.settings = "The upgrade changes no decision.", nil
 		r.note = fmt.Sprintf("Compared Kafka before 4.4, where CIDR hosts match nobody, with 4.4. ACLs with a CIDR host: %d of %d.", ranges, len(s.Before.ACLs))
-	case len(s.Before.ACLs)+len(s.After.ACLs)+len(r.settings) == 0:
+	case len(s.Before.ACLs)+len(s.After.ACLs)+len(r.settings)+len(r.unchecked) == 0:
 		r.same = "Neither the cluster nor the file has any ACLs."
 	case ranges+acl.CountCIDR(s.After.ACLs) > 0:
 		err = r.noteVersion(ctx, env, s)

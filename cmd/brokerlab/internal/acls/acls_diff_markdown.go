@@ -43,6 +43,11 @@ func (r *diffReport) printMarkdown(out io.Writer) error {
 	if len(rows) > 1 {
 		text += textfmt.MarkdownTable(rows, commentRows, 2*commentBytes, 0, 1)
 	}
+	if note, commands := r.removals(); note != "" && len(commands) < commentBytes/2 {
+		text += textfmt.MarkdownText(note) + "\n\n    " + strings.ReplaceAll(strings.TrimSpace(commands), "\n", "\n    ") + "\n\n"
+	} else if note != "" {
+		text += textfmt.MarkdownText(note) + " see the output without `--format`.\n\n"
+	}
 	inputs, _ := head(r.inputs, listedItems, false)
 	notes := append(r.notes(), inputs...)
 	for i, note := range notes {

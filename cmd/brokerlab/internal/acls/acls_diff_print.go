@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -24,9 +25,11 @@ type diffReport struct {
 	settings      []aclimpact.Setting
 	inputs        []string // which new files were read and skipped, and the warnings about them
 	logins        []*aclimpact.Login
-	open          [2]bool  // before and after, the broker has no authorizer
-	unproven      []string // why the absence of changes would not show that nothing changes
-	allowEveryone string   // how the result differs if that setting, which was assumed, is true
+	open          [2]bool           // before and after, the broker has no authorizer
+	doubts        []aclsource.Doubt // why the absence of changes would not show that nothing changes
+	unchecked     []string          // what could not be read of the new side
+	kept          []acl.Binding     // see [aclsource.Review]
+	allowEveryone string            // how the result differs if that setting, which was assumed, is true
 
 	version *JSONVersion // the Kafka version, if CIDR hosts matter
 	note    string       // about that version
@@ -76,15 +79,31 @@ func (r *diffReport) unevaluated() int {
 	return len(slices.DeleteFunc(slices.Clone(r.settings), func(s aclimpact.Setting) bool { return s.Evaluated }))
 }
 
+func (r *diffReport) hasChanges() bool { return len(r.changes)+r.unevaluated() > 0 }
+
+func (r *diffReport) outcome() condition.Outcome {
+	isUnreadable := len(r.doubts) > 0 && r.doubts[0].Weight == aclsource.Unreadable
+	switch {
+	case r.hasChanges() && !isUnreadable:
+		return condition.Failed
+	case len(r.doubts) > 0:
+		return inconclusive
+	}
+	return condition.Passed
+}
+
 func (r *diffReport) summary() string {
 	var parts []string
+	if r.hasChanges() && r.outcome() == inconclusive {
+		parts = append(parts, "INCONCLUSIVE: not all of the change could be read.")
+	}
 	switch groups := len(r.groups(r.changes)); {
 	case groups == len(r.changes) && groups > 0:
 		parts = append(parts, fmt.Sprintf("Changes: %d.", groups))
 	case groups > 0:
 		parts = append(parts, fmt.Sprintf("Changes: %d, in %s (--all lists each change).", len(r.changes), textfmt.Plural(groups, "group")))
 	case r.unevaluated() > 0:
-	case len(r.unproven) > 0:
+	case len(r.doubts) > 0:
 		return "INCONCLUSIVE: no decision changes, but not everything was compared."
 	default:
 		return r.same
@@ -95,12 +114,54 @@ func (r *diffReport) summary() string {
 	return strings.Join(parts, " ")
 }
 
+// doubtNotes names what was not understood.
+func (r *diffReport) doubtNotes() (all []string) {
+	for _, doubt := range r.doubts {
+		label := "Not compared: " // the example workflow looks for these words
+		if doubt.Weight == aclsource.Minor && r.hasChanges() {
+			label = "Also review: "
+		}
+		all = append(all, label+textfmt.Shown(doubt.Text)+".")
+	}
+	if len(all) == 0 {
+		for _, text := range r.unchecked {
+			all = append(all, "Unchanged, and not read: "+textfmt.Shown(text)+".")
+		}
+	}
+	all, more := head(all, listedItems, r.all)
+	if more > 0 {
+		all = append(all, fmt.Sprintf("And %d more (--all lists them).", more))
+	}
+	return all
+}
+
+// removals returns a note about the ACLs that a running cluster keeps, and the commands that remove them.
+func (r *diffReport) removals() (note, commands string) {
+	if len(r.kept) == 0 {
+		return "", ""
+	}
+	listed, more := head(r.kept, listedItems, r.all)
+	lines := make([]string, len(listed))
+	for i, b := range listed {
+		lines[i] = textfmt.ShownLines(aclsource.CommandText("--remove --force", b)) + "\n"
+	}
+	if more > 0 {
+		lines = append(lines, fmt.Sprintf("# and %d more (--all lists them)\n", more))
+	}
+	note = fmt.Sprintf("A running cluster keeps %s that the scripts no longer add, because --add removes nothing. To remove them:",
+		textfmt.Plural(len(r.kept), "ACL"))
+	return note, strings.Join(lines, "")
+}
+
+func (r *diffReport) printRemovals(w wrapped) {
+	note, commands := r.removals()
+	w.line("", note)
+	fmt.Fprint(w, commands)
+}
+
 // notes returns what the result assumes.
 func (r *diffReport) notes() []string {
-	var all []string
-	for _, text := range r.unproven {
-		all = append(all, "Not compared: "+textfmt.Shown(text)+".") // the example workflow looks for these words
-	}
+	all := r.doubtNotes()
 	all = append(all, r.allowEveryone, r.note)
 	if r.open == [2]bool{true, true} {
 		all = append(all, "Neither side has an authorizer, so Kafka ignores these ACLs. They were compared as if it had one.")
@@ -169,6 +230,7 @@ func (r *diffReport) print(out io.Writer) error {
 		w.line("", text)
 	}
 	r.printEarlier(w)
+	r.printRemovals(w)
 	return w.Flush()
 }
 
@@ -318,6 +380,7 @@ func (r *diffReport) printJSON(env cli.Env) error {
 	if r.differs {
 		notes.line("", "Use --kafka-version 4.3 for that result.")
 	}
+	r.printRemovals(notes)
 	_ = notes.Flush() // there is nobody to tell
 	all := slices.Concat(rows, more)
 	return printJSONRows(env.Stdout, len(all), func(i int) jsonDecision { return all[i] })

@@ -2,12 +2,10 @@ package acls
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
-	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 
@@ -19,31 +17,27 @@ func (o *aclsDiffOptions) newSettings() bool {
 // loadBoth returns the setups before and after the change.
 func (o *aclsDiffOptions) loadBoth(ctx context.Context, env cli.Env, args []string) (s aclimpact.Sides, err error) {
 	old := 1 // the number of arguments for BEFORE
-	if o.Servers != "" {
+	if o.Servers != "" || o.base != "" {
 		old = 0
 	}
+	hasBothSides := len(args) == old+1 || (len(args) == old && o.newSettings())
 	switch {
-	case len(o.files) > 0, len(args) != old+1 && (len(args) != old || !o.newSettings()):
-		return s, cli.Usage("nothing to compare: give two files or directories, --bootstrap-server host:port and one, " +
+	case len(o.files) > 0, !hasBothSides:
+		return s, cli.Usage("nothing to compare: give two files or directories, one with --base REF or --bootstrap-server host:port, " +
 			"or one set of ACLs with --upgrade, --new-set or --new-properties")
 	case slices.Equal(args, []string{"-", "-"}):
 		return s, cli.Usage("only one of the two files can be standard input")
 	}
 	o.files = args[:old]
-	if s.Before, err = o.load(ctx, env); err != nil {
+	o.next.Files = args[old:]
+	review, err := o.loadReview(ctx, env, o.next)
+	if err != nil {
 		return s, err
 	}
-	options := o.options(env)
-	options.Files = args[old:]
-	if s.After, s.Doubt, err = s.Before.Next(ctx, options, o.next); err != nil {
-		return s, err
-	}
-	fmt.Fprint(env.Stderr, s.After.Summary())
-	said := func(w string) bool { return slices.Contains(s.Before.Warnings, w) || w == aclsource.NoAuthorizer } // the result names that change
-	if failed := warn(env, slices.DeleteFunc(slices.Clone(s.After.Warnings), said)...); failed != nil {
-		return s, failed
-	}
-	if len(s.Before.ACLs)+len(s.After.ACLs)+len(s.Settings()) == 0 && (o.Servers == "" || len(o.connections) > 0) {
+	s = aclimpact.Sides(*review)
+	hasACLs := len(s.Before.ACLs)+len(s.After.ACLs)+len(s.Before.Unread)+len(s.After.Unread) > 0
+	mayBeEmpty := o.Servers != "" && len(o.connections) == 0
+	if !hasACLs && !mayBeEmpty && len(s.Settings()) == 0 {
 		return s, errNothingCompared
 	}
 	return s, nil

@@ -19,10 +19,11 @@ import (
 type importOptions struct {
 	cli.BootstrapOptions
 
-	files  []string
-	from   string
-	yes    bool
-	format cli.Format
+	files   []string
+	from    string
+	yes     bool
+	exclude []string
+	format  cli.Format
 }
 
 func newACLsImport(env cli.Env) *cobra.Command {
@@ -46,6 +47,7 @@ Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview 
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
 	addACLFiles(c, &o.files)
+	cli.AddExclude(c, &o.exclude)
 	addACLFormat(c, &o.from, "from", "input")
 	f.BoolVar(&o.yes, "yes", false, "create the ACLs instead of showing a preview")
 	cli.AddFormat(c, &o.format)
@@ -72,7 +74,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if len(o.files) == 0 {
 		return cli.Usage("missing ACLs: give their files as arguments; - is standard input")
 	}
-	loaded, err := aclsource.Load(ctx, aclsource.Options{Files: o.files, Format: o.from, Stdin: env.Stdin, IgnoreSettings: true})
+	loaded, err := aclsource.Load(ctx, aclsource.Options{Files: o.files, Exclude: o.exclude, Format: o.from, Stdin: env.Stdin, IgnoreSettings: true})
 	if err != nil {
 		return cli.NotRun(err)
 	}

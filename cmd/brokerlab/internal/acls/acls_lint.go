@@ -54,7 +54,8 @@ group, are not findings. Checks that lack settings are named at the end.
 
 ` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
 
-Exit status: 0 no findings, 1 findings, 2 the ACLs cannot be read, or the log cannot tell.`,
+Exit status: 0 no findings, 1 findings, 2 no findings, but the files have no ACLs or some could not be read, or the log cannot
+tell. With --base REF, only the findings and the unread ACLs count that are new since that git revision.`,
 		Example: withExampleFiles(`  brokerlab acls lint acls.txt || true
   brokerlab acls lint acls.txt --kafka-version 3.9.1 --format json || true`),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -64,6 +65,7 @@ Exit status: 0 no findings, 1 findings, 2 the ACLs cannot be read, or the log ca
 	c.Flags().BoolVar(&o.dualStack, "dual-stack", false, "clients may connect over IPv6 as well as IPv4")
 	c.Flags().BoolVar(&o.all, "all", false, "show every finding, not only the first 10 of each kind")
 	cli.AddLogs(c, &o.logs, "authorizer")
+	c.Flags().StringVar(&o.base, "base", "", "report only the findings that the same path lacks in this git revision, `REF`")
 	addACLSource(c, &o.aclSource)
 	cli.AddFormatWithMarkdown(c, &o.format)
 	return c
@@ -82,34 +84,42 @@ type jsonFinding struct {
 }
 
 func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
-	s, err := o.load(ctx, env)
+	review, err := o.loadSides(ctx, env)
 	if err != nil {
 		return err
 	}
-	var result aclexplain.LintResult
+	var log *kafkalog.Log
+	if len(o.logs) > 0 {
+		var gaps []string
+		if log, gaps, err = o.readLog(ctx, env, o.logs); err != nil {
+			return err
+		}
+		if len(gaps) > 0 {
+			return fmt.Errorf("cannot tell which ACLs are unused (%s): %s", log.Summary(), strings.Join(gaps, "\n"))
+		}
+	}
+	var result aclexplain.Verdict
 	err = withProgress(ctx, env, "ACLs checked", func(tell func(done, of int)) error {
-		result = aclexplain.Lint(s, o.dualStack, tell)
+		result = aclexplain.LintReview(review, aclexplain.ReviewOptions{DualStack: o.dualStack, Log: log, IsCluster: o.Servers != "", Progress: tell})
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if len(o.logs) > 0 {
-		log, gaps, errLog := o.readLog(ctx, env, o.logs)
-		if errLog != nil {
-			return errLog
-		} else if len(gaps) > 0 {
-			return fmt.Errorf("cannot tell which ACLs are unused (%s): %s", log.Summary(), strings.Join(gaps, "\n"))
-		}
-		result = result.WithUnused(s, log)
-	}
-	if err = o.print(env, s, result); err == nil && result.Count() > 0 {
-		return cli.Failed(nil)
-	}
-	return err
+	return cli.Verdict(outcomeOf(result.Count(), result.Unproven), o.print(env, review.After, result))
 }
 
-func (o *aclsLintOptions) print(env cli.Env, s *aclsource.Setup, result aclexplain.LintResult) error {
+// loadSides returns a review that has an old side only with --base.
+func (o *aclsLintOptions) loadSides(ctx context.Context, env cli.Env) (*aclsource.Review, error) {
+	if o.base != "" {
+		return o.loadReview(ctx, env, aclsource.Change{Files: o.files})
+	}
+	o.review = true
+	s, err := o.load(ctx, env)
+	return &aclsource.Review{After: s}, err
+}
+
+func (o *aclsLintOptions) print(env cli.Env, s *aclsource.Setup, result aclexplain.Verdict) error {
 	printNotes := func(w wrapped) error {
 		for _, note := range result.Notes {
 			w.line("", textfmt.Shown(note))
@@ -127,6 +137,12 @@ func (o *aclsLintOptions) print(env cli.Env, s *aclsource.Setup, result aclexpla
 		return errors.Join(cli.PrintJSON(env.Stdout, rows), printNotes(newWrapped(env.Stderr)))
 	}
 	total := fmt.Sprintf("Findings: %d in %s.", result.Count(), textfmt.Plural(len(s.ACLs), "ACL"))
+	if o.base != "" {
+		total = fmt.Sprintf("New findings: %d in %s.", result.Count(), textfmt.Plural(len(s.ACLs), "ACL"))
+	}
+	if outcomeOf(result.Count(), result.Unproven) == inconclusive {
+		total = "INCONCLUSIVE: not everything was checked. " + total
+	}
 	remarks := slices.DeleteFunc(slices.Clone(result.Findings), func(f aclexplain.Finding) bool { return !f.IsRemark() })
 	findings := append(slices.DeleteFunc(result.Findings, aclexplain.Finding.IsRemark), remarks...)
 	if o.format == cli.FormatTable {

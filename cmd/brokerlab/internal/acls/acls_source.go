@@ -3,7 +3,9 @@ package acls
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,6 +23,8 @@ type aclSource struct {
 	cli.BootstrapOptions
 
 	files         []string
+	exclude       []string
+	base          string // a git revision
 	from          string
 	properties    string
 	service       string
@@ -31,6 +35,7 @@ type aclSource struct {
 
 	copyOnly       bool // the command does not evaluate the ACLs
 	ignoreSettings bool // nor does it look for settings among the files
+	review         bool // the command reports the files of a directory that cannot be read
 	optional       bool // the command also works without ACLs
 }
 
@@ -40,6 +45,7 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 	cli.AddServers(f, &s.BootstrapOptions, "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
 	f.StringVar(&s.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
 	addACLFiles(c, &s.files)
+	cli.AddExclude(c, &s.exclude)
 	addACLFormat(c, &s.from, "from", "input")
 	f.StringVar(&s.properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file, a Strimzi Kafka resource "+
 		"or kafka-configs.sh output")
@@ -83,7 +89,11 @@ func (s *aclSource) load(ctx context.Context, env cli.Env) (*aclsource.Setup, er
 	if none := len(s.files) == 0; (s.Servers == "") == none && (!none || !s.optional) {
 		return nil, cli.Usage("give exactly one source of ACLs: files as arguments, or --bootstrap-server host:port")
 	}
-	setup, err := s.read(ctx, env)
+	var setup *aclsource.Setup
+	err := s.read(ctx, env, func(ctx context.Context, o aclsource.Options) (err error) {
+		setup, err = aclsource.Load(ctx, o)
+		return err
+	})
 	if err != nil {
 		return nil, cli.NotRun(err)
 	}
@@ -95,27 +105,57 @@ func (s *aclSource) options(env cli.Env) aclsource.Options {
 	return aclsource.Options{
 		Files: s.files, Format: s.from, Stdin: env.Stdin, Properties: s.properties, Service: s.service, Overrides: s.overrides,
 		SuperUsers: s.superUsers, AllowEveryone: s.allowEveryone, KafkaVersion: s.kafkaVersion, CopyOnly: s.copyOnly,
-		IgnoreSettings: s.ignoreSettings,
+		IgnoreSettings: s.ignoreSettings, Exclude: s.exclude, Review: s.review,
 	}
 }
 
-func (s *aclSource) read(ctx context.Context, env cli.Env) (setup *aclsource.Setup, err error) {
+// loadReview reads both sides of a change, and prints their warnings. Those of a base revision are left out.
+func (s *aclSource) loadReview(ctx context.Context, env cli.Env, change aclsource.Change) (*aclsource.Review, error) {
+	isOnePath := len(change.Files) == 1 && change.Files[0] != "-" && s.Servers == ""
+	if s.base != "" && !isOnePath {
+		return nil, cli.Usage("--base takes one file or directory of a git work tree, as in --base origin/main kafka")
+	}
+	var review *aclsource.Review
+	err := s.read(ctx, env, func(ctx context.Context, o aclsource.Options) (err error) {
+		if s.base == "" {
+			review, err = aclsource.LoadReview(ctx, o, change)
+		} else {
+			review, err = aclsource.LoadReviewOfBase(ctx, s.base, o, change)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, cli.NotRun(err)
+	}
+	var said []string
+	if s.base == "" {
+		fmt.Fprint(env.Stderr, review.Before.Summary())
+		err = warn(env, review.Before.Warnings...)
+		said = append([]string{aclsource.NoAuthorizer}, review.Before.Warnings...) // the result names a change of the authorizer
+	}
+	fmt.Fprint(env.Stderr, review.After.Summary())
+	unsaid := slices.DeleteFunc(slices.Clone(review.After.Warnings), func(warning string) bool { return slices.Contains(said, warning) })
+	return review, errors.Join(err, warn(env, unsaid...))
+}
+
+// read calls load with the options of the flags, and with a connection if they name a cluster.
+func (s *aclSource) read(ctx context.Context, env cli.Env, load func(context.Context, aclsource.Options) error) error {
 	s.properties = cmp.Or(s.properties, s.Properties) // a lab knows its super users
 	o := s.options(env)
 	if s.Servers == "" {
-		return aclsource.Load(ctx, o)
+		progress := cli.NewProgress(env.Stderr)
+		defer progress.Stop()
+		progress.Set("reading the files")
+		return load(ctx, o)
 	}
 	cl, err := s.Open(env)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer cl.Kgo.Close()
-	o.Cluster, o.ClusterName = cl.Kgo, s.Servers
-	err = cl.Call(ctx, func(ctx context.Context) error {
-		setup, err = aclsource.Load(ctx, o)
-		return err
-	})
-	return setup, err
+	o.Cluster = cl.Kgo
+	o.ClusterName = s.Servers
+	return cl.Call(ctx, func(ctx context.Context) error { return load(ctx, o) })
 }
 
 // warn prints warnings on standard error.

@@ -101,6 +101,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.StringArrayVar(&o.connections, "from-connections", nil, "write a scenario with the clients of this `SNAPSHOT`, - is standard input; may be repeated")
 	f.IntVar(&o.population.MaxClients, "max-clients", 15_000, "with --from-connections: the most clients of the scenario")
 	f.IntVar(&o.population.MaxBrokers, "max-brokers", 5, "with --from-connections: the most brokers of the scenario")
+	cli.AddExclude(c, &o.source.Exclude)
 	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
 	cli.AddServers(f, &o.BootstrapOptions, "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")

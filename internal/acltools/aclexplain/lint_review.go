@@ -1,0 +1,104 @@
+package aclexplain
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// ReviewOptions are the options of [LintReview].
+type ReviewOptions struct {
+	DualStack bool
+	Log       *kafkalog.Log // nil does not look for unused ACLs
+	IsCluster bool          // the ACLs are a cluster's, so none is a result too
+	Progress  func(done, of int)
+}
+
+// Verdict is the findings of a review, and what keeps their absence from being a pass.
+type Verdict struct {
+	LintResult
+
+	Unproven []string // they are among the notes too
+}
+
+// LintReview checks the new side of a review. If there is an old side, what that has too does not count.
+func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
+	lint := func(s *aclsource.Setup) LintResult {
+		result := Lint(s, o.DualStack, o.Progress)
+		if o.Log != nil {
+			result = result.WithUnused(s, o.Log)
+		}
+		return result
+	}
+	after := review.After
+	v := Verdict{LintResult: lint(after)}
+	unchecked := after.Unchecked()
+	switch {
+	case review.Before != nil && !review.IsNew:
+		v.dropOld(lint(review.Before).Findings, review.Before.Config == after.Config)
+		for _, doubt := range review.Doubts {
+			if doubt.Unchecked {
+				v.Unproven = append(v.Unproven, doubt.Text)
+			}
+		}
+		if len(v.Unproven) > 0 {
+			unchecked = v.Unproven
+		}
+	case errors.Is(after.Unclear, fs.ErrNotExist): // a checkout has no env_file, so the settings are absent rather than wrong
+		v.Unproven = after.Unread
+	default:
+		v.Unproven = unchecked
+	}
+	if len(after.ACLs)+len(after.Unread) == 0 && !o.IsCluster {
+		const none = "the files have no ACLs: name those that do, or check the command that wrote them"
+		v.Unproven = append(v.Unproven, none)
+		unchecked = append(unchecked, none)
+	}
+	v.noteUnchecked(unchecked)
+	return v
+}
+
+func (v *Verdict) noteUnchecked(unchecked []string) {
+	const most = 10
+	for _, text := range unchecked[:min(len(unchecked), most)] {
+		v.Notes = append(v.Notes, "Not checked: "+text+".")
+	}
+	if more := len(unchecked) - most; more > 0 {
+		v.Notes = append(v.Notes, "Not checked: "+textfmt.Plural(more, "more file")+", which the warnings name.")
+	}
+}
+
+// dropOld removes the findings that the old side has as often, wherever they are written. If one side has borrowed the settings of
+// the other, no finding about them is known to be old.
+func (v *Verdict) dropOld(old []Finding, borrowed bool) {
+	type key struct {
+		code          audit.Code
+		subject, text string
+	}
+	keyOf := func(f Finding) key {
+		if f.Rule >= 0 { // its text may name other ACLs
+			return key{f.Code, f.Subject, ""}
+		}
+		return key{f.Code, f.Subject, f.Text}
+	}
+	counts := map[key]int{}
+	for _, f := range old {
+		if f.Rule >= 0 || !borrowed {
+			counts[keyOf(f)]++
+		}
+	}
+	all := v.Count()
+	v.Findings = slices.DeleteFunc(v.Findings, func(f Finding) bool {
+		counts[keyOf(f)]--
+		return counts[keyOf(f)] >= 0
+	})
+	if n := all - v.Count(); n > 0 {
+		v.Notes = append(v.Notes, fmt.Sprintf("Not shown: %s that the base has too. lint without --base lists them.", textfmt.Plural(n, "finding")))
+	}
+}

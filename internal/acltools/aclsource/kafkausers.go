@@ -1,0 +1,141 @@
+package aclsource
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// kafkaUser is what decides, besides its ACLs, whether a KafkaUser gets access.
+type kafkaUser struct {
+	file *input
+	line int
+
+	name, namespace, cluster string
+	authentication           string // "" if it has none
+	hasACLs                  bool
+}
+
+func kafkaUserOf(res resource) kafkaUser {
+	var fields struct {
+		Metadata struct {
+			Name, Namespace string
+			Labels          struct {
+				Cluster string `yaml:"strimzi.io/cluster"`
+			}
+		}
+		Spec struct {
+			Authentication map[string]any
+			Authorization  struct{ ACLs []struct{} }
+		}
+	}
+	_ = res.node.Decode(&fields) // package aclfile refuses a field of the wrong type
+	user := kafkaUser{
+		file: res.file, line: res.node.Line, hasACLs: len(fields.Spec.Authorization.ACLs) > 0,
+		name: fields.Metadata.Name, namespace: fields.Metadata.Namespace, cluster: fields.Metadata.Labels.Cluster,
+	}
+	if fields.Spec.Authentication != nil {
+		user.authentication = fmt.Sprint(fields.Spec.Authentication)
+	}
+	return user
+}
+
+// userOperator is the User Operator of a Kafka resource.
+type userOperator struct {
+	place, cluster string
+	deployed       bool
+	watches        string // the namespace, or "" if it is not known
+}
+
+func userOperatorOf(res resource) userOperator {
+	o := userOperator{place: res.file.place(res.node.Line), cluster: res.name()}
+	n := res.field("spec", "entityOperator", "userOperator")
+	o.deployed = n.ShortTag() != "!!null"
+	if o.deployed {
+		o.watches = cmp.Or(resource{node: n}.field("watchedNamespace").Value, res.field("metadata", "namespace").Value)
+	}
+	return o
+}
+
+// checkKafkaUsers makes a gap of the first KafkaUser of each file whose ACLs Strimzi would not apply.
+func (r *reader) checkKafkaUsers() {
+	var operators []userOperator
+	for _, res := range r.kubernetes.clusters {
+		operators = append(operators, userOperatorOf(res))
+	}
+	reported := map[*input]bool{}
+	for _, user := range r.kubernetes.users {
+		if !user.hasACLs || reported[user.file] {
+			continue
+		}
+		if why := r.whyIgnored(user, operators); why != "" {
+			reported[user.file] = true
+			message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
+			r.addGap(user.file, gap{message: message})
+		}
+	}
+	own := operatorsOf(r.set.StrimziCluster(), operators)
+	if len(own) > 0 && !slices.ContainsFunc(own, func(o userOperator) bool { return o.deployed }) {
+		r.warn(own[0].place + ": the Kafka resource has no userOperator, so the KafkaUsers apply only if a User Operator is deployed on its own")
+	}
+}
+
+func operatorsOf(cluster string, all []userOperator) []userOperator {
+	return slices.DeleteFunc(slices.Clone(all), func(o userOperator) bool { return o.cluster != cluster })
+}
+
+// whyIgnored says why no User Operator of the files applies a user, or returns "".
+func (r *reader) whyIgnored(user kafkaUser, operators []userOperator) string {
+	own := operatorsOf(user.cluster, operators)
+	mayWatch := func(o userOperator) bool {
+		return o.watches == "" || user.namespace == "" || o.watches == user.namespace
+	}
+	switch {
+	case user.cluster == "" && r.set.StrimziCluster() != "":
+		return "it has no label strimzi.io/cluster"
+	case len(operators) == 0, slices.ContainsFunc(own, mayWatch):
+		return ""
+	case len(own) == 0:
+		return fmt.Sprintf("its label strimzi.io/cluster is %.100q, not the name of the Kafka resource at %s", user.cluster, operators[0].place)
+	}
+	return fmt.Sprintf("it is in the namespace %.100q, and the User Operator of %s watches %.100q", user.namespace, own[0].place, own[0].watches)
+}
+
+// compareKafkaUsers finds the users whose credentials or place changed. A user that comes or goes with its ACLs shows in those.
+func (c *comparison) compareKafkaUsers() {
+	for _, sides := range [][2]*reader{{c.after, c.before}, {c.before, c.after}} {
+		others := map[string][]kafkaUser{}
+		for _, user := range sides[1].kubernetes.users {
+			others[user.name] = append(others[user.name], user)
+		}
+		for _, user := range sides[0].kubernetes.users {
+			if !c.lostFiles[user.file.within] {
+				c.compareKafkaUser(user, others[user.name])
+			}
+		}
+	}
+}
+
+// compareKafkaUser compares a user with those of its name on the other side.
+func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser) {
+	// Files that were exported or written by hand often lack these fields.
+	agree := func(a, b string) bool { return a == b || (!c.areVersions && min(a, b) == "") }
+	samePlace := func(other kafkaUser) bool {
+		return agree(user.namespace, other.namespace) && agree(user.cluster, other.cluster)
+	}
+	sameLogin := func(other kafkaUser) bool { return agree(user.authentication, other.authentication) }
+	report := func(weight Weight, what string) {
+		c.doubtFile(user.file, weight, fmt.Sprintf("%s: the KafkaUser %.100q %s", user.file.place(user.line), user.name, what))
+	}
+	switch {
+	case len(others) == 0:
+		isOnlyLogin := !user.hasACLs && user.authentication != ""
+		if isOnlyLogin && c.areVersions {
+			report(Minor, "is new or gone, which changes who can log in")
+		}
+	case !slices.ContainsFunc(others, samePlace):
+		report(Uncompared, "has another namespace or cluster, so another User Operator or none applies it")
+	case !slices.ContainsFunc(others, sameLogin):
+		report(Minor, "has other credentials")
+	}
+}

@@ -1,0 +1,148 @@
+package aclsource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/acltools/gitbase"
+)
+
+// Change is what differs after a change.
+type Change struct {
+	Files                    []string // none if the ACLs stay
+	Properties, KafkaVersion string
+	Overrides                []string
+}
+
+// Weight is what a [Doubt] does to a result.
+type Weight int
+
+// The weights, from the least.
+const (
+	// Minor is a change beside the permissions, such as a new password. It only keeps a result from being "the same".
+	Minor Weight = iota
+	// Uncompared means that more decisions may change than the result shows.
+	Uncompared
+	// Unreadable means that a changed input was refused, so there is no result, whatever else has changed.
+	Unreadable
+)
+
+// Doubt is a way in which the sides may differ beyond their ACLs and settings.
+type Doubt struct {
+	Text      string
+	Weight    Weight
+	Unchecked bool // the new side may have new ACLs or settings that were not read
+}
+
+// Review is a setup before and after a change.
+type Review struct {
+	Before, After *Setup
+	IsNew         bool          // the base revision has no such path
+	Doubts        []Doubt       // the most serious first
+	Kept          []acl.Binding // ACLs that a script no longer adds and none removes, so that a running cluster keeps them
+}
+
+// LoadReview reads both sides of a change. o gives the old side, and what applies to both.
+func LoadReview(ctx context.Context, o Options, change Change) (*Review, error) {
+	c, err := newComparison(o, change)
+	if err != nil {
+		return nil, err
+	}
+	return c.Review, c.run(ctx, change)
+}
+
+// LoadReviewOfBase is [LoadReview] for one path of the work tree, whose old side is a git revision.
+func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change) (_ *Review, err error) {
+	path := change.Files[0]
+	base, err := gitbase.Open(ctx, ref, path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err = errors.Join(err, base.Close()); err != nil && ctx.Err() == nil {
+			err = errors.New(base.Shown(err.Error()))
+		}
+	}()
+	o.Files = []string{base.Path}
+	o.leftOut = leftOutBy(base)
+	if within, failed := filepath.Rel(realPath(path), realPath(o.Properties)); o.Properties != "" && failed == nil && filepath.IsLocal(within) {
+		o.Properties = within
+		o.propertiesInside = true
+	}
+	c, err := newComparison(o, change)
+	if err != nil {
+		return nil, err
+	}
+	c.IsNew = base.Missing
+	c.areVersions = !base.Missing
+	if _, failed := os.Lstat(path); errors.Is(failed, os.ErrNotExist) {
+		c.after.inputs = nil
+		c.after.hasDirectory = true
+	}
+	for _, module := range base.Submodules {
+		if module.Changed && !c.after.options.excludes(path, module.Path) {
+			c.doubt(Uncompared, filepath.Join(path, module.Path)+" is a submodule that has changed, and is not read: review it, or use --exclude")
+		}
+	}
+	if err = c.run(ctx, change); err != nil {
+		return nil, err
+	}
+	for i := range c.Doubts {
+		c.Doubts[i].Text = base.Shown(c.Doubts[i].Text)
+	}
+	c.Before.rename(base.Shown)
+	c.After.rename(base.Shown)
+	return c.Review, nil
+}
+
+// leftOutBy returns the paths that only the work tree can have.
+func leftOutBy(base *gitbase.Base) map[string]string {
+	paths := map[string]string{}
+	for _, name := range base.Ignored {
+		paths[name] = "ignored by git"
+	}
+	for _, module := range base.Submodules {
+		paths[module.Path] = "submodule"
+	}
+	return paths
+}
+
+// rename changes the paths that a review prints.
+func (s *Setup) rename(shown func(string) string) {
+	s.Version.Source = shown(s.Version.Source)
+	for i := range s.Unread {
+		s.Unread[i] = shown(s.Unread[i])
+	}
+}
+
+// newComparison loads the files of both sides.
+func newComparison(o Options, change Change) (*comparison, error) {
+	o.Review = true
+	o.replacesSettings = change.Properties != ""
+	next := o
+	o.otherSide = change.Files
+	next.otherSide = o.Files
+	next.Files = change.Files
+	next.Cluster = nil
+	next.KafkaVersion = cmp.Or(change.KafkaVersion, o.KafkaVersion)
+	next.optionalService = true
+	if change.Properties != "" {
+		next.Properties = change.Properties
+		next.propertiesInside = false
+	} else if len(change.Files) == 0 {
+		next.Properties = "" // it takes the settings of the old side
+	}
+	before, errBefore := newReader(o)
+	after, errAfter := newReader(next)
+	if err := cmp.Or(errBefore, errAfter); err != nil {
+		return nil, err
+	}
+	return &comparison{
+		Review: &Review{Before: before.Setup, After: after.Setup}, before: before, after: after,
+		areVersions: before.hasDirectory && after.hasDirectory, lostFiles: map[string]bool{}, reported: map[string]int{},
+	}, nil
+}

@@ -1,0 +1,104 @@
+package filekind
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// named matches the paths whose last part has one of the extensions, or is one of the names. Both are patterns between spaces.
+func named(extensions, names string) *regexp.Regexp {
+	return regexp.MustCompile(`(?i)\.` + anyOf(extensions) + `$|(^|/)` + anyOf(names) + `$`)
+}
+
+func anyOf(patterns string) string { return "(" + strings.Join(strings.Fields(patterns), "|") + ")" }
+
+// The names of files, by their kind.
+//
+//nolint:gochecknoglobals // compiled patterns, which never change
+var (
+	documentName = named(
+		`md mdx markdown rst adoc asciidoc html? pdf docx? pptx? drawio excalidraw puml mmd log bak orig disabled swp
+		svg png jpe?g gif webp ico mp4 mov woff2? ttf eot class pyc iml`,
+		`(readme[^/.]*|licen[cs]e|copying|notice|changelog|authors|contributors|maintainers|(code)?owners|todo|notes)(\.txt)?
+		\.git(ignore|attributes|keep) \.keep \.ds_store \.editorconfig (gradle|maven)-wrapper\.jar .*~
+		\.(idea|vscode|settings|gradle)/.* \.github/(issue|pull_request)_template/.*`)
+	sourceName = named(
+		`go java kts? scala groovy gradle sbt clj py ipynb rb php [cm]?js jsx tsx? vue svelte rs [ch] cc [ch]pp cs fs swift exs? erl lua
+		s?css less k?sql proto avsc avdl thrift graphql`,
+		`(mvnw|gradlew)(\.cmd|\.bat)?`)
+	otherConfigName = named(
+		`lock csproj sln repo http`,
+		`pom\.xml go\.(mod|sum|work) package(-lock)?\.json pnpm-lock\.yaml [tj]sconfig[^/]*\.json requirements[^/]*\.txt pipfile gemfile
+		(pyproject|cargo|libs\.versions|mise)\.toml setup\.cfg (tox|pytest|mypy)\.ini (gradle|(gradle|maven)-wrapper)\.properties version
+		\.(docker|prettier|eslint)ignore \.(eslint|prettier|npm|nvm|shellcheck|sdkman)rc[^/]* \.[\w]+-versions? \.project \.classpath
+		\.(golangci|yamllint|markdownlint|pre-commit-config|gitleaks)[^/]* \.?(renovate|dependabot|codecov|mkdocs|funding)\.\w+
+		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml) (application|appsettings)[^/]*\.(properties|ya?ml|json|conf)
+		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
+	runnerName = named(
+		`mk ps1 dockerfile`,
+		`(gnu)?makefile (docker|container|jenkins)file[^/]* (just|tilt|vagrant|proc)file (taskfile|skaffold|\.gitlab-ci|\.travis)\.ya?ml
+		(azure|bitbucket)-pipelines\.ya?ml \.(github/(workflows|actions)|circleci)/.*\.ya?ml devcontainer\.json`)
+	credentialName = named(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_creds)[^/]*`)
+	variablesName  = named(`env`, `\.env[._-][^/]* \.envrc env\.(example|sample|template)`)
+	helmName       = named(`tpl gotmpl`, `chart\.(ya?ml|lock) helmfile[^/]* [^/]*values[^/]*\.ya?ml \.helmignore`)
+)
+
+var (
+	kustomizeName = regexp.MustCompile(`(?i)(^|/)kustomization(\.ya?ml)?$`)
+	composeName   = regexp.MustCompile(`(?i)compose[^/]*\.ya?ml$`)
+	exampleName   = regexp.MustCompile(`\.(example|sample|template|dist)$`)
+	startsAnother = regexp.MustCompile(`^(exec|run|sudo|env|time|timeout|nohup|xargs|ssh)$`)
+	aclName       = regexp.MustCompile(`(?i)(\b|_)acls?(\b|_)[^/]*\.(xlsx?|ods|csv|txt|ya?ml|jsonl?|sh)$`)
+
+	// otherConfigText matches a key that shows whose settings a file has.
+	otherConfigText = regexp.MustCompile(`(?m)^[ \t{"-]*` + anyOf(
+		`bootstrap\.servers security\.protocol sasl\.mechanism connector\.class kafkastore\.\S+ clientPort `+ // Kafka's clients, ZooKeeper
+			`scrape_configs alert expr lowercaseOutputName datasources panels orgId exporters `+ // monitoring
+			`openapi swagger`) + `"? *[=:]|json-schema\.org/|"type": *"record"`)
+
+	// The programs that change no access, unless their arguments say so.
+	plainProgram = regexp.MustCompile(`(^|/)` + anyOf(
+		`\[ test true false : echo printf read cd pushd popd pwd ls cat head tail tee grep egrep sed awk cut tr sort uniq wc jq yq base64 seq
+		expr bc date sleep wait kill ps pgrep clear tput dirname basename realpath readlink which type command uname hostname id whoami
+		mkdir mktemp touch rm rmdir cp mv ln chmod chown find diff tar unzip gzip nc ping curl wget open git apt apt-get apk yum dnf brew
+		mvnw? gradlew? npm yarn pip3? cargo docker docker-compose podman kubectl oc minikube kind cub dub kcat kafkacat psql
+		wait-for-it(\.sh)? kafka-(acls|topics|configs|storage|[\w-]*(consumer|producer)[\w-]*|broker-api-versions|get-offsets|metadata-quorum)(\.sh)?`) + `$`)
+
+	// The Kubernetes resources that decide nothing about Kafka's users and permissions.
+	plainResource = regexp.MustCompile(`^` + anyOf(
+		`Kafka(Topic|Connect|ConnectS2I|Connector|Bridge|MirrorMaker2?|NodePool|Rebalance)
+		\w*List Namespace Service ServiceAccount Endpoints Ingress Route HTTPRoute NetworkPolicy PersistentVolume(Claim)? StorageClass
+		(Cluster)?Role(Binding)? CustomResourceDefinition PodDisruptionBudget HorizontalPodAutoscaler ScaledObject ResourceQuota LimitRange
+		PriorityClass ImageStream BuildConfig (Pod|Service)Monitor Prometheus(Rule)? Alertmanager(Config)? Grafana\w*`) + `$`)
+	// The API groups of Kubernetes itself, and of the operators of networks, monitoring, databases and stream processors.
+	plainGroup = regexp.MustCompile(`(^|\.)` + anyOf(
+		`k8s\.io kind\.x-k8s\.io k3d\.io networking\.istio\.io traefik\.io metallb\.io keda\.sh
+		monitoring\.coreos\.com opentelemetry\.io jaegertracing\.io victoriametrics\.com
+		cnpg\.io zalan\.do crunchydata\.com percona\.com mongodb\.com couchbase\.com elastic\.co altinity\.com min\.io
+		flink\.apache\.org apicur\.io`) + `/`)
+	workload = regexp.MustCompile(`^(Pod|Job|CronJob|Deployment|DeploymentConfig|StatefulSet|DaemonSet|ReplicaSet)$`)
+)
+
+// IsPlainCommand reports whether a command's program changes no access, unless its arguments say so. A command that starts another,
+// such as docker exec, needs such a program among its arguments.
+func IsPlainCommand(words []string) bool {
+	for i, word := range slices.Backward(words) {
+		if startsAnother.MatchString(word) {
+			return slices.ContainsFunc(words[i+1:], plainProgram.MatchString)
+		}
+	}
+	return plainProgram.MatchString(words[0])
+}
+
+// IsExample reports whether a file is only a pattern for another, as .env.example is.
+func IsExample(name string) bool { return exampleName.MatchString(name) }
+
+// IsPlainResource reports whether Kubernetes resources of a kind decide nothing about Kafka's users and permissions.
+func IsPlainResource(kind string) bool { return plainResource.MatchString(kind) }
+
+// IsPlainGroup is [IsPlainResource] for all kinds of an apiVersion.
+func IsPlainGroup(apiVersion string) bool { return plainGroup.MatchString(apiVersion) }
+
+// IsWorkload reports whether Kubernetes resources of a kind run containers.
+func IsWorkload(kind string) bool { return workload.MatchString(kind) }
