@@ -1,0 +1,101 @@
+package aclscript
+
+import (
+	"regexp"
+	"strconv"
+
+	"mvdan.cc/sh/v3/expand"
+	"mvdan.cc/sh/v3/syntax"
+)
+
+var identifier = regexp.MustCompile(`[A-Za-z_]\w*`)
+
+// arithmeticTest evaluates ((...)). A part of for ((;;)) may be nil.
+func (s *shell) arithmeticTest(expr syntax.ArithmExpr) truth {
+	if expr == nil {
+		return yes
+	}
+	return compare(s.arithmetic(expr), "-ne", word{text: "0"})
+}
+
+// arithmetic evaluates an expression in which every operand is a constant integer. Any other has an unknown result.
+func (s *shell) arithmetic(expr syntax.ArithmExpr) word {
+	if expr == nil || !isPlainArithmetic(expr) {
+		return s.skipArithmetic(expr)
+	}
+	env := &integers{shell: s, assigned: map[string]string{}}
+	result, err := expand.Arithm(&expand.Config{Env: env}, expr)
+	if env.unknown {
+		return s.skipArithmetic(expr)
+	}
+	if err != nil {
+		s.refuseConstruct("arithmetic that fails")
+	}
+	for name, value := range env.assigned {
+		s.set(name, word{text: value, assumed: s.assumedText})
+	}
+	return word{text: strconv.Itoa(result), assumed: s.assumedText}
+}
+
+func (s *shell) skipArithmetic(expr syntax.ArithmExpr) word {
+	result := unknownWord("$((...))")
+	if expr == nil {
+		return result
+	}
+	s.applyNounset("", maybe)
+	s.skipExpression(expr)
+	text := written(&syntax.ArithmCmd{X: expr})
+	if _, isWord := expr.(*syntax.Word); isWord && assignsInText.MatchString(text) { // let "n += 1"
+		s.forget(identifier.FindAllString(text, -1)...)
+	}
+	if mayDivideByZero.MatchString(text) { // bash then abandons the enclosing commands
+		s.forkFailure(s.process.end)
+	}
+	return result
+}
+
+var (
+	plainOperand    = regexp.MustCompile(`^(0|[1-9]\d*|\$?[A-Za-z_]\w*|\$\{[A-Za-z_]\w*\})$`)
+	mayDivideByZero = regexp.MustCompile(` [/%]=? [^1-9]`)
+	assignsInText   = regexp.MustCompile(`=|\+\+|--`)
+)
+
+// isPlainArithmetic reports whether an expression has only numbers and variables.
+func isPlainArithmetic(expr syntax.ArithmExpr) bool {
+	hasDollar := false
+	assigns := false
+	for node := range syntax.Preorder(expr) {
+		if operand, ok := node.(*syntax.Word); ok && !plainOperand.MatchString(written(operand)) {
+			return false
+		}
+		_, isDollar := node.(*syntax.ParamExp)
+		hasDollar = hasDollar || isDollar
+		assigns = assigns || assignedBy(node) != nil
+	}
+	return !hasDollar || !assigns // bash expands $NAME before it assigns anything, and package expand does not
+}
+
+// integers gives the variables of a shell to package expand, and keeps what an expression assigns.
+type integers struct {
+	shell    *shell
+	assigned map[string]string
+	unknown  bool // the expression has used a variable that is not a constant integer
+}
+
+func (e *integers) Get(name string) expand.Variable {
+	text, ok := e.assigned[name]
+	if !ok && name != "IFS" {
+		value, _ := element(e.shell.variable(name).values, 0, "")
+		n, known := value.number()
+		e.unknown = e.unknown || !known
+		text = strconv.Itoa(n)
+	}
+	return expand.Variable{Set: true, Kind: expand.String, Str: text}
+}
+
+func (e *integers) Set(name string, v expand.Variable) error {
+	e.assigned[name] = v.Str
+	return nil
+}
+
+func (*integers) Each(func(string, expand.Variable) bool) {}

@@ -1,0 +1,174 @@
+package aclscript
+
+import (
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// assignment is NAME=value, NAME=(values), one of these with +=, or a bare NAME in a declaration. Its values are expanded.
+type assignment struct {
+	name    string
+	values  []word
+	isArray bool
+	appends bool
+	bare    bool
+}
+
+func (s *shell) expandAssignment(node *syntax.Assign) assignment {
+	a := assignment{name: node.Name.Value, appends: node.Append, bare: node.Naked}
+	a.isArray = node.Array != nil || node.Index != nil
+	hasIndex := func(e *syntax.ArrayElem) bool { return e.Index != nil }
+	switch {
+	case !a.isArray:
+		a.values = []word{s.expandText(node.Value)}
+	case node.Index != nil || slices.ContainsFunc(node.Array.Elems, hasIndex):
+		s.skipExpression(node)
+		a.values = unknownList("$" + a.name)
+		a.appends = false
+	default:
+		for _, element := range node.Array.Elems {
+			a.values = append(a.values, s.expandList(element.Value)...)
+		}
+	}
+	return a
+}
+
+func (s *shell) assign(a assignment) {
+	values := a.values
+	if a.appends {
+		values = slices.Concat(s.variable(a.name).values, values)
+	}
+	if a.isArray {
+		s.setArray(a.name, values)
+	} else {
+		s.set(a.name, joinWords(values, ""))
+	}
+}
+
+// assignForCommand follows the assignments before a command name. They go to the innermost scope, which ends with the command.
+func (s *shell) assignForCommand(nodes []*syntax.Assign) {
+	for _, node := range nodes {
+		a := s.expandAssignment(node)
+		old := s.writable(a.name)
+		v := scalar(joinWords(a.values, ""))
+		v.exported = true
+		v.temporary = true
+		v.opaque = old.opaque || a.isArray || a.appends
+		s.innermost()[a.name] = v
+		s.store(a.name, v)
+	}
+}
+
+// declaration follows declare, typeset, local, export and readonly. They expand all their arguments before they assign any.
+func (s *shell) declaration(c *syntax.DeclClause) {
+	builtin := c.Variant.Value
+	flags, assignments, understood := s.expandDeclaration(c)
+	s.status = success()
+	switch {
+	case len(c.Assigns) > 0:
+		s.refuseConstruct("an assignment before " + builtin)
+	case builtin == "nameref", builtin != "export" && strings.Contains(flags, "n"):
+		s.refuseConstruct("a name reference")
+	case builtin == "local" && s.function == nil:
+		s.status = failure()
+		for _, a := range assignments {
+			if a.isArray { // bash assigns an array before local fails
+				s.assign(a)
+			}
+		}
+	case strings.ContainsAny(flags, "fFp"):
+		s.status = unknownStatus()
+		if builtin == "export" || strings.Contains(flags, "x") {
+			s.noteCall([]string{builtin, flags}, true) // another program may call the function
+		}
+	default:
+		for _, a := range assignments {
+			s.declare(builtin, flags, a)
+		}
+	}
+	if !understood {
+		s.forgetAll()
+		s.status = unknownStatus()
+	}
+}
+
+// expandDeclaration understands flags, and names that are written out.
+func (s *shell) expandDeclaration(c *syntax.DeclClause) (flags string, assignments []assignment, understood bool) {
+	understood = true
+	var flagWords []string
+	for _, arg := range c.Args {
+		if arg.Name != nil {
+			a := s.expandAssignment(arg)
+			if arg.Value != nil && len(s.expandBraces(arg.Value)) > 1 { // unlike a plain assignment, a declaration expands braces
+				a.values = unknownList("$" + a.name)
+			}
+			assignments = append(assignments, a)
+			continue
+		}
+		text := s.expandText(arg.Value).text
+		if isFlag(text) && len(assignments) == 0 {
+			flagWords = append(flagWords, text)
+		} else {
+			understood = false
+		}
+	}
+	return strings.Join(flagWords, ""), assignments, understood
+}
+
+func (s *shell) declare(builtin, flags string, a assignment) {
+	old := s.variable(a.name)
+	global := strings.Contains(flags, "g")
+	local := s.function != nil && !global && builtin != "export" && builtin != "readonly"
+	depth := s.depthOf(a.name)
+	ofCaller := depth > 0 && depth < len(s.scopes)-1 && !old.mayBeOuter
+	replacesOld := local && !ofCaller || !local && !a.bare
+	if old.readOnly != no && replacesOld {
+		s.redeclareReadOnly(a, old.readOnly)
+		return
+	}
+	if local {
+		s.makeLocal(a.name)
+	}
+	if !a.bare {
+		s.assign(a)
+	}
+	if local && computedByBash.MatchString(a.name) {
+		s.refuse("$%s is one of bash's own variables, and cannot be local: give it another name", a.name)
+	}
+
+	v := s.variable(a.name)
+	v.exported = v.exported || builtin == "export" || strings.Contains(flags, "x")
+	v.isArray = v.isArray || strings.ContainsAny(flags, "aA")
+	v.opaque = v.opaque || strings.Trim(flags, "-agrx") != "" // such as -i and -l, which change what is assigned
+	if builtin == "readonly" || strings.Contains(flags, "r") {
+		v.readOnly = yes
+	}
+	s.store(a.name, v)
+
+	hiddenByLocal := global && s.depthOf(a.name) > 0
+	mayOutliveCommand := old.temporary && (!local || a.bare || a.appends)
+	if hiddenByLocal || mayOutliveCommand {
+		s.obscure(a.name)
+	}
+}
+
+// makeLocal adds a variable without a value to the running function, unless the function has it.
+func (s *shell) makeLocal(name string) {
+	v := s.innermost()[name]
+	if v.mayBeOuter {
+		v.values = unknownList("$" + name)
+		v.mayBeOuter = false
+	}
+	s.innermost()[name] = v
+}
+
+// redeclareReadOnly follows a declaration that fails if the variable is read-only.
+func (s *shell) redeclareReadOnly(a assignment, readOnly truth) {
+	if a.isArray {
+		s.writable(a.name)
+	}
+	s.forget(a.name)
+	s.setOutcome(s.status.ok.and(readOnly.not()))
+}

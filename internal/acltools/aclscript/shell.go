@@ -1,0 +1,110 @@
+package aclscript
+
+import (
+	"errors"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// shell follows one script.
+type shell struct {
+	*state // of the path that is being followed
+	surroundings
+
+	report    report
+	line      int         // of the running statement
+	junctions []*junction // where the other paths wait, outermost first
+	reached   map[*syntax.Stmt]bool
+	mayEnd    int  // the first line at which the script may end early
+	checked   bool // a check has been assumed to pass
+	sawTool   bool // a command has named kafka-acls
+	work      int  // see spend
+
+	// A construct compares these counters before and after its parts.
+	presumptions  int // how often a test has taken $? as 0
+	substitutions int // how many $(...) have run
+	linesRead     int // how many known lines the builtin read has taken
+}
+
+// surroundings are what the enclosing constructs decide for a statement. A construct that changes them restores them at its end.
+type surroundings struct {
+	process  *process
+	function *junction // the end of the running function
+	loops    []loop    // of the running function, outermost first
+
+	linesAbove  int      // of the text that is running
+	caller      int      // the line of the outermost function call with arguments of its own
+	prefix      []string // the commands that started the running shell
+	assumedText bool     // the text that is running has an assumed value in it
+
+	tested      bool // a failure is handled, so set -e does not apply
+	inCondition bool // of if, while or until
+	inTrap      bool
+
+	input    *stream  // standard input
+	captured bool     // standard output goes to a command or a file
+	files    []string // the redirections to and from files, as in [Call.Words]
+}
+
+func newShell(name string, o Options) *shell {
+	s := &shell{state: newState(), reached: map[*syntax.Stmt]bool{}}
+	s.report = report{name: name, seen: map[string]bool{}}
+	s.line = o.LinesAbove + 1
+	s.input = &stream{}
+	s.anySet = o.AnyUnknown
+	for name, value := range o.Env {
+		s.inherit(name, word{text: value})
+	}
+	for _, name := range o.Unknown {
+		s.inherit(name, unknownWord("$"+name))
+	}
+	s.scopes[0]["BASH_SOURCE"] = scalar(scriptName())
+	if !o.HasArgs {
+		s.args = scriptArguments()
+		return s
+	}
+	for _, arg := range o.Args {
+		s.args = append(s.args, word{text: arg})
+	}
+	return s
+}
+
+// restore ends a construct: defer s.restore(s.surroundings).
+func (s *shell) restore(outer surroundings) { s.surroundings = outer }
+
+func (s *shell) lineOf(node syntax.Node) int { return s.linesAbove + int(node.Pos().Line()) }
+
+// runScript follows the whole text of a shell, and returns its exit status.
+func (s *shell) runScript(text string, linesAbove int) status {
+	defer s.restore(s.surroundings)
+	s.linesAbove = linesAbove
+	file := s.parse(text)
+	p := &process{checksPass: true}
+	result := s.runProcess(p, file.Stmts)
+	s.checkUnreached(file, p.endedAt)
+	return result
+}
+
+// parse refuses an invalid text, and returns an empty file for it.
+func (s *shell) parse(text string) *syntax.File {
+	s.spend(len(text))
+	file, err := syntax.NewParser().Parse(shallowReader{strings.NewReader(text)}, "")
+	if err == nil {
+		return file
+	}
+	reason := err.Error()
+	if at, ok := errors.AsType[syntax.ParseError](err); ok {
+		s.line = s.linesAbove + int(at.Pos.Line())
+		reason = at.Text
+	}
+	s.refuse("invalid shell syntax: %s", reason)
+	return &syntax.File{}
+}
+
+// written returns a node as the script has it, on one line.
+func written(node syntax.Node) string {
+	var text strings.Builder
+	_ = syntax.NewPrinter(syntax.SingleLine(true)).Print(&text, node) // a Builder does not fail
+	return text.String()
+}

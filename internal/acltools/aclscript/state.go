@@ -1,0 +1,142 @@
+package aclscript
+
+import (
+	"maps"
+	"slices"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// state is what one path through the script knows. The slices in its variables, functions and args are never changed in place.
+type state struct {
+	scopes    []scope                   // the global variables, and then those of each running function
+	args      []word                    // $1 and those after it
+	functions map[string][]*syntax.Stmt // the bodies that a name may have; a nil body means that it may not be a function
+	options   map[string]truth          // of set and shopt, by their long names
+	status    status                    // of the last command
+	anySet    bool                      // a variable that is in no scope may be set, so its default does not apply
+
+	gone       bool // the path has jumped, and statements are skipped
+	unexpected int  // the line of a setup command that has failed on this path, or 0
+}
+
+func newState() *state {
+	return &state{
+		scopes:    []scope{bashVariables()},
+		functions: map[string][]*syntax.Stmt{},
+		options:   map[string]truth{},
+		status:    success(),
+	}
+}
+
+func (s *shell) copyState() *state {
+	c := *s.state
+	c.functions = maps.Clone(s.functions)
+	c.options = maps.Clone(s.options)
+	c.scopes = nil
+	for _, variables := range s.scopes {
+		s.spend(len(variables) + len(s.functions))
+		c.scopes = append(c.scopes, maps.Clone(variables))
+	}
+	return &c
+}
+
+// mergeStates returns what is known if either path was taken. It may change a, and b may be nil.
+func mergeStates(a, b *state) *state {
+	if b == nil || b.gone {
+		return a
+	}
+	if a.gone {
+		return b
+	}
+	a.status = mergedStatus(a, b)
+	a.unexpected = min(a.unexpected, b.unexpected)
+	a.anySet = a.anySet || b.anySet
+	if !slices.Equal(a.args, b.args) {
+		a.args = changedArguments()
+	}
+	for depth := range a.scopes {
+		mergeScopes(a.scopes[depth], b.scopes[depth])
+	}
+	for _, name := range keysOfBoth(a.options, b.options) {
+		a.options[name] = a.options[name].merge(b.options[name])
+	}
+	for _, name := range keysOfBoth(a.functions, b.functions) {
+		a.functions[name] = mergeBodies(a.bodies(name), b.bodies(name))
+	}
+	return a
+}
+
+// mergedStatus presumes the status of the expected path, if only one of the two is expected.
+func mergedStatus(a, b *state) status {
+	if a.unexpected > 0 {
+		a, b = b, a
+	}
+	onlyOneExpected := a.unexpected == 0 && b.unexpected > 0
+	if onlyOneExpected && a.status.ok != maybe && a.status != b.status {
+		return status{ok: a.status.ok, presumed: true}
+	}
+	return a.status.merge(b.status)
+}
+
+func mergeScopes(a, b scope) {
+	for _, name := range keysOfBoth(a, b) {
+		x, inA := a[name]
+		y, inB := b[name]
+		merged := variable{
+			values:     x.values,
+			isArray:    x.isArray || y.isArray,
+			exported:   x.exported && y.exported,
+			readOnly:   x.readOnly.merge(y.readOnly),
+			opaque:     x.opaque || y.opaque,
+			temporary:  x.temporary || y.temporary,
+			mayBeOuter: x.mayBeOuter || y.mayBeOuter || inA != inB,
+		}
+		if inA != inB || !slices.Equal(x.values, y.values) {
+			merged.values = mergeValues(name, x, y)
+		}
+		a[name] = merged
+	}
+}
+
+// mergeValues returns the value of a variable on which two paths differ. It is unknown, unless the script is looking for Kafka's
+// tool in several places: then it is assumed to find it.
+func mergeValues(name string, a, b variable) []word {
+	if a.isArray || b.isArray {
+		return unknownList("$" + name)
+	}
+	either := slices.Concat(a.values, b.values)
+	either = slices.DeleteFunc(either, func(w word) bool { return w.text == "" })
+	isOther := func(w word) bool { return !kafkaTool.MatchString(w.text) }
+	if len(either) == 0 || slices.ContainsFunc(either, isOther) {
+		return []word{unknownWord("$" + name)}
+	}
+	return []word{{text: Unknown("$"+name) + "/kafka-acls"}}
+}
+
+// bodies returns what a command name may stand for. A nil body is a builtin or a program.
+func (p *state) bodies(name string) []*syntax.Stmt {
+	if bodies, ok := p.functions[name]; ok {
+		return bodies
+	}
+	return []*syntax.Stmt{nil}
+}
+
+func mergeBodies(a, b []*syntax.Stmt) []*syntax.Stmt {
+	for _, body := range a {
+		if !slices.Contains(b, body) {
+			b = append(slices.Clip(b), body)
+		}
+	}
+	return b
+}
+
+func keysOfBoth[V any](a, b map[string]V) []string {
+	keys := slices.Collect(maps.Keys(a))
+	for key := range b {
+		if _, inA := a[key]; !inA {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}

@@ -1,0 +1,132 @@
+package aclscript
+
+import (
+	"regexp"
+	"slices"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// process is a running shell or subshell.
+type process struct {
+	// checksPass is set if a failed check ends the script with an error. The paths of such failures are assumed not to be taken.
+	checksPass bool
+	end        *junction
+	failed     *junction // the end for those paths, which puts no command in doubt
+	endedAt    int       // the line at which the last path left, or 0 if a path reached the end of the text
+
+	traps      []trap
+	errorTraps []trap // those for ERR
+}
+
+// failures returns where a path goes that ends the process with an error.
+func (p *process) failures() *junction {
+	if p.checksPass {
+		return p.failed
+	}
+	return p.end
+}
+
+// runProcess follows statements on a copy of the state, and returns their exit status.
+func (s *shell) runProcess(p *process, stmts []*syntax.Stmt) status {
+	defer s.restore(s.surroundings)
+	outer := s.state
+	line := s.line
+	s.state = s.copyState()
+	p.end = s.newJunction()
+	p.failed = &junction{scopes: len(s.scopes)}
+	s.process = p
+	s.loops = nil
+	if s.function != nil {
+		s.function = p.end // return leaves only the subshell
+	}
+
+	s.statements(stmts)
+	if !s.gone {
+		p.endedAt = 0
+	}
+	s.arrive(p.end)
+	s.arrive(p.failed)
+	result := s.status
+	if s.gone || len(p.traps) > 0 { // only a signal ends it, or a trap may change its status
+		result = unknownStatus()
+	}
+	s.gone = false
+	s.runTraps(p.traps, unknownStatus())
+
+	s.state = outer
+	s.line = line
+	return result
+}
+
+func (s *shell) subshell(checksPass bool, stmts ...*syntax.Stmt) status {
+	p := &process{checksPass: checksPass}
+	if s.options["errtrace"] != no {
+		p.errorTraps = slices.Clone(s.process.errorTraps)
+	}
+	return s.runProcess(p, stmts)
+}
+
+func (s *shell) pipeline(c *syntax.BinaryCmd) {
+	defer s.restore(s.surroundings)
+	pipefail := s.options["pipefail"]
+	captured := s.captured
+
+	s.captured = true
+	left := s.subshell(s.failureEndsScript() && pipefail == yes, c.X)
+	left = left.and(presumedSuccess()) // it fails if the right side stops reading
+
+	s.captured = captured
+	s.input = &stream{}
+	right := s.subshell(s.failureEndsScript(), c.Y)
+
+	switch pipefail {
+	case yes:
+		s.status = right.and(left)
+	case maybe:
+		s.status = right.merge(right.and(left))
+	case no:
+		s.status = right
+	}
+}
+
+// background follows a command with &. The script may end before it does.
+func (s *shell) background(stmt *syntax.Stmt) {
+	foreground := *stmt
+	foreground.Background = false
+	s.perhaps(func() { s.subshell(false, &foreground) })
+	s.status = success()
+}
+
+// substitution stands for the output of a command in messages, because the command may have a password.
+const substitution = "$(...)"
+
+var findsTool = regexp.MustCompile(`^\$\((which|command -v) kafka-acls(\.sh)?\b[^-]*(kafka-acls[^-]*)*\)$`)
+
+// commandSubstitution follows $(...), and returns its output.
+func (s *shell) commandSubstitution(c *syntax.CmdSubst) word {
+	if len(c.Stmts) == 0 { // a comment in backquotes
+		return word{}
+	}
+	if c.TempFile || c.ReplyVar {
+		s.refuseConstruct("${ command; }")
+	}
+	defer s.restore(s.surroundings)
+	s.captured = true
+	errexit := s.options["errexit"]
+	s.options["errexit"] = errexit.and(s.options["inherit_errexit"])
+	s.status = s.subshell(false, c.Stmts...)
+	s.options["errexit"] = errexit
+	s.substitutions++
+	if findsTool.MatchString(written(c)) {
+		return word{text: Unknown(substitution) + "/kafka-acls"}
+	}
+	return unknownWord(substitution)
+}
+
+// processSubstitution follows <(...) and >(...), which run in the background.
+func (s *shell) processSubstitution(c *syntax.ProcSubst) {
+	defer s.restore(s.surroundings)
+	s.captured = true
+	s.perhaps(func() { s.subshell(false, c.Stmts...) })
+}

@@ -1,0 +1,38 @@
+package aclscript
+
+import "mvdan.cc/sh/v3/syntax"
+
+// checkUnreached looks for ACL commands that no path has run. One that a constant condition leaves out needs no remark.
+// endedAt is the line at which the last path left the script, or 0 if a path reached its end.
+func (s *shell) checkUnreached(file *syntax.File, endedAt int) {
+	var uncalledEnd syntax.Pos // of the latest function that was never called
+	for node := range syntax.Preorder(file) {
+		if function, ok := node.(*syntax.FuncDecl); ok && !s.reached[function.Body] && function.End().After(uncalledEnd) {
+			uncalledEnd = function.End()
+		}
+		stmt, ok := node.(*syntax.Stmt)
+		if !ok || s.reached[stmt] || !looksLikeACLCommand(stmt) {
+			continue
+		}
+		s.line = s.lineOf(stmt)
+		uncalled := uncalledEnd.After(stmt.Pos())
+		afterEnd := endedAt > 0 && s.line >= endedAt
+		switch {
+		case afterEnd && !uncalled:
+			s.refuse("whether this command runs depends on line %d, where the script ends: remove one of the two", endedAt)
+		case len(s.report.Commands)+len(s.report.problems) == 0:
+			s.refuse("the script never runs this command, and no other that changes ACLs: if another script calls it, join the two")
+		case uncalled:
+			s.noteUnread("the script never runs this command, so it is not read")
+		}
+	}
+}
+
+func looksLikeACLCommand(stmt *syntax.Stmt) bool {
+	call, ok := stmt.Cmd.(*syntax.CallExpr)
+	if !ok {
+		return false
+	}
+	onlyPrints := len(call.Args) > 0 && printers.MatchString(call.Args[0].Lit())
+	return !onlyPrints && changesACLs.MatchString(written(call))
+}
