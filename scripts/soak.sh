@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Repeats for minutes what elsewhere is tested a few times, with a line of progress every few seconds and figures at the end.
-# SOAK_KILLS, SOAK_LABS and SOAK_CONNECTIONS say how often, and SOAK_SEED where the model test starts. Root; wants a quiet machine.
+# SOAK_KILLS, SOAK_SCRIPTS, SOAK_LABS and SOAK_CONNECTIONS say how often, and SOAK_SEED where the generated tests start.
+# Root; wants a quiet machine.
 set -euo pipefail
 export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab}
 echo "# $(date -u +%Y-%m-%d), $(nproc) cores, Linux $(uname -r), $(go version | cut -d' ' -f3)"
@@ -9,5 +10,6 @@ echo "model: first seed $seed"
 status=0
 # Without a package argument, go test shows progress as it is printed.
 go test -C e2e/storage -count=1 -timeout 60m -run TestClusterAgreesWithModel -seed "$seed" -kills "${SOAK_KILLS:-1000}" || status=1
+go test -C internal/acltools/aclscript -count=1 -timeout 0 -v -run TestGeneratedScripts -seed "$seed" -scripts "${SOAK_SCRIPTS:-10000}" || status=1
 go test -tags soak ./scenarios/soak -count=1 -timeout 60m -v || status=1
 exit $status

@@ -1,0 +1,145 @@
+package aclscript_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
+)
+
+var unknownPiece = aclscript.Unknown("${PIECE}")
+
+// stubs are the only programs that bash finds. @DIR@, @BASH@ and @ENV@ stand for paths.
+var stubs = map[string]string{
+	"kafka-acls":   `printf '%s\037' "$@" END >>'@DIR@/calls'`,
+	"kafka-topics": "",
+	"sleep":        "",
+	"cat":          "while read -r line; do :; done",
+	"output":       `read -r text <'@DIR@/value'; echo "$text"`,
+	// probe takes its statuses from the bits of a number, so it succeeds in the end.
+	"probe": `read bits <'@DIR@/bits'; echo $((bits / 2)) >'@DIR@/bits'; exit $((bits % 2))`,
+	"sh":    `exec bash "$@"`,
+	"bash":  `'@BASH@' --norc "$@" || { status=$?; echo yes >'@DIR@/child-failed'; exit $status; }`,
+	// A container has variables of its own, and docker compose exec reads its input.
+	"docker": `[ "$1" = exec ] || { cat; shift 2; }; shift 2; exec '@ENV@' -i PATH="$PATH" A=in B=in X=in STAGE=in "$@" </dev/null`,
+}
+
+// realShell runs generated scripts with bash.
+type realShell struct {
+	t    *testing.T
+	bash string
+	dir  string
+}
+
+func newRealShell(t *testing.T) *realShell {
+	t.Helper()
+	bash, errBash := exec.LookPath("bash")
+	env, errEnv := exec.LookPath("env")
+	if errBash != nil || errEnv != nil || exec.Command(bash, "-c", "((BASH_VERSINFO >= 5))").Run() != nil {
+		t.Skip("missing dependency: bash 5")
+	}
+	r := &realShell{t: t, bash: bash, dir: t.TempDir()}
+	paths := strings.NewReplacer("@DIR@", r.dir, "@BASH@", bash, "@ENV@", env)
+	for name, text := range stubs {
+		r.write("bin/"+name, "#!/bin/sh\n"+paths.Replace(text)+"\n")
+	}
+	r.write("work/out.log", "")
+	return r
+}
+
+func (r *realShell) write(name, text string) {
+	file := filepath.Join(r.dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o700)); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *realShell) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(r.dir, name))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return string(text)
+}
+
+// world is one choice of all that the reader cannot know.
+type world struct {
+	bits  int    // the statuses of probe
+	value string // of unknown variables, arguments and output
+	unset bool   // unknown variables and arguments are missing
+}
+
+func worldOf(n int) world {
+	first := []world{{bits: 0, value: "prod"}, {bits: 0xff, unset: true}, {bits: 0b011010, value: "a b"}}
+	if n < len(first) {
+		return first[n]
+	}
+	random := rand.New(rand.NewPCG(uint64(n), 0))
+	values := []string{"", "prod", "a", "b", "yes", "1", "a b"}
+	return world{bits: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
+}
+
+// start returns the environment and the arguments of a script. What the reader says that it assumed to be unset is unset.
+func (w world) start(o aclscript.Options, assumed []string) (env, args []string) {
+	for _, name := range []string{"A", "B", "C", "X", "STAGE"} {
+		mayBeSet := o.AnyUnknown || slices.Contains(o.Unknown, name) || !slices.Contains(assumed, name)
+		if mayBeSet && !w.unset {
+			env = append(env, name+"="+w.value)
+		}
+	}
+	for name, value := range o.Env {
+		env = append(env, name+"="+strings.ReplaceAll(value, unknownPiece, w.value))
+	}
+	for _, arg := range o.Args {
+		args = append(args, strings.ReplaceAll(arg, unknownPiece, w.value))
+	}
+	for _, position := range []string{"1", "2"} {
+		if o.HasArgs || w.unset || slices.Contains(assumed, position) {
+			break
+		}
+		args = append(args, w.value)
+	}
+	return env, args
+}
+
+// outcome is what one run of bash did.
+type outcome struct {
+	calls      []string // the arguments of each call that changes ACLs
+	failed     bool
+	partFailed bool // a child shell ended with an error, or set -u ended a subshell
+}
+
+func (r *realShell) run(text string, w world, env, args []string) outcome {
+	r.write("script", text)
+	r.write("calls", "")
+	r.write("child-failed", "")
+	r.write("bits", fmt.Sprintln(w.bits))
+	r.write("value", w.value+"\n")
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, r.bash, append([]string{"--norc", "../script"}, args...)...)
+	cmd.Dir = filepath.Join(r.dir, "work")
+	cmd.Env = append([]string{"PATH=" + filepath.Join(r.dir, "bin"), "HOME=" + cmd.Dir}, env...)
+	output, err := cmd.CombinedOutput()
+	if ctx.Err() != nil || cmd.ProcessState == nil {
+		r.t.Fatalf("bash: %v\n%s", err, text)
+	}
+	result := outcome{failed: err != nil}
+	result.partFailed = r.read("child-failed") != "" || strings.Contains(string(output), "unbound variable")
+	for call := range strings.SplitSeq(r.read("calls"), "\037END\037") {
+		words := strings.Split(call, "\037")
+		if slices.Contains(words, "--add") || slices.Contains(words, "--remove") {
+			result.calls = append(result.calls, fmt.Sprintf("%q", words))
+		}
+	}
+	return result
+}

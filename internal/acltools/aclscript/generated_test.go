@@ -1,0 +1,125 @@
+package aclscript_test
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+)
+
+var (
+	firstSeed   = flag.Uint64("seed", 1, "the seed of the first generated script")
+	scriptCount = flag.Uint64("scripts", 300, "how many generated scripts are compared with bash")
+)
+
+func TestGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
+	compareGenerated(t, *scriptCount)
+}
+
+func TestLongGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
+	testenv.Long(t, "it compares 10,000 scripts with bash")
+	compareGenerated(t, 10_000)
+}
+
+func compareGenerated(t *testing.T, count uint64) {
+	t.Helper()
+	const mostShown = 10
+	bash := newRealShell(t)
+	counts := map[verdict]uint64{}
+	for seed := *firstSeed; seed < *firstSeed+count; seed++ {
+		text, options := generate(seed)
+		result, details := bash.compare(text, options)
+		counts[result]++
+		if result != different || counts[different] > mostShown {
+			continue
+		}
+		text = shrink(text, func(smaller string) bool {
+			result, smallerDetails := bash.compare(smaller, options)
+			if result == different {
+				details = smallerDetails
+			}
+			return result == different
+		})
+		t.Errorf("-seed %d -scripts 1, with %+v:\n%s%s", seed, options, text, details)
+	}
+	t.Logf("%d scripts from seed %d: %v", count, *firstSeed, counts)
+	if count >= 300 && counts[same]*2 < count {
+		t.Errorf("%d of %d scripts are read, want at least half", counts[same], count)
+	}
+}
+
+type verdict string
+
+const (
+	refused   verdict = "refused"
+	same      verdict = "same"
+	stopped   verdict = "stopped by a check" // in every run; until then, bash made the calls that were read
+	different verdict = "different"
+)
+
+// compare runs a script that is read in several worlds. In each, bash must make the calls that were read, with the same arguments.
+// It may leave calls out only after an error, and only those that the reader puts after a check that it assumes to pass.
+func (r *realShell) compare(text string, o aclscript.Options) (result verdict, details string) {
+	const leastWorlds, mostWorlds = 3, 8
+	script, err := aclscript.ReadWith("script", text, o)
+	if err != nil {
+		if strings.Contains(err.Error(), "runtime error") {
+			return different, err.Error()
+		}
+		return refused, err.Error()
+	}
+	var read []string
+	for _, c := range script.Commands {
+		read = append(read, fmt.Sprintf("%q", c.Words))
+	}
+	result = stopped
+	for n := 0; n < leastWorlds || result == stopped && n < mostWorlds; n++ {
+		w := worldOf(n)
+		env, args := w.start(o, script.Assumed)
+		run := r.run(text, w, env, args)
+		reachedCheck := isPrefix(read[:script.BeforeChecks], run.calls)
+		switch {
+		case slices.Equal(run.calls, read):
+			result = same
+		case reachedCheck && run.failed && isPrefix(run.calls, read):
+		case reachedCheck && run.partFailed && isSubsequence(run.calls, read):
+		default:
+			return different, fmt.Sprintf("read: %s\nbash: %s\nin the world %+v", read, run.calls, w)
+		}
+	}
+	return result, ""
+}
+
+func isPrefix(part, all []string) bool {
+	return len(part) <= len(all) && slices.Equal(part, all[:len(part)])
+}
+
+func isSubsequence(part, all []string) bool {
+	for _, call := range all {
+		if len(part) > 0 && part[0] == call {
+			part = part[1:]
+		}
+	}
+	return len(part) == 0
+}
+
+// shrink deletes runs of lines for as long as the script still fails.
+func shrink(text string, fails func(string) bool) string {
+	lines := slices.Collect(strings.Lines(text))
+	for size := len(lines) - 1; size > 0; size-- {
+		for start := 0; start+size <= len(lines); {
+			smaller := slices.Concat(lines[:start], lines[start+size:])
+			candidate := strings.Join(smaller, "")
+			if fails(candidate) {
+				lines = smaller
+			} else {
+				start++
+			}
+		}
+	}
+	return strings.Join(lines, "")
+}
