@@ -4,18 +4,24 @@ on: pull_request
 permissions:
   contents: read
   pull-requests: write
+concurrency: # an older run must not overwrite the comment of a newer one
+  group: ${{ github.workflow_ref }}
+  cancel-in-progress: true
 env:
   ACLS: kafka # the file or directory with one cluster's ACLs and broker settings
+  # Further flags for both diff and lint, such as "--exclude *.tpl --exclude staging/*".
+  # They are split at white space. The shell expands no patterns and removes no quotes.
+  ACL_FLAGS: ""
 jobs:
   acls:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 2 # the merge commit and its parents, of which the first is the base
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version: stable
           cache: false
@@ -23,19 +29,50 @@ jobs:
         # Replace "latest" with a tag or a commit to pin the version.
         run: CGO_ENABLED=0 GOBIN="$RUNNER_TEMP" go install github.com/brokerlab/brokerlab/cmd/brokerlab@latest
       - name: Compare the branch with its base
-        # A change (status 1 of diff) is for the reviewer to judge. A finding of lint, or anything that was not compared, fails the job.
+        # A change (status 1 of diff) is for the reviewer to judge.
+        # A new finding of lint, or anything that was not compared, fails the job.
         run: |
-          git worktree add --detach "$RUNNER_TEMP/base" HEAD^1
-          review=$RUNNER_TEMP/review.md diff=0 lint=0
-          "$RUNNER_TEMP/brokerlab" acls diff "$RUNNER_TEMP/base/$ACLS" "$ACLS" --format markdown >"$review" || diff=$?
-          if grep -q '^Not compared' "$review"; then diff=2; fi
-          [ $diff -le 1 ] || printf '**The change could not be compared in full. See the log of the job.**\n\n' >>"$review"
-          "$RUNNER_TEMP/brokerlab" acls lint "$ACLS" --format markdown >>"$review" || lint=$?
+          review=$RUNNER_TEMP/review.md
+          base=$(git rev-parse --short=12 HEAD^1)
+          read -ra flags <<<"${ACL_FLAGS//$'\n'/ }"
+          acls() { "$RUNNER_TEMP/brokerlab" acls "$1" --base "$base" "$ACLS" "${flags[@]}" --format markdown; }
+
+          diff=0
+          acls diff >"$review" || diff=$?
+          if [ ! -s "$review" ] || grep -q '^Not compared' "$review"; then diff=2; fi
+          if [ "$diff" -gt 1 ]; then
+            printf '\n**The change could not be compared in full. See the log of the job.**\n\n' >>"$review"
+          fi
+
+          lint=0
+          acls lint >>"$review" || lint=$?
+          if [ "$lint" -gt 1 ]; then
+            printf '\n**The ACLs could not be linted in full. See the log of the job.**\n' >>"$review"
+          fi
+
           cat "$review" >>"$GITHUB_STEP_SUMMARY"
-          [ $diff -le 1 ] && [ $lint = 0 ]
+          if [ "$diff" -gt 1 ] || [ "$lint" -ne 0 ]; then exit 1; fi
       - name: Comment on the pull request
         # A pull request from a fork may not comment. Its review is in the summary of the job.
         if: ${{ !cancelled() && github.event.pull_request.head.repo.full_name == github.repository }}
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh pr comment ${{ github.event.number }} --body-file "$RUNNER_TEMP/review.md" --edit-last --create-if-none
+          AUTHOR: github-actions[bot] # the user of that token
+          NUMBER: ${{ github.event.number }}
+        # Other workflows comment as the same author, and anyone can copy the marker. So both must match.
+        run: |
+          export MARKER="<!-- brokerlab acl-review: $ACLS -->"
+          comment=$RUNNER_TEMP/comment.md
+          {
+            printf '%s\n\n' "$MARKER"
+            cat "$RUNNER_TEMP/review.md" || echo '**The ACL review did not run. See the log of the job.**'
+          } >"$comment"
+
+          issues=repos/$GITHUB_REPOSITORY/issues
+          own='.[] | select(.user.login == env.AUTHOR and (.body | startswith(env.MARKER))) | .id'
+          ids=$(gh api "$issues/$NUMBER/comments" --paginate --jq "$own")
+          if [ -n "$ids" ]; then
+            gh api "$issues/comments/$(tail -n 1 <<<"$ids")" --method PATCH --field "body=@$comment" --silent
+          else
+            gh api "$issues/$NUMBER/comments" --method POST --field "body=@$comment" --silent
+          fi
