@@ -81,15 +81,16 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 }
 
 func (r *reader) parseManifest(in *input) error {
-	hasCluster := bytes.Contains(in.text, []byte("strimzi.io")) && kafkaResource.Match(in.text)
-	if hasCluster {
-		r.addCandidates(in)
-	}
+	known := len(r.kubernetes.clusters)
 	var format aclfile.Format // a Terraform state can have manifests too
 	if r.format == aclfile.Strimzi {
 		format = r.format
 	}
 	file, err := r.loadACLs(in, format)
+	mayHaveCluster := err != nil && bytes.Contains(in.text, []byte("kafka.strimzi.io/")) && kafkaResource.Match(in.text)
+	if mayHaveCluster || len(r.kubernetes.clusters) > known {
+		r.addCandidates(in)
+	}
 	switch {
 	case err != nil:
 		return r.skipManifest(in, err)

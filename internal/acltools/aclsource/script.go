@@ -3,7 +3,6 @@ package aclsource
 import (
 	"fmt"
 	"maps"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -130,85 +129,6 @@ func (r *reader) checkSplit(in *input, run scriptRun) {
 		message := in.place(in.linesAbove+1) + ": not all ACL commands here reach a shell: give them to sh -c as one argument"
 		r.addGap(in, gap{message: message, code: p.Written.Value})
 	}
-}
-
-// checkVariables makes a gap of a variable that decides an ACL, if another file may give it a value that the script was not read with.
-func (r *reader) checkVariables(in *input, run scriptRun) {
-	report := func(name string, setter *input) {
-		message := fmt.Sprintf("%s: $%s decides an ACL, and %s may set it: set it in the script, or only in the container that runs it",
-			in.place(in.linesAbove+1), name, setter.name())
-		r.addGap(in, gap{message: message, code: "$" + name})
-	}
-	for _, name := range slices.Concat(run.Assumed, slices.Sorted(maps.Keys(run.options.Env))) {
-		if !in.mentions(name) {
-			continue
-		}
-		if setter := r.setterOf(name, in, run); setter != nil && in.dependsOn(name, run) {
-			report(name, setter)
-		}
-	}
-	if p := run.process; p != nil && p.command == in && p.Written.Assumed != "" {
-		r.warn(fmt.Sprintf("%s: $%s is assumed not to be set when Compose starts, so its default applies", in.place(in.linesAbove+1), p.Written.Assumed))
-	}
-	if p := run.process; p != nil && p.command == in {
-		for _, name := range p.Interpolated {
-			if setter := r.setterForCompose(name); setter != nil {
-				report(name, setter)
-			}
-		}
-	}
-}
-
-// dependsOn reports whether the script's ACLs are not known without the value of a variable.
-func (in *input) dependsOn(name string, run scriptRun) bool {
-	o := run.options
-	o.Env = maps.Clone(o.Env)
-	delete(o.Env, name)
-	o.Unknown = []string{name}
-	without, err := aclscript.ReadWith(in.name(), string(in.text), o)
-	return err != nil || !sameChanges(run.Script, without)
-}
-
-func (in *input) assigns(name string) bool {
-	return in.mentions(name) && slices.Contains(assignedIn(filekind.WithoutComments(string(in.text))), name)
-}
-
-// setterOf returns a file that may set a variable for a script, or nil.
-func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
-	_, isGiven := run.options.Env[name]
-	for _, in := range r.texts() {
-		isCaller := in.hasCommands() && script.location != "" && in.mentions(path.Base(script.location))
-		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || in.exports(name)
-		maySet := isCaller || (isEnvironment && !isGiven)
-		if in != script && maySet && in.assigns(name) {
-			return in
-		}
-	}
-	if isGiven {
-		return r.setterForCompose(run.process.Variables[name].Assumed)
-	}
-	for _, p := range r.processes {
-		if _, isSet := p.Variables[name]; isSet && run.process == nil {
-			return p.file
-		}
-	}
-	return nil
-}
-
-func (in *input) exports(name string) bool {
-	return in.kind == filekind.Script && strings.Contains(string(in.text), "export "+name)
-}
-
-// setterForCompose returns a file that may start Compose with a variable, or nil.
-func (r *reader) setterForCompose(name string) *input {
-	for _, in := range r.inputs {
-		startsCompose := in.hasCommands() && in.mentions("compose")
-		isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.within)
-		if (startsCompose || isOtherEnvFile) && in.assigns(name) {
-			return in
-		}
-	}
-	return nil
 }
 
 // judgeCalls covers the commands of a script that are not kafka-acls. One has no bearing only if its program is known.

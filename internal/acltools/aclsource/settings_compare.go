@@ -79,9 +79,12 @@ func (r *reader) judgeNode(in *input, node string, settings map[string]servercon
 			value = listenerAddress.ReplaceAllString(value, "")
 			evaluated = listenerAddress.ReplaceAllString(evaluated, "")
 		}
-		differs := value != evaluated || isSet != isEvaluated
-		if differs && (SecurityKey.MatchString(key) || nodeKey.MatchString(key)) {
-			in.addPassage(setting.Line, Uncompared, fmt.Sprintf("the setting %.100s, %s", key, why), fmt.Sprintln(node, key, value, setting.Unknown))
+		if !SecurityKey.MatchString(key) && !nodeKey.MatchString(key) {
+			continue
+		}
+		text := fmt.Sprintln(node, key, value, setting.Unknown)
+		if value != evaluated || isSet != isEvaluated {
+			in.addPassage(setting.Line, Uncompared, fmt.Sprintf("the setting %.100s, %s", key, why), text)
 		}
 	}
 }

@@ -29,17 +29,17 @@ var (
 		`(mvnw|gradlew)(\.cmd|\.bat)?`)
 	otherConfigName = named(
 		`lock csproj sln repo http`,
-		`pom\.xml go\.(mod|sum|work) package(-lock)?\.json pnpm-lock\.yaml [tj]sconfig[^/]*\.json requirements[^/]*\.txt pipfile gemfile
+		`[^/]*pom\.xml runtime\.txt [^/]*\.postman_\w+\.json go\.(mod|sum|work) package(-lock)?\.json pnpm-lock\.yaml [tj]sconfig[^/]*\.json requirements[^/]*\.txt pipfile gemfile
 		(pyproject|cargo|libs\.versions|mise)\.toml setup\.cfg (tox|pytest|mypy)\.ini (gradle|(gradle|maven)-wrapper)\.properties version
 		\.(docker|prettier|eslint)ignore \.(eslint|prettier|npm|nvm|shellcheck|sdkman)rc[^/]* \.[\w]+-versions? \.project \.classpath
 		\.(golangci|yamllint|markdownlint|pre-commit-config|gitleaks)[^/]* \.?(renovate|dependabot|codecov|mkdocs|funding)\.\w+
-		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml) (application|appsettings)[^/]*\.(properties|ya?ml|json|conf)
+		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)? (application|appsettings)[^/]*\.(properties|ya?ml|json|conf)
 		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
 	runnerName = named(
 		`mk ps1 dockerfile`,
 		`(gnu)?makefile (docker|container|jenkins)file[^/]* (just|tilt|vagrant|proc)file (taskfile|skaffold|\.gitlab-ci|\.travis)\.ya?ml
 		(azure|bitbucket)-pipelines\.ya?ml \.(github/(workflows|actions)|circleci)/.*\.ya?ml devcontainer\.json`)
-	credentialName = named(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_creds)[^/]*`)
+	credentialName = named(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_cred)[^/]*`)
 	variablesName  = named(`env`, `\.env[._-][^/]* \.envrc env\.(example|sample|template)`)
 	helmName       = named(`tpl gotmpl`, `chart\.(ya?ml|lock) helmfile[^/]* [^/]*values[^/]*\.ya?ml \.helmignore`)
 )

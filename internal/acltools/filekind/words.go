@@ -12,7 +12,7 @@ const AccessKeys = `super[._]?users|authorizer[._]?class|allow[._]?everyone|ssl[
 // These patterns are for one line in lower case.
 var (
 	aclCommand = regexp.MustCompile(`--(allow|deny)-principal|kafka-acls.*--(add|remove)\b|\bacls? (create|delete)\b|\brole-?binding (create|delete)\b`)
-	aclData    = regexp.MustCompile(`(?m)\bkind["']?: *["']?kafkauser\b|acls for (resource|principal)|\(principal=|kafka_acl\b|confluent_role_binding` +
+	aclData    = regexp.MustCompile(`(?m)\bkind["']?: *["']?kafkauser\b|acls for (resource|principal)|\(principal=|kafka_acls?("|:\s*$| +\w+ *\{)|confluent_role_binding` +
 		`|^[\s"-]*acls"?:|^[\s"-]*principal"?: *"?\w+:`)
 	aclTool = regexp.MustCompile(`(?m)kafka-acls(\.sh|\.bat)?["']? +[-$"\\]|[=/]kafka-acls(\.sh)?["')]*$`)
 	aclCall = regexp.MustCompile(`(create|delete|add|remove|new)_?acls?(\b|_|async|request)|aclbinding|accesscontrolentry|kafka[._]?acl *\(` +
@@ -22,7 +22,7 @@ var (
 	aclWord     = regexp.MustCompile(`(\b|_)acls?(\b|_)|-principal|kafkauser`)
 	settingWord = regexp.MustCompile(AccessKeys + `|\.authorizer\b|principal[._]?builder|authenticatecallbackhandler|kafka-cluster:[a-z*]` +
 		`|kafka_(cfg_)?listeners|(^|[^\w.])listeners=[^h]|protocol[._]map|listener[._]name[._]|enabled[._]mechanisms|/spec/kafka\b`)
-	loginWord = regexp.MustCompile(`scram-sha-\d+ *=|-config[ ='"]+scram|add-scram|scramcredential|kafkaserver *\{|\buser_\w+=\\?"|keytool|addprinc` +
+	loginWord = regexp.MustCompile(`scram-sha-\d+ *=|-config[ ='"]+scram|add-scram|scramcredential|kafkaserver *\{|\buser_\w+=\S+" *[;\\]|keytool|addprinc` +
 		`|kafka-delegation-tokens|\buser (create|delete|update)\b`)
 )
 

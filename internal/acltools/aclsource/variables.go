@@ -1,0 +1,144 @@
+package aclsource
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
+	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
+)
+
+// This file follows variables from one file to another.
+
+// checkVariables makes a gap of a variable that decides an ACL, if another file may give it a value that the script was not read with.
+func (r *reader) checkVariables(in *input, run scriptRun) {
+	report := func(name string, setter *input) {
+		message := fmt.Sprintf("%s: $%s decides an ACL, and %s may set it: set it in the script, or only in the container that runs it",
+			in.place(in.linesAbove+1), name, setter.name())
+		r.addGap(in, gap{message: message, code: "$" + name})
+	}
+	for _, name := range slices.Concat(run.Assumed, slices.Sorted(maps.Keys(run.options.Env))) {
+		if !in.mentions(name) {
+			continue
+		}
+		if setter := r.setterOf(name, in, run); setter != nil && in.dependsOn(name, run) {
+			report(name, setter)
+		}
+	}
+	if p := run.process; p != nil && p.command == in && p.Written.Assumed != "" {
+		r.warn(fmt.Sprintf("%s: $%s is assumed not to be set when Compose starts, so its default applies", in.place(in.linesAbove+1), p.Written.Assumed))
+	}
+	if p := run.process; p != nil && p.command == in {
+		for _, name := range p.Interpolated {
+			if setter := r.setterForCompose(name); setter != nil {
+				report(name, setter)
+			}
+		}
+	}
+}
+
+// dependsOn reports whether the script's ACLs are not known without the value of a variable.
+func (in *input) dependsOn(name string, run scriptRun) bool {
+	o := run.options
+	o.Env = maps.Clone(o.Env)
+	delete(o.Env, name)
+	o.Unknown = []string{name}
+	without, err := aclscript.ReadWith(in.name(), string(in.text), o)
+	return err != nil || !sameChanges(run.Script, without)
+}
+
+func (in *input) assigns(name string) bool {
+	return in.mentions(name) && slices.Contains(assignedIn(filekind.WithoutComments(string(in.text))), name)
+}
+
+// setterOf returns a file that may set a variable for a script, or nil.
+func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
+	_, isGiven := run.options.Env[name]
+	for _, in := range r.texts() {
+		isCaller := in.hasCommands() && script.location != "" && in.mentions(path.Base(script.location))
+		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || in.exports(name)
+		maySet := isCaller || (isEnvironment && !isGiven)
+		if in != script && maySet && in.assigns(name) {
+			return in
+		}
+	}
+	if isGiven {
+		return r.setterForCompose(run.process.Variables[name].Assumed)
+	}
+	for _, p := range r.processes {
+		if _, isSet := p.Variables[name]; isSet && run.process == nil {
+			return p.file
+		}
+	}
+	return nil
+}
+
+func (in *input) exports(name string) bool {
+	return in.kind == filekind.Script && strings.Contains(string(in.text), "export "+name)
+}
+
+// setterForCompose returns a file that may start Compose with a variable, or nil.
+func (r *reader) setterForCompose(name string) *input {
+	for _, in := range r.inputs {
+		startsCompose := in.hasCommands() && in.mentions("compose")
+		isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.within)
+		if (startsCompose || isOtherEnvFile) && in.assigns(name) {
+			return in
+		}
+	}
+	return nil
+}
+
+// judgeVariables covers the variables of environment files that are about access, or that unevaluated text uses.
+func (r *reader) judgeVariables(files []*input) {
+	if len(files) == 0 {
+		return
+	}
+	used := r.unevaluatedVariables()
+	for _, in := range files {
+		lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
+		isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
+		for i, line := range slices.Backward(lines) { // a variable can use earlier ones
+			name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
+			namesAccess := !isEvaluated && filekind.MentionsAccess(line)
+			if used[name] || namesAccess || strings.HasPrefix(name, "COMPOSE_PROFILES") {
+				in.addPassage(in.linesAbove+i+1, Uncompared, "a variable", line)
+				maps.Copy(used, variablesOf(line))
+			}
+		}
+	}
+}
+
+// isEnvironmentOfAProcess reports whether a container has the variable of a ConfigMap's entry.
+func (r *reader) isEnvironmentOfAProcess(in *input) bool {
+	return slices.ContainsFunc(r.processes, func(p *process) bool {
+		v := p.Variables[path.Base(in.location)]
+		return fmt.Sprint(v.Name, "=", v.Value) == string(in.text)
+	})
+}
+
+// unevaluatedVariables returns the variables that passages use.
+func (r *reader) unevaluatedVariables() map[string]bool {
+	used := map[string]bool{}
+	for _, in := range r.inputs {
+		for _, p := range in.passages {
+			if p.line == 0 {
+				p.text = string(in.text)
+			}
+			maps.Copy(used, variablesOf(p.text))
+		}
+	}
+	return used
+}
+
+// variablesOf returns the variables that a text expands.
+func variablesOf(text string) map[string]bool {
+	names := map[string]bool{}
+	for _, match := range variableUse.FindAllStringSubmatch(text, -1) {
+		names[match[1]] = true
+	}
+	return names
+}
