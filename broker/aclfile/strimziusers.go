@@ -44,7 +44,7 @@ func (k *KafkaUsers) CheckReplace(to Format, replaced func(file string) bool) er
 	}
 	_, lost := k.split()
 	if to != Strimzi {
-		lost = slices.DeleteFunc(slices.Clone(k.users), func(u *keptUser) bool { return u.hasACLs && len(u.spec.keys) == 0 && len(u.metadata.keys) == 1 })
+		lost = slices.DeleteFunc(slices.Clone(k.users), (*keptUser).hasOnlyNameAndACLs)
 	}
 	for _, u := range slices.CompactFunc(lost, func(a, b *keptUser) bool { return a.place.file == b.place.file }) {
 		if replaced(u.place.file) {
@@ -120,6 +120,9 @@ func (k *KafkaUsers) warnings(rules []acl.Binding) (warnings []string) {
 	return warnings
 }
 
+// lastApplied is the annotation in which kubectl repeats a resource. It has the old ACLs, so it is never written.
+const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+
 // keptUser is a KafkaUser as it was read.
 type keptUser struct {
 	userKey
@@ -128,6 +131,36 @@ type keptUser struct {
 	principal, apiVersion  string
 	metadata, spec         mapping // without the ACLs and what Kubernetes sets
 	authorization, hasACLs bool
+
+	packedMetadata, packedSpec packedNode // replace metadata and spec after pack
+}
+
+// pack frees the YAML trees of a user. They must have no aliases.
+func (u *keptUser) pack() {
+	if annotations := u.metadata.values["annotations"]; annotations != nil && annotations.Kind == yaml.MappingNode {
+		for pair := range slices.Chunk(annotations.Content, 2) {
+			if pair[0].Value == lastApplied {
+				pair[1].Value = ""
+			}
+		}
+	}
+	u.packedMetadata = u.metadata.pack()
+	u.packedSpec = u.spec.pack()
+	u.metadata = mapping{}
+	u.spec = mapping{}
+}
+
+// fields returns the metadata and the spec, whether or not the user is packed.
+func (u *keptUser) fields() (metadata, spec mapping) {
+	if u.packedMetadata == nil {
+		return u.metadata, u.spec
+	}
+	return u.packedMetadata.unpackMapping(), u.packedSpec.unpackMapping()
+}
+
+func (u *keptUser) hasOnlyNameAndACLs() bool {
+	metadata, spec := u.fields()
+	return u.hasACLs && len(spec.keys) == 0 && len(metadata.keys) == 1
 }
 
 // without returns m without some of its keys.
@@ -186,12 +219,14 @@ type copier struct {
 
 // user builds a KafkaUser. Its last field is spec.authorization.type, if it has ACLs.
 func (c *copier) user(u *keptUser, o Options, hasACLs bool) *yaml.Node {
-	metadata, spec := c.members(u.metadata, 0), c.members(u.spec, 0)
+	keptMetadata, keptSpec := u.fields()
+	metadata := c.members(keptMetadata, 0)
+	spec := c.members(keptSpec, 0)
 	if o.StrimziCluster != "" {
-		old := c.mapping("labels", u.metadata.values["labels"])
+		old := c.mapping("labels", keptMetadata.values["labels"])
 		labels := c.members(old.without(clusterLabel), 0)
 		put(labels, clusterLabel, &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: o.StrimziCluster})
-		metadata = put(c.members(u.metadata.without("labels"), 0), "labels", labels)
+		metadata = put(c.members(keptMetadata.without("labels"), 0), "labels", labels)
 	}
 	if hasACLs || u.authorization {
 		put(spec, "authorization", put(&yaml.Node{Kind: yaml.MappingNode}, "type", plain("simple")))
@@ -214,7 +249,7 @@ func put(to *yaml.Node, key string, value *yaml.Node) *yaml.Node {
 func (c *copier) members(m mapping, depth int) *yaml.Node {
 	out := &yaml.Node{Kind: yaml.MappingNode}
 	for _, key := range m.keys {
-		if key.Value != "kubectl.kubernetes.io/last-applied-configuration" { // it has the old ACLs
+		if key.Value != lastApplied {
 			out.Content = append(out.Content, c.copy(key, depth+1), c.copy(m.values[key.Value], depth+1))
 		}
 	}

@@ -34,11 +34,7 @@ func (y *yamlReader) documents(text []byte, f func(root *yaml.Node)) {
 		y.jsonDocuments(text, f)
 		return
 	}
-	items := 0
-	for _, start := range []string{"\n", ",", "[", "{", "- ", "? "} {
-		items += bytes.Count(text, []byte(start))
-	}
-	if len(text) > MaxYAMLBytes || items > maxYAMLItems {
+	if exceedsYAMLLimits(text) {
 		y.fatal = fmt.Errorf("%s: the file exceeds the limit for YAML of %d MiB or %d lines and list items: %s", y.name, MaxYAMLBytes>>20, maxYAMLItems, splitFile)
 		return
 	}
@@ -51,6 +47,14 @@ func (y *yamlReader) documents(text []byte, f func(root *yaml.Node)) {
 		y.decode(slices.Concat(head, bytes.Repeat([]byte("\n"), above), piece), f)
 		above += bytes.Count(piece, []byte("\n"))
 	}
+}
+
+func exceedsYAMLLimits(text []byte) bool {
+	items := 0
+	for _, start := range []string{"\n", ",", "[", "{", "- ", "? "} {
+		items += bytes.Count(text, []byte(start))
+	}
+	return len(text) > MaxYAMLBytes || items > maxYAMLItems
 }
 
 var listHead = regexp.MustCompile(`\A((?: *(?:#.*|---)?\n)*(?:\w+: *\n(?: *(?:#.*)?\n)*)?)( *-)\s`)
