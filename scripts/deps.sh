@@ -29,6 +29,7 @@ has_jdk17() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMAT
 missing=()
 want() { command -v "$1" >/dev/null || [ -x "/usr/sbin/$1" ] || missing+=("${@:2}"); }
 want kcat kcat
+want jq jq
 want gcc gcc libc6-dev # go test -race
 want curl curl
 want openssl openssl

@@ -58,7 +58,7 @@ func (in *input) aclLine() int {
 	switch {
 	case !in.bears:
 		return 0
-	case in.kind == filekind.Source:
+	case in.kind == filekind.Source, in.kind == filekind.Runner:
 		return filekind.ACLCallLine(string(in.text))
 	case in.kind == filekind.ACLs:
 		return 1
@@ -146,7 +146,7 @@ func (r *reader) judgeSpecial(in *input) string {
 // bears on it, and the assignments of their variables.
 func (r *reader) judgeRunner(in *input) string {
 	text := filekind.WithoutComments(string(in.text))
-	if filekind.CodeMentionsAccess(text) || filekind.ACLLine(text) > 0 {
+	if filekind.CodeMentionsAccess(text) || in.mentions("kafka-acls") || in.mentions("kafka-acls.sh") {
 		in.addWhole(Uncompared, "commands that mention access, and are not read")
 		return notUnderstood
 	}

@@ -89,10 +89,10 @@ func OfContent(name string, text []byte) Kind {
 		return Lab
 	case isCompose(name, head) && !isRunner:
 		return Compose
+	case isRunner && lineOf(string(head), aclCommand) == 0: // "acls:" is a target or a job there
+		return Unknown
 	case HasACLs(head), ksmUsers.Match(head):
 		return ACLs
-	case isRunner:
-		return Unknown
 	}
 	hasColumns := hasACLColumns(head)
 	noFiles := func(string) error { return fs.ErrNotExist }
