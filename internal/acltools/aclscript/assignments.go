@@ -121,10 +121,8 @@ func (s *shell) declare(builtin, flags string, a assignment) {
 	old := s.variable(a.name)
 	global := strings.Contains(flags, "g")
 	local := s.function != nil && !global && builtin != "export" && builtin != "readonly"
-	depth := s.depthOf(a.name)
-	ofCaller := depth > 0 && depth < len(s.scopes)-1 && !old.mayBeOuter
-	replacesOld := local && !ofCaller || !local && !a.bare
-	if old.readOnly != no && replacesOld {
+	s.checkDeclarable(builtin, flags, a, local)
+	if old.readOnly != no && s.changesExisting(a, local) {
 		s.redeclareReadOnly(a, old.readOnly)
 		return
 	}
@@ -134,29 +132,50 @@ func (s *shell) declare(builtin, flags string, a assignment) {
 	if !a.bare {
 		s.assign(a)
 	}
-	if local && computedByBash.MatchString(a.name) {
-		s.refuse("$%s is one of bash's own variables, and cannot be local: give it another name", a.name)
+	s.store(a.name, withAttributes(s.variable(a.name), builtin, flags))
+	if global && s.depthOf(a.name) > 0 { // bash has assigned the global variable behind a local one
+		s.obscure(a.name)
 	}
+}
 
-	v := s.variable(a.name)
+// checkDeclarable refuses the declarations for which bash has special rules.
+func (s *shell) checkDeclarable(builtin, flags string, a assignment, local bool) {
+	plainLocal := local && flags == "" && !a.bare && !a.appends
+	if s.variable(a.name).temporary && !plainLocal { // bash may then keep the variable after the call
+		s.refuseConstruct("declaring a variable that is set in front of the function's name")
+	}
+	isUsualLocal := local && flags == "" && (a.name == "_" || a.name == "OPTIND")
+	if computedByBash.MatchString(a.name) && builtin != "export" && !isUsualLocal {
+		s.refuse("$%s is one of bash's own variables, and cannot be declared: give it another name", a.name)
+	}
+}
+
+// changesExisting reports whether a declaration needs the existing variable to be writable. A local variable may hide a
+// read-only one of a calling function, but not a global one.
+func (s *shell) changesExisting(a assignment, local bool) bool {
+	if !local {
+		return !a.bare
+	}
+	depth := s.depthOf(a.name)
+	ofCaller := depth > 0 && depth < len(s.scopes)-1
+	return !ofCaller || s.variable(a.name).mayBeOuter
+}
+
+func withAttributes(v variable, builtin, flags string) variable {
 	v.exported = v.exported || builtin == "export" || strings.Contains(flags, "x")
 	v.isArray = v.isArray || strings.ContainsAny(flags, "aA")
 	v.opaque = v.opaque || strings.Trim(flags, "-agrx") != "" // such as -i and -l, which change what is assigned
 	if builtin == "readonly" || strings.Contains(flags, "r") {
 		v.readOnly = yes
 	}
-	s.store(a.name, v)
-
-	hiddenByLocal := global && s.depthOf(a.name) > 0
-	mayOutliveCommand := old.temporary && (!local || a.bare || a.appends)
-	if hiddenByLocal || mayOutliveCommand {
-		s.obscure(a.name)
-	}
+	return v
 }
 
 // makeLocal adds a variable without a value to the running function, unless the function has it.
 func (s *shell) makeLocal(name string) {
+
 	v := s.innermost()[name]
+	v.temporary = s.variable(name).temporary
 	if v.mayBeOuter {
 		v.values = unknownList("$" + name)
 		v.mayBeOuter = false

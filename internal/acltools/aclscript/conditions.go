@@ -95,7 +95,34 @@ func equal(a, b word) truth {
 	return maybe
 }
 
-// extendedTest evaluates what stands between [[ and ]].
+// testClause evaluates [[ ]]. The parser does not give !, && and || the precedence that they have in bash, so the result is
+// unknown if it may depend on that.
+func (s *shell) testClause(c *syntax.TestClause) truth {
+	for node := range syntax.Preorder(c) {
+		if needsPrecedence(node) {
+			s.skipExpression(c)
+			return maybe
+		}
+	}
+	return s.extendedTest(c.X)
+}
+
+// needsPrecedence reports whether a node has an operand that binds less tightly than itself, without parentheses.
+func needsPrecedence(node syntax.Node) bool {
+	switch n := node.(type) {
+	case *syntax.UnaryTest:
+		return hasOperator(n.X, syntax.AndTest) || hasOperator(n.X, syntax.OrTest)
+	case *syntax.BinaryTest:
+		return n.Op == syntax.AndTest && (hasOperator(n.X, syntax.OrTest) || hasOperator(n.Y, syntax.OrTest))
+	}
+	return false
+}
+
+func hasOperator(expr syntax.TestExpr, op syntax.BinTestOperator) bool {
+	binary, ok := expr.(*syntax.BinaryTest)
+	return ok && binary.Op == op
+}
+
 func (s *shell) extendedTest(expr syntax.TestExpr) truth {
 	checkDepth()
 	switch e := expr.(type) {

@@ -13,7 +13,19 @@ import (
 // of a symbol must not lead back to that symbol. No alternative names a program or a file outside the test's directory.
 // What ends a loop stands on its first line, so that no loop becomes endless when lines are deleted.
 var grammar = map[string][]string{
-	"script": {"«option»\n«prelude»\n«definitions»\n«block»\n«block»\n«grant»\ntrue\n"},
+	"script":         {"«whole script»", "«whole script»", "«whole script»", "«focused script»"},
+	"whole script":   {"«option»\n«prelude»\n«definitions»\n«block»\n«block»\n«grant»\ntrue\n"},
+	"focused script": {"A=«constant» B=«quoted» C=c N=1 L=(«quoted» x); set -- a «quoted»\n«focus»\n«focus»\ntrue\n"},
+	// A focus shows the result of one construct at once, so that rare forms are compared often.
+	"focus": {
+		`«add» --topic t x«expansion» "«expansion»" «quoted»«expansion»`, "«rare assignment»\n«add» --topic t «expansion» «array»",
+		"«rare assignment»\nC=«expansion»\n«show»", "if [[ «extended» ]]; «branches»", "if «test»; «branches»",
+		"if «statement»\n«branches»", "«read» «document»\n«show»", "«add» --topic t «tail»",
+		"g() {\n«declaration»\n«assignment»\n«show»\n}\nh() {\n«declaration»\ng a\n«show»\n}\n«prefix» h b\n«show»",
+		"set -e\n«statement»\n«show»", "«declaration»\n«declaration»\nsh -c '«add» --topic \"t$A\"'",
+	},
+	"show":     {`«add» --topic "t$A/$B/$C" "${L[@]}"`, `«add» --topic "t${«name»-unset}"`},
+	"branches": {"then «add» --topic yes; else «add» --topic no; fi"},
 	"prelude": {
 		"A=ann:orders B=b C=c N=0 L=(x 'y z')", "A=«constant»; B=«constant»; C=c; N=1; L=(«constant» q)",
 		"export A=«constant» B=b; C=«constant» N=2 L=()", "A=${A:-a}; : ${B:=b}; C=c N=0 L=(l)", "C=a,b N=0",
@@ -156,7 +168,7 @@ type generator struct {
 }
 
 func (g *generator) derive(name string, depth int) string {
-	const deepest = 6
+	const deepest = 7
 	switch {
 	case name == "quoted script":
 		return "'" + strings.ReplaceAll(g.derive("block", depth), "'", `'\''`) + "'"

@@ -76,9 +76,12 @@ func (s *shell) fail() {
 	if s.gone {
 		return
 	}
-	s.checked = s.checked || s.doubt() > 0
-	s.noteMayEnd()
-	s.forkFailure(s.process.failures())
+	if s.doubt() > 0 {
+		s.mayFail()
+	} else { // this is no check, because it cannot pass
+		s.noteMayEnd()
+		s.forkFailure(s.process.end)
+	}
 	s.gone = true
 	s.process.endedAt = s.line
 }

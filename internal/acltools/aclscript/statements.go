@@ -77,7 +77,7 @@ func (s *shell) command(cmd syntax.Command) {
 	case *syntax.WhileClause:
 		s.whileLoop(c)
 	case *syntax.TestClause:
-		s.test(func() truth { return s.extendedTest(c.X) })
+		s.test(func() truth { return s.testClause(c) })
 	case *syntax.ArithmCmd:
 		s.setOutcome(s.arithmeticTest(c.X))
 	case *syntax.LetClause:
