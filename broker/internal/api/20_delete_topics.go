@@ -12,7 +12,7 @@ import (
 // deleteTopics deletes topics and their records.
 //
 // Versions: 1-6.
-// Needs: DELETE on each TOPIC (DESCRIBE reveals the name of one given by id).
+// Needs: DELETE on CLUSTER for all, else DELETE on each TOPIC, and DESCRIBE on one that is given by name.
 // Differs from Kafka: nothing known.
 func deleteTopics() through[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse] {
 	return through[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse]{
@@ -21,17 +21,19 @@ func deleteTopics() through[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRespons
 			asked := len(req.TopicNames) + len(req.Topics)
 			refused := kmsg.NewPtrDeleteTopicsResponse()
 			refuse := func(t kmsg.DeleteTopicsResponseTopic) { refused.Topics = append(refused.Topics, t) }
-			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool { return q.keepTopic(name, [16]byte{}, refuse) })
+			deletesAny := q.mayQuietly(acl.Delete, acl.Cluster, acl.ClusterName)
+			keep := func(name string, id [16]byte) bool { return !deletesAny && q.keepTopic(name, id, refuse) }
+			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool { return keep(name, [16]byte{}) })
 			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
 				if t.Topic != nil {
-					return q.keepTopic(*t.Topic, [16]byte{}, refuse)
+					return keep(*t.Topic, [16]byte{})
 				}
 				name, known := q.server.o.Engine.TopicName(t.TopicID)
 				if !known && q.server.o.Engine.Remote() {
 					refuse(unhosted(t.TopicID))
 					return true
 				}
-				return known && q.keepTopic(name, t.TopicID, refuse)
+				return known && keep(name, t.TopicID)
 			})
 			if len(refused.Topics) > 0 {
 				q.refused = append(q.refused, refused)
@@ -55,17 +57,18 @@ func unhosted(id [16]byte) kmsg.DeleteTopicsResponseTopic {
 // keepTopic refuses the deletion of a topic whose sender may not delete it; id is how it was named, if not by name. Who may
 // describe a topic is told that it is not there.
 func (q *call) keepTopic(name string, id [16]byte, refuse func(kmsg.DeleteTopicsResponseTopic)) bool {
-	if q.may(acl.Delete, acl.Topic, name) {
+	byID := id != [16]byte{}
+	describes := q.may(acl.Describe, acl.Topic, name)
+	if q.may(acl.Delete, acl.Topic, name) && (byID || describes) {
 		return false
 	}
 	_, exists := q.server.o.Engine.TopicID(name)
-	describes := q.mayQuietly(acl.Describe, acl.Topic, name)
 	if !exists && describes {
 		return false // and is told so
 	}
 	t := kmsg.NewDeleteTopicsResponseTopic()
 	t.TopicID, t.ErrorCode, t.ErrorMessage = id, kerr.TopicAuthorizationFailed.Code, new(denialText(acl.Topic))
-	if id == [16]byte{} || describes {
+	if !byID || describes {
 		t.Topic = &name
 	}
 	refuse(t)

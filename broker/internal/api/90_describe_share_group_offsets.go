@@ -10,26 +10,47 @@ import (
 // describeShareGroupOffsets returns the start offsets of share groups.
 //
 // Versions: 0-1.
-// Needs: DESCRIBE on GROUP, then DESCRIBE on each TOPIC.
+// Needs: DESCRIBE on GROUP, then DESCRIBE on each TOPIC; a request for all topics omits those without it.
 // Differs from Kafka: nothing known.
 func describeShareGroupOffsets() through[*kmsg.DescribeShareGroupOffsetsRequest, *kmsg.DescribeShareGroupOffsetsResponse] {
 	return through[*kmsg.DescribeShareGroupOffsetsRequest, *kmsg.DescribeShareGroupOffsetsResponse]{
 		topics: []string{"Groups.Topics.Topic"},
 		rights: []right{{acl.Describe, acl.Group, "Groups"}},
-		after: func(q *call, _ *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse) {
+		after: func(q *call, req *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse) {
+			type groupTopic struct{ group, topic string }
+			named := map[groupTopic]bool{}
+			for _, g := range req.Groups {
+				for _, t := range g.Topics {
+					named[groupTopic{g.GroupID, t.Topic}] = true
+				}
+			}
 			for i := range resp.Groups {
-				for j := range resp.Groups[i].Topics {
-					if t := &resp.Groups[i].Topics[j]; !q.may(acl.Describe, acl.Topic, t.Topic) {
-						t.TopicID = [16]byte{}
-						for k := range t.Partitions {
-							refused := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-							refused.Partition, refused.ErrorCode = t.Partitions[k].Partition, kerr.TopicAuthorizationFailed.Code
-							refused.StartOffset, refused.ErrorMessage = -1, new(denialText(acl.Topic))
-							t.Partitions[k] = refused
-						}
+				g := &resp.Groups[i]
+				kept := g.Topics[:0]
+				for _, t := range g.Topics {
+					switch {
+					case q.may(acl.Describe, acl.Topic, t.Topic):
+						kept = append(kept, t)
+					case named[groupTopic{g.GroupID, t.Topic}]:
+						kept = append(kept, deniedShareOffsets(t))
 					}
 				}
+				g.Topics = kept
 			}
 		},
 	}
+}
+
+// deniedShareOffsets replaces the ID and the offsets of a topic with TOPIC_AUTHORIZATION_FAILED.
+func deniedShareOffsets(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
+	t.TopicID = [16]byte{}
+	for i := range t.Partitions {
+		denied := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
+		denied.Partition = t.Partitions[i].Partition
+		denied.StartOffset = -1
+		denied.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		denied.ErrorMessage = new(denialText(acl.Topic))
+		t.Partitions[i] = denied
+	}
+	return t
 }
