@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
 )
 
 // Everybody is the principal of rules that hold for every user. It is one of type User only.
@@ -63,14 +65,18 @@ func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Ope
 }
 
 // Bypass names another permission of the principal that makes Kafka serve the request for q whatever the decision on q is. It
-// returns "" if there is none.
+// returns "" if there is none. It assumes KRaft. For DELETE on a topic, that request is DeleteTopics, not DeleteRecords.
 func (a *Authorizer) Bypass(q Query) string {
-	switch {
-	case q.Type == Topic && q.Operation == Create &&
-		a.Authorize(Query{Principal: q.Principal, Client: q.Client, Operation: Create, Type: Cluster, Name: ClusterName}):
-		return "CREATE on the cluster is enough for every topic"
-	case q.Type == Cluster && q.Operation == IdempotentWrite && a.AuthorizeByType(q.Principal, q.Client, Write, Topic):
-		return "WRITE on a topic is enough for an idempotent producer"
+	for _, check := range aclneeds.Overridden() {
+		if check.Permission != aclneeds.Of(q.Operation, q.Type) {
+			continue
+		}
+		other := Query{Principal: q.Principal, Client: q.Client, Operation: Operation(check.Or.Operation), Type: ResourceType(check.Or.Resource), Name: ClusterName}
+		onCluster := other.Type == Cluster && a.Authorize(other)
+		onAnyTopic := other.Type == Topic && a.AuthorizeByType(q.Principal, q.Client, other.Operation, Topic)
+		if onCluster || onAnyTopic {
+			return check.Or.Override
+		}
 	}
 	return ""
 }

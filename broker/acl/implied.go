@@ -1,5 +1,7 @@
 package acl
 
+import "github.com/brokerlab/brokerlab/internal/aclneeds"
+
 // mask is a set of operations: bit n is the operation of code n.
 type mask uint16
 
@@ -36,8 +38,19 @@ func ImpliedBy(o Operation) []Operation {
 	return ops
 }
 
-// Operations lists what can be done to a resource of a type, in order of code (AclEntry.supportedOperations). Rules for
-// others can be made but mean nothing; kafka-acls.sh refuses them.
+// CheckedOperations lists the operations that some request checks on a resource of a type, in order of code. They are those of
+// [Operations], and DELETE on the cluster, with which a principal can delete any topic.
+func CheckedOperations(t ResourceType) []Operation {
+	codes := aclneeds.Operations(int8(t))
+	ops := make([]Operation, len(codes))
+	for i, code := range codes {
+		ops[i] = Operation(code)
+	}
+	return ops
+}
+
+// Operations lists the operations that kafka-acls.sh accepts for a resource type, and that responses report as authorized, in
+// order of code (AclEntry.supportedOperations). To judge access, use [CheckedOperations].
 func Operations(t ResourceType) []Operation {
 	switch t {
 	case Topic:

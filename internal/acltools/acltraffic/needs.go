@@ -9,43 +9,11 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
-
-// meaning is what Kafka does if a check fails. With the zero value, it refuses the request.
-type meaning struct {
-	filters   bool          // it leaves something out of the response
-	mayFilter bool          // it filters if the request is for all topics, and else refuses; the log shows both alike
-	covered   bool          // it tries a check that other entries of the client imply
-	onTopics  acl.Operation // it tries this on each topic of the request. If the check succeeds, the log does not name them
-	anyTopic  bool          // since Kafka 2.8, it tries WRITE on any topic
-	onCluster acl.Operation // this on the cluster is enough instead
-}
-
-// meanings follows KafkaApis and ControllerApis. The checks for authorized operations are absent: Kafka logs them only at TRACE.
-var meanings = map[string]meaning{ //nolint:gochecknoglobals // a constant table
-	"IDEMPOTENT_WRITE CLUSTER":                    {anyTopic: true},
-	"CREATE CLUSTER":                              {onTopics: acl.Create},
-	"CREATE TOPIC":                                {onCluster: acl.Create},
-	"DESCRIBE_CONFIGS TOPIC CreateTopics":         {filters: true},
-	"DELETE CLUSTER":                              {onTopics: acl.Delete},
-	"DELETE TOPIC DeleteTopics":                   {onCluster: acl.Delete},
-	"DESCRIBE TOPIC DeleteTopics":                 {onCluster: acl.Delete},
-	"CLUSTER_ACTION CLUSTER OffsetForLeaderEpoch": {covered: true}, // DESCRIBE on the topics that a consumer fetches
-	"DESCRIBE TOPIC OffsetForLeaderEpoch":         {onCluster: acl.ClusterAction},
-	"ALTER CLUSTER WriteTxnMarkers":               {onCluster: acl.ClusterAction},
-	"DESCRIBE TOPIC Metadata":                     {mayFilter: true},
-	"DESCRIBE CLUSTER Metadata":                   {filters: true},
-	"DESCRIBE CLUSTER DescribeCluster":            {filters: true},
-	"DESCRIBE CLUSTER ListGroups":                 {filters: true},
-	"DESCRIBE GROUP ListGroups":                   {filters: true, onCluster: acl.Describe},
-	"DESCRIBE TRANSACTIONAL_ID ListTransactions":  {filters: true},
-	"DESCRIBE TOPIC DescribeTransactions":         {filters: true},
-	"DESCRIBE DELEGATION_TOKEN":                   {filters: true},
-	"DESCRIBE_TOKENS USER":                        {filters: true},
-}
 
 // Need is a logged check with its meaning. Ask a [Judge] whether ACLs meet it: the decision on its Query is not enough.
 type Need struct {
@@ -65,14 +33,12 @@ func Needs(log *kafkalog.Log) (needs []Need) {
 		} else if anyTopic {
 			c.Query = with(c.Query, acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
 		}
-		key := fmt.Sprint(c.Operation, " ", c.Type)
-		n := Need{Check: c, meaning: cmp.Or(meanings[key+" "+c.Request], meanings[key])}
+		kafka := aclneeds.Kafka{ZooKeeper: c.Rule == ""}
+		n := Need{Check: c, meaning: meaningOf(c.Request, aclneeds.Of(c.Operation, c.Type), kafka)}
 		n.mayFilter = n.mayFilter && c.Allowed // a filtered topic is logged at TRACE
 		switch {
 		case !c.Allowed && (n.onTopics != 0 || n.covered || c.Trace && !n.anyTopic):
 			n.meaning = meaning{filters: true} // the next check decides, and has its own entry
-		case n.onCluster == acl.Delete && c.Rule == "":
-			n.onCluster = 0 // only KRaft has this fallback
 		case n.onTopics == acl.Create:
 			n.topics = created[c.Principal]
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
@@ -166,4 +167,16 @@ func TestALogWithoutAllowedRequestsProvesNothing(t *testing.T) {
 	f("b2.log has no allowed requests", kafkalog.Log{Files: []kafkalog.File{{Allowed: 1}, {Name: "b2.log", Denied: 1}}})
 	f("a request log has no decisions", kafkalog.Log{Files: []kafkalog.File{{Requests: 1}}})
 	f("2 log lines", kafkalog.Log{Files: []kafkalog.File{{Allowed: 1}}, NotUnderstood: 2})
+}
+
+func TestNoPermissionThatCountsAsABrokersIsNeededOnlyOnTheController(t *testing.T) {
+	for _, row := range aclneeds.Requests() {
+		if !row.Controller {
+			continue
+		}
+		last := row.Checks[len(row.Checks)-1] // a broker makes the earlier ones before it forwards a creation
+		if OnBrokers(acl.Operation(last.Operation), acl.ResourceType(last.Resource)) && row.API != "DeleteTopics" {
+			t.Errorf("OnBrokers = true for the last check of %s, which the controller makes", row)
+		}
+	}
 }

@@ -25,6 +25,7 @@ const (
 	changesACLs    = "ALTER on the cluster lets a principal change every ACL and SCRAM credential; for WriteTxnMarkers, CLUSTER_ACTION is enough"
 	actsAsBroker   = "CLUSTER_ACTION lets a principal act as a broker, which can read every topic; grant it only to brokers and controllers"
 	changesBrokers = "ALTER_CONFIGS on the cluster lets a principal change how brokers authenticate clients, and so act as a broker"
+	deletesTopics  = "DELETE on the cluster lets a principal delete every topic, even against a DENY, and kafka-acls.sh refuses to add it; prefer DELETE on the topics"
 	actsAsUser     = "CREATE_TOKENS lets a principal log in as that user, who may be a broker or an administrator"
 )
 
@@ -119,6 +120,7 @@ func warnings(b acl.Binding) (texts []string) {
 		{acl.Cluster, acl.Alter, changesACLs},
 		{acl.Cluster, acl.ClusterAction, actsAsBroker},
 		{acl.Cluster, acl.AlterConfigs, changesBrokers},
+		{acl.Cluster, acl.Delete, deletesTopics},
 		{acl.User, acl.CreateTokens, actsAsUser},
 	} {
 		if b.Type == risk.resource && allows(b, risk.operation) {

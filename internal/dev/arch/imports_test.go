@@ -8,7 +8,7 @@ import (
 
 // below returns the folders of internal that broker and netlab may import. They import only each other.
 func below() []string {
-	return prefixed("condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "serverconfig", "testenv",
+	return prefixed("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "serverconfig", "testenv",
 		"textfmt", "texttable", "tlsparams")
 }
 
@@ -53,9 +53,11 @@ func parts() map[string][]string {
 // Packages that are arithmetic, or that programs of others build upon: they import the standard library and what is named here.
 func pure() map[string][]string {
 	return map[string][]string{
-		"broker/acl":     {"github.com/gaissmai/bart"},
+		"broker/acl":     {"github.com/gaissmai/bart", module + "/internal/aclneeds"},
 		"broker/quota":   {},
 		"broker/feature": {},
+
+		"internal/aclneeds": {},
 
 		"broker/configpush":       {module + "/broker/protocol"},
 		"broker/configpush/log":   {module + "/broker/configpush"},
