@@ -73,7 +73,7 @@ func (w world) query() acl.Query {
 		Principal: pick(w, "User:a", "User:b", "User:c", "User:z"), Client: w.addr(), Type: pick(w, acl.Topic, acl.Group),
 		Name: pick(w, "a", "ab", "abc", "abd", "b", "bb", "ax", "q"),
 	}
-	q.Operation = pick(w, acl.Operations(q.Type)...)
+	q.Operation = pick(w, acl.CheckedOperations(q.Type)...)
 	return q
 }
 
@@ -355,7 +355,10 @@ func TestLintFindsRulesWithoutEffect(t *testing.T) {
 		{"allow User:a read prefixed t 10.0.0.0/24; deny User:a all literal t *", ""},
 		{"allow User:* read literal t 10.0.0.0/24; deny User:a all literal t *", ""},
 		{"allow User:a read literal t 10.0.0.5; allow User:a read literal t 10.0.0.0/24", "0 no-effect"},
-		{"allow User:a describe literal t 10.0.0.0/24; allow User:a all literal t 10.0.0.0/24", "0 no-effect"},
+		{"allow User:a describe literal t 10.0.0.0/24; allow User:a all literal t 10.0.0.0/24", "0 implied"},
+		{"allow User:a read literal t 10.0.0.0/24; allow User:a all literal t 10.0.0.0/24", "0 no-effect"},
+		{"allow User:a describe literal t *; allow User:a alter literal t *", "0 implied"},
+		{"allow User:a describe-configs literal t *; allow User:a alter-configs literal t *", "0 implied"},
 		{"allow User:a describe literal t 10.0.0.0/24; allow User:a read literal t 10.0.0.0/24", "0 implied"},
 		{"allow User:a read literal t 10.0.0.0/24; allow User:a describe literal t 10.0.0.0/8", ""},
 		{"allow User:a read literal t 10.0.0.0/24; allow User:a read literal t 10.0.0.0/024", "1 range-unparsed"},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
 )
 
 // Change is a group of decisions that are not the same under two policies.
@@ -134,8 +135,8 @@ func (d *differ) compare(r Resource, patterns []acl.Pattern, who string) error {
 		return ErrTooMany
 	}
 	for _, c := range all {
-		before := d.before.AuthorizedOperations(who, c.client, r.Type, r.Name)
-		after := d.after.AuthorizedOperations(who, c.client, r.Type, r.Name)
+		before := allowedBits(d.before, who, c.client, r)
+		after := allowedBits(d.after, who, c.client, r)
 		k := key{after &^ before, before &^ after}
 		if before == after {
 			continue
@@ -158,10 +159,20 @@ func (d *differ) compare(r Resource, patterns []acl.Pattern, who string) error {
 	return nil
 }
 
+// allowedBits is the bit field of the checked operations that a client has on a resource.
+func allowedBits(a *acl.Authorizer, who string, client netip.Addr, r Resource) (bits int32) {
+	for _, code := range aclneeds.Operations(int8(r.Type)) {
+		if a.Authorize(acl.Query{Principal: who, Client: client, Operation: acl.Operation(code), Type: r.Type, Name: r.Name}) {
+			bits |= 1 << code
+		}
+	}
+	return bits
+}
+
 // operations lists those of a bit field.
 func operations(t acl.ResourceType, bits int32) []acl.Operation {
 	var all []acl.Operation
-	for _, op := range acl.Operations(t) {
+	for _, op := range acl.CheckedOperations(t) {
 		if bits&(1<<op) != 0 {
 			all = append(all, op)
 		}

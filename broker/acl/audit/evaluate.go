@@ -76,10 +76,10 @@ func (e *evaluator) answers(r Resource, patterns []acl.Pattern, who string) ([]a
 	}
 	answers := make([]answer, len(all))
 	for i, c := range all {
-		bits := e.authorizer.AuthorizedOperations(who, c.client, r.Type, r.Name)
+		bits := allowedBits(e.authorizer, who, c.client, r)
 		answers[i] = answer{c, bits, bits}
 		if e.before44 != nil {
-			answers[i].before44 = e.before44.AuthorizedOperations(who, c.client, r.Type, r.Name)
+			answers[i].before44 = allowedBits(e.before44, who, c.client, r)
 		}
 	}
 	return answers, nil

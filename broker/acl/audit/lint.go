@@ -36,7 +36,7 @@ const (
 	RangeUnsupported Code = "range-inactive" // a CIDR host on Kafka before 4.4: matches nobody
 	TopicName        Code = "topic-name"     // a name or prefix that no topic can have
 	Cancelled        Code = "cancelled"      // an ALLOW of which a DENY leaves only the implied operation
-	Implied          Code = "implied"        // a remark: DESCRIBE beside READ or WRITE, as kafka-acls.sh adds it
+	Implied          Code = "implied"        // a remark: DESCRIBE or DESCRIBE_CONFIGS beside an operation that implies it
 )
 
 // IsRemark reports whether findings of this kind are information only and need no change.
@@ -92,8 +92,8 @@ func LintWith(rules []acl.Binding, o LintOptions) []Finding {
 	}
 	l.groups()
 	if len(l.implied) > 0 {
-		l.add(Implied, l.implied[0], fmt.Sprintf("READ and WRITE imply DESCRIBE, so this ACL is redundant (%d in all); "+
-			"kafka-acls.sh adds them for --producer and --consumer, and they do no harm", len(l.implied)), "")
+		l.add(Implied, l.implied[0], fmt.Sprintf("another allowed operation implies %s, so this ACL is redundant (%d in all); "+
+			"such ACLs do no harm, and kafka-acls.sh adds some for --producer and --consumer", rules[l.implied[0]].Operation, len(l.implied)), "")
 	}
 	slices.SortStableFunc(l.findings, func(a, b Finding) int { return a.Rule - b.Rule })
 	return l.findings
@@ -128,8 +128,12 @@ func (l *linter) one(i int) {
 		l.add(Invalid, i, r.Message, "")
 		return
 	}
-	if b.Operation != acl.All && !slices.Contains(acl.Operations(b.Type), b.Operation) {
-		l.add(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: no request needs it", b.Type, b.Operation), "one of "+words(acl.Operations(b.Type)))
+	if b.Operation != acl.All && !slices.Contains(acl.CheckedOperations(b.Type), b.Operation) {
+		effect := "no request needs it"
+		if implied := operations(b.Type, int32(effects(b))); len(implied) > 0 {
+			effect = "it allows only the implied " + implied[0].String()
+		}
+		l.add(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: %s", b.Type, b.Operation, effect), "one of "+words(acl.Operations(b.Type)))
 	}
 	l.name(i)
 	l.principal(i)
@@ -417,7 +421,7 @@ func (l *linter) covered(i int) {
 	case denied == effect:
 		l.add(Hidden, i, "has no effect: "+l.short(denier)+" overrides it", "nothing, or narrow the DENY")
 	case denied&own != 0:
-		rest := slices.DeleteFunc(slices.Clone(acl.Operations(b.Type)), func(op acl.Operation) bool { return effect&^denied&(1<<op) == 0 })[0].String()
+		rest := slices.DeleteFunc(acl.CheckedOperations(b.Type), func(op acl.Operation) bool { return effect&^denied&(1<<op) == 0 })[0].String()
 		l.add(Cancelled, i, "allows only the implied "+rest+": "+l.short(denier)+" overrides it", "allow "+rest+" only, or narrow the DENY")
 	case doer >= 0 && l.isImplied(b):
 		l.implied = append(l.implied, i)
@@ -426,15 +430,17 @@ func (l *linter) covered(i int) {
 	}
 }
 
-// isImplied reports whether b allows DESCRIBE beside an ACL that differs only in allowing READ or WRITE.
+// isImplied reports whether b allows DESCRIBE or DESCRIBE_CONFIGS beside an ACL that differs only in an operation that implies it.
 func (l *linter) isImplied(b acl.Binding) bool {
-	if b.Permission != acl.Allow || b.Operation != acl.Describe {
+	describes := b.Operation == acl.Describe || b.Operation == acl.DescribeConfigs
+	if b.Permission != acl.Allow || !describes {
 		return false
 	}
-	return slices.ContainsFunc([]acl.Operation{acl.Read, acl.Write}, func(op acl.Operation) bool {
-		b.Operation = op
-		_, ok := l.present[b]
-		return ok
+	return slices.ContainsFunc(acl.ImpliedBy(b.Operation), func(op acl.Operation) bool {
+		other := b
+		other.Operation = op
+		_, present := l.present[other]
+		return present && other != b
 	})
 }
 
@@ -447,7 +453,7 @@ func (l *linter) twins(i, j int) bool {
 
 // effects is the set of operations that a rule allows or denies, by code.
 func effects(b acl.Binding) (set uint32) {
-	for _, op := range acl.Operations(b.Type) {
+	for _, op := range acl.CheckedOperations(b.Type) {
 		if b.Permission == acl.Allow && slices.Contains(acl.ImpliedBy(op), b.Operation) || b.Permission == acl.Deny && (b.Operation == op || b.Operation == acl.All) {
 			set |= 1 << op
 		}

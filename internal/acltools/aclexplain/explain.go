@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -43,13 +44,14 @@ type Answer struct {
 // Explainer answers requests for one setup. It is not safe for concurrent use.
 type Explainer struct {
 	setup      *aclsource.Setup
+	kafka      aclneeds.Kafka
 	own, other *acl.Authorizer // other is nil without CIDR ACLs
 	identities map[[2]string]*Identity
 }
 
 // New indexes the ACLs of a setup.
 func New(s *aclsource.Setup) *Explainer {
-	e := &Explainer{setup: s, own: s.Policy().Authorizer(), identities: map[[2]string]*Identity{}}
+	e := &Explainer{setup: s, kafka: kafkaOf(s), own: s.Policy().Authorizer(), identities: map[[2]string]*Identity{}}
 	if acl.CountCIDR(s.ACLs) > 0 {
 		other := *s
 		other.Version.CIDR = !s.Version.CIDR
@@ -75,7 +77,7 @@ func (e *Explainer) Parse(r Request) (Query, error) {
 	if q.Type == acl.Cluster && q.Name == "" {
 		q.Name = acl.ClusterName
 	}
-	if allowed := acl.Operations(q.Type); !slices.Contains(allowed, q.Operation) {
+	if allowed := acl.CheckedOperations(q.Type); !slices.Contains(allowed, q.Operation) {
 		return Query{}, fmt.Errorf("no request needs %s on %s (operations: %s)", q.Operation, q.Type, textfmt.Joined(allowed))
 	}
 	return q, nil
@@ -105,11 +107,10 @@ func (e *Explainer) Explain(q Query) Answer { return e.answer(q, e.own.Explain(q
 func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
 	a := Answer{Query: q, Explanation: own, Notes: slices.Clone(q.Identity.Notes)}
 	open := acl.Authorizer{Index: e.own.Index, AllowEveryone: true}
-	switch why := e.own.Bypass(q.Query); {
-	case own.Allowed:
-	case why != "" && (q.Operation != acl.IdempotentWrite || !e.setup.Version.Before(2, 8)):
-		a.Notes = append(a.Notes, "the request still succeeds: "+why)
-	case e.setup.AllowEveryoneAssumed() && open.Authorize(q.Query):
+	if !own.Allowed {
+		a.Notes = append(a.Notes, e.stillSucceeds(q.Query)...)
+	}
+	if !own.Allowed && e.setup.AllowEveryoneAssumed() && open.Authorize(q.Query) {
 		a.Notes = append(a.Notes, "assuming "+aclsource.AllowEveryoneKey+"=false; with true it is allowed: "+aclsource.AllowEveryoneRemedy)
 	}
 	if e.other == nil {

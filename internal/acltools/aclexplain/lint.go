@@ -24,6 +24,8 @@ const (
 	InternalUser    audit.Code = "internal-user"  // a remark: the same with SASL, where applications often share that listener
 	Unused          audit.Code = "unused"         // no logged request needs the ACL
 	NoGroup         audit.Code = "no-group"       // a remark: READ on a topic, but on no group
+	ChangesACLs     audit.Code = "changes-acls"   // a remark: the principal has ALTER on the cluster
+	DeletesTopics   audit.Code = "deletes-topics" // a remark: the principal has DELETE on the cluster or on all topics
 )
 
 // Finding is a problem of an ACL or, if Rule is -1, of a setting.
@@ -37,7 +39,7 @@ type Finding struct {
 
 // IsRemark reports whether the finding is information that does not count.
 func (f Finding) IsRemark() bool {
-	return f.Code.IsRemark() || f.Code == NoGroup || f.Code == OpenInternal || f.Code == InternalUser
+	return f.Code.IsRemark() || slices.Contains([]audit.Code{NoGroup, OpenInternal, InternalUser, ChangesACLs, DeletesTopics}, f.Code)
 }
 
 // LintResult is what [Lint] found.
@@ -100,6 +102,7 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintR
 		}
 	}
 	l.namesAndGroups()
+	l.privileges()
 	l.Notes = slices.DeleteFunc(append(l.Notes, versionNote(s, findings)), func(note string) bool { return note == "" })
 	return l.LintResult
 }

@@ -65,8 +65,8 @@ func TestAnOpenClusterIsFoundWhateverTheCause(t *testing.T) {
 	expect(t, "", "", closed, writes)
 	expect(t, "open-cluster server.properties:6", "every client", closed+everyone, writes)
 	expect(t, "", "", closed+everyone, onCluster("User:ops", "Describe", "Allow", "*"))
-	expect(t, "open-cluster -:3", "every client", closed, writes, onCluster("User:*", "All", "Allow", "10.0.0.0/8"))
-	expect(t, "", "", closed, onCluster("User:*", "All", "Allow", "*"), onCluster("User:*", "Alter", "Deny", "*"))
+	expect(t, "open-cluster -:3, deletes-topics -:3", "every client", closed, writes, onCluster("User:*", "All", "Allow", "10.0.0.0/8"))
+	expect(t, "deletes-topics -:2", "every client", closed, onCluster("User:*", "All", "Allow", "*"), onCluster("User:*", "Alter", "Deny", "*"))
 	expect(t, "", "", closed, onCluster("User:*", "Describe", "Allow", "*"))
 	expect(t, "open-cluster server.properties:6", "clients of PLAINTEXT", mixed+"super.users=User:ANONYMOUS", writes)
 	expect(t, "open-cluster -:2", "clients of PLAINTEXT", mixed+"super.users=User:admin", onCluster("User:ANONYMOUS", "Alter", "Allow", "*"))
@@ -81,7 +81,7 @@ func TestAnOpenClusterIsFoundWhateverTheCause(t *testing.T) {
 func TestWithoutSettingsAssumptionsAndSkippedChecksAreNamed(t *testing.T) {
 	expect(t, "", "Not checked without the listeners", "", writes)
 	expect(t, "", "Assumed: allow.everyone.if.no.acl.found=false", "", writes)
-	expect(t, "open-cluster -:2", "assuming that a listener admits", "", onCluster("User:ANONYMOUS", "All", "Allow", "*"))
+	expect(t, "open-cluster -:2, deletes-topics -:2", "assuming that a listener admits", "", onCluster("User:ANONYMOUS", "All", "Allow", "*"))
 }
 
 func TestNodesNeedClusterAction(t *testing.T) {
@@ -184,4 +184,17 @@ func TestReadWithoutAGroupIsOneRemark(t *testing.T) {
 	expect(t, "", "", "", reads, "User:ann,Group,PREFIXED,app,Read,Allow,*")
 	expect(t, "", "", "", reads, "User:*,Group,LITERAL,*,All,Allow,*")
 	expect(t, "", "", "super.users=User:ann", reads)
+}
+
+func TestPrincipalsThatCanChangeACLsOrDeleteAnyTopicGetARemark(t *testing.T) {
+	all := onCluster("User:tool", "All", "Allow", "*")
+	expect(t, "changes-acls -:2, deletes-topics -:2", "User:tool can delete any topic, even against a DENY", "", all)
+	expect(t, "changes-acls -:2, changes-acls -:3", "User:b can create and delete any ACL", "",
+		onCluster("User:a", "Alter", "Allow", "*"), onCluster("User:b", "Alter", "Allow", "10.0.0.0/8"))
+	expect(t, "deletes-topics -:2", "", "", onCluster("User:tool", "Delete", "Allow", "*"))
+	expect(t, "changes-acls -:2", "", "", all, onCluster("User:*", "Delete", "Deny", "*"))
+	expect(t, "changes-acls -:2", "", "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", all)
+	expect(t, "deletes-topics -:2", "for which it has no DENY", "", "User:tool,Topic,LITERAL,*,All,Allow,*")
+	expect(t, "", "", "", "User:tool,Topic,PREFIXED,tmp-,Delete,Allow,*")
+	expect(t, "", "", authorizer+"super.users=User:tool", all)
 }

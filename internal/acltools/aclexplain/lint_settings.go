@@ -19,8 +19,8 @@ var jaasUser = regexp.MustCompile(`\busername\s*=\s*["']?([\w.@-]+)["';\s]`)
 
 // LintSettings returns the findings of [Lint] that concern the broker's configuration, and what it could not check.
 func LintSettings(s *aclsource.Setup) LintResult {
-	l, c := &linter{Setup: s, cluster: s.Policy()}, s.Config
-	l.cluster.Rules = slices.DeleteFunc(slices.Clone(l.cluster.Rules), func(b acl.Binding) bool { return b.Type != acl.Cluster })
+	l := &linter{Setup: s, cluster: clusterPolicy(s)}
+	c := s.Config
 	l.openCluster()
 	l.superUserNames()
 	switch {

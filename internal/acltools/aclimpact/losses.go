@@ -160,7 +160,7 @@ func (l *losses) confirm(principal string, a netip.Addr, r audit.Resource) audit
 		}
 		return c
 	}
-	for _, op := range acl.Operations(r.Type) {
+	for _, op := range acl.CheckedOperations(r.Type) {
 		q := acl.Query{Principal: principal, Client: a, Operation: op, Type: r.Type, Name: r.Name}
 		if !l.before.Authorize(q) || l.after.Authorize(q) {
 			continue

@@ -154,10 +154,14 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		_, err = env.Stdout.Write(page)
 		return err
 	}
-	if asJSON {
-		return printMatrixJSON(env.Stdout, cells, s)
+	exceptions, err := overrideNotes(s, want)
+	if err != nil {
+		return err
 	}
-	report := &matrixReport{Summary: summary, Want: want, Assumed: s.AllowEveryoneAssumed()}
+	if asJSON {
+		return errors.Join(printMatrixJSON(env.Stdout, cells, s), warn(env, exceptions...))
+	}
+	report := &matrixReport{Summary: summary, Want: want, Exceptions: exceptions, Assumed: s.AllowEveryoneAssumed()}
 	if s.Version.Known && acl.CountCIDR(s.ACLs) > 0 || slices.ContainsFunc(summary.Entries, func(e audit.Entry) bool { return e.Differs }) {
 		report.Version = cidrNote(s.Version)
 	}

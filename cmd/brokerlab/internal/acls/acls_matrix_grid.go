@@ -92,7 +92,7 @@ func (m *matrixGrid) cell(who string, r audit.Resource, client netip.Addr) repor
 	var c report.GridCell
 	var earlier []acl.Operation
 	differs := false
-	for _, op := range acl.Operations(r.Type) {
+	for _, op := range acl.CheckedOperations(r.Type) {
 		q := acl.Query{Principal: who, Client: client, Operation: op, Type: r.Type, Name: r.Name}
 		d := m.decision(q)
 		c.Decisions = append(c.Decisions, d)
@@ -146,7 +146,7 @@ func (m *matrixGrid) gap(b acl.Binding) string {
 		return "the principal is a super user"
 	case m.overridden[number] != 0:
 		return fmt.Sprintf("a DENY, such as #%d, overrides it in every cell that it matches", m.overridden[number])
-	case b.Operation != acl.All && !slices.Contains(acl.Operations(b.Type), b.Operation):
+	case b.Operation != acl.All && !slices.Contains(acl.CheckedOperations(b.Type), b.Operation):
 		return fmt.Sprintf("no request needs %s on a resource of type %s", b.Operation, b.Type)
 	}
 	client, err := netip.ParseAddr(b.Host)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -33,8 +34,16 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 	if m.differing > 0 || s.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
 		help = append(help, cidrNote(s.Version))
 	}
-	notes := []string{"Two requests can succeed although their own cell denies them: CREATE on the cluster is enough to create any " +
-		"topic, and WRITE on a topic is enough for an idempotent producer."}
+	exceptions, err := overrideNotes(s, o.Want)
+	if err != nil {
+		return nil, err
+	}
+	help = append(help, exceptions...)
+	var overrides []string
+	for _, check := range aclneeds.Overridden() {
+		overrides = append(overrides, check.Or.Override)
+	}
+	notes := []string{"Some requests can succeed although their own cell denies them: " + strings.Join(overrides, "; ") + "."}
 	if supers := slices.Sorted(maps.Keys(s.SuperUsers)); len(supers) > 0 {
 		notes = append(notes, "Super users may do everything from every address: "+textfmt.Shown(strings.Join(supers, "; "))+".")
 	}

@@ -79,7 +79,7 @@ func TestTheFilteredGridAgreesWithTheAuthorizer(t *testing.T) {
 				Principal: oneOf(r, "User:a", "User:a", "User:b", "User:c", "User:root"), Client: randomClient(r), Type: oneOf(r, acl.Topic, acl.Group),
 				Name: oneOf(r, "a", "ab", "abc", "abd", "b", "bb", "ax", "q"),
 			}
-			q.Operation = oneOf(r, acl.Operations(q.Type)...)
+			q.Operation = oneOf(r, acl.CheckedOperations(q.Type)...)
 			typed = append(typed, []string{q.Name, q.Principal, q.Client.String(), q.Type.String() + ":" + q.Name, q.Operation.String()})
 			switch reason := m.authorizer.Reason(q); {
 			case reason.Deciding != nil:

@@ -1,12 +1,14 @@
 package acls
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -18,6 +20,21 @@ type matrixReport struct {
 	Want    audit.Want
 	Version string // how the Kafka version treats CIDR hosts; empty if that does not matter
 	Assumed bool   // allow.everyone.if.no.acl.found
+
+	Exceptions []string // from [overrideNotes]
+}
+
+// overrideNotes names the principals that can do more to topics than their entries show.
+func overrideNotes(s *aclsource.Setup, want audit.Want) (notes []string, err error) {
+	overrides, err := aclexplain.Overrides(s, want)
+	for _, o := range overrides {
+		var names []string
+		for _, who := range o.Principals {
+			names = append(names, principalText(who))
+		}
+		notes = append(notes, fmt.Sprintf("Exception for %s: %s, even against a DENY.", strings.Join(names, "; "), o.Text))
+	}
+	return notes, err
 }
 
 // Notes are the sentences below the entries: how to read them, and what holds for the rest.
@@ -35,6 +52,7 @@ func (m *matrixReport) Notes() []string {
 	if rest := m.rest(); rest != "" {
 		notes = append(notes, rest)
 	}
+	notes = append(notes, m.Exceptions...)
 	if m.Assumed {
 		notes = append(notes, aclsource.AllowEveryoneKey+"=false is assumed. With true, everybody may also use the resources without ACLs.")
 	}

@@ -42,7 +42,7 @@ func TestLintAndSuggestCompareTheLogsWithTheNodesOfACluster(t *testing.T) {
 
 func TestLintPrintsAFixOnlyIfItHasOne(t *testing.T) {
 	checkACLCommand(t, "lint "+fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,t,Write,Allow,*", "User:ann,Topic,LITERAL,t,Describe,Allow,*"), 0,
-		"imply DESCRIBE", "!instead")
+		"implies DESCRIBE", "!instead")
 }
 
 func TestLintMarkdownIsShortAndInert(t *testing.T) {

@@ -1,0 +1,109 @@
+package aclexplain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+)
+
+// kafkaOf assumes KRaft unless the settings have one of the ZooKeeper authorizers.
+func kafkaOf(s *aclsource.Setup) aclneeds.Kafka {
+	return aclneeds.Kafka{
+		ZooKeeper: s.Config != nil && strings.HasPrefix(s.Config.Authorizer, "kafka.security."),
+		Before28:  s.Version.Before(2, 8),
+	}
+}
+
+// stillSucceeds returns a note for each other permission of the client that passes a request's check for q.
+func (e *Explainer) stillSucceeds(q acl.Query) (notes []string) {
+	for _, row := range aclneeds.Requests() {
+		for _, check := range row.Checks {
+			applies := check.Permission == aclneeds.Of(q.Operation, q.Type) && check.Or.In(e.kafka)
+			if !applies || !e.holds(q, check.Or) {
+				continue
+			}
+			if note := alternativeNote(row, check.Or); !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return notes
+}
+
+// holds reports whether the client of q has an alternative on at least one resource.
+func (e *Explainer) holds(q acl.Query, a *aclneeds.Alternative) bool {
+	q.Operation = acl.Operation(a.Operation)
+	q.Type = acl.ResourceType(a.Resource)
+	if q.Type != acl.Cluster {
+		return e.own.AuthorizeByType(q.Principal, q.Client, q.Operation, q.Type)
+	}
+	q.Name = acl.ClusterName
+	return e.own.Authorize(q)
+}
+
+func alternativeNote(row aclneeds.Request, a *aclneeds.Alternative) string {
+	switch {
+	case a.Override != "":
+		return "the request still succeeds: " + a.Override
+	case acl.ResourceType(a.Resource) == acl.User:
+		return fmt.Sprintf("%s still succeeds if the client's %s covers the token's owner", row.API, acl.Operation(a.Operation))
+	}
+	return fmt.Sprintf("%s still succeeds: %s on the cluster is enough for it", row.API, acl.Operation(a.Operation))
+}
+
+// Override is a permission on the cluster that makes Kafka skip the ACLs of topics.
+type Override struct {
+	Text       string
+	Principals []string // those who have it from some address, without super users; may include [audit.SomebodyElse]
+}
+
+// Overrides returns those that the selected part of a matrix does not show in its cells for topics.
+func Overrides(s *aclsource.Setup, want audit.Want) ([]Override, error) {
+	cells, err := audit.Matrix(clusterPolicy(s), audit.Want{Principal: want.Principal, Type: acl.Cluster, Name: acl.ClusterName})
+	if err != nil {
+		return nil, err
+	}
+	var all []Override
+	for _, check := range aclneeds.Overridden() {
+		selected := want.Type == acl.UnknownResource || want.Type == acl.ResourceType(check.Resource)
+		onCluster := acl.ResourceType(check.Or.Resource) == acl.Cluster
+		if !selected || !onCluster || !check.Or.In(kafkaOf(s)) {
+			continue
+		}
+		o := Override{Text: check.Or.Override}
+		for _, q := range holders(s, cells, acl.Operation(check.Or.Operation)) {
+			o.Principals = append(o.Principals, q.Principal)
+		}
+		if len(o.Principals) > 0 {
+			all = append(all, o)
+		}
+	}
+	return all, nil
+}
+
+// clusterPolicy is the policy of a setup with only the ACLs on the cluster.
+func clusterPolicy(s *aclsource.Setup) *audit.Policy {
+	p := s.Policy()
+	p.Rules = slices.DeleteFunc(slices.Clone(p.Rules), func(b acl.Binding) bool { return b.Type != acl.Cluster })
+	return p
+}
+
+// holders returns one allowed query for each principal, other than a super user, that has an operation in some of the cells.
+func holders(s *aclsource.Setup, cells []audit.Cell, operation acl.Operation) (queries []acl.Query) {
+	found := map[string]bool{}
+	for i := range cells {
+		c := &cells[i]
+		_, super := s.SuperUsers[c.Principal]
+		if super || found[c.Principal] || !slices.Contains(c.Allowed, operation) {
+			continue
+		}
+		found[c.Principal] = true
+		queries = append(queries, acl.Query{Principal: c.Principal, Client: c.Witness, Operation: operation, Type: c.Resource.Type, Name: c.Resource.Name})
+	}
+	return queries
+}
