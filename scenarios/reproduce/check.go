@@ -267,7 +267,9 @@ func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, expected 
 	bypass := b.bypassedBy(q, obscured)
 	var unsent string // why the request cannot be sent
 	switch {
-	case !hasProbe(q):
+	case q.Type == acl.Cluster && q.Operation == acl.Delete:
+		return false, unprovenError("only deleting a topic would show it, and brokers do not report it as an authorized operation")
+	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete: // check deletes no topic
 		unsent = "check has no request for it"
 	case !p.changes() && (!harmless(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
 		unsent = "a request for it could change the cluster"

@@ -249,3 +249,17 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 		t.Errorf("explain = %d, %s, want a note about the cluster's ACL", r.ExitCode(), r.stdout)
 	}
 }
+
+func TestADenialOfDeleteIsUnprovenBesideAllOnTheCluster(t *testing.T) {
+	acls := []acl.Binding{on(acl.Cluster, acl.ClusterName, "User:ops", acl.All), deny(on(acl.Topic, "pay", "User:ops", acl.Delete))}
+	in, _ := initLab(t, "deletion", acls, productionProperties)
+	const row = "  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {DELETE: deny}}\n"
+	writeTo(t, "", in.lab, string(must(os.ReadFile(in.lab))(t))+row)
+	var doc checked
+	if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
+		t.Fatal(err)
+	}
+	if last := doc.Results[len(doc.Results)-1]; last.Outcome != Unproven || doc.Coverage.Exercised != 1 {
+		t.Errorf("check = %+v, %s, want unproven and the DENY not exercised", last, doc.Coverage)
+	}
+}

@@ -100,6 +100,8 @@ func (p *policy) obscured(q acl.Query) string {
 	switch {
 	case p.authorizer == nil:
 		return ""
+	case q.Operation == acl.Delete && p.authorizer.Authorize(q):
+		return "" // the probe is DeleteRecords, for which no other permission is enough
 	case q.Type == acl.Cluster && q.Operation == acl.Create && p.may(q, acl.Create, acl.Topic, probeTopic):
 		return "CREATE on all topics is enough"
 	}

@@ -96,7 +96,7 @@ func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
 			addresses = append(addresses, one.From.String())
 		}
 	}
-	for _, op := range acl.Operations(t) {
+	for _, op := range acl.CheckedOperations(t) {
 		if !slices.ContainsFunc(results, func(one *Result) bool { return one.query.Operation == op }) {
 			c.Decisions = append(c.Decisions, report.GridDecision{Operation: op, Result: cellUnchecked, Why: "the lab file expects no decision"})
 		}

@@ -159,7 +159,7 @@ func (f *finder) outOfReach(b acl.Binding) *Gap {
 		return unmatchable("the broker has no authorizer")
 	case dead != "":
 		return unmatchable(dead)
-	case len(matched(b, acl.Operations(b.Type))) == 0:
+	case len(matched(b, acl.CheckedOperations(b.Type))) == 0:
 		return unmatchable(fmt.Sprintf("no request needs %s on a resource of type %s", b.Operation, b.Type))
 	case len(matched(b, operations(b.Type))) == 0:
 		return unobservable(fmt.Sprintf("check has no request for %s on a resource of type %s", b.Operation, b.Type))
