@@ -173,7 +173,7 @@ func needs(operation, resource int8) Check {
 	return Check{Permission: Permission{operation, resource}}
 }
 
-func filters(operation, resource int8) Check {
+func filters(operation, resource int8) Check { //nolint:unparam // each row names its operation
 	return Check{Permission: Permission{operation, resource}, Denial: Filters}
 }
 

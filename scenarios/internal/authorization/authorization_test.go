@@ -1,0 +1,154 @@
+//go:build linux
+
+package authorization
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+)
+
+func TestEachRowHasAProbe(t *testing.T) {
+	probes := readProbes(t)
+	for _, row := range aclneeds.Requests() {
+		if probes[row.String()] == nil {
+			t.Errorf("%s has no probe of its own in testdata/probes.txt", row)
+		}
+		delete(probes, row.String())
+	}
+	for name := range probes {
+		t.Errorf("the probe %s has no row", name)
+	}
+}
+
+func TestRequestsNeedWhatTheTableSays(t *testing.T) {
+	c := comparison{alphabet: likelyPermissions, reference: map[string]results{}}
+	t.Run("kafka", func(t *testing.T) { c.runKafka(t, kafkahome.Default) })
+	t.Run("standalone", func(t *testing.T) { c.runBrokerlab(t) })
+}
+
+func TestNoOtherACLDecidesARequest(t *testing.T) {
+	testenv.Long(t, "it sends every request under every ACL to four brokers")
+	c := comparison{alphabet: everyPermission, reference: map[string]results{}}
+	t.Run("kafka", func(t *testing.T) { c.runKafka(t, kafkahome.Default) })
+	t.Run("3.9.1", func(t *testing.T) { c.runKafka(t, "3.9.1") })
+	t.Run("standalone", func(t *testing.T) { c.runBrokerlab(t) })
+	t.Run("proxy", func(t *testing.T) {
+		c.runBrokerlab(t, "engine.bootstrap.servers="+startKafka(t, kafkahome.Default).internal)
+	})
+}
+
+// comparison checks brokers against the table, one after another.
+type comparison struct {
+	alphabet  alphabet
+	reference map[string]results // of the default Kafka version, by row
+}
+
+func (c comparison) runKafka(t *testing.T, version string) {
+	t.Helper()
+	k := startKafka(t, version)
+	c.run(t, newClient(t, k.clients), version, func(t *testing.T, row aclneeds.Request, sets []aclSet, seen results) {
+		t.Helper()
+		if version == kafkahome.Default {
+			c.reference[row.String()] = seen
+		}
+		e := evidence{row: row, sets: sets, seen: seen}
+		e.readLogs(t, k)
+		e.checkExplain(t)
+		e.checkDiffMatrixAndLint(t)
+		e.checkLogTools(t)
+	})
+}
+
+func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
+	t.Helper()
+	cl := newClient(t, startBrokerlab(t, properties...))
+	for key := range protocol.DefaultKeys().Names() {
+		delete(cl.versions, key) // brokerlab's own APIs
+	}
+	c.run(t, cl, kafkahome.Default, func(t *testing.T, row aclneeds.Request, sets []aclSet, seen results) {
+		t.Helper()
+		for _, set := range sets {
+			want, known := c.reference[row.String()][set.String()]
+			if got := seen[set.String()]; known && got != want {
+				t.Fatalf("under %s: brokerlab = %v, Kafka = %v", set, got, want)
+			}
+		}
+	})
+}
+
+// run compares each row with a broker, and passes the results on to further checks. It logs the rows that it could not check.
+func (c comparison) run(t *testing.T, cl *client, version string, further func(*testing.T, aclneeds.Request, []aclSet, results)) {
+	t.Helper()
+	for key := range cl.versions {
+		if !slices.ContainsFunc(aclneeds.Requests(), func(r aclneeds.Request) bool { return r.Key == key }) {
+			t.Errorf("the broker serves %s (%d), which the table lacks", kmsg.NameForKey(key), key)
+		}
+	}
+	cl.createResources(t)
+	probes := readProbes(t)
+	var rows, cases int
+	for _, row := range aclneeds.Requests() {
+		p := cmp.Or(probes[row.String()], &probe{unchecked: "it has no probe"})
+		if why := whyUnchecked(t, cl, version, row, p); why != "" {
+			t.Logf("not checked: %s: %s", row, why)
+			continue
+		}
+		t.Run(row.String(), func(t *testing.T) {
+			if kafkahome.Before(version, 4, 0) {
+				row.Checks = slices.DeleteFunc(slices.Clone(row.Checks), func(c aclneeds.Check) bool { return c.NotIn3 })
+			}
+			permissions := c.alphabet(row)
+			if kafkahome.Before(version, 4, 1) { // it cannot store such an ACL
+				permissions = slices.DeleteFunc(permissions, func(p aclneeds.Permission) bool { return acl.Operation(p.Operation) == acl.TwoPhaseCommit })
+			}
+			sets := generate(row, permissions)
+			seen := (&trial{client: cl, probe: p, row: row}).run(t, sets)
+			rows++
+			cases += len(sets)
+			compareWithTable(t, row, sets, seen)
+			further(t, row, sets, seen)
+		})
+	}
+	t.Logf("checked %d of %d rows in %d cases", rows, len(aclneeds.Requests()), cases)
+}
+
+func whyUnchecked(t *testing.T, cl *client, version string, row aclneeds.Request, p *probe) string {
+	t.Helper()
+	highest, advertised := cl.versions[row.Key]
+	major, _ := strconv.Atoi(p.since)
+	namesVersion := strings.Contains(p.send, `"Version"`)
+	switch {
+	case p.unchecked != "":
+		return p.unchecked
+	case !advertised:
+		return "the broker does not advertise the API"
+	case kafkahome.Before(version, major, 0):
+		return "it needs Kafka " + p.since
+	case namesVersion && cl.parse(t, row.API+" "+p.send).GetVersion() > highest:
+		return "the broker does not advertise the version"
+	}
+	return ""
+}
+
+func compareWithTable(t *testing.T, row aclneeds.Request, sets []aclSet, seen results) {
+	t.Helper()
+	differing := slices.DeleteFunc(slices.Clone(sets), func(s aclSet) bool { return seen[s.String()].outcome == predict(row, s) })
+	if len(differing) == 0 {
+		return
+	}
+	t.Errorf("%d of %d cases differ from the table; the smallest follow", len(differing), len(sets))
+	for _, set := range differing[:min(len(differing), 4)] {
+		t.Errorf("under %s: broker = %v, table = %s", set, seen[set.String()], predict(row, set))
+	}
+}

@@ -1,0 +1,196 @@
+//go:build linux
+
+package authorization
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+)
+
+const (
+	root     = "root" // a super user
+	password = "secret"
+	users    = 1000 // u0 and so on, one for each set of ACLs
+)
+
+func userName(i int) string { return fmt.Sprintf("u%d", i) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// commonProperties are those of every node. Nodes and the proxy use plaintext listeners, as the super user ANONYMOUS.
+func commonProperties() []string {
+	var logins strings.Builder
+	fmt.Fprintf(&logins, "user_%s=%q", root, password)
+	for i := range users {
+		fmt.Fprintf(&logins, " user_%s=%q", userName(i), password)
+	}
+	return []string{
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users=User:ANONYMOUS;User:" + root,
+		"transaction.max.timeout.ms=7200000",
+		"connections.max.idle.ms=7200000",
+		"sasl.enabled.mechanisms=PLAIN",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " + logins.String() + ";",
+	}
+}
+
+// startBrokerlab runs a broker until the test ends, and returns its address.
+func startBrokerlab(t *testing.T, properties ...string) string {
+	t.Helper()
+	properties = append(properties, "node.id=1", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name=SASL_PLAINTEXT")
+	config, err := broker.LoadConfig("", append(commonProperties(), properties...), false)
+	must(t, err)
+	b, err := broker.New(config, broker.WithLog(slog.New(slog.DiscardHandler)))
+	must(t, err)
+	ended := make(chan error, 1)
+	go func() { ended <- b.Serve(t.Context()) }()
+	select {
+	case err := <-ended:
+		t.Fatalf("Serve = %v before the broker was ready", err)
+	case <-b.Ready():
+	}
+	t.Cleanup(func() { must(t, <-ended) })
+	return b.Addr("SASL_PLAINTEXT").String()
+}
+
+// kafka is a broker and a controller. They are two processes, so that their logs show which of them makes a check.
+type kafka struct {
+	clients, internal        string // addresses
+	brokerLog, controllerLog *os.File
+}
+
+func startKafka(t *testing.T, version string) *kafka {
+	t.Helper()
+	home, err := kafkahome.Find(version)
+	if err == nil {
+		err = kafkahome.CheckJava()
+	}
+	if err != nil {
+		t.Skip("missing dependency: " + err.Error())
+	}
+	addresses := freeAddresses(t, 3)
+	k := &kafka{clients: addresses[0], internal: addresses[1]}
+	controller := addresses[2]
+	shared := strings.Join(commonProperties(), "\n") + `
+controller.quorum.voters=2@` + controller + `
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT
+controller.quorum.append.linger.ms=0
+broker.session.timeout.ms=120000
+delegation.token.secret.key=secret
+group.coordinator.append.linger.ms=0
+log.cleaner.enable=false
+num.io.threads=2
+group.consumer.max.session.timeout.ms=7200000
+group.consumer.session.timeout.ms=7200000
+group.share.max.session.timeout.ms=7200000
+group.share.session.timeout.ms=7200000
+group.streams.max.session.timeout.ms=7200000
+group.streams.session.timeout.ms=7200000
+num.network.threads=1
+log.index.size.max.bytes=4096
+offsets.topic.num.partitions=1
+offsets.topic.replication.factor=1
+transaction.state.log.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+share.coordinator.state.topic.num.partitions=1
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+`
+	if kafkahome.Before(version, 4, 0) {
+		shared += "group.coordinator.rebalance.protocols=classic,consumer\n"
+	}
+	k.controllerLog = startNode(t, home, shared+"node.id=2\nprocess.roles=controller\nlisteners=CONTROLLER://"+controller)
+	k.brokerLog = startNode(t, home, shared+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clients+",PLAINTEXT://"+k.internal)
+	testenv.Eventually(t, "Kafka has started", func() bool {
+		text, err := os.ReadFile(k.brokerLog.Name())
+		must(t, err)
+		return bytes.Contains(text, []byte("Kafka Server started"))
+	})
+	return k
+}
+
+// startNode runs a process of Kafka until the test ends, and returns its log for reading.
+func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
+	t.Helper()
+	dir := t.TempDir()
+	config := filepath.Join(dir, "server.properties")
+	must(t, os.WriteFile(config, []byte(properties+"\nlog.dirs="+filepath.Join(dir, "data")), 0o600))
+	must(t, kafkahome.WriteDebugLogging(dir, []string{"authorizer"}))
+	must(t, home.Format(t.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""))
+	output, err := os.Create(filepath.Join(dir, "server.log"))
+	must(t, err)
+	defer output.Close()
+	log, err := os.Open(output.Name())
+	must(t, err)
+
+	args := home.JavaWith([]string{"-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", home.LoggingOption(dir)}, "kafka.Kafka", config)
+	java := exec.CommandContext(t.Context(), args[0], args[1:]...)
+	java.Stdout = output
+	java.Stderr = output
+	java.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	must(t, java.Start())
+	t.Cleanup(func() {
+		defer log.Close()
+		_ = java.Wait() // the test's context has killed it
+		if java.ProcessState.Exited() {
+			rest, _ := io.ReadAll(log)
+			t.Errorf("Kafka exited by itself:\n%s", rest[max(0, len(rest)-4000):])
+		}
+	})
+	return log
+}
+
+func freeAddresses(t *testing.T, n int) (addresses []string) {
+	t.Helper()
+	for range n {
+		// Connections to this address come from 127.0.0.1, so none of them takes the port before Kafka binds it.
+		l, err := net.Listen("tcp", "127.0.0.2:0")
+		must(t, err)
+		defer l.Close() //nolint:gocritic // all stay open until the last is chosen, so that they differ
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses
+}
+
+// newChecks returns what a node has logged for the generated users since the last call.
+func newChecks(t *testing.T, file *os.File) []kafkalog.Check {
+	t.Helper()
+	text, err := io.ReadAll(file)
+	must(t, err)
+	var entries bytes.Buffer
+	for line := range bytes.Lines(text) {
+		if bytes.Contains(line, []byte("Principal = User:u")) {
+			entries.Write(line)
+		}
+	}
+	if entries.Len() == 0 {
+		return nil
+	}
+	log, err := kafkalog.Read(t.Context(), []string{"-"}, &entries, kafkalog.Options{})
+	must(t, err)
+	if log.NotUnderstood > 0 {
+		t.Fatalf("log lines were not understood: %q", log.Examples)
+	}
+	return log.Checks
+}

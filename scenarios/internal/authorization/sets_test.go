@@ -1,0 +1,139 @@
+//go:build linux
+
+package authorization
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
+)
+
+// sender is the principal of every set. On a broker, each set has its own user instead.
+const sender = "User:sender"
+
+// aclSet is all the ACLs of a request's sender.
+type aclSet []acl.Binding
+
+// String is equal for sets with the same ACLs.
+func (s aclSet) String() string {
+	var texts []string
+	for _, b := range s {
+		texts = append(texts, fmt.Sprintf("%s %s on %s", b.Permission, b.Operation, b.Type))
+	}
+	slices.Sort(texts)
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+func (s aclSet) policy() *audit.Policy { return &audit.Policy{Rules: s} }
+
+// with adds an ACL that covers all resources of its type that the probes use.
+func (s aclSet) with(permission acl.Permission, p aclneeds.Permission) aclSet {
+	q := queryFor(p)
+	pattern := acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Prefixed}
+	switch q.Type {
+	case acl.Cluster:
+		pattern.Kind = acl.Literal
+	case acl.DelegationToken, acl.User:
+		pattern = acl.Pattern{Type: q.Type, Name: acl.AnyName, Kind: acl.Literal}
+	default:
+	}
+	b := acl.Binding{Pattern: pattern, Principal: sender, Host: acl.AnyHost, Operation: q.Operation, Permission: permission}
+	if slices.Contains(s, b) {
+		return s
+	}
+	return append(slices.Clone(s), b)
+}
+
+func (s aclSet) without(i int) aclSet { return slices.Delete(slices.Clone(s), i, i+1) }
+
+func queryFor(p aclneeds.Permission) acl.Query {
+	q := acl.Query{Principal: sender, Client: netip.MustParseAddr("127.0.0.1"), Name: "app"}
+	q.Operation = acl.Operation(p.Operation)
+	q.Type = acl.ResourceType(p.Resource)
+	if q.Type == acl.Cluster {
+		q.Name = acl.ClusterName
+	}
+	return q
+}
+
+// An alphabet returns the permissions to try for a row.
+type alphabet func(aclneeds.Request) []aclneeds.Permission
+
+// everyPermission is each operation on each resource type, even those that kafka-acls.sh refuses.
+func everyPermission(aclneeds.Request) (all []aclneeds.Permission) {
+	for resource := acl.Topic; resource.String() != "UNKNOWN"; resource++ {
+		for operation := acl.All; operation.String() != "UNKNOWN"; operation++ {
+			all = append(all, aclneeds.Of(operation, resource))
+		}
+	}
+	return all
+}
+
+// likelyPermissions are the row's own, and ALL on the cluster.
+func likelyPermissions(row aclneeds.Request) []aclneeds.Permission {
+	return append(row.Permissions(), aclneeds.Of(acl.All, acl.Cluster))
+}
+
+// sufficient allows the permission of each check, in their order.
+func sufficient(row aclneeds.Request) (set aclSet) {
+	for _, check := range row.Checks {
+		set = set.with(acl.Allow, check.Permission)
+	}
+	return set
+}
+
+// generate returns the sets for a row, the smallest first. Each permission is allowed alone, in place of each check's own, and
+// beside a DENY of that. It is also denied beside sufficient ACLs.
+func generate(row aclneeds.Request, permissions []aclneeds.Permission) []aclSet {
+	sets := map[string]aclSet{}
+	add := func(s aclSet) { sets[s.String()] = s }
+	enough := sufficient(row)
+	add(nil)
+	for _, p := range permissions {
+		add(aclSet{}.with(acl.Allow, p))
+		add(enough.with(acl.Deny, p))
+		for i, check := range row.Checks {
+			replaced := enough.without(i).with(acl.Allow, p)
+			add(replaced)
+			add(replaced.with(acl.Deny, check.Permission))
+		}
+	}
+	var all []aclSet
+	for _, name := range slices.Sorted(maps.Keys(sets)) {
+		all = append(all, sets[name])
+	}
+	slices.SortStableFunc(all, func(a, b aclSet) int { return len(a) - len(b) })
+	return all
+}
+
+// outcome is what happens to a request.
+type outcome string
+
+const (
+	served   outcome = "served"
+	filtered outcome = "filtered"
+	denied   outcome = "denied"
+)
+
+// predict returns the outcome according to the table.
+func predict(row aclneeds.Request, set aclSet) outcome {
+	authorizer := set.policy().Authorizer()
+	result := served
+	for _, check := range row.Checks {
+		switch {
+		case authorizer.Authorize(queryFor(check.Permission)):
+		case check.Or != nil && authorizer.Authorize(queryFor(check.Or.Permission)):
+		case check.Denial == aclneeds.Refuses:
+			return denied
+		default:
+			result = filtered
+		}
+	}
+	return result
+}

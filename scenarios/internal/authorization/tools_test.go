@@ -1,0 +1,180 @@
+//go:build linux
+
+package authorization
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/aclneeds"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
+	"github.com/brokerlab/brokerlab/internal/kafkaversion"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
+)
+
+// evidence is what Kafka did with one row's request. Its methods check the ACL tools against that.
+type evidence struct {
+	row    aclneeds.Request
+	sets   []aclSet
+	seen   results
+	logged []kafkalog.Check
+}
+
+func (s aclSet) setup() *aclsource.Setup {
+	return &aclsource.Setup{ACLs: s, Version: kafkaversion.Default(), Config: &serverconfig.Config{}}
+}
+
+func rowsOf(api string) (rows []aclneeds.Request) {
+	if api == "ListClientMetricsResources" { // its name in Kafka 3.9
+		api = "ListConfigResources"
+	}
+	for _, row := range aclneeds.Requests() {
+		if row.API == api {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// readLogs checks that the table has every check that Kafka logged, on the right node and at the right level.
+func (e *evidence) readLogs(t *testing.T, k *kafka) {
+	t.Helper()
+	ofController := newChecks(t, k.controllerLog)
+	e.logged = append(newChecks(t, k.brokerLog), ofController...)
+	if got := len(ofController) > 0; got != e.row.Controller {
+		t.Errorf("the controller logged checks = %t, table = %t", got, e.row.Controller)
+	}
+	loggedDenial := map[aclneeds.Permission]bool{}
+	for i := range e.logged {
+		c := &e.logged[i]
+		p := aclneeds.Of(c.Operation, c.Type)
+		if !slices.ContainsFunc(rowsOf(c.Request), func(r aclneeds.Request) bool { return slices.Contains(r.Permissions(), p) }) {
+			t.Fatalf("Kafka checked %s on %s for %s, which the table lacks", c.Operation, c.Type, c.Request)
+		}
+		loggedDenial[p] = loggedDenial[p] || !c.Allowed
+	}
+	for i, check := range e.row.Checks {
+		want := check.Denial == aclneeds.Filters
+		if got := loggedDenial[check.Permission]; check.Denial != aclneeds.Refuses && got != want {
+			t.Errorf("Kafka logged denials of check %d = %t, table = %t", i, got, want)
+		}
+	}
+}
+
+// checkExplain checks that explain never plainly denies what Kafka served, and never allows all of what it did not.
+func (e *evidence) checkExplain(t *testing.T) {
+	t.Helper()
+	for _, set := range e.sets {
+		explainer := aclexplain.New(set.setup())
+		got := e.seen[set.String()].outcome
+		allAllowed := true
+		for _, check := range e.row.Checks {
+			a := explainer.Decide(aclexplain.Query{Query: queryFor(check.Permission), Identity: &aclexplain.Identity{}})
+			allAllowed = allAllowed && a.Allowed
+			noted := strings.Contains(strings.Join(a.Notes, "\n"), "still succeeds")
+			if got == served && !a.Allowed && !noted {
+				t.Errorf("under %s: Kafka served it, but explain denies %s on %s without a note", set, a.Operation, a.Type)
+				return
+			}
+		}
+		if got != served && allAllowed {
+			t.Errorf("under %s: Kafka %s it, but explain allows each permission", set, got)
+			return
+		}
+	}
+}
+
+// checkDiffMatrixAndLint checks that the tools see each ACL whose removal changed Kafka's outcome.
+func (e *evidence) checkDiffMatrixAndLint(t *testing.T) {
+	t.Helper()
+	for _, set := range e.sets {
+		for i := range set {
+			other, tried := e.seen[set.without(i).String()]
+			if !tried || other.outcome == e.seen[set.String()].outcome {
+				continue
+			}
+			if blind := e.toolsBlindTo(t, set, i); len(blind) > 0 {
+				t.Errorf("under %s: %s decides on Kafka, but has no effect for %v", set, set[i:i+1], blind)
+				return
+			}
+		}
+	}
+}
+
+func (e *evidence) toolsBlindTo(t *testing.T, set aclSet, i int) (tools []string) {
+	t.Helper()
+	// An implied DESCRIBE that the request does not need must not be the only change that diff and matrix see.
+	with := set
+	if describe := aclneeds.Of(acl.Describe, set[i].Type); !slices.Contains(e.row.Permissions(), describe) {
+		with = set.with(acl.Allow, describe)
+	}
+	changes, err := audit.Diff(with.without(i).policy(), with.policy(), nil)
+	must(t, err)
+	if len(changes) == 0 {
+		tools = append(tools, "diff")
+	}
+	if slices.Equal(matrixOf(t, with), matrixOf(t, with.without(i))) {
+		tools = append(tools, "matrix")
+	}
+	useless := []audit.Code{audit.NoEffect, audit.Hidden, audit.Implied, audit.OtherOperation}
+	for _, f := range audit.Lint(set, false, nil) {
+		if f.Rule == i && slices.Contains(useless, f.Code) && !strings.Contains(f.Text, "allows only the implied") {
+			tools = append(tools, "lint")
+		}
+	}
+	return tools
+}
+
+func matrixOf(t *testing.T, set aclSet) (allowed []aclneeds.Permission) {
+	t.Helper()
+	cells, err := audit.Matrix(set.policy(), audit.Want{Principal: sender})
+	must(t, err)
+	for i := range cells {
+		for _, operation := range cells[i].Allowed {
+			allowed = append(allowed, aclneeds.Of(operation, cells[i].Resource.Type))
+		}
+	}
+	return allowed
+}
+
+// checkLogTools takes Kafka's log of the request under sufficient ACLs. It checks what suggest makes of it, and the verdict of
+// diff --log on a change to each other set.
+func (e *evidence) checkLogTools(t *testing.T) {
+	t.Helper()
+	enough := sufficient(e.row).String()
+	user := slices.IndexFunc(e.sets, func(s aclSet) bool { return s.String() == enough })
+	checks := slices.DeleteFunc(slices.Clone(e.logged), func(c kafkalog.Check) bool { return c.Principal != "User:"+userName(user) || !c.Allowed })
+	for i := range checks {
+		checks[i].Principal = sender
+	}
+	needs := acltraffic.Needs(&kafkalog.Log{Checks: checks})
+
+	var suggested aclSet
+	for _, b := range acltraffic.Suggest(needs, aclSet{}.setup(), acltraffic.Options{}).ACLs {
+		suggested = suggested.with(acl.Allow, aclneeds.Of(b.Operation, b.Type))
+	}
+	if predict(e.row, suggested) == denied {
+		t.Errorf("suggest = %s, under which the request is denied", suggested)
+	}
+
+	unambiguous := len(rowsOf(e.row.API)) == 1 // a log does not name the variant
+	for _, set := range e.sets {
+		judge := acltraffic.NewJudge(set.setup())
+		worst := acltraffic.Allowed
+		for i := range needs {
+			worst = max(worst, judge.Met(&needs[i]))
+		}
+		got := e.seen[set.String()].outcome
+		falsePass := got == denied && worst < acltraffic.Unknown
+		falseAlarm := got != denied && worst == acltraffic.Denied && unambiguous
+		if falsePass || falseAlarm {
+			t.Fatalf("under %s: Kafka %s it, but the verdict on its log is %d", set, got, worst)
+		}
+	}
+}
