@@ -136,4 +136,9 @@ func (g *Group) brokerName(id int) string {
 }
 
 // warning keeps the library's latest warning: an operation that cannot reach its broker fails only after minutes.
-func (p *part) warning(text string) { p.group.health.Warn(now(), text) }
+func (p *part) warning(text string) {
+	const trialServer = "127.0.0.1:0" // of the client with which App.java checks the configs
+	if !strings.Contains(text, trialServer) {
+		p.group.health.Warn(now(), text)
+	}
+}

@@ -42,6 +42,19 @@ func TestEventsReachTheGroupsMetrics(t *testing.T) {
 	}
 }
 
+func TestAWarningOfTheClientThatChecksTheConfigsIsNoCause(t *testing.T) {
+	g, p := oneApp(t, "java-producer")
+	if err := p.event([]string{"up", "0", strconv.FormatInt(int64(now()), 10)}); err != nil {
+		t.Fatal(err)
+	}
+	const want = "Bootstrap broker b:9092 disconnected"
+	p.warning(want)
+	p.warning("Bootstrap broker 127.0.0.1:0 disconnected")
+	if got := g.health.Take(now() + time.Minute).Problem; got != want {
+		t.Errorf("Problem = %q, want %q", got, want)
+	}
+}
+
 func TestAnInvalidEventIsAnError(t *testing.T) {
 	for _, event := range []string{
 		"", "up", "up 1 5", "up -1 5", "up 0 x", "sent 0 5 2", "fetched 0 5 2", "ended 0 5", "ended 0 5 maybe x", "thread 0", "other 0 5",

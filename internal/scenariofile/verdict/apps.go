@@ -166,7 +166,7 @@ func (q *question) starvation() string {
 	if q.Check.Check(without).Outcome == condition.Failed {
 		return ""
 	}
-	return fmt.Sprintf("the clients had no CPU for %v of this step: use fewer clients, a rate, or a faster machine", rounded(starved))
+	return fmt.Sprintf("the clients had no CPU for %v: use fewer clients, a rate, or a faster machine", rounded(starved))
 }
 
 // isOnlyStarved reports whether the group's applications stopped working, and for no longer than a lack of CPU time explains.
