@@ -64,6 +64,7 @@ type Setup struct {
 
 	Read, ReadInPart, Skipped []File   // see [Setup.Summary]
 	Unread                    []string // for each file that may have more ACLs than were read: where and why
+	Uncertain                 []string // why ACLs may allow more than the files would, so that they must not be copied to a cluster
 	Unclear                   error    // why the files give no settings, although they have a broker
 	SettingsFrom              string   // the file that Config is from, or ""
 

@@ -69,14 +69,14 @@ func (r *reader) findBearing() {
 		in.bears = in.isAboutAccess()
 		if in.bears {
 			pending = append(pending, in)
-		} else if in.hasCommands() {
+		} else if in.hasCommands() || in.kind == filekind.Source {
 			callers = append(callers, in)
 		}
 	}
 	for i := 0; i < len(pending); i++ {
 		for _, caller := range callers {
-			isClientKey := pending[i].kind == filekind.Credentials
-			if !caller.bears && !isClientKey && caller.mentions(path.Base(pending[i].location)) {
+			mayApply := pending[i].kind == filekind.Script || (caller.hasCommands() && pending[i].kind != filekind.Credentials)
+			if !caller.bears && mayApply && caller.mentions(path.Base(pending[i].location)) {
 				caller.bears = true
 				pending = append(pending, caller)
 			}

@@ -1,8 +1,8 @@
 package aclsource
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,20 +20,28 @@ const (
 
 // applyCommands applies the commands of a script. stored has the ACLs that the script has added.
 func (r *reader) applyCommands(in *input, commands []aclscript.Command, stored map[acl.Binding]bool) error {
-	known := len(r.destinations)
+	destinations := r.destinations
+	removals := r.removals
 	for i := range commands {
-		c := &commands[i]
-		apply := r.add
-		if c.Args.Has("remove") {
-			apply = r.remove
-		}
-		if err := cmp.Or(r.checkCluster(in, c), apply(in, c, stored)); err != nil {
-			r.destinations = r.destinations[:known]
+		if err := r.apply(in, &commands[i], stored); err != nil {
+			r.destinations = destinations
+			r.removals = removals
 			r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool { return e.File == in.path && stored[e.Binding] })
 			return err
 		}
 	}
+	maps.Copy(r.granted, stored)
 	return nil
+}
+
+func (r *reader) apply(in *input, c *aclscript.Command, stored map[acl.Binding]bool) error {
+	if err := r.checkCluster(in, c); err != nil {
+		return err
+	}
+	if c.Args.Has("remove") {
+		return r.remove(in, c, stored)
+	}
+	return r.add(in, c, stored)
 }
 
 func (r *reader) add(in *input, c *aclscript.Command, stored map[acl.Binding]bool) error {
@@ -46,7 +54,6 @@ func (r *reader) add(in *input, c *aclscript.Command, stored map[acl.Binding]boo
 			}
 			if !stored[b] {
 				stored[b] = true
-				r.granted[b] = true
 				r.Entries = append(r.Entries, Entry{aclfile.Entry{Binding: b, Line: c.Line}, in.path})
 			}
 		}
@@ -68,8 +75,7 @@ func (m *removal) matches(e Entry) bool {
 
 // isOrdered reports whether it is known that an ACL is added before or after the removal. Named files run in their order.
 func (m *removal) isOrdered(e Entry) bool {
-	isNamedScript := !m.script.found() && m.script.owner == nil
-	return isNamedScript || (e.File == m.script.path && m.own[e.Binding])
+	return m.script.isNamed() || (e.File == m.script.path && m.own[e.Binding])
 }
 
 // firstMatch returns the first ACL that a removal matches, among those whose order is known or among the others. It is nil for none.
@@ -117,14 +123,13 @@ func (r *reader) remove(in *input, c *aclscript.Command, stored map[acl.Binding]
 func (r *reader) checkRemovals() {
 	for _, m := range r.removals {
 		file := m.script.file()
-		isNamedScript := !file.found() && file == m.script
-		if isNamedScript || file.err != nil {
+		if m.script.isNamed() || file.err != nil {
 			continue
 		}
 		var e *Entry
 		e, file.err = r.firstMatch(m, false)
 		if e != nil {
-			file.err = fmt.Errorf("%s: this removes %s, and a directory does not say which file runs first: name the files in their order", m.place, e.Text())
+			file.err = fmt.Errorf("%s: this removes %s, and it is not known which runs first: name the script files in their order", m.place, e.Text())
 		}
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/acltools/filekind"
 )
 
@@ -86,8 +85,9 @@ func (c *comparison) doubt(weight Weight, text string) {
 
 // doubtFile reports a file once, with its most serious doubt.
 func (c *comparison) doubtFile(in *input, weight Weight, text string) *Doubt {
-	if in.found() && len(in.roles) == 0 {
-		text += ". If it has no bearing on access, use " + in.excludeFlag()
+	hasBroker := in.kind == filekind.Compose || in.kind == filekind.Settings
+	if in.found() && len(in.roles) == 0 && !hasBroker {
+		text += ". If nothing applies this file to the cluster, use " + in.excludeFlag()
 	}
 	i, isReported := c.reported[in.within]
 	if !isReported {
@@ -256,81 +256,4 @@ func (c *comparison) comparePassages(p *pair) {
 			}
 		}
 	}
-}
-
-// dropLostFiles leaves a file that only one side could read out of both. Its ACLs would otherwise seem to be revoked or granted.
-func (c *comparison) dropLostFiles() {
-	for _, side := range []*reader{c.before, c.after} {
-		lost := map[string]bool{}
-		for _, in := range side.inputs {
-			if c.lostFiles[in.within] {
-				lost[in.path] = true
-			}
-		}
-		if len(lost) > 0 {
-			side.Entries = slices.DeleteFunc(side.Entries, func(e Entry) bool { return lost[e.File] })
-			side.ACLs = Bindings(side.Entries)
-		}
-	}
-}
-
-// compareEntries looks at the ACLs that only one side has, for effects that the decisions do not show.
-func (c *comparison) compareEntries() {
-	mayBeSeveral := c.areVersions && (c.before.mayBeSeveral || c.after.mayBeSeveral)
-	if mayBeSeveral {
-		c.checkMasking()
-	}
-	if len(c.before.granted) == 0 && len(c.After.Unread) == 0 {
-		return
-	}
-	removed := missingIn(c.After.Entries, c.Before.Entries)
-	for _, e := range removed {
-		isRemoved := slices.ContainsFunc(c.after.removals, func(m *removal) bool { return m.matches(e) })
-		staysScript := c.areVersions || len(c.after.granted) > 0 || len(c.After.Entries) == 0
-		if c.before.granted[e.Binding] && staysScript && !isRemoved {
-			c.Kept = append(c.Kept, e.Binding)
-		}
-	}
-	changed := slices.Concat(missingIn(c.Before.Entries, c.After.Entries), removed)
-	deny := slices.IndexFunc(changed, func(e Entry) bool { return e.Permission == acl.Deny })
-	if deny >= 0 && len(c.After.Unread) > 0 {
-		c.doubt(Minor, changed[deny].Text()+" is new or gone, and may apply to ACLs that were not read")
-	}
-}
-
-// checkMasking reports a file whose ACLs have changed, if the files may be for several clusters. Another's ACLs can hide that change.
-func (c *comparison) checkMasking() {
-	byFile := func(s *Setup) map[string][]Entry {
-		files := map[string][]Entry{}
-		for _, e := range s.Entries {
-			files[e.File] = append(files[e.File], e)
-		}
-		return files
-	}
-	was := byFile(c.Before)
-	is := byFile(c.After)
-	for _, p := range c.pairs {
-		before, after := p.sides()
-		changed := slices.Concat(missingIn(was[before.path], is[after.path]), missingIn(is[after.path], was[before.path]))
-		if len(changed) > 0 && max(len(was), len(is)) > 1 {
-			c.doubt(Minor, fmt.Sprintf("the ACLs of %s have changed, and those of other files may hide that if they are for another cluster: "+
-				"review the directory of one cluster, or use --exclude", p.latest().name()))
-			return
-		}
-	}
-}
-
-// missingIn returns the entries whose ACL a set lacks, each ACL once.
-func missingIn(set, entries []Entry) (missing []Entry) {
-	has := make(map[acl.Binding]bool, len(set))
-	for _, e := range set {
-		has[e.Binding] = true
-	}
-	for _, e := range entries {
-		if !has[e.Binding] {
-			has[e.Binding] = true
-			missing = append(missing, e)
-		}
-	}
-	return missing
 }

@@ -66,7 +66,7 @@ func (r *reader) addServices(in *input, services []container.Service) {
 	hasNode := false
 	for i := range services {
 		s := &services[i]
-		p := &process{Service: s, file: in, settings: serverconfig.NodeSettings(s)}
+		p := &process{Service: s, file: in, project: in.name(), settings: serverconfig.NodeSettings(s)}
 		for _, source := range slices.Sorted(maps.Values(s.Mounts)) {
 			p.mounted = append(p.mounted, realPath(source))
 		}

@@ -44,6 +44,7 @@ type reader struct {
 
 	candidates []candidate // for the broker's settings
 	processes  []*process
+	project    string // of the first container that adds ACLs
 	kubernetes kubernetes
 
 	destinations []destination // of the commands of scripts
@@ -178,6 +179,9 @@ func (r *reader) readEmbeddedScripts(in *input) {
 		}
 		if err := r.readScript(part); err != nil {
 			r.refuse(part, err)
+			if in.isNamed() && !r.options.Review {
+				in.err = errors.Join(in.err, err)
+			}
 		}
 	}
 }
@@ -189,6 +193,12 @@ func (r *reader) warn(warnings ...string) {
 			r.Warnings = append(r.Warnings, text)
 		}
 	}
+}
+
+// addUncertain records that the ACLs may not be those that the files would apply, and warns of it.
+func (r *reader) addUncertain(message string) {
+	r.Uncertain = append(r.Uncertain, message)
+	r.warn(message)
 }
 
 // addGap records that ACLs of a file may be missing, and warns of it.
@@ -205,6 +215,7 @@ func (r *reader) refuse(in *input, err error) {
 	if !strings.HasPrefix(first, in.name()) {
 		first = in.name() + ": " + first
 	}
+	r.addUncertain(first)
 	r.addGap(in, gap{message: first, refused: true, code: string(in.text)})
 }
 

@@ -71,6 +71,12 @@ func (in *input) file() *input { return cmp.Or(in.owner, in) }
 
 func (in *input) found() bool { return in.root != "" }
 
+// isNamed reports whether the text is a whole file that the user has named.
+func (in *input) isNamed() bool { return !in.found() && in.owner == nil }
+
+// isCommand reports whether the text is the command of a container.
+func (in *input) isCommand() bool { return len(in.starters) == 1 && in.starters[0].command == in }
+
 func (in *input) name() string {
 	if in.path == "-" {
 		return "standard input"

@@ -218,8 +218,10 @@ func (r *reader) parsePods() {
 		for i := range services {
 			s := &services[i]
 			s.Name = res.name() + "/" + s.Name
-			mounted := slices.Sorted(maps.Values(s.Mounts))
-			r.processes = append(r.processes, &process{Service: s, file: res.file, mounted: mounted, settings: serverconfig.NodeSettings(s)})
+			r.processes = append(r.processes, &process{
+				Service: s, file: res.file, project: fmt.Sprintf("the namespace %.100q", res.field("metadata", "namespace").Value),
+				mounted: slices.Sorted(maps.Values(s.Mounts)), settings: serverconfig.NodeSettings(s),
+			})
 		}
 	}
 }

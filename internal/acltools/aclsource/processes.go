@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
@@ -19,6 +20,7 @@ type process struct {
 	*container.Service
 
 	file     *input
+	project  string                          // its Compose file or namespace; containers of two projects may be alternatives
 	mounted  []string                        // the locations of its mounts
 	settings map[string]serverconfig.Setting // nil unless it is a Kafka node
 	command  *input                          // its arguments as a script
@@ -27,6 +29,10 @@ type process struct {
 
 func (p *process) mounts(in *input) bool {
 	return slices.ContainsFunc(p.mounted, func(source string) bool { return in.location == source || strings.HasPrefix(in.location, source+"/") })
+}
+
+func (p *process) runsBearingScript() bool {
+	return slices.ContainsFunc(p.runs, func(in *input) bool { return in.kind == filekind.Script && in.bears })
 }
 
 // line returns the line of a value in the file of the container.
@@ -48,7 +54,7 @@ func (p *process) scriptOptions() aclscript.Options {
 
 // environment returns all that the container gives to its programs.
 func (p *process) environment() string {
-	text := fmt.Sprintln(p.Written.Value, p.Interpolated, p.EnvFiles, p.Mounts, p.Supplied, p.Condition)
+	text := fmt.Sprintln(p.Written.Value, p.Interpolated, p.EnvFiles, p.Mounts, p.Supplied, p.Optional)
 	for _, name := range slices.Sorted(maps.Keys(p.Variables)) {
 		text += variableText(p.Variables[name]) + "\n"
 	}
@@ -119,8 +125,12 @@ func (r *reader) judgeProcesses() {
 		if filekind.MentionsAccess(p.Image.Value) || filekind.Deploys(p.Image.Value) {
 			p.file.addPassage(p.Image.Line, Uncompared, "the "+label+", which may manage ACLs", p.Image.Value+p.environment())
 		}
-		if slices.ContainsFunc(used, func(in *input) bool { return in.kind == filekind.Script && slices.Contains(p.runs, in) }) {
-			p.file.addPassage(p.Image.Line, Minor, "whether the "+label+" runs", p.Condition)
+		patches := func(other *process) bool { return other != p && other.Name == p.Name && other.runsBearingScript() }
+		if p.Partial && slices.ContainsFunc(r.processes, patches) {
+			p.file.addPassage(p.Image.Line, Uncompared, "a patch of the "+label+", which is not merged", p.environment())
+		}
+		if p.runsBearingScript() {
+			p.file.addPassage(p.Image.Line, Minor, "whether the "+label+" runs", strconv.FormatBool(p.Optional))
 		}
 		if p.Err != nil && (p.settings != nil || len(used) > 0) {
 			p.file.addPassage(p.Image.Line, Uncompared, "the environment files of the "+label, fmt.Sprint(p.EnvFiles))

@@ -69,7 +69,8 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 	}()
 	o.Files = []string{base.Path}
 	o.leftOut = leftOutBy(base)
-	if within, failed := filepath.Rel(realPath(path), realPath(o.Properties)); o.Properties != "" && failed == nil && filepath.IsLocal(within) {
+	within, _ := filepath.Rel(realPath(path), realPath(o.Properties)) // both are absolute
+	if o.Properties != "" && filepath.IsLocal(within) {
 		o.Properties = within
 		o.propertiesInside = true
 	}

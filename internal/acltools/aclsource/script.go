@@ -3,6 +3,7 @@ package aclsource
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -25,9 +26,8 @@ type scriptRun struct {
 
 // readScript applies a script's commands to the ACLs of the files before it, and accounts for all else that the script does.
 func (r *reader) readScript(in *input) error {
-	isNamed := !in.found() && in.owner == nil
 	runs, err := in.scriptRuns()
-	if err != nil && !isNamed && !filekind.HasACLs(in.text) {
+	if err != nil && !in.isNamed() && !filekind.HasACLs(in.text) {
 		in.bears = in.bears || in.isAboutAccess()
 		in.addWhole(Uncompared, "a script that cannot be followed")
 		in.skipped = notUnderstood
@@ -42,19 +42,24 @@ func (r *reader) readScript(in *input) error {
 		if err := r.applyCommands(in, run.Commands, stored); err != nil {
 			return err
 		}
-		if len(run.Commands) > 0 || isNamed {
+		if len(run.Commands) > 0 || in.isNamed() {
 			in.bears = true
 			in.addRole("script")
+			r.checkStart(in, run.process)
 			r.checkUnread(in, run)
 			r.checkVariables(in, run)
 		}
-		r.checkSplit(in, run)
+		if in.isCommand() {
+			r.checkSplit(in, run)
+			r.checkMountedCode(in, run)
+		}
 		r.judgeCalls(in, run)
 	}
 	return nil
 }
 
-// scriptRuns follows a script once for each container that runs it. Containers that only mount it must agree.
+// scriptRuns follows a script once for each container that runs it. Containers that only mount it must agree, and so must those of
+// different projects.
 func (in *input) scriptRuns() (runs []scriptRun, err error) {
 	starters := in.starters
 	if len(starters) == 0 {
@@ -69,10 +74,11 @@ func (in *input) scriptRuns() (runs []scriptRun, err error) {
 		if run.Script, err = aclscript.ReadWith(in.name(), string(in.text), run.options); err != nil {
 			return nil, err
 		}
-		mustAgree := len(runs) > 0 && !slices.Contains(p.runs, in)
+		mustAgree := len(runs) > 0 && (!slices.Contains(p.runs, in) || p.project != starters[0].project)
 		if mustAgree && !sameChanges(runs[0].Script, run.Script) {
-			return nil, fmt.Errorf("%s: the containers %.100q and %.100q mount this script, and their variables give it different ACLs: "+
-				"run it in the command of one", in.place(in.linesAbove+1), starters[0].Name, p.Name)
+			return nil, fmt.Errorf("%s: the variables of the containers %.100q in %s and %.100q in %s give this script different ACLs: "+
+				"run it in the command of one, or leave a file out with --exclude",
+				in.place(in.linesAbove+1), starters[0].Name, starters[0].file.name(), p.Name, p.file.name())
 		}
 		if mustAgree {
 			run.Commands = nil
@@ -84,6 +90,43 @@ func (in *input) scriptRuns() (runs []scriptRun, err error) {
 
 func sameChanges(a, b *aclscript.Script) bool {
 	return slices.EqualFunc(a.Commands, b.Commands, func(x, y aclscript.Command) bool { return reflect.DeepEqual(x.Changes, y.Changes) })
+}
+
+// checkStart warns of a container's ACLs that may not be applied, or not to the same cluster as the others.
+func (r *reader) checkStart(in *input, p *process) {
+	assume := func(why string) {
+		r.mayBeSeveral = true
+		r.addUncertain(in.place(in.linesAbove+1) + ": these ACLs are assumed to be applied, although " + why)
+	}
+	switch {
+	case p == nil && in.owner != nil:
+		assume("no container among the files mounts their script")
+	case p == nil, !slices.Contains(p.runs, in):
+	case p.Optional:
+		assume(fmt.Sprintf("the container %.100q starts only on request", p.Name))
+	case r.project == "":
+		r.project = p.project
+	case r.project != p.project:
+		assume("they belong to " + p.project + ", and others to " + r.project)
+	}
+}
+
+// checkMountedCode makes a gap of a script that a container runs, and mounts from outside of the files.
+func (r *reader) checkMountedCode(in *input, run scriptRun) {
+	for _, call := range run.Others {
+		for _, word := range call.Words[:min(len(call.Words), 2)] { // the program, or the script of a shell
+			source, isMounted := run.process.Mounts.HostPath(word)
+			if !call.RunsCode || !isMounted || !filepath.IsAbs(source) {
+				continue
+			}
+			location := realPath(source)
+			isLoaded := slices.ContainsFunc(r.byName[filepath.Base(location)], func(file *input) bool { return file.location == location })
+			if !isLoaded && !in.isInside(location) {
+				message := fmt.Sprintf("%s: %.100q is mounted from a file that is not read: name a directory that has both", in.place(call.Line), word)
+				r.addGap(in, gap{message: message})
+			}
+		}
+	}
 }
 
 // checkUnread passes on the warnings of a script, and makes gaps of the code that it runs. A script of the directory is read by itself.
@@ -121,7 +164,7 @@ func (r *reader) runsKnownScript(in *input, call aclscript.Call) bool {
 // command at an unquoted && or semicolon, and sh -c runs only one argument.
 func (r *reader) checkSplit(in *input, run scriptRun) {
 	p := run.process
-	if p == nil || p.command != in || filekind.ACLLine(p.Written.Value) == 0 {
+	if filekind.ACLLine(p.Written.Value) == 0 {
 		return
 	}
 	isCutOff := strings.Count(p.Written.Value, "-principal") > strings.Count(string(in.text), "-principal")
@@ -133,11 +176,10 @@ func (r *reader) checkSplit(in *input, run scriptRun) {
 
 // judgeCalls covers the commands of a script that are not kafka-acls. One has no bearing only if its program is known.
 func (r *reader) judgeCalls(in *input, run scriptRun) {
-	isCommand := run.process != nil && run.process.command == in
 	hasUnknownFunctions := false
 	for _, call := range run.Others {
 		text := strings.Join(call.Words, " ") + "\n" + call.Input
-		hasACLs := filekind.ACLLine(text) > 0
+		hasACLs := filekind.ACLLine(text) > 0 || filekind.PostsACLs(text)
 		if hasACLs {
 			message := in.place(call.Line) + ": the ACLs of this command are not read: if they are applied, use the output of kafka-acls.sh --list"
 			isKnown := !call.Conditional && !strings.ContainsAny(text, "$`")
@@ -149,7 +191,7 @@ func (r *reader) judgeCalls(in *input, run scriptRun) {
 		case hasACLs, filekind.MentionsSettings(text), isUnknown && hasUnknownFunctions:
 			weight = Uncompared
 		case filekind.ChangesAccess(text), r.usesBearingFile(in, text):
-		case isUnknown && !isCommand: // what a container runs is a part of its image
+		case isUnknown && !in.isCommand(): // what a container runs is a part of its image
 		default:
 			continue
 		}

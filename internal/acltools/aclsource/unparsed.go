@@ -42,7 +42,8 @@ func (r *reader) judge(in *input) string {
 	if in.special {
 		return r.judgeSpecial(in)
 	}
-	if line := in.aclLine(); line > 0 && !in.hidden {
+	mayBeApplied := !in.hidden || filekind.IsRunner(in.within) // a CI workflow
+	if line := in.aclLine(); line > 0 && mayBeApplied {
 		message := in.place(in.linesAbove+line) + ": the ACLs here are not read: if they are applied, use the output of kafka-acls.sh --list"
 		r.addGap(in, gap{message: message, code: string(in.text)})
 	}
@@ -61,7 +62,7 @@ func (in *input) aclLine() int {
 	case in.kind == filekind.Source, in.kind == filekind.Runner:
 		return filekind.ACLCallLine(string(in.text))
 	case in.kind == filekind.ACLs:
-		return 1
+		return max(filekind.ACLLine(string(in.text)), 1)
 	}
 	return filekind.ACLLine(string(in.text))
 }

@@ -2,6 +2,7 @@ package aclsource
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 var (
 	globWord = regexp.MustCompile(`[\w./-]*\*[\w.*/-]*`)
+	sourcing = regexp.MustCompile(`(?m)(^|[;&|('"]|then|do)\s*(source|\.|eval|-?include) `)
 	// computedInput matches a command that reads a file whose name is in a variable.
 	computedInput = regexp.MustCompile(`(?m)(\b(source|cat|jq|yq|awk|grep|sed|cut)\b[^|;<>\n]* |^\s*\. +|[^<]< *)"?[^\s"]*\$\{?\w+(:-[^}]*)?\}?(\.\w+)?"?([\s;)|]|$)`)
 )
@@ -23,11 +25,13 @@ type usage struct {
 	variables    map[string]bool
 	globs        []string
 	readsAnyFile bool
+	sources      bool // it gets the variables of other scripts, exported or not
 }
 
 func usageOf(file *input, code string) *usage {
 	code = filekind.WithoutComments(code)
 	u := &usage{file: file, words: wordsOf(code), variables: variablesOf(code), readsAnyFile: computedInput.MatchString(code)}
+	u.sources = sourcing.MatchString(code)
 	for _, word := range globWord.FindAllString(code, -1) {
 		if strings.ContainsAny(word, "./") && file.kind != filekind.Source {
 			u.globs = append(u.globs, word)
@@ -36,32 +40,55 @@ func usageOf(file *input, code string) *usage {
 	return u
 }
 
-// mayUse reports whether the text may depend on the change of a file. assigned are the variables on its changed lines.
-func (u *usage) mayUse(in *input, assigned []string) bool {
-	name := path.Base(in.within)
-	if u.words[name] {
-		return true
-	}
-	switch in.kind {
-	case filekind.Document:
+// edit is a file that has changed.
+type edit struct {
+	*pair
+
+	words    map[string]bool // of the changed lines
+	assigned []string        // the variables that those may set
+}
+
+// mayUse reports whether what the text does may depend on an edit.
+func (u *usage) mayUse(e edit) bool {
+	in := e.latest()
+	switch {
+	case in == u.file:
 		return false
-	case filekind.Source:
-		sameLanguage := path.Ext(name) == path.Ext(u.file.within)
-		samePackage := path.Dir(in.within) == path.Dir(u.file.within)
-		return sameLanguage && (samePackage || u.words[stem(name)] || in.mentions(stem(u.file.within)))
-	case filekind.Script, filekind.Runner:
-		isCaller := in.mentions(path.Base(u.file.within))
-		assigned = slices.DeleteFunc(slices.Clone(assigned), func(name string) bool { return !isCaller && in.kind == filekind.Script && !in.exports(name) })
-	case filekind.Compose, filekind.Manifest:
-	default:
-		if u.readsAnyFile || u.file.kind == filekind.Source {
-			return in.kind != filekind.Settings
-		}
+	case u.words[path.Base(in.within)]:
+		return true
+	case in.kind == filekind.Document:
+		return false
+	case e.words[path.Base(u.file.within)]: // a call of it has changed
+		return true
+	case in.kind == filekind.Source:
+		return u.isOneProgramWith(in)
 	}
-	usesVariable := func(name string) bool {
-		return u.variables[name] || (u.file.kind == filekind.Source && name == strings.ToUpper(name) && u.words[name])
+	data := []filekind.Kind{filekind.Unknown, filekind.OtherConfig, filekind.Variables, filekind.ACLs}
+	readsData := u.readsAnyFile || u.file.kind == filekind.Source
+	mayRead := readsData && slices.Contains(data, in.kind)
+	matchesGlob := slices.ContainsFunc(u.globs, func(glob string) bool { return mayMatch(glob, in.within) })
+	getsVariable := slices.ContainsFunc(e.assigned, func(name string) bool { return u.mayGet(name, in) })
+	return mayRead || matchesGlob || getsVariable
+}
+
+func (u *usage) isOneProgramWith(source *input) bool {
+	sameLanguage := path.Ext(source.within) == path.Ext(u.file.within)
+	samePackage := path.Dir(source.within) == path.Dir(u.file.within)
+	oneNamesTheOther := u.words[stem(source.within)] || source.mentions(stem(u.file.within))
+	return sameLanguage && (samePackage || oneNamesTheOther)
+}
+
+// mayGet reports whether the text may get a variable from a file that sets it.
+func (u *usage) mayGet(name string, from *input) bool {
+	if u.file.kind == filekind.Source {
+		return name == strings.ToUpper(name) && u.words[name]
 	}
-	return slices.ContainsFunc(assigned, usesVariable) || slices.ContainsFunc(u.globs, func(glob string) bool { return mayMatch(glob, in.within) })
+	if from.kind != filekind.Script {
+		return u.variables[name]
+	}
+	isCaller := from.mentions(path.Base(u.file.within))
+	isShared := isCaller || u.sources || from.exports(name)
+	return isShared && u.variables[name]
 }
 
 func stem(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
@@ -82,8 +109,7 @@ func (p *pair) changesOnlyComments() bool {
 	return before.kind == after.kind && slices.Contains(hasComments, after.kind) && slices.Equal(code(before), code(after))
 }
 
-// assigned returns the variables that the changed lines of a file may set.
-func (p *pair) assigned() (names []string) {
+func editOf(p *pair) edit {
 	before, after := p.sides()
 	counts := map[string]int{}
 	for line := range strings.Lines(filekind.WithoutComments(string(before.text))) {
@@ -92,33 +118,28 @@ func (p *pair) assigned() (names []string) {
 	for line := range strings.Lines(filekind.WithoutComments(string(after.text))) {
 		counts[strings.TrimSpace(line)]++
 	}
-	for line, count := range counts {
-		if count != 0 {
-			names = append(names, assignedIn(line+"\n")...)
-		}
-	}
-	return names
+	maps.DeleteFunc(counts, func(_ string, count int) bool { return count == 0 })
+	lines := strings.Join(slices.Collect(maps.Keys(counts)), "\n") + "\n"
+	return edit{pair: p, words: wordsOf(lines), assigned: assignedIn(lines)}
 }
 
-// checkUses reports each file that has not changed and was not read in full, if it may use one that has changed.
+// checkUses reports each file that was not read in full, if it may use another that has changed.
 func (c *comparison) checkUses() {
 	if len(c.After.Unread) == 0 {
 		return
 	}
-	changed := slices.DeleteFunc(slices.Clone(c.pairs), func(p *pair) bool { return !p.changed || p.changesOnlyComments() })
-	assigned := map[*pair][]string{}
-	for _, p := range changed {
-		assigned[p] = p.assigned()
+	var edits []edit
+	for _, p := range c.pairs {
+		if p.changed && !p.changesOnlyComments() {
+			edits = append(edits, editOf(p))
+		}
 	}
 	for _, p := range c.pairs {
-		if _, isReported := c.reported[p.latest().within]; p.after == nil || (p.changed && isReported) {
-			continue
-		}
-		for _, g := range p.after.gaps {
-			u := usageOf(p.after, g.code)
-			if i := slices.IndexFunc(changed, func(other *pair) bool { return other != p && u.mayUse(other.latest(), assigned[other]) }); i >= 0 {
-				text := fmt.Sprintf("%s, and %s may use it, which was not read in full. %s", changed[i].describe(), p.after.name(), g.message)
-				c.doubtFile(p.after, weightOf(g), text).Unchecked = true
+		_, after := p.sides()
+		for _, g := range after.gaps {
+			if i := slices.IndexFunc(edits, usageOf(after, g.code).mayUse); i >= 0 {
+				text := fmt.Sprintf("%s, which may affect %s, and that was not read in full. %s", edits[i].describe(), after.name(), g.message)
+				c.doubtFile(after, weightOf(g), text).Unchecked = true
 			}
 		}
 	}

@@ -1,10 +1,13 @@
 package aclsource
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/acltools/aclscript"
@@ -18,6 +21,7 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 	report := func(name string, setter *input) {
 		message := fmt.Sprintf("%s: $%s decides an ACL, and %s may set it: set it in the script, or only in the container that runs it",
 			in.place(in.linesAbove+1), name, setter.name())
+		r.addUncertain(message)
 		r.addGap(in, gap{message: message, code: "$" + name})
 	}
 	for _, name := range slices.Concat(run.Assumed, slices.Sorted(maps.Keys(run.options.Env))) {
@@ -28,17 +32,33 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 			report(name, setter)
 		}
 	}
-	if p := run.process; p != nil && p.command == in && p.Written.Assumed != "" {
-		r.warn(fmt.Sprintf("%s: $%s is assumed not to be set when Compose starts, so its default applies", in.place(in.linesAbove+1), p.Written.Assumed))
+	if !in.isCommand() {
+		return
 	}
-	if p := run.process; p != nil && p.command == in {
-		for _, name := range p.Interpolated {
-			if setter := r.setterForCompose(name); setter != nil {
-				report(name, setter)
-			}
+	if name := run.process.Written.Assumed; name != "" {
+		r.warn(fmt.Sprintf("%s: $%s is assumed not to be set when Compose starts, so its default applies", in.place(in.linesAbove+1), name))
+	}
+	for _, name := range run.process.Interpolated {
+		if setter := r.setterForCompose(name); setter != nil {
+			report(name, setter)
 		}
 	}
 }
+
+func isArgument(name string) bool { return strings.Trim(name, "0123456789") == "" }
+
+// passesArguments reports whether a text may call a script with arguments.
+func (in *input) passesArguments(script *input) bool {
+	call := regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(path.Base(script.location), "")) + `["']?[ \t]+[^\s&|;>#)]`)
+	for line := range strings.Lines(filekind.WithoutComments(string(in.text))) {
+		if call.MatchString(line) && !copiesFile.MatchString(line) {
+			return true
+		}
+	}
+	return false
+}
+
+var copiesFile = regexp.MustCompile(`^\s*(COPY|ADD|cp|docker cp) `)
 
 // dependsOn reports whether the script's ACLs are not known without the value of a variable.
 func (in *input) dependsOn(name string, run scriptRun) bool {
@@ -46,6 +66,10 @@ func (in *input) dependsOn(name string, run scriptRun) bool {
 	o.Env = maps.Clone(o.Env)
 	delete(o.Env, name)
 	o.Unknown = []string{name}
+	if position, err := strconv.ParseUint(name, 10, 8); err == nil {
+		o.HasArgs = true
+		o.Args = slices.Repeat([]string{aclscript.Unknown("$" + name)}, int(position))
+	}
 	without, err := aclscript.ReadWith(in.name(), string(in.text), o)
 	return err != nil || !sameChanges(run.Script, without)
 }
@@ -58,10 +82,16 @@ func (in *input) assigns(name string) bool {
 func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
 	_, isGiven := run.options.Env[name]
 	for _, in := range r.texts() {
+		if in == script {
+			continue
+		}
 		isCaller := in.hasCommands() && script.location != "" && in.mentions(path.Base(script.location))
+		if isArgument(name) && isCaller && in.passesArguments(script) {
+			return in
+		}
 		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || in.exports(name)
 		maySet := isCaller || (isEnvironment && !isGiven)
-		if in != script && maySet && in.assigns(name) {
+		if maySet && in.assigns(name) {
 			return in
 		}
 	}
@@ -77,7 +107,7 @@ func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
 }
 
 func (in *input) exports(name string) bool {
-	return in.kind == filekind.Script && strings.Contains(string(in.text), "export "+name)
+	return in.kind == filekind.Script && bytes.Contains(in.text, []byte("export "+name))
 }
 
 // setterForCompose returns a file that may start Compose with a variable, or nil.

@@ -33,7 +33,7 @@ var (
 		(pyproject|cargo|libs\.versions|mise)\.toml setup\.cfg (tox|pytest|mypy)\.ini (gradle|(gradle|maven)-wrapper)\.properties version
 		\.(docker|prettier|eslint)ignore \.(eslint|prettier|npm|nvm|shellcheck|sdkman)rc[^/]* \.[\w]+-versions? \.project \.classpath
 		\.(golangci|yamllint|markdownlint|pre-commit-config|gitleaks)[^/]* \.?(renovate|dependabot|codecov|mkdocs|funding)\.\w+
-		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)? (application|appsettings)[^/]*\.(properties|ya?ml|json|conf)
+		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)? (application|appsettings)([-.][^/]*)?\.(properties|ya?ml|json|conf)
 		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
 	runnerName = named(
 		`mk ps1 dockerfile`,
@@ -68,7 +68,7 @@ var (
 	// The Kubernetes resources that decide nothing about Kafka's users and permissions.
 	plainResource = regexp.MustCompile(`^` + anyOf(
 		`Kafka(Topic|Connect|ConnectS2I|Connector|Bridge|MirrorMaker2?|NodePool|Rebalance)
-		\w*List Namespace Service ServiceAccount Endpoints Ingress Route HTTPRoute NetworkPolicy PersistentVolume(Claim)? StorageClass
+		Namespace Service ServiceAccount Endpoints Ingress Route HTTPRoute NetworkPolicy PersistentVolume(Claim)? StorageClass
 		(Cluster)?Role(Binding)? CustomResourceDefinition PodDisruptionBudget HorizontalPodAutoscaler ScaledObject ResourceQuota LimitRange
 		PriorityClass ImageStream BuildConfig (Pod|Service)Monitor Prometheus(Rule)? Alertmanager(Config)? Grafana\w*`) + `$`)
 	// The API groups of Kubernetes itself, and of the operators of networks, monitoring, databases and stream processors.
@@ -90,6 +90,9 @@ func IsPlainCommand(words []string) bool {
 	}
 	return plainProgram.MatchString(words[0])
 }
+
+// IsRunner reports whether a file has the name of a [Runner].
+func IsRunner(name string) bool { return runnerName.MatchString(name) }
 
 // IsExample reports whether a file is only a pattern for another, as .env.example is.
 func IsExample(name string) bool { return exampleName.MatchString(name) }

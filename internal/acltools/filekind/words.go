@@ -85,6 +85,13 @@ func CodeMentionsAccess(text string) bool {
 	return lineOf(text, aclCommand, aclCall, settingWord, loginWord) > 0
 }
 
+var httpChange = regexp.MustCompile(`POST|PUT|DELETE| (-d|--data\S*|--json) `)
+
+// PostsACLs reports whether a command changes ACLs or role bindings through a REST API.
+func PostsACLs(command string) bool {
+	return lineOf(command, aclPath) > 0 && httpChange.MatchString(command)
+}
+
 // ChangesAccess reports whether the arguments of a command show that it may change access.
 func ChangesAccess(command string) bool {
 	return lineOf(command, aclPath, loginWord) > 0 || Deploys(command)

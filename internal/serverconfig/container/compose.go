@@ -40,7 +40,7 @@ type Service struct {
 	Written      Variable // the text of Args before it is split into words, and where a script in it begins
 	Interpolated []string // the variables that Compose replaces in Args
 	EnvFiles     []string // the sources of its variables, as they are written
-	Condition    string   // the fields that decide whether it starts, such as profiles
+	Optional     bool     // it starts only on request: it has a profile or no replicas, or is suspended
 }
 
 // Mounts are the files and directories of the host in a container, by their path in the container.
@@ -129,7 +129,8 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	s.Image = p.expand(p.place(s.Name, "image", spec.Image), spec.Image, template.Substitute)
 	s.Partial = spec.Image == "" && spec.Build == nil
 	s.Command = strings.Trim(fmt.Sprint(cmp.Or(spec.Entrypoint, ""), " ", cmp.Or(spec.Command, "")), " []")
-	s.Condition = fmt.Sprint(spec.Profiles, spec.Scale, spec.Deploy.Replicas)
+	replicas := p.text(fmt.Sprint(cmp.Or(spec.Scale, spec.Deploy.Replicas)))
+	s.Optional = spec.Profiles != nil || replicas == "0" || replicas == Placeholder
 	p.addArgs(s, "entrypoint", spec.Entrypoint)
 	p.addArgs(s, "command", spec.Command)
 	for _, volume := range spec.Volumes {

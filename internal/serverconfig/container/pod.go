@@ -84,7 +84,8 @@ func ParsePod(file string, resource *yaml.Node, configMaps ConfigMaps) ([]Servic
 		s := &services[i]
 		s.Name = c.Name
 		s.Image = Variable{Value: c.Image, File: file, Line: resource.Line}
-		s.Condition = fmt.Sprint("stopped: ", stopped)
+		s.Optional = stopped
+		s.Partial = c.Image == ""
 		s.Mounts = c.mounts(spec.Volumes)
 		c.setVariables(s, configMaps, &inserted)
 		words := slices.Concat(c.Command, c.Args)

@@ -148,7 +148,7 @@ func (r *diffReport) removals() (note, commands string) {
 	if more > 0 {
 		lines = append(lines, fmt.Sprintf("# and %d more (--all lists them)\n", more))
 	}
-	note = fmt.Sprintf("A running cluster keeps %s that the scripts no longer add, because --add removes nothing. To remove them:",
+	note = fmt.Sprintf("A running cluster keeps %s that the scripts no longer add, because --add removes nothing. If nothing else grants them, run:",
 		textfmt.Plural(len(r.kept), "ACL"))
 	return note, strings.Join(lines, "")
 }

@@ -79,6 +79,10 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return cli.NotRun(err)
 	}
 	fmt.Fprint(env.Stderr, loaded.Summary())
+	if len(loaded.Uncertain) > 0 {
+		return cli.NotRun(fmt.Errorf("%s\nThe ACLs are not certain, so none is imported: use --exclude, or review and import the output of acls export",
+			loaded.Uncertain[0]))
+	}
 	rules := unique(loaded.ACLs)
 	cl, err := o.Open(env)
 	if err != nil {

@@ -117,17 +117,27 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 	t.Parallel()
 	otherBroker := strings.Replace(composeBroker, "admin", "OLD", 1)
 	for name, files := range map[string]repository{
-		"an unknown kind of file":   {"teams.yaml": "shop: {writes: [OLD]}\n"},
-		"a CSV in a ConfigMap":      {"m.yaml": configMapHead + "  a.csv: |\n    KafkaPrincipal,ResourceType,Operation,PermissionType\n    User:OLD,Cluster,All,Allow\n"},
-		"Confluent's super users":   {"k.yaml": "apiVersion: platform.confluent.io/v1beta1\nkind: Kafka\nspec: {authorization: {superUsers: [OLD]}}\n"},
-		"a role binding":            {"k.yaml": "apiVersion: platform.confluent.io/v1beta1\nkind: ConfluentRolebinding\nspec: {role: OLD}\n"},
-		"an ACL of Aiven":           {"k.yaml": "apiVersion: aiven.io/v1alpha1\nkind: KafkaACL\nspec: {topic: OLD}\n"},
-		"a health check":            {"compose.yaml": initService + "    healthcheck:\n      test: " + grantAnn + "OLD\n"},
-		"a value from a Secret":     {"job.yaml": jobHead + "        envFrom: [{secretRef: {name: OLD}}]\n        command: [sh, -c, '" + fromEnv + "        ']\n"},
-		"code that creates ACLs":    {"A.java": "class A { void f() { admin.createAcls(of(\"OLD\")); } }\n"},
-		"a caller's variable":       {"s.sh": fromEnv, "Makefile": "all:\n\tTOPIC=OLD ./s.sh\n"},
-		"a call that is gone":       {"OLD.sh": grantAnn + "t\n", "up.sh": "docker compose up -d\n./OLD.sh\n"},
-		"a function of a library":   {"lib.sh": "grant() { " + grantAnn + "\"$1\"; }\n", "all.sh": ". ./lib.sh\ngrant OLD\n"},
+		"an unknown kind of file": {"teams.yaml": "shop: {writes: [OLD]}\n"},
+		"a CSV in a ConfigMap":    {"m.yaml": configMapHead + "  a.csv: |\n    KafkaPrincipal,ResourceType,Operation,PermissionType\n    User:OLD,Cluster,All,Allow\n"},
+		"Confluent's super users": {"k.yaml": "apiVersion: platform.confluent.io/v1beta1\nkind: Kafka\nspec: {authorization: {superUsers: [OLD]}}\n"},
+		"a role binding":          {"k.yaml": "apiVersion: platform.confluent.io/v1beta1\nkind: ConfluentRolebinding\nspec: {role: OLD}\n"},
+		"an ACL of Aiven":         {"k.yaml": "apiVersion: aiven.io/v1alpha1\nkind: KafkaACL\nspec: {topic: OLD}\n"},
+		"a health check":          {"compose.yaml": initService + "    healthcheck:\n      test: " + grantAnn + "OLD\n"},
+		"a value from a Secret":   {"job.yaml": jobHead + "        envFrom: [{secretRef: {name: OLD}}]\n        command: [sh, -c, '" + fromEnv + "        ']\n"},
+		"code that creates ACLs":  {"A.java": "class A { void f() { admin.createAcls(of(\"OLD\")); } }\n"},
+		"a caller's variable":     {"s.sh": fromEnv, "Makefile": "all:\n\tTOPIC=OLD ./s.sh\n"},
+		"a call that is gone":     {"OLD.sh": grantAnn + "t\n", "up.sh": "docker compose up -d\n./OLD.sh\n"},
+		"a function of a library": {"lib.sh": "grant() { " + grantAnn + "\"$1\"; }\n", "all.sh": ". ./lib.sh\ngrant OLD\n"},
+		"a sourced variable":      {"s.sh": "source env/$STAGE.sh\n" + grantAnn + "\"$T\"\n", "env/prod.sh": "T=OLD\n"},
+		"a caller in Python":      {"s.sh": grantAnn + "\"$1\"\n", "run.py": "run(['./s.sh', 'OLD'])\n"},
+		"an argument":             {"s.sh": grantAnn + "\"${1:-demo}\"\n", "compose.yaml": initService + "    command: [bash, /s.sh, OLD]\n"},
+		"a patch of a container": {
+			"s.sh": fromEnv, "compose.yaml": initService + "    command: [bash, /s.sh]\n", "prod.yaml": "services:\n  init:\n    environment: {TOPIC: OLD}\n",
+		},
+		"a script from outside": {"compose.yaml": initService + "    volumes: ['../s.sh:/s.sh']\n    environment: {TOPIC: OLD}\n    command: [bash, /s.sh]\n"},
+		"a grant that a profile hides": {
+			"s.sh": grantAnn + "OLD\n", "compose.yaml": initService + "    profiles: [debug]\n    command: " + grantAnn + "*\n",
+		},
 		"an unknown program":        {"s.sh": "teamctl allow ann OLD\n"},
 		"a SCRAM user":              {"s.sh": "U=OLD\nkafka-configs --alter --add-config 'SCRAM-SHA-512=[password=x]' --user $U\n"},
 		"a removal":                 {"s.sh": strings.Replace(grantAnn, "--add", "--remove --force", 1) + "OLD\n"},
@@ -240,6 +250,8 @@ func TestLintDoesNotPassWhatItDidNotRead(t *testing.T) {
 		status int
 	}{
 		"only documentation":       {repository{"grant.sh": "", "README.md": open}, 2},
+		"a REST request":           {repository{"s.sh": "curl -d @a.json localhost/v3/clusters/c/acls\n"}, 2},
+		"a workflow":               {repository{".github/workflows/a.yml": "- run: " + open}, 2},
 		"eval":                     {repository{"grant.sh": grantShop + "eval \"$MORE\"\n"}, 2},
 		"a script that is refused": {repository{"s.sh": fromFile}, 2},
 		"a finding beside it":      {repository{"s.sh": fromFile, "compose.yaml": initService + "    command: " + open}, 1},
@@ -251,6 +263,20 @@ func TestLintDoesNotPassWhatItDidNotRead(t *testing.T) {
 			t.Parallel()
 			expectACLs(t, "lint "+test.files.writeTo(t, t.TempDir()), test.status)
 		})
+	}
+}
+
+func TestImportRefusesACLsThatTheFilesMayNotApply(t *testing.T) {
+	t.Parallel()
+	const granting = initService + "    command: " + grantAnn
+	for _, files := range []repository{
+		{"compose.yaml": granting + "t\n    profiles: [debug]\n"},
+		{"dev.yaml": granting + "t\n", "prod.yaml": granting + "u\n"},
+		{"compose.yaml": granting + "$T\n"},
+		{"map.yaml": configMapHead + "  s.sh: " + grantAnn + "t\n"},
+		{"s.sh": fromEnv, "up.sh": "TOPIC=t ./s.sh\n"},
+	} {
+		expectACLs(t, "import --yes --bootstrap-server 127.0.0.1:1 "+files.writeTo(t, t.TempDir()), 2, "none is imported")
 	}
 }
 
