@@ -103,7 +103,7 @@ func (c *comparison) doubtFile(in *input, weight Weight, text string) *Doubt {
 	return d
 }
 
-// pairFiles pairs the files by their path in the directory. Two named files are a pair.
+// pairFiles pairs the files by their path in the directory, or by their text if they were renamed. Two named files are a pair.
 func (c *comparison) pairFiles() {
 	old := map[string]*input{}
 	for _, in := range c.before.inputs {
@@ -115,7 +115,15 @@ func (c *comparison) pairFiles() {
 		c.pairs = append(c.pairs, &pair{before: before, after: in, changed: before == nil || !sameContent(before, in)})
 	}
 	for _, within := range slices.Sorted(maps.Keys(old)) {
-		c.pairs = append(c.pairs, &pair{before: old[within], changed: true})
+		gone := old[within]
+		isNewName := func(p *pair) bool {
+			return p.before == nil && gone.isParsed() && p.after.isParsed() && sameContent(gone, p.after)
+		}
+		if i := slices.IndexFunc(c.pairs, isNewName); i >= 0 {
+			c.pairs[i].before = gone
+		} else {
+			c.pairs = append(c.pairs, &pair{before: gone, changed: true})
+		}
 	}
 }
 
@@ -196,6 +204,7 @@ func (c *comparison) compareGaps(p *pair) {
 	}
 	in := p.latest()
 	c.lostFiles[in.within] = isLost
+	c.lostFiles[cmp.Or(p.before, in).within] = isLost
 	text := gaps[0].message
 	if p.changed {
 		text = p.describe() + ", and was not read in full. " + text
@@ -210,6 +219,8 @@ func (p *pair) describe() string {
 		return p.after.name() + " is new"
 	case p.after == nil:
 		return p.before.name() + " is gone"
+	case p.before.within != p.after.within:
+		return p.after.name() + " was " + p.before.name()
 	case p.after.text == nil, p.after.special:
 		return p.after.name() + " has changed"
 	}
@@ -240,10 +251,7 @@ func (c *comparison) comparePassages(p *pair) {
 	}
 	for _, sides := range [][2]*input{{after, before}, {before, after}} {
 		in := sides[0]
-		others := map[string]bool{}
-		for _, other := range sides[1].passages {
-			others[other.text] = true
-		}
+		others := sides[1].comparedTexts()
 		for _, own := range in.passages {
 			// Against a cluster or an export, every file is new. Only those count then that may hide permissions.
 			mayHidePermissions := own.weight > Minor && (in.bears || in.kind == filekind.Overlay)
@@ -256,4 +264,15 @@ func (c *comparison) comparePassages(p *pair) {
 			}
 		}
 	}
+}
+
+func (in *input) comparedTexts() map[string]bool {
+	texts := map[string]bool{}
+	for _, p := range in.passages {
+		texts[p.text] = true
+	}
+	for _, text := range in.evaluated {
+		texts[text] = true
+	}
+	return texts
 }

@@ -61,6 +61,10 @@ func (c *comparison) findKept(removed []Entry) {
 func (c *comparison) checkMasking() {
 	was := countsByFile(c.Before)
 	is := countsByFile(c.After)
+	hasOneSource := max(len(was), len(is), len(c.after.destinations)) < 2 && len(c.After.Uncertain) == 0
+	if hasOneSource {
+		return
+	}
 	for _, p := range c.pairs {
 		before, after := p.sides()
 		if !maps.Equal(was[before.path], is[after.path]) {

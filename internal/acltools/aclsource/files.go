@@ -46,6 +46,7 @@ type reader struct {
 	processes  []*process
 	project    string // of the first container that adds ACLs
 	kubernetes kubernetes
+	targets    map[string]bool // see [reader.bearingTargets]
 
 	destinations []destination // of the commands of scripts
 	granted      map[acl.Binding]bool

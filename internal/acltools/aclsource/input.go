@@ -42,11 +42,12 @@ type input struct {
 	words    map[string]bool // see [input.mentions]
 	traced   []string        // see [input.addOrigins]
 
-	err      error // why it is refused
-	gaps     []gap
-	passages []passage
-	roles    []string // what was read from it, such as "ACLs"
-	skipped  string   // why nothing was
+	err       error // why it is refused
+	gaps      []gap
+	passages  []passage
+	evaluated []string // the settings that would be passages if Config did not have them
+	roles     []string // what was read from it, such as "ACLs"
+	skipped   string   // why nothing was
 }
 
 // gap is a place where ACLs may be that were not read. Any change to its file is not understood.

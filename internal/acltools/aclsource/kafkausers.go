@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // kafkaUser is what decides, besides its ACLs, whether a KafkaUser gets access.
@@ -13,14 +14,17 @@ type kafkaUser struct {
 
 	name, namespace, cluster string
 	authentication           string // "" if it has none
-	hasACLs                  bool
+	hasACLs, paused          bool
 }
 
 func kafkaUserOf(res resource) kafkaUser {
 	var fields struct {
 		Metadata struct {
 			Name, Namespace string
-			Labels          struct {
+			Annotations     struct {
+				Paused string `yaml:"strimzi.io/pause-reconciliation"`
+			}
+			Labels struct {
 				Cluster string `yaml:"strimzi.io/cluster"`
 			}
 		}
@@ -34,6 +38,7 @@ func kafkaUserOf(res resource) kafkaUser {
 		file: res.file, line: res.node.Line, hasACLs: len(fields.Spec.Authorization.ACLs) > 0,
 		name: fields.Metadata.Name, namespace: fields.Metadata.Namespace, cluster: fields.Metadata.Labels.Cluster,
 	}
+	user.paused = strings.EqualFold(fields.Metadata.Annotations.Paused, "true")
 	if fields.Spec.Authentication != nil {
 		user.authentication = fmt.Sprint(fields.Spec.Authentication)
 	}
@@ -91,6 +96,8 @@ func (r *reader) whyIgnored(user kafkaUser, operators []userOperator) string {
 		return o.watches == "" || user.namespace == "" || o.watches == user.namespace
 	}
 	switch {
+	case user.paused:
+		return "its reconciliation is paused"
 	case user.cluster == "" && r.set.StrimziCluster() != "":
 		return "it has no label strimzi.io/cluster"
 	case len(operators) == 0, slices.ContainsFunc(own, mayWatch):
@@ -131,7 +138,7 @@ func (c *comparison) compareKafkaUser(user kafkaUser, others []kafkaUser) {
 	case len(others) == 0:
 		isOnlyLogin := !user.hasACLs && user.authentication != ""
 		if isOnlyLogin && c.areVersions {
-			report(Minor, "is new or gone, which changes who can log in")
+			report(Minor, "is only on this side, which changes who can log in")
 		}
 	case !slices.ContainsFunc(others, samePlace):
 		report(Uncompared, "has another namespace or cluster, so another User Operator or none applies it")

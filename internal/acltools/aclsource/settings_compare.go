@@ -85,6 +85,8 @@ func (r *reader) judgeNode(in *input, node string, settings map[string]servercon
 		text := fmt.Sprintln(node, key, value, setting.Unknown)
 		if value != evaluated || isSet != isEvaluated {
 			in.addPassage(setting.Line, Uncompared, fmt.Sprintf("the setting %.100s, %s", key, why), text)
+		} else {
+			in.evaluated = append(in.evaluated, in.relative(text))
 		}
 	}
 }

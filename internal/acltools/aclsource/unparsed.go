@@ -32,6 +32,7 @@ func (r *reader) judgeUnparsed() {
 	}
 	r.judgeProcesses()
 	r.judgeVariables(variables)
+	r.judgeComposeVariables()
 }
 
 // judge returns why a text is skipped.
@@ -93,7 +94,7 @@ func (r *reader) judgeByKind(in *input) string {
 	return notUnderstood
 }
 
-// judgeOverlay covers all of a Helm or Kustomize file, except for the lines that list a manifest without bearing or an image's tag.
+// judgeOverlay covers all of a Helm or Kustomize file, except for the lines that list a manifest without bearing or an image.
 func (r *reader) judgeOverlay(in *input) {
 	const what = "a Kustomize or Helm file, which is not applied (render these first)"
 	if in.owner != nil || in.hidden || !filekind.IsKustomize(in.within, in.text) {
@@ -111,7 +112,7 @@ func (r *reader) judgeOverlay(in *input) {
 		files := r.byName[path.Base(location)]
 		k := slices.IndexFunc(files, func(file *input) bool { return file.location == location && file.kind == filekind.Manifest })
 		switch {
-		case section == "images" && strings.HasPrefix(strings.TrimSpace(line), "newTag:"):
+		case section == "images" && !filekind.MentionsAccess(line):
 		case section != "resources", k < 0:
 			rest = append(rest, line)
 		case files[k].bears || len(files[k].passages)+len(files[k].gaps) > 0:
@@ -141,49 +142,4 @@ func (r *reader) judgeSpecial(in *input) string {
 		r.addGap(in, gap{message: message})
 	}
 	return "link"
-}
-
-// judgeRunner judges commands that cannot be followed. Unless they change access themselves, only those count that use a file which
-// bears on it, and the assignments of their variables.
-func (r *reader) judgeRunner(in *input) string {
-	text := filekind.WithoutComments(string(in.text))
-	if filekind.CodeMentionsAccess(text) || in.mentions("kafka-acls") || in.mentions("kafka-acls.sh") {
-		in.addWhole(Uncompared, "commands that mention access, and are not read")
-		return notUnderstood
-	}
-	lines := logicalLines(text)
-	var pending []int
-	assignments := map[string][]int{}
-	for i, line := range lines {
-		if filekind.Deploys(line) || r.usesBearingFile(in, line) {
-			pending = append(pending, i)
-		}
-		for _, name := range assignedIn(line) {
-			assignments[name] = append(assignments[name], i)
-		}
-	}
-	for k := 0; k < len(pending); k++ {
-		line := lines[pending[k]]
-		in.addPassage(in.linesAbove+pending[k]+1, Minor, "a command that may decide which files are applied", strings.Join(strings.Fields(line), " "))
-		for _, match := range variableUse.FindAllStringSubmatch(line, -1) {
-			pending = append(pending, assignments[match[1]]...)
-			delete(assignments, match[1])
-		}
-	}
-	return noBearing
-}
-
-// logicalLines moves each continuation to the line that it continues.
-func logicalLines(text string) []string {
-	lines := strings.Split(text, "\n")
-	first := 0
-	for i, line := range lines {
-		if strings.HasSuffix(line, `\`) {
-			continue
-		}
-		lines[first] = strings.Join(lines[first:i+1], " ")
-		clear(lines[first+1 : i+1])
-		first = i + 1
-	}
-	return lines
 }

@@ -110,12 +110,16 @@ func (in *input) exports(name string) bool {
 	return in.kind == filekind.Script && bytes.Contains(in.text, []byte("export "+name))
 }
 
+func (in *input) maySetForCompose() bool {
+	startsCompose := in.hasCommands() && in.mentions("compose")
+	isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.within)
+	return startsCompose || isOtherEnvFile
+}
+
 // setterForCompose returns a file that may start Compose with a variable, or nil.
 func (r *reader) setterForCompose(name string) *input {
 	for _, in := range r.inputs {
-		startsCompose := in.hasCommands() && in.mentions("compose")
-		isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.within)
-		if (startsCompose || isOtherEnvFile) && in.assigns(name) {
+		if in.maySetForCompose() && in.assigns(name) {
 			return in
 		}
 	}
@@ -135,11 +139,55 @@ func (r *reader) judgeVariables(files []*input) {
 			name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
 			namesAccess := !isEvaluated && filekind.MentionsAccess(line)
 			if used[name] || namesAccess || strings.HasPrefix(name, "COMPOSE_PROFILES") {
-				in.addPassage(in.linesAbove+i+1, Uncompared, "a variable", line)
+				in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), line)
 				maps.Copy(used, variablesOf(line))
 			}
 		}
 	}
+}
+
+// variableTitle names the variable of a line, without its value.
+func variableTitle(line string) string {
+	if names := assignedIn(line); len(names) > 0 {
+		return fmt.Sprintf("the variable %.100s", names[0])
+	}
+	return "a variable"
+}
+
+// judgeComposeVariables covers the lines of other files that set a variable from which Compose takes an access setting or an ACL.
+// Only .env has been read, but --env-file and the caller's environment win over it.
+func (r *reader) judgeComposeVariables() {
+	names := r.composeVariables()
+	if len(names) == 0 {
+		return
+	}
+	for _, in := range r.inputs {
+		if !in.maySetForCompose() {
+			continue
+		}
+		for i, line := range strings.Split(filekind.WithoutComments(string(in.text)), "\n") {
+			if slices.ContainsFunc(assignedIn(line), func(name string) bool { return names[name] }) {
+				in.addPassage(i+1, Uncompared, variableTitle(line)+", which a Compose file uses", strings.TrimSpace(line))
+			}
+		}
+	}
+}
+
+// composeVariables returns the variables that Compose puts into an access setting, or into a variable of a script about access.
+func (r *reader) composeVariables() map[string]bool {
+	names := map[string]bool{}
+	for _, p := range r.processes {
+		for name, sources := range p.Sources {
+			isSetting := p.settings != nil && filekind.MentionsAccess(name)
+			isInScript := slices.ContainsFunc(p.runs, func(in *input) bool { return in.bears && in.mentions(name) })
+			for _, source := range sources {
+				if isSetting || isInScript {
+					names[source] = true
+				}
+			}
+		}
+	}
+	return names
 }
 
 // isEnvironmentOfAProcess reports whether a container has the variable of a ConfigMap's entry.

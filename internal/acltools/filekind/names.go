@@ -62,7 +62,7 @@ var (
 		`\[ test true false : echo printf read cd pushd popd pwd ls cat head tail tee grep egrep sed awk cut tr sort uniq wc jq yq base64 seq
 		expr bc date sleep wait kill ps pgrep clear tput dirname basename realpath readlink which type command uname hostname id whoami
 		mkdir mktemp touch rm rmdir cp mv ln chmod chown find diff tar unzip gzip nc ping curl wget open git apt apt-get apk yum dnf brew
-		mvnw? gradlew? npm yarn pip3? cargo docker docker-compose podman kubectl oc minikube kind cub dub kcat kafkacat psql
+		shellcheck mvnw? gradlew? npm yarn pip3? cargo docker docker-compose podman kubectl oc minikube kind cub dub kcat kafkacat psql
 		wait-for-it(\.sh)? kafka-(acls|topics|configs|storage|[\w-]*(consumer|producer)[\w-]*|broker-api-versions|get-offsets|metadata-quorum)(\.sh)?`) + `$`)
 
 	// The Kubernetes resources that decide nothing about Kafka's users and permissions.

@@ -103,7 +103,8 @@ func MentionsAccess(text string) bool {
 }
 
 var deployment = regexp.MustCompile(`\b(kubectl|oc)\b.* (apply|create|delete|replace|patch|edit|label)\b|\bhelm(file)? (install|upgrade|uninstall|apply|sync)` +
-	`|\b(terraform|tofu|pulumi|ansible-playbook|jikkou|julie-ops|kafka-gitops|topicctl)\b|\| *(ba)?sh\b`)
+	`|\b(terraform|tofu|pulumi|ansible-playbook|jikkou|julie-ops|kafka-gitops|topicctl)\b|\| *(ba)?sh\b` +
+	`|(compose|COMPOSE)\b.*( --profile| --env-file| run | up( +-\S+)* +[a-zA-Z$])|COMPOSE_(PROFILES|FILE)`)
 
 // Deploys reports whether a command applies files or resources that it need not name.
 func Deploys(command string) bool { return deployment.MatchString(command) }

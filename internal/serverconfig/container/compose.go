@@ -36,11 +36,12 @@ type Service struct {
 	Supplied  []string // the container's paths of named volumes, configs and secrets, whose content is not read
 	Err       error    // why the environment is incomplete; it matters only if the service is used
 
-	Args         []string // what it runs: its entrypoint and command as words, with variables replaced
-	Written      Variable // the text of Args before it is split into words, and where a script in it begins
-	Interpolated []string // the variables that Compose replaces in Args
-	EnvFiles     []string // the sources of its variables, as they are written
-	Optional     bool     // it starts only on request: it has a profile or no replicas, or is suspended
+	Args         []string            // what it runs: its entrypoint and command as words, with variables replaced
+	Written      Variable            // the text of Args before it is split into words, and where a script in it begins
+	Sources      map[string][]string // the variables that Compose replaces in each entry of environment
+	Interpolated []string            // the variables that Compose replaces in Args
+	EnvFiles     []string            // the sources of its variables, as they are written
+	Optional     bool                // it starts only on request: it has a profile or no replicas, or is suspended
 }
 
 // Mounts are the files and directories of the host in a container, by their path in the container.
@@ -144,11 +145,14 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	for _, item := range slices.Concat(spec.Configs, spec.Secrets) {
 		s.Supplied = append(s.Supplied, path.Clean(p.text(cmp.Or(item.Target, item.Source))))
 	}
+	s.Sources = map[string][]string{}
 	environment := map[string]Variable{}
 	for name, value := range spec.Environment {
 		if name = p.text(name); value == nil {
+			s.Sources[name] = []string{name}
 			environment[name] = p.inherit(p.place(s.Name, name, ""))
 		} else {
+			s.Sources[name] = variablesIn(*value)
 			environment[name] = p.expand(p.place(s.Name, name, *value), *value, template.Substitute)
 		}
 	}
@@ -167,9 +171,18 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	return problems
 }
 
+func variablesIn(value any) (names []string) {
+	for _, match := range anyReference.FindAllStringSubmatch(fmt.Sprint(value), -1) {
+		if match[1] != "" {
+			names = append(names, match[1])
+		}
+	}
+	return names
+}
+
 // addArgs adds the words of an entrypoint or a command. Compose replaces variables first, and then splits a string into words.
 func (p *project) addArgs(s *Service, field string, value any) {
-	s.Interpolated = append(s.Interpolated, slices.Sorted(maps.Keys(template.ExtractVariables(map[string]any{field: value}, nil)))...)
+	s.Interpolated = append(s.Interpolated, variablesIn(value)...)
 	switch value := value.(type) {
 	case string:
 		text := p.expand(p.place(s.Name, field, value), value, template.Substitute)

@@ -57,8 +57,9 @@ func (s scope) get(name string) (Variable, bool) {
 }
 
 var (
-	reference = regexp.MustCompile(`\$\$|\$\{(\w+)(?:\}|:?\?)|\$(\w+)`) // without a default
-	provider  = regexp.MustCompile(`\$\$|\$\{[\w.-]+:[^-+?]`)
+	reference    = regexp.MustCompile(`\$\$|\$\{(\w+)(?:\}|:?\?)|\$(\w+)`) // without a default
+	anyReference = regexp.MustCompile(`\$\$|\$\{?(\w+)`)
+	provider     = regexp.MustCompile(`\$\$|\$\{[\w.-]+:[^-+?]`)
 )
 
 // expand sets the value of v to text, in which evaluate replaces variables. A config provider's ${env:NAME} stays.

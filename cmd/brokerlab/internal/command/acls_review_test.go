@@ -138,6 +138,10 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 		"a grant that a profile hides": {
 			"s.sh": grantAnn + "OLD\n", "compose.yaml": initService + "    profiles: [debug]\n    command: " + grantAnn + "*\n",
 		},
+		"another env file":          {"compose.yaml": strings.Replace(composeBroker, "admin", "$WHO", 1), ".env": "WHO=admin\n", ".env.prod": "WHO=OLD\n"},
+		"a prerequisite":            {"Makefile": "deploy: OLD\nNEW:\n\t./grant.sh\n"},
+		"a target in a workflow":    {"Makefile": "all: acls\nNEW: all\nacls:\n\t./grant.sh\n", ".github/workflows/a.yml": "- run: make OLD\n"},
+		"a profile":                 {"Makefile": "up:\n\tdocker compose --profile OLD up\n"},
 		"an unknown program":        {"s.sh": "teamctl allow ann OLD\n"},
 		"a SCRAM user":              {"s.sh": "U=OLD\nkafka-configs --alter --add-config 'SCRAM-SHA-512=[password=x]' --user $U\n"},
 		"a removal":                 {"s.sh": strings.Replace(grantAnn, "--add", "--remove --force", 1) + "OLD\n"},
@@ -252,6 +256,7 @@ func TestLintDoesNotPassWhatItDidNotRead(t *testing.T) {
 		"only documentation":       {repository{"grant.sh": "", "README.md": open}, 2},
 		"a REST request":           {repository{"s.sh": "curl -d @a.json localhost/v3/clusters/c/acls\n"}, 2},
 		"a workflow":               {repository{".github/workflows/a.yml": "- run: " + open}, 2},
+		"a paused user":            {repository{"u.yaml": userIn("a, annotations: {strimzi.io/pause-reconciliation: 'true'}")}, 2},
 		"eval":                     {repository{"grant.sh": grantShop + "eval \"$MORE\"\n"}, 2},
 		"a script that is refused": {repository{"s.sh": fromFile}, 2},
 		"a finding beside it":      {repository{"s.sh": fromFile, "compose.yaml": initService + "    command: " + open}, 1},
