@@ -89,6 +89,9 @@ func (s Sides) ownSuperUsers(side *aclsource.Setup) string {
 // comparedKey matches the keys that [Sides.Settings] compares by their meaning.
 var comparedKey = regexp.MustCompile(`^(super\.users|authorizer\.class|allow\.everyone|listener\.security\.protocol\.map)|ssl\.client\.auth|mapping\.rules|enabled\.mechanisms`)
 
+// reporterKey matches the settings with which a Confluent broker sends its metrics and audit log, as a client.
+var reporterKey = regexp.MustCompile(`^confluent\.(metrics\.reporter|security\.event)\.`)
+
 // otherKeys lists the changed keys whose effect is unknown: those about authentication, and those that a custom authorizer may read.
 func (s Sides) otherKeys() (all []Setting) {
 	was, is := s.Before.Config.Properties, s.After.Config.Properties
@@ -97,6 +100,7 @@ func (s Sides) otherKeys() (all []Setting) {
 	for _, key := range slices.Compact(keys) {
 		listener, _, prefixed := kafkaconfig.SplitListener(key)
 		switch {
+		case reporterKey.MatchString(key):
 		case was[key] == is[key], s.Before.Relative(was[key]) == s.After.Relative(is[key]), prefixed && (listenerOf(s.Before, listener) == nil) != (listenerOf(s.After, listener) == nil):
 		case aclsource.SecurityKey.MatchString(key) && !comparedKey.MatchString(key), aclsource.CustomAuthorizer(s.After.Config) && !serverconfig.IsBrokerKey(key):
 			all = append(all, Setting{Name: key, Where: s.After.Config.Where(key)})

@@ -33,7 +33,7 @@ func usageOf(file *input, code string) *usage {
 	u := &usage{file: file, words: wordsOf(code), variables: variablesOf(code), readsAnyFile: computedInput.MatchString(code)}
 	u.sources = sourcing.MatchString(code)
 	for _, word := range globWord.FindAllString(code, -1) {
-		if strings.ContainsAny(word, "./") && file.kind != filekind.Source {
+		if strings.ContainsAny(word, "./") {
 			u.globs = append(u.globs, word)
 		}
 	}
@@ -60,29 +60,53 @@ func (u *usage) mayUse(e edit) bool {
 		return false
 	case e.words[path.Base(u.file.within)]: // a call of it has changed
 		return true
+	case u.file.kind == filekind.Source:
+		return u.codeMayUse(e)
 	case in.kind == filekind.Source:
-		return u.isOneProgramWith(in)
+		return false
 	}
 	data := []filekind.Kind{filekind.Unknown, filekind.OtherConfig, filekind.Variables, filekind.ACLs}
-	readsData := u.readsAnyFile || u.file.kind == filekind.Source
-	mayRead := readsData && slices.Contains(data, in.kind)
+	mayRead := u.readsAnyFile && slices.Contains(data, in.kind)
 	matchesGlob := slices.ContainsFunc(u.globs, func(glob string) bool { return mayMatch(glob, in.within) })
 	getsVariable := slices.ContainsFunc(e.assigned, func(name string) bool { return u.mayGet(name, in) })
 	return mayRead || matchesGlob || getsVariable
 }
 
-func (u *usage) isOneProgramWith(source *input) bool {
-	sameLanguage := path.Ext(source.within) == path.Ext(u.file.within)
-	samePackage := path.Dir(source.within) == path.Dir(u.file.within)
-	oneNamesTheOther := u.words[stem(source.within)] || source.mentions(stem(u.file.within))
-	return sameLanguage && (samePackage || oneNamesTheOther)
+// codeMayUse is mayUse for source code that changes ACLs. It may use its settings, and the code that it imports or that calls it.
+func (u *usage) codeMayUse(e edit) bool {
+	in := e.latest()
+	isUsedConstant := func(name string) bool { return name == strings.ToUpper(name) && u.words[name] }
+	if slices.ContainsFunc(e.assigned, isUsedConstant) || filekind.IsApplicationConfig(in.within) {
+		return true
+	}
+	if path.Ext(in.within) != path.Ext(u.file.within) {
+		return false
+	}
+	samePackage := path.Dir(in.within) == path.Dir(u.file.within) && !needsImport.MatchString(in.within)
+	isImported := imports(u.file, in)
+	isCaller := imports(in, u.file)
+	return samePackage || isImported || isCaller
+}
+
+var (
+	importLine = regexp.MustCompile(`(?m)^\s*(import|from|(pub )?(use|mod)|using) .*|\brequire\w*\b.*|\} from .*|^\s*(\w+ )?"[\w./-]+"$`)
+	// needsImport matches the files of languages that import even from the same directory.
+	needsImport = regexp.MustCompile(`\.(py|rs|rb|[cm]?js|[jt]sx?)$`)
+	// wholePackage matches the files that are imported by the name of their directory.
+	wholePackage = regexp.MustCompile(`\.(go|cs)$|(^|/)(mod\.rs|__init__\.py|index\.\w+)$`)
+)
+
+// imports reports whether source code may import a file.
+func imports(code, file *input) bool {
+	name := strings.TrimSuffix(path.Base(file.within), path.Ext(file.within))
+	if wholePackage.MatchString(file.within) {
+		name = path.Base(path.Dir(file.within))
+	}
+	return wordsOf(strings.Join(importLine.FindAllString(string(code.text), -1), "\n"))[name]
 }
 
 // mayGet reports whether the text may get a variable from a file that sets it.
 func (u *usage) mayGet(name string, from *input) bool {
-	if u.file.kind == filekind.Source {
-		return name == strings.ToUpper(name) && u.words[name]
-	}
 	if from.kind != filekind.Script {
 		return u.variables[name]
 	}
@@ -90,8 +114,6 @@ func (u *usage) mayGet(name string, from *input) bool {
 	isShared := isCaller || u.sources || from.exports(name)
 	return isShared && u.variables[name]
 }
-
-func stem(name string) string { return strings.TrimSuffix(path.Base(name), path.Ext(name)) }
 
 // mayMatch reports whether a pattern may match a file, from whichever directory it is used.
 func mayMatch(glob, name string) bool {

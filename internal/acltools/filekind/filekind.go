@@ -116,7 +116,7 @@ func WithoutSettings(name string, text []byte) Kind {
 		return Credentials
 	case variablesName.MatchString(name):
 		return Variables
-	case otherConfigName.MatchString(name), otherConfigText.Match(text), len(bytes.TrimSpace(text)) == 0:
+	case otherConfigName.MatchString(name), IsApplicationConfig(name), otherConfigText.Match(text), len(bytes.TrimSpace(text)) == 0:
 		return OtherConfig
 	}
 	return Unknown

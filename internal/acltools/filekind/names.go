@@ -19,7 +19,7 @@ func anyOf(patterns string) string { return "(" + strings.Join(strings.Fields(pa
 var (
 	documentName = named(
 		`md mdx markdown rst adoc asciidoc html? pdf docx? pptx? drawio excalidraw puml mmd log bak orig disabled swp
-		svg png jpe?g gif webp ico mp4 mov woff2? ttf eot class pyc iml`,
+		svg png jpe?g gif webp ico mp4 mov woff2? ttf eot class pyc iml avro parquet`,
 		`(readme[^/.]*|licen[cs]e|copying|notice|changelog|authors|contributors|maintainers|(code)?owners|todo|notes)(\.txt)?
 		\.git(ignore|attributes|keep) \.keep \.ds_store \.editorconfig (gradle|maven)-wrapper\.jar .*~
 		\.(idea|vscode|settings|gradle)/.* \.github/(issue|pull_request)_template/.*`)
@@ -33,8 +33,8 @@ var (
 		(pyproject|cargo|libs\.versions|mise)\.toml setup\.cfg (tox|pytest|mypy)\.ini (gradle|(gradle|maven)-wrapper)\.properties version
 		\.(docker|prettier|eslint)ignore \.(eslint|prettier|npm|nvm|shellcheck|sdkman)rc[^/]* \.[\w]+-versions? \.project \.classpath
 		\.(golangci|yamllint|markdownlint|pre-commit-config|gitleaks)[^/]* \.?(renovate|dependabot|codecov|mkdocs|funding)\.\w+
-		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)? (application|appsettings)([-.][^/]*)?\.(properties|ya?ml|json|conf)
-		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
+		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)?
+		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|kibana|logstash|elasticsearch|filebeat|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
 	runnerName = named(
 		`mk ps1 dockerfile`,
 		`(gnu)?makefile (docker|container|jenkins)file[^/]* (just|tilt|vagrant|proc)file (taskfile|skaffold|\.gitlab-ci|\.travis)\.ya?ml
@@ -45,16 +45,17 @@ var (
 )
 
 var (
-	kustomizeName = regexp.MustCompile(`(?i)(^|/)kustomization(\.ya?ml)?$`)
-	composeName   = regexp.MustCompile(`(?i)compose[^/]*\.ya?ml$`)
-	exampleName   = regexp.MustCompile(`\.(example|sample|template|dist)$`)
-	startsAnother = regexp.MustCompile(`^(exec|run|sudo|env|time|timeout|nohup|xargs|ssh)$`)
-	aclName       = regexp.MustCompile(`(?i)(\b|_)acls?(\b|_)[^/]*\.(xlsx?|ods|csv|txt|ya?ml|jsonl?|sh)$`)
+	kustomizeName   = regexp.MustCompile(`(?i)(^|/)kustomization(\.ya?ml)?$`)
+	composeName     = regexp.MustCompile(`(?i)compose[^/]*\.ya?ml$`)
+	exampleName     = regexp.MustCompile(`\.(example|sample|template|dist)$`)
+	startsAnother   = regexp.MustCompile(`^(exec|run|sudo|env|time|timeout|nohup|xargs|ssh)$`)
+	applicationName = regexp.MustCompile(`(?i)(^|/)(application|appsettings)([-.][^/]*)?\.(properties|ya?ml|json|conf)$`)
+	aclName         = regexp.MustCompile(`(?i)(\b|_)acls?(\b|_)[^/]*\.(xlsx?|ods|csv|txt|ya?ml|jsonl?|sh)$`)
 
 	// otherConfigText matches a key that shows whose settings a file has.
 	otherConfigText = regexp.MustCompile(`(?m)^[ \t{"-]*` + anyOf(
 		`bootstrap\.servers security\.protocol sasl\.mechanism connector\.class kafkastore\.\S+ clientPort `+ // Kafka's clients, ZooKeeper
-			`scrape_configs alert expr lowercaseOutputName datasources panels orgId exporters `+ // monitoring
+			`scrape_configs expr lowercaseOutputName datasources gridPos orgId `+ // monitoring
 			`openapi swagger`) + `"? *[=:]|json-schema\.org/|"type": *"record"`)
 
 	// The programs that change no access, unless their arguments say so.
@@ -74,7 +75,7 @@ var (
 	// The API groups of Kubernetes itself, and of the operators of networks, monitoring, databases and stream processors.
 	plainGroup = regexp.MustCompile(`(^|\.)` + anyOf(
 		`k8s\.io kind\.x-k8s\.io k3d\.io networking\.istio\.io traefik\.io metallb\.io keda\.sh
-		monitoring\.coreos\.com opentelemetry\.io jaegertracing\.io victoriametrics\.com
+		(monitoring|operators)\.coreos\.com opentelemetry\.io jaegertracing\.io victoriametrics\.com
 		cnpg\.io zalan\.do crunchydata\.com percona\.com mongodb\.com couchbase\.com elastic\.co altinity\.com min\.io
 		flink\.apache\.org apicur\.io`) + `/`)
 	workload = regexp.MustCompile(`^(Pod|Job|CronJob|Deployment|DeploymentConfig|StatefulSet|DaemonSet|ReplicaSet)$`)
@@ -90,6 +91,9 @@ func IsPlainCommand(words []string) bool {
 	}
 	return plainProgram.MatchString(words[0])
 }
+
+// IsApplicationConfig reports whether a file has the settings of a Spring, Quarkus or .NET application.
+func IsApplicationConfig(name string) bool { return applicationName.MatchString(name) }
 
 // IsRunner reports whether a file has the name of a [Runner].
 func IsRunner(name string) bool { return runnerName.MatchString(name) }

@@ -142,6 +142,7 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 		"a prerequisite":            {"Makefile": "deploy: OLD\nNEW:\n\t./grant.sh\n"},
 		"a target in a workflow":    {"Makefile": "all: acls\nNEW: all\nacls:\n\t./grant.sh\n", ".github/workflows/a.yml": "- run: make OLD\n"},
 		"a profile":                 {"Makefile": "up:\n\tdocker compose --profile OLD up\n"},
+		"an import of such code":    {"a.py": "from conf.teams import all\nadmin.create_acls(all)\n", "conf/teams.py": "all = [\n  'OLD',\n]\n"},
 		"an unknown program":        {"s.sh": "teamctl allow ann OLD\n"},
 		"a SCRAM user":              {"s.sh": "U=OLD\nkafka-configs --alter --add-config 'SCRAM-SHA-512=[password=x]' --user $U\n"},
 		"a removal":                 {"s.sh": strings.Replace(grantAnn, "--add", "--remove --force", 1) + "OLD\n"},
@@ -184,6 +185,8 @@ func TestAChangeWithoutBearingPasses(t *testing.T) {
 	expectACLs(t, "lint "+files.writeTo(t, t.TempDir()), 0)
 	expectACLs(t, files.diff(t, "User:admin", "User:eve"), 1, "User:eve on CLUSTER", "!Not compared")
 	files["unread.sh"] = fromFile
+	files["admin.py"] = "admin.create_acls(all)\n"
+	files["web.py"] = "print('OLD')\n"
 	expectACLs(t, files.diff(t, "OLD", "NEW"), 0, "unread.sh:1")
 }
 
