@@ -36,7 +36,7 @@ var (
 	deleteAny = &Alternative{
 		Permission: Permission{remove, cluster},
 		KRaftOnly:  true,
-		Override:   "DELETE on the cluster is enough to delete every topic (DeleteTopics, with KRaft)",
+		Override:   "DELETE on the cluster is enough to delete every topic (with KRaft)",
 	}
 	describeToDelete = &Alternative{Permission: Permission{remove, cluster}, KRaftOnly: true}
 	writeAny         = &Alternative{

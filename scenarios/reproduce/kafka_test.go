@@ -334,7 +334,9 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 		}
 		allowed := must(one.decision(resp))(t)
 		counts[verdict(allowed)]++
-		if allowed != (answers[i].Allowed || strings.Contains(strings.Join(answers[i].Notes, " "), "still succeeds")) {
+		notes := strings.Join(answers[i].Notes, " ")
+		noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, one.name+" still succeeds")
+		if allowed != (answers[i].Allowed || noted) {
 			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], verdict(allowed), answers[i])
 		}
 	}

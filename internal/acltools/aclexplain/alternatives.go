@@ -1,6 +1,7 @@
 package aclexplain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ func (e *Explainer) stillSucceeds(q acl.Query) (notes []string) {
 			if !applies || !e.holds(q, check.Or) {
 				continue
 			}
-			if note := alternativeNote(row, check.Or); !slices.Contains(notes, note) {
+			if note := alternativeNote(row, check); !slices.Contains(notes, note) {
 				notes = append(notes, note)
 			}
 		}
@@ -46,14 +47,18 @@ func (e *Explainer) holds(q acl.Query, a *aclneeds.Alternative) bool {
 	return e.own.Authorize(q)
 }
 
-func alternativeNote(row aclneeds.Request, a *aclneeds.Alternative) string {
-	switch {
-	case a.Override != "":
-		return "the request still succeeds: " + a.Override
-	case acl.ResourceType(a.Resource) == acl.User:
-		return fmt.Sprintf("%s still succeeds if the client's %s covers the token's owner", row.API, acl.Operation(a.Operation))
+// alternativeNote names the row's API, unless every request with the check's permission has the same alternative.
+func alternativeNote(row aclneeds.Request, check aclneeds.Check) string {
+	operation := acl.Operation(check.Or.Operation)
+	if acl.ResourceType(check.Or.Resource) == acl.User {
+		return fmt.Sprintf("%s still succeeds if the client's %s covers the token's owner", row.API, operation)
 	}
-	return fmt.Sprintf("%s still succeeds: %s on the cluster is enough for it", row.API, acl.Operation(a.Operation))
+	differs := func(other aclneeds.Check) bool { return other.Permission == check.Permission && other.Or != check.Or }
+	request := "the request"
+	if slices.ContainsFunc(aclneeds.Requests(), func(r aclneeds.Request) bool { return slices.ContainsFunc(r.Checks, differs) }) {
+		request = row.API
+	}
+	return request + " still succeeds: " + cmp.Or(check.Or.Override, operation.String()+" on the cluster is enough for it")
 }
 
 // Override is a permission on the cluster that makes Kafka skip the ACLs of topics.

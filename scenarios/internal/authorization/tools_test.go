@@ -67,24 +67,20 @@ func (e *evidence) readLogs(t *testing.T, k *kafka) {
 	}
 }
 
-// checkExplain checks that explain never plainly denies what Kafka served, and never allows all of what it did not.
+// checkExplain checks that Kafka served the request exactly if explain allows each permission, or notes that it is not needed.
 func (e *evidence) checkExplain(t *testing.T) {
 	t.Helper()
 	for _, set := range e.sets {
 		explainer := aclexplain.New(set.setup())
-		got := e.seen[set.String()].outcome
-		allAllowed := true
+		succeeds := true
 		for _, check := range e.row.Checks {
 			a := explainer.Decide(aclexplain.Query{Query: queryFor(check.Permission), Identity: &aclexplain.Identity{}})
-			allAllowed = allAllowed && a.Allowed
-			noted := strings.Contains(strings.Join(a.Notes, "\n"), "still succeeds")
-			if got == served && !a.Allowed && !noted {
-				t.Errorf("under %s: Kafka served it, but explain denies %s on %s without a note", set, a.Operation, a.Type)
-				return
-			}
+			notes := strings.Join(a.Notes, "\n")
+			noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, e.row.API+" still succeeds")
+			succeeds = succeeds && (a.Allowed || noted)
 		}
-		if got != served && allAllowed {
-			t.Errorf("under %s: Kafka %s it, but explain allows each permission", set, got)
+		if got := e.seen[set.String()].outcome; succeeds != (got == served) {
+			t.Errorf("under %s: Kafka %s it, but explain says that it succeeds = %t", set, got, succeeds)
 			return
 		}
 	}

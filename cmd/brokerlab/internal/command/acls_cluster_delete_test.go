@@ -13,7 +13,7 @@ func toolOnCluster(operation string) string {
 func TestExplainAndMatrixSayThatAllOnTheClusterDeletesADeniedTopic(t *testing.T) {
 	file := fileOfLines(t, "acls.csv", aclCSVHeader, toolOnCluster("All"), "User:tool,Topic,LITERAL,payroll,Delete,Deny,*")
 	explain := "explain " + file + " --principal User:tool --host 10.0.0.7 --operation Delete "
-	expectACLs(t, explain+"--topic payroll", 1, "still succeeds: DELETE on the cluster")
+	expectACLs(t, explain+"--topic payroll", 1, "DeleteTopics still succeeds: DELETE on the cluster")
 	expectACLs(t, explain+"--topic payroll --kafka-version 2.7", 1, "!still succeeds")
 	expectACLs(t, explain+"--cluster --format json", 0, `"allowed": true`)
 
