@@ -33,7 +33,10 @@ func TestEachRowHasAProbe(t *testing.T) {
 
 func TestRequestsNeedWhatTheTableSays(t *testing.T) {
 	c := comparison{alphabet: likelyPermissions, reference: map[string]results{}}
-	t.Run("kafka", func(t *testing.T) { c.runKafka(t, kafkahome.Default) })
+	t.Run("kafka", func(t *testing.T) {
+		testenv.Long(t, "it starts a broker and a controller of Apache Kafka")
+		c.runKafka(t, kafkahome.Default)
+	})
 	t.Run("standalone", func(t *testing.T) { c.runBrokerlab(t) })
 }
 
