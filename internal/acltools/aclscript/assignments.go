@@ -36,14 +36,15 @@ func (s *shell) expandAssignment(node *syntax.Assign) assignment {
 }
 
 func (s *shell) assign(a assignment) {
-	values := a.values
-	if a.appends {
-		values = slices.Concat(s.variable(a.name).values, values)
-	}
-	if a.isArray {
-		s.setArray(a.name, values)
-	} else {
-		s.set(a.name, joinWords(values, ""))
+	switch {
+	case a.isArray && a.appends:
+		s.setArray(a.name, slices.Concat(s.elements(a.name), a.values))
+	case a.isArray:
+		s.setArray(a.name, a.values)
+	case a.appends:
+		s.set(a.name, joinWords(slices.Concat(s.variable(a.name).values, a.values), ""))
+	default:
+		s.set(a.name, a.values[0])
 	}
 }
 
@@ -163,7 +164,13 @@ func (s *shell) changesExisting(a assignment, local bool) bool {
 
 func withAttributes(v variable, builtin, flags string) variable {
 	v.exported = v.exported || builtin == "export" || strings.Contains(flags, "x")
-	v.isArray = v.isArray || strings.ContainsAny(flags, "aA")
+	if !v.isArray && strings.ContainsAny(flags, "aA") {
+		v.isArray = true
+		v.values = slices.Clone(v.values)
+		for i, value := range v.values {
+			v.values[i].spreads = isUnknown(value.text) // it may have been unset
+		}
+	}
 	v.opaque = v.opaque || strings.Trim(flags, "-agrx") != "" // such as -i and -l, which change what is assigned
 	if builtin == "readonly" || strings.Contains(flags, "r") {
 		v.readOnly = yes

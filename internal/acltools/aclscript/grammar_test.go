@@ -173,7 +173,7 @@ func (g *generator) derive(name string, depth int) string {
 	case name == "quoted script":
 		return "'" + strings.ReplaceAll(g.derive("block", depth), "'", `'\''`) + "'"
 	case name == "counter": // nested loops need different ones
-		return fmt.Sprint("i", depth, g.inFunction)
+		return fmt.Sprintf("i%d%t", depth, g.inFunction)
 	case name == "call" && g.inFunction:
 		return "true"
 	case name == "definitions":

@@ -1,15 +1,21 @@
 package aclscript
 
 import (
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 )
 
+// hasUnstableQuotes matches what bash decodes first and then parses again, if it stands in "${...}".
+var hasUnstableQuotes = regexp.MustCompile(`\$'[^']*(\\'|")`)
+
 // parameter expands $NAME and ${...}. The result of a form that is not followed is unknown.
 func (s *shell) parameter(p *syntax.ParamExp, q quoting) []piece {
+	if q != unquoted && p.Exp != nil && hasUnstableQuotes.MatchString(written(p)) {
+		s.refuseConstruct(`a quote inside $'...' inside "${...}"`)
+	}
 	selector := p.Param.Value
 	if index, ok := p.Index.(*syntax.Word); ok {
 		selector = index.Lit()
@@ -57,11 +63,7 @@ func (s *shell) listOf(p *syntax.ParamExp) []word {
 	name := p.Param.Value
 	list := s.args
 	if p.Index != nil {
-		v := s.variable(name)
-		list = v.values
-		if !v.isArray && slices.ContainsFunc(texts(list), isUnknown) { // code that was not read may have made it an array
-			list = unknownList("$" + name)
-		}
+		list = s.elements(name)
 	}
 	if p.Exp == nil && p.Slice == nil {
 		return list

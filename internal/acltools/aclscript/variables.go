@@ -74,6 +74,15 @@ func (p *state) variable(name string) variable {
 	return v
 }
 
+// elements returns a variable as a list. One whose value is not known may be unset, or an array.
+func (p *state) elements(name string) []word {
+	v := p.variable(name)
+	if !v.isArray && slices.ContainsFunc(texts(v.values), isUnknown) {
+		return unknownList("$" + name)
+	}
+	return v.values
+}
+
 // isUntouched reports whether nothing is known that may have set a variable.
 func (p *state) isUntouched(name string) bool {
 	_, inScope := p.scopes[p.depthOf(name)][name]
