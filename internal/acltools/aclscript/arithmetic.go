@@ -1,6 +1,7 @@
 package aclscript
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 
@@ -48,13 +49,26 @@ func (s *shell) skipArithmetic(expr syntax.ArithmExpr) word {
 	if _, isWord := expr.(*syntax.Word); isWord && assignsInText.MatchString(text) { // let "n += 1"
 		s.forget(identifier.FindAllString(text, -1)...)
 	}
-	if mayDivideByZero.MatchString(text) { // bash then abandons the enclosing commands
+	if mayDivideByZero.MatchString(text) || s.mayLackOperand(text) { // bash then abandons the enclosing commands
 		s.forkFailure(s.process.end)
 	}
 	return result
 }
 
+// mayLackOperand reports whether a $NAME that an operator needs may be empty. The output of a command is assumed to be a number.
+func (s *shell) mayLackOperand(expression string) bool {
+	for _, match := range neededVariable.FindAllStringSubmatch(expression, -1) {
+		name := cmp.Or(match[1], match[2])
+		value := joinWords(s.variable(name).values, "").text
+		if value == "" || value == Unknown("$"+name) {
+			return true
+		}
+	}
+	return false
+}
+
 var (
+	neededVariable  = regexp.MustCompile(`[-+*] \$\{?([A-Za-z_]\w*)|\$\{?([A-Za-z_]\w*)\}? [*/%]`)
 	plainOperand    = regexp.MustCompile(`^(0|[1-9]\d*|\$?[A-Za-z_]\w*|\$\{[A-Za-z_]\w*\})$`)
 	mayDivideByZero = regexp.MustCompile(` [/%]=? [^1-9]`)
 	assignsInText   = regexp.MustCompile(`=|\+\+|--`)

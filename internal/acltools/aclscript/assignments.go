@@ -66,6 +66,8 @@ func (s *shell) assignForCommand(nodes []*syntax.Assign) {
 func (s *shell) declaration(c *syntax.DeclClause) {
 	builtin := c.Variant.Value
 	flags, assignments, understood := s.expandDeclaration(c)
+	plainGlobal := flags == "-g" || flags == "" && s.function == nil
+	onlyAssigns := builtin == "export" || builtin != "readonly" && plainGlobal
 	s.status = success()
 	switch {
 	case len(c.Assigns) > 0:
@@ -84,6 +86,8 @@ func (s *shell) declaration(c *syntax.DeclClause) {
 		if builtin == "export" || strings.Contains(flags, "x") {
 			s.noteCall([]string{builtin, flags}, true) // another program may call the function
 		}
+	case !understood && !onlyAssigns:
+		s.refuseConstruct(builtin + " with a name that is not written out")
 	default:
 		for _, a := range assignments {
 			s.declare(builtin, flags, a)
@@ -180,7 +184,6 @@ func withAttributes(v variable, builtin, flags string) variable {
 
 // makeLocal adds a variable without a value to the running function, unless the function has it.
 func (s *shell) makeLocal(name string) {
-
 	v := s.innermost()[name]
 	v.temporary = s.variable(name).temporary
 	if v.mayBeOuter {
