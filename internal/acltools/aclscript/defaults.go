@@ -12,6 +12,9 @@ import (
 // testsValue matches the operators that ask whether a variable has a value. With a colon, an empty value counts as none.
 var testsValue = regexp.MustCompile(`^:?[-=+?]$`)
 
+// listExpansion matches $@, ${NAME[@]} and their forms with *.
+var listExpansion = regexp.MustCompile(`[$[{][@*]`)
+
 // conditionalParameter expands ${NAME:-default}, ${NAME:=default}, ${NAME:+alternative} and ${NAME:?message}.
 func (s *shell) conditionalParameter(p *syntax.ParamExp, value word, hasValue truth, q quoting) []piece {
 	operator, needsText := strings.CutPrefix(p.Exp.Op.String(), ":")
@@ -34,9 +37,12 @@ func (s *shell) conditionalParameter(p *syntax.ParamExp, value word, hasValue tr
 	if usesOperand == no {
 		return expanded(q, value)
 	}
-	if usesOperand == maybe || !isPlainOperand(p.Exp.Word, q) {
+	ifs, _ := s.separators()
+	hasList := listExpansion.MatchString(written(p))
+	splitsOddly := hasList && ifs != defaultIFS
+	if usesOperand == maybe || splitsOddly || !isPlainOperand(p.Exp.Word, q) {
 		s.skipExpression(p)
-		return expanded(q, unknownWord(describe(p)))
+		return expanded(q, word{text: Unknown(describe(p)), spreads: hasList})
 	}
 	pieces := s.operandPieces(p.Exp.Word, q, value.assumed)
 	if operator == "=" {

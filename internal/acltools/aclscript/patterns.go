@@ -54,7 +54,8 @@ func (s *shell) matches(subject word, node *syntax.Word) truth {
 		return equal(subject, glob)
 	}
 	compiled := s.compile(glob)
-	if compiled == nil {
+	dependsOnLocale := !isASCII(subject.text) && strings.ContainsAny(glob.text, "?[")
+	if compiled == nil || dependsOnLocale {
 		return maybe
 	}
 	s.spend(len(subject.text) * len(glob.text))
