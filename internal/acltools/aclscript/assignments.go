@@ -36,14 +36,15 @@ func (s *shell) expandAssignment(node *syntax.Assign) assignment {
 }
 
 func (s *shell) assign(a assignment) {
-	values := a.values
-	if a.appends {
-		values = slices.Concat(s.variable(a.name).values, values)
-	}
-	if a.isArray {
-		s.setArray(a.name, values)
-	} else {
-		s.set(a.name, joinWords(values, ""))
+	switch {
+	case a.isArray && a.appends:
+		s.setArray(a.name, slices.Concat(s.elements(a.name), a.values))
+	case a.isArray:
+		s.setArray(a.name, a.values)
+	case a.appends:
+		s.set(a.name, joinWords(slices.Concat(s.variable(a.name).values, a.values), ""))
+	default:
+		s.set(a.name, a.values[0])
 	}
 }
 
@@ -65,6 +66,8 @@ func (s *shell) assignForCommand(nodes []*syntax.Assign) {
 func (s *shell) declaration(c *syntax.DeclClause) {
 	builtin := c.Variant.Value
 	flags, assignments, understood := s.expandDeclaration(c)
+	plainGlobal := flags == "-g" || flags == "" && s.function == nil
+	onlyAssigns := builtin == "export" || builtin != "readonly" && plainGlobal
 	s.status = success()
 	switch {
 	case len(c.Assigns) > 0:
@@ -83,6 +86,8 @@ func (s *shell) declaration(c *syntax.DeclClause) {
 		if builtin == "export" || strings.Contains(flags, "x") {
 			s.noteCall([]string{builtin, flags}, true) // another program may call the function
 		}
+	case !understood && !onlyAssigns:
+		s.refuseConstruct(builtin + " with a name that is not written out")
 	default:
 		for _, a := range assignments {
 			s.declare(builtin, flags, a)
@@ -163,7 +168,13 @@ func (s *shell) changesExisting(a assignment, local bool) bool {
 
 func withAttributes(v variable, builtin, flags string) variable {
 	v.exported = v.exported || builtin == "export" || strings.Contains(flags, "x")
-	v.isArray = v.isArray || strings.ContainsAny(flags, "aA")
+	if !v.isArray && strings.ContainsAny(flags, "aA") {
+		v.isArray = true
+		v.values = slices.Clone(v.values)
+		for i, value := range v.values {
+			v.values[i].spreads = isUnknown(value.text) // it may have been unset
+		}
+	}
 	v.opaque = v.opaque || strings.Trim(flags, "-agrx") != "" // such as -i and -l, which change what is assigned
 	if builtin == "readonly" || strings.Contains(flags, "r") {
 		v.readOnly = yes
@@ -173,7 +184,6 @@ func withAttributes(v variable, builtin, flags string) variable {
 
 // makeLocal adds a variable without a value to the running function, unless the function has it.
 func (s *shell) makeLocal(name string) {
-
 	v := s.innermost()[name]
 	v.temporary = s.variable(name).temporary
 	if v.mayBeOuter {
