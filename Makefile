@@ -158,7 +158,7 @@ bench-front-door: build ## only the cost of proxy mode (make kafka comes first)
 fuzz: ## run every fuzz target for FUZZTIME (30s) each, or those that match FUZZ
 	@scripts/fuzz.sh "$${FUZZTIME:-30s}" "$${FUZZ:-}"
 
-soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000) (root)
+soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SEED, SOAK_LABS (50), SOAK_CONNECTIONS (1000000), SOAK_SCRIPTS (10000) (root)
 	@scripts/as-root.sh env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/soak.sh
 
 docs: build ## generate the reference pages in docs/

@@ -88,6 +88,13 @@ func MainCheck(api string) Check {
 	return table[slices.IndexFunc(table, func(r Request) bool { return r.API == api })].Checks[0]
 }
 
+// ReplicaFetch is the check of a consumer's Fetch, with the permission of a follower's as its alternative. They are two rows, but a
+// client can choose between them.
+func ReplicaFetch() Check {
+	const override = "CLUSTER_ACTION on the cluster is enough to read every topic as a replica"
+	return MainCheck("Fetch").or(&Alternative{Permission: Permission{clusterAction, cluster}, Override: override})
+}
+
 // Overridden returns the checks whose alternative has an Override, each once. Callers must not modify them.
 func Overridden() []Check { return overridden }
 

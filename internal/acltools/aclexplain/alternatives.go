@@ -33,7 +33,23 @@ func (e *Explainer) stillSucceeds(q acl.Query) (notes []string) {
 			}
 		}
 	}
+	if check := aclneeds.ReplicaFetch(); check.Permission == aclneeds.Of(q.Operation, q.Type) && e.holds(q, check.Or) {
+		notes = append(notes, check.Or.Override)
+	}
 	return notes
+}
+
+// stillFails returns a note if DeleteTopics fails although q, its main check, is allowed.
+func (e *Explainer) stillFails(q acl.Query) []string {
+	check := aclneeds.MainCheck("DeleteTopics")
+	if check.Permission != aclneeds.Of(q.Operation, q.Type) || e.holds(q, check.Or) {
+		return nil
+	}
+	q.Operation = acl.Describe
+	if e.own.Authorize(q) {
+		return nil
+	}
+	return []string{"DeleteTopics by name still fails: it also needs DESCRIBE on the topic, which is denied"}
 }
 
 // holds reports whether the client of q has an alternative on at least one resource.
@@ -74,7 +90,7 @@ func Overrides(s *aclsource.Setup, want audit.Want) ([]Override, error) {
 		return nil, err
 	}
 	var all []Override
-	for _, check := range aclneeds.Overridden() {
+	for _, check := range append(slices.Clip(aclneeds.Overridden()), aclneeds.ReplicaFetch()) {
 		selected := want.Type == acl.UnknownResource || want.Type == acl.ResourceType(check.Resource)
 		onCluster := acl.ResourceType(check.Or.Resource) == acl.Cluster
 		if !selected || !onCluster || !check.Or.In(kafkaOf(s)) {
@@ -89,6 +105,20 @@ func Overrides(s *aclsource.Setup, want audit.Want) ([]Override, error) {
 		}
 	}
 	return all, nil
+}
+
+// GainedOverrides says what the permissions on the cluster that changes allow do to topics.
+func GainedOverrides(s *aclsource.Setup, changes []audit.Change) (texts []string) {
+	for _, check := range aclneeds.Overridden() {
+		gains := func(c audit.Change) bool {
+			return c.Resource.Type == acl.Cluster && slices.Contains(c.Allowed, acl.Operation(check.Or.Operation))
+		}
+		text := check.Or.Override + "."
+		if check.Or.In(kafkaOf(s)) && !slices.Contains(texts, text) && slices.ContainsFunc(changes, gains) {
+			texts = append(texts, text)
+		}
+	}
+	return texts
 }
 
 // clusterPolicy is the policy of a setup with only the ACLs on the cluster.

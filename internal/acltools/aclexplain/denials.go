@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
@@ -79,14 +78,6 @@ func (a *Answer) advise(n *acltraffic.Need, p acltraffic.Proposal) {
 	if n.Request == "FindCoordinator" || describesTopic {
 		a.Notes = append(a.Notes, "a consumer needs READ next, and a producer WRITE; both imply DESCRIBE")
 	}
-	a.Logged.Fix = addCommand(p.ACL)
+	a.Logged.Fix = aclsource.CommandText("--add", p.ACL)
 	a.Logged.Warnings = p.Warnings
-}
-
-// addCommand is the shell command that adds an ALLOW ACL with a literal name.
-func addCommand(b acl.Binding) string {
-	flag := strings.NewReplacer("_", "-", "user", "user-principal").Replace(strings.ToLower(b.Type.String()))
-	operation := strings.ReplaceAll(b.Operation.String(), "_", "")
-	return fmt.Sprintf("kafka-acls.sh --bootstrap-server \"$BOOTSTRAP\" --add \\\n  --allow-principal %s --allow-host %s \\\n  --operation %s --%s %s",
-		textfmt.ShellQuote(b.Principal), textfmt.ShellQuote(b.Host), operation, flag, textfmt.ShellQuote(b.Name))
 }

@@ -107,7 +107,9 @@ func (e *Explainer) Explain(q Query) Answer { return e.answer(q, e.own.Explain(q
 func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
 	a := Answer{Query: q, Explanation: own, Notes: slices.Clone(q.Identity.Notes)}
 	open := acl.Authorizer{Index: e.own.Index, AllowEveryone: true}
-	if !own.Allowed {
+	if own.Allowed {
+		a.Notes = append(a.Notes, e.stillFails(q.Query)...)
+	} else {
 		a.Notes = append(a.Notes, e.stillSucceeds(q.Query)...)
 	}
 	if !own.Allowed && e.setup.AllowEveryoneAssumed() && open.Authorize(q.Query) {

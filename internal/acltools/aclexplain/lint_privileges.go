@@ -11,12 +11,14 @@ import (
 
 // privileges remarks on each principal that can change ACLs or delete any topic. Super users are meant to, and get no remark.
 func (l *linter) privileges() {
+	first := len(l.Findings)
 	l.remarkOnHolders(ChangesACLs, aclneeds.MainCheck("CreateAcls").Permission, "can create and delete any ACL, and so grant itself anything")
 	deletion := aclneeds.MainCheck("DeleteTopics")
 	if deletion.Or.In(kafkaOf(l.Setup)) {
 		l.remarkOnHolders(DeletesTopics, deletion.Or.Permission, "can delete any topic, even against a DENY: with KRaft, DELETE on the cluster is enough")
 	}
 	l.remarkOnHolders(DeletesTopics, deletion.Permission, "can delete any topic for which it has no DENY")
+	slices.SortStableFunc(l.Findings[first:], func(a, b Finding) int { return a.Rule - b.Rule })
 }
 
 // remarkOnHolders adds a remark to the ACL that gives a principal a permission on all resources of its type.

@@ -55,6 +55,7 @@ func (r *reader) readScript(in *input) error {
 		}
 		r.judgeCalls(in, run)
 	}
+	in.judgeAssignments()
 	return nil
 }
 
@@ -198,6 +199,17 @@ func (r *reader) judgeCalls(in *input, run scriptRun) {
 		in.bears = true
 		in.addPassage(call.Line, weight, "a command that is not evaluated", fmt.Sprint(text, call.Conditional))
 		in.addOrigins(text)
+	}
+}
+
+// judgeAssignments covers the variables with which a script may configure a broker, such as KAFKA_SUPER_USERS.
+func (in *input) judgeAssignments() {
+	for i, line := range logicalLines(filekind.WithoutComments(string(in.text))) {
+		setsVariable := strings.Contains(line, "KAFKA_") && strings.Contains(line, "=")
+		if setsVariable && filekind.MentionsSettings(line) {
+			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
+			in.addOrigins(line)
+		}
 	}
 }
 

@@ -21,7 +21,8 @@ var (
 	settingKey  = regexp.MustCompile(`^[^#]*(listeners|` + AccessKeys + `)`)
 	aclWord     = regexp.MustCompile(`(\b|_)acls?(\b|_)|-principal|kafkauser`)
 	settingWord = regexp.MustCompile(AccessKeys + `|\.authorizer\b|principal[._]?builder|authenticatecallbackhandler|kafka-cluster:[a-z*]` +
-		`|kafka_(cfg_)?listeners|(^|[^\w.])listeners=[^h]|protocol[._]map|listener[._]name[._]|enabled[._]mechanisms|/spec/kafka\b`)
+		`|kafka_(cfg_)?listeners|(^|[^\w.])listeners=[^h]|protocol[._]map|listener[._]name[._]|enabled[._]mechanisms|/spec/kafka\b` +
+		`|login\.config=\S*(server|broker)`)
 	loginWord = regexp.MustCompile(`scram-sha-\d+ *=|-config[ ='"]+scram|add-scram|scramcredential|kafkaserver *\{|\buser_\w+=\S+" *[;\\]|keytool|addprinc` +
 		`|kafka-delegation-tokens|\buser (create|delete|update)\b`)
 )

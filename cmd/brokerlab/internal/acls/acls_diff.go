@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/condition"
@@ -192,6 +193,7 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	if r.changes, err = evaluate(ctx, env, "resources compared", a, b); err != nil {
 		return nil, err
 	}
+	r.overrides = aclexplain.GainedOverrides(s.After, r.changes)
 	err = withProgress(ctx, env, "clients compared", func(tell func(done, of int)) (failed error) {
 		r.logins, failed = s.Logins(tell)
 		return failed

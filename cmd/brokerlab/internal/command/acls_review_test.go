@@ -143,6 +143,7 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 		"a target in a workflow":    {"Makefile": "all: acls\nNEW: all\nacls:\n\t./grant.sh\n", ".github/workflows/a.yml": "- run: make OLD\n"},
 		"a profile":                 {"Makefile": "up:\n\tdocker compose --profile OLD up\n"},
 		"an import of such code":    {"a.py": "from conf.teams import all\nadmin.create_acls(all)\n", "conf/teams.py": "all = [\n  'OLD',\n]\n"},
+		"an exported setting":       {"s.sh": "WHO=OLD\nexport KAFKA_SUPER_USERS=User:$WHO\n/etc/kafka/docker/run\n"},
 		"an unknown program":        {"s.sh": "teamctl allow ann OLD\n"},
 		"a SCRAM user":              {"s.sh": "U=OLD\nkafka-configs --alter --add-config 'SCRAM-SHA-512=[password=x]' --user $U\n"},
 		"a removal":                 {"s.sh": strings.Replace(grantAnn, "--add", "--remove --force", 1) + "OLD\n"},
@@ -316,4 +317,16 @@ func TestBaseComparesTheWorkTreeWithARevision(t *testing.T) {
 	expect(added, 1, 0)
 	expectACLs(t, "diff --base HEAD "+added, 1, "!Not compared")
 	expectACLs(t, "diff --base nothing "+dir, 2)
+}
+
+func TestPermissionsThatDecideAnotherRequestAreNamed(t *testing.T) {
+	t.Parallel()
+	files := repository{"s.sh": addACL + "--allow-principal User:ann --operation ClusterAction --cluster\n" +
+		addACL + "--allow-principal User:ann --operation Delete --topic t\n" + addACL + "--deny-principal User:ann --operation Describe --topic t\n"}
+	dir := files.writeTo(t, t.TempDir())
+	explain := "explain " + dir + " --principal User:ann --host 10.0.0.1 --topic t --operation "
+	expectACLs(t, explain+"Read", 1, "as a replica")
+	expectACLs(t, explain+"Delete", 0, "still fails")
+	expectACLs(t, "matrix "+dir, 0, "as a replica")
+	expectACLs(t, files.diff(t, "ClusterAction", "All"), 1, "DELETE on the cluster")
 }
