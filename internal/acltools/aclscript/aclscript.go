@@ -7,10 +7,10 @@
 //
 // Start with shell.go and paths.go. The other files have one subject each:
 //
-//   - control flow: statements, loops, jumps, subshells, traps, conditions, status
+//   - control flow: statements, loops, jumps, checks, subshells, traps, conditions, narrowing, status
 //   - values: state, variables, assignments, words, unknown
 //   - expansion: expansion, parameters, defaults, arithmetic, splitting, patterns, skipped
-//   - simple commands: calls, builtins, options, redirections, read, programs, child, kafkaacls
+//   - simple commands: calls, builtins, options, redirections, read, programs, child, ssh, kafkaacls
 //   - results: report, unreached, limits
 package aclscript
 
@@ -107,7 +107,7 @@ func ReadWith(name, text string, o Options) (script *Script, err error) {
 			err = fmt.Errorf("%s:%d: the script cannot be followed: %v", name, s.line, reason)
 		}
 	}()
-	s.applyShebang(text)
-	s.runScript(text, o.LinesAbove)
+	s.runFile(text, o)
+	s.refuseIfDefaultsFailCheck(text, o)
 	return s.report.result()
 }

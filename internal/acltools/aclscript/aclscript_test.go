@@ -55,6 +55,7 @@ func TestConstantFormsAreFollowed(t *testing.T) {
 		{`f() { if [ "$1" = r ]; then GRANT a; else GRANT b; fi; }; f w`, "b"},
 		{`f() { case $2 in r*) GRANT a;; *) GRANT b;; esac; }; f "${SERVER:-k}" read`, "a"},
 		{`for t in a b c; do [[ $t == b ]] && continue; GRANT $t; done`, "a c"},
+		{`GRANT $((2 ** 3 ** 2)),$((-2 ** 2)),$((1 | 2 & 4 ^ 3))`, "512,4,3"},
 		{`T=a; T=b & GRANT $T`, "a"},
 		{`T=1; ((T++)); GRANT $T`, "2"},
 		{`L=(a); local L=(b); GRANT $L`, "b"},
@@ -135,6 +136,19 @@ func TestRefusalNamesItsCause(t *testing.T) {
 		{`set -e; B="${X:-$'\''}"; GRANT t`, "is not followed"},
 		{`f() { local "T=b"; T=c; }; T=a; f; GRANT $T`, "not written out"},
 		{`IFS=; L=(a b); GRANT ${X:-${L[@]}}`, "is not known"},
+		{`for m in 08; do n=$((m + 1)); GRANT t; done`, "not a number to bash"},
+		{`x=1; e='x=5'; : $((e)); GRANT t$x`, "not a number to bash"},
+		{`x=1; [[ x++ -eq 1 ]]; GRANT t$x`, "$x is not known"},
+		{`GRANT t$((1 << 65))`, "is not known"},
+		{`case - in [a"-"c]) GRANT a;; *) GRANT b;; esac`, "depends on line 1"},
+		{`set -e; main() { nc k; GRANT t; }; main | tee log`, "set -o pipefail"},
+		{`f() { GRANT $2; }; f $(hostname) a`, "put it in double quotes"},
+		{`set -e; n=0; ((n++)); GRANT t`, "fails under set -e"},
+		{`GRANT t & wait`, "runs in the background"},
+		{`export T=a; export -n "T=b"; T=c; sh -c 'GRANT t$T'`, "not written out"},
+		{"while read t; do GRANT $t; done <<'END'\na\nEND x", "without its closing line"},
+		{"while read t; do GRANT $t; done <<END\na\nEND x", "without its closing line"},
+		{`set -e; f() { readonly C=c; }; f; f || true; GRANT t`, "$C is read-only"},
 		{`set -n; GRANT t`, "the shell option n is not followed"},
 		{`docker exec kafka-acls sh -c 'GRANT t'`, "may change ACLs"},
 		{"rpk acl create --allow-principal User:a --topic t", `"rpk security acl list"`},
@@ -201,6 +215,49 @@ func TestUnknownWrapperMakesAScriptPartial(t *testing.T) {
 			t.Errorf("ReadWith(%q).Partial = false, want true", text)
 		}
 	}
+}
+
+func TestNameOfTheToolMustNotBeEmpty(t *testing.T) {
+	const (
+		search = `T=; for p in /a/kafka-acls /b/kafka-acls; do [ -x $p ] && T=$p; done; `
+		call   = `$T --add --allow-principal User:a --topic t`
+	)
+	wantAllRefused(t, "may be empty", search+call, `if [ "$S" = prod ]; then T=kafka-acls; else T=; fi; `+call)
+	wantAllRead(t, search+`[ -n "$T" ] || exit 1; `+call, search+`if [[ -z "$T" ]]; then exit 1; fi; `+call)
+}
+
+func TestSSHParsesItsArgumentsAgain(t *testing.T) {
+	wantAllRead(t,
+		`ssh h GRANT "'t'"`,
+		`/usr/bin/ssh -tp 22 -o 'BatchMode yes' "$HOST" GRANT '\t'`,
+		`ssh $OPTIONS $HOST docker exec k GRANT "'t'"`,
+		`ssh h cd /opt '&&' GRANT t`,
+		`ssh h bash -c "'GRANT t'"`,
+		`vagrant ssh -c 'GRANT t'`,
+	)
+	wantAllRefused(t, "without quotes", `ssh h GRANT '*'`)
+	wantAllRefused(t, "without the words after it", `ssh h bash -c 'GRANT t'`)
+	wantAllRefused(t, "depends on line 1", `ssh h 'test -f /prod &&' GRANT t`)
+	wantAllRefused(t, "where the remote command", `ssh $HOST 'test -f /prod &&' GRANT t`)
+}
+
+func TestCommandAfterAnEndlessWaitIsRefused(t *testing.T) {
+	const forever = "while true; do sleep 1; done"
+	for _, wait := range []string{forever, "(" + forever + ")", "sleep infinity"} {
+		wantAllRefused(t, "may wait forever", `if [ "$S" != prod ]; then `+wait+`; fi; GRANT t`)
+		wantAllRead(t, wait+" & GRANT t", "GRANT t; "+wait)
+	}
+	wantAllRead(t, "f() { while true; do nc k && return; done; }; f; GRANT t")
+}
+
+func TestRoundsOfAllLoopsShareALimit(t *testing.T) {
+	wantAllRefused(t, "$n is not known", `n=0; f() { for ((j = 0; j < 4000; j++)); do ((n++)); done; }; for i in {1..6}; do f; done; GRANT t$n`)
+}
+
+func TestDebugTrapMayOnlyAssign(t *testing.T) {
+	wantAllRead(t, `trap 'last=$current; current=$BASH_COMMAND' DEBUG; GRANT t`)
+	wantAllRefused(t, "$T is not known", `trap T=x DEBUG; T=t; GRANT $T`, `trap T=x DEBUG; f() { local T=t; GRANT $T; }; f`)
+	wantAllRefused(t, "a trap for DEBUG", `trap 'T=x exit' DEBUG; GRANT t`)
 }
 
 // The texts only go to the reader, never to bash.

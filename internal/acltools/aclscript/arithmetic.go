@@ -44,6 +44,7 @@ func (s *shell) skipArithmetic(expr syntax.ArithmExpr) word {
 		return result
 	}
 	s.applyNounset("", maybe)
+	s.checkOperands(expr)
 	s.skipExpression(expr)
 	text := written(&syntax.ArithmCmd{X: expr})
 	if _, isWord := expr.(*syntax.Word); isWord && assignsInText.MatchString(text) { // let "n += 1"
@@ -53,6 +54,40 @@ func (s *shell) skipArithmetic(expr syntax.ArithmExpr) word {
 		s.forkFailure(s.process.end)
 	}
 	return result
+}
+
+// checkOperands refuses an operand that is known not to be a number. Bash takes it as an expression, which may fail or assign.
+func (s *shell) checkOperands(expr syntax.ArithmExpr) {
+	syntax.Walk(expr, func(node syntax.Node) bool {
+		operand, isOperand := node.(*syntax.Word)
+		if !isOperand {
+			return true
+		}
+		if match := nameOrNumber.FindStringSubmatch(written(operand)); match != nil {
+			value := s.resolveOperand(match[1])
+			if !isUnknown(value) && !validInteger.MatchString(value) {
+				s.refuseConstruct("arithmetic on a value that is not a number to bash, such as 08,")
+			}
+		}
+		return false
+	})
+}
+
+// forgetAssignedIn follows an operand of [[ a -eq b ]], which bash evaluates as arithmetic.
+func (s *shell) forgetAssignedIn(operand word) {
+	if expression := s.resolveOperand(operand.text); assignsInText.MatchString(expression) {
+		s.applyNounset("", maybe)
+		s.forget(identifier.FindAllString(expression, -1)...)
+	}
+}
+
+// resolveOperand replaces the name of a variable by its value, which may be a name again.
+func (s *shell) resolveOperand(text string) string {
+	const longestChain = 8
+	for i := 0; i < longestChain && syntax.ValidName(text); i++ {
+		text = s.textOf(text)
+	}
+	return text
 }
 
 // mayLackOperand reports whether a $NAME that an operator needs may be empty. The output of a command is assumed to be a number.
@@ -70,6 +105,9 @@ func (s *shell) mayLackOperand(expression string) bool {
 var (
 	neededVariable  = regexp.MustCompile(`[-+*] \$\{?([A-Za-z_]\w*)|\$\{?([A-Za-z_]\w*)\}? [*/%]`)
 	plainOperand    = regexp.MustCompile(`^(0|[1-9]\d*|\$?[A-Za-z_]\w*|\$\{[A-Za-z_]\w*\})$`)
+	nameOrNumber    = regexp.MustCompile(`^"?\$?\{?(\w+)\}?"?$`)
+	validInteger    = regexp.MustCompile(`^\s*([-+]?(0[0-7]*|[1-9]\d*|0[xX][[:xdigit:]]+))?\s*$`)
+	shiftOperator   = regexp.MustCompile(`^(<<|>>)=?$`)
 	mayDivideByZero = regexp.MustCompile(` [/%]=? [^1-9]`)
 	assignsInText   = regexp.MustCompile(`=|\+\+|--`)
 )
@@ -81,6 +119,9 @@ func isPlainArithmetic(expr syntax.ArithmExpr) bool {
 	for node := range syntax.Preorder(expr) {
 		if operand, ok := node.(*syntax.Word); ok && !plainOperand.MatchString(written(operand)) {
 			return false
+		}
+		if binary, ok := node.(*syntax.BinaryArithm); ok && shiftOperator.MatchString(binary.Op.String()) {
+			return false // bash and Go differ on long shifts
 		}
 		_, isDollar := node.(*syntax.ParamExp)
 		hasDollar = hasDollar || isDollar

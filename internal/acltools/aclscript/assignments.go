@@ -67,7 +67,8 @@ func (s *shell) declaration(c *syntax.DeclClause) {
 	builtin := c.Variant.Value
 	flags, assignments, understood := s.expandDeclaration(c)
 	plainGlobal := flags == "-g" || flags == "" && s.function == nil
-	onlyAssigns := builtin == "export" || builtin != "readonly" && plainGlobal
+	plainExport := builtin == "export" && flags == ""
+	onlyAssigns := plainExport || builtin != "readonly" && plainGlobal
 	s.status = success()
 	switch {
 	case len(c.Assigns) > 0:
@@ -186,16 +187,19 @@ func withAttributes(v variable, builtin, flags string) variable {
 func (s *shell) makeLocal(name string) {
 	v := s.innermost()[name]
 	v.temporary = s.variable(name).temporary
+	v.opaque = v.opaque || slices.Contains(s.setByTrap, name)
 	if v.mayBeOuter {
 		v.values = unknownList("$" + name)
 		v.mayBeOuter = false
+		v.isSet = false
 	}
 	s.innermost()[name] = v
 }
 
 // redeclareReadOnly follows a declaration that fails if the variable is read-only.
 func (s *shell) redeclareReadOnly(a assignment, readOnly truth) {
-	if a.isArray {
+	mayEndShell := s.tested && s.options["errexit"] != no // set -e applies to this error even in a condition
+	if a.isArray || mayEndShell {
 		s.writable(a.name)
 	}
 	s.forget(a.name)

@@ -28,7 +28,13 @@ var stubs = map[string]string{
 	// probe takes its statuses from the bits of a number, so it succeeds in the end.
 	"probe": `read bits <'@DIR@/bits'; echo $((bits / 2)) >'@DIR@/bits'; exit $((bits % 2))`,
 	"sh":    `exec bash "$@"`,
-	"bash":  `'@BASH@' --norc "$@" || { status=$?; echo yes >'@DIR@/child-failed'; exit $status; }`,
+	"bash":  `exec '@BASH@' --norc "$@"`,
+	// mkdir is a setup command that may fail.
+	"mkdir":   "exec probe",
+	"timeout": `shift; exec "$@"`,
+	"sudo":    `exec '@ENV@' -i PATH="$PATH" "$@"`,
+	"kubectl": `shift 3; exec docker exec k "$@"`,
+	"ssh":     `[ "$1" != -p ] || shift 2; shift; exec docker compose exec -T k bash -c "$*"`,
 	// A container has variables of its own, and docker compose exec reads its input.
 	"docker": `[ "$1" = exec ] || { cat; shift 2; }; shift 2; exec '@ENV@' -i PATH="$PATH" A=in B=in X=in STAGE=in "$@" </dev/null`,
 }
@@ -113,15 +119,13 @@ func (w world) start(o aclscript.Options, assumed []string) (env, args []string)
 
 // outcome is what one run of bash did.
 type outcome struct {
-	calls      []string // the arguments of each call that changes ACLs
-	failed     bool
-	partFailed bool // a child shell ended with an error, or set -u ended a subshell
+	calls  []string // the arguments of each call that changes ACLs
+	failed bool
 }
 
 func (r *realShell) run(text string, w world, env, args []string) outcome {
 	r.write("script", text)
 	r.write("calls", "")
-	r.write("child-failed", "")
 	r.write("bits", fmt.Sprintln(w.bits))
 	r.write("value", w.value+"\n")
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
@@ -129,12 +133,11 @@ func (r *realShell) run(text string, w world, env, args []string) outcome {
 	cmd := exec.CommandContext(ctx, r.bash, append([]string{"--norc", "../script"}, args...)...)
 	cmd.Dir = filepath.Join(r.dir, "work")
 	cmd.Env = append([]string{"PATH=" + filepath.Join(r.dir, "bin"), "HOME=" + cmd.Dir}, env...)
-	output, err := cmd.CombinedOutput()
+	_, err := cmd.CombinedOutput() // unlike Run, this also waits for commands in the background
 	if ctx.Err() != nil || cmd.ProcessState == nil {
 		r.t.Fatalf("bash: %v\n%s", err, text)
 	}
 	result := outcome{failed: err != nil}
-	result.partFailed = r.read("child-failed") != "" || strings.Contains(string(output), "unbound variable")
 	for call := range strings.SplitSeq(r.read("calls"), "\037END\037") {
 		words := strings.Split(call, "\037")
 		if slices.Contains(words, "--add") || slices.Contains(words, "--remove") {

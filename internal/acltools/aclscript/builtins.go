@@ -14,6 +14,9 @@ var toolAlias = regexp.MustCompile(`^alias kafka-acls(\.sh)?=(\S*/)?kafka-acls(\
 func (s *shell) builtinOrProgram(words []word) {
 	name := words[0].text
 	args := words[1:]
+	if name != "exit" {
+		s.afterTest = false
+	}
 	switch name {
 	case "break", "continue":
 		s.leaveLoop(name, args)
@@ -86,8 +89,10 @@ func (s *shell) exec(args []word) {
 		s.status = success()
 		return
 	}
+	defer s.restore(s.surroundings)
+	s.fatal = true
 	s.program(args)
-	s.exit(nil)
+	s.endProcess(false)
 }
 
 // commandBuiltin follows "command NAME", which does not call a function, and "command -v NAME", which runs nothing.
@@ -107,7 +112,7 @@ func (s *shell) commandBuiltin(args []word) {
 func (s *shell) printBuiltin(words []string) {
 	s.status = success()
 	if words[0] == "printf" {
-		s.status = s.setupStatus() // it fails on an invalid number
+		s.status = s.usualSuccess() // it fails on an invalid number
 		if len(words) > 2 && strings.HasPrefix(words[1], "-v") {
 			s.forgetNamed(cmp.Or(strings.TrimPrefix(words[1], "-v"), words[2]))
 		}

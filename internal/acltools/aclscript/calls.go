@@ -12,6 +12,8 @@ func (s *shell) simpleCommand(c *syntax.CallExpr) {
 	substitutions := s.substitutions
 	words := s.expandArguments(c.Args)
 	if len(words) == 0 {
+		defer s.restore(s.surroundings)
+		s.givesStatus = soleSubstitution(c)
 		for _, node := range c.Assigns {
 			s.assign(s.expandAssignment(node))
 		}
@@ -26,6 +28,19 @@ func (s *shell) simpleCommand(c *syntax.CallExpr) {
 		s.assignForCommand(c.Assigns)
 	}
 	s.callAny(s.bodies(words[0].text), words)
+}
+
+// soleSubstitution returns the $(...) of a command that is NAME=$(...) or NAME="$(...)", or else nil.
+func soleSubstitution(c *syntax.CallExpr) *syntax.CmdSubst {
+	if len(c.Assigns) != 1 || c.Assigns[0].Value == nil || len(c.Assigns[0].Value.Parts) != 1 {
+		return nil
+	}
+	part := c.Assigns[0].Value.Parts[0]
+	if quoted, ok := part.(*syntax.DblQuoted); ok && len(quoted.Parts) == 1 {
+		part = quoted.Parts[0]
+	}
+	sole, _ := part.(*syntax.CmdSubst)
+	return sole
 }
 
 // callAny follows each meaning that the name of a command may have.
@@ -71,6 +86,7 @@ func (s *shell) callFunction(body *syntax.Stmt, args []word) {
 	}
 	s.pushScope()
 	s.loops = nil
+	s.fatalCall = s.failureEndsScript()
 	s.function = s.newJunction()
 	s.statement(body)
 	s.arrive(s.function)

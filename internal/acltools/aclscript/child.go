@@ -21,7 +21,7 @@ var (
 	optionFlag  = regexp.MustCompile(`^[-+][a-zA-Z]*o[a-zA-Z]*$`)
 )
 
-// childAt finds "sh -c SCRIPT", "su -c SCRIPT" or "ssh HOST SCRIPT" at one word of a command.
+// childAt finds "sh -c SCRIPT" or "su -c SCRIPT" at one word of a command.
 func childAt(words []word, at int) (child, bool) {
 	text := words[at].text
 	if shells.MatchString(text) {
@@ -35,9 +35,7 @@ func childAt(words []word, at int) (child, bool) {
 		c.args = words[at+1:]
 		return c, true
 	}
-	c.script = joinWords(words[at:], " ")
-	c.script.line = words[at].line
-	return c, slices.Contains(c.prefix, "ssh")
+	return child{}, false
 }
 
 func shellAt(words []word, at int) (child, bool) {
@@ -54,11 +52,15 @@ func shellAt(words []word, at int) (child, bool) {
 }
 
 func (s *shell) childShell(c child) {
+	if kafkaTool.MatchString(c.script.text) && len(c.args) > 0 {
+		s.refuse("the shell runs kafka-acls without the words after it: put the whole command in quotes, and for ssh in two levels of them")
+	}
 	if !c.direct {
 		beforeShell := slices.DeleteFunc(slices.Clone(c.prefix), shells.MatchString)
 		s.noteCall(c.prefix, !slices.ContainsFunc(beforeShell, launchers.MatchString))
 	}
 	defer s.restore(s.surroundings)
+	p := &process{checksPass: s.failureEndsScript()}
 	parent := s.state
 	line := s.line
 	s.state = s.childState(c.direct)
@@ -73,13 +75,13 @@ func (s *shell) childShell(c child) {
 	s.function = nil
 	s.tested = false
 
-	result := s.runScript(c.script.text, c.script.line-1)
+	result := s.runScript(p, c.script.text, c.script.line-1)
 
 	s.state = parent
 	s.line = line
 	s.status = result
 	if !c.direct { // the prefix has a status of its own
-		s.status = result.merge(s.setupStatus())
+		s.status = result.merge(s.usualSuccess())
 	}
 }
 

@@ -11,13 +11,17 @@ import (
 func (s *shell) test(evaluate func() truth) {
 	presumptions := s.presumptions
 	s.setOutcome(evaluate())
+	s.afterTest = true
 	s.status.presumed = s.status.ok != maybe && s.presumptions > presumptions
 }
 
-// operands takes $? after a setup command as 0. The result of the running test is then only presumed.
+// operands takes $? after kafka-acls as 0. The result of the running test is then only presumed.
 func (s *shell) operands(words ...word) []word {
 	words = slices.Clone(words)
 	for i, w := range words {
+		if w.text == failureCode().text {
+			words[i].spreads = false
+		}
 		if w.text == presumedZero().text {
 			words[i] = word{text: "0"}
 			s.presumptions++
@@ -69,6 +73,9 @@ func unaryTest(operator string, operand word) truth {
 }
 
 func compare(a word, operator string, b word) truth {
+	if a.text == failureCode().text && b.text == "0" {
+		a = word{text: "1"} // every failure compares with 0 as this one does
+	}
 	switch operator {
 	case "=", "==":
 		return equal(a, b)
@@ -161,7 +168,12 @@ func (s *shell) binaryTest(e *syntax.BinaryTest) truth {
 	case syntax.TsNoMatch:
 		return s.matches(subject, right).not()
 	default:
-		return compare(subject, e.Op.String(), s.expandText(right))
+		other := s.expandText(right)
+		if comparisons.MatchString(e.Op.String()) {
+			s.forgetAssignedIn(subject)
+			s.forgetAssignedIn(other)
+		}
+		return compare(subject, e.Op.String(), other)
 	}
 }
 

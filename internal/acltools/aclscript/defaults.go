@@ -23,12 +23,15 @@ func (s *shell) conditionalParameter(p *syntax.ParamExp, value word, hasValue tr
 	}
 	if operator == "?" {
 		s.require(p.Param.Value, value, hasValue)
+		if hasValue == maybe && isPlainVariable(p) {
+			s.noteSet(p.Param.Value)
+		}
 		return expanded(q, value)
 	}
 	if operator != "+" && s.mayAssumeUnset(p) {
 		s.noteAssumed(p.Param.Value)
 		hasValue = no
-		value.assumed = true
+		value.assumed = !s.defaultDecides(p)
 	}
 	usesOperand := hasValue.not()
 	if operator == "+" {
@@ -62,6 +65,11 @@ func (s *shell) mayAssumeUnset(p *syntax.ParamExp) bool {
 	}
 	position, _ := strconv.Atoi(name)
 	return position > 0 && !s.anySet && slices.Equal(s.args, scriptArguments())
+}
+
+// defaultDecides reports whether a default counts as a constant. An empty one never does: it lets a script ask for a variable.
+func (s *shell) defaultDecides(p *syntax.ParamExp) bool {
+	return s.defaultsDecide && strings.Trim(written(p.Exp.Word), `"'`) != ""
 }
 
 // scriptArguments stands for the arguments of the script if they are not given.

@@ -62,7 +62,7 @@ const (
 )
 
 // compare runs a script that is read in several worlds. In each, bash must make the calls that were read, with the same arguments.
-// It may leave calls out only after an error, and only those that the reader puts after a check that it assumes to pass.
+// It may leave calls out only if the script ends with an error, and only those after a check that the reader assumes to pass.
 func (r *realShell) compare(text string, o aclscript.Options) (result verdict, details string) {
 	const leastWorlds, mostWorlds = 3, 8
 	script, err := aclscript.ReadWith("script", text, o)
@@ -86,7 +86,6 @@ func (r *realShell) compare(text string, o aclscript.Options) (result verdict, d
 		case slices.Equal(run.calls, read):
 			result = same
 		case reachedCheck && run.failed && isPrefix(run.calls, read):
-		case reachedCheck && run.partFailed && isSubsequence(run.calls, read):
 		default:
 			return different, fmt.Sprintf("read: %s\nbash: %s\nin the world %+v", read, run.calls, w)
 		}
@@ -96,15 +95,6 @@ func (r *realShell) compare(text string, o aclscript.Options) (result verdict, d
 
 func isPrefix(part, all []string) bool {
 	return len(part) <= len(all) && slices.Equal(part, all[:len(part)])
-}
-
-func isSubsequence(part, all []string) bool {
-	for _, call := range all {
-		if len(part) > 0 && part[0] == call {
-			part = part[1:]
-		}
-	}
-	return len(part) == 0
 }
 
 // shrink deletes runs of lines for as long as the script still fails.

@@ -13,7 +13,10 @@ import (
 // of a symbol must not lead back to that symbol. No alternative names a program or a file outside the test's directory.
 // What ends a loop stands on its first line, so that no loop becomes endless when lines are deleted.
 var grammar = map[string][]string{
-	"script":         {"«whole script»", "«whole script»", "«whole script»", "«focused script»"},
+	"script": {
+		"«whole script»", "«whole script»", "«whole script»", "«focused script»",
+		"«whole script»", "«whole script»", "«checked script»", "«focused script»",
+	},
 	"whole script":   {"«option»\n«prelude»\n«definitions»\n«block»\n«block»\n«grant»\ntrue\n"},
 	"focused script": {"A=«constant» B=«quoted» C=c N=1 L=(«quoted» x); set -- a «quoted»\n«focus»\n«focus»\ntrue\n"},
 	// A focus shows the result of one construct at once, so that rare forms are compared often.
@@ -38,6 +41,24 @@ var grammar = map[string][]string{
 	},
 	"simple": {"«assignment»", "«assignment»", "«declaration»", "«grant»", "«setup»", "«option»", "«test»", "«other»"},
 
+	// Checks, in places where their failure may or may not end the script.
+	"checked script": {"A=a B=b C=c N=0\n«strictness»\n«trap»\n«checked part» «after part»\n«last line»\n"},
+	"strictness":     {":", "set -e", "set -u", "set -eu", "set -eo pipefail", "set -euo pipefail", "set -Eeuo pipefail"},
+	"trap":           {":", ":", ":", "trap '«handler»' EXIT", "trap '«handler»' ERR", "trap 'C=$BASH_COMMAND' DEBUG"},
+	"checked part": {
+		"{\n«checked»\n}", "(\n«checked»\n)", "«shell» '«checked»'", "g() {\n«checked»\n}\ng", "C=$(\n«checked»\n)",
+		"if true; then\n«checked part»\nfi", "for B in a b; do\n«checked part»\ndone",
+	},
+	"checked": {"«check»\n«add» --topic checked"},
+	"check": {
+		"probe || exit 1", "until probe; do sleep 1; done", "«add» --topic first || exit 1", `[ -n "${X:-d}" ] || exit 1`,
+		"probe", "probe || «jump»", ": $STAGE", ": ${STAGE:?}", "C=$(output); : $C", `[ "${X:-no}" «equals» yes ] || exit 1`,
+		"mkdir -p d || «jump»", "probe; C=$?; if [ $C «order» 0 ]; then exit $C; fi",
+		"set +e; trap - ERR; mkdir -p d; [ $? «order» 0 ] «and or» «jump»",
+	},
+	"after part": {"", "", "", "|| exit 1", "|| true", "|| «jump»", "|| { echo no; «jump»; }", "| cat", "&& echo done"},
+	"last line":  {"", "true", "«add» --topic last"},
+
 	// Calls of Kafka's tool.
 	"grant": {
 		"«add» --topic «word»", "«add» --topic t«word»", `«add» --topic "t$A" --group "g$B$C"`, "«add» --topic «constant»",
@@ -45,8 +66,9 @@ var grammar = map[string][]string{
 		"«prefix» «add» --topic «constant»", "«add» --topic t «tail»", "«add» --topic u",
 		"kafka-acls --remove --force --topic «constant»",
 	},
-	"add":    {"kafka-acls --add --allow-principal User:a", "kafka-acls --add --deny-principal User:*"},
-	"prefix": {"docker exec k", "docker compose exec -T k", "command", "A=prefix", "UID=7", "time", "!", "true", ":", "echo"},
+	"add":      {"kafka-acls --add --allow-principal User:a", "kafka-acls --add --deny-principal User:*"},
+	"prefix":   {"«launcher»", "«launcher»", "«launcher»", "command", "A=prefix", "UID=7", "time", "!", "true", ":", "echo"},
+	"launcher": {"docker exec k", "docker compose exec -T k", "kubectl exec k --", "sudo", "timeout 9", "ssh h", "ssh -p 22 h"},
 	"tail": {
 		"# --group g", "\\\n # --allow-host h \\\n --operation Read", "\\\n# --group g \\\n", "\\ \n", "--group g#h", "--gr\\\noup g",
 		"`# why` \\\n --group g", "\\\n\n", ">/dev/null 2>&1", "|| true", "| cat", "|| exit 1", "--group g\\\n#h", "</dev/null",
@@ -71,9 +93,9 @@ var grammar = map[string][]string{
 	"default":    {":-", "-", ":=", "=", ":+", "+", ":?", "?"},
 	"operand":    {"d", "", "d e", `"d e"`, "$B", `"$C"`, "«constant»", "«array»"},
 	"trim":       {"#", "##", "%", "%%"},
-	"pattern":    {"a", "b", "*:", ":*", "*.", ".*", "a*", "?", "*", "[ab]", "[!a]*", `"*"`, `\*`, "$B", `"$B"`, "'a b'", "''"},
+	"pattern":    {"a", "b", "*:", ":*", "*.", ".*", "a*", "?", "*", "[ab]", "[!a]*", `"*"`, `\*`, "$B", `"$B"`, "'a b'", "''", `[a"-"c]`},
 	"array":      {"${L[@]}", "${L[*]}", "${L[1]}", "${L[$N]}", "${#L[@]}", "$L", "$@", "$*", "$#", "${@:2}"},
-	"arithmetic": {"N + 1", "N++", "++N", "N -= 1", "$N * 2", "N < 2", "N = 1", "N > 0 && N--", "4 / N", "N++ + $N", "010"},
+	"arithmetic": {"N + 1", "N++", "++N", "N -= 1", "$N * 2", "N < 2", "N = 1", "N > 0 && N--", "4 / N", "N++ + $N", "010", "1 << 65"},
 	"unfollowed": {
 		"$(output)", "$STAGE", "$?", "${#A}", "${A/a/b}", "${A^^}", "${A:1}", "${!L[@]}", "~", "*", "$«own»", "${«own»:-d}", "$X",
 		"${X:-}", "`output`",
@@ -112,7 +134,7 @@ var grammar = map[string][]string{
 	"unary":  {"-z", "-n", "!", "! -z", "", "-f"},
 	"extended": {
 		"$«parameter» «equals» «pattern»", "$«name» == «pattern»", "«unary» «word»", "$N «order» 1", "«extended» && «extended»",
-		"«extended» || «extended»", "! ( «extended» )", "$A =~ ^a", "! $A == a",
+		"«extended» || «extended»", "! ( «extended» )", "$A =~ ^a", "! $A == a", "N++ -eq 1",
 	},
 	"condition": {"«test»", "«test»", "! «test»", "«test» «and or» «test»", "«call»", "«simple»"},
 	"and or":    {"&&", "||"},
@@ -124,7 +146,7 @@ var grammar = map[string][]string{
 	"jump":    {"exit 1", "exit 1", "exit", "exit 0", "exit $?", "exit 256", "exit $N", "return", "return 0", "return 1", "exec sleep 1"},
 	"setup":   {"sleep 1", "cd .", "echo «word»", "kafka-topics --create", "echo a >out.properties", "kafka-acls --list"},
 	"other":   {"shift", "shift 2", ": «word»", "«jump»", "trap 'echo «name»' EXIT", "trap '«handler»' ERR", "unset -f f", "cat"},
-	"handler": {"exit 1", "exit 0", "exit $?", "A=trap", "echo failed"},
+	"handler": {"exit 1", "exit 0", "exit $?", "A=trap", "echo failed", "echo failed; exit", "C=$?; echo failed; exit $C"},
 	"compound": {
 		"if «condition»; then\n«block»\nfi", "if «condition»; then\n«block»\nelse\n«block»\nfi", "if «condition»; then «jump»; fi",
 		"if «test»; then\n«simple»\nelif «test»; then\n«simple»\nfi",
@@ -156,7 +178,7 @@ var grammar = map[string][]string{
 
 	// Other shells.
 	"child": {"«shell» «quoted script»", "«shell» «quoted script» x «word» b", `«shell» "«add» --topic 't$A' --group g\$1" x y`},
-	"shell": {"sh -c", "bash -c", "bash -ec", "bash -eu -o pipefail -c", "A=own B=b C=c sh -c", "docker exec k sh -c"},
+	"shell": {"sh -c", "bash -c", "bash -ec", "bash -eu -o pipefail -c", "A=own B=b C=c sh -c", "«launcher» sh -c", "ssh h"},
 }
 
 var symbol = regexp.MustCompile(`«[^»]+»`)

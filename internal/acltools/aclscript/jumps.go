@@ -25,20 +25,38 @@ func (s *shell) leaveLoop(builtin string, args []word) {
 func (s *shell) leaveFunction(args []word) {
 	s.takeStatus(args)
 	if s.function != nil {
+		s.leaveAfterSetup(s.function, s.fatalCall)
 		s.leave(s.function)
 		return
 	}
 	// Outside a function, return ends a script that is sourced, and otherwise fails.
 	if len(args) == 0 || s.status.ok != no {
+		s.leaveAfterSetup(s.process.end, s.process.checksPass)
 		s.fork(s.process.end)
 	}
 	s.status = failure()
 }
 
-// exit is a failed check only if it has an argument that is certainly not 0.
+// exit is a failed check if its status is certainly not 0. But "[ ... ] || exit" is a way to skip the rest, and not a check.
 func (s *shell) exit(args []word) {
-	s.takeStatus(args)
-	if len(args) > 0 && s.status.ok == no {
+	if len(args) > 0 {
+		s.takeStatus(args)
+		s.endProcess(s.status.ok == no)
+		return
+	}
+	if s.trap != nil && s.trap.atExit { // in other traps, bash 5.2 takes the status of the trap's last command
+		s.status = s.trap.cause
+	}
+	s.endProcess(s.status == failure() && !s.afterTest)
+}
+
+// endProcess ends the running process with the current status.
+func (s *shell) endProcess(isCheck bool) {
+	s.leaveAfterSetup(s.process.end, s.process.checksPass)
+	if s.trap != nil && s.trap.cause.ok == no && s.status.ok != no {
+		s.process.failureHiddenAt = s.line
+	}
+	if isCheck {
 		s.fail()
 		return
 	}
@@ -88,14 +106,25 @@ func (s *shell) fail() {
 
 // mayFail follows a check that ends the running process with an error unless it passes.
 func (s *shell) mayFail() {
-	s.checked = true
 	s.noteMayEnd()
-	s.forkFailure(s.process.failures())
+	s.forkFailedCheck()
+}
+
+func (s *shell) forkFailedCheck() {
+	s.checked = true
+	end := s.process.failures()
+	wasCertain := end.line == 0
+	s.forkFailure(end)
+	if wasCertain && end.line > 0 {
+		end.reason = "where a failure ends only a subshell or a child shell: " +
+			"let it end the script too, with set -e, and set -o pipefail for a pipeline"
+	}
 }
 
 func (s *shell) forkFailure(end *junction) {
 	last := s.status
 	s.status = failure()
+	s.leaveAfterSetup(end, s.process.checksPass)
 	s.fork(end)
 	s.status = last
 }
@@ -106,6 +135,7 @@ func (s *shell) noteMayEnd() { s.mayEnd = cmp.Or(s.mayEnd, s.line) }
 func (s *shell) failByMistake(reason string) {
 	if !s.gone && s.doubt() == 0 {
 		s.warn("bash stops here, because %s", reason)
+		s.process.mistake = reason
 	}
 	s.fail()
 }
@@ -115,7 +145,7 @@ func (s *shell) handleFailure() {
 	if s.gone || s.status.ok == yes {
 		return
 	}
-	s.runTraps(s.process.errorTraps, failure())
+	s.runTraps(s.process.errorTraps, runningTrap{cause: failure()})
 	errexit := s.options["errexit"]
 	switch {
 	case errexit == no:
@@ -123,15 +153,10 @@ func (s *shell) handleFailure() {
 		s.mayFail()
 		s.status.ok = errexit // under set -e, only a success goes on
 	case errexit == yes:
-		s.failByMistake("this command fails under set -e")
+		s.failByMistake("a command fails under set -e")
 	case s.doubt() == 0:
 		s.fork(s.process.end) // the command fails for certain, so the rest depends on the option alone
 	default:
 		s.mayFail()
 	}
-}
-
-// failureEndsScript reports whether the script ends with an error if the running command fails.
-func (s *shell) failureEndsScript() bool {
-	return s.process.checksPass && s.options["errexit"] == yes && !s.tested
 }

@@ -85,8 +85,11 @@ func (s *shell) kafkaACLs(command []string, tool int) {
 	switch {
 	case s.isRetry(prefix, words):
 	case s.doubt() > 0:
-		s.refuse("whether this command runs depends on line %d, whose outcome is not known: run it without that condition, or %s",
-			s.doubt(), useList)
+		s.refuse("whether this command runs depends on line %d, %s, or %s", s.doubt(), s.reasonForDoubt(), useList)
+	case s.hangsAt > 0:
+		s.refuse("whether this command runs depends on line %d, where the script may wait forever: move it before that line", s.hangsAt)
+	case isToolOrEmpty(command[tool]):
+		s.refuse(`the variable that names kafka-acls may be empty: check it first, as in [ -n "$TOOL" ] || exit 1`)
 	case unknown >= 0:
 		s.refuse("%.100s is not known, and may be further options: %s", ignored[unknown], setIt)
 	case isIndirect:
@@ -126,12 +129,24 @@ func (s *shell) checkValues(args aclcommand.Args) bool {
 		s.spend(combinations * combinations / stepWork) // Plan compares the ACLs of a command with each other
 		for _, value := range args[name] {
 			if isUnknown(value) || placeholder.MatchString(value) {
-				s.refuse("--%s %.100s is not known: %s", name, value, setIt)
+				s.refuse("--%s %.100s is not known: %s", name, value, s.adviceOn(value))
 				return false
 			}
 		}
 	}
 	return true
+}
+
+var argument = regexp.MustCompile(`\$[1-9]`)
+
+// adviceOn says how a value can be made known.
+func (s *shell) adviceOn(value string) string {
+	spreading := slices.IndexFunc(s.args, func(w word) bool { return w.spreads })
+	shiftsOthers := spreading >= 0 && spreading < len(s.args)-1
+	if shiftsOthers && argument.MatchString(show(value)) {
+		return fmt.Sprintf("argument %d of the call may be any number of words, so put it in double quotes", spreading+1)
+	}
+	return setIt
 }
 
 func (s *shell) record(args aclcommand.Args, prefix, words []string) {

@@ -8,14 +8,15 @@ import (
 
 // Limits of one script. Beyond maxWork or maxFrames the reader panics with the reason, which [ReadWith] returns as an error.
 const (
-	maxBytes    = 16 << 20
-	maxWork     = 128 << 20 // bytes of parsed and expanded text, and stepWork for each word and statement
-	stepWork    = 32
-	maxValue    = 256 << 10 // a longer value is unknown
-	maxMatched  = 1 << 10   // a pattern is not removed from a longer value
-	maxFrames   = 5000      // of the Go stack, which nesting and recursion fill
-	maxRounds   = 5000      // of a while loop; after these, the number of rounds is unknown
-	maxMessages = 20
+	maxBytes     = 16 << 20
+	maxWork      = 128 << 20 // bytes of parsed and expanded text, and stepWork for each word and statement
+	stepWork     = 32
+	maxValue     = 256 << 10 // a longer value is unknown
+	maxMatched   = 1 << 10   // a pattern is not removed from a longer value
+	maxFrames    = 5000      // of the Go stack, which nesting and recursion fill
+	maxRounds    = 5000      // of a while loop; after these, the number of rounds is unknown
+	maxAllRounds = 20_000    // the same for all while loops of a script together
+	maxMessages  = 20
 )
 
 // spend counts one step that handles some bytes.

@@ -80,6 +80,7 @@ func (s *shell) loopCondition(stmts []*syntax.Stmt) {
 
 func (s *shell) loopBody(body []*syntax.Stmt, end *junction) {
 	defer s.restore(s.surroundings)
+	s.fatal = false
 	next := s.newJunction()
 	s.loops = append(slices.Clip(s.loops), loop{next: next, end: end})
 	s.statements(body)
@@ -98,11 +99,23 @@ func (s *shell) repeat(round func()) {
 			return
 		}
 		endless := linesRead == s.linesRead && reflect.DeepEqual(before, s.state)
-		if endless || s.doubt() > 0 {
+		s.rounds++
+		if endless || s.doubt() > 0 || s.rounds > maxAllRounds {
 			break
 		}
 	}
+	arrivals := s.arrivals()
 	s.repeatAnyNumber(round)
+	if s.arrivals() == arrivals { // no path leaves the loop
+		s.noteHang()
+	}
+}
+
+// noteHang follows a path that waits forever.
+func (s *shell) noteHang() {
+	if s.unexpected == 0 {
+		s.hangsAt = cmp.Or(s.hangsAt, s.line)
+	}
 }
 
 // repeatAnyNumber follows an unknown number of rounds. What a round changes becomes unknown, until a round changes nothing more.

@@ -132,7 +132,12 @@ func (s *shell) scalarParameter(p *syntax.ParamExp, q quoting) []piece {
 	if p.Exp != nil && testsValue.MatchString(p.Exp.Op.String()) {
 		return s.conditionalParameter(p, value, isSet, q)
 	}
-	s.applyNounset(p.Param.Value, isSet)
+	if !s.isCertainlySet(p) {
+		s.applyNounset(p.Param.Value, isSet)
+	}
+	if isSet == maybe && s.options["nounset"] == yes && isPlainVariable(p) {
+		s.noteSet(p.Param.Value)
+	}
 	switch {
 	case p.Length:
 	case p.Exp == nil:
@@ -147,14 +152,25 @@ func (s *shell) scalarParameter(p *syntax.ParamExp, q quoting) []piece {
 	return expanded(q, unknownWord(describe(p)))
 }
 
-// applyNounset follows set -u. A variable whose value is not known is assumed to be set.
+func isPlainVariable(p *syntax.ParamExp) bool {
+	return p.Index == nil && syntax.ValidName(p.Param.Value)
+}
+
+// isCertainlySet reports whether a variable or an argument is known to be set, whatever its value is.
+func (s *shell) isCertainlySet(p *syntax.ParamExp) bool {
+	if position, err := strconv.Atoi(p.Param.Value); err == nil {
+		return position <= len(s.args) && hasKnownLength(s.args[:position])
+	}
+	return isPlainVariable(p) && s.variable(p.Param.Value).isSet
+}
+
+// applyNounset follows set -u, under which using a variable that may not be set is a check.
 func (s *shell) applyNounset(name string, isSet truth) {
 	nounset := s.options["nounset"]
 	switch {
 	case nounset == no, isSet == yes:
 	case isSet == maybe:
-		s.checked = true
-		s.forkFailure(s.process.failed)
+		s.forkFailedCheck()
 	case nounset == yes:
 		s.failByMistake("$" + name + " is not set under set -u")
 	default:

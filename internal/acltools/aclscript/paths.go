@@ -8,9 +8,11 @@ import (
 // junction is a place further on in the script where paths meet: an else branch, or the end of a loop, a function or a shell.
 // A path that goes there waits until the reader arrives.
 type junction struct {
-	waiting *state // all the paths that wait, merged; nil if there is none
-	line    int    // where the first expected path left for it, or 0
-	scopes  int    // how many scopes of variables exist there
+	waiting  *state // all the paths that wait, merged; nil if there is none
+	line     int    // where the first expected path left for it, or 0
+	scopes   int    // how many scopes of variables exist there
+	reason   string // what a refusal says about that line, if it is not a condition
+	arrivals int    // how many paths have left for it
 }
 
 // newJunction opens a junction. Each must be closed with [shell.arrive].
@@ -36,11 +38,31 @@ func (s *shell) doubt() int {
 	return s.unexpected
 }
 
+// reasonForDoubt describes the line that [shell.doubt] returns, and says what to change.
+func (s *shell) reasonForDoubt() string {
+	const condition = "whose outcome is not known: run it without that condition"
+	for _, j := range slices.Backward(s.junctions) {
+		if j.line > 0 {
+			return cmp.Or(j.reason, condition)
+		}
+	}
+	return condition
+}
+
+// arrivals counts the paths that have left for the open junctions.
+func (s *shell) arrivals() (n int) {
+	for _, j := range s.junctions {
+		n += j.arrivals
+	}
+	return n
+}
+
 // fork sends a copy of the current path to a junction.
 func (s *shell) fork(j *junction) {
 	if s.gone {
 		return
 	}
+	j.arrivals++
 	other := s.copyState()
 	other.scopes = other.scopes[:j.scopes]
 	j.waiting = mergeStates(other, j.waiting)
@@ -70,6 +92,9 @@ func (s *shell) jumpIf(ok truth, j *junction) {
 		s.unexpected = before
 		if last.presumed && outcome != last.ok {
 			s.unexpected = cmp.Or(before, s.line)
+		}
+		if before == 0 {
+			s.setupFailed = s.unexpected > 0 && last.ofSetup
 		}
 	}
 	suppose(ok)

@@ -12,7 +12,15 @@ import (
 
 // expandPattern expands a word to a pattern, in which what was quoted matches only itself.
 func (s *shell) expandPattern(node *syntax.Word) word {
-	return patternOf(s.wordPieces(node))
+	pieces := s.wordPieces(node)
+	afterBracket := false
+	for _, p := range pieces {
+		if afterBracket && p.quoted && strings.ContainsAny(p.text, "-!^]") { // patternOf does not quote these
+			return unknownWord("[...]")
+		}
+		afterBracket = afterBracket || !p.quoted && strings.Contains(p.text, "[")
+	}
+	return patternOf(pieces)
 }
 
 func patternOf(pieces []piece) word {

@@ -1,6 +1,7 @@
 package aclscript
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,11 @@ var (
 	knownPrograms = regexp.MustCompile(`^(/usr)?/s?bin/[\w-]+$|(^|/)(` +
 		`kafka-(topics|configs|console-\w+|consumer-groups|broker-api-versions|storage)|` +
 		`(kafka|zookeeper)-server-\w+|wait-for-it)(\.sh)?$`)
+	// otherKafkaTools are known only in PATH or a bin directory, because ./kafka-cluster.sh is likely to be the user's own script.
+	otherKafkaTools = regexp.MustCompile(`(^|(?i:bin)(_\w+)?/)kafka-(client-metrics|cluster|delegation-tokens|delete-records|dump-log|` +
+		`e2e-latency|features|get-offsets|(share-|streams-)?groups|jmx|leader-election|log-dirs|metadata-(quorum|shell)|` +
+		`(producer|(share-)?consumer)-perf-test|console-share-consumer|reassign-partitions|replica-verification|` +
+		`streams-application-reset|transactions|verifiable-(producer|(share-)?consumer))(\.sh)?$`)
 )
 
 // What is known about programs, by their whole command lines.
@@ -29,6 +35,7 @@ var (
 	// leavesInput matches commands that do not read their standard input. docker compose exec and ssh do.
 	leavesInput = regexp.MustCompile(`^((docker|podman) exec [^-\s]\S* |(kubectl|oc) exec( -[nc]| [^-\s]\S*)+ -- )?` +
 		`(\S*/)?(sleep|date|kafka-(acls|topics|configs)(\.sh)?)( |$)`)
+	waitsForever  = regexp.MustCompile(`^(sleep infinity|tail -[fF] /dev/null)$`)
 	rpkACLs       = regexp.MustCompile(`\brpk\b.* acl (create|delete)\b`)
 	confluentACLs = regexp.MustCompile(`\b(confluent|ccloud)\b.* acl (create|delete)\b`)
 	kafkactlACLs  = regexp.MustCompile(`\bkafkactl\b.* (create|delete) (acl|access-control-list)\b`)
@@ -38,6 +45,9 @@ var (
 // anywhere in it, after a prefix such as "docker exec kafka".
 func (s *shell) program(words []word) {
 	all := texts(words)
+	if waitsForever.MatchString(strings.Join(all, " ")) {
+		s.noteHang()
+	}
 	if !leavesInput.MatchString(strings.Join(all, " ")) {
 		s.input.known = false
 	}
@@ -55,8 +65,12 @@ func (s *shell) program(words []word) {
 			s.kafkaACLs(all, i)
 			return
 		}
-		if child, ok := childAt(words, i); ok {
-			s.childShell(child)
+		if path.Base(text) == "ssh" && slices.ContainsFunc(words[i+1:], isToolOrShell) {
+			s.ssh(words, i)
+			return
+		}
+		if c, ok := childAt(words, i); ok {
+			s.childShell(c)
 			return
 		}
 	}
@@ -78,6 +92,13 @@ func (s *shell) programStatus(words []string) status {
 
 // setupStatus presumes that a setup command succeeds, unless the script asks whether it does.
 func (s *shell) setupStatus() status {
+	result := s.usualSuccess()
+	result.ofSetup = result.presumed
+	return result
+}
+
+// usualSuccess is the status of a step that rarely fails, such as opening a log file. Only in a condition is it unknown.
+func (s *shell) usualSuccess() status {
 	if s.inCondition {
 		return unknownStatus()
 	}
@@ -112,7 +133,8 @@ func runsCode(words []string) bool {
 		mayBeOwnProgram := isUnknown(text) || strings.Contains(text, "/")
 		isRun := mayBeOwnProgram && i < longestPrefix && certainPrefix.MatchString(strings.Join(words[:i], " "))
 		isCode := isRun || scripts.MatchString(text)
-		if shells.MatchString(text) || isCode && !knownPrograms.MatchString(text) {
+		isKnown := knownPrograms.MatchString(text) || otherKafkaTools.MatchString(show(text))
+		if shells.MatchString(text) || isCode && !isKnown {
 			return true
 		}
 	}

@@ -88,7 +88,7 @@ func (s *shell) redirectFile(r *syntax.Redirect) status {
 	if strings.HasPrefix(target, "/dev/") { // /dev/tcp/HOST/PORT
 		return unknownStatus()
 	}
-	return s.setupStatus()
+	return s.usualSuccess()
 }
 
 // noteFiles lists a builtin in [Script.Others] only if it reads or writes a file.
@@ -112,10 +112,18 @@ func (s *shell) document(r *syntax.Redirect) word {
 	if r.Op == syntax.DashHdoc {
 		body = withoutLeadingTabs(body)
 	}
+	if !endsLine(body) { // the parser accepts this at the end of a text
+		s.refuseConstruct("a here-document without its closing line")
+	}
 	if strings.ContainsAny(written(r.Word), `'"\`) { // a quoted delimiter turns expansion off
 		return word{text: body.Lit(), assumed: s.assumedText}
 	}
 	return joinPieces(s.pieces(body.Parts, inDocument))
+}
+
+func endsLine(body *syntax.Word) bool {
+	last, ok := body.Parts[len(body.Parts)-1].(*syntax.Lit)
+	return ok && (last.Value == "" || strings.HasSuffix(last.Value, "\n"))
 }
 
 func withoutLeadingTabs(body *syntax.Word) *syntax.Word {

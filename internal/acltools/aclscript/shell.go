@@ -20,9 +20,16 @@ type shell struct {
 	checked   bool // a check has been assumed to pass
 	sawTool   bool // a command has named kafka-acls
 	work      int  // see spend
+	rounds    int  // of all while loops
+	hangsAt   int  // the first line at which an expected path waits forever
+	afterTest bool // the latest status is that of [ ], [[ ]] or (( )), and not of a program
+
+	defaultsDecide bool     // defaults count as constants; see refuseIfDefaultsFailCheck
+	setByTrap      []string // the variables that a trap may assign before any command
 
 	// A construct compares these counters before and after its parts.
 	presumptions  int // how often a test has taken $? as 0
+	setupAnswers  int // how often the script has left a function or a shell because a setup command failed
 	substitutions int // how many $(...) have run
 	linesRead     int // how many known lines the builtin read has taken
 }
@@ -40,7 +47,11 @@ type surroundings struct {
 
 	tested      bool // a failure is handled, so set -e does not apply
 	inCondition bool // of if, while or until
-	inTrap      bool
+	fatal       bool // a failure ends the running process with an error even without set -e, as that of its last command does
+	fatalCall   bool // a failure of the running function ends the script with an error
+
+	givesStatus *syntax.CmdSubst // the running command has the status of this $(...)
+	trap        *runningTrap     // nil outside traps
 
 	input    *stream  // standard input
 	captured bool     // standard output goes to a command or a file
@@ -75,14 +86,18 @@ func (s *shell) restore(outer surroundings) { s.surroundings = outer }
 
 func (s *shell) lineOf(node syntax.Node) int { return s.linesAbove + int(node.Pos().Line()) }
 
+func (s *shell) runFile(text string, o Options) {
+	s.applyShebang(text)
+	s.runScript(&process{checksPass: true}, text, o.LinesAbove)
+}
+
 // runScript follows the whole text of a shell, and returns its exit status.
-func (s *shell) runScript(text string, linesAbove int) status {
+func (s *shell) runScript(p *process, text string, linesAbove int) status {
 	defer s.restore(s.surroundings)
 	s.linesAbove = linesAbove
 	file := s.parse(text)
-	p := &process{checksPass: true}
 	result := s.runProcess(p, file.Stmts)
-	s.checkUnreached(file, p.endedAt)
+	s.checkUnreached(file, p)
 	return result
 }
 

@@ -3,6 +3,7 @@ package aclscript
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 )
@@ -15,9 +16,11 @@ type state struct {
 	options   map[string]truth          // of set and shopt, by their long names
 	status    status                    // of the last command
 	anySet    bool                      // a variable that is in no scope may be set, so its default does not apply
+	required  []string                  // variables that are in no scope, and that a check has found to be set
 
-	gone       bool // the path has jumped, and statements are skipped
-	unexpected int  // the line of a setup command that has failed on this path, or 0
+	gone        bool // the path has jumped, and statements are skipped
+	unexpected  int  // the line of kafka-acls or a setup command that has failed on this path, or 0
+	setupFailed bool // it was a setup command
 }
 
 func newState() *state {
@@ -51,6 +54,8 @@ func mergeStates(a, b *state) *state {
 	}
 	a.status = mergedStatus(a, b)
 	a.unexpected = min(a.unexpected, b.unexpected)
+	a.setupFailed = a.unexpected > 0 && (a.setupFailed || b.setupFailed)
+	a.required = inBoth(a.required, b.required)
 	a.anySet = a.anySet || b.anySet
 	if !slices.Equal(a.args, b.args) {
 		a.args = changedArguments()
@@ -74,7 +79,7 @@ func mergedStatus(a, b *state) status {
 	}
 	onlyOneExpected := a.unexpected == 0 && b.unexpected > 0
 	if onlyOneExpected && a.status.ok != maybe && a.status != b.status {
-		return status{ok: a.status.ok, presumed: true}
+		return status{ok: a.status.ok, presumed: true, ofSetup: a.status.ofSetup || b.setupFailed}
 	}
 	return a.status.merge(b.status)
 }
@@ -86,6 +91,7 @@ func mergeScopes(a, b scope) {
 		merged := variable{
 			values:     x.values,
 			isArray:    x.isArray || y.isArray,
+			isSet:      x.isSet && y.isSet,
 			exported:   x.exported && y.exported,
 			readOnly:   x.readOnly.merge(y.readOnly),
 			opaque:     x.opaque || y.opaque,
@@ -100,7 +106,7 @@ func mergeScopes(a, b scope) {
 }
 
 // mergeValues returns the value of a variable on which two paths differ. It is unknown, unless the script is looking for Kafka's
-// tool in several places: then it is assumed to find it.
+// tool in several places.
 func mergeValues(name string, a, b variable) []word {
 	if a.isArray || b.isArray {
 		return unknownList("$" + name)
@@ -111,7 +117,27 @@ func mergeValues(name string, a, b variable) []word {
 	if len(either) == 0 || slices.ContainsFunc(either, isOther) {
 		return []word{unknownWord("$" + name)}
 	}
-	return []word{{text: Unknown("$"+name) + "/kafka-acls"}}
+	if len(either) == 1 || slices.ContainsFunc(texts(either), isToolOrEmpty) {
+		return []word{{text: Unknown("$"+name) + toolOrEmpty()}}
+	}
+	return []word{toolIn(name)}
+}
+
+// toolIn is the value of a variable that has some path of Kafka's tool.
+func toolIn(name string) word { return word{text: Unknown("$"+name) + "/kafka-acls"} }
+
+// toolOrEmpty ends the value of a variable that names Kafka's tool on some paths, and is empty on others.
+func toolOrEmpty() string { return Unknown(" (may be empty)") + "/kafka-acls" }
+
+func isToolOrEmpty(text string) bool { return strings.HasSuffix(text, toolOrEmpty()) }
+
+func inBoth(a, b []string) (both []string) {
+	for _, name := range b {
+		if slices.Contains(a, name) {
+			both = append(both, name)
+		}
+	}
+	return both
 }
 
 // bodies returns what a command name may stand for. A nil body is a builtin or a program.

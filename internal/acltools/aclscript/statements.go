@@ -3,7 +3,9 @@ package aclscript
 import "mvdan.cc/sh/v3/syntax"
 
 func (s *shell) statements(stmts []*syntax.Stmt) {
-	for _, stmt := range stmts {
+	fatal := s.fatal
+	for i, stmt := range stmts {
+		s.fatal = fatal && i == len(stmts)-1
 		s.statement(stmt)
 	}
 }
@@ -22,7 +24,9 @@ func (s *shell) statement(stmt *syntax.Stmt) {
 	}
 	defer s.restore(s.surroundings)
 	s.tested = s.tested || stmt.Negated
+	s.fatal = s.fatal && !stmt.Negated
 	opened := s.redirect(stmt)
+	setupAnswers := s.setupAnswers
 	s.command(stmt.Cmd)
 	s.line = s.lineOf(stmt)
 	s.status = s.status.and(opened)
@@ -30,6 +34,9 @@ func (s *shell) statement(stmt *syntax.Stmt) {
 		s.status.ok = s.status.ok.not()
 	}
 	if !s.tested && hasOwnStatus(stmt.Cmd) {
+		if s.status.presumed && s.setupAnswers > setupAnswers { // the command passes on a failure that the script expects
+			s.status = unknownStatus()
+		}
 		s.handleFailure()
 	}
 }
@@ -79,7 +86,7 @@ func (s *shell) command(cmd syntax.Command) {
 	case *syntax.TestClause:
 		s.test(func() truth { return s.testClause(c) })
 	case *syntax.ArithmCmd:
-		s.setOutcome(s.arithmeticTest(c.X))
+		s.test(func() truth { return s.arithmeticTest(c.X) })
 	case *syntax.LetClause:
 		for _, expr := range c.Exprs {
 			s.setOutcome(s.arithmeticTest(expr))
@@ -98,23 +105,28 @@ func (s *shell) setOutcome(ok truth) { s.status = status{ok: ok} }
 // andOr follows a && b, or a || b.
 func (s *shell) andOr(c *syntax.BinaryCmd) {
 	end := s.newJunction()
-	s.leftOperand(c.X, c.Op, end)
+	s.leftOperand(c, end)
 	s.statement(c.Y)
 	s.arrive(end)
 }
 
 // leftOperand follows what stands before && or ||. In a && b && c, the path on which a fails goes straight to the end, so that c
 // sees what b has assigned.
-func (s *shell) leftOperand(stmt *syntax.Stmt, op syntax.BinCmdOperator, end *junction) {
+func (s *shell) leftOperand(c *syntax.BinaryCmd, end *junction) {
 	checkDepth()
 	defer s.restore(s.surroundings)
 	s.tested = true
-	if chain, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && chain.Op == op {
-		s.leftOperand(chain.X, op, end)
+	isOr := c.Op == syntax.OrStmt
+	if isOr {
+		s.fatal = s.exitsWithError(c.Y)
+	}
+	stmt := c.X
+	if chain, ok := stmt.Cmd.(*syntax.BinaryCmd); ok && chain.Op == c.Op {
+		s.leftOperand(chain, end)
 		stmt = chain.Y
 	}
 	s.statement(stmt)
-	s.jumpIf(truthOf(op == syntax.OrStmt), end)
+	s.jumpOnTest(stmt, isOr, end)
 }
 
 // condition follows the commands after if, while or until.
@@ -122,6 +134,7 @@ func (s *shell) condition(stmts []*syntax.Stmt) {
 	defer s.restore(s.surroundings)
 	s.tested = true
 	s.inCondition = true
+	s.fatal = false
 	s.statements(stmts)
 }
 
@@ -130,7 +143,7 @@ func (s *shell) ifClause(c *syntax.IfClause) {
 	for ; c != nil && len(c.Cond) > 0; c = c.Else {
 		otherwise := s.newJunction()
 		s.condition(c.Cond)
-		s.jumpIf(no, otherwise)
+		s.jumpOnTest(c.Cond[len(c.Cond)-1], false, otherwise)
 		s.statements(c.Then)
 		s.line = s.lineOf(c)
 		s.jump(end)
@@ -145,6 +158,8 @@ func (s *shell) ifClause(c *syntax.IfClause) {
 }
 
 func (s *shell) caseClause(c *syntax.CaseClause) {
+	defer s.restore(s.surroundings)
+	fatal := s.fatal
 	subject := s.expandText(c.Word)
 	end := s.newJunction()
 	body := s.newJunction() // of the next item, which ;& reaches without a match
@@ -157,6 +172,7 @@ func (s *shell) caseClause(c *syntax.CaseClause) {
 		s.jump(nextItem)
 		s.arrive(body)
 		body = s.newJunction()
+		s.fatal = fatal && item.Op == syntax.Break
 		s.statements(item.Stmts)
 		if len(item.Stmts) == 0 {
 			s.status = success()

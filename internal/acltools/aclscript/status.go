@@ -32,6 +32,7 @@ func (t truth) merge(u truth) truth {
 type status struct {
 	ok       truth // it is 0
 	presumed bool  // ok holds only if kafka-acls and the setup commands succeed
+	ofSetup  bool  // it is presumed of a setup command, which holds only while the script does not ask
 }
 
 func success() status         { return status{ok: yes} }
@@ -44,7 +45,7 @@ func (a status) merge(b status) status {
 	if a.ok.merge(b.ok) == maybe {
 		return unknownStatus()
 	}
-	return status{ok: a.ok, presumed: a.presumed || b.presumed}
+	return status{ok: a.ok, presumed: a.presumed || b.presumed, ofSetup: a.ofSetup || b.ofSetup}
 }
 
 // and returns the status of a pipeline under pipefail.
@@ -52,10 +53,11 @@ func (a status) and(b status) status {
 	if a.ok.and(b.ok) == maybe {
 		return unknownStatus()
 	}
-	return status{ok: a.ok.and(b.ok), presumed: a.presumed || b.presumed}
+	return status{ok: a.ok.and(b.ok), presumed: a.presumed || b.presumed, ofSetup: a.ofSetup || b.ofSetup}
 }
 
-// The values of $? that are not constant, but of which something is known.
+// The values of $? that are not constant.
+func anyCode() word      { return unknownWord("$?") }
 func failureCode() word  { return unknownWord("$? (not 0)") }
 func presumedZero() word { return unknownWord("$? (presumably 0)") }
 
@@ -69,5 +71,5 @@ func (a status) code() word {
 	case presumedSuccess():
 		return presumedZero()
 	}
-	return unknownWord("$?")
+	return anyCode()
 }

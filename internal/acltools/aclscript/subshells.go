@@ -14,9 +14,12 @@ type process struct {
 	end        *junction
 	failed     *junction // the end for those paths, which puts no command in doubt
 	endedAt    int       // the line at which the last path left, or 0 if a path reached the end of the text
+	mistake    string    // why it ends there, if the author may not have meant that
 
-	traps      []trap
-	errorTraps []trap // those for ERR
+	traps           []trap
+	errorTraps      []trap // those for ERR
+	exitTraps       []trap // those for EXIT
+	failureHiddenAt int    // the line at which a trap may answer a failure with the status 0
 }
 
 // failures returns where a path goes that ends the process with an error.
@@ -37,6 +40,9 @@ func (s *shell) runProcess(p *process, stmts []*syntax.Stmt) status {
 	p.failed = &junction{scopes: len(s.scopes)}
 	s.process = p
 	s.loops = nil
+	s.fatal = true
+	s.fatalCall = p.checksPass
+	firstCommand := len(s.report.Commands)
 	if s.function != nil {
 		s.function = p.end // return leaves only the subshell
 	}
@@ -52,7 +58,10 @@ func (s *shell) runProcess(p *process, stmts []*syntax.Stmt) status {
 		result = unknownStatus()
 	}
 	s.gone = false
-	s.runTraps(p.traps, unknownStatus())
+	if p.checksPass && s.reliesOnCheck(firstCommand) {
+		s.refuseIfTrapHidesFailure()
+	}
+	s.runTraps(p.traps, runningTrap{cause: unknownStatus()})
 
 	s.state = outer
 	s.line = line
@@ -94,8 +103,19 @@ func (s *shell) pipeline(c *syntax.BinaryCmd) {
 func (s *shell) background(stmt *syntax.Stmt) {
 	foreground := *stmt
 	foreground.Background = false
-	s.perhaps(func() { s.subshell(false, &foreground) })
+	s.detached(&foreground)
 	s.status = success()
+}
+
+// detached follows a subshell that the script does not wait for.
+func (s *shell) detached(stmts ...*syntax.Stmt) {
+	hangsAt := s.hangsAt
+	end := s.newJunction()
+	end.reason = "which runs in the background, so that its order and its end are not known: run it in the foreground"
+	s.fork(end)
+	s.subshell(false, stmts...)
+	s.arrive(end)
+	s.hangsAt = hangsAt
 }
 
 // substitution stands for the output of a command in messages, because the command may have a password.
@@ -113,9 +133,10 @@ func (s *shell) commandSubstitution(c *syntax.CmdSubst) word {
 	}
 	defer s.restore(s.surroundings)
 	s.captured = true
+	checksPass := c == s.givesStatus && s.failureEndsScript()
 	errexit := s.options["errexit"]
 	s.options["errexit"] = errexit.and(s.options["inherit_errexit"])
-	s.status = s.subshell(false, c.Stmts...)
+	s.status = s.subshell(checksPass, c.Stmts...)
 	s.options["errexit"] = errexit
 	s.substitutions++
 	if findsTool.MatchString(written(c)) {
@@ -128,5 +149,5 @@ func (s *shell) commandSubstitution(c *syntax.CmdSubst) word {
 func (s *shell) processSubstitution(c *syntax.ProcSubst) {
 	defer s.restore(s.surroundings)
 	s.captured = true
-	s.perhaps(func() { s.subshell(false, c.Stmts...) })
+	s.detached(c.Stmts...)
 }

@@ -3,8 +3,7 @@ package aclscript
 import "mvdan.cc/sh/v3/syntax"
 
 // checkUnreached looks for ACL commands that no path has run. One that a constant condition leaves out needs no remark.
-// endedAt is the line at which the last path left the script, or 0 if a path reached its end.
-func (s *shell) checkUnreached(file *syntax.File, endedAt int) {
+func (s *shell) checkUnreached(file *syntax.File, p *process) {
 	var uncalledEnd syntax.Pos // of the latest function that was never called
 	for node := range syntax.Preorder(file) {
 		if function, ok := node.(*syntax.FuncDecl); ok && !s.reached[function.Body] && function.End().After(uncalledEnd) {
@@ -16,10 +15,12 @@ func (s *shell) checkUnreached(file *syntax.File, endedAt int) {
 		}
 		s.line = s.lineOf(stmt)
 		uncalled := uncalledEnd.After(stmt.Pos())
-		afterEnd := endedAt > 0 && s.line >= endedAt
+		afterEnd := p.endedAt > 0 && s.line >= p.endedAt
 		switch {
+		case afterEnd && !uncalled && p.mistake != "":
+			s.refuse("whether this command runs depends on line %d, where bash stops because %s: correct that line", p.endedAt, p.mistake)
 		case afterEnd && !uncalled:
-			s.refuse("whether this command runs depends on line %d, where the script ends: remove one of the two", endedAt)
+			s.refuse("whether this command runs depends on line %d, where the script ends: remove one of the two", p.endedAt)
 		case len(s.report.Commands)+len(s.report.problems) == 0:
 			s.refuse("the script never runs this command, and no other that changes ACLs: if another script calls it, join the two")
 		case uncalled:

@@ -10,6 +10,7 @@ type scope map[string]variable
 type variable struct {
 	values     []word // none if it is not set
 	isArray    bool
+	isSet      bool // for certain, even if its value is not known
 	exported   bool // for certain; any other variable may be exported, too
 	readOnly   truth
 	opaque     bool // it does not keep what is assigned to it, so its value is never known
@@ -64,6 +65,7 @@ func (p *state) variable(name string) variable {
 	v, ok := p.scopes[p.depthOf(name)][name]
 	if !ok {
 		v = scalar(unknownWord("$" + name))
+		v.isSet = slices.Contains(p.required, name)
 	}
 	if readOnlyInBash.MatchString(name) {
 		v.readOnly = yes
@@ -90,6 +92,17 @@ func (p *state) isUntouched(name string) bool {
 	return !inScope && !setByBash && !p.anySet
 }
 
+// noteSet remembers that a check has found a variable to be set.
+func (p *state) noteSet(name string) {
+	variables := p.scopes[p.depthOf(name)]
+	if v, ok := variables[name]; ok {
+		v.isSet = true
+		variables[name] = v
+	} else if !slices.Contains(p.required, name) {
+		p.required = append(slices.Clip(p.required), name)
+	}
+}
+
 // store replaces a variable, with its attributes.
 func (p *state) store(name string, v variable) {
 	if v.opaque {
@@ -108,6 +121,7 @@ func (s *shell) set(name string, value word) {
 		value = unknownWord("$" + name)
 	}
 	v.values = scalar(value).values
+	v.isSet = true
 	if v.isArray {
 		v.values = unknownList("$" + name)
 	}
@@ -121,6 +135,7 @@ func (s *shell) setArray(name string, values []word) {
 	s.spend(stepWork * len(values))
 	v := s.writable(name)
 	v.values = values
+	v.isSet = false
 	v.isArray = true
 	s.store(name, v)
 }
@@ -139,6 +154,7 @@ func (p *state) forget(names ...string) {
 	for _, name := range names {
 		v := p.variable(name)
 		v.values = unknownList("$" + name)
+		v.isSet = false
 		p.store(name, v)
 	}
 }
@@ -147,6 +163,7 @@ func (p *state) forgetInAllScopes(name string) {
 	for depth, variables := range p.scopes {
 		if v, ok := variables[name]; ok || depth == 0 {
 			v.values = unknownList("$" + name)
+			v.isSet = false
 			variables[name] = v
 		}
 	}

@@ -248,7 +248,8 @@ func TestScriptThatRunsOtherCodeIsPartial(t *testing.T) {
 		". ./env": true, "./more": true, "sh more": true, "docker exec k /more.sh": true, `eval "$(cat more)"`: true, "$1": true,
 		`docker exec k sh -c "$CMD"`: true, "curl x | bash": true, "alias a=b": true, "/bin/sh more": true, "sudo $CMD": true,
 		"$KAFKA/bin/kafka-topics.sh --list": false, "chmod +x more.sh": false, "alias kafka-acls=kafka-acls.sh": false,
-		"docker exec k sh -c 'sleep 1'": false,
+		"docker exec k sh -c 'sleep 1'": false, "/opt/kafka/bin/kafka-cluster.sh cluster-id": false, "./kafka-cluster.sh": true,
+		"kafka-metadata-quorum.sh describe": false, "$KAFKA_BIN/kafka-features.sh describe": false, "kafka-run-class.sh Main": true,
 	} {
 		s, err := aclscript.Read("a.sh", grant+"--topic t\n"+line)
 		if err != nil || s.Partial != want || strings.Contains(strings.Join(s.Warnings, ""), "a.sh:2: the code") != want {
