@@ -65,7 +65,8 @@ func newReader(o Options) (r *reader, err error) {
 			return nil, fmt.Errorf("%w, %s", err, ScriptFormat)
 		}
 	}
-	return r, r.gather()
+	err = r.gather()
+	return r, err
 }
 
 // readFiles sets Entries. Scripts come after all other files have been parsed, because containers give them their variables.

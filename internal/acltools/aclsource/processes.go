@@ -54,11 +54,11 @@ func (p *process) scriptOptions() aclscript.Options {
 
 // environment returns all that the container gives to its programs.
 func (p *process) environment() string {
-	text := fmt.Sprintln(p.Written.Value, p.Interpolated, p.EnvFiles, p.Mounts, p.Supplied, p.Optional)
+	lines := []string{fmt.Sprintln(p.Written.Value, p.Interpolated, p.EnvFiles, p.Mounts, p.Supplied, p.Optional)}
 	for _, name := range slices.Sorted(maps.Keys(p.Variables)) {
-		text += variableText(p.Variables[name]) + "\n"
+		lines = append(lines, variableText(p.Variables[name]))
 	}
-	return text
+	return strings.Join(lines, "\n")
 }
 
 func variableText(v container.Variable) string { return v.Name + "=" + v.Value + " " + v.Unknown }

@@ -89,7 +89,8 @@ func LoadReviewOfBase(ctx context.Context, ref string, o Options, change Change)
 			c.doubt(Uncompared, filepath.Join(path, module.Path)+" is a submodule that has changed, and is not read: review it, or use --exclude")
 		}
 	}
-	if err = c.run(ctx, change); err != nil {
+	err = c.run(ctx, change)
+	if err != nil {
 		return nil, err
 	}
 	for i := range c.Doubts {

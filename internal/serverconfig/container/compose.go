@@ -60,6 +60,8 @@ func (m Mounts) HostPath(inside string) (string, bool) {
 
 // ParseCompose reads a Compose file. text is from [texttable.Text]. The files that it refers to, and .env, are read from dir, unless
 // check refuses them.
+//
+//nolint:contextcheck,nolintlint // compose-go needs a context only for remote files, and none is read
 func ParseCompose(name, dir, text string, lookup Lookup, check func(string) error) (c *Compose, err error) {
 	c = &Compose{}
 	p := &project{name: name, dir: dir, check: check, places: map[[2]string]Variable{}, scanned: map[string]bool{}}
@@ -69,22 +71,8 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 	if invalid := p.envFile(p.scope, p.layers[0], ".env", false); invalid != nil && isFile && !errors.Is(invalid, fs.ErrNotExist) {
 		return nil, invalid
 	}
-	for _, file := range p.fileNames() {
-		content := text
-		if !p.isOwn(file) {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("%s: merged with %s, as by docker compose without -f", name, file))
-			if slices.ContainsFunc(p.files, func(f types.ConfigFile) bool { return p.isOwn(f.Filename) }) {
-				c.Overrides = append(c.Overrides, p.path(file))
-			}
-			if content, err = p.read(file); err != nil {
-				return nil, err
-			}
-		}
-		content = templateValue.ReplaceAllString(content, "$1'$2'")
-		if invalid := p.scan(file, content); invalid != nil {
-			return nil, invalid
-		}
-		p.files = append(p.files, types.ConfigFile{Filename: file, Content: []byte(content)})
+	if invalid := p.addFiles(c, text); invalid != nil {
+		return nil, invalid
 	}
 	if include, ok := p.places[[2]string{"", "include="}]; ok {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("%s:%d: included files are not read; docker compose config merges them", include.File, include.Line))
@@ -103,6 +91,28 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 	}
 	c.EnvFiles = p.envFiles
 	return c, err
+}
+
+// addFiles reads the files to merge. text is that of the one that was asked for.
+func (p *project) addFiles(c *Compose, text string) (err error) {
+	for _, file := range p.fileNames() {
+		content := text
+		if !p.isOwn(file) {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("%s: merged with %s, as by docker compose without -f", p.name, file))
+			if slices.ContainsFunc(p.files, func(f types.ConfigFile) bool { return p.isOwn(f.Filename) }) {
+				c.Overrides = append(c.Overrides, p.path(file))
+			}
+			if content, err = p.read(file); err != nil {
+				return err
+			}
+		}
+		content = templateValue.ReplaceAllString(content, "$1'$2'")
+		if invalid := p.scan(file, content); invalid != nil {
+			return invalid
+		}
+		p.files = append(p.files, types.ConfigFile{Filename: file, Content: []byte(content)})
+	}
+	return nil
 }
 
 func (p *project) problem(service, field string, err error) error {

@@ -142,9 +142,9 @@ func (r *diffReport) removals() (note, commands string) {
 		return "", ""
 	}
 	listed, more := head(r.kept, listedItems, r.all)
-	lines := make([]string, len(listed))
-	for i, b := range listed {
-		lines[i] = textfmt.ShownLines(aclsource.CommandText("--remove --force", b)) + "\n"
+	var lines []string
+	for _, b := range listed {
+		lines = append(lines, textfmt.ShownLines(aclsource.CommandText("--remove --force", b))+"\n")
 	}
 	if more > 0 {
 		lines = append(lines, fmt.Sprintf("# and %d more (--all lists them)\n", more))
