@@ -25,6 +25,8 @@ type Ledger struct {
 	starved map[string]time.Duration
 	// quotaSettles has, by group, when a whole window of the quota that this step has set for it will have passed.
 	quotaSettles map[string]time.Time
+	// brokerEnded is true once this step has ended a broker.
+	brokerEnded bool
 }
 
 // NewLedger returns the ledger before the first step.
@@ -42,6 +44,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 		}
 	}
 	l.step = s
+	l.brokerEnded = false
 	l.quotaSettles = map[string]time.Time{}
 	l.Tallies = Tallies{}
 	return before
@@ -84,6 +87,21 @@ func (l *Ledger) MarkChange() {
 			l.quotaSettles[g.Spec.Name] = time.Now().Add(l.plan.NewQuotaWindow(l.step, g.Spec))
 		}
 		g.ForgetResponses()
+	}
+}
+
+// MarkBrokerEnded records that the step has just ended a broker. What succeeded for an application before the first such end is
+// discarded: it says nothing about the time after it, and chance decides how much it is. Errors and delays stay.
+func (l *Ledger) MarkBrokerEnded() {
+	if l.brokerEnded {
+		return
+	}
+	l.brokerEnded = true
+	for _, g := range l.Groups() {
+		if g.Spec.App != nil && g.Counts[fleet.CountResponses] > 0 {
+			g.Counts[fleet.CountResponses] = g.Counts[fleet.CountErrors] - g.Health.Unanswered
+			delete(g.Counts, fleet.CountRecords)
+		}
 	}
 }
 

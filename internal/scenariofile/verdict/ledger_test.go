@@ -130,3 +130,18 @@ func TestAProducerWithoutAcksProvesNothingWhileItCannotSend(t *testing.T) {
 		}
 	}
 }
+
+func TestSuccessesBeforeTheFirstEndOfABrokerDoNotCount(t *testing.T) {
+	p := planSteps(t, "app: java-producer, topic: t", "{restart: [b, c]}")
+	l := NewLedger(p)
+	l.Begin(&p.Steps[1])
+	seen := counts{fleet.CountResponses: 3, fleet.CountErrors: 1, fleet.CountRecords: 2}
+	l.Tallies["a"] = &fleet.Tally{Started: true, Counts: seen}
+	l.MarkBrokerEnded()
+	seen[fleet.CountResponses] += 10
+	l.MarkBrokerEnded()
+	got := [3]int{seen[fleet.CountResponses], seen[fleet.CountErrors], seen[fleet.CountRecords]}
+	if want := [3]int{11, 1, 0}; got != want {
+		t.Errorf("responses, errors and records = %v, want %v", got, want)
+	}
+}
