@@ -3,6 +3,7 @@ package aclsource
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -67,7 +68,8 @@ func (c *comparison) checkMasking() {
 	}
 	for _, p := range c.pairs {
 		before, after := p.sides()
-		if !maps.Equal(was[before.path], is[after.path]) {
+		hasMoved := len(is[after.path]) > 0 && path.Dir(before.within) != path.Dir(after.within)
+		if hasMoved || !maps.Equal(was[before.path], is[after.path]) {
 			c.doubt(Minor, fmt.Sprintf("the ACLs of %s have changed, and others may hide that if they are not applied to the same cluster: "+
 				"review the directory of one cluster, or use --exclude", p.latest().name()))
 			return

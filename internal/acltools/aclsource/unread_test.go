@@ -189,3 +189,15 @@ func TestSettingsThatAreNotEvaluatedChangeASecurityKey(t *testing.T) {
 		}
 	}
 }
+
+func TestAScriptThatMovesToAnotherClustersDirectoryIsADoubt(t *testing.T) {
+	files := []string{"old/dev/eve.sh", grantEve, "new/prod/eve.sh", grantEve}
+	for _, side := range []string{"old", "new"} {
+		files = append(files, side+"/dev/server.properties", broker+"allow.everyone.if.no.acl.found=true\n",
+			side+"/prod/server.properties", broker, side+"/prod/bob.csv", allowBob)
+	}
+	tree(t, files...)
+	if doubt := doubtOf(t, "old", "new"); !strings.Contains(doubt, "new/prod/eve.sh") {
+		t.Errorf("doubt = %q, want the script", doubt)
+	}
+}
