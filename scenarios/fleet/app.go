@@ -45,6 +45,9 @@ type application struct {
 	// Guarded by the population's lock. Only the state machine changes peers, so it reads them without the lock.
 	peers []*peer
 	inbox []func()
+	// hidesLogins is set while a failed login would not reach the application. A Java producer reports one only while it waits for
+	// metadata or a producer ID, and it keeps its metadata as long as one broker is connected.
+	hidesLogins bool
 }
 
 // job is a request that an application has to send.

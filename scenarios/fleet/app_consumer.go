@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,8 +30,7 @@ func (a *application) poll() {
 		for i := range a.partitions {
 			a.partitions[i].want(a.round)
 		}
-		isUp := func(p *peer) bool { return p.listed && p.up }
-		if a.coordinator == nil && !slices.ContainsFunc(a.peers, isUp) {
+		if a.cannotReachCoordinator() {
 			a.failCommit()
 		}
 	}
@@ -40,6 +38,14 @@ func (a *application) poll() {
 	if waitsForCoordinator && a.reached(a.commit.due.Add(a.library.commitWait)) {
 		a.unsure = mayFailCommits
 	}
+}
+
+// cannotReachCoordinator reports whether the coordinator is in its backoff, or is unknown with no broker to ask for it.
+func (a *application) cannotReachCoordinator() bool {
+	if p := a.coordinator; p != nil {
+		return p.down && p.due.After(a.now)
+	}
+	return !a.hasBroker()
 }
 
 // endRound ends a commit or fetch. If a round has begun since it was sent, the next one is due at once.
@@ -155,10 +161,13 @@ func (a *application) askCoordinator(ctx context.Context) {
 	a.send(ctx, a.coordinator, req, []*job{t}, func(resp kmsg.Response, sent time.Time) reply {
 		code := a.readOffsets(resp)
 		a.settle(t, sent, code)
-		switch {
-		case retriable(code):
-			a.failCommit()
+		if retriable(code) {
 			a.unsure = mayFailCommits
+		}
+		isFinal := t == &a.commit && code == kerr.CoordinatorLoadInProgress.Code // both libraries give it to the application
+		switch {
+		case retriable(code) && !isFinal:
+			a.failCommit()
 			if code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code {
 				a.forgetCoordinator()
 			}

@@ -189,6 +189,11 @@ func (a *application) send(ctx context.Context, p *peer, req kmsg.Request, jobs 
 	}()
 }
 
+// hasBroker reports whether the application has a connection that it may use for any request.
+func (a *application) hasBroker() bool {
+	return slices.ContainsFunc(a.peers, func(p *peer) bool { return p.listed && p.up })
+}
+
 // anyBroker returns a connection for a request that every broker can serve, or nil if the application has to wait for one.
 func (a *application) anyBroker(ctx context.Context) *peer {
 	open := false

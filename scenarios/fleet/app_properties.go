@@ -58,6 +58,9 @@ func (l *library) applyJavaRules(given map[string]string) error {
 			l.delivery.Milliseconds(), least.Milliseconds())
 	}
 	l.delivery = max(l.delivery, least)
+	if l.idle > 0 { // a connection is also idle while it waits for a response
+		l.reconnect.Request = min(l.reconnect.Request, l.idle)
+	}
 	return nil
 }
 

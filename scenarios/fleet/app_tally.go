@@ -20,10 +20,13 @@ func (a *application) publish(t *Tally) {
 	if a.unsure != "" {
 		t.Health.UnsureErrors = a.unsure
 	}
+	isJavaProducer := a.library.blocks && !a.library.consumer
+	canSend := a.known && a.producerID.due.IsZero()
+	a.hidesLogins = isJavaProducer && canSend && a.hasBroker()
 	switch has := a.known && !a.missing && a.doubted.IsZero(); {
 	case a.state == connected && !has:
 		a.state, a.since, a.counted = waiting, a.now, false
-	case a.state == waiting && has && slices.ContainsFunc(a.peers, func(p *peer) bool { return p.listed && p.up }):
+	case a.state == waiting && has && a.hasBroker():
 		a.admit(t)
 	}
 }
@@ -64,7 +67,7 @@ func (a *application) doubt(match func(Target) bool, now time.Time) {
 // connectionFailed reports the end of a connection, which t.LastError describes. Only a failed login or handshake reaches the application.
 func (a *application) connectionFailed(t *Tally, r *Record, broker string) {
 	text := strings.TrimPrefix(broker+": "+t.LastError, ": ")
-	if !r.failedLogin() {
+	if !r.failedLogin() || a.hidesLogins {
 		a.warn(text)
 		return
 	}

@@ -192,3 +192,28 @@ func TestAReconnectKeepsTheScheduleOfRequests(t *testing.T) {
 	}
 	g.Expect(cluster.PartitionInfo("t", 0).HighWatermark).To(BeEquivalentTo(1))
 }
+
+func TestACommitFailsWhileTheCoordinatorLoads(t *testing.T) {
+	t.Parallel()
+	cluster, c := onCluster(t, 1, "librdkafka-consumer")
+	cluster.ControlKey(kmsg.OffsetCommit.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+		resp.Topics = []kmsg.OffsetCommitResponseTopic{{
+			Topic: "t", Partitions: []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: kerr.CoordinatorLoadInProgress.Code}},
+		}}
+		return resp, nil, true
+	})
+	_, tally := populate(t, c)
+	NewWithT(t).Eventually(tally, time.Minute).Should(And(counted(fleet.CountErrors, 1), HaveField("Working", 2)))
+}
+
+func TestJavaClosesAConnectionThatIsIdleWhileItWaitsForAResponse(t *testing.T) {
+	t.Parallel()
+	cluster, c := onCluster(t, 1, "java-consumer")
+	c.App.Properties = map[string]string{"connections.max.idle.ms": "700", "request.timeout.ms": "3600000"}
+	cluster.ControlKey(kmsg.OffsetCommit.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		return nil, nil, true // no response
+	})
+	_, tally := populate(t, c)
+	NewWithT(t).Eventually(tally, time.Minute).Should(counted(fleet.CountErrors, 1))
+}
