@@ -12,7 +12,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 )
 
 // The kinds of findings beside those of package audit.
@@ -46,6 +45,8 @@ func (f Finding) IsRemark() bool {
 type LintResult struct {
 	Findings []Finding // including remarks
 	Notes    []string  // sentences about what was assumed or not checked
+
+	unseen []acl.Binding // those whose use a log could not have shown
 }
 
 // Count returns the number of findings that are not remarks.
@@ -107,20 +108,26 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintR
 	return l.LintResult
 }
 
-// WithUnused adds the ALLOW ACLs that no request in a log needs, and what that rests on. The log must have no [acltraffic.Gaps].
-func (r LintResult) WithUnused(s *aclsource.Setup, log *kafkalog.Log) LintResult {
-	l, needs := linter{Setup: s, LintResult: r}, acltraffic.Needs(log)
-	used, controller := acltraffic.NewJudge(s).Used(needs), acltraffic.HasController(needs)
-	l.note("Log: " + log.Summary() + ". Unused holds for these logs only: rare jobs and other brokers may need such an ACL. " +
-		"A DENY is never called unused. If " + aclsource.AllowEveryoneKey + " is true, removing the last ACL of a resource opens it.")
-	if !controller {
-		l.note("Not checked without the log of the active controller: ACLs on the cluster, and for operations other than READ, WRITE and DESCRIBE.")
-	}
+// WithUnused adds the ALLOW ACLs that no logged request needs, and what that rests on. The traffic must have no gaps.
+func (r LintResult) WithUnused(s *aclsource.Setup, t *acltraffic.Traffic) LintResult {
+	l := linter{Setup: s, LintResult: r}
+	judge := acltraffic.NewJudge(s)
+	used := judge.Used(t)
+	unchecked := acltraffic.Remarks{}
 	for i, b := range s.ACLs {
-		if b.Permission == acl.Allow && !used[b] && (controller || acltraffic.OnBrokers(b.Operation, b.Type)) {
+		if b.Permission != acl.Allow || used[b] {
+			continue
+		}
+		if why := t.Blindness(judge, b); why != "" {
+			l.unseen = append(l.unseen, b)
+			unchecked.Add(b.Principal, aclsource.Text(b), "Not checked for use, because "+why)
+		} else {
 			l.ofACL(Unused, i, "no request in the logs needs it", "nothing, if the logs cover all uses")
 		}
 	}
+	l.Notes = append(l.Notes, unchecked.Lines()...)
+	l.note("Log: " + t.Account() + ". Unused holds for these logs only: rare jobs and other brokers may need such an ACL. " +
+		"A DENY is never called unused. If " + aclsource.AllowEveryoneKey + " is true, removing the last ACL of a resource opens it.")
 	return l.LintResult
 }
 

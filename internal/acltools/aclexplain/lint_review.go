@@ -6,17 +6,18 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
+	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
 // ReviewOptions are the options of [LintReview].
 type ReviewOptions struct {
 	DualStack bool
-	Log       *kafkalog.Log // nil does not look for unused ACLs
-	IsCluster bool          // the ACLs are a cluster's, so none is a result too
+	Traffic   *acltraffic.Traffic // nil does not look for unused ACLs
+	IsCluster bool                // the ACLs are a cluster's, so none is a result too
 	Progress  func(done, of int)
 }
 
@@ -31,8 +32,8 @@ type Verdict struct {
 func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 	lint := func(s *aclsource.Setup) LintResult {
 		result := Lint(s, o.DualStack, o.Progress)
-		if o.Log != nil {
-			result = result.WithUnused(s, o.Log)
+		if o.Traffic != nil {
+			result = result.WithUnused(s, o.Traffic)
 		}
 		return result
 	}
@@ -41,7 +42,9 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 	unchecked := after.Unchecked()
 	switch {
 	case review.Before != nil && !review.IsNew:
-		v.dropOld(lint(review.Before).Findings, review.Before.Config == after.Config)
+		old := lint(review.Before)
+		v.unseen = slices.DeleteFunc(v.unseen, func(b acl.Binding) bool { return slices.Contains(old.unseen, b) })
+		v.dropOld(old.Findings, review.Before.Config == after.Config)
 		for _, doubt := range review.Doubts {
 			if doubt.Unchecked {
 				v.Unproven = append(v.Unproven, doubt.Text)
@@ -61,6 +64,9 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 		unchecked = append(unchecked, none)
 	}
 	v.noteUnchecked(unchecked)
+	if len(v.unseen) > 0 {
+		v.Unproven = append(slices.Clip(v.Unproven), "the logs could not show the use of "+textfmt.Plural(len(v.unseen), "ACL"))
+	}
 	return v
 }
 

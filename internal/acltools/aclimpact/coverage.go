@@ -97,6 +97,6 @@ func NoController(before, after *audit.Policy) string {
 	} else if i < 0 {
 		return ""
 	}
-	return strings.Replace(changes[i].Principal, audit.SomebodyElse, "every principal without an ACL of its own", 1) +
+	return loserText(changes[i].Principal) +
 		" loses CLUSTER_ACTION, which a broker needs on its controllers, and the input has no controller: add theirs, or use --bootstrap-server"
 }

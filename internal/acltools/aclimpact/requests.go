@@ -1,15 +1,16 @@
 package aclimpact
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -19,6 +20,9 @@ const (
 	Unknown  = "unknown"  // the log cannot tell
 	Filtered = "filtered" // it succeeds, but its response lacks the resource
 )
+
+// maxRequests bounds the requests of one effect that a result lists. It counts all.
+const maxRequests = 100_000
 
 // Request is a logged request that a change may affect.
 type Request struct {
@@ -32,78 +36,114 @@ type Request struct {
 // LogResult is the impact of a change on the allowed requests of a log. The counts are of distinct checks.
 type LogResult struct {
 	Checked, Denied int
-	Requests        []Request // those that are denied first
-	Notes           []string  // what the result assumes
-	Unproven        []string  // why the absence of denials would not show that the change is safe
+	Requests        []Request      // those that are denied first
+	Unexercised     []audit.Change // the lost permissions that no logged request needs, by principal
+	Warnings        acltraffic.Remarks
+	Notes           []string // what the result assumes
+	Unproven        []string // why the absence of denials would not show that the change is safe
 }
 
-// CheckLog evaluates the allowed requests of a log after a change, also under the settings that were only assumed.
-func (s Sides) CheckLog(log *kafkalog.Log) *LogResult {
-	needs := slices.DeleteFunc(acltraffic.Needs(log), func(n acltraffic.Need) bool { return !n.Allowed })
-	r := s.checkNeeds(needs)
+// logCheck builds a [LogResult].
+type logCheck struct {
+	LogResult
+
+	traffic       *acltraffic.Traffic
+	before, after *acltraffic.Judge
+	supers        map[string]bool // the log shows them as super users, and the settings name none
+	counts        map[string]int  // by effect
+}
+
+// CheckLog evaluates the allowed requests of a log after a change, also under the settings that were only assumed. progress is as
+// for [audit.Diff].
+func (s Sides) CheckLog(t *acltraffic.Traffic, progress func(done, of int)) *LogResult {
+	c := s.checkRequests(t)
 	if !s.Before.Version.Known && acl.CountCIDR(s.Before.ACLs)+acl.CountCIDR(s.After.ACLs) > 0 {
-		r.Notes = append(r.Notes, "Kafka 4.4 is assumed (set --kafka-version): CIDR hosts match nobody before 4.4.")
-		if earlier := s.Before44().checkNeeds(needs); len(r.Unproven) == 0 && earlier.Denied+len(earlier.Unproven) > 0 {
-			r.Unproven = append(r.Unproven, "before Kafka 4.4, requests may be denied: give the cluster's version with --kafka-version")
+		c.Notes = append(c.Notes, "Kafka 4.4 is assumed (set --kafka-version): CIDR hosts match nobody before 4.4.")
+		if earlier := s.Before44().checkRequests(t); len(c.Unproven) == 0 && earlier.Denied+len(earlier.Unproven) > 0 {
+			c.Unproven = append(c.Unproven, "before Kafka 4.4, requests may be denied: give the cluster's version with --kafka-version")
 		}
 	}
 	if s.Before.AllowEveryoneAssumed() {
-		if other := s.AllowingEveryone().checkNeeds(needs); other.Denied != r.Denied {
-			r.Notes = append(r.Notes, fmt.Sprintf("%s=false is assumed. With true, %d would be denied: %s.", aclsource.AllowEveryoneKey, other.Denied, aclsource.AllowEveryoneRemedy))
+		if other := s.AllowingEveryone().checkRequests(t); other.Denied != c.Denied {
+			c.Notes = append(c.Notes, fmt.Sprintf("%s=false is assumed. With true, %d would be denied: %s.", aclsource.AllowEveryoneKey, other.Denied, aclsource.AllowEveryoneRemedy))
 		}
 	}
-	r.Unproven = append(acltraffic.Gaps(log), r.Unproven...)
-	return r
+	c.checkLosses(s, progress)
+	c.Unproven = append(t.Gaps(), c.Unproven...)
+	return &c.LogResult
 }
 
-func (s Sides) checkNeeds(needs []acltraffic.Need) *LogResult {
-	r := &LogResult{Checked: len(needs)}
-	supers := map[string]struct{}{}
-	for i := range needs {
-		if needs[i].Rule == "SuperUser" && !s.Before.WholeConfig() && len(s.Before.SuperUsers)+len(s.After.SuperUsers) == 0 {
-			supers[needs[i].Principal] = struct{}{}
-		}
+func (s Sides) checkRequests(t *acltraffic.Traffic) *logCheck {
+	c := &logCheck{
+		LogResult: LogResult{Warnings: acltraffic.Remarks{}},
+		traffic:   t,
+		before:    acltraffic.NewJudge(s.Before),
+		after:     acltraffic.NewJudge(s.After),
+		supers:    s.assumedSuperUsers(t),
+		counts:    map[string]int{},
 	}
-	if len(supers) > 0 {
-		r.Notes = append(r.Notes, "Assumed to stay super users, as in the log: "+strings.Join(slices.Sorted(maps.Keys(supers)), ", ")+".")
+	before, after := s.Policies()
+	c.before.Authorizer = before.Authorizer()
+	c.after.Authorizer = after.Authorizer()
+	if len(c.supers) > 0 {
+		c.Notes = append(c.Notes, "Assumed to stay super users, as in the log: "+strings.Join(slices.Sorted(maps.Keys(c.supers)), ", ")+".")
 	}
-	before, after := acltraffic.NewJudge(s.Before), acltraffic.NewJudge(s.After)
-	was, is := s.Policies()
-	before.Authorizer, after.Authorizer = was.Authorizer(), is.Authorizer()
-	unknown := 0
-	for i := range needs {
-		n := &needs[i]
-		if _, super := supers[n.Principal]; super {
-			continue
+	for n := range t.Allowed() {
+		c.Checked++
+		if !c.supers[n.Principal] {
+			c.checkRequest(n)
 		}
-		one := Request{Need: *n, Effect: Unknown}
-		switch earlier, later := before.Met(n), after.Met(n); {
-		case later == acltraffic.Allowed, later == acltraffic.Filtered && earlier == later:
-			continue
-		case later == acltraffic.Filtered:
-			one.Effect = Filtered
-		case earlier != acltraffic.Allowed:
-			one.Doubt = "the old ACLs do not allow it either: give those of the log's cluster, with --properties, --super-users or --allow-everyone"
-			unknown++
-		case later == acltraffic.Unknown:
-			one.Doubt = n.Doubt()
-			unknown++
-		default:
-			one.Effect = Denied
-			r.Denied++
-		}
-		one.Reason = after.Reason(n.Query)
-		r.Requests = append(r.Requests, one)
 	}
 	order := []string{Denied, Unknown, Filtered}
-	slices.SortStableFunc(r.Requests, func(a, b Request) int { return slices.Index(order, a.Effect) - slices.Index(order, b.Effect) })
-	if unknown > 0 {
-		r.Unproven = append(r.Unproven, "the log cannot tell what happens to "+textfmt.Plural(unknown, "request"))
+	slices.SortStableFunc(c.Requests, func(a, b Request) int {
+		return cmp.Or(slices.Index(order, a.Effect)-slices.Index(order, b.Effect), a.Position-b.Position)
+	})
+	c.Denied = c.counts[Denied]
+	if c.counts[Unknown] > 0 {
+		c.Unproven = append(c.Unproven, "the log cannot tell what happens to "+textfmt.Plural(c.counts[Unknown], "request"))
 	}
-	return r
+	return c
 }
 
-// HasController reports whether a log has a request that only controllers get.
-func HasController(log *kafkalog.Log) bool {
-	return slices.ContainsFunc(log.Checks, func(c kafkalog.Check) bool { return c.Request == "BrokerHeartbeat" && c.Allowed })
+func (s Sides) assumedSuperUsers(t *acltraffic.Traffic) map[string]bool {
+	supers := map[string]bool{}
+	if s.Before.WholeConfig() || len(s.Before.SuperUsers)+len(s.After.SuperUsers) > 0 {
+		return supers
+	}
+	for _, series := range t.Series {
+		if series.Rule == "SuperUser" {
+			supers[series.Principal] = true
+		}
+	}
+	return supers
+}
+
+func (c *logCheck) checkRequest(n *acltraffic.Need) {
+	later := c.after.Met(n)
+	if later == acltraffic.Allowed {
+		return
+	}
+	switch earlier := c.before.Met(n); {
+	case later == acltraffic.Filtered && earlier == later:
+	case n.IsListed():
+		c.Warnings.Add(n.Principal, n.Name, acltraffic.ListWarning(acl.Topic))
+	case later == acltraffic.Filtered:
+		c.add(n, Filtered, "")
+	case earlier != acltraffic.Allowed:
+		c.add(n, Unknown, "the old ACLs do not allow it either: give those of the log's cluster, with --properties, --super-users or --allow-everyone")
+	case later == acltraffic.Unknown:
+		c.add(n, Unknown, n.Doubt())
+	default:
+		c.add(n, Denied, "")
+	}
+}
+
+func (c *logCheck) add(n *acltraffic.Need, effect, doubt string) {
+	c.counts[effect]++
+	switch {
+	case c.counts[effect] <= maxRequests:
+		c.Requests = append(c.Requests, Request{Need: *n, Effect: effect, Reason: c.after.Reason(n.Query), Doubt: doubt})
+	case c.counts[effect] == maxRequests+1:
+		c.Notes = append(c.Notes, fmt.Sprintf("Only the first %d %s requests are listed.", maxRequests, effect))
+	}
 }

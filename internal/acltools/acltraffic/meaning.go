@@ -12,6 +12,7 @@ import (
 type meaning struct {
 	filters   bool          // it leaves something out of the response
 	mayFilter bool          // it filters if the request is for all topics, and else refuses; the log shows both alike
+	quiet     bool          // with mayFilter: it logs a filtered topic only at TRACE
 	covered   bool          // it tries a check that other entries of the client imply
 	onTopics  acl.Operation // it tries this on each topic of the request. If the check succeeds, the log does not name them
 	anyTopic  bool          // since Kafka 2.8, it tries WRITE on any topic
@@ -19,7 +20,7 @@ type meaning struct {
 }
 
 // meaningOf looks a logged check up in package aclneeds. A log does not say which of an API's rows a request was, and old
-// releases name no API at all. If the possible rows disagree, the check counts as needed.
+// releases name no API at all. If the possible rows disagree, no fallback counts.
 func meaningOf(api string, p aclneeds.Permission, k aclneeds.Kafka) meaning {
 	var possible []meaning
 	quiet := false
@@ -38,10 +39,12 @@ func meaningOf(api string, p aclneeds.Permission, k aclneeds.Kafka) meaning {
 			possible = append(possible, meaningOfAlternative(check))
 		}
 	}
-	if possible = slices.Compact(possible); len(possible) == 1 {
+	possible = slices.Compact(possible)
+	if len(possible) == 1 {
 		return possible[0]
 	}
-	return meaning{mayFilter: quiet}
+	filters := func(m meaning) bool { return m.filters }
+	return meaning{mayFilter: slices.ContainsFunc(possible, filters), quiet: quiet}
 }
 
 func meaningOfCheck(c aclneeds.Check, k aclneeds.Kafka) meaning {

@@ -2,6 +2,7 @@ package acltraffic
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -14,8 +15,16 @@ import (
 )
 
 // logOf reads entries of the form "REQUEST OPERATION TYPE:NAME [RULE [HOST [PRINCIPAL]]]". The rule DefaultDeny makes a denial.
-func logOf(t *testing.T, entries ...string) *kafkalog.Log {
+func logOf(t *testing.T, entries ...string) *Traffic {
 	t.Helper()
+	traffic := trafficOf(t, textOf(entries...))
+	if traffic.NotUnderstood > 0 {
+		t.Fatal(traffic.Examples)
+	}
+	return traffic
+}
+
+func textOf(entries ...string) string {
 	var text strings.Builder
 	for _, entry := range entries {
 		f := strings.Fields(entry)
@@ -34,11 +43,28 @@ func logOf(t *testing.T, entries ...string) *kafkalog.Log {
 			"for request = %s with resourceRefCount = 1%s (kafka.authorizer.logger)\n",
 			level, f[5], decision, f[1], f[4], strings.Replace(f[2], ":", ":LITERAL:", 1), f[0], rule)
 	}
-	log, err := kafkalog.Read(t.Context(), []string{"-"}, strings.NewReader(text.String()), kafkalog.Options{})
-	if err != nil || log.NotUnderstood > 0 {
-		t.Fatalf("Read(%s) = %+v, %v", &text, log, err)
+	return text.String()
+}
+
+func trafficOf(t *testing.T, text string) *Traffic {
+	t.Helper()
+	log, err := kafkalog.Read(t.Context(), []string{"-"}, strings.NewReader(text), kafkalog.Options{})
+	if err != nil {
+		t.Fatalf("Read(%s) = %v", text, err)
 	}
-	return log
+	return New(log)
+}
+
+func atTrace(entries ...string) string {
+	return strings.NewReplacer("DEBUG", "TRACE", "INFO", "TRACE").Replace(textOf(entries...))
+}
+
+// needsOf returns the needs of allowed requests first.
+func needsOf(traffic *Traffic) (all []Need) {
+	for n := range traffic.needs(append(traffic.allowed(), traffic.denied()...)) {
+		all = append(all, *n)
+	}
+	return all
 }
 
 // setupOf has ACLs of User:ann in the form "[DENY] OPERATION TYPE:NAME", separated by commas.
@@ -79,7 +105,7 @@ const (
 func TestTheRequestDecidesWhatACheckNeeds(t *testing.T) {
 	f := func(want Verdict, version, acls string, entries ...string) {
 		t.Helper()
-		if got := NewJudge(setupOf(t, version, acls)).Met(&Needs(logOf(t, entries...))[0]); got != want {
+		if got := NewJudge(setupOf(t, version, acls)).Met(&needsOf(logOf(t, entries...))[0]); got != want {
 			t.Errorf("Met(%q) under %q = %d, want %d", entries, acls, got, want)
 		}
 	}
@@ -102,7 +128,8 @@ func TestTheRequestDecidesWhatACheckNeeds(t *testing.T) {
 	f(Unknown, "", "CREATE Topic:t", create, createdT+" t") // the request may have had a topic without DESCRIBE_CONFIGS
 	f(Unknown, "", "CREATE Topic:t", create, create, createdT)
 	f(Denied, "", "READ Topic:t", create)
-	f(Filtered, "", "", createdT)
+	f(Unknown, "", "", createdT) // the client may read the response
+	f(Filtered, "", "", createdT, "Metadata CREATE"+cluster)
 
 	f(Unknown, "", "DELETE Topic:t", "DeleteTopics DELETE"+cluster)
 	f(Allowed, "", "ALL"+cluster, "DeleteTopics DELETE Topic:t")
@@ -122,11 +149,8 @@ func TestTheRequestDecidesWhatACheckNeeds(t *testing.T) {
 }
 
 func TestChecksForAuthorizedOperationsNeedNothing(t *testing.T) {
-	log := logOf(t, "DescribeTopicPartitions DELETE Topic:t", "DescribeTopicPartitions ALTER Topic:t DefaultDeny", idempotent+" DefaultDeny")
-	for i := range log.Checks {
-		log.Checks[i].Trace = true
-	}
-	needs, j := Needs(log), NewJudge(setupOf(t, "", ""))
+	log := atTrace("DescribeTopicPartitions DELETE Topic:t", "DescribeTopicPartitions ALTER Topic:t DefaultDeny", idempotent+" DefaultDeny")
+	needs, j := needsOf(trafficOf(t, log)), NewJudge(setupOf(t, "", ""))
 	if len(needs) != 2 || j.Met(&needs[0]) != Filtered || j.Met(&needs[1]) != Denied {
 		t.Errorf("Needs = %+v, want a harmless denial, and that of the producer", needs)
 	}
@@ -135,7 +159,7 @@ func TestChecksForAuthorizedOperationsNeedNothing(t *testing.T) {
 func TestAnACLIsUsedByAFallbackToo(t *testing.T) {
 	f := func(used, unused string, entries ...string) {
 		t.Helper()
-		got, want := NewJudge(setupOf(t, "", used+","+unused)).Used(Needs(logOf(t, entries...))), setupOf(t, "", used).ACLs
+		got, want := NewJudge(setupOf(t, "", used+","+unused)).Used(logOf(t, entries...)), setupOf(t, "", used).ACLs
 		if len(got) != len(want) || slices.ContainsFunc(want, func(b acl.Binding) bool { return !got[b] }) {
 			t.Errorf("Used(%q) = %v, want %s", entries, got, used)
 		}
@@ -149,34 +173,66 @@ func TestAnACLIsUsedByAFallbackToo(t *testing.T) {
 }
 
 func TestALogWithoutAllowedRequestsProvesNothing(t *testing.T) {
-	f := func(want string, log kafkalog.Log) {
+	f := func(want, log string) {
 		t.Helper()
-		if got := strings.Join(Gaps(&log), "\n"); !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("Gaps(%+v) = %q, want %q", log, got, want)
+		if got := strings.Join(trafficOf(t, log).Gaps(), "\n"); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("Gaps(%s) = %q, want %q", log, got, want)
 		}
 	}
-	fetch := logOf(t, "Fetch READ Topic:t")
-	f("", kafkalog.Log{Files: []kafkalog.File{{Allowed: 1}, {Requests: 1}}, Checks: fetch.Checks})
-	fetch.Checks[0].Trace = true
-	f("no logged request was allowed", *fetch)
-	controller := []string{"BrokerHeartbeat CLUSTER_ACTION" + cluster, "Fetch CLUSTER_ACTION" + cluster, createdT, "DeleteTopics DESCRIBE Topic:t"}
-	f("logs of the brokers", *logOf(t, controller...))
-	f("logs of the brokers", *logOf(t, append(controller, "Fetch READ Topic:t DefaultDeny")...))
-	f("", *logOf(t, append(controller, "Metadata DESCRIBE Topic:t")...))
-	f("kafka.authorizer.logger=DEBUG", kafkalog.Log{Files: []kafkalog.File{{Denied: 1}}})
-	f("b2.log has no allowed requests", kafkalog.Log{Files: []kafkalog.File{{Allowed: 1}, {Name: "b2.log", Denied: 1}}})
-	f("a request log has no decisions", kafkalog.Log{Files: []kafkalog.File{{Requests: 1}}})
-	f("2 log lines", kafkalog.Log{Files: []kafkalog.File{{Allowed: 1}}, NotUnderstood: 2})
+	const fetch = "Fetch READ Topic:t"
+	f("", textOf(fetch))
+	f("no logged request was allowed", atTrace(fetch))
+	controller := textOf("BrokerHeartbeat CLUSTER_ACTION"+cluster, "Fetch CLUSTER_ACTION"+cluster, createdT, "DeleteTopics DESCRIBE Topic:t")
+	f("logs of the brokers", controller)
+	f("logs of the brokers", controller+textOf(fetch+" DefaultDeny"))
+	f("", controller+textOf("Metadata DESCRIBE Topic:t"))
+	f("kafka.authorizer.logger=DEBUG", textOf(fetch+" DefaultDeny"))
+	f("1 log line", textOf(fetch)+textOf(fetch)[:100])
 }
 
-func TestNoPermissionThatCountsAsABrokersIsNeededOnlyOnTheController(t *testing.T) {
-	for _, row := range aclneeds.Requests() {
-		if !row.Controller {
-			continue
-		}
-		last := row.Checks[len(row.Checks)-1] // a broker makes the earlier ones before it forwards a creation
-		if OnBrokers(acl.Operation(last.Operation), acl.ResourceType(last.Resource)) && row.API != "DeleteTopics" {
-			t.Errorf("OnBrokers = true for the last check of %s, which the controller makes", row)
+func TestWhatOnlyAControllerLogsNeedsItsLog(t *testing.T) {
+	f := func(want bool, acls string, op acl.Operation, kind acl.ResourceType) {
+		t.Helper()
+		q := acl.Query{Principal: "User:ann", Client: netip.MustParseAddr("10.0.0.7"), Operation: op, Type: kind}
+		if got := NewJudge(setupOf(t, "", acls)).NeedsController(q); got != want {
+			t.Errorf("NeedsController(%s on %s) under %q = %t", op, kind, acls, got)
 		}
 	}
+	for _, row := range aclneeds.Requests() {
+		if row.Controller {
+			last := row.Checks[len(row.Checks)-1] // a broker makes the earlier ones before it forwards a creation
+			f(true, "ALL Topic:t", acl.Operation(last.Operation), acl.ResourceType(last.Resource))
+		}
+	}
+	f(true, "", acl.ClusterAction, acl.Cluster)
+	f(true, "CREATE"+cluster, acl.DescribeConfigs, acl.Topic)
+	f(false, "READ Topic:t", acl.DescribeConfigs, acl.Topic)
+	f(false, "CREATE Topic:t", acl.Describe, acl.Topic)
+	f(false, "ALL Topic:t", acl.Write, acl.Topic)
+	f(false, "ALL Topic:t", acl.Read, acl.Group)
+	f(false, "", acl.Delete, acl.Group)
+	f(false, "", acl.IdempotentWrite, acl.Cluster)
+}
+
+func TestAStartIsMissingUnlessTheLogShowsIt(t *testing.T) {
+	f := func(want bool, entries ...string) {
+		t.Helper()
+		if got := logOf(t, entries...).Unstarted(); (got != nil) != want {
+			t.Errorf("Unstarted(%q) = %v, want some: %t", entries, got, want)
+		}
+	}
+	const fetch, heartbeat, join, find = "Fetch READ Topic:t", "Heartbeat READ Group:g", "JoinGroup READ Group:g", "FindCoordinator DESCRIBE Group:g"
+	f(true, fetch)
+	f(true, fetch, "FindCoordinator DESCRIBE TransactionalId:tx")
+	f(true, heartbeat, join) // a rebalance
+	f(true, heartbeat, find+"-sink")
+	f(true, heartbeat, find+" DefaultAllow 10.0.0.7 User:bob")
+	f(true, "ConsumerGroupHeartbeat READ Group:g")
+	f(true, "Produce WRITE Topic:t")
+	f(false, join, heartbeat, fetch)
+	f(false, heartbeat, fetch, find+" DefaultAllow 10.0.0.8")
+	f(false, heartbeat+"-4711", find+"-52001")
+	f(false, fetch, "ListOffsets DESCRIBE Topic:t")
+	f(false, "Fetch CLUSTER_ACTION"+cluster, "BrokerHeartbeat CLUSTER_ACTION"+cluster)
+	f(false, "Metadata DESCRIBE Topic:t", "Produce WRITE Topic:t")
 }

@@ -16,6 +16,7 @@ import (
 const (
 	unauthenticated = "no ACL, because the client did not authenticate; configure SASL or a client certificate, and check the listener's security protocol"
 	overridden      = "no ACL, because a DENY overrides every ALLOW; remove or narrow the DENY if the request is legitimate"
+	unnamedTopic    = "no ACL, because the log does not name the topic: an idempotent producer needs WRITE on the topic that it sends to"
 	inexact         = "no ACL for a name or principal that is * or empty, or has control characters or outer spaces"
 
 	keepsHost = "the host is the client's address, because * would undo a host restriction"
@@ -26,6 +27,7 @@ const (
 	actsAsBroker   = "CLUSTER_ACTION lets a principal act as a broker, which can read every topic; grant it only to brokers and controllers"
 	changesBrokers = "ALTER_CONFIGS on the cluster lets a principal change how brokers authenticate clients, and so act as a broker"
 	deletesTopics  = "DELETE on the cluster lets a principal delete every topic, even against a DENY, and kafka-acls.sh refuses to add it; prefer DELETE on the topics"
+	coversAll      = "a wildcard covers every resource of its type, and with " + aclsource.AllowEveryoneKey + " closes them all to other principals"
 	actsAsUser     = "CREATE_TOKENS lets a principal log in as that user, who may be a broker or an administrator"
 )
 
@@ -52,26 +54,36 @@ type Proposer struct {
 }
 
 // NewProposer indexes the ACLs of a setup. Of the options, it uses those that shape an ACL: Prefixes and Bits.
-func NewProposer(setup *aclsource.Setup, o Options) *Proposer {
-	return &Proposer{Judge: NewJudge(setup), options: o, restrictions: restrictionsOf(setup.ACLs)}
+func NewProposer(t *Traffic, setup *aclsource.Setup, o Options) *Proposer {
+	p := &Proposer{Judge: NewJudge(setup), options: o, restrictions: restrictionsOf(setup.ACLs)}
+	p.restrictions.addLogged(t)
+	return p
 }
 
 // Propose returns the ACL that allows q, and judges it. q is the check of n or its fallback, and is not allowed yet.
 func (p *Proposer) Propose(n *Need, q acl.Query) Proposal {
+	pattern, _ := p.pattern(q)
+	return p.propose(n, q, pattern)
+}
+
+func (p *Proposer) propose(n *Need, q acl.Query, pattern acl.Pattern) Proposal {
+	request := textfmt.Shown(fmt.Sprintf("%s from %s: %s on %s %s", q.Principal, acl.HostText(q.Client), q.Operation, q.Type, q.Name))
 	if q.Principal == principal.Anonymous && !n.Allowed {
-		request := fmt.Sprintf("%s from %s: %s on %s %s", q.Principal, acl.HostText(q.Client), q.Operation, q.Type, q.Name)
-		return Proposal{Refusal: &Refusal{unauthenticated, textfmt.Shown(request)}}
+		return Proposal{Refusal: &Refusal{unauthenticated, request}}
+	}
+	if n.anyTopic && n.Trace && !p.before28 { // IDEMPOTENT_WRITE would only move the failure to its first record
+		return Proposal{Refusal: &Refusal{unnamedTopic, request}}
 	}
 	if deny := p.Reason(q).Deciding; deny != nil {
 		return Proposal{Refusal: &Refusal{overridden, aclsource.Text(*deny)}}
 	}
-	b := acl.Binding{Pattern: p.pattern(q), Principal: q.Principal, Host: p.host(q.Client), Operation: q.Operation, Permission: acl.Allow}
+	b := acl.Binding{Pattern: pattern, Principal: q.Principal, Host: p.host(q.Client), Operation: q.Operation, Permission: acl.Allow}
 	var notes []string
 	if b.Host == acl.AnyHost && p.restrictions.undoneBy(n, b.Pattern) {
 		b.Host = acl.HostText(q.Client)
 		notes = append(notes, keepsHost)
 	}
-	if !isExact(b) {
+	if q.Name == acl.AnyName || !isExact(b) {
 		return Proposal{Refusal: &Refusal{inexact, aclsource.Text(b)}}
 	}
 	if strings.Contains(b.Host, "%") {
@@ -80,13 +92,14 @@ func (p *Proposer) Propose(n *Need, q acl.Query) Proposal {
 	return Proposal{ACL: b, Warnings: warnings(b), Notes: notes}
 }
 
-func (p *Proposer) pattern(q acl.Query) acl.Pattern {
+// pattern returns the prefix of the options that covers a resource, or else its name.
+func (p *Proposer) pattern(q acl.Query) (_ acl.Pattern, isGiven bool) {
 	for _, prefix := range p.options.Prefixes {
 		if prefix.Type == q.Type && prefix.Covers(q.Name) {
-			return prefix
+			return prefix, true
 		}
 	}
-	return acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Literal}
+	return acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Literal}, false
 }
 
 func (p *Proposer) host(client netip.Addr) string {
@@ -100,17 +113,19 @@ func (p *Proposer) host(client netip.Addr) string {
 	}
 }
 
-// isExact reports whether an ACL can be shown and is not a wildcard, also after a tool trims its values.
+// isExact reports whether an ACL can be shown, is for one principal, and stays the same if a tool trims its values.
 func isExact(b acl.Binding) bool {
 	changes := func(s string) bool { return s != textfmt.Shown(strings.TrimSpace(s)) }
-	wildcard := b.Name == acl.AnyName || b.Principal == acl.Everybody
-	return !wildcard && !slices.ContainsFunc([]string{b.Name, b.Principal, b.Host}, changes)
+	return b.Principal != acl.Everybody && !slices.ContainsFunc([]string{b.Name, b.Principal, b.Host}, changes)
 }
 
 // warnings says how an ALLOW ACL can open the cluster.
 func warnings(b acl.Binding) (texts []string) {
 	if b.Principal == principal.Anonymous {
 		texts = append(texts, anonymous)
+	}
+	if b.Name == acl.AnyName {
+		texts = append(texts, coversAll)
 	}
 	for _, risk := range []struct {
 		resource  acl.ResourceType

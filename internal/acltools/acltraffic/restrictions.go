@@ -31,23 +31,29 @@ func (r restrictions) add(b acl.Binding) {
 }
 
 // addLogged adds the restrictions that a log shows, even without the ACLs: a check that one host was allowed, and another never.
-func (r restrictions) addLogged(needs []Need) {
+func (r restrictions) addLogged(t *Traffic) {
 	anyHost := func(q acl.Query) acl.Query {
 		q.Client = netip.Addr{}
 		return q
 	}
-	allowed := map[acl.Query]bool{}
-	for i := range needs {
-		if n := &needs[i]; n.Allowed {
+	allowed := map[acl.Query]bool{} // it has a key only for what was also denied
+	for n := range t.Denied() {
+		allowed[n.Query] = false
+		allowed[anyHost(n.Query)] = false
+	}
+	if len(allowed) == 0 {
+		return
+	}
+	for n := range t.Allowed() {
+		if _, wasDenied := allowed[anyHost(n.Query)]; wasDenied {
 			allowed[n.Query] = true
 			allowed[anyHost(n.Query)] = true
 		}
 	}
-	for i := range needs {
-		n := &needs[i]
-		if !allowed[n.Query] && allowed[anyHost(n.Query)] {
-			resource := acl.Pattern{Type: n.Type, Name: n.Name, Kind: acl.Literal}
-			r.add(acl.Binding{Pattern: resource, Principal: n.Principal, Operation: n.Operation, Permission: acl.Allow})
+	for q, wasAllowed := range allowed {
+		if !wasAllowed && allowed[anyHost(q)] {
+			resource := acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Literal}
+			r.add(acl.Binding{Pattern: resource, Principal: q.Principal, Operation: q.Operation, Permission: acl.Allow})
 		}
 	}
 }

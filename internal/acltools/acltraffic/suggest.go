@@ -1,42 +1,32 @@
 package acltraffic
 
 import (
-	"regexp"
+	"fmt"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 )
 
-const offsetsTopic = "__consumer_offsets"
-
-var generatedName = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|\d{4}`)
+// maxSuggested bounds the ACLs of a suggestion, with those that it refuses.
+const maxSuggested = 200_000
 
 // Options select the traffic, and shape the ACLs.
 type Options struct {
 	Principals    []string // nil for all. One that is named gets ACLs even if the log shows it as a super user
 	IncludeDenied bool
-	Prefixes      []acl.Pattern
+	Prefixes      []acl.Pattern          // prefixes and wildcards; the first that covers a name replaces it
 	Bits          map[int]int            // the length of a host range, by that of an address (32 or 128); nil for the host *
 	Keeps         func(acl.Binding) bool // whether the output can express an ACL; nil for all
-}
-
-// Remarks are items by heading. The items may repeat, and are safe for a terminal.
-type Remarks map[string][]string
-
-func (r Remarks) add(item string, headings ...string) {
-	for _, heading := range headings {
-		r[heading] = append(r[heading], item)
-	}
 }
 
 // Suggestion is the result of [Suggest].
 type Suggestion struct {
 	ACLs     []acl.Binding
+	Warnings Remarks // an ACL allows much, or an application may fail
 	Notes    Remarks
-	Warnings Remarks // about ACLs that can open the cluster
-	Fails    bool    // a selected request fails even with the ACLs
+	Fails    bool // a selected request fails even with the ACLs
 }
 
 // suggester builds a suggestion. Its proposer's index grows by each suggested ACL.
@@ -44,126 +34,184 @@ type suggester struct {
 	Suggestion
 	*Proposer
 
-	wanted []acl.Query // what the ACLs should allow
+	traffic  *Traffic
+	monitors monitors
+	refused  []Need // they got no ACL, but another may still meet them
 }
 
 // Suggest returns the least ACLs to add to a setup so that the requests succeed without allow.everyone.if.no.acl.found.
-func Suggest(needs []Need, setup *aclsource.Setup, o Options) *Suggestion {
-	s := &suggester{Suggestion: Suggestion{Notes: Remarks{}, Warnings: Remarks{}}, Proposer: NewProposer(setup, o)}
+func Suggest(t *Traffic, setup *aclsource.Setup, o Options) (*Suggestion, error) {
+	s := &suggester{
+		Suggestion: Suggestion{Notes: Remarks{}, Warnings: Remarks{}},
+		Proposer:   NewProposer(t, setup, o),
+		traffic:    t,
+		monitors:   monitorsOf(t.allowed()),
+	}
 	s.AllowEveryone = false
-	s.restrictions.addLogged(needs)
-	onlyListed := listedTopics(needs)
-	needs = slices.SortedStableFunc(slices.Values(needs), func(a, b Need) int { return b.rank() - a.rank() })
-	for i := range needs {
-		n := &needs[i]
-		selected := o.Principals == nil || slices.Contains(o.Principals, n.Principal)
-		switch verdict := s.Met(n); {
-		case verdict == Allowed, !selected:
-		case o.Principals == nil && n.Rule == "SuperUser":
-			s.Notes.add(textfmt.Shown(n.Principal), "super users need no ACLs")
-		case onlyListed(n):
-			s.Notes.add(textfmt.Shown(n.Principal+": "+n.Name), "no DESCRIBE on these topics, as Metadata seems to have asked for all; add it if a client names one")
-		case verdict == Filtered:
-			if n.Allowed && n.Request != "CreateTopics" {
-				s.Notes.add(textfmt.Shown(n.Principal+": "+n.Request), "these requests list only what a principal may describe, and need no ACL")
-			}
-		case !n.Allowed && !o.IncludeDenied:
-			s.preview(n)
-		case n.topics == nil:
-			s.grant(n, n.Query)
-		default:
-			for _, topic := range n.topics {
-				s.grant(n, with(n.Query, n.onTopics, acl.Topic, topic))
-			}
+	series := slices.DeleteFunc(append(t.allowed(), t.denied()...), func(one *kafkalog.Series) bool { return !s.selects(one.Principal) })
+	slices.SortStableFunc(series, func(a, b *kafkalog.Series) int { return s.rank(a) - s.rank(b) })
+	for n := range t.needs(series) {
+		s.meet(n)
+		if len(s.ACLs)+len(s.refused) > maxSuggested {
+			return nil, fmt.Errorf("the requests need more than %d ACLs: give --principal or --prefix, or add the request log", maxSuggested)
 		}
 	}
-	s.Fails = slices.ContainsFunc(s.wanted, func(q acl.Query) bool { return !s.Authorize(q) })
-	if !HasController(needs) {
-		s.Notes.add("only it shows who creates, alters and deletes topics", "the active controller's log seems to be missing")
-	}
+	s.Fails = slices.ContainsFunc(s.refused, func(n Need) bool { return s.Met(&n) != Allowed })
+	s.remarkOnCoverage()
 	if !setup.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
-		s.Notes.add(setup.Version.String(), "CIDR hosts match only from Kafka 4.4 on")
+		s.Notes.Add("", setup.Version.String(), "CIDR hosts match only from Kafka 4.4 on")
 	}
 	if len(setup.ACLs) > 0 && s.ACLs != nil {
-		s.Notes.add(textfmt.Shown(setup.From), "Strimzi and similar tools replace ACLs, so first merge these with those of")
+		s.Notes.Add("", setup.From, "Strimzi and similar tools replace ACLs, so first merge these with those of")
 	}
-	return &s.Suggestion
+	return &s.Suggestion, nil
 }
 
-// listedTopics returns a function that reports whether a need seems to come only from Metadata requests for all topics. Unless a
-// principal uses the offsets topic, the count of that topic is the count of those requests.
-func listedTopics(needs []Need) func(*Need) bool {
-	lists := map[acl.Query]int{}
-	usesOffsets := map[string]bool{}
-	for i := range needs {
-		if n := &needs[i]; !n.filters && n.Name == offsetsTopic {
-			lists[n.Query] += n.Count
-			usesOffsets[n.Principal] = usesOffsets[n.Principal] || !n.mayFilter
-		}
+func (s *suggester) selects(principal string) bool {
+	return s.options.Principals == nil || slices.Contains(s.options.Principals, principal)
+}
+
+// rank orders the series so that an ACL comes before the needs that it also meets, by implication or as a fallback.
+func (s *suggester) rank(one *kafkalog.Series) int {
+	const (
+		plain = iota
+		withFallback
+		wildcard
+		implied
+		optional
+	)
+	switch m := s.traffic.meanings[one]; {
+	case m.filters, m.quiet:
+		return optional
+	case s.monitors.follows(&one.Decision):
+		return wildcard
+	case one.Operation == acl.Describe, one.Operation == acl.DescribeConfigs:
+		return implied
+	case m.anyTopic, m.onCluster != 0:
+		return withFallback
 	}
-	return func(n *Need) bool {
-		if !n.mayFilter || usesOffsets[n.Principal] {
-			return false
+	return plain
+}
+
+// meet adds the ACLs for a need, or a remark.
+func (s *suggester) meet(n *Need) {
+	switch verdict := s.Met(n); {
+	case verdict == Allowed:
+	case s.options.Principals == nil && n.Rule == "SuperUser":
+		s.Notes.Add(n.Principal, "", "super users need no ACLs")
+	case verdict == Filtered:
+		s.remarkOnFilter(n)
+	case !n.Allowed && verdict == Unknown:
+		s.Notes.Add(n.Principal, n.Name, "no ACL for a denial that may have failed nothing. "+n.Doubt())
+	case !n.Allowed && !s.options.IncludeDenied:
+		s.preview(n)
+	case n.topics == nil:
+		s.grant(n, n.Query)
+	default:
+		for _, topic := range n.topics {
+			s.grant(n, with(n.Query, n.onTopics, acl.Topic, topic))
 		}
-		return n.Count <= lists[with(n.Query, acl.Describe, acl.Topic, offsetsTopic)]
 	}
 }
 
-// rank is higher for a need whose ACL may also meet those of lower ranks, by implication or as a fallback.
-func (n *Need) rank() int {
+// remarkOnFilter says what a response will lack.
+func (s *suggester) remarkOnFilter(n *Need) {
 	switch {
-	case n.mayFilter, n.filters:
-		return 0
-	case n.Operation == acl.Describe, n.Operation == acl.DescribeConfigs:
-		return 1
-	case n.anyTopic, n.onCluster != 0:
-		return 2
+	case !n.Allowed, n.Request == "ListGroups", n.Request == "ListTransactions": // see remarkOnCoverage
+	case n.IsListed():
+		s.Warnings.Add(n.Principal, n.Name, ListWarning(acl.Topic))
+	case n.readsCreation():
+		s.Notes.Add(n.Principal, n.Name, "brokers create its topics automatically; if it also sends CreateTopics and reads the response, add DESCRIBE_CONFIGS on")
+	default:
+		s.Notes.Add(n.Principal, n.Request, "these responses will lack what it may not describe")
 	}
-	return 3
+}
+
+// remarkOnCoverage names the needs that the logs could not show.
+func (s *suggester) remarkOnCoverage() {
+	for _, l := range s.traffic.Listers() {
+		staysSuper := l.isSuper && s.options.Principals == nil
+		if s.selects(l.Principal) && !staysSuper && !s.SeesNew(l) {
+			s.Warnings.Add(l.Principal, "", ListWarning(l.Type))
+			s.Notes.Add("", "", "an application that must follow new topics or groups needs --prefix, such as topic:orders- or 'topic:*'")
+		}
+	}
+	toWarn := map[string]bool{}
+	for _, b := range s.ACLs {
+		toWarn[b.Principal] = true
+	}
+	for _, u := range s.traffic.Unstarted() {
+		if toWarn[u.Principal] {
+			s.Warnings.Add(u.Principal, "", u.Why())
+			delete(toWarn, u.Principal)
+		}
+	}
+	if why := s.traffic.MissingController(); why != "" {
+		s.Notes.Add("", "only it shows who creates, alters and deletes topics", why)
+	}
+	if s.ACLs != nil {
+		s.Notes.Add("", "", "the ACLs cover only what happened: also log rare work, such as a new connector or a dead-letter record")
+	}
 }
 
 // preview notes what --include-denied would do for a denied request.
 func (s *suggester) preview(n *Need) {
 	p := s.Propose(n, n.Query)
 	if p.Refusal != nil {
-		s.Notes.add(p.Refusal.Subject, p.Refusal.Reason)
+		s.Notes.Add(n.Principal, p.Refusal.Subject, p.Refusal.Reason)
 		return
 	}
 	text := aclsource.Text(p.ACL)
-	s.Notes.add(text, "for denied requests, --include-denied would add")
-	s.Warnings.add("with --include-denied: "+text, p.Warnings...)
+	s.Notes.Add(n.Principal, text, "for denied requests, --include-denied would add")
+	s.Warnings.Add(n.Principal, "with --include-denied: "+text, p.Warnings...)
 }
 
-// grant adds the ACL for q, which is the check of n or its fallback, or notes why not.
+// grant adds the ACL for q, which is the check of n or its fallback, or says why not.
 func (s *suggester) grant(n *Need, q acl.Query) {
 	if s.Authorize(q) {
 		return
 	}
-	s.wanted = append(s.wanted, q)
-	p := s.Propose(n, q)
-	if p.Refusal != nil {
-		s.Notes.add(p.Refusal.Subject, p.Refusal.Reason)
-		return
+	pattern, isGiven := s.pattern(q)
+	follows := !isGiven && s.monitors.follows(&n.Decision)
+	if follows {
+		pattern.Name = acl.AnyName
 	}
-	text := aclsource.Text(p.ACL)
-	if s.options.Keeps != nil && !s.options.Keeps(p.ACL) {
-		s.Notes.add(text, "left out, because the output format cannot express them; --to jsonl can")
+	p := s.propose(n, q, pattern)
+	if p.Refusal == nil && s.options.Keeps != nil && !s.options.Keeps(p.ACL) {
+		p.Refusal = &Refusal{"left out, because the output format cannot express them; --to jsonl can", aclsource.Text(p.ACL)}
+	}
+	if p.Refusal != nil {
+		s.refused = append(s.refused, *n)
+		s.Warnings.Add(n.Principal, p.Refusal.Subject, p.Refusal.Reason)
 		return
 	}
 	s.Index.Add(p.ACL)
 	s.ACLs = append(s.ACLs, p.ACL)
-	s.Warnings.add(text, p.Warnings...)
-	s.Notes.add(text, p.Notes...)
-	if n.onTopics != 0 && n.topics == nil {
-		s.Notes.add(text, "wider than needed: Kafka logs the topics only if the cluster has an ACL and denies this")
+	if follows {
+		p.Notes = append(p.Notes, "it lists groups and then describes them, so it needs a wildcard for new ones")
 	}
-	if n.mayFilter {
-		s.Notes.add(text, "only Metadata used these, and does not need them if it asked for all topics")
+	s.remarkOnACL(n, p)
+}
+
+func (s *suggester) remarkOnACL(n *Need, p Proposal) {
+	text := aclsource.Text(p.ACL)
+	s.Warnings.Add(n.Principal, text, p.Warnings...)
+	s.Notes.Add(n.Principal, text, p.Notes...)
+	switch {
+	case n.onTopics != 0 && n.topics == nil:
+		s.Notes.Add(n.Principal, text, "wider than needed: Kafka logs the topics only if the cluster has an ACL and denies this")
+	case n.readsCreation():
+		s.Notes.Add(n.Principal, p.ACL.Name, "DESCRIBE_CONFIGS is needed only if it reads the response of CreateTopics")
+	case n.mayFilter:
+		s.Warnings.Add(n.Principal, p.ACL.Name, "only Metadata used these topics. If it asked for all, which the request log shows, "+
+			"they need no ACL and new ones will be hidden")
+	case n.anyTopic && !s.before28:
+		s.Warnings.Add(n.Principal, "", "it started a producer, but the logs have none of its records: add WRITE on its topics")
 	}
-	if p.ACL.Kind == acl.Literal && generatedName.MatchString(p.ACL.Name) {
-		s.Notes.add(text, "these names look generated; if they change, give --prefix TYPE:PREFIX")
+	if p.ACL.Kind == acl.Literal && generatedPart.MatchString(p.ACL.Name) {
+		s.Notes.Add(n.Principal, p.ACL.Name, "these names look generated; if they change, give --prefix TYPE:PREFIX")
 	}
 	if n.Rule == "DefaultAllow" {
-		s.Notes.add("the log shows "+aclsource.AllowEveryoneKey+"=true", "the first ACL on a resource closes it to all other principals")
+		s.Notes.Add("", "the log shows "+aclsource.AllowEveryoneKey+"=true", "the first ACL on a resource closes it to all other principals")
 	}
 }

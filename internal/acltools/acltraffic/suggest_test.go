@@ -12,15 +12,19 @@ import (
 // checkSuggestion compares the ACLs, as "OPERATION TYPE:NAME[…] HOST" in any order, and looks for a text in the notes.
 func checkSuggestion(t *testing.T, o Options, existing, want, note string, entries ...string) *Suggestion {
 	t.Helper()
-	s := Suggest(Needs(logOf(t, entries...)), setupOf(t, "", existing), o)
+	s, err := Suggest(logOf(t, entries...), setupOf(t, "", existing), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	remarks := append(s.Warnings.Lines(), s.Notes.Lines()...)
 	var got []string
 	for _, b := range s.ACLs {
 		dots := map[acl.PatternType]string{acl.Prefixed: "…"}[b.Kind]
 		got = append(got, strings.TrimSuffix(fmt.Sprintf("%s %s:%s%s %s", b.Operation, b.Type, b.Name, dots, b.Host), " *"))
 	}
 	slices.Sort(got)
-	if strings.Join(got, ", ") != want || !strings.Contains(fmt.Sprint(s.Notes, s.Warnings), note) {
-		t.Errorf("Suggest(%q) = %q with notes %v, want %q with %q", entries, got, s.Notes, want, note)
+	if strings.Join(got, ", ") != want || !strings.Contains(fmt.Sprint(remarks), note) {
+		t.Errorf("Suggest(%q) = %q with notes %v, want %q with %q", entries, got, remarks, want, note)
 	}
 	return s
 }
@@ -40,13 +44,14 @@ func TestSuggestGrantsTheLeast(t *testing.T) {
 	f("READ GROUP:g, READ TOPIC:t", "", "FindCoordinator DESCRIBE Group:g", "JoinGroup READ Group:g", leader, "ListOffsets DESCRIBE Topic:t", "Fetch READ Topic:t")
 	f("ALTER_CONFIGS TOPIC:t", "", "DescribeConfigs DESCRIBE_CONFIGS Topic:t", "IncrementalAlterConfigs ALTER_CONFIGS Topic:t")
 	f("CREATE TOPIC:t", "", "Metadata CREATE"+cluster, create, createdT)
+	f("CREATE TOPIC:t, DESCRIBE_CONFIGS TOPIC:t", "reads the response", create, createdT)
 	f("CREATE CLUSTER:kafka-cluster", "wider than needed", create, "CreateTopics CREATE Topic:t")
 	f("DELETE CLUSTER:kafka-cluster", "wider than needed", "DeleteTopics DELETE"+cluster)
 	f("DELETE TOPIC:t", "", "DeleteTopics DESCRIBE Topic:t", "DeleteTopics DELETE Topic:t")
 	f("CLUSTER_ACTION CLUSTER:kafka-cluster", "", "WriteTxnMarkers ALTER"+cluster, "BrokerHeartbeat CLUSTER_ACTION"+cluster)
-	f("", "User:ann: ListGroups", "ListGroups DESCRIBE"+cluster)
+	f("", "User:ann: lists all groups", "ListGroups DESCRIBE"+cluster)
 	f("DESCRIBE TOPIC:t", "only Metadata", "Metadata DESCRIBE Topic:t")
-	f("DESCRIBE TOPIC:t", "User:ann: other", "Metadata DESCRIBE Topic:__consumer_offsets", "Metadata DESCRIBE Topic:other",
+	f("DESCRIBE TOPIC:t", "match them: ", "Metadata DESCRIBE Topic:__consumer_offsets", "Metadata DESCRIBE Topic:other",
 		"Metadata DESCRIBE Topic:t", "Metadata DESCRIBE Topic:t")
 	f("DESCRIBE TOPIC:t, READ TOPIC:__consumer_offsets", "only Metadata", "Metadata DESCRIBE Topic:__consumer_offsets",
 		"Fetch READ Topic:__consumer_offsets", "Metadata DESCRIBE Topic:t")
@@ -96,8 +101,19 @@ func TestAnExactHostKeepsItsZone(t *testing.T) {
 	for aclHost, want := range map[string]Verdict{host: Allowed, "fe80::/64": Allowed, "fe80:0:0:0:0:0:0:7": Denied, "fe80:0:0:0:0:0:0:7%3": Denied} {
 		setup := setupOf(t, "", "WRITE Topic:t")
 		setup.ACLs[0].Host = aclHost
-		if got := NewJudge(setup).Met(&Needs(logOf(t, write))[0]); got != want {
+		if got := NewJudge(setup).Met(&needsOf(logOf(t, write))[0]); got != want {
 			t.Errorf("verdict with the host %s = %d, want %d", aclHost, got, want)
 		}
 	}
+}
+
+func TestAPrincipalThatListsAndDescribesGroupsGetsAWildcardIfItHadOne(t *testing.T) {
+	const list, describe, offsets = "ListGroups DESCRIBE" + cluster, "DescribeGroups DESCRIBE Group:g", "OffsetFetch DESCRIBE Topic:t"
+	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:*, DESCRIBE TOPIC:*", "wildcard", "ListOffsets DESCRIBE Topic:t", list, describe, offsets)
+	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:*, DESCRIBE TOPIC:t, READ TOPIC:u", "", list, describe, offsets, "Fetch READ Topic:u")
+	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:g", "", describe)
+	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:g", "lists all groups", list, describe+" t")
+	checkSuggestion(t, Options{}, "", "READ GROUP:g", "lists all groups", list, describe, "JoinGroup READ Group:g")
+	prefix := Options{Prefixes: []acl.Pattern{{Type: acl.Group, Name: "g", Kind: acl.Prefixed}}}
+	checkSuggestion(t, prefix, "", "DESCRIBE GROUP:g…", "lists all groups", list, describe)
 }

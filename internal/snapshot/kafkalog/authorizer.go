@@ -11,73 +11,149 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// An entry is the mark, a principal, decisionPart, a resource name, requestPart and, except with ZooKeeper, rulePart.
+// An entry of the authorizer log is a head, a resource name and a tail:
+//
+//	Principal = User:a is Allowed operation = READ from host = 10.0.0.7 on resource = Topic:LITERAL:
+//	orders
+//	 for request = Fetch with resourceRefCount = 1 based on rule DefaultAllow
+//
+// The ZooKeeper authorizer names no rule, and SimpleAclAuthorizer has no tail. Heads and tails repeat, so each is parsed once.
+
+const literalMark = ":LITERAL:"
+
 var (
 	decisionPart = regexp.MustCompile(` is (Allowed|Denied) [oO]peration = (\w{1,32}) from host = ([[:graph:]]{1,64}) on resource = (\w{1,32}):(LITERAL:|UNKNOWN:NONE|)`)
 	requestPart  = regexp.MustCompile(` for request = (\w+) with resourceRefCount = \d+`)
-	rulePart     = regexp.MustCompile(`^(?: based on rule (?:(SuperUser|DefaultAllow|DefaultDeny)|(MatchingAcl)\((acl=\w+.resourceType=\w+, resourceName=\*, )?.*permissionType=\w+[\])]\)))?`)
-	loggerPart   = regexp.MustCompile(`^\(?` + AuthorizerLogger) // SimpleAclAuthorizer has only this after the name
+	aclPart      = regexp.MustCompile(`^\((acl=\w+.resourceType=\w+, resourceName=\*, )?.*permissionType=\w+[\])]\)`)
+	loggerPart   = regexp.MustCompile(`^ \(?` + AuthorizerLogger)
+
+	errAmbiguous = errors.New("the line can be read in two ways: a name imitates part of an entry, or two entries are joined")
+	errNoRequest = errors.New("the entry names no request, as in old Kafka releases; of those, only denials of 2.0 and later are read")
 )
 
-type parsedCheck struct {
-	check  Check
-	suffix string // what follows the entry
-	err    error
+// head is the part of an entry before the name.
+type head struct {
+	query    acl.Query
+	allowed  bool
+	anyTopic bool // the ZooKeeper authorizer's check for WRITE on any topic
+	err      error
+	latest   *Series // of the latest entry with this head, which saves most lookups
 }
 
-func parseCheck(message string) parsedCheck {
-	decisions, requests := decisionPart.FindAllStringSubmatch(message, 2), requestPart.FindAllStringSubmatch(message, 2)
-	switch {
-	case len(decisions) > 1 || len(requests) > 1 || strings.Count(message, authorizerMark) > 1:
-		return parsedCheck{err: errors.New("the line can be read in two ways: a name imitates part of an entry, or two entries are joined")}
-	case len(decisions) == 0:
-		return parsedCheck{err: errCutOff}
-	}
-	d := decisions[0]
-	operation, badOperation := acl.ParseOperation(d[2])
-	client, badClient := netip.ParseAddr(d[3]) // with its zone, as Kafka compares it with the hosts of ACLs
-	kind, badKind := acl.ParseResourceType(d[4])
-	principal, rest, _ := strings.Cut(message[len(authorizerMark):], d[0])
-	name, rest, found := strings.Cut(rest, " ")
-	c := Check{Allowed: d[1] == "Allowed"}
-	if found = found && loggerPart.MatchString(rest); len(requests) > 0 {
-		c.Request = requests[0][1]
-		name, rest, found = strings.Cut(name+" "+rest, requests[0][0])
-	}
-	switch {
-	case badClient != nil:
-		return parsedCheck{err: fmt.Errorf("the host %q is not an IP address; if it was redacted, put any address there", d[3])}
-	case !found || !strings.Contains(principal, ":"):
-		return parsedCheck{err: errCutOff}
-	case d[5] == "", c.Allowed && c.Request == "":
-		return parsedCheck{err: errors.New("the entry names no request, as in old Kafka releases; of those, only denials of 2.0 and later are read")}
-	case d[5] != "LITERAL:":
-		name = AnyTopic
-	}
-	rule := rulePart.FindStringSubmatch(rest)
-	c.Rule, c.Wildcard = rule[1]+rule[2], rule[3] != ""
-	c.Query = acl.Query{Principal: principal, Client: client.Unmap(), Operation: operation, Type: kind, Name: name}
-	return parsedCheck{c, rest[len(rule[0]):], cmp.Or(badOperation, badKind)}
+// tail is the part of a line from the first space after the head.
+type tail struct {
+	endOfName string // if the name has spaces
+	request   string
+	rule      string
+	wildcard  bool
+	suffix    string // what the layout adds
+	err       error
 }
 
+// readCheck counts an entry of the authorizer log.
 func (r *reader) readCheck(prefix, message string) error {
-	parsed := r.messages.get(message, parseCheck)
-	seen, foreign := r.seen(prefix, parsed.suffix)
-	if err := cmp.Or(parsed.err, foreign); err != nil {
+	headText, rest := cutHead(message)
+	name, _, _ := strings.Cut(rest, " ")
+	h := r.heads.get(headText, parseHead)
+	t := r.tails.get(rest[len(name):], parseTail)
+	if err := cmp.Or(h.err, t.err); err != nil {
 		return err
 	}
-	c := parsed.check
-	if c.Trace = strings.Contains(prefix, "TRACE"); c.Allowed {
-		r.file.Allowed++
+	if h.allowed && t.request == "" {
+		return errNoRequest
+	}
+	l, at, err := r.readLayout(prefix, t.suffix)
+	if err != nil {
+		return err
+	}
+	name += t.endOfName
+	if h.anyTopic {
+		name = AnyTopic
+	}
+	d := Decision{Query: h.query, Allowed: h.allowed, Request: t.request, Rule: t.rule, Wildcard: t.wildcard, Trace: l.isTrace(h.allowed)}
+	if h.latest == nil || h.latest.Decision != d {
+		h.latest = r.seriesOf(d)
+	}
+	r.addCheck(h.latest, name, at)
+	if d.Allowed {
+		r.file.addAllowed(at)
 	} else {
 		r.file.Denied++
 	}
-	i, known := r.checks[c]
-	if !known {
-		c.Principal, c.Name, c.Request, c.Rule = r.keep(c.Principal), r.keep(c.Name), strings.Clone(c.Request), strings.Clone(c.Rule)
-		i, r.checks[c] = len(r.log.Checks), len(r.log.Checks)
-		r.log.Checks = append(r.log.Checks, c)
-	}
-	r.log.Checks[i].add(seen)
 	return nil
+}
+
+// cutHead splits a message where the name starts.
+func cutHead(message string) (head, rest string) {
+	end := len(message)
+	if i := strings.Index(message, literalMark); i >= 0 {
+		end = i + len(literalMark)
+	} else if at := decisionPart.FindStringIndex(message); at != nil {
+		end = at[1]
+	}
+	return message[:end], message[end:]
+}
+
+func parseHead(text string) *head {
+	decisions := decisionPart.FindAllStringSubmatch(text, 2)
+	if len(decisions) > 1 || strings.Count(text, authorizerMark) > 1 || requestPart.MatchString(text) {
+		return &head{err: errAmbiguous}
+	}
+	if len(decisions) == 0 {
+		return &head{err: errCutOff}
+	}
+	const whole, result, operationName, host, resourceType, patternType = 0, 1, 2, 3, 4, 5
+	d := decisions[0]
+	principal, endsWithDecision := strings.CutSuffix(text[len(authorizerMark):], d[whole])
+	client, badClient := netip.ParseAddr(d[host]) // with its zone, as Kafka compares it with the hosts of ACLs
+	switch {
+	case badClient != nil:
+		return &head{err: fmt.Errorf("the host %q is not an IP address; if it was redacted, put any address there", d[host])}
+	case !endsWithDecision || !strings.Contains(principal, ":"):
+		return &head{err: errCutOff}
+	case d[patternType] == "":
+		return &head{err: errNoRequest}
+	}
+	operation, badOperation := acl.ParseOperation(d[operationName])
+	kind, badKind := acl.ParseResourceType(d[resourceType])
+	return &head{
+		query:    acl.Query{Principal: principal, Client: client.Unmap(), Operation: operation, Type: kind},
+		allowed:  d[result] == "Allowed",
+		anyTopic: d[patternType] != "LITERAL:",
+		err:      cmp.Or(badOperation, badKind),
+	}
+}
+
+func parseTail(text string) *tail {
+	requests := requestPart.FindAllStringSubmatch(text, 2)
+	switch {
+	case len(requests) > 1, strings.Contains(text, authorizerMark), decisionPart.MatchString(text):
+		return &tail{err: errAmbiguous}
+	case len(requests) == 0 && loggerPart.MatchString(text):
+		return &tail{suffix: text}
+	case len(requests) == 0:
+		return &tail{err: errCutOff}
+	}
+	t := &tail{request: requests[0][1]}
+	t.endOfName, t.suffix, _ = strings.Cut(text, requests[0][0])
+	t.cutRule()
+	return t
+}
+
+// cutRule takes the rule from the start of the suffix. A damaged one stays there, and is then refused as a layout.
+func (t *tail) cutRule() {
+	const lead = " based on rule "
+	for _, rule := range []string{"SuperUser", "DefaultAllow", "DefaultDeny"} {
+		if rest, found := strings.CutPrefix(t.suffix, lead+rule); found {
+			t.rule = rule
+			t.suffix = rest
+			return
+		}
+	}
+	rest, found := strings.CutPrefix(t.suffix, lead+"MatchingAcl")
+	if m := aclPart.FindStringSubmatch(rest); found && m != nil {
+		t.rule = "MatchingAcl"
+		t.wildcard = m[1] != ""
+		t.suffix = rest[len(m[0]):]
+	}
 }

@@ -1,42 +1,57 @@
-// Package kafkalog reads Kafka's authorizer and request logs as a stream, and counts what clients did.
+// Package kafkalog reads Kafka's authorizer, request and server logs as a stream, and counts what clients did.
+//
+// [Read] expands its arguments to files (inputs.go), takes each line out of its wrappers (line.go) and its layout (layout.go), and
+// gives the message to the parser of its logger (authorizer.go, request.go, logins.go). At the end it works out which checks came
+// from requests for all topics (listing.go), and what the logs of each node cover (coverage.go).
 //
 // Clients choose much of a log's text. A line that can be read in two ways is counted in [Log.NotUnderstood] and adds nothing.
 package kafkalog
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
-	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/snapshot"
-	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Names in Kafka's logs, and the limits of [Read].
+// Names in Kafka's logs.
 const (
-	AuthorizerLogger            = "kafka.authorizer.logger"
-	RequestLogger               = "kafka.request.logger"
-	authorizerMark, requestMark = "Principal = ", "Completed request:"
-	AnyTopic                    = "hardcode" // InitProducerId asks whether a client may write to any topic; with ZooKeeper, Topic:UNKNOWN:NONE
-	MaxLine                     = 16 << 20   // bytes; a Metadata response has about 120 per partition
-	MaxUses                     = 200_000    // topic IDs, and addresses, topics and so on of each application; a distinct check counts as two
-	MaxConnections              = 500_000    // more are no error, but the counts are then upper bounds
+	AuthorizerLogger = "kafka.authorizer.logger"
+	RequestLogger    = "kafka.request.logger"
+	AnyTopic         = "hardcode" // InitProducerId asks whether a client may write to any topic; with ZooKeeper, Topic:UNKNOWN:NONE
+
+	authorizerMark = "Principal = "
+	requestMark    = "Completed request:"
+)
+
+// The limits of [Read].
+const (
+	MaxLine        = 16 << 20  // bytes; a Metadata response has about 120 per partition
+	MaxUses        = 200_000   // each [Series], resource name and topic ID, and the addresses, topics and so on of each application
+	MaxConnections = 500_000   // more are no error, but the counts are then upper bounds
+	maxPages       = 1_000_000 // so at least this many distinct checks fit
+	maxDenials     = 200_000   // distinct ones, each of which is explained
 )
 
 // Log is the content of any number of log files.
 type Log struct {
 	snapshot.Coverage // without times, which it takes for instants
 
-	From          string   `json:"from,omitempty"` // in the form of Seen.Last
+	From          string   `json:"from,omitempty"` // of all entries, in the form of Seen.Last
 	Until         string   `json:"until,omitempty"`
 	Files         []File   `json:"files"`
+	Sources       []Source `json:"sources"`
+	Skipped       []string `json:"skipped,omitempty"`  // the files of a directory or pattern that are not logs
 	NotUnderstood int      `json:"notUnderstood"`      // lines that looked like entries
 	Examples      []string `json:"examples,omitempty"` // the first of those, as "file:line: cause"
 
-	Checks       []Check       `json:"-"` // from authorizer logs, in the order of their first lines
+	Series       []*Series     `json:"-"` // from authorizer logs, in the order of their first lines
 	Applications []Application `json:"-"` // from request logs, in the same order
+	FailedLogins []FailedLogin `json:"-"` // from server logs, the most frequent first
+
+	names   []string // of resources, by ID
+	nameIDs map[string]int
+	listers map[Caller]bool
 }
 
 // File is one input.
@@ -48,7 +63,14 @@ type File struct {
 	Denied     int    `json:"denied"`
 	Requests   int    `json:"requests"`   // entries of the request log
 	Deprecated int    `json:"deprecated"` // requests that Kafka marks as deprecated; at the level INFO it logs no others
+
+	isFound     bool     // in a directory or by a pattern
+	linesBefore int      // in earlier files
+	periods     []Period // of the allowed entries
 }
+
+// Entries returns the number of entries of the authorizer and request logs.
+func (f File) Entries() int { return f.Allowed + f.Denied + f.Requests }
 
 // Seen says how often and when something was logged.
 type Seen struct {
@@ -58,21 +80,11 @@ type Seen struct {
 	Line  int
 }
 
-// Check is one distinct decision of the authorizer.
-type Check struct {
-	acl.Query
-	Seen
-
-	Request string // the API's name, as in Produce; "" in a denial of SimpleAclAuthorizer
-	Allowed bool
-	Trace   bool // logged at TRACE: Kafka only filtered a response, or had another check to fall back on
-
-	Rule     string // what decided: SuperUser, DefaultAllow, DefaultDeny or MatchingAcl; "" from the ZooKeeper authorizer
-	Wildcard bool   // the MatchingAcl is about all resources of its type
-}
-
 func (s *Seen) add(other Seen) {
-	*s = Seen{Count: s.Count + other.Count, Last: max(s.Last, other.Last), File: cmp.Or(s.File, other.File), Line: cmp.Or(s.Line, other.Line)}
+	s.Count += other.Count
+	s.Last = max(s.Last, other.Last)
+	s.File = cmp.Or(s.File, other.File)
+	s.Line = cmp.Or(s.Line, other.Line)
 }
 
 // Application is the requests of one client ID, principal and software. Its sorted lists include what the broker refused.
@@ -113,18 +125,4 @@ func (l *Log) Total() (total File) {
 		total.Deprecated += f.Deprecated
 	}
 	return total
-}
-
-// Summary says what a result rests on, in one line without a full stop.
-func (l *Log) Summary() string {
-	span := "no times"
-	if l.From != "" {
-		span = strings.NewReplacer("T", " ", "Z", " UTC").Replace(l.From + " to " + l.Until)
-	}
-	t, ids := l.Total(), []string{}
-	for _, n := range l.Nodes {
-		ids = append(ids, fmt.Sprint("node ", n.ID))
-	}
-	return fmt.Sprintf("%s, %s, %s: %d read as entries, %d not understood",
-		span, cmp.Or(strings.Join(ids, ", "), "nodes not named"), textfmt.Plural(t.Lines, "line"), t.Allowed+t.Denied+t.Requests, l.NotUnderstood)
 }

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,8 @@ func read(t *testing.T, text string) *Log {
 	return log
 }
 
+func (l *Log) all() []Check { return slices.Collect(l.Checks()) }
+
 func sample(tb testing.TB, release string) string {
 	tb.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", release+".log"))
@@ -75,7 +78,7 @@ func sample(tb testing.TB, release string) string {
 
 func equal(t *testing.T, what string, got, want any) {
 	t.Helper()
-	if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.Exporter(func(reflect.Type) bool { return true }), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", what, diff)
 	}
 }
@@ -106,7 +109,7 @@ func TestLogsOfKafkaReleasesGiveTheirApplications(t *testing.T) {
 func TestLogsOfKafkaReleasesGiveTheirChecks(t *testing.T) {
 	for _, release := range releases {
 		var got []string
-		for _, c := range read(t, sample(t, release)).Checks {
+		for _, c := range read(t, sample(t, release)).all() {
 			got = append(got, fmt.Sprintf("%s %s %s %s %s %s allowed=%t", c.Principal, c.Client, c.Operation, c.Type, c.Name, c.Request, c.Allowed))
 			if c.Principal == "User:eve" || c.Name == AnyTopic && c.Trace != (release != "2.8.2") {
 				t.Errorf("%s: unexpected check %+v", release, c)
@@ -128,7 +131,7 @@ func TestLogsOfKafkaReleasesGiveTheirChecks(t *testing.T) {
 func TestAChecksRuleIsRead(t *testing.T) {
 	const matching = "MatchingAcl(acl=StandardAcl[resourceType=GROUP, resourceName=%s, patternType=LITERAL, principal=User:*, host=*, operation=ALL, permissionType=DENY])"
 	for rule, want := range map[string]string{"SuperUser": "SuperUser false", fmt.Sprintf(matching, "*"): "MatchingAcl true", fmt.Sprintf(matching, "a"): "MatchingAcl false"} {
-		c := read(t, apache(strings.Replace(denial, "DefaultDeny", rule, 1))).Checks[0]
+		c := read(t, apache(strings.Replace(denial, "DefaultDeny", rule, 1))).all()[0]
 		equal(t, "rule and wildcard", fmt.Sprint(c.Rule, " ", c.Wildcard), want)
 	}
 }
@@ -160,6 +163,7 @@ func TestEntriesAreFoundInLayoutsAndWrappers(t *testing.T) {
 		"Apache, Confluent and MSK": apache,
 		"Strimzi with log4j":        around("2026-03-02 09:15:04,120 INFO ", " (kafka.authorizer.logger) [data-plane-kafka-request-handler-3]"),
 		"Strimzi with log4j2":       around("2026-03-02 09:15:04 INFO  [data-plane-kafka-request-handler-3] logger:316 - ", ""),
+		"a method's name":           around("[INFO] 2026-03-02 09:15:04,120 [data-plane-kafka-request-handler-3] kafka.authorizer.logger logAuditMessage - ", ""),
 		"colours":                   around("2026-03-02 09:15:04 \x1b[32mINFO\x1b[m ", ""),
 		"Compose":                   before("\x1b[36mkafka-1  | \x1b[0m"),
 		"kubectl --prefix":          before("[pod/my-kafka-0/kafka] "),
@@ -190,7 +194,7 @@ func TestEntriesAreFoundInLayoutsAndWrappers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			const name = `a"b\c{"é`
 			log := read(t, wrap(strings.Replace(denial, "reports", name, 1)))
-			equal(t, "query", log.Checks[0].Query, acl.Query{
+			equal(t, "query", log.all()[0].Query, acl.Query{
 				Principal: "User:CN=Ann Lee, O=Shop", Client: netip.MustParseAddr("10.0.0.7"), Operation: acl.Read, Type: acl.Group, Name: name,
 			})
 			equal(t, "summary", strings.ReplaceAll(log.Summary(), " UTC", ""),
@@ -268,7 +272,7 @@ func TestDoubtfulLinesAreNamedAndAddNothing(t *testing.T) {
 		"journalctl's omission":   {`{"_PID":"812","MESSAGE":null}`, "--all"},
 	} {
 		log := read(t, apache(denial)+c.line)
-		if len(log.Checks) != 1 || log.Checks[0].Count != 1 || len(log.Applications) > 0 || log.NotUnderstood != 1 ||
+		if len(log.all()) != 1 || log.all()[0].Count != 1 || len(log.Applications) > 0 || log.NotUnderstood != 1 ||
 			!strings.HasPrefix(log.Examples[0], "-:2: ") || !strings.Contains(log.Examples[0], c.cause) {
 			t.Errorf("%s: %s, %q; want one entry and the cause %q", name, log.Summary(), log.Examples, c.cause)
 		}
@@ -290,7 +294,7 @@ func TestNoRequestIsReadFromACutLineOrTwoJoinedOnes(t *testing.T) {
 
 func TestAnOldDenialIsReadWithoutItsRequest(t *testing.T) {
 	for _, line := range []string{apache(oldDenial), `{"short_message":` + quote(oldDenial) + `,"LoggerName":"kafka.authorizer.logger"}`} {
-		c := read(t, line).Checks[0]
+		c := read(t, line).all()[0]
 		equal(t, "check", fmt.Sprintf("%s %s %s %q %t", c.Principal, c.Operation, c.Name, c.Request, c.Allowed), `User:a READ orders "" false`)
 	}
 }
@@ -355,7 +359,7 @@ func TestArgumentsNameNodesAndTopicIDsResolveAcrossFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, "summary", log.Summary(), "2026-03-02 08:15:04 to 2026-03-02 09:15:04, node 1, node 2, 5 lines: 5 read as entries, 0 not understood")
-	equal(t, "check", log.Checks[0].Seen, Seen{Count: 3, Last: log.Until, File: "a.log", Line: 2})
+	equal(t, "check", fmt.Sprint(log.all()[0].Count, " ", log.Place(log.all()[0].Position)), "3 a.log:2")
 	equal(t, "topics", log.Applications[0].Topics, map[string]TopicUse{"orders": Produced, "other": Produced | Unresolved})
 	equal(t, "versions", log.Applications[0].Versions, map[int16][]int16{0: {3}, 3: {3}})
 }
@@ -408,14 +412,14 @@ func FuzzRead(f *testing.F) {
 			t.Error("a log without lines was accepted")
 		}
 		log := read(t, apache(strings.Replace(request(3, client, "{}", "{}"), `"shop"`, quote(text), 1)))
-		if len(log.Checks) > 0 || log.Total().Requests != 1 || log.Applications[0].ClientID != string([]rune(text)) {
-			t.Errorf("client ID %q: %s, checks %+v", text, log.Summary(), log.Checks)
+		if len(log.all()) > 0 || log.Total().Requests != 1 || log.Applications[0].ClientID != string([]rune(text)) {
+			t.Errorf("client ID %q: %s, checks %+v", text, log.Summary(), log.all())
 		}
 		body := `{"topics":[{"name":"t","configs":[{"value":` + quote(text) + `}]}]}`
 		a := read(t, apache(request(19, client, body, `{"errorMessage":`+quote(text)+`}`))).Applications[0]
 		equal(t, "application", fmt.Sprint(a.Principal, a.Addresses, a.Topics), fmt.Sprint("User:ann[10.0.0.7] ", map[string]TopicUse{"t": Managed}))
 		name := strings.ReplaceAll(text, "\n", " ")
-		checks := read(t, apache(denial)+apache(strings.Replace(denial, "reports", name, 1))).Checks
+		checks := read(t, apache(denial)+apache(strings.Replace(denial, "reports", name, 1))).all()
 		if len(checks) > 1 && (checks[1].Name != name || checks[1].Allowed) {
 			t.Errorf("group %q was read as %+v", name, checks[1])
 		}

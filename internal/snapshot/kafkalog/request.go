@@ -1,22 +1,123 @@
 package kafkalog
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/tidwall/gjson"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// identity tells applications apart.
-type identity struct {
-	clientID, principal, software, version string
-	forwarded                              bool
+// requestEntry is an entry of the request log.
+type requestEntry struct {
+	identity
+
+	api            kmsg.Key
+	apiVersion     int16
+	deprecated     bool
+	body, response string // JSON; the response has more text after it
+	connection     string
+	client         netip.Addr
+	listener       string
+}
+
+// readRequest counts an entry of the request log.
+func (r *reader) readRequest(prefix, text string) error {
+	if strings.HasPrefix(text, "RequestHeader(") || strings.HasPrefix(text, "{api_key") {
+		return errors.New("the request is not logged as JSON, as before Kafka 2.8; logs of 2.8 and later are read")
+	}
+	end := strings.LastIndexByte(text, '}') + 1
+	e, err := r.parseRequest(text[:end])
+	if err != nil {
+		return err
+	}
+	_, at, err := r.readLayout(prefix, text[end:])
+	if err != nil {
+		return err
+	}
+	r.file.Requests++
+	if e.deprecated {
+		r.file.Deprecated++
+	} else {
+		r.requestPeriod.add(at)
+	}
+	r.addToApplication(&e, at)
+	if n := listsIn(e.api, e.apiVersion, e.body); n > 0 {
+		r.lists[call{Caller{e.principal, e.client}, e.api.Name()}] += n
+	}
+	if e.api == kmsg.Metadata {
+		r.addMetadata(e.response)
+	}
+	if e.api == kmsg.InitProducerID && after(e.response, `errorCode":`).Int() == int64(kerr.ClusterAuthorizationFailed.Code) {
+		r.addCheck(r.seriesOf(deniedProducerID(Caller{e.principal, e.client})), acl.ClusterName, at)
+	}
+	return nil
+}
+
+// deniedProducerID is the check that fails for an idempotent producer without WRITE on any topic. The authorizer logs it only at
+// TRACE, so it is taken from the response. That names no rule.
+func deniedProducerID(c Caller) Decision {
+	q := acl.Query{Principal: c.Principal, Client: c.Client, Operation: acl.IdempotentWrite, Type: acl.Cluster}
+	return Decision{Query: q, Request: "InitProducerId", Trace: true, Rule: FromResponse}
+}
+
+// FromResponse is the Rule of a denial that the request log shows.
+const FromResponse = "Response"
+
+// dropRepeatedDenials removes the authorizer's entries for the denials that the request log has too.
+func (r *reader) dropRepeatedDenials() {
+	r.log.Series = slices.DeleteFunc(r.log.Series, func(s *Series) bool {
+		fromResponse := r.series[deniedProducerID(s.Caller())]
+		isDenial := s.Operation == acl.IdempotentWrite && s.Request == "InitProducerId" && !s.Allowed
+		return isDenial && fromResponse != nil && fromResponse != s
+	})
+}
+
+// parseRequest relies on Kafka's order of fields: header, request, response, connection, durations and sender.
+func (r *reader) parseRequest(text string) (requestEntry, error) {
+	start, rest, _ := strings.Cut(text, `,"response":`)
+	header, body, _ := strings.Cut(start, `,"request":`)
+	response, end, _ := strings.Cut(rest, `connection":"`)
+	connection, end, _ := strings.Cut(end, `"`)
+	_, end, hasSender := strings.Cut(end, `principal":`)
+	key := after(header, `ApiKey":`)
+	version := after(header, `ApiVersion":`)
+	e := requestEntry{api: kmsg.Key(key.Int()), apiVersion: int16(version.Int()), body: body, response: response, connection: connection}
+
+	// Validating a response is slow, and only that of Metadata is parsed.
+	seemsValid := e.api != kmsg.Metadata && looksWhole(rest) && validJSON(header+"}") && validJSON(body)
+	isValid := seemsValid || validJSON(text)
+	if !hasSender || !isValid {
+		return e, errCutOff
+	}
+	from := r.senders.get(end, parseSender)
+	e.identity = identity{after(header, `clientId":`).Str, from.principal, from.software, from.version, strings.HasPrefix(header, `{"isForwarded":true`)}
+	e.listener = from.listener
+	e.deprecated = strings.Contains(header, `Deprecated":true`)
+	e.client, _ = parseConnection(connection)
+	if e.software == "unknown" {
+		e.software = gjson.Get(body, "clientSoftwareName").Str
+		e.version = gjson.Get(body, "clientSoftwareVersion").Str
+	}
+	hasAPI := key.Type == gjson.Number && version.Type == gjson.Number
+	if !hasAPI || !e.client.IsValid() || e.principal == "" {
+		return e, errors.New("the request lacks a valid API key, version, connection or principal")
+	}
+	return e, nil
+}
+
+// parseConnection returns the client's address and the listener's port in Kafka's ID of a connection, LOCAL:PORT-REMOTE:PORT-INDEX.
+func parseConnection(id string) (client netip.Addr, port int) {
+	local, remote, _ := strings.Cut(id[:max(strings.LastIndexByte(id, ':'), 0)], "-")
+	client, _ = netip.ParseAddr(strings.Trim(remote, "[]"))
+	port, _ = strconv.Atoi(local[strings.LastIndexByte(local, ':')+1:])
+	return client.Unmap(), port
 }
 
 // after returns the value of the first key with this end. No client's text imitates the end of a key, as its quotes are escaped.
@@ -29,7 +130,8 @@ func after(text, key string) gjson.Result {
 type sender struct{ principal, listener, software, version string }
 
 func parseSender(text string) sender {
-	if text = `{"principal":` + text; !validJSON(text) {
+	text = `{"principal":` + text
+	if !validJSON(text) {
 		return sender{}
 	}
 	values := gjson.GetMany(text, "principal", "listener", "clientInformation.softwareName", "clientInformation.softwareVersion")
@@ -40,162 +142,4 @@ func parseSender(text string) sender {
 func looksWhole(text string) bool {
 	return strings.Count(text, "{")+1 == strings.Count(text, "}") && strings.Count(text, "[") == strings.Count(text, "]") &&
 		strings.Count(text, `"`)%2 == 0 && !strings.Contains(text, `Header":`)
-}
-
-// readRequest relies on Kafka's order of fields: header, request, response, connection, durations and sender.
-func (r *reader) readRequest(prefix, text string) error {
-	if strings.HasPrefix(text, "RequestHeader(") || strings.HasPrefix(text, "{api_key") {
-		return errors.New("the request is not logged as JSON, as before Kafka 2.8; logs of 2.8 and later are read")
-	}
-	end := strings.LastIndexByte(text, '}') + 1
-	head, rest, _ := strings.Cut(text[:end], `,"response":`)
-	header, body, _ := strings.Cut(head, `,"request":`)
-	response, tail, _ := strings.Cut(rest, `connection":"`)
-	connection, tail, _ := strings.Cut(tail, `"`)
-	_, tail, found := strings.Cut(tail, `principal":`)
-	key, version := after(header, `ApiKey":`), after(header, `ApiVersion":`)
-	api := kmsg.Key(key.Int())
-	whole := api != kmsg.Metadata && looksWhole(rest) && validJSON(header+"}") && validJSON(body) // only Metadata's response is read
-	if !found || !whole && !validJSON(text[:end]) {
-		return errCutOff
-	}
-	from := r.senders.get(tail, parseSender)
-	id := identity{after(header, `clientId":`).Str, from.principal, from.software, from.version, strings.HasPrefix(header, `{"isForwarded":true`)}
-	if id.software == "unknown" {
-		id.software, id.version = gjson.Get(body, "clientSoftwareName").Str, gjson.Get(body, "clientSoftwareVersion").Str
-	}
-	_, remote, _ := strings.Cut(connection[:max(strings.LastIndexByte(connection, ':'), 0)], "-") // LOCAL:PORT-REMOTE:PORT-INDEX
-	address, err := netip.ParseAddr(strings.Trim(remote, "[]"))
-	if err != nil || id.principal == "" || key.Type != gjson.Number || version.Type != gjson.Number {
-		return errors.New("the request lacks a valid API key, version, connection or principal")
-	}
-	seen, err := r.seen(prefix, text[end:])
-	if err != nil {
-		return err
-	}
-	r.file.Requests++
-	r.file.Deprecated += strings.Count(header, `Deprecated":true`)
-	index := r.application(id)
-	a := &r.log.Applications[index]
-	r.addNames(a, cmp.Or(topicUses[api], Described), "", gjson.Parse(body))
-	if id.forwarded == a.Forwarded { // otherwise the broker logs this request too
-		a.add(seen)
-	}
-	a.Versions[api.Int16()] = insert(r, a.Versions[api.Int16()], int16(version.Int()), cmp.Compare)
-	if !id.forwarded { // otherwise the connection is a broker's
-		a.Addresses = insert(r, a.Addresses, address.WithZone("").Unmap(), netip.Addr.Compare)
-		a.Listeners = insert(r, a.Listeners, strings.Clone(from.listener), cmp.Compare)
-		r.addConnection(index, api == kmsg.ApiVersions, connection)
-	}
-	if api == kmsg.Metadata {
-		r.addMetadata(response)
-	}
-	return nil
-}
-
-// application returns an application's index. Forwarded requests name no software: they go to one with their client ID and principal.
-func (r *reader) application(id identity) int {
-	index, known := r.applications[id]
-	if !known {
-		id.clientID, id.principal, id.software, id.version = r.keep(id.clientID), r.keep(id.principal), r.keep(id.software), r.keep(id.version)
-		index, r.applications[id] = len(r.log.Applications), len(r.log.Applications)
-		r.applications[identity{clientID: id.clientID, principal: id.principal, forwarded: true}] = index
-		r.log.Applications = append(r.log.Applications, Application{
-			ClientID: id.clientID, Principal: id.principal, Software: id.software, SoftwareVersion: id.version, Forwarded: id.forwarded,
-			Topics: map[string]TopicUse{}, Versions: map[int16][]int16{},
-		})
-	}
-	return index
-}
-
-// addConnection counts a connection. Its greeting, ApiVersions, is logged before the client is known: the next request takes it over.
-func (r *reader) addConnection(index int, isGreeting bool, connection string) {
-	a, greeting := &r.log.Applications[index], xxhash.Sum64String(connection)+uint64(r.file.Node)<<32
-	own := greeting + uint64(index) + 1
-	if _, known := r.connections[own]; known {
-		return
-	}
-	if i, greeted := r.connections[greeting]; greeted {
-		delete(r.connections, greeting)
-		r.log.Applications[i].Connections--
-	}
-	if isGreeting {
-		own = greeting
-	}
-	if len(r.connections) < MaxConnections {
-		r.connections[own] = index
-	}
-	a.Connections++
-}
-
-// topicUses has the APIs that do more than describe topics.
-var topicUses = map[kmsg.Key]TopicUse{ //nolint:gochecknoglobals // a constant table
-	kmsg.Produce: Produced, kmsg.Fetch: Consumed, kmsg.ShareFetch: Consumed, kmsg.OffsetCommit: Consumed, kmsg.TxnOffsetCommit: Consumed,
-	kmsg.CreateTopics: Managed, kmsg.DeleteTopics: Managed, kmsg.DeleteRecords: Managed, kmsg.CreatePartitions: Managed,
-	kmsg.AlterConfigs: Managed, kmsg.IncrementalAlterConfigs: Managed, kmsg.ElectLeaders: Managed, kmsg.AlterPartitionAssignments: Managed,
-}
-
-// addNames adds the topics, groups and transactional IDs in a field of a request; the request itself has no field name.
-func (r *reader) addNames(a *Application, use TopicUse, field string, v gjson.Result) { //nolint:gocognit // one case per kind of field
-	switch field {
-	case "", "groups", "transactions", "groupId", "groupIds", "groupsNames", "transactionalId", "transactionalIds", "v3AndBelowTransactionalId":
-		for name, child := range v.ForEach {
-			switch {
-			case name.Str == "key" || name.Str == "coordinatorKeys":
-				r.addNames(a, use, map[int64]string{0: "groupId", 1: "transactionalId"}[v.Get("keyType").Int()], child)
-			case v.IsObject() || child.IsObject():
-				r.addNames(a, use, name.Str, child)
-			case child.Str != "" && strings.HasPrefix(field, "group"):
-				a.Groups = insert(r, a.Groups, strings.Clone(child.Str), cmp.Compare)
-			case child.Str != "" && field != "":
-				a.TransactionalIDs = insert(r, a.TransactionalIDs, strings.Clone(child.Str), cmp.Compare)
-			}
-		}
-	case "topics", "topicData", "topicNames", "topicPartitions", "subscribedTopicNames", "v3AndBelowTopics", "resources":
-		for _, topic := range v.ForEach {
-			name, flags := topic.Str, use
-			if topic.IsObject() && (field != "resources" || topic.Get("resourceType").Int() == int64(kmsg.ConfigResourceTypeTopic)) {
-				if name = cmp.Or(after(topic.Raw, `Name":`).Str, after(topic.Raw, `name":`).Str, after(topic.Raw, `topic":`).Str); name == "" {
-					name, flags = after(topic.Raw, `topicId":`).Str, use|Unresolved
-				}
-			}
-			if name != "" && name != "AAAAAAAAAAAAAAAAAAAAAA" && a.Topics[name]&flags != flags {
-				a.Topics[r.keep(name)] |= flags
-			}
-		}
-	}
-}
-
-func (r *reader) addMetadata(response string) {
-	id := gjson.Get(response, "clusterId").Str
-	if r.log.ClusterID = cmp.Or(r.log.ClusterID, strings.Clone(id)); id != "" && id != r.log.ClusterID {
-		r.err = fmt.Errorf("line %d: the logs are of two clusters, %.40q and %.40q", r.file.Lines, r.log.ClusterID, id)
-	}
-	for _, topic := range gjson.Get(response, "topics").ForEach {
-		if id := topic.Get("topicId").Str; r.topicNames[id] == "" && topic.Get("name").Str != "" {
-			r.topicNames[strings.Clone(id)] = r.keep(topic.Get("name").Str)
-		}
-	}
-}
-
-// finishApplications resolves topic IDs, and drops the greetings of applications that then showed who they are.
-func (r *reader) finishApplications() []Application {
-	for i := range r.log.Applications {
-		for id, use := range r.log.Applications[i].Topics {
-			if topics, name := r.log.Applications[i].Topics, r.topicNames[id]; name != "" && use&Unresolved != 0 {
-				delete(topics, id)
-				topics[name] |= use &^ Unresolved
-			}
-		}
-	}
-	return slices.DeleteFunc(r.log.Applications, func(a Application) bool { return a.Connections+len(a.Topics) == 0 && !a.Forwarded })
-}
-
-// insert adds a use to a sorted set.
-func insert[T any](r *reader, set []T, v T, compare func(a, b T) int) []T {
-	if i, found := slices.BinarySearchFunc(set, v, compare); !found {
-		r.keep(fmt.Sprint(v))
-		return slices.Insert(set, i, v)
-	}
-	return set
 }

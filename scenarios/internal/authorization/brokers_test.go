@@ -173,24 +173,33 @@ func freeAddresses(t *testing.T, n int) (addresses []string) {
 	return addresses
 }
 
-// newChecks returns what a node has logged for the generated users since the last call.
-func newChecks(t *testing.T, file *os.File) []kafkalog.Check {
+// newEntries returns what a node has logged for the generated users since the last call.
+func newEntries(t *testing.T, file *os.File) string {
 	t.Helper()
 	text, err := io.ReadAll(file)
 	must(t, err)
-	var entries bytes.Buffer
-	for line := range bytes.Lines(text) {
-		if bytes.Contains(line, []byte("Principal = User:u")) {
-			entries.Write(line)
+	return linesWith(string(text), "Principal = User:u")
+}
+
+func linesWith(text, part string) string {
+	var lines strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, part) {
+			lines.WriteString(line)
 		}
 	}
-	if entries.Len() == 0 {
-		return nil
+	return lines.String()
+}
+
+func readEntries(t *testing.T, entries string) *kafkalog.Log {
+	t.Helper()
+	if entries == "" {
+		return &kafkalog.Log{}
 	}
-	log, err := kafkalog.Read(t.Context(), []string{"-"}, &entries, kafkalog.Options{})
+	log, err := kafkalog.Read(t.Context(), []string{"-"}, strings.NewReader(entries), kafkalog.Options{})
 	must(t, err)
 	if log.NotUnderstood > 0 {
 		t.Fatalf("log lines were not understood: %q", log.Examples)
 	}
-	return log.Checks
+	return log
 }

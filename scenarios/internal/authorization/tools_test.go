@@ -15,7 +15,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 )
 
 // evidence is what Kafka did with one row's request. Its methods check the ACL tools against that.
@@ -23,7 +22,7 @@ type evidence struct {
 	row    aclneeds.Request
 	sets   []aclSet
 	seen   results
-	logged []kafkalog.Check
+	logged string
 }
 
 func (s aclSet) setup() *aclsource.Setup {
@@ -45,14 +44,13 @@ func rowsOf(api string) (rows []aclneeds.Request) {
 // readLogs checks that the table has every check that Kafka logged, on the right node and at the right level.
 func (e *evidence) readLogs(t *testing.T, k *kafka) {
 	t.Helper()
-	ofController := newChecks(t, k.controllerLog)
-	e.logged = append(newChecks(t, k.brokerLog), ofController...)
-	if got := len(ofController) > 0; got != e.row.Controller {
+	ofController := newEntries(t, k.controllerLog)
+	e.logged = newEntries(t, k.brokerLog) + ofController
+	if got := ofController != ""; got != e.row.Controller {
 		t.Errorf("the controller logged checks = %t, table = %t", got, e.row.Controller)
 	}
 	loggedDenial := map[aclneeds.Permission]bool{}
-	for i := range e.logged {
-		c := &e.logged[i]
+	for c := range readEntries(t, e.logged).Checks() {
 		p := aclneeds.Of(c.Operation, c.Type)
 		if !slices.ContainsFunc(rowsOf(c.Request), func(r aclneeds.Request) bool { return slices.Contains(r.Permissions(), p) }) {
 			t.Fatalf("Kafka checked %s on %s for %s, which the table lacks", c.Operation, c.Type, c.Request)
@@ -145,14 +143,13 @@ func (e *evidence) checkLogTools(t *testing.T) {
 	t.Helper()
 	enough := sufficient(e.row).String()
 	user := slices.IndexFunc(e.sets, func(s aclSet) bool { return s.String() == enough })
-	checks := slices.DeleteFunc(slices.Clone(e.logged), func(c kafkalog.Check) bool { return c.Principal != "User:"+userName(user) || !c.Allowed })
-	for i := range checks {
-		checks[i].Principal = sender
-	}
-	needs := acltraffic.Needs(&kafkalog.Log{Checks: checks})
+	allowed := "User:" + userName(user) + " is Allowed"
+	traffic := acltraffic.New(readEntries(t, strings.ReplaceAll(linesWith(e.logged, allowed), allowed, sender+" is Allowed")))
+	suggestion, err := acltraffic.Suggest(traffic, aclSet{}.setup(), acltraffic.Options{})
+	must(t, err)
 
 	var suggested aclSet
-	for _, b := range acltraffic.Suggest(needs, aclSet{}.setup(), acltraffic.Options{}).ACLs {
+	for _, b := range suggestion.ACLs {
 		suggested = suggested.with(acl.Allow, aclneeds.Of(b.Operation, b.Type))
 	}
 	if predict(e.row, suggested) == denied {
@@ -163,8 +160,8 @@ func (e *evidence) checkLogTools(t *testing.T) {
 	for _, set := range e.sets {
 		judge := acltraffic.NewJudge(set.setup())
 		worst := acltraffic.Allowed
-		for i := range needs {
-			worst = max(worst, judge.Met(&needs[i]))
+		for n := range traffic.Allowed() {
+			worst = max(worst, judge.Met(n))
 		}
 		got := e.seen[set.String()].outcome
 		falsePass := got == denied && worst < acltraffic.Unknown

@@ -63,7 +63,8 @@ Exit status: 0 every decision is the same, 1 some differ or a setting changes wh
 no file has any, or no decision differs but a change was not understood.
 
 --connections names the clients of snapshots (connections list --format json) or recordings (connections record) that would lose a
-permission. --log names the requests of an authorizer log at DEBUG that would be denied. Give the input of every broker and
+permission. --log names the requests of an authorizer log at DEBUG that would be denied, and the lost permissions that it did
+not exercise. Restart the applications while the nodes log. Give the input of every broker and
 controller: with --bootstrap-server, a missing one makes a pass inconclusive.
 
 ` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
@@ -101,6 +102,9 @@ Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 
 }
 
 func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) error {
+	if err := o.logs.RefuseAmong(args); err != nil {
+		return err
+	}
 	switch {
 	case o.upgrade && o.newSettings():
 		return cli.Usage("--upgrade changes only the Kafka version: use --kafka-version and --new-kafka-version with the other --new- flags")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,15 +19,28 @@ import (
 
 // logReport is the result of acls diff --log, and its JSON document.
 type logReport struct {
-	Outcome  condition.Outcome `json:"outcome"`
-	Checked  int               `json:"checked"` // distinct allowed requests
-	Denied   int               `json:"denied"`
-	Requests []loggedRequest   `json:"requests"`
-	Unproven []string          `json:"unproven"`
-	Notes    []string          `json:"notes"`
-	Log      *kafkalog.Log     `json:"log"`
+	Outcome     condition.Outcome `json:"outcome"`
+	Checked     int               `json:"checked"` // distinct allowed requests
+	Denied      int               `json:"denied"`
+	Requests    []loggedRequest   `json:"requests"`
+	Unexercised []lostPermission  `json:"unexercised"`
+	Warnings    []string          `json:"warnings"`
+	Unproven    []string          `json:"unproven"`
+	Notes       []string          `json:"notes"`
+	Log         *kafkalog.Log     `json:"log"`
 
-	all bool
+	losses []audit.Change
+	all    bool
+}
+
+// lostPermission is what a principal loses on one resource. The fields are as in the JSON of acls diff.
+type lostPermission struct {
+	Principal    string   `json:"principal"`
+	ResourceType string   `json:"resourceType"`
+	ResourceName string   `json:"resourceName"`
+	StandsFor    string   `json:"standsFor,omitempty"`
+	Denied       []string `json:"denied"`
+	From         []string `json:"from"`
 }
 
 type loggedRequest struct {
@@ -49,29 +63,49 @@ func (o *aclsDiffOptions) runLog(ctx context.Context, env cli.Env, args []string
 	if err != nil {
 		return err
 	}
-	log, err := o.logs.Read(ctx, env)
+	traffic, err := o.readTraffic(ctx, env, o.logs)
 	if err != nil {
 		return err
 	}
-	doubts, err := o.doubts(ctx, env, sides, log.Coverage, aclimpact.HasController(log))
+	doubts, err := o.doubts(ctx, env, sides, traffic.Coverage, traffic.MissingController() == "")
 	if err != nil {
 		return err
 	}
-	result := sides.CheckLog(log)
-	r := &logReport{
-		Checked: result.Checked, Denied: result.Denied, Requests: []loggedRequest{}, Unproven: append([]string{}, result.Unproven...),
-		Notes: append([]string{"The result holds for these logs only: " + log.Summary() + "."}, result.Notes...), Log: log, all: o.all,
+	var result *aclimpact.LogResult
+	err = withProgress(ctx, env, "resources compared", func(tell func(done, of int)) error {
+		result = sides.CheckLog(traffic, tell)
+		return nil
+	})
+	if err != nil {
+		return err
 	}
+	r := newLogReport(result, traffic.Log)
+	r.all = o.all
 	r.Unproven = append(r.Unproven, shownAll(slices.Concat(doubts, sides.CreationProblems()))...)
 	r.Outcome = outcomeOf(r.Denied, r.Unproven)
+	return cli.Verdict(r.Outcome, o.printCheck(env.Stdout, r.Outcome, r.print, func(out io.Writer) error { return cli.PrintJSON(out, r) }))
+}
+
+func newLogReport(result *aclimpact.LogResult, log *kafkalog.Log) *logReport {
+	r := &logReport{
+		Checked: result.Checked, Denied: result.Denied, Requests: []loggedRequest{}, Unexercised: []lostPermission{},
+		Warnings: result.Warnings.Lines(), Unproven: append([]string{}, result.Unproven...), Log: log, losses: result.Unexercised,
+		Notes: append([]string{"The result holds for these logs only: " + log.Account() + "."}, result.Notes...),
+	}
 	for i := range result.Requests {
 		q := &result.Requests[i]
 		r.Requests = append(r.Requests, loggedRequest{
 			q.Effect, q.Principal, acl.HostText(q.Client), q.Operation.String(), q.Type.String(), q.Name, q.Request, q.Count,
-			fmt.Sprintf("%s:%d", q.File, q.Line), decidedBy(q.Reason), q.Doubt,
+			log.Place(q.Position), decidedBy(q.Reason), q.Doubt,
 		})
 	}
-	return cli.Verdict(r.Outcome, o.printCheck(env.Stdout, r.Outcome, r.print, func(out io.Writer) error { return cli.PrintJSON(out, r) }))
+	for i := range r.losses {
+		c := &r.losses[i]
+		r.Unexercised = append(r.Unexercised, lostPermission{
+			c.Principal, c.Resource.Type.String(), c.Resource.Name, c.Resource.Others, operationNames(c.Denied), rangeTexts(c.Ranges),
+		})
+	}
+	return r
 }
 
 func shownAll(texts []string) []string {
@@ -83,11 +117,41 @@ func shownAll(texts []string) []string {
 
 func (r *logReport) print(out io.Writer) error {
 	w := newWrapped(out)
-	listed, more := head(r.Requests, listedAddresses, r.all)
-	for i := range listed {
-		q := &listed[i]
-		w.line(textfmt.Pad(strings.ToUpper(q.Effect), 10), fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Shown(q.Principal), textfmt.Shown(q.Host),
-			q.Operation, q.ResourceType, listedName(audit.Resource{Name: q.ResourceName})))
+	r.printRequests(w)
+	r.printLosses(w)
+	printVerdict(w, r.Outcome, fmt.Sprintf("%d of %s would be denied", r.Denied, textfmt.Plural(r.Checked, "distinct observed request")), r.Unproven)
+	for _, warning := range r.Warnings {
+		w.line("warning: ", warning)
+	}
+	for _, note := range r.Notes {
+		w.line("", textfmt.Shown(note))
+	}
+	return w.Flush()
+}
+
+// printRequests prints each denied request. Of the others, it prints one for each principal and cause.
+func (r *logReport) printRequests(w wrapped) {
+	type cause struct{ effect, principal, doubt string }
+	var shown []*loggedRequest
+	alike := map[cause]int{}
+	for i := range r.Requests {
+		q := &r.Requests[i]
+		c := cause{q.Effect, q.Principal, q.Doubt}
+		if q.Effect != aclimpact.Denied && !r.all {
+			alike[c]++
+		}
+		if alike[c] <= 1 {
+			shown = append(shown, q)
+		}
+	}
+	shown, more := head(shown, listedAddresses, r.all)
+	for _, q := range shown {
+		text := fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Shown(q.Principal), textfmt.Shown(q.Host),
+			q.Operation, q.ResourceType, listedName(audit.Resource{Name: q.ResourceName}))
+		if n := alike[cause{q.Effect, q.Principal, q.Doubt}]; n > 1 {
+			text += fmt.Sprintf(", and %d more like it", n-1)
+		}
+		w.line(textfmt.Pad(strings.ToUpper(q.Effect), 10), text)
 		w.line("  logged  ", textfmt.Shown(fmt.Sprintf("%s, %s, first at %s", q.Request, textfmt.Plural(q.Count, "time"), q.FirstLine)))
 		w.line("  now     ", q.DecidedBy)
 		w.line("  but     ", q.Doubt)
@@ -95,9 +159,32 @@ func (r *logReport) print(out io.Writer) error {
 	if more > 0 {
 		w.line("", fmt.Sprintf("and %d more (--all lists them)", more))
 	}
-	printVerdict(w, r.Outcome, fmt.Sprintf("%d of %s would be denied", r.Denied, textfmt.Plural(r.Checked, "distinct observed request")), r.Unproven)
-	for _, note := range r.Notes {
-		w.line("", textfmt.Shown(note))
+}
+
+// printLosses prints one line for each principal.
+func (r *logReport) printLosses(w wrapped) {
+	if len(r.losses) > 0 {
+		w.line("", "Lost, and not exercised in the logs:")
 	}
-	return w.Flush()
+	lost := map[string][]string{}
+	for _, g := range audit.GroupChanges(r.losses) {
+		c := g.Listed[0]
+		var more int
+		g.Listed, more = head(g.Listed, listedItems, r.all)
+		text := operationsText(c.Denied) + " on " + changedResources(g)
+		if more > 0 {
+			text += fmt.Sprintf(" and %d more", more)
+		}
+		if from := fromText(c.Ranges); from != "every IPv4 address, every IPv6 address" {
+			text += " from " + from
+		}
+		lost[c.Principal] = append(lost[c.Principal], text)
+	}
+	for _, who := range slices.Sorted(maps.Keys(lost)) {
+		kinds, more := head(lost[who], listedItems, r.all)
+		if more > 0 {
+			kinds = append(kinds, fmt.Sprintf("and %d more (--all lists them)", more))
+		}
+		w.line("  - ", principalText(who)+": "+strings.Join(kinds, "; "))
+	}
 }

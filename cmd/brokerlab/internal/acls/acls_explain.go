@@ -48,10 +48,11 @@ is shown as Kafka prints it, because exact hosts are compared with that text.
 --batch reads many requests from a CSV file with the columns principal, host, operation, resourceType, resourceName and,
 optionally, listener. Their order and case and the separator do not matter. Other columns and empty rows are skipped.
 --log explains each distinct denial in an authorizer log under today's ACLs, and prints the command that would allow it. It warns if
-that ACL can open the cluster. A client that did not authenticate (User:ANONYMOUS) gets no command.
+that ACL can open the cluster. A client that did not authenticate (User:ANONYMOUS) gets no command. Without ACLs, it lists the denials
+as they were logged. It also counts the failed logins and TLS handshakes in a server log, which do not change the exit status.
 
 Needs DESCRIBE on the cluster, if one is given. Exit status: 0 allowed (in a batch or log: all), 1 denied, 2 the request or the ACLs
-cannot be read, or no such client can connect.`,
+cannot be read, no such client can connect, or the log cannot tell.`,
 		Example: withExampleFiles(`  brokerlab acls explain acls.txt \
     --principal User:billing --host 10.20.30.7 --operation Read --topic orders
   brokerlab acls explain acls.txt \
@@ -77,7 +78,7 @@ cannot be read, or no such client can connect.`,
 	f.StringVar(&o.token, "delegation-token", "", "`id` of a delegation token")
 	f.StringVar(&o.userOf, "user-principal", "", "a principal, `Type:name`, as the resource of CreateTokens and DescribeTokens")
 	f.StringVar(&o.batch, "batch", "", "a CSV `file` of requests, or a log as for --log")
-	cli.AddLogs(c, &o.logs, "authorizer")
+	cli.AddLogs(c, &o.logs, "authorizer, request or server")
 	addACLSource(c, &o.aclSource)
 	cli.AddFormat(c, &o.format)
 	return c
@@ -88,35 +89,58 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 	if single == (o.batch != "" || o.logs != nil) || o.batch != "" && o.logs != nil {
 		return cli.Usage("give one request with --principal, --host, --operation and a resource, or many with --batch or --log")
 	}
+	if err := o.logs.RefuseAmong(o.files); err != nil {
+		return err
+	}
+	o.optional = o.logs != nil
 	setup, err := o.load(ctx, env)
 	if err != nil {
 		return err
 	}
-	var answers []aclexplain.Answer
-	if o.logs == nil {
-		answers, err = o.answer(aclexplain.New(setup))
+	if o.logs != nil {
+		return o.explainLog(ctx, env, setup, nil)
 	}
+	answers, err := o.answer(aclexplain.New(setup))
 	if info, _ := os.Stat(o.batch); err != nil && info != nil && info.Mode().IsRegular() { // it may be a log; a pipe cannot be read again
 		o.logs = cli.Logs{o.batch}
+		return o.explainLog(ctx, env, setup, err)
 	}
-	var unproven error
-	if o.logs != nil {
-		log, logErr := o.logs.Read(ctx, env)
-		if logErr != nil {
-			return cmp.Or(err, logErr)
-		}
-		answers, unproven = aclexplain.New(setup).Denials(log)
-		cli.Noting(env.Stderr)(textfmt.Plural(len(answers), "distinct denial") + " in " + log.Summary())
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
-	if err := o.print(env, setup, answers); err != nil {
-		return err
+	return cmp.Or(o.print(env, setup, answers), failureOf(answers))
+}
+
+// explainLog is --log. asBatch is the error of reading the file as CSV, if that was tried.
+func (o *explainOptions) explainLog(ctx context.Context, env cli.Env, setup *aclsource.Setup, asBatch error) error {
+	traffic, err := o.readTraffic(ctx, env, o.logs)
+	if err != nil {
+		return cmp.Or(asBatch, err)
 	}
+	hasACLs := len(o.files) > 0 || o.Servers != ""
+	answers, unproven := aclexplain.New(setup).Denials(traffic, hasACLs)
+	note := cli.Noting(env.Stderr)
+	note(textfmt.Plural(len(answers), "distinct denial") + ", from " + traffic.Account())
+	if unseen := aclexplain.UnseenDenials(traffic.Log); unseen != "" {
+		note(unseen)
+	}
+	if !hasACLs && len(answers) > 0 {
+		note("Give the ACLs to see which denials still hold, and whether a command would undo a host restriction.")
+	}
+	if o.format == cli.FormatJSON {
+		cli.PrintFailedLogins(env.Stderr, traffic.FailedLogins)
+	} else {
+		cli.PrintFailedLogins(env.Stdout, traffic.FailedLogins)
+	}
+	return cmp.Or(o.print(env, setup, answers), failureOf(answers), unproven)
+}
+
+// failureOf returns an error with the status for a denial if a request fails.
+func failureOf(answers []aclexplain.Answer) error {
 	if slices.ContainsFunc(answers, func(a aclexplain.Answer) bool { return !a.Allowed && (a.Logged == nil || a.Logged.Fails) }) {
 		return cli.Failed(nil)
 	}
-	return unproven
+	return nil
 }
 
 // answer decides the request of the flags, or those of the batch.

@@ -92,7 +92,9 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 	for i := range answers {
 		a := &answers[i]
 		w.line(textfmt.Pad(verdict(a.Allowed), 9), queryText(a.Query.Query))
-		w.line(indent, "by "+decidedBy(a.Reason))
+		if a.Logged == nil || !a.Logged.WithoutACLs {
+			w.line(indent, "by "+decidedBy(a.Reason))
+		}
 		for _, r := range contextRows(v, a) {
 			w.line(indent+r.lead+": ", r.text)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
+	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
@@ -84,23 +85,26 @@ type jsonFinding struct {
 }
 
 func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
+	if err := o.logs.RefuseAmong(o.files); err != nil {
+		return err
+	}
 	review, err := o.loadSides(ctx, env)
 	if err != nil {
 		return err
 	}
-	var log *kafkalog.Log
+	var traffic *acltraffic.Traffic
 	if len(o.logs) > 0 {
 		var gaps []string
-		if log, gaps, err = o.readLog(ctx, env, o.logs); err != nil {
+		if traffic, gaps, err = o.readLog(ctx, env, o.logs); err != nil {
 			return err
 		}
 		if len(gaps) > 0 {
-			return fmt.Errorf("cannot tell which ACLs are unused (%s): %s", log.Summary(), strings.Join(gaps, "\n"))
+			return fmt.Errorf("cannot tell which ACLs are unused (%s): %s", traffic.Account(), strings.Join(gaps, "\n"))
 		}
 	}
 	var result aclexplain.Verdict
 	err = withProgress(ctx, env, "ACLs checked", func(tell func(done, of int)) error {
-		result = aclexplain.LintReview(review, aclexplain.ReviewOptions{DualStack: o.dualStack, Log: log, IsCluster: o.Servers != "", Progress: tell})
+		result = aclexplain.LintReview(review, aclexplain.ReviewOptions{DualStack: o.dualStack, Traffic: traffic, IsCluster: o.Servers != "", Progress: tell})
 		return nil
 	})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -39,6 +38,7 @@ func newACLsSuggest(env cli.Env) *cobra.Command {
 		Short: "Derive the least ACLs for the requests in an authorizer log",
 		Long: `Print the least ACLs under which the requests in an authorizer log succeed. The log must be at DEBUG, from all brokers and
 controllers. With ACL files or a cluster, print only the missing ones. Nothing is applied: review the result, as clients choose its names.
+Restart each application while the nodes log. A warning says if its start is missing, or if it will not see new topics or groups.
 
 A denied request of a client that did not authenticate (User:ANONYMOUS) gets no ACL. A warning names each ACL that applies to such
 clients, or that lets a principal change ACLs or act as a broker. Where the existing ACLs restrict hosts, the client's address replaces *.
@@ -54,19 +54,25 @@ Exit status: 0 written, 1 a request cannot be granted or the format cannot expre
 	c.Flags().StringArrayVar(&o.Principals, "principal", nil, "only the ACLs of this `Type:name`; may be repeated")
 	c.Flags().BoolVar(&o.IncludeDenied, "include-denied", false, "also grant denied requests, which may be those of intruders")
 	c.Flags().StringVar(&o.hosts, "hosts", "*", "the `hosts` of the ACLs: *, exact, or the lengths of IPv4 and IPv6 ranges such as /24,/64 (Kafka 4.4)")
-	c.Flags().StringArrayVar(&o.prefixes, "prefix", nil, "use a prefixed ACL for the names with this `TYPE:PREFIX`, such as group:app-; may be repeated")
+	c.Flags().StringArrayVar(&o.prefixes, "prefix", nil, "use a prefixed ACL for the names with this `TYPE:PREFIX`, such as group:app-, or a wildcard for TYPE:*; may be repeated")
 	return o.addFlags(c)
 }
 
 func (o *suggestOptions) parse(setup *aclsource.Setup) error {
+	var wildcards []acl.Pattern
 	for _, text := range o.prefixes {
 		kind, name, _ := strings.Cut(text, ":")
 		t, _ := acl.ParseResourceType(kind)
 		if name == "" || t != acl.Topic && t != acl.Group && t != acl.TransactionalID {
 			return fmt.Errorf("invalid --prefix %q: give topic:PREFIX, group:PREFIX or transactional-id:PREFIX", text)
 		}
-		o.Prefixes = append(o.Prefixes, acl.Pattern{Type: t, Name: name, Kind: acl.Prefixed})
+		if name == acl.AnyName {
+			wildcards = append(wildcards, acl.Pattern{Type: t, Name: name, Kind: acl.Literal})
+		} else {
+			o.Prefixes = append(o.Prefixes, acl.Pattern{Type: t, Name: name, Kind: acl.Prefixed})
+		}
 	}
+	o.Prefixes = append(o.Prefixes, wildcards...)
 	v4, v6 := 32, 128
 	_, _ = fmt.Sscanf(o.hosts, "/%d,/%d", &v4, &v6) // the text is compared below
 	switch {
@@ -82,7 +88,11 @@ func (o *suggestOptions) parse(setup *aclsource.Setup) error {
 }
 
 func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
-	o.to, o.optional = cmp.Or(o.to, "kafka-acls"), true
+	if err := o.logs.RefuseAmong(o.files); err != nil {
+		return err
+	}
+	o.to = cmp.Or(o.to, "kafka-acls")
+	o.optional = true
 	setup, err := o.load(ctx, env)
 	if err != nil {
 		return err
@@ -91,13 +101,12 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 	if err = cmp.Or(err, o.parse(setup)); err != nil {
 		return cli.Usage(err.Error())
 	}
-	log, gaps, err := o.readLog(ctx, env, o.logs)
+	traffic, gaps, err := o.readLog(ctx, env, o.logs)
 	if err != nil {
 		return err
 	}
-	needs := acltraffic.Needs(log)
 	for _, principal := range o.Principals {
-		if !slices.ContainsFunc(needs, func(n acltraffic.Need) bool { return n.Principal == principal }) {
+		if !slices.ContainsFunc(traffic.Series, func(s *kafkalog.Series) bool { return s.Principal == principal }) {
 			return cli.NotRun(fmt.Errorf("the log has no request of %q: give --principal as it is logged, Type:name", principal))
 		}
 	}
@@ -105,36 +114,56 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 		_, refused := aclfile.Export(io.Discard, to, []acl.Binding{b}, o.options)
 		return refused == nil
 	}
-	s := acltraffic.Suggest(needs, setup, o.Options)
-	cli.Noting(env.Stderr)(textfmt.Plural(len(s.ACLs), "ACL") + " to add, from " + log.Summary())
-	printRemarks(env.Stderr, "note: ", s.Notes)
-	printRemarks(env.Stderr, "warning: ", s.Warnings)
-	if why := strings.Join(gaps, "\n"); why != "" && s.ACLs == nil {
-		return cli.NotRun(errors.New(why))
-	} else if why != "" {
-		cli.Noting(env.Stderr)("warning: ACLs may be missing: " + why)
+	progress := cli.NewProgress(env.Stderr)
+	progress.Set("deriving the ACLs")
+	s, err := acltraffic.Suggest(traffic, setup, o.Options)
+	progress.Stop()
+	if err != nil {
+		return cli.NotRun(err)
 	}
-	if err = o.write(env, to, &aclsource.Setup{ACLs: s.ACLs}); err == nil && s.Fails {
-		return cli.Failed(errors.New("some requests get no ACL: see the notes"))
+	cli.Noting(env.Stderr)(textfmt.Plural(len(s.ACLs), "ACL") + " to add, from " + traffic.Account())
+	return o.print(env, to, s, strings.Join(gaps, "\n"))
+}
+
+// print writes the ACLs, after the warnings and notes. Each of those stays one line, for grep.
+func (o *suggestOptions) print(env cli.Env, to aclfile.Format, s *acltraffic.Suggestion, gaps string) error {
+	if gaps != "" && s.ACLs != nil {
+		fmt.Fprintln(env.Stderr, "warning: ACLs may be missing:", gaps)
+	}
+	for _, line := range s.Warnings.Lines() {
+		fmt.Fprintln(env.Stderr, "warning:", line)
+	}
+	for _, line := range s.Notes.Lines() {
+		fmt.Fprintln(env.Stderr, "note:", line)
+	}
+	if gaps != "" && s.ACLs == nil {
+		return cli.NotRun(errors.New(gaps))
+	}
+	err := o.write(env, to, &aclsource.Setup{ACLs: s.ACLs})
+	if err == nil && s.Fails {
+		return cli.Failed(errors.New("some requests get no ACL: see the warnings"))
 	}
 	return err
 }
 
-// printRemarks prints each heading after a label, and below it its distinct items.
-func printRemarks(out io.Writer, label string, remarks acltraffic.Remarks) {
-	for _, heading := range slices.Sorted(maps.Keys(remarks)) {
-		items := slices.Compact(slices.Sorted(slices.Values(remarks[heading])))
-		fmt.Fprintf(out, "%s  %s\n", textfmt.Hanging(label, heading+":"), strings.Join(items, "\n  "))
+// readTraffic reads authorizer logs. With --bootstrap-server, the caller must compare their nodes with the cluster's.
+func (s *aclSource) readTraffic(ctx context.Context, env cli.Env, logs cli.Logs) (*acltraffic.Traffic, error) {
+	log, err := logs.Read(ctx, env)
+	if err != nil {
+		return nil, err
 	}
+	traffic := acltraffic.New(log)
+	traffic.AllNodes = s.Servers != ""
+	return traffic, nil
 }
 
 // readLog reads authorizer logs. gaps says why they may lack requests, such as those to a node of the cluster at --bootstrap-server.
-func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (log *kafkalog.Log, gaps []string, err error) {
-	if log, err = logs.Read(ctx, env); err != nil {
+func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (traffic *acltraffic.Traffic, gaps []string, err error) {
+	if traffic, err = s.readTraffic(ctx, env, logs); err != nil {
 		return nil, nil, err
 	}
 	if s.Servers == "" {
-		return log, acltraffic.Gaps(log), nil
+		return traffic, traffic.Gaps(), nil
 	}
 	cl, err := s.Open(env)
 	if err != nil {
@@ -142,8 +171,8 @@ func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (lo
 	}
 	defer cl.Kgo.Close()
 	err = cl.Call(ctx, func(ctx context.Context) error {
-		gaps, err = aclimpact.Uncovered(ctx, cl.Kgo, log.Coverage)
+		gaps, err = aclimpact.Uncovered(ctx, cl.Kgo, traffic.Coverage)
 		return err
 	})
-	return log, append(acltraffic.Gaps(log), gaps...), cli.DefaultStatus(cli.StatusNotRun, err)
+	return traffic, append(traffic.Gaps(), gaps...), cli.DefaultStatus(cli.StatusNotRun, err)
 }

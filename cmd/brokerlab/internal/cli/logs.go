@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,9 +15,21 @@ import (
 // Logs are the values of --log.
 type Logs []string
 
-// AddLogs adds the repeatable flag --log. kind is "authorizer" or "request".
+// AddLogs adds the repeatable flag --log. kind says which logs the command reads.
 func AddLogs(c *cobra.Command, l *Logs, kind string) {
-	c.Flags().StringArrayVar((*[]string)(l), "log", nil, "Kafka's "+kind+" log: `FILE`, NODE=FILE with a node ID, or - for stdin; may be gzipped (repeatable)")
+	c.Flags().StringArrayVar((*[]string)(l), "log", nil, "Kafka's "+kind+" log: a `FILE`, a directory, a quoted pattern or - for stdin, "+
+		"optionally after NODE= with a node ID; may be compressed (repeatable)")
+}
+
+// RefuseAmong returns an error if one of a command's arguments is a log, as after the shell has expanded a pattern.
+func (l Logs) RefuseAmong(args []string) error {
+	for _, arg := range args {
+		if kafkalog.IsLog(arg, l) {
+			return NotRun(fmt.Errorf("%s is a log, which belongs after --log. For several files, give their directory or quote the pattern: "+
+				"--log 'kafka-authorizer.log*'", textfmt.Shown(arg)))
+		}
+	}
+	return nil
 }
 
 // Read reads the logs with progress, and warns about lines that it did not understand. Its errors have [StatusNotRun].
@@ -29,5 +43,47 @@ func (l Logs) Read(ctx context.Context, env Env) (*kafkalog.Log, error) {
 	if log.NotUnderstood > 0 {
 		Noting(env.Stderr)("warning: left out " + textfmt.Plural(log.NotUnderstood, "log line") + ", starting with:\n  " + strings.Join(log.Examples, "\n  "))
 	}
+	if len(log.Skipped) > 0 {
+		Noting(env.Stderr)("skipped, because they are not logs: " + textfmt.Shown(strings.Join(log.Skipped, ", ")))
+	}
 	return log, nil
+}
+
+// PrintFailedLogins prints each cause with its remedy and its most frequent addresses.
+func PrintFailedLogins(out io.Writer, failures []kafkalog.FailedLogin) {
+	const most = 20 // causes, and addresses of each
+	const allRows = " (connections clients --log --format json has all)\n"
+	var causes []string
+	byCause := map[string][]kafkalog.FailedLogin{}
+	for _, f := range failures {
+		if byCause[f.Cause] == nil {
+			causes = append(causes, f.Cause)
+		}
+		byCause[f.Cause] = append(byCause[f.Cause], f)
+	}
+	for _, cause := range causes[:min(len(causes), most)] {
+		rows := byCause[cause]
+		fmt.Fprint(out, textfmt.Hanging("failed login    ", textfmt.Shown(cause)))
+		for _, f := range rows[:min(len(rows), most)] {
+			fmt.Fprintf(out, "  from          %s, %s\n", routeOf(f), textfmt.Plural(f.Count, "time"))
+		}
+		if len(rows) > most {
+			fmt.Fprintf(out, "  from          %d more"+allRows, len(rows)-most)
+		}
+		fmt.Fprintln(out, textfmt.Hanging("  remedy        ", rows[0].Remedy))
+	}
+	if len(causes) > most {
+		fmt.Fprint(out, textfmt.Plural(len(causes)-most, "more cause"), allRows)
+	}
+}
+
+func routeOf(f kafkalog.FailedLogin) string {
+	text := "unknown addresses"
+	if f.Address.IsValid() {
+		text = textfmt.Shown(f.Address.String())
+	}
+	if f.Port > 0 {
+		text += fmt.Sprint(" to port ", f.Port)
+	}
+	return text
 }

@@ -178,7 +178,8 @@ func TestSuggestKeepsAHostRestrictionForAllowedRequests(t *testing.T) {
 	check(writeOrders, "--prefix topic:ord", "User:shop,Topic,PREFIXED,ord,Write,Allow,10.0.9.9", strings.Replace(produce, "orders", "ordinals", 1))
 	check("User:shop,Topic,LITERAL,orders,Delete,Allow,10.0.0.0/24", "", "User:shop,Cluster,LITERAL,kafka-cluster,Delete,Allow,10.0.9.9",
 		"User:shop Allowed DELETE 10.0.9.9 Cluster:LITERAL:kafka-cluster DeleteTopics DefaultAllow")
-	check("User:shop,Cluster,LITERAL,kafka-cluster,Create,Allow,10.0.0.0/24", "", "User:shop,Topic,LITERAL,orders,Create,Allow,10.0.9.9",
+	check("User:shop,Cluster,LITERAL,kafka-cluster,Create,Allow,10.0.0.0/24", "",
+		"User:shop,Topic,LITERAL,orders,Create,Allow,10.0.9.9\nUser:shop,Topic,LITERAL,orders,DescribeConfigs,Allow,*",
 		"User:shop Allowed CREATE 10.0.9.9 Cluster:LITERAL:kafka-cluster CreateTopics DefaultAllow",
 		"User:shop Allowed DESCRIBE_CONFIGS 10.0.9.9 Topic:LITERAL:orders CreateTopics DefaultAllow")
 }

@@ -70,7 +70,8 @@ func newApplication(from *kafkalog.Application, target kafkaversion.Release) *lo
 
 // applicationsOf returns the applications of the request logs, and for each principal its checks from the addresses that those lack.
 func applicationsOf(log *kafkalog.Log, target kafkaversion.Release) []*loggedApplication {
-	all, checks := []*loggedApplication{}, map[string][]*kafkalog.Check{}
+	all := []*loggedApplication{}
+	checks := map[string][]*kafkalog.Series{}
 	known := map[[2]any]bool{} // by principal and address
 	for i := range log.Applications {
 		all = append(all, newApplication(&log.Applications[i], target))
@@ -78,8 +79,8 @@ func applicationsOf(log *kafkalog.Log, target kafkaversion.Release) []*loggedApp
 			known[[2]any{all[i].Principal, address}] = true
 		}
 	}
-	for i := range log.Checks {
-		if c := &log.Checks[i]; !known[[2]any{c.Principal, c.Client.WithZone("").Unmap()}] {
+	for _, c := range log.Series {
+		if !known[[2]any{c.Principal, c.Client.WithZone("").Unmap()}] {
 			checks[c.Principal] = append(checks[c.Principal], c)
 		}
 	}
@@ -92,22 +93,28 @@ func applicationsOf(log *kafkalog.Log, target kafkaversion.Release) []*loggedApp
 	return all
 }
 
-func applicationOfChecks(principal string, own []*kafkalog.Check) *kafkalog.Application {
+func applicationOfChecks(principal string, own []*kafkalog.Series) *kafkalog.Application {
 	uses := map[acl.Operation]kafkalog.TopicUse{
 		acl.Write: kafkalog.Produced, acl.Read: kafkalog.Consumed, acl.Describe: kafkalog.Described, acl.DescribeConfigs: kafkalog.Described,
 	}
 	a := kafkalog.Application{Principal: principal, Topics: map[string]kafkalog.TopicUse{}}
-	names, addresses := map[acl.ResourceType][]string{}, map[netip.Addr]bool{}
-	for _, c := range own {
-		if addresses[c.Client.WithZone("")] = true; c.Trace {
+	names := map[acl.ResourceType]map[string]bool{acl.Group: {}, acl.TransactionalID: {}}
+	addresses := map[netip.Addr]bool{}
+	for _, s := range own {
+		addresses[s.Client.WithZone("")] = true
+		if s.Trace {
 			continue
 		}
-		names[c.Type] = append(names[c.Type], c.Name)
-		if c.Type == acl.Topic && c.Request != "InitProducerId" { // which asks for any topic
-			a.Topics[c.Name] |= cmp.Or(uses[c.Operation], kafkalog.Managed)
+		for c := range s.Checks() {
+			if c.Type == acl.Topic && c.Request != "InitProducerId" { // which asks for any topic
+				a.Topics[c.Name] |= cmp.Or(uses[c.Operation], kafkalog.Managed)
+			} else if names[c.Type] != nil {
+				names[c.Type][c.Name] = true
+			}
 		}
 	}
-	set := func(kind acl.ResourceType) []string { return slices.Compact(slices.Sorted(slices.Values(names[kind]))) }
-	a.Addresses, a.Groups, a.TransactionalIDs = slices.SortedFunc(maps.Keys(addresses), netip.Addr.Compare), set(acl.Group), set(acl.TransactionalID)
+	a.Addresses = slices.SortedFunc(maps.Keys(addresses), netip.Addr.Compare)
+	a.Groups = slices.Sorted(maps.Keys(names[acl.Group]))
+	a.TransactionalIDs = slices.Sorted(maps.Keys(names[acl.TransactionalID]))
 	return &a
 }

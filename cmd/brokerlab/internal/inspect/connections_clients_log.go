@@ -24,21 +24,23 @@ import (
 
 // applicationReport is the document of connections clients --log.
 type applicationReport struct {
-	Log          *kafkalog.Log        `json:"log"`
-	Applications []*loggedApplication `json:"applications"`
-	Hidden       int                  `json:"hiddenNodeClients"` // the clients within brokers and controllers
-	UpgradeTo    string               `json:"upgradeTo,omitempty"`
-	Outcome      condition.Outcome    `json:"outcome,omitempty"`
-	Doubts       []string             `json:"doubts,omitempty"` // each prevents a pass
+	Log          *kafkalog.Log          `json:"log"`
+	Applications []*loggedApplication   `json:"applications"`
+	FailedLogins []kafkalog.FailedLogin `json:"failedLogins"`
+	Hidden       int                    `json:"hiddenNodeClients"` // the clients within brokers and controllers
+	UpgradeTo    string                 `json:"upgradeTo,omitempty"`
+	Outcome      condition.Outcome      `json:"outcome,omitempty"`
+	Doubts       []string               `json:"doubts,omitempty"` // each prevents a pass
 }
 
 // addClientLogs gives connections clients the alternative --log, with --upgrade-to.
 func (o *connectionsOptions) addClientLogs(c *cobra.Command, env cli.Env) {
 	var logs cli.Logs
 	var target kafkaversion.Release
-	cli.AddLogs(c, &logs, "request or authorizer")
+	cli.AddLogs(c, &logs, "request, authorizer or server")
 	release := c.Flags().String("upgrade-to", "", "with --log, name the applications whose requests this Kafka 4 `release` would refuse")
-	c.Args = cobra.MatchAll(c.Args, func(c *cobra.Command, _ []string) (err error) {
+	refuseLogs := func(_ *cobra.Command, args []string) error { return logs.RefuseAmong(args) }
+	c.Args = cobra.MatchAll(refuseLogs, c.Args, func(c *cobra.Command, _ []string) (err error) {
 		c.Flags().Visit(func(f *pflag.Flag) {
 			switch {
 			case err != nil:
@@ -69,8 +71,12 @@ func (o *connectionsOptions) addClientLogs(c *cobra.Command, env cli.Env) {
 }
 
 func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, target kafkaversion.Release) (err error) {
+	var unproven error
+	needsRequests := target.Name != "" || o.q.Listener != nil || o.q.Software != nil
 	switch total := log.Total(); {
-	case total.Requests == 0 && (target.Name != "" || o.q.Listener != nil || o.q.Software != nil || len(log.Checks) == 0):
+	case total.Entries() == 0 && !needsRequests:
+		unproven = cli.NotRun(errors.New("the logs have only failed logins: applications need the authorizer or the request log"))
+	case total.Requests == 0 && needsRequests:
 		return cli.NotRun(fmt.Errorf("the logs have no entry of %s (%s)\n%s", kafkalog.RequestLogger, log.Summary(), kafkalog.EnableHint(kafkalog.RequestLogger)))
 	case total.Allowed == 0 && total.Requests == total.Deprecated:
 		logger := kafkalog.AuthorizerLogger
@@ -82,6 +88,7 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 		cli.Noting(env.Stderr)("client IDs, software and request versions need " + kafkalog.RequestLogger + " at DEBUG\n" + kafkalog.EnableHint(kafkalog.RequestLogger))
 	}
 	r := applicationReport{Log: log, UpgradeTo: target.Name, Applications: slices.DeleteFunc(applicationsOf(log, target), o.excludes)}
+	r.FailedLogins = slices.DeleteFunc(log.FailedLogins, func(f kafkalog.FailedLogin) bool { return !o.selectsAddress(f.Address) })
 	selected := len(r.Applications)
 	r.Applications = slices.DeleteFunc(r.Applications, func(a *loggedApplication) bool { return a.node })
 	if r.Hidden = selected - len(r.Applications); r.Hidden > 0 {
@@ -94,18 +101,23 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 	if o.format == cli.FormatJSON {
 		err = cli.PrintJSON(env.Stdout, r)
 	} else {
+		cli.PrintFailedLogins(env.Stdout, r.FailedLogins)
 		doubts := each(r.Doubts, func(doubt string) string { return textfmt.Hanging("Not checked: ", doubt+".") })
 		_, err = fmt.Fprint(env.Stdout, strings.Join(each(shown, (*loggedApplication).text), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
 	}
-	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), err)
+	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), cmp.Or(err, unproven))
+}
+
+// selectsAddress reports whether --client-address, which is valid, is absent or has an address.
+func (o *connectionsOptions) selectsAddress(address netip.Addr) bool {
+	within, _ := kafkalist.Matcher(admin.DescribeFilter{Address: o.q.Address})
+	return within(&kafkalist.Row{Remote: netip.AddrPortFrom(address, 0)})
 }
 
 // excludes reports whether the filters, which are valid, leave an application out.
 func (o *connectionsOptions) excludes(a *loggedApplication) bool {
-	within, _ := kafkalist.Matcher(admin.DescribeFilter{Address: o.q.Address})
-	from := func(address netip.Addr) bool { return within(&kafkalist.Row{Remote: netip.AddrPortFrom(address, 0)}) }
 	return o.q.Principal != nil && *o.q.Principal != a.Principal || !kafkalist.IsSoftware(o.q.Software, a.Software, a.SoftwareVersion) ||
-		o.q.Address != nil && !slices.ContainsFunc(a.Addresses, from) ||
+		o.q.Address != nil && !slices.ContainsFunc(a.Addresses, o.selectsAddress) ||
 		o.q.Listener != nil && !slices.ContainsFunc(a.Listeners, func(name string) bool { return strings.EqualFold(name, *o.q.Listener) })
 }
 
@@ -129,9 +141,10 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 	}) {
 		r.Doubts = append(r.Doubts, "the logs have requests of ZooKeeper mode, which Kafka 4 removed: migrate to KRaft first")
 	}
-	for _, n := range r.Log.Nodes {
-		if !slices.ContainsFunc(r.Log.Files, func(f kafkalog.File) bool { return f.Node == n.ID && f.Requests > 0 }) {
-			r.Doubts = append(r.Doubts, fmt.Sprintf("node %d has no request log", n.ID))
+	for _, s := range r.Log.Sources {
+		isAuthorizerLog := s.Node < 0 && s.Level != "" // of a node that another file may cover
+		if s.Requests == 0 && !isAuthorizerLog {
+			r.Doubts = append(r.Doubts, textfmt.Shown(s.Name)+" has no request log")
 		}
 	}
 	if r.Log.NotUnderstood > 0 {

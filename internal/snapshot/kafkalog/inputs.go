@@ -1,0 +1,229 @@
+package kafkalog
+
+import (
+	"bufio"
+	"cmp"
+	"compress/bzip2"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/internal/texttable"
+)
+
+const authorizerFile = "kafka-authorizer.log"
+
+var (
+	// rotation is what log4j and logrotate add to a name: .2026-03-02-09, -20260302, .log.1 and .gz.
+	rotation = regexp.MustCompile(`[._-]20\d\d-?\d\d-?\d\d(?:[._-]?\d+)*|(\.log)\.\d{1,3}\b|\.(?:gz|bz2|zst)$`)
+	number   = regexp.MustCompile(`\.log\.(\d{1,3})\b`)
+)
+
+// unrotated returns the path that a file had while it was written.
+func unrotated(path string) string {
+	return filepath.Join(filepath.Dir(path), rotation.ReplaceAllString(filepath.Base(path), "$1"))
+}
+
+// isKafkaFile reports whether Kafka gives this name to one of its logs.
+func isKafkaFile(path string) bool {
+	return slices.Contains([]string{
+		authorizerFile, "kafka-request.log", "server.log", "controller.log", "state-change.log", "log-cleaner.log",
+		"kafkaServer-gc.log", "kafkaServer.out",
+	}, filepath.Base(unrotated(path)))
+}
+
+// oldestFirst orders the files of one log: high numbers before low ones, dates in order, and then the current file.
+func oldestFirst(a, b string) int {
+	age := func(path string) int {
+		if m := number.FindStringSubmatch(filepath.Base(path)); m != nil {
+			n, _ := strconv.Atoi(m[1])
+			return n
+		}
+		if unrotated(path) == filepath.Clean(path) {
+			return -1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(unrotated(a), unrotated(b)), age(b)-age(a), cmp.Compare(a, b))
+}
+
+// filesOf returns the files that the arguments of [Read] stand for.
+func filesOf(args []string) (files []File, err error) {
+	byPath := map[string]File{}
+	for _, arg := range args {
+		found, err := expand(arg)
+		if err != nil {
+			return nil, fmt.Errorf("read log %s: %w", textfmt.Shown(arg), err)
+		}
+		for _, f := range found {
+			path := realPath(f.Name)
+			earlier, isRepeated := byPath[path]
+			isOverlap := earlier.Node == f.Node && (earlier.isFound || f.isFound)
+			switch {
+			case !isRepeated:
+				byPath[path] = f
+				files = append(files, f)
+			case !isOverlap:
+				return nil, fmt.Errorf("the log %s is given twice: each node has its own", textfmt.Shown(f.Name))
+			}
+		}
+	}
+	return files, nil
+}
+
+func realPath(path string) string {
+	absolute, _ := filepath.Abs(path)
+	resolved, _ := filepath.EvalSymlinks(absolute)
+	return cmp.Or(resolved, path)
+}
+
+// expand returns the files of one argument.
+func expand(arg string) (files []File, err error) {
+	node, path, err := cutNode(arg)
+	if err != nil {
+		return nil, err
+	}
+	info, missing := os.Stat(path)
+	matches := []string{path}
+	switch {
+	case missing != nil && strings.ContainsAny(path, "*?["):
+		if matches, err = filepath.Glob(path); err != nil {
+			return nil, err
+		}
+	case missing != nil || !info.IsDir():
+		return []File{{Name: path, Node: node}}, nil
+	}
+	paths, err := filesBelow(matches, map[string]bool{})
+	if err != nil {
+		return nil, err
+	}
+	if len(paths) == 0 {
+		return nil, errors.New("no file matches the pattern or is in the directory")
+	}
+	slices.SortFunc(paths, oldestFirst)
+	for _, path := range paths {
+		files = append(files, File{Name: path, Node: node, isFound: true})
+	}
+	return files, nil
+}
+
+// cutNode splits NODE=PATH, unless files have that name. Without a node, it returns -1.
+func cutNode(arg string) (node int32, path string, err error) {
+	name, path, found := strings.Cut(arg, "=")
+	_, missing := os.Stat(arg)
+	matches, _ := filepath.Glob(arg)
+	if !found || missing == nil || len(matches) > 0 {
+		return -1, arg, nil
+	}
+	id, err := strconv.ParseUint(name, 10, 31)
+	if err != nil {
+		return 0, "", fmt.Errorf("no such file, and %q is not a node ID such as 1", name)
+	}
+	return int32(id), path, nil
+}
+
+// filesBelow returns the regular files among paths and in their directories, except hidden ones. It follows links.
+func filesBelow(paths []string, visited map[string]bool) (files []string, err error) {
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil, err
+		}
+		if info.Mode().IsRegular() {
+			files = append(files, path)
+		}
+		if !info.IsDir() || visited[realPath(path)] {
+			continue
+		}
+		visited[realPath(path)] = true
+		below, err := filesIn(path, visited)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, below...)
+	}
+	return files, nil
+}
+
+func filesIn(directory string, visited map[string]bool) ([]string, error) {
+	entries, err := os.ReadDir(directory)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") && e.Name() != "lost+found" {
+			paths = append(paths, filepath.Join(directory, e.Name()))
+		}
+	}
+	return filesBelow(paths, visited)
+}
+
+// linesOf decompresses and decodes a file.
+func linesOf(in io.Reader) (lines *bufio.Scanner, err error) {
+	const bufferSize = 64 << 10
+	raw := bufio.NewReaderSize(in, bufferSize)
+	start, _ := raw.Peek(4)
+	switch magic := string(start); {
+	case strings.HasPrefix(magic, "\x1f\x8b"):
+		in, err = gzip.NewReader(raw)
+	case strings.HasPrefix(magic, "BZh"):
+		in = bzip2.NewReader(raw)
+	case magic == "\x28\xb5\x2f\xfd":
+		in, err = zstd.NewReader(raw, zstd.WithDecoderConcurrency(1)) // it then starts no goroutine, and needs no Close
+	case magic == "PK\x03\x04", magic == "\xfd7zX", magic == "\x04\x22\x4d\x18": // zip, xz and lz4
+		err = errNotText
+	default:
+		in = raw
+	}
+	if err != nil {
+		return nil, err
+	}
+	lines = bufio.NewScanner(texttable.NewReader(in))
+	lines.Buffer(make([]byte, bufferSize), MaxLine)
+	return lines, nil
+}
+
+// IsLog reports whether a regular file is one of Kafka's logs: by its first line, by its name, or as a rotated form of one of logs.
+func IsLog(path string, logs []string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	isRotated := func(log string) bool { return log != path && unrotated(log) == unrotated(path) }
+	if isKafkaFile(path) || slices.ContainsFunc(logs, isRotated) {
+		return true
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close() //nolint:errcheck // it is only read
+	lines, err := linesOf(f)
+	if err != nil {
+		return false
+	}
+	r := newReader()
+	hasLogName := filepath.Ext(unrotated(path)) == ".log"
+	const mostLines = 10_000 // a broker's output has entries only after its start
+	for r.file.Lines < mostLines && lines.Scan() {
+		r.file.Lines++
+		if line := lines.Text(); !strings.HasPrefix(line, "#") {
+			r.notUnderstood(r.readLine(line))
+		}
+		if !hasLogName {
+			break
+		}
+	}
+	isEmptyLog := hasLogName && r.file.Lines == 0 && len(logs) > 0
+	return r.file.Entries() > 0 || isEmptyLog
+}

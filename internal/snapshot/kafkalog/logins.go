@@ -1,0 +1,145 @@
+package kafkalog
+
+import (
+	"cmp"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// maxFailedLogins bounds the distinct rows. Any host can cause one, so more are no error: they are counted in one row.
+const maxFailedLogins = 50_000
+
+// FailedLogin is the connections from one address to one port that failed their TLS handshake or SASL login for one cause.
+type FailedLogin struct {
+	Address netip.Addr `json:"address"` // not valid in the row for those past the limit
+	Port    int        `json:"port"`    // of the listener; 0 if Kafka does not log it
+	Cause   string     `json:"cause"`   // in Kafka's words
+	Remedy  string     `json:"remedy"`  // the usual one
+	Count   int        `json:"count"`
+}
+
+var (
+	// A node's own clients log the same messages, but not as SocketServer.
+	closedConnection = regexp.MustCompile(`\[SocketServer [^\]]*\] (Failed (?:re-)?authentication with|Unexpected error from) (\S+)(?: \(channelId=(\S+)\))?(.*)`)
+	invalidReceive   = regexp.MustCompile(`Invalid receive \(size = (-?\d+)`)
+)
+
+// loginCounter counts the failures in a server log.
+type loginCounter struct {
+	counts map[FailedLogin]int // by a row without remedy and count
+	inFile bool                // the current file has one
+	closed *FailedLogin        // the connection of the previous line, whose cause is in the exception that follows
+}
+
+// read takes each line that is no entry of another logger.
+func (c *loginCounter) read(line string) {
+	c.readException(line)
+	c.closed = nil
+	m := closedConnection.FindStringSubmatch(line)
+	if m == nil {
+		return
+	}
+	const message, peer, channel, rest = 1, 2, 3, 4
+	address, port := parseConnection(m[channel])
+	if !address.IsValid() {
+		_, text, _ := strings.Cut(m[peer], "/")
+		address, _ = netip.ParseAddr(strings.TrimSuffix(text, ";"))
+	}
+	f := FailedLogin{Address: address, Port: port}
+	if strings.HasPrefix(m[message], "Unexpected") {
+		c.closed = &f
+		c.readException(m[rest])
+		return
+	}
+	f.Cause = inParentheses(m[rest])
+	c.add(f)
+}
+
+// readException counts the closed connection if its first bytes were not the size of a request.
+func (c *loginCounter) readException(text string) {
+	if c.closed == nil {
+		return
+	}
+	m := invalidReceive.FindStringSubmatch(text)
+	if m == nil {
+		return
+	}
+	const tlsHandshake = 0x1603
+	c.closed.Cause = "Invalid receive"
+	if size, _ := strconv.Atoi(m[1]); size>>16 == tlsHandshake {
+		c.closed.Cause = "Invalid receive: a TLS handshake"
+	}
+	c.add(*c.closed)
+	c.closed = nil
+}
+
+// inParentheses returns the content of the first pair of parentheses, or all that follows an opening one without a partner.
+func inParentheses(text string) string {
+	_, text, _ = strings.Cut(text, "(")
+	depth := 0
+	for i, c := range text {
+		switch {
+		case c == '(':
+			depth++
+		case c == ')' && depth == 0:
+			return text[:i]
+		case c == ')':
+			depth--
+		}
+	}
+	return text
+}
+
+func (c *loginCounter) add(f FailedLogin) {
+	const longestCause = 300
+	f.Cause = strings.Clone(textfmt.Truncate(f.Cause, longestCause))
+	if c.counts == nil {
+		c.counts = map[FailedLogin]int{}
+	}
+	if c.counts[f] == 0 && len(c.counts) >= maxFailedLogins {
+		f = FailedLogin{Cause: tooManyLogins}
+	}
+	c.counts[f]++
+	c.inFile = true
+}
+
+func (c *loginCounter) sorted() []FailedLogin {
+	rows := []FailedLogin{}
+	for f, count := range c.counts {
+		f.Count = count
+		f.Remedy = remedyFor(f.Cause)
+		rows = append(rows, f)
+	}
+	slices.SortFunc(rows, func(a, b FailedLogin) int {
+		return cmp.Or(b.Count-a.Count, a.Address.Compare(b.Address), a.Port-b.Port, cmp.Compare(a.Cause, b.Cause))
+	})
+	return rows
+}
+
+const tooManyLogins = "further addresses and causes"
+
+func remedyFor(cause string) string {
+	const password = "check the client's user name and password"
+	for _, known := range []struct{ part, remedy string }{
+		{"unsupported sasl mechanism", "set the client's sasl.mechanism to one of the listener's sasl.enabled.mechanisms"},
+		{"during sasl handshake", "the listener needs SASL: set the client's security.protocol to SASL_SSL or SASL_PLAINTEXT"},
+		{"invalid username or password", password},
+		{"scram", password + ", and that the user has credentials for this SCRAM mechanism"},
+		{"invalid_token", "check the token's expiry, issuer and audience"},
+		{"ssl handshake", "check that the client uses TLS, trusts the broker's CA and host name, and has a certificate if ssl.client.auth requires one"},
+		{"a tls handshake", "the listener has no TLS: correct the client's port or security.protocol"},
+		{"invalid receive size", "the client probably uses TLS, and the listener does not: correct its port or security.protocol"},
+		{"invalid receive", "the client does not speak Kafka's protocol, as with an HTTP probe, or exceeds socket.request.max.bytes"},
+		{tooManyLogins, "read a shorter period to see them"},
+	} {
+		if strings.Contains(strings.ToLower(cause), known.part) {
+			return known.remedy
+		}
+	}
+	return "compare the client's security.protocol, sasl.mechanism and credentials with the listener's"
+}
