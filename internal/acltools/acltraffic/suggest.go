@@ -52,6 +52,7 @@ func Suggest(t *Traffic, setup *aclsource.Setup, o Options) (*Suggestion, error)
 	slices.SortStableFunc(series, func(a, b *kafkalog.Series) int { return s.rank(a) - s.rank(b) })
 	for n := range t.needs(series) {
 		s.meet(n)
+		s.remarkOnState(n)
 		if len(s.ACLs)+len(s.refused) > maxSuggested {
 			return nil, fmt.Errorf("the requests need more than %d ACLs: give --principal or --prefix, or add the request log", maxSuggested)
 		}
@@ -124,6 +125,21 @@ func (s *suggester) remarkOnFilter(n *Need) {
 		s.Notes.Add(n.Principal, n.Name, "brokers create its topics automatically; if it also sends CreateTopics and reads the response, add DESCRIBE_CONFIGS on")
 	default:
 		s.Notes.Add(n.Principal, n.Request, "these responses will lack what it may not describe")
+	}
+}
+
+// remarkOnState warns of an application's own topic that it has not both written and read. Kafka Connect and MirrorMaker look up the
+// end of such a topic, and fetch nothing while it is empty. READ, WRITE and CREATE rank before ListOffsets, so they are granted by now.
+func (s *suggester) remarkOnState(n *Need) {
+	if n.Request != "ListOffsets" || !n.Allowed {
+		return
+	}
+	may := func(op acl.Operation) bool { return s.Authorize(with(n.Query, op, acl.Topic, n.Name)) }
+	isOwn := may(acl.Create) || may(acl.Write)
+	isComplete := may(acl.Read) && may(acl.Write)
+	if isOwn && !isComplete {
+		s.Warnings.Add(n.Principal, n.Name, "seems to keep its state in these topics, but did not both write and read them. "+
+			"Let it work and restart it while the nodes log")
 	}
 }
 

@@ -45,6 +45,8 @@ func TestSuggestGrantsTheLeast(t *testing.T) {
 	f("ALTER_CONFIGS TOPIC:t", "", "DescribeConfigs DESCRIBE_CONFIGS Topic:t", "IncrementalAlterConfigs ALTER_CONFIGS Topic:t")
 	f("CREATE TOPIC:t", "", "Metadata CREATE"+cluster, create, createdT)
 	f("CREATE TOPIC:t, DESCRIBE_CONFIGS TOPIC:t", "reads the response", create, createdT)
+	f("WRITE TOPIC:t", "keep its state", "ListOffsets DESCRIBE Topic:t", "Produce WRITE Topic:t")
+	f("READ TOPIC:t", "lack its start", "Fetch READ Topic:t")
 	f("CREATE CLUSTER:kafka-cluster", "wider than needed", create, "CreateTopics CREATE Topic:t")
 	f("DELETE CLUSTER:kafka-cluster", "wider than needed", "DeleteTopics DELETE"+cluster)
 	f("DELETE TOPIC:t", "", "DeleteTopics DESCRIBE Topic:t", "DeleteTopics DELETE Topic:t")

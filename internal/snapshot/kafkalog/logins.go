@@ -21,19 +21,27 @@ type FailedLogin struct {
 	Cause   string     `json:"cause"`   // in Kafka's words
 	Remedy  string     `json:"remedy"`  // the usual one
 	Count   int        `json:"count"`
+	Last    string     `json:"last,omitempty"` // in the form of Seen.Last
 }
 
 var (
 	// A node's own clients log the same messages, but not as SocketServer.
 	closedConnection = regexp.MustCompile(`\[SocketServer [^\]]*\] (Failed (?:re-)?authentication with|Unexpected error from) (\S+)(?: \(channelId=(\S+)\))?(.*)`)
+	withoutSASL      = regexp.MustCompile(`Unexpected Kafka request of type \w+ during SASL \w+\.`)
 	invalidReceive   = regexp.MustCompile(`Invalid receive \(size = (-?\d+)`)
 )
 
+type loginKey struct {
+	address netip.Addr
+	port    int
+	cause   string
+}
+
 // loginCounter counts the failures in a server log.
 type loginCounter struct {
-	counts map[FailedLogin]int // by a row without remedy and count
-	inFile bool                // the current file has one
-	closed *FailedLogin        // the connection of the previous line, whose cause is in the exception that follows
+	rows   map[loginKey]*FailedLogin
+	inFile bool         // the current file has one
+	closed *FailedLogin // the connection of the previous line, whose cause is in the exception that follows
 }
 
 // read takes each line that is no entry of another logger.
@@ -51,6 +59,9 @@ func (c *loginCounter) read(line string) {
 		address, _ = netip.ParseAddr(strings.TrimSuffix(text, ";"))
 	}
 	f := FailedLogin{Address: address, Port: port}
+	if at := timestamp.FindStringSubmatch(line); at != nil {
+		f.Last = writtenTime{clock: at[1], zone: at[2]}.parse().text
+	}
 	if strings.HasPrefix(m[message], "Unexpected") {
 		c.closed = &f
 		c.readException(m[rest])
@@ -60,22 +71,28 @@ func (c *loginCounter) read(line string) {
 	c.add(f)
 }
 
-// readException counts the closed connection if its first bytes were not the size of a request.
+// readException counts the closed connection if the exception shows that its client used another protocol.
 func (c *loginCounter) readException(text string) {
 	if c.closed == nil {
 		return
 	}
-	m := invalidReceive.FindStringSubmatch(text)
+	c.closed.Cause = causeIn(text)
+	if c.closed.Cause != "" {
+		c.add(*c.closed)
+		c.closed = nil
+	}
+}
+
+func causeIn(exception string) string {
+	m := invalidReceive.FindStringSubmatch(exception)
 	if m == nil {
-		return
+		return withoutSASL.FindString(exception) // Kafka 3 logs this as a failed authentication
 	}
 	const tlsHandshake = 0x1603
-	c.closed.Cause = "Invalid receive"
 	if size, _ := strconv.Atoi(m[1]); size>>16 == tlsHandshake {
-		c.closed.Cause = "Invalid receive: a TLS handshake"
+		return "Invalid receive: a TLS handshake"
 	}
-	c.add(*c.closed)
-	c.closed = nil
+	return "Invalid receive"
 }
 
 // inParentheses returns the content of the first pair of parentheses, or all that follows an opening one without a partner.
@@ -97,23 +114,24 @@ func inParentheses(text string) string {
 
 func (c *loginCounter) add(f FailedLogin) {
 	const longestCause = 300
-	f.Cause = strings.Clone(textfmt.Truncate(f.Cause, longestCause))
-	if c.counts == nil {
-		c.counts = map[FailedLogin]int{}
+	key := loginKey{f.Address, f.Port, strings.Clone(textfmt.Truncate(f.Cause, longestCause))}
+	if c.rows[key] == nil && len(c.rows) >= maxFailedLogins {
+		key = loginKey{cause: tooManyLogins}
 	}
-	if c.counts[f] == 0 && len(c.counts) >= maxFailedLogins {
-		f = FailedLogin{Cause: tooManyLogins}
+	row := c.rows[key]
+	if row == nil {
+		row = &FailedLogin{Address: key.address, Port: key.port, Cause: key.cause, Remedy: remedyFor(key.cause)}
+		c.rows[key] = row
 	}
-	c.counts[f]++
+	row.Count++
+	row.Last = max(row.Last, f.Last)
 	c.inFile = true
 }
 
 func (c *loginCounter) sorted() []FailedLogin {
 	rows := []FailedLogin{}
-	for f, count := range c.counts {
-		f.Count = count
-		f.Remedy = remedyFor(f.Cause)
-		rows = append(rows, f)
+	for _, row := range c.rows {
+		rows = append(rows, *row)
 	}
 	slices.SortFunc(rows, func(a, b FailedLogin) int {
 		return cmp.Or(b.Count-a.Count, a.Address.Compare(b.Address), a.Port-b.Port, cmp.Compare(a.Cause, b.Cause))

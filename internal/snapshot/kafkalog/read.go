@@ -66,6 +66,7 @@ func newReader() *reader {
 		connections:  map[uint64]int{},
 		topicNames:   map[string]string{"AAAAAAAAAAAAAAAAAAAAAQ": "__cluster_metadata"},
 		lists:        map[call]int{},
+		logins:       loginCounter{rows: map[loginKey]*FailedLogin{}},
 	}
 }
 

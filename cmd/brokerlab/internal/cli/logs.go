@@ -65,7 +65,7 @@ func PrintFailedLogins(out io.Writer, failures []kafkalog.FailedLogin) {
 		rows := byCause[cause]
 		fmt.Fprint(out, textfmt.Hanging("failed login    ", textfmt.Shown(cause)))
 		for _, f := range rows[:min(len(rows), most)] {
-			fmt.Fprintf(out, "  from          %s, %s\n", routeOf(f), textfmt.Plural(f.Count, "time"))
+			fmt.Fprint(out, textfmt.Hanging("  from          ", failureText(f)))
 		}
 		if len(rows) > most {
 			fmt.Fprintf(out, "  from          %d more"+allRows, len(rows)-most)
@@ -77,13 +77,17 @@ func PrintFailedLogins(out io.Writer, failures []kafkalog.FailedLogin) {
 	}
 }
 
-func routeOf(f kafkalog.FailedLogin) string {
+func failureText(f kafkalog.FailedLogin) string {
 	text := "unknown addresses"
 	if f.Address.IsValid() {
 		text = textfmt.Shown(f.Address.String())
 	}
 	if f.Port > 0 {
 		text += fmt.Sprint(" to port ", f.Port)
+	}
+	text += ", " + textfmt.Plural(f.Count, "time")
+	if f.Last != "" {
+		text += ", last at " + f.Last
 	}
 	return text
 }

@@ -117,8 +117,12 @@ func TestALogAmongTheArgumentsIsRefused(t *testing.T) {
 func TestFailedLoginsAreShownAndChangeNoResult(t *testing.T) {
 	t.Parallel()
 	logins := " --log " + fileOfLines(t, "server.log", failedLogin, failedLogin)
+	checkACLCommand(t, "explain"+logins, 2, "10.0.0.9") // nothing shows that no request was denied
+	if code, out, _ := runIn(t, strings.Fields("connections clients --format json"+logins)...); code != 0 || !strings.Contains(out, `"count": 2`) {
+		t.Errorf("connections clients = status %d\n%s", code, out)
+	}
 	for _, command := range []string{"acls explain", "acls explain --format json", "connections clients", "connections clients --format json"} {
-		for _, log := range []string{exampleLog, logOfChecks(t, servedRead), fileOfLines(t, "empty.log")} {
+		for _, log := range []string{exampleLog, logOfChecks(t, servedRead)} {
 			line := command + " --log " + log
 			want, wantOut, _ := runIn(t, strings.Fields(line)...)
 			code, out, errs := runIn(t, strings.Fields(line+logins)...)

@@ -71,11 +71,10 @@ func (o *connectionsOptions) addClientLogs(c *cobra.Command, env cli.Env) {
 }
 
 func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, target kafkaversion.Release) (err error) {
-	var unproven error
 	needsRequests := target.Name != "" || o.q.Listener != nil || o.q.Software != nil
 	switch total := log.Total(); {
 	case total.Entries() == 0 && !needsRequests:
-		unproven = cli.NotRun(errors.New("the logs have only failed logins: applications need the authorizer or the request log"))
+		cli.Noting(env.Stderr)("the logs have only failed logins: applications need the authorizer or the request log")
 	case total.Requests == 0 && needsRequests:
 		return cli.NotRun(fmt.Errorf("the logs have no entry of %s (%s)\n%s", kafkalog.RequestLogger, log.Summary(), kafkalog.EnableHint(kafkalog.RequestLogger)))
 	case total.Allowed == 0 && total.Requests == total.Deprecated:
@@ -105,7 +104,7 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 		doubts := each(r.Doubts, func(doubt string) string { return textfmt.Hanging("Not checked: ", doubt+".") })
 		_, err = fmt.Fprint(env.Stdout, strings.Join(each(shown, (*loggedApplication).text), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
 	}
-	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), cmp.Or(err, unproven))
+	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), err)
 }
 
 // selectsAddress reports whether --client-address, which is valid, is absent or has an address.

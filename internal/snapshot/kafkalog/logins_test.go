@@ -1,0 +1,43 @@
+package kafkalog
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestFailedLoginsOfKafkaReleasesHaveTheirRemedy(t *testing.T) {
+	// Each of the addresses 127.0.0.11 to 127.0.0.19 failed twice, in its own way.
+	remedies := []string{"password", "SCRAM", "sasl.mechanism", "needs SASL", "uses TLS", "has no TLS", "the listener does not", "CA", "certificate"}
+	for _, release := range []string{"3.7.2", "4.4.0"} {
+		plain := sample(t, "logins-"+release)
+		var wrapped strings.Builder
+		for line := range strings.Lines(plain) {
+			wrapped.WriteString(`{"log":` + quote(line) + `,"stream":"stdout"}` + "\n")
+		}
+		for _, text := range []string{plain, wrapped.String()} {
+			failures := read(t, text).FailedLogins
+			equal(t, release, len(failures), len(remedies))
+			for i, f := range failures {
+				equal(t, "address, count, port and time", fmt.Sprint(f.Address, f.Count, f.Port > 0, f.Last != ""), fmt.Sprintf("127.0.0.%d 2 true true", 11+i))
+				equal(t, f.Remedy, strings.Contains(f.Remedy, remedies[i]), true)
+			}
+		}
+	}
+}
+
+func TestOnlyFailuresOfAListenersClientsAreLogins(t *testing.T) {
+	const server = "INFO [SocketServer listenerType=BROKER, nodeId=1] "
+	for line, want := range map[string]string{
+		server + "Failed re-authentication with /0:0:0:0:0:0:0:1 (channelId=[0:0:0:0:0:0:0:1]:9094-[0:0:0:0:0:0:0:1]:500-0-1) (a (b) c) (Selector)": "::1 9094 a (b) c",
+		server + "Failed authentication with app/10.0.0.7 (SSL handshake failed)":                                                                   "10.0.0.7 0 SSL handshake failed",
+		server + "Unexpected error from /10.0.0.7; closing connection\njava.lang.OutOfMemoryError\nInvalid receive (size = 5":                       "",
+		"INFO [ReplicaFetcher replicaId=1] Failed authentication with b2/10.0.0.2 (channelId=2) (SSL handshake failed)":                             "",
+	} {
+		got := ""
+		for _, f := range read(t, apache(denial)+line).FailedLogins {
+			got = fmt.Sprint(f.Address, f.Port, " ", f.Cause)
+		}
+		equal(t, line, got, want)
+	}
+}
