@@ -14,7 +14,9 @@ type creator struct {
 	onCluster    int  // CreateTopics requests that the cluster resource allowed
 	described    int  // checks of DESCRIBE_CONFIGS
 	isRestricted bool // it may have been denied that on other topics
-	isAutomatic  bool // a broker has created topics for it
+	automatic    int  // checks by a broker before it creates topics
+
+	describedIn, automaticIn kafkalog.Period
 }
 
 func creatorsOf(allowed []*kafkalog.Series) map[string]*creator {
@@ -34,11 +36,13 @@ func creatorsOf(allowed []*kafkalog.Series) map[string]*creator {
 func (c *creator) add(s *kafkalog.Series) {
 	switch {
 	case s.Request != "CreateTopics":
-		c.isAutomatic = true
+		c.automatic += s.Count
+		c.automaticIn.Extend(s.Period)
 	case s.Type == acl.Cluster:
 		c.onCluster += s.Count
 	case s.Operation == acl.DescribeConfigs:
 		c.described += s.Count
+		c.describedIn.Extend(s.Period)
 		c.isRestricted = c.isRestricted || !isUnrestricted(&s.Decision)
 		for check := range s.Checks() {
 			c.topics = append(c.topics, check.Name)
@@ -54,5 +58,8 @@ func (c *creator) allTopics() []string {
 	return c.topics
 }
 
-// sendsCreateTopics reports whether the requests are known to be the client's own, so that it may read their responses.
-func (c *creator) sendsCreateTopics() bool { return !c.isAutomatic }
+// sendsCreateTopics reports whether automatic creation does not account for all requests, so that the client may read a response.
+func (c *creator) sendsCreateTopics() bool {
+	const forwardingSeconds = 2
+	return c.described > c.automatic || !c.automaticIn.Contains(c.describedIn, forwardingSeconds)
+}

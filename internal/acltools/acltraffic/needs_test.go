@@ -129,6 +129,7 @@ func TestTheRequestDecidesWhatACheckNeeds(t *testing.T) {
 	f(Unknown, "", "CREATE Topic:t", create, create, createdT)
 	f(Denied, "", "READ Topic:t", create)
 	f(Unknown, "", "", createdT) // the client may read the response
+	f(Unknown, "", "", createdT, createdT+"2", "Metadata CREATE"+cluster)
 	f(Filtered, "", "", createdT, "Metadata CREATE"+cluster)
 
 	f(Unknown, "", "DELETE Topic:t", "DeleteTopics DELETE"+cluster)

@@ -217,7 +217,7 @@ func (s *suggester) remarkOnACL(n *Need, p Proposal) {
 	case n.onTopics != 0 && n.topics == nil:
 		s.Notes.Add(n.Principal, text, "wider than needed: Kafka logs the topics only if the cluster has an ACL and denies this")
 	case n.readsCreation():
-		s.Notes.Add(n.Principal, p.ACL.Name, "DESCRIBE_CONFIGS is needed only if it reads the response of CreateTopics")
+		s.Notes.Add(n.Principal, p.ACL.Name, "DESCRIBE_CONFIGS is needed if it reads the response of CreateTopics, or checks its topics at the next start")
 	case n.mayFilter:
 		s.Warnings.Add(n.Principal, p.ACL.Name, "only Metadata used these topics. If it asked for all, which the request log shows, "+
 			"they need no ACL and new ones will be hidden")

@@ -47,7 +47,8 @@ func (p *Period) Meets(other Period) bool {
 	return other.from <= p.until+longGap && p.from <= other.until+longGap
 }
 
-func (p *Period) contains(other Period, slack int64) bool {
+// Contains reports whether another period is within this one, give or take some seconds.
+func (p *Period) Contains(other Period, slack int64) bool {
 	return p.from <= other.from+slack && other.until <= p.until+slack
 }
 

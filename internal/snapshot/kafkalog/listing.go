@@ -142,7 +142,7 @@ func countIn(all []*Series, id int) (count int) {
 // markListed marks the topics of s that have no more entries, in all series of its call, than there were lists.
 func (r *reader) markListed(s *Series, all []*Series, byOffsets int) {
 	byRequests := 0
-	if r.requestPeriod.contains(s.Period, burstGap) {
+	if r.requestPeriod.Contains(s.Period, burstGap) {
 		byRequests = r.lists[call{s.Caller(), s.Request}]
 	}
 	for id, c := range s.cells() {
