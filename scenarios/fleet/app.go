@@ -27,6 +27,7 @@ type application struct {
 	known         bool      // it uses the brokers of its metadata, not the bootstrap servers
 	reachedBroker bool      // it has connected to one of those brokers
 	unreachable   bool      // its latest failure was in a TCP handshake
+	hasLost       bool      // an attempt or a connection has failed at some time
 	searchDue     time.Time // of its next attempt to connect to any broker
 
 	metadata    job

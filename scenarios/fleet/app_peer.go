@@ -97,6 +97,7 @@ func (a *application) reap() {
 // lose reacts to a failed attempt or a lost connection. The peer is not tried again before retry.
 func (a *application) lose(p *peer, retry time.Time) {
 	p.down, p.due = true, retry
+	a.hasLost = true
 	a.refresh()
 	if a.library.consumer {
 		a.loseAsConsumer(p)

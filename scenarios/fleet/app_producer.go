@@ -113,6 +113,9 @@ const mayExpire = "its library may give up records that come this close to their
 func (a *application) doubtTimeout(due time.Time, timeout time.Duration) {
 	const stalled = 250 * time.Millisecond
 	near := max(timeout-a.library.reconnect.Max-retryBackoffMax, stalled)
+	if !a.hasLost { // there is no backoff, but the next retransmission can take as long as all before it
+		near = max(near, timeout/3)
+	}
 	if a.reached(due.Add(near)) {
 		a.unsure = mayExpire
 	}
@@ -122,11 +125,22 @@ func (a *application) doubtTimeout(due time.Time, timeout time.Duration) {
 // ones. Under a quota that would get its backlog through in a burst, which the many small requests of a library cannot.
 func (p *peer) batchSize(partitions int) int {
 	const requestBytes, pacedBytes, recordOverhead = 1_000_000, 16 << 10, 16
+	if p.isPipelined() {
+		const linger = 5 * time.Millisecond
+		return min(1+int(linger/p.cohort.Every), max(pacedBytes/(p.cohort.RecordSize+recordOverhead), 1))
+	}
 	bytes := requestBytes / partitions
 	if p.paced > 0 {
 		bytes = min(bytes, pacedBytes)
 	}
 	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
+}
+
+// isPipelined reports whether the peer's backlog stands for requests that the library has sent already. librdkafka does not wait for
+// a throttle time. It sends each partition's records after their linger, and the broker then reads those requests one by one.
+func (p *peer) isPipelined() bool {
+	l := p.app.library
+	return p.paced > 0 && !l.consumer && !l.blocks && !l.idempotent
 }
 
 // pace notes whether a response had a throttle time.

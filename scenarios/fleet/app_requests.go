@@ -126,6 +126,9 @@ func (a *application) askLeaders(ctx context.Context) {
 }
 
 func (a *application) askLeader(ctx context.Context, p *peer, due []*partition) {
+	if p.isPipelined() {
+		due = []*partition{slices.MinFunc(due, func(a, b *partition) int { return a.due.Compare(b.due) })}
+	}
 	build, lookup := fetchRequest, false
 	switch {
 	case !a.library.consumer:
