@@ -112,6 +112,7 @@ type library struct {
 
 const (
 	javaSoftware = "apache-kafka-java"
+	linger       = 5 * time.Millisecond // of both libraries
 	// Both libraries wait retryBackoff before they repeat a request, and double that up to retryBackoffMax.
 	retryBackoff, retryBackoffMax = 100 * time.Millisecond, time.Second
 )

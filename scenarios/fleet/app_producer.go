@@ -126,7 +126,6 @@ func (a *application) doubtTimeout(due time.Time, timeout time.Duration) {
 func (p *peer) batchSize(partitions int) int {
 	const requestBytes, pacedBytes, recordOverhead = 1_000_000, 16 << 10, 16
 	if p.isPipelined() {
-		const linger = 5 * time.Millisecond
 		return min(1+int(linger/p.cohort.Every), max(pacedBytes/(p.cohort.RecordSize+recordOverhead), 1))
 	}
 	bytes := requestBytes / partitions

@@ -51,7 +51,6 @@ func (l *library) applyJavaRules(given map[string]string) error {
 	}
 	l.reconnect.Backoff = min(l.reconnect.Backoff, l.reconnect.Max)
 	l.reconnect.Setup = min(l.reconnect.Setup, l.reconnect.SetupMax)
-	const linger = 5 * time.Millisecond
 	least := min(l.reconnect.Request+linger, math.MaxInt32*time.Millisecond)
 	if l.delivery < least && given["delivery.timeout.ms"] != "" {
 		return condition.KeyErrorf("delivery.timeout.ms", "invalid delivery.timeout.ms %d: want at least linger.ms + request.timeout.ms, which is %d",

@@ -46,7 +46,7 @@ type LintResult struct {
 	Findings []Finding // including remarks
 	Notes    []string  // sentences about what was assumed or not checked
 
-	unseen []acl.Binding // those whose use a log could not have shown
+	unseen map[acl.Binding]bool // those whose use a log could not have shown
 }
 
 // Count returns the number of findings that are not remarks.
@@ -111,6 +111,7 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintR
 // WithUnused adds the ALLOW ACLs that no logged request needs, and what that rests on. The traffic must have no gaps.
 func (r LintResult) WithUnused(s *aclsource.Setup, t *acltraffic.Traffic) LintResult {
 	l := linter{Setup: s, LintResult: r}
+	l.unseen = map[acl.Binding]bool{}
 	judge := acltraffic.NewJudge(s)
 	used := judge.Used(t)
 	unchecked := acltraffic.Remarks{}
@@ -119,7 +120,7 @@ func (r LintResult) WithUnused(s *aclsource.Setup, t *acltraffic.Traffic) LintRe
 			continue
 		}
 		if why := t.Blindness(judge, b); why != "" {
-			l.unseen = append(l.unseen, b)
+			l.unseen[b] = true
 			unchecked.Add(b.Principal, aclsource.Text(b), "Not checked for use, because "+why)
 		} else {
 			l.ofACL(Unused, i, "no request in the logs needs it", "nothing, if the logs cover all uses")

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
@@ -43,7 +42,9 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 	switch {
 	case review.Before != nil && !review.IsNew:
 		old := lint(review.Before)
-		v.unseen = slices.DeleteFunc(v.unseen, func(b acl.Binding) bool { return slices.Contains(old.unseen, b) })
+		for b := range old.unseen {
+			delete(v.unseen, b)
+		}
 		v.dropOld(old.Findings, review.Before.Config == after.Config)
 		for _, doubt := range review.Doubts {
 			if doubt.Unchecked {

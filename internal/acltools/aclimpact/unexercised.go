@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/acltools/acltraffic"
+	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
@@ -17,10 +18,14 @@ func (c *logCheck) checkLosses(s Sides, progress func(done, of int)) {
 	before, after := s.Policies()
 	changes := c.lossesOf(before, after, progress)
 	c.checkController(changes)
-	c.checkStarts(newLosses(before, after, changes))
+	lost := newLosses(before, after, changes)
+	c.checkStarts(lost)
 	c.Unexercised = c.unexercised(changes)
 	for _, l := range c.traffic.Listers() {
-		if !c.supers[l.Principal] && c.before.SeesNew(l) && !c.after.SeesNew(l) {
+		hidesNew := func(op acl.Operation, r audit.Resource) bool {
+			return op == acl.Describe && r.Type == l.Type && r.Others != ""
+		}
+		if !c.supers[l.Principal] && lost.includes(l.Caller, hidesNew) {
 			c.Warnings.Add(l.Principal, "", acltraffic.ListWarning(l.Type))
 		}
 	}
@@ -37,13 +42,12 @@ func (c *logCheck) lossesOf(before, after *audit.Policy, progress func(done, of 
 	})
 }
 
-// unexercised removes the operations that the result has as denied or unknown requests.
+// unexercised removes the operations that the result has among its requests.
 func (c *logCheck) unexercised(changes []audit.Change) (rest []audit.Change) {
 	exercised := map[acl.Query]bool{}
 	for i := range c.Requests {
-		if r := &c.Requests[i]; r.Effect != Filtered {
-			exercised[acl.Query{Principal: r.Principal, Operation: r.Operation, Type: r.Type, Name: r.Name}] = true
-		}
+		r := &c.Requests[i]
+		exercised[acl.Query{Principal: r.Principal, Operation: r.Operation, Type: r.Type, Name: r.Name}] = true
 	}
 	for i := range changes {
 		one := changes[i]
@@ -98,21 +102,25 @@ func loserText(principal string) string {
 func (c *logCheck) checkStarts(l *losses) {
 	doubted := map[string]bool{}
 	for _, u := range c.traffic.Unstarted() {
-		if !doubted[u.Principal] && !c.supers[u.Principal] && l.mayHarmStart(u) {
+		mayUse := func(op acl.Operation, r audit.Resource) bool { return u.MayUse(op, r.Type) }
+		if !doubted[u.Principal] && !c.supers[u.Principal] && l.includes(u.Caller, mayUse) {
 			doubted[u.Principal] = true
 			c.Unproven = append(c.Unproven, loserText(u.Principal)+" loses permissions, and "+u.Why())
 		}
 	}
 }
 
-// mayHarmStart reports whether a client loses a permission that its start may use.
-func (l *losses) mayHarmStart(u acltraffic.Unstarted) bool {
-	own := l.byPrincipal[u.Principal].at(u.Client)
-	others := l.byPrincipal[audit.SomebodyElse].at(u.Client)
+// includes reports whether a client loses a permission that matters.
+func (l *losses) includes(c kafkalog.Caller, matters func(acl.Operation, audit.Resource) bool) bool {
+	own := l.byPrincipal[c.Principal].at(c.Client)
+	others := l.byPrincipal[audit.SomebodyElse].at(c.Client)
 	for _, r := range slices.Concat(own.regions, others.regions) {
 		for _, resource := range r.resources {
-			mayUse := func(op acl.Operation) bool { return u.MayUse(op, resource.Type) }
-			if slices.ContainsFunc(l.confirm(u.Principal, u.Client, resource).Denied, mayUse) {
+			isLost := func(op acl.Operation) bool {
+				q := acl.Query{Principal: c.Principal, Client: c.Client, Operation: op, Type: resource.Type, Name: resource.Name}
+				return matters(op, resource) && l.before.Authorize(q) && !l.after.Authorize(q)
+			}
+			if slices.ContainsFunc(acl.CheckedOperations(resource.Type), isLost) {
 				return true
 			}
 		}

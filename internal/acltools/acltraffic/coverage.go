@@ -17,10 +17,14 @@ import (
 func (t *Traffic) Gaps() (gaps []string) {
 	const level = ": Kafka logs them if " + kafkalog.AuthorizerLogger + " is at DEBUG."
 	for _, s := range t.Sources {
-		isRequestLog := s.Level == "" && s.Requests > 0 && s.Node < 0 // of a node that another file may cover
-		if s.Level != kafkalog.Debug && !isRequestLog {
-			gaps = append(gaps, t.filesOf(s)+" has no allowed requests"+level)
+		if !s.LacksDecisions() {
+			continue
 		}
+		gap := t.filesOf(s) + " has no allowed requests" + level
+		if s.Node < 0 && len(t.Sources) > 1 {
+			gap += " If another file is of the same node, give both as NODE=PATH."
+		}
+		gaps = append(gaps, gap)
 	}
 	if gaps == nil && t.Total().Allowed == 0 {
 		gaps = append(gaps, "a request log has no decisions of the authorizer"+level)
@@ -30,8 +34,29 @@ func (t *Traffic) Gaps() (gaps []string) {
 	} else if !slices.ContainsFunc(t.allowed(), isOfBroker) {
 		gaps = append(gaps, "no logged request was allowed to read, write or describe a topic or a group: give the logs of the brokers, not only of controllers")
 	}
+	if gaps == nil {
+		gaps = t.onlyInRequestLog()
+	}
 	if t.NotUnderstood > 0 {
 		gaps = append(gaps, textfmt.Plural(t.NotUnderstood, "log line")+" could not be understood")
+	}
+	return gaps
+}
+
+// onlyInRequestLog names the producers and consumers that prove the authorizer's logs incomplete.
+func (t *Traffic) onlyInRequestLog() (gaps []string) {
+	known := map[string]bool{}
+	for _, s := range t.Series {
+		known[s.Principal] = true
+	}
+	for i := range t.Applications {
+		a := &t.Applications[i]
+		for _, use := range a.Topics {
+			if use&(kafkalog.Produced|kafkalog.Consumed) != 0 && !known[a.Principal] {
+				known[a.Principal] = true
+				gaps = append(gaps, textfmt.Shown(a.Principal)+" is in a request log, but in no authorizer log: give both for the same nodes and time")
+			}
+		}
 	}
 	return gaps
 }
@@ -59,17 +84,19 @@ type controllerLogs struct {
 }
 
 func controllerLogsOf(allowed []*kafkalog.Series) (c controllerLogs) {
-	var controllers, brokers kafkalog.Period
+	var controllers, brokers kafkalog.Periods
+	c.zooKeeper = len(allowed) > 0
 	for _, s := range allowed {
-		c.zooKeeper = c.zooKeeper || s.Rule == ""
+		c.zooKeeper = c.zooKeeper && s.Rule == ""
 		if s.Request == "BrokerHeartbeat" || aclneeds.OnlyController(s.Request) {
 			c.present = true
-			controllers.Extend(s.Period)
+			controllers = append(controllers, s.Periods...)
 		} else if isOfBroker(s) {
-			brokers.Extend(s.Period)
+			brokers = append(brokers, s.Periods...)
 		}
 	}
-	c.sameTime = controllers.From == "" || brokers.From == "" || controllers.Meets(brokers)
+	const switchingSeconds = 5 * 60 // the nodes are switched to DEBUG one by one
+	c.sameTime = !c.present || controllers.Cover(brokers, switchingSeconds)
 	return c
 }
 
@@ -81,7 +108,7 @@ func (t *Traffic) MissingController() string {
 	case !c.present && !t.AllNodes:
 		return "the active controller's log is missing"
 	case !c.sameTime:
-		return "the active controller's log is of another time than the brokers' logs"
+		return "the active controller's log does not cover the time of the brokers' logs"
 	}
 	return ""
 }

@@ -1,6 +1,8 @@
 package acltraffic
 
 import (
+	"slices"
+
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/snapshot/kafkalog"
 )
@@ -16,33 +18,39 @@ type creator struct {
 	isRestricted bool // it may have been denied that on other topics
 	automatic    int  // checks by a broker before it creates topics
 
-	describedIn, automaticIn kafkalog.Period
+	describedIn, automaticIn kafkalog.Periods
+	lookups                  []*kafkalog.Series // of topics in Metadata
+
+	sendsCreateTopics bool // itself, and so may read a response
 }
 
 func creatorsOf(allowed []*kafkalog.Series) map[string]*creator {
 	creators := map[string]*creator{}
 	for _, s := range allowed {
-		if s.Request != "CreateTopics" && s.Operation != acl.Create {
-			continue
-		}
 		if creators[s.Principal] == nil {
 			creators[s.Principal] = &creator{}
 		}
 		creators[s.Principal].add(s)
+	}
+	for _, c := range creators {
+		c.sendsCreateTopics = !c.isAutomatic()
 	}
 	return creators
 }
 
 func (c *creator) add(s *kafkalog.Series) {
 	switch {
-	case s.Request != "CreateTopics":
+	case s.Request == "Metadata" && s.Operation == acl.Describe:
+		c.lookups = append(c.lookups, s)
+	case s.Request != "CreateTopics" && s.Operation == acl.Create:
 		c.automatic += s.Count
-		c.automaticIn.Extend(s.Period)
+		c.automaticIn = append(c.automaticIn, s.Periods...)
+	case s.Request != "CreateTopics":
 	case s.Type == acl.Cluster:
 		c.onCluster += s.Count
 	case s.Operation == acl.DescribeConfigs:
 		c.described += s.Count
-		c.describedIn.Extend(s.Period)
+		c.describedIn = append(c.describedIn, s.Periods...)
 		c.isRestricted = c.isRestricted || !isUnrestricted(&s.Decision)
 		for check := range s.Checks() {
 			c.topics = append(c.topics, check.Name)
@@ -58,8 +66,16 @@ func (c *creator) allTopics() []string {
 	return c.topics
 }
 
-// sendsCreateTopics reports whether automatic creation does not account for all requests, so that the client may read a response.
-func (c *creator) sendsCreateTopics() bool {
+// isAutomatic reports whether automatic creation accounts for all topics, by their number, times and names.
+func (c *creator) isAutomatic() bool {
 	const forwardingSeconds = 2
-	return c.described > c.automatic || !c.automaticIn.Contains(c.describedIn, forwardingSeconds)
+	if c.described > c.automatic || !c.automaticIn.Cover(c.describedIn, forwardingSeconds) {
+		return false
+	}
+	for _, topic := range c.topics {
+		if !slices.ContainsFunc(c.lookups, func(s *kafkalog.Series) bool { return s.Has(topic) }) {
+			return false
+		}
+	}
+	return true
 }

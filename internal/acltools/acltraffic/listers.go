@@ -23,7 +23,7 @@ func (t *Traffic) Listers() (all []Lister) {
 			l.Type = acl.Group
 		case s.Request == "ListTransactions":
 			l.Type = acl.TransactionalID
-		case s.Request == "Metadata" && t.ListsTopics(l.Caller):
+		case s.Type == acl.Topic && t.ListsTopics(l.Caller):
 			l.Type = acl.Topic
 		default:
 			continue
@@ -33,8 +33,8 @@ func (t *Traffic) Listers() (all []Lister) {
 	return all
 }
 
-// SeesNew reports whether a lister may describe a resource that no ACL names.
-func (j *Judge) SeesNew(l Lister) bool {
+// seesNew reports whether a lister may describe a resource that no ACL names.
+func (j *Judge) seesNew(l Lister) bool {
 	return j.Authorize(acl.Query{Principal: l.Principal, Client: l.Client, Operation: acl.Describe, Type: l.Type, Name: acl.AnyName})
 }
 
@@ -50,32 +50,53 @@ func ListWarning(t acl.ResourceType) string {
 	}
 }
 
-// monitors are the principals that list groups. The value is set if a principal does nothing to topics but describe them.
-type monitors map[string]bool
+// monitors are the principals that list groups.
+type monitors struct {
+	onlyDescribes map[string]bool           // by principal: it does nothing else to topics
+	denied        map[acl.Query]bool        // by principal and resource type
+	hasACLs       map[acl.ResourceType]bool // allow.everyone.if.no.acl.found does not reach all resources of the type
+}
 
-func monitorsOf(allowed []*kafkalog.Series) monitors {
-	m := monitors{}
-	for _, s := range allowed {
-		if s.Request == "ListGroups" {
-			m[s.Principal] = true
+func monitorsOf(t *Traffic, acls []acl.Binding) monitors {
+	m := monitors{map[string]bool{}, map[acl.Query]bool{}, map[acl.ResourceType]bool{}}
+	for _, b := range acls {
+		m.hasACLs[b.Type] = true
+	}
+	for _, l := range t.Listers() {
+		if l.Type == acl.Group {
+			m.onlyDescribes[l.Principal] = true
 		}
 	}
-	for _, s := range allowed {
-		if m[s.Principal] && s.Type == acl.Topic && s.Operation != acl.Describe {
-			m[s.Principal] = false
+	for _, s := range t.allowed() {
+		m.hasACLs[s.Type] = m.hasACLs[s.Type] || s.Rule == "MatchingAcl"
+		if m.onlyDescribes[s.Principal] && s.Type == acl.Topic && s.Operation != acl.Describe {
+			m.onlyDescribes[s.Principal] = false
+		}
+	}
+	for _, s := range t.denied() {
+		m.hasACLs[s.Type] = true
+		if s.Operation == acl.Describe {
+			m.denied[acl.Query{Principal: s.Principal, Type: s.Type}] = true
 		}
 	}
 	return m
 }
 
-// follows reports whether a check would also be made for a new group, or for that group's topics. It must have been allowed for new
-// names too, so that a wildcard gives the principal nothing that it did not have.
+// hadWildcard reports whether, as far as is known, a check would have been allowed for every name.
+func (m monitors) hadWildcard(d *kafkalog.Decision) bool {
+	isPartlyClosed := d.Rule == "DefaultAllow" && m.hasACLs[d.Type]
+	return isUnrestricted(d) && !isPartlyClosed && !m.denied[acl.Query{Principal: d.Principal, Type: d.Type}]
+}
+
+// follows reports whether a check would also be made for a new group, or for that group's topics. A wildcard must give the
+// principal nothing that it did not have.
 //
 // A principal that reads topics gets no wildcard on them. MirrorMaker would see each new topic, and fail to read it.
 func (m monitors) follows(d *kafkalog.Decision) bool {
-	onlyDescribes, listsGroups := m[d.Principal]
-	if !listsGroups || d.Operation != acl.Describe || !isUnrestricted(d) {
+	onlyDescribes, listsGroups := m.onlyDescribes[d.Principal]
+	if !listsGroups || d.Operation != acl.Describe || !m.hadWildcard(d) {
 		return false
 	}
-	return d.Type == acl.Group || d.Type == acl.Topic && onlyDescribes && aclneeds.Checks(d.Request, aclneeds.Of(acl.Describe, acl.Group))
+	isTopicOfGroup := d.Type == acl.Topic && aclneeds.Checks(d.Request, aclneeds.Of(acl.Describe, acl.Group))
+	return d.Type == acl.Group || isTopicOfGroup && onlyDescribes
 }

@@ -116,7 +116,7 @@ func (t *Traffic) refineAllowed(n *Need) {
 		n.applyScope()
 	case n.onTopics == acl.Create:
 		n.topics = t.creators[n.Principal].allTopics()
-	case n.readsCreation() && t.creators[n.Principal].sendsCreateTopics():
+	case n.readsCreation() && t.creators[n.Principal].sendsCreateTopics:
 		n.meaning = meaning{mayFilter: true}
 	}
 }

@@ -130,7 +130,8 @@ func TestTheRequestDecidesWhatACheckNeeds(t *testing.T) {
 	f(Denied, "", "READ Topic:t", create)
 	f(Unknown, "", "", createdT) // the client may read the response
 	f(Unknown, "", "", createdT, createdT+"2", "Metadata CREATE"+cluster)
-	f(Filtered, "", "", createdT, "Metadata CREATE"+cluster)
+	f(Unknown, "", "", createdT, "Metadata CREATE"+cluster, "Metadata DESCRIBE Topic:other")
+	f(Filtered, "", "", createdT, "Metadata CREATE"+cluster, "Metadata DESCRIBE Topic:t")
 
 	f(Unknown, "", "DELETE Topic:t", "DeleteTopics DELETE"+cluster)
 	f(Allowed, "", "ALL"+cluster, "DeleteTopics DELETE Topic:t")
@@ -226,14 +227,35 @@ func TestAStartIsMissingUnlessTheLogShowsIt(t *testing.T) {
 	f(true, fetch)
 	f(true, fetch, "FindCoordinator DESCRIBE TransactionalId:tx")
 	f(true, heartbeat, join) // a rebalance
-	f(true, heartbeat, find+"-sink")
-	f(true, heartbeat, find+" DefaultAllow 10.0.0.7 User:bob")
+	f(true, heartbeat, find) // the coordinator has moved
+	f(true, find+"-sink", heartbeat)
+	f(true, find+" DefaultAllow 10.0.0.7 User:bob", heartbeat)
 	f(true, "ConsumerGroupHeartbeat READ Group:g")
 	f(true, "Produce WRITE Topic:t")
 	f(false, join, heartbeat, fetch)
-	f(false, heartbeat, fetch, find+" DefaultAllow 10.0.0.8")
-	f(false, heartbeat+"-4711", find+"-52001")
+	f(false, heartbeat, fetch, join, find+" DefaultAllow 10.0.0.8")
+	f(false, heartbeat+"-4711", find+"-52001", join+"-52001")
 	f(false, fetch, "ListOffsets DESCRIBE Topic:t")
 	f(false, "Fetch CLUSTER_ACTION"+cluster, "BrokerHeartbeat CLUSTER_ACTION"+cluster)
 	f(false, "Metadata DESCRIBE Topic:t", "Produce WRITE Topic:t")
+}
+
+func TestTheControllersLogMustCoverTheBrokersTime(t *testing.T) {
+	at := func(entry string, clocks ...string) string {
+		var text strings.Builder
+		for _, clock := range clocks {
+			text.WriteString(strings.Replace(textOf(entry), "09:15", clock, 1))
+		}
+		return text.String()
+	}
+	const heartbeat = "BrokerHeartbeat CLUSTER_ACTION" + cluster
+	broker := at("Fetch READ Topic:t", "09:00", "09:10", "09:20")
+	for controller, covers := range map[string]bool{
+		at(heartbeat, "09:02", "09:10", "09:18"): true, at(heartbeat, "09:00"): false, at(heartbeat, "01:00", "23:00"): false,
+		at("Fetch READ Topic:t ZooKeeper", "01:00"): false,
+	} {
+		if got := trafficOf(t, broker+controller).MissingController(); (got == "") != covers {
+			t.Errorf("MissingController() = %q with\n%s", got, controller)
+		}
+	}
 }

@@ -98,16 +98,21 @@ func (t timeline) missingStart(s *kafkalog.Series) string {
 	}
 	for c := range s.Checks() {
 		if !t.hasJoined(activity{s.Principal, s.Request, stem(c.Name)}) {
-			return s.Request + " without FindCoordinator in the group " + textfmt.Shown(c.Name)
+			return s.Request + " without finding and joining the group " + textfmt.Shown(c.Name)
 		}
 	}
 	return ""
 }
 
-// hasJoined reports whether the logs have the start of a member that sends heartbeats. A later JoinGroup may be only a rebalance.
+// hasJoined reports whether the logs have the start of a member that sends heartbeats. After the first of those, JoinGroup alone is
+// a rebalance, and FindCoordinator alone a move of the coordinator.
 func (t timeline) hasJoined(heartbeat activity) bool {
 	found := t[activity{heartbeat.principal, "FindCoordinator", heartbeat.group}]
 	joined := t[activity{heartbeat.principal, "JoinGroup", heartbeat.group}]
-	joinedFirst := joined > 0 && joined < t[heartbeat]
-	return found > 0 || joinedFirst
+	if heartbeat.request != "Heartbeat" { // the newer protocols join with a heartbeat
+		return found > 0
+	}
+	isFirst := func(position int) bool { return position > 0 && position < t[heartbeat] }
+	hasBoth := found > 0 && joined > 0
+	return hasBoth || isFirst(found) || isFirst(joined)
 }

@@ -45,7 +45,7 @@ func Suggest(t *Traffic, setup *aclsource.Setup, o Options) (*Suggestion, error)
 		Suggestion: Suggestion{Notes: Remarks{}, Warnings: Remarks{}},
 		Proposer:   NewProposer(t, setup, o),
 		traffic:    t,
-		monitors:   monitorsOf(t.allowed()),
+		monitors:   monitorsOf(t, setup.ACLs),
 	}
 	s.AllowEveryone = false
 	series := slices.DeleteFunc(append(t.allowed(), t.denied()...), func(one *kafkalog.Series) bool { return !s.selects(one.Principal) })
@@ -102,8 +102,6 @@ func (s *suggester) meet(n *Need) {
 		s.Notes.Add(n.Principal, "", "super users need no ACLs")
 	case verdict == Filtered:
 		s.remarkOnFilter(n)
-	case !n.Allowed && verdict == Unknown:
-		s.Notes.Add(n.Principal, n.Name, "no ACL for a denial that may have failed nothing. "+n.Doubt())
 	case !n.Allowed && !s.options.IncludeDenied:
 		s.preview(n)
 	case n.topics == nil:
@@ -147,9 +145,10 @@ func (s *suggester) remarkOnState(n *Need) {
 func (s *suggester) remarkOnCoverage() {
 	for _, l := range s.traffic.Listers() {
 		staysSuper := l.isSuper && s.options.Principals == nil
-		if s.selects(l.Principal) && !staysSuper && !s.SeesNew(l) {
+		if s.selects(l.Principal) && !staysSuper && !s.seesNew(l) {
 			s.Warnings.Add(l.Principal, "", ListWarning(l.Type))
-			s.Notes.Add("", "", "an application that must follow new topics or groups needs --prefix, such as topic:orders- or 'topic:*'")
+			s.Notes.Add("", "", "to let a principal see more names, add DESCRIBE on a prefix or on *. To extend all that it does to new names, "+
+				"give --principal and --prefix, such as topic:orders- or 'topic:*'")
 		}
 	}
 	toWarn := map[string]bool{}
@@ -218,6 +217,8 @@ func (s *suggester) remarkOnACL(n *Need, p Proposal) {
 		s.Notes.Add(n.Principal, text, "wider than needed: Kafka logs the topics only if the cluster has an ACL and denies this")
 	case n.readsCreation():
 		s.Notes.Add(n.Principal, p.ACL.Name, "DESCRIBE_CONFIGS is needed if it reads the response of CreateTopics, or checks its topics at the next start")
+	case n.mayFilter && !n.Allowed:
+		s.Warnings.Add(n.Principal, text, "the denial may have failed nothing. "+n.Doubt())
 	case n.mayFilter:
 		s.Warnings.Add(n.Principal, p.ACL.Name, "only Metadata used these topics. If it asked for all, which the request log shows, "+
 			"they need no ACL and new ones will be hidden")

@@ -43,7 +43,7 @@ func TestSuggestGrantsTheLeast(t *testing.T) {
 	f("IDEMPOTENT_WRITE CLUSTER:kafka-cluster", "", idempotent, "InitProducerId WRITE Topic:hardcode")
 	f("READ GROUP:g, READ TOPIC:t", "", "FindCoordinator DESCRIBE Group:g", "JoinGroup READ Group:g", leader, "ListOffsets DESCRIBE Topic:t", "Fetch READ Topic:t")
 	f("ALTER_CONFIGS TOPIC:t", "", "DescribeConfigs DESCRIBE_CONFIGS Topic:t", "IncrementalAlterConfigs ALTER_CONFIGS Topic:t")
-	f("CREATE TOPIC:t", "", "Metadata CREATE"+cluster, create, createdT)
+	f("CREATE TOPIC:t, DESCRIBE TOPIC:t", "", "Metadata DESCRIBE Topic:t", "Metadata CREATE"+cluster, create, createdT)
 	f("CREATE TOPIC:t, DESCRIBE_CONFIGS TOPIC:t", "reads the response", create, createdT)
 	f("WRITE TOPIC:t", "keep its state", "ListOffsets DESCRIBE Topic:t", "Produce WRITE Topic:t")
 	f("READ TOPIC:t", "lack its start", "Fetch READ Topic:t")
@@ -116,6 +116,8 @@ func TestAPrincipalThatListsAndDescribesGroupsGetsAWildcardIfItHadOne(t *testing
 	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:g", "", describe)
 	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:g", "lists all groups", list, describe+" t")
 	checkSuggestion(t, Options{}, "", "READ GROUP:g", "lists all groups", list, describe, "JoinGroup READ Group:g")
+	checkSuggestion(t, Options{}, "", "DESCRIBE GROUP:g", "lists all groups", list, describe+" *", describe+"2 DefaultDeny")
+	checkSuggestion(t, Options{}, "DESCRIBE_CONFIGS Group:payroll", "DESCRIBE GROUP:g", "lists all groups", list, describe)
 	prefix := Options{Prefixes: []acl.Pattern{{Type: acl.Group, Name: "g", Kind: acl.Prefixed}}}
 	checkSuggestion(t, prefix, "", "DESCRIBE GROUP:g…", "lists all groups", list, describe)
 }

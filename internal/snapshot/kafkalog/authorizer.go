@@ -76,7 +76,8 @@ func (r *reader) readCheck(prefix, message string) error {
 	}
 	r.addCheck(h.latest, name, at)
 	if d.Allowed {
-		r.file.addAllowed(at)
+		r.file.Allowed++
+		r.file.periods = r.file.periods.with(at)
 	} else {
 		r.file.Denied++
 	}

@@ -10,91 +10,31 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// longGap is the seconds without an allowed entry after which a node may have been above DEBUG. An idle client sends Metadata every
-// five or ten minutes.
-const longGap = 15 * 60
-
-// Period is the time from one entry to another. It is zero for entries without times.
-type Period struct {
-	From  string `json:"from"` // in the form of Seen.Last
-	Until string `json:"until"`
-
-	from, until int64
-}
-
-func (p *Period) add(at moment) {
-	if at.text == "" {
-		return
-	}
-	if p.From == "" || at.seconds < p.from {
-		p.From = at.text
-		p.from = at.seconds
-	}
-	if p.Until == "" || at.seconds > p.until {
-		p.Until = at.text
-		p.until = at.seconds
-	}
-}
-
-// Extend makes the period include another.
-func (p *Period) Extend(other Period) {
-	p.add(moment{other.From, other.from})
-	p.add(moment{other.Until, other.until})
-}
-
-// Meets reports whether there is no long gap between two periods.
-func (p *Period) Meets(other Period) bool {
-	return other.from <= p.until+longGap && p.from <= other.until+longGap
-}
-
-// Contains reports whether another period is within this one, give or take some seconds.
-func (p *Period) Contains(other Period, slack int64) bool {
-	return p.from <= other.from+slack && other.until <= p.until+slack
-}
-
-func (p *Period) String() string {
-	if p.From == "" {
-		return "no times"
-	}
-	return strings.NewReplacer("T", " ", "Z", " UTC").Replace(p.From + " to " + p.Until)
-}
-
-// addAllowed counts an allowed entry.
-func (f *File) addAllowed(at moment) {
-	f.Allowed++
-	if at.text == "" {
-		return
-	}
-	if len(f.periods) == 0 || !f.periods[len(f.periods)-1].Meets(Period{from: at.seconds, until: at.seconds}) {
-		if len(f.periods) == cap(f.periods) { // so that lines which are out of order take no more memory
-			f.periods = joined(f.periods)
-			f.periods = slices.Grow(f.periods, len(f.periods))
-		}
-		f.periods = append(f.periods, Period{})
-	}
-	f.periods[len(f.periods)-1].add(at)
-}
-
-// joined sorts periods, and joins those that meet.
-func joined(periods []Period) []Period {
-	slices.SortFunc(periods, func(a, b Period) int { return cmp.Compare(a.from, b.from) })
-	all := []Period{}
-	for _, p := range periods {
-		if len(all) == 0 || !all[len(all)-1].Meets(p) {
-			all = append(all, p)
-		}
-		all[len(all)-1].Extend(p)
-	}
-	return all
-}
-
 // Source is the logs of one node: the files with its ID, or else a file with those that were rotated from it.
 type Source struct {
-	Name     string   `json:"name"`    // "node ID", or the path without the marks of rotation
-	Node     int32    `json:"nodeId"`  // or -1
-	Level    string   `json:"level"`   // of the authorizer's logger: DEBUG with allowed entries, INFO with only denials, or ""
-	Periods  []Period `json:"periods"` // of the allowed entries, split at long gaps
-	Requests int      `json:"requests"`
+	Name     string  `json:"name"`    // "node ID", or the path without the marks of rotation
+	Node     int32   `json:"nodeId"`  // or -1
+	Level    string  `json:"level"`   // of the authorizer's logger: DEBUG with allowed entries, INFO with only denials, or ""
+	Periods  Periods `json:"periods"` // of the allowed entries, split at long gaps
+	Requests int     `json:"requests"`
+
+	files []string // their names before rotation
+}
+
+// LacksDecisions reports whether a node has no allowed entries. A request log alone may be of a node that another source covers.
+func (s *Source) LacksDecisions() bool {
+	isRequestLog := s.Level == "" && s.Requests > 0 && s.mayBePartOfNode(authorizerFile)
+	return s.Level != Debug && !isRequestLog
+}
+
+// LacksRequests is [Source.LacksDecisions] for the request log.
+func (s *Source) LacksRequests() bool {
+	isAuthorizerLog := s.Level != "" && s.mayBePartOfNode(requestFile)
+	return s.Requests == 0 && !isAuthorizerLog
+}
+
+func (s *Source) mayBePartOfNode(other string) bool {
+	return s.Node < 0 && !slices.Contains(s.files, other)
 }
 
 // The levels of a [Source].
@@ -139,7 +79,8 @@ func (f *File) sourceName(paths map[string]bool) string {
 
 func (s *Source) add(f *File) {
 	s.Requests += f.Requests
-	s.Periods = joined(append(s.Periods, f.periods...))
+	s.Periods = append(s.Periods, f.periods...).Joined()
+	s.files = append(s.files, filepath.Base(unrotated(f.Name)))
 	if f.Allowed > 0 {
 		s.Level = Debug
 	} else if f.Denied > 0 {

@@ -21,11 +21,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-const authorizerFile = "kafka-authorizer.log"
+const (
+	authorizerFile = "kafka-authorizer.log"
+	requestFile    = "kafka-request.log"
+)
 
 var (
 	// rotation is what log4j and logrotate add to a name: .2026-03-02-09, -20260302, .log.1 and .gz.
-	rotation = regexp.MustCompile(`[._-]20\d\d-?\d\d-?\d\d(?:[._-]?\d+)*|(\.log)\.\d{1,3}\b|\.(?:gz|bz2|zst)$`)
+	rotation = regexp.MustCompile(`[._-]20\d\d-?\d\d-?\d\d(?:[._-]?\d\d)*|(\.log)\.\d{1,3}\b|\.(?:gz|bz2|zst)$`)
 	number   = regexp.MustCompile(`\.log\.(\d{1,3})\b`)
 )
 
@@ -37,8 +40,8 @@ func unrotated(path string) string {
 // isKafkaFile reports whether Kafka gives this name to one of its logs.
 func isKafkaFile(path string) bool {
 	return slices.Contains([]string{
-		authorizerFile, "kafka-request.log", "server.log", "controller.log", "state-change.log", "log-cleaner.log",
-		"kafkaServer-gc.log", "kafkaServer.out",
+		authorizerFile, requestFile, "server.log", "controller.log", "state-change.log", "log-cleaner.log",
+		"kafkaServer-gc.log", "kafkaServer.out", "zookeeper-gc.log", "zookeeper.out", "connect.log",
 	}, filepath.Base(unrotated(path)))
 }
 
@@ -112,7 +115,7 @@ func expand(arg string) (files []File, err error) {
 	}
 	slices.SortFunc(paths, oldestFirst)
 	for _, path := range paths {
-		files = append(files, File{Name: path, Node: node, isFound: true})
+		files = append(files, File{Name: path, Node: node, isFound: true, maySkip: len(paths) > 1})
 	}
 	return files, nil
 }
@@ -162,7 +165,9 @@ func filesIn(directory string, visited map[string]bool) ([]string, error) {
 	}
 	var paths []string
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") && e.Name() != "lost+found" {
+		isHidden := strings.HasPrefix(e.Name(), ".") || e.Name() == "lost+found"
+		isHeapDump := filepath.Ext(e.Name()) == ".hprof"
+		if !isHidden && !isHeapDump {
 			paths = append(paths, filepath.Join(directory, e.Name()))
 		}
 	}

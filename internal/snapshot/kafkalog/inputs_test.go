@@ -110,3 +110,17 @@ func TestOnlyTheLevelMakesAnEntryATrace(t *testing.T) {
 		equal(t, level, read(t, strings.Replace(allowedAt("09:15:00", "t"), "DEBUG", level, 1)).all()[0].Trace, want)
 	}
 }
+
+func TestANodeAboveDebugIsNotHiddenByOtherFiles(t *testing.T) {
+	inDirectory(t, map[string]string{
+		"requests/kafka-authorizer.log": "", "requests/kafka-request.log": apache(request(3, client, "{}", "{}")),
+		"docker/1.txt": allowedAt("09:00:00", "t"), "docker/2.txt": "===> User\n[2026-03-02 09:15:04,120] INFO Started\n",
+		"dated/kafka-20260302-1.log": allowedAt("09:00:00", "t"), "dated/kafka-20260302-2.log": apache(denial),
+	})
+	for _, directory := range []string{"requests", "docker", "dated"} {
+		log, err := Read(t.Context(), []string{directory}, nil, Options{})
+		if err != nil || !log.Sources[len(log.Sources)-1].LacksDecisions() {
+			t.Errorf("Read(%s) = %+v, %v, want a node without decisions", directory, log, err)
+		}
+	}
+}

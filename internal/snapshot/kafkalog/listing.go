@@ -1,6 +1,7 @@
 package kafkalog
 
 import (
+	"math"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,12 +38,12 @@ func (c cell) scope() Scope {
 	return UnknownScope
 }
 
-// burst is a client's latest entries for Metadata that are close in time. If it lacks the offsets topic, it was no list. Counts
-// alone would miss that for a topic that did not exist all the time.
+// burst is a client's latest entries for Metadata that are close in time. Counts over the whole log would miss that the client
+// named a topic which did not exist all the time.
 type burst struct {
-	latest     int64 // seconds
-	hasOffsets bool
-	pages      []*page
+	latest int64 // seconds
+	lists  int   // entries of the offsets topic
+	pages  []*page
 }
 
 func (d *Decision) describesTopic() bool {
@@ -65,22 +66,26 @@ func (b *burst) add(c cell, topic string, at moment) {
 		b.end()
 	}
 	b.latest = at.seconds
-	b.hasOffsets = b.hasOffsets || topic == offsetsTopic
-	if c.inBurst == 0 {
+	if topic == offsetsTopic {
+		b.lists++
+	}
+	if c.inBurst == [pageSize]uint16{} {
 		b.pages = append(b.pages, c.page)
 	}
-	c.inBurst |= c.bit()
+	c.inBurst[c.index] = min(c.inBurst[c.index], math.MaxUint16-1) + 1
 }
 
 func (b *burst) end() {
 	for _, p := range b.pages {
-		if !b.hasOffsets {
-			p.apart |= p.inBurst
+		for i, count := range p.inBurst {
+			if int(count) > b.lists {
+				p.apart |= 1 << i
+			}
 		}
-		p.inBurst = 0
+		clear(p.inBurst[:])
 	}
 	b.pages = b.pages[:0]
-	b.hasOffsets = false
+	b.lists = 0
 }
 
 // call is a client's use of one API.
@@ -101,7 +106,8 @@ func listsIn(api kmsg.Key, version int16, body string) int {
 	return 0
 }
 
-// ListsTopics reports whether the logs show that a client sent Metadata for all topics.
+// ListsTopics reports whether the logs show that a client sent Metadata for all topics, or had the broker match a regular
+// expression with them.
 func (l *Log) ListsTopics(c Caller) bool { return l.listers[c] }
 
 // findScopes sets the scope of each check of DESCRIBE on a topic.
@@ -123,8 +129,8 @@ func (r *reader) findScopes() {
 		if id, known := r.log.nameIDs[offsetsTopic]; known && !usesOffsets[c.Principal] {
 			byOffsets = countIn(all, id)
 		}
-		if c.request == "Metadata" {
-			r.log.listers[c.Caller] = byOffsets+r.lists[c] > 0
+		if c.request == "Metadata" && byOffsets+r.lists[c] > 0 {
+			r.log.listers[c.Caller] = true
 		}
 		for _, s := range all {
 			r.markListed(s, all, byOffsets)
@@ -142,7 +148,7 @@ func countIn(all []*Series, id int) (count int) {
 // markListed marks the topics of s that have no more entries, in all series of its call, than there were lists.
 func (r *reader) markListed(s *Series, all []*Series, byOffsets int) {
 	byRequests := 0
-	if r.requestPeriod.Contains(s.Period, burstGap) {
+	if r.requestPeriods.Cover(s.Periods, burstGap) {
 		byRequests = r.lists[call{s.Caller(), s.Request}]
 	}
 	for id, c := range s.cells() {
@@ -187,10 +193,9 @@ func (s *Series) markNamed(topics map[string]TopicUse) {
 // usersOfOffsets returns the principals that do name the offsets topic, as a lag monitor does.
 func (r *reader) usersOfOffsets() map[string]bool {
 	users := map[string]bool{}
-	id, known := r.log.nameIDs[offsetsTopic]
 	for _, s := range r.log.Series {
 		mayBeList := s.burst != nil || s.Trace
-		if known && s.Type == acl.Topic && !mayBeList && s.countOf(id) > 0 {
+		if s.Type == acl.Topic && !mayBeList && s.Has(offsetsTopic) {
 			users[s.Principal] = true
 		}
 	}

@@ -22,6 +22,7 @@ func TestATopicIsListedOnlyIfRequestsForAllTopicsAccountForIt(t *testing.T) {
 		"beside the offsets topic":           {topic + offsets, Listed},
 		"more often than that":               {topic + offsets + topic, UnknownScope},
 		"more often, under two rules":        {topic + offsets + strings.Replace(topic, "DefaultAllow", "SuperUser", 1), UnknownScope},
+		"new, and named after a list":        {topic + offsets + topic + allowedAt("09:05:00", offsetsTopic), UnknownScope},
 		"at another time":                    {allowedAt("09:20:00", "t") + offsets, UnknownScope},
 		"beside another address's list":      {topic + strings.Replace(offsets, "10.0.0.7", "10.0.0.8", 1), UnknownScope},
 		"for a reader of the offsets topic":  {topic + offsets + strings.Replace(offsets, "Metadata", "ListOffsets", 1), UnknownScope},

@@ -40,7 +40,6 @@ type loginKey struct {
 // loginCounter counts the failures in a server log.
 type loginCounter struct {
 	rows   map[loginKey]*FailedLogin
-	inFile bool         // the current file has one
 	closed *FailedLogin // the connection of the previous line, whose cause is in the exception that follows
 }
 
@@ -125,7 +124,6 @@ func (c *loginCounter) add(f FailedLogin) {
 	}
 	row.Count++
 	row.Last = max(row.Last, f.Last)
-	c.inFile = true
 }
 
 func (c *loginCounter) sorted() []FailedLogin {

@@ -64,9 +64,10 @@ type File struct {
 	Requests   int    `json:"requests"`   // entries of the request log
 	Deprecated int    `json:"deprecated"` // requests that Kafka marks as deprecated; at the level INFO it logs no others
 
-	isFound     bool     // in a directory or by a pattern
-	linesBefore int      // in earlier files
-	periods     []Period // of the allowed entries
+	isFound     bool    // in a directory or by a pattern
+	maySkip     bool    // if it is not a log, because its argument has other files
+	linesBefore int     // in earlier files
+	periods     Periods // of the allowed entries
 }
 
 // Entries returns the number of entries of the authorizer and request logs.

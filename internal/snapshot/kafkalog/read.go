@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/snapshot"
@@ -47,12 +48,12 @@ type reader struct {
 	series map[Decision]*Series
 	bursts map[Caller]*burst
 
-	senders       memo[sender]
-	applications  map[identity]int  // to the index in log.Applications
-	connections   map[uint64]int    // likewise, from a hash
-	topicNames    map[string]string // by ID
-	lists         map[call]int      // the requests for all topics
-	requestPeriod Period
+	senders        memo[sender]
+	applications   map[identity]int  // to the index in log.Applications
+	connections    map[uint64]int    // likewise, from a hash
+	topicNames     map[string]string // by ID
+	lists          map[call]int      // the requests for all topics
+	requestPeriods Periods
 
 	logins loginCounter
 }
@@ -81,7 +82,7 @@ func Read(ctx context.Context, args []string, stdin io.Reader, o Options) (*Log,
 	for _, f := range files {
 		r.begin(f)
 		switch err := r.readFile(ctx, stdin, o); {
-		case errors.Is(err, errNoLog) && f.isFound:
+		case errors.Is(err, errNoLog) && f.maySkip:
 			r.log.Skipped = append(r.log.Skipped, f.Name)
 		case err != nil:
 			return nil, fmt.Errorf("read log %s: %w", textfmt.Shown(f.Name), err)
@@ -106,7 +107,6 @@ func (r *reader) begin(f File) {
 	r.file = f
 	r.cause = nil
 	r.pieces = nil
-	r.logins.inFile = false
 }
 
 // position returns the number of the current line among those of all files.
@@ -143,9 +143,11 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 		return err
 	}
 	first := ""
+	hasMessage := false
 	for r.err == nil && ctx.Err() == nil && lines.Scan() {
 		line := lines.Text()
 		first = cmp.Or(first, line)
+		hasMessage = hasMessage || r.file.Entries() > 0 || isMessage(line)
 		r.file.Lines++
 		if r.file.Lines%4096 == 1 && o.Progress != nil {
 			o.Progress(fmt.Sprintf("reading %s: %d lines", textfmt.Shown(r.file.Name), r.file.Lines))
@@ -159,12 +161,17 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("line %d is longer than 16 MiB; to read the other lines, filter the log with cut -b -16000000", r.file.Lines+1)
 	}
-	return cmp.Or(r.err, ctx.Err(), lines.Err(), r.checkIsLog(first))
+	return cmp.Or(r.err, ctx.Err(), lines.Err(), r.checkIsLog(first, hasMessage))
 }
+
+var timeOfDay = regexp.MustCompile(`:\d\d:\d\d|"epochSecond"|"timeMillis"`)
+
+// isMessage reports whether some logger wrote a line. A container's output starts with lines that none did.
+func isMessage(line string) bool { return timeOfDay.MatchString(line) && level.MatchString(line) }
 
 // checkIsLog says why the current file, which has this first line, cannot be used. A log without entries is no error, because
 // Kafka creates its files empty.
-func (r *reader) checkIsLog(first string) error {
+func (r *reader) checkIsLog(first string, hasMessage bool) error {
 	hasLogName := isKafkaFile(r.file.Name) || filepath.Ext(unrotated(r.file.Name)) == ".log"
 	switch {
 	case r.file.Entries() > 0:
@@ -173,7 +180,7 @@ func (r *reader) checkIsLog(first string) error {
 		return fmt.Errorf("%w: %w", errNoLog, r.cause)
 	case strings.Contains(first, "\x00"):
 		return errNotText
-	case first == "", level.MatchString(first), r.logins.inFile, r.cause != nil, hasLogName && r.file.isFound:
+	case first == "", level.MatchString(first), hasMessage, r.cause != nil, hasLogName && r.file.isFound:
 		return nil
 	}
 	return fmt.Errorf("%w: no line has %q or %q, and the first starts with %.40q", errNoLog, authorizerMark, requestMark, first)

@@ -45,11 +45,14 @@ func (r *reader) readRequest(prefix, text string) error {
 	if e.deprecated {
 		r.file.Deprecated++
 	} else {
-		r.requestPeriod.add(at)
+		r.requestPeriods = r.requestPeriods.with(at)
 	}
 	r.addToApplication(&e, at)
 	if n := listsIn(e.api, e.apiVersion, e.body); n > 0 {
 		r.lists[call{Caller{e.principal, e.client}, e.api.Name()}] += n
+	}
+	if e.api == kmsg.ConsumerGroupHeartbeat && after(e.body, `subscribedTopicRegex":`).Str != "" {
+		r.log.listers[Caller{e.principal, e.client}] = true
 	}
 	if e.api == kmsg.Metadata {
 		r.addMetadata(e.response)

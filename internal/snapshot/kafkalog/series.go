@@ -43,13 +43,13 @@ type Check struct {
 
 // Series is the checks that differ only in the name of the resource. Its own Name is "".
 //
-// 500 clients that each ask for 10,000 topics cause five million distinct checks. So a series stores only two numbers for each, in
+// 500 clients that each ask for 10,000 topics cause five million distinct checks. So a series stores only a few numbers for each, in
 // pages of neighbouring name IDs, and builds a [Check] on demand.
 type Series struct {
 	Decision
 
-	Count  int    // of entries
-	Period Period // from the first entry to the last
+	Count   int // of entries
+	Periods Periods
 
 	log   *Log
 	pages map[int]*page // by name ID / pageSize
@@ -61,11 +61,11 @@ const pageSize = 16
 // page has the checks of pageSize names. Each mask has a bit for each name.
 type page struct {
 	count, position [pageSize]uint32
+	inBurst         [pageSize]uint16 // the count in the current burst
 
-	inBurst uint16 // it was checked in the current burst
-	apart   uint16 // it was checked in a burst without the offsets topic
-	named   uint16 // see [Named]
-	listed  uint16 // see [Listed]
+	apart  uint16 // some burst has it more often than the offsets topic
+	named  uint16 // see [Named]
+	listed uint16 // see [Listed]
 }
 
 // cell is the place of one check.
@@ -117,6 +117,12 @@ func (s *Series) cells() iter.Seq2[int, cell] {
 	}
 }
 
+// Has reports whether the series has a check of a name.
+func (s *Series) Has(name string) bool {
+	id, known := s.log.nameIDs[name]
+	return known && s.countOf(id) > 0
+}
+
 // countOf returns the number of entries about a name ID.
 func (s *Series) countOf(id int) int {
 	if p := s.pages[id/pageSize]; p != nil {
@@ -157,7 +163,7 @@ func (r *reader) addCheck(s *Series, name string, at moment) {
 	}
 	c.count[c.index]++
 	s.Count++
-	s.Period.add(at)
+	s.Periods = s.Periods.with(at)
 	if s.burst != nil {
 		s.burst.add(c, name, at)
 	}

@@ -132,3 +132,12 @@ func TestFailedLoginsAreShownAndChangeNoResult(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRequestLogShowsWhatTheAuthorizerLogLacks(t *testing.T) {
+	t.Parallel()
+	produce := requestLogOf(t, 0, `{"topicData":[{"name":"orders"}]}`, "{}")
+	acls := readACLsFile(t, "ALLOW User:a t *")
+	checkACLCommand(t, "diff "+acls+" "+acls+" --log "+logOfChecks(t, fetchOfA)+" --log "+produce, 2, "User:app")
+	regex := requestLogOf(t, 68, `{"groupId":"g","subscribedTopicRegex":"pri.*"}`, "{}")
+	checkACLCommand(t, "suggest --log "+logOfChecks(t, servedRead, startOfApp)+" --log "+regex, 0, "warning: User:app: lists all topics")
+}

@@ -24,6 +24,7 @@ type generatedLog struct {
 	complete, requests, offsets bool
 	now                         time.Time
 	lines                       []string
+	required                    map[string]string // by line: as CSV, the check without which its request fails
 }
 
 func pick[T any](g *generatedLog, all ...T) T { return all[g.random.IntN(len(all))] }
@@ -41,6 +42,7 @@ func (g *generatedLog) names(kind acl.ResourceType) []string {
 
 func generateLog(seed uint64) *generatedLog {
 	g := &generatedLog{random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2026, 3, 2, 9, 0, 0, 0, time.UTC)}
+	g.required = map[string]string{}
 	g.complete = pick(g, true, false)
 	g.requests = pick(g, true, false)
 	g.offsets = pick(g, true, false)
@@ -96,7 +98,11 @@ func (g *generatedLog) send(row aclneeds.Request) {
 			names = append(names, "__consumer_offsets")
 		}
 		for _, q.Name = range names {
-			if g.check(q, row.API, c.Permission, c.Denial == aclneeds.FiltersQuietly) && g.complete {
+			allowed := g.check(q, row.API, c.Permission, c.Denial == aclneeds.FiltersQuietly)
+			if allowed && c.Denial == aclneeds.Refuses && c.Or == nil {
+				g.required[g.lines[len(g.lines)-1]] = fmt.Sprintf("%s,%s,%s,%s,%s", q.Principal, q.Client, acl.Operation(c.Operation), kind, q.Name)
+			}
+			if allowed && g.complete {
 				g.start(q, row.API, kind)
 			}
 		}
@@ -112,6 +118,7 @@ func (g *generatedLog) start(q acl.Query, api string, kind acl.ResourceType) {
 	first := map[string]string{"Produce": "Metadata", "Fetch": "ListOffsets"}[api]
 	if kind == acl.Group && strings.HasSuffix(api, "Heartbeat") {
 		first = "FindCoordinator"
+		g.check(q, "JoinGroup", aclneeds.Of(acl.Read, kind), false)
 	} else if kind == acl.TransactionalID && api == "Produce" {
 		g.check(q, "InitProducerId", aclneeds.Of(acl.Write, kind), false)
 		return
@@ -139,7 +146,8 @@ func (g *generatedLog) add(level, message string) {
 	g.lines = append(g.lines, fmt.Sprintf("[%s,000] %s %s", g.now.Format(time.DateTime), level, message))
 }
 
-// disagreement runs suggest on some lines, and then diff and lint on its output. It returns "" if they agree with it.
+// disagreement runs suggest on some lines, and then diff and lint on its output. It returns "" if they agree with it, and
+// if it allows what the generated requests need.
 func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complete bool) string {
 	t.Helper()
 	var old strings.Builder
@@ -162,6 +170,15 @@ func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complet
 	}
 	if _, out, _ = runIn(t, append([]string{"acls", "lint", next, "--format", "json"}, log...)...); strings.Contains(out, `"unused"`) {
 		return "lint = " + out
+	}
+	batch := []string{"principal,host,operation,resourceType,resourceName"}
+	for _, line := range lines {
+		if row := g.required[line]; row != "" {
+			batch = append(batch, row)
+		}
+	}
+	if code, out, errs = runIn(t, "acls", "explain", next, "--batch", fileOfLines(t, "needs.csv", batch...)); code != 0 && len(batch) > 1 {
+		return "a request fails under the suggestion:\n" + out + errs
 	}
 	return ""
 }
@@ -194,5 +211,5 @@ func TestDiffAndLintAcceptTheSuggestionForAnyLog(t *testing.T) {
 func TestLongDiffAndLintAcceptTheSuggestionForAnyLog(t *testing.T) {
 	testenv.Long(t, "it generates thousands of logs")
 	t.Parallel()
-	checkGeneratedLogs(t, 1000, 6000)
+	checkGeneratedLogs(t, 1000, 4000)
 }

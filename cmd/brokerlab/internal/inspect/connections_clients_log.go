@@ -141,8 +141,7 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 		r.Doubts = append(r.Doubts, "the logs have requests of ZooKeeper mode, which Kafka 4 removed: migrate to KRaft first")
 	}
 	for _, s := range r.Log.Sources {
-		isAuthorizerLog := s.Node < 0 && s.Level != "" // of a node that another file may cover
-		if s.Requests == 0 && !isAuthorizerLog {
+		if s.LacksRequests() {
 			r.Doubts = append(r.Doubts, textfmt.Shown(s.Name)+" has no request log")
 		}
 	}
