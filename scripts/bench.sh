@@ -85,10 +85,10 @@ bench() {
 tables() {
 	[ "${BENCH_DOCS:-}" != no ] || return 0
 	local page
-	for page in benchmarks.md hostile-clients.md; do
-		awk -v dir="$out" -v procs="${GOMAXPROCS:-$(nproc)}" -f scripts/bench-tables.awk scripts/bench-tables.txt "docs/$page" >"$out/$page" || return
-		[ -z "${BENCH_SMOKE:-}" ] || { echo "the page with these results is $out/$page"; continue; }
-		cp "$out/$page" "docs/$page" && echo "wrote docs/$page" || return
+	for page in benchmarks.md hostile-clients.md internals/components.md; do
+		awk -v dir="$out" -v procs="${GOMAXPROCS:-$(nproc)}" -f scripts/bench-tables.awk scripts/bench-tables.txt "docs/$page" >"$out/${page##*/}" || return
+		[ -z "${BENCH_SMOKE:-}" ] || { echo "the page with these results is $out/${page##*/}"; continue; }
+		cp "$out/${page##*/}" "docs/$page" && echo "wrote docs/$page" || return
 	done
 }
 
