@@ -63,7 +63,7 @@ func sourcesOf(files []File) (sources []Source) {
 }
 
 // sourceName counts Kafka's other logs beside kafka-authorizer.log to the same node. paths are those of the files without an ID.
-func (f *File) sourceName(paths map[string]bool) string {
+func (f File) sourceName(paths map[string]bool) string {
 	if f.Node >= 0 {
 		return fmt.Sprint("node ", f.Node)
 	}

@@ -96,14 +96,14 @@ func expand(arg string) (files []File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	info, missing := os.Stat(path)
+	info, _ := os.Stat(path) // reading the file reports the error
 	matches := []string{path}
 	switch {
-	case missing != nil && strings.ContainsAny(path, "*?["):
+	case info == nil && strings.ContainsAny(path, "*?["):
 		if matches, err = filepath.Glob(path); err != nil {
 			return nil, err
 		}
-	case missing != nil || !info.IsDir():
+	case info == nil || !info.IsDir():
 		return []File{{Name: path, Node: node}}, nil
 	}
 	paths, err := filesBelow(matches, map[string]bool{})

@@ -19,7 +19,7 @@ func TestFailedLoginsOfKafkaReleasesHaveTheirRemedy(t *testing.T) {
 			failures := read(t, text).FailedLogins
 			equal(t, release, len(failures), len(remedies))
 			for i, f := range failures {
-				equal(t, "address, count, port and time", fmt.Sprint(f.Address, f.Count, f.Port > 0, f.Last != ""), fmt.Sprintf("127.0.0.%d 2 true true", 11+i))
+				equal(t, "address, count, port and time", fmt.Sprint(f.Address, f.Count, f.Port > 0 && f.Last != ""), fmt.Sprintf("127.0.0.%d 2 true", 11+i))
 				equal(t, f.Remedy, strings.Contains(f.Remedy, remedies[i]), true)
 			}
 		}

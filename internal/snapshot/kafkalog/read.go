@@ -34,7 +34,7 @@ type reader struct {
 	uses, pages, denials int   // each has a limit
 
 	file   File
-	cause  error  // of the file's first line that was not understood
+	cause  string // of the file's first line that was not understood
 	pieces []byte // the start of a line that a container runtime split
 
 	layouts memo[*layout]
@@ -105,7 +105,7 @@ func Read(ctx context.Context, args []string, stdin io.Reader, o Options) (*Log,
 func (r *reader) begin(f File) {
 	f.linesBefore = r.position()
 	r.file = f
-	r.cause = nil
+	r.cause = ""
 	r.pieces = nil
 }
 
@@ -173,14 +173,15 @@ func isMessage(line string) bool { return timeOfDay.MatchString(line) && level.M
 // Kafka creates its files empty.
 func (r *reader) checkIsLog(first string, hasMessage bool) error {
 	hasLogName := isKafkaFile(r.file.Name) || filepath.Ext(unrotated(r.file.Name)) == ".log"
+	looksLikeLog := first == "" || level.MatchString(first) || hasMessage || r.cause != ""
 	switch {
 	case r.file.Entries() > 0:
 		return nil
-	case r.cause != nil && !r.file.isFound:
-		return fmt.Errorf("%w: %w", errNoLog, r.cause)
+	case r.cause != "" && !r.file.isFound:
+		return fmt.Errorf("%w: %s", errNoLog, r.cause)
 	case strings.Contains(first, "\x00"):
 		return errNotText
-	case first == "", level.MatchString(first), hasMessage, r.cause != nil, hasLogName && r.file.isFound:
+	case looksLikeLog, hasLogName && r.file.isFound:
 		return nil
 	}
 	return fmt.Errorf("%w: no line has %q or %q, and the first starts with %.40q", errNoLog, authorizerMark, requestMark, first)
@@ -191,8 +192,8 @@ func (r *reader) notUnderstood(cause error) {
 	if cause == nil {
 		return
 	}
-	if r.cause == nil {
-		r.cause = fmt.Errorf("line %d: %w", r.file.Lines, cause)
+	if r.cause == "" {
+		r.cause = fmt.Sprintf("line %d: %v", r.file.Lines, cause)
 	}
 	r.log.NotUnderstood++
 	const mostExamples = 5

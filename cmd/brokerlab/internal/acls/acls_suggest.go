@@ -162,8 +162,9 @@ func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (tr
 	if traffic, err = s.readTraffic(ctx, env, logs); err != nil {
 		return nil, nil, err
 	}
+	own := traffic.Gaps()
 	if s.Servers == "" {
-		return traffic, traffic.Gaps(), nil
+		return traffic, own, nil
 	}
 	cl, err := s.Open(env)
 	if err != nil {
@@ -174,5 +175,5 @@ func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (tr
 		gaps, err = aclimpact.Uncovered(ctx, cl.Kgo, traffic.Coverage)
 		return err
 	})
-	return traffic, append(traffic.Gaps(), gaps...), cli.DefaultStatus(cli.StatusNotRun, err)
+	return traffic, append(own, gaps...), cli.DefaultStatus(cli.StatusNotRun, err)
 }

@@ -29,7 +29,7 @@ type generatedLog struct {
 
 func pick[T any](g *generatedLog, all ...T) T { return all[g.random.IntN(len(all))] }
 
-func (g *generatedLog) names(kind acl.ResourceType) []string {
+func generatedNames(kind acl.ResourceType) []string {
 	switch kind {
 	case acl.Cluster:
 		return []string{acl.ClusterName}
@@ -68,7 +68,7 @@ func generateLog(seed uint64) *generatedLog {
 func (g *generatedLog) randomACL() acl.Binding {
 	kind := pick(g, acl.Topic, acl.Topic, acl.Group, acl.Cluster, acl.TransactionalID)
 	b := acl.Binding{
-		Pattern:    acl.Pattern{Type: kind, Name: pick(g, g.names(kind)...), Kind: acl.Literal},
+		Pattern:    acl.Pattern{Type: kind, Name: pick(g, generatedNames(kind)...), Kind: acl.Literal},
 		Principal:  pick(g, "User:a", "User:b", acl.Everybody),
 		Host:       pick(g, "*", "*", "10.0.0.7", "10.0.0.0/24"),
 		Operation:  pick(g, acl.All, pick(g, acl.CheckedOperations(kind)...)),
@@ -90,9 +90,9 @@ func (g *generatedLog) send(row aclneeds.Request) {
 		if c.Or != nil && acl.ResourceType(c.Or.Resource) == acl.Cluster && g.check(q, row.API, c.Or.Permission, true) {
 			continue
 		}
-		names := []string{pick(g, g.names(kind)...)}
+		names := []string{pick(g, generatedNames(kind)...)}
 		if c.Denial != aclneeds.Refuses && row.API != "CreateTopics" {
-			names = g.names(kind)
+			names = generatedNames(kind)
 		}
 		if row.String() == "Metadata for all topics" && g.offsets {
 			names = append(names, "__consumer_offsets")
