@@ -71,14 +71,11 @@ func hostPrefixes(addresses []netip.Addr) []netip.Prefix {
 	return all
 }
 
-// IPv6 tells why this machine has no IPv6 for a lab; nil when it has.
+// IPv6 tells why this machine has no IPv6 for a lab; nil when it has. Only the kernel decides: net.ipv6.conf.all.disable_ipv6 applies
+// to one network namespace, and a lab enables IPv6 in its own.
 func IPv6() error {
-	text, err := os.ReadFile("/proc/sys/net/ipv6/conf/all/disable_ipv6")
-	if err != nil {
+	if _, err := os.Stat("/proc/sys/net/ipv6/conf/all/disable_ipv6"); err != nil {
 		return errors.New("this kernel has no IPv6 (built without it, or started with ipv6.disable=1)")
-	}
-	if len(text) > 0 && text[0] == '1' {
-		return errors.New("IPv6 is disabled on this machine (net.ipv6.conf.all.disable_ipv6=1)")
 	}
 	return nil
 }
