@@ -8,8 +8,8 @@ import (
 
 // below returns the folders of internal that broker and netlab may import. They import only each other.
 func below() []string {
-	return prefixed("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "serverconfig", "testenv",
-		"textfmt", "texttable", "tlsparams")
+	return prefixed("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "rootless", "serverconfig",
+		"testenv", "textfmt", "texttable", "tlsparams")
 }
 
 // above returns the folders of internal that build on broker, bpf and netlab.

@@ -1,0 +1,53 @@
+package rootless
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// Dir is a directory in memory that exists only in the namespaces of [Run].
+const Dir = "/run/brokerlab.rootless"
+
+// failure is the result of [Failure].
+var failure atomic.Value //nolint:gochecknoglobals // a fact about the process, like its user ID
+
+// Inside reports whether this process is the command of [Run], or descends from it.
+func Inside() bool {
+	_, err := os.Stat(Dir)
+	return err == nil
+}
+
+// Failure returns the error of this process's call of [Run], or nil.
+func Failure() error {
+	err, _ := failure.Load().(error)
+	return err
+}
+
+// fail explains why the namespaces could not be set up, and records that for [Failure].
+func fail(cause error) error {
+	err := fmt.Errorf("labs need root or a user namespace, and %s (%w): run the command with sudo", obstacle(), cause)
+	failure.Store(err)
+	return err
+}
+
+// obstacle names what is known to prevent the use of a user namespace.
+func obstacle() string {
+	for _, setting := range []struct{ name, forbids string }{
+		{"user.max_user_namespaces", "0"},
+		{"kernel.unprivileged_userns_clone", "0"},
+		{"kernel.apparmor_restrict_unprivileged_userns", "1"},
+	} {
+		value, _ := os.ReadFile("/proc/sys/" + strings.ReplaceAll(setting.name, ".", "/")) // not every kernel has it
+		if strings.TrimSpace(string(value)) == setting.forbids {
+			return fmt.Sprintf("%s=%s forbids one", setting.name, setting.forbids)
+		}
+	}
+	if _, err := unix.Getxattr("/proc/self/exe", "security.capability", nil); err == nil {
+		return "a binary with file capabilities (setcap) cannot use one"
+	}
+	return "this machine or container does not allow one"
+}
