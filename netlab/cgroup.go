@@ -6,23 +6,29 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
-// cgroup is a folder of the unified hierarchy.
+// cgroup is a folder of the unified hierarchy, or one below [emulatedRoot].
 type cgroup string
 
 // cgroupRoot finds where cgroup v2 is mounted; hybrid machines have it beside v1. It prefers a mount of the whole hierarchy.
 func cgroupRoot() (string, error) {
+	if rootless.Inside() {
+		return emulatedRoot, nil
+	}
 	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup2"))
 	if err != nil {
 		return "", fmt.Errorf("find cgroup v2: %w", err)
@@ -88,11 +94,53 @@ func (c cgroup) destroy(ctx context.Context) error {
 	return errors.Join(c.kill(ctx), c.remove(ctx))
 }
 
-// file opens the cgroup for a process to be born in.
-func (c cgroup) file() (*os.File, error) { return os.Open(string(c)) }
+// start starts a program in the cgroup. For an emulated one, the calling thread must have private mounts.
+func (c cgroup) start(cmd *exec.Cmd) error {
+	if c.emulated() {
+		if err := c.markThread(); err != nil {
+			return err
+		}
+		return cmd.Start()
+	}
+	dir, err := os.Open(string(c))
+	if err != nil {
+		return err
+	}
+	defer dir.Close() //nolint:errcheck // only needed for the start
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	cmd.SysProcAttr.UseCgroupFD = true
+	cmd.SysProcAttr.CgroupFD = int(dir.Fd())
+	return cmd.Start()
+}
 
-// join moves the calling process into the cgroup.
+// startOwner is start for a lab's owner, which shares the caller's mounts.
+func (c cgroup) startOwner(cmd *exec.Cmd) error {
+	if c.emulated() {
+		cmd.Dir = string(c)
+		return cmd.Start()
+	}
+	return c.start(cmd)
+}
+
+// leave moves the calling owner out of the cgroup of its lab.
+func (c cgroup) leave() error {
+	if c.emulated() {
+		return os.Chdir("/")
+	}
+	labs := filepath.Dir(string(c))
+	if cgroup(filepath.Dir(labs)).join() == nil {
+		return nil
+	}
+	return cgroup(labs).join() // the root cgroup of a container may refuse processes
+}
+
+// join moves the calling process into the cgroup. An emulated one takes only the calling thread, which must have private mounts.
 func (c cgroup) join() error {
+	if c.emulated() {
+		return c.markThread()
+	}
 	if err := os.WriteFile(filepath.Join(string(c), "cgroup.procs"), []byte("0"), 0); err != nil {
 		return fmt.Errorf("join cgroup: %w", err)
 	}
@@ -150,6 +198,9 @@ func (c cgroup) kill(ctx context.Context) error {
 	if !c.exists() {
 		return nil
 	}
+	if c.emulated() {
+		return c.killMembers(ctx)
+	}
 	err := os.WriteFile(filepath.Join(string(c), "cgroup.kill"), []byte("1"), 0)
 	oneByOne := errors.Is(err, fs.ErrNotExist) // before Linux 5.14
 	if err != nil && !oneByOne {
@@ -198,6 +249,9 @@ func until(ctx context.Context, done func() (bool, error)) error {
 
 // freeze returns once all processes of the cgroup are frozen, or thawed.
 func (c cgroup) freeze(ctx context.Context, frozen bool) error {
+	if c.emulated() {
+		return c.freezeMembers(ctx, frozen)
+	}
 	value := "0"
 	if frozen {
 		value = "1"

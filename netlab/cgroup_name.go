@@ -57,6 +57,9 @@ func (c cgroup) hasID() bool { return strings.Contains(filepath.Base(string(c)),
 
 // hasProcess reports whether a process is below the cgroup of a lab, wherever the hierarchy is mounted.
 func (c cgroup) hasProcess(pid int) bool {
+	if c.emulated() {
+		return c.hasMember(pid)
+	}
 	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // none, if it has ended
 	labs, lab := filepath.Split(string(c))
 	return strings.Contains(string(groups), "/"+filepath.Base(labs)+"/"+lab+"/")

@@ -16,5 +16,6 @@
 //
 // A lab lives in /run/brokerlab/NAME: journal, state.json, the namespaces (netns/NODE, visible to nsenter --net=PATH but
 // not to ip netns, whose folder belongs to others), nodes/NODE with server.properties, log and data, tls, properties, and
-// the owner's socket. Its processes are in the cgroup brokerlab/NAME.ID, with a random ID.
+// the owner's socket. Its processes are in the cgroup brokerlab/NAME.ID, with a random ID. In the user namespace that
+// the brokerlab command creates for an ordinary user, /run is private and cgroups are emulated.
 package netlab

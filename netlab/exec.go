@@ -55,18 +55,12 @@ func (l *Lab) Exec(ctx context.Context, in string, c Command) (err error) {
 	if c.Family.IsValid() {
 		view.Files["/etc/hosts"] = l.home.path(hostsFile(c.Family.Is4(), c.Family.Is6()))
 	}
-	into, err := group.file()
-	if err != nil {
-		return err
-	}
-	defer into.Close()                                        //nolint:errcheck // only needed for the start
 	cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...) //nolint:gosec // running what the caller says is the purpose
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 5 * time.Second // then it is killed
 	cmd.Env, cmd.Dir = append(os.Environ(), c.Env...), c.Dir
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(into.Fd())}
-	if err := ns.Start(view, cmd.Start); err != nil {
+	if err := ns.Start(view, func() error { return group.start(cmd) }); err != nil {
 		return err
 	}
 	if c.Started != nil {
@@ -88,10 +82,10 @@ func (l *Lab) ReplaceProcess(in string, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := group.join(); err != nil {
-		return err
-	}
 	return ns.Start(l.home.view(l.state.Lab, in), func() error {
+		if err := group.join(); err != nil {
+			return err
+		}
 		return fmt.Errorf("run %s: %w", path, syscall.Exec(path, args, os.Environ())) //nolint:gosec // running what the caller says is the purpose
 	})
 }

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/rootless"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -74,7 +75,9 @@ func Privileges() error {
 		}
 	}
 	switch {
-	case os.Geteuid() != 0:
+	case rootless.Failure() != nil:
+		return rootless.Failure()
+	case os.Geteuid() != 0 && !rootless.Inside():
 		return errors.New("labs need root to create network namespaces: run the command with sudo")
 	case len(missing) > 0:
 		return fmt.Errorf("labs need %s, which this process lacks: start the container with --privileged", strings.Join(missing, ", "))
@@ -242,11 +245,6 @@ func (h home) startOwner(s *state) (<-chan struct{}, error) {
 	if err := group.make(); err != nil {
 		return nil, err
 	}
-	into, err := group.file()
-	if err != nil {
-		return nil, err
-	}
-	defer into.Close() //nolint:errcheck // only needed for the start
 	log, err := os.OpenFile(h.path("owner.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -254,8 +252,8 @@ func (h home) startOwner(s *state) (<-chan struct{}, error) {
 	defer log.Close()                                        //nolint:errcheck // the owner has its own
 	cmd := exec.Command(s.Binary, "lab", "owner", string(h)) //nolint:gosec,noctx // the program that makes labs; it outlives any context
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, UseCgroupFD: true, CgroupFD: int(into.Fd())}
-	if err := cmd.Start(); err != nil {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := group.startOwner(cmd); err != nil {
 		return nil, err
 	}
 	ended := make(chan struct{})

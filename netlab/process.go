@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/rootless"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -85,11 +86,6 @@ func (p *process) launch(ctx context.Context) error {
 	if err := p.group.make(); err != nil {
 		return err
 	}
-	group, err := p.group.file()
-	if err != nil {
-		return err
-	}
-	defer group.Close() //nolint:errcheck // the process was born in it
 	log, err := os.OpenFile(p.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -98,8 +94,8 @@ func (p *process) launch(ctx context.Context) error {
 	born := func(cmd *exec.Cmd, out io.Writer) error {
 		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, folder), append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, UseCgroupFD: true, CgroupFD: int(group.Fd())}
-		return p.ns.Start(p.view, func() error { return p.startAtNormalPriority(cmd) })
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		return p.ns.Start(p.view, func() error { return p.startOnThread(cmd) })
 	}
 	if p.program.before != nil {
 		err = p.runBefore(ctx, born)
@@ -146,15 +142,20 @@ func (p *process) command() *exec.Cmd {
 	return cmd
 }
 
-// startAtNormalPriority starts cmd. The calling thread must end afterwards.
-func (p *process) startAtNormalPriority(cmd *exec.Cmd) error {
+// startOnThread starts cmd in the node's cgroup, at normal priority. The calling thread must have private mounts, and end afterwards.
+func (p *process) startOnThread(cmd *exec.Cmd) error {
 	if p.restorePriority != nil {
 		cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
 		if err := p.restorePriority(); err != nil {
 			return err
 		}
 	}
-	return cmd.Start()
+	if p.node.Kind == topology.Kafka && rootless.Inside() {
+		if err := isolateJVM(cmd); err != nil {
+			return err
+		}
+	}
+	return p.group.start(cmd)
 }
 
 // runBefore runs what has to be done before the program itself. What ctx cuts short is killed. What it prints is told only

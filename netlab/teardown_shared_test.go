@@ -37,7 +37,7 @@ func sleepIn(t *testing.T, group cgroup, setup string) *exec.Cmd {
 	if err := group.make(); err != nil {
 		t.Fatal(err)
 	}
-	into, err := group.file()
+	into, err := os.Open(string(group))
 	if err != nil {
 		t.Fatal(err)
 	}

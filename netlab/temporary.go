@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -75,10 +74,7 @@ func (o *Owner) removeLab(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	labs := filepath.Dir(string(o.state.Cgroup))
-	if err = cgroup(filepath.Dir(labs)).join(); err != nil { // the root cgroup of a container may refuse processes
-		err = cgroup(labs).join()
-	}
+	err = o.state.Cgroup.leave()
 	if err == nil {
 		err = o.home.teardown(ctx)
 	}

@@ -23,6 +23,9 @@ type Device struct {
 // Open creates a device with this name and interface index in the calling thread's network namespace, and sets it up.
 func Open(name string, index int) (*Device, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if errors.Is(err, unix.EACCES) {
+		return nil, fmt.Errorf("open /dev/net/tun: %w: run the command with sudo, or give this user access to the device", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open /dev/net/tun: %w", err)
 	}
