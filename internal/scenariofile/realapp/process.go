@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/rootless"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -177,6 +178,10 @@ func (p *process) close() {
 
 // Check returns why the group cannot run with its library on this machine. It starts the library once, without a broker.
 func Check(ctx context.Context, s *Spec) error {
+	if rootless.Inside() {
+		return fmt.Errorf("%s: the real applications of group %s get their addresses from eBPF, which needs root: run the command with sudo, or use models",
+			s.At, s.Name)
+	}
 	dir, err := os.MkdirTemp("", "brokerlab-app")
 	if err != nil {
 		return err

@@ -101,13 +101,13 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
       --pid $(pgrep -f server.properties) --steps 100,1000,5000 --report run.html --save run.json
   brokerlab bench connections --bootstrap-server localhost:9093 --max 20000 --at-limit
   sudo brokerlab bench connections --lab quickstart --listener SSL --max 2000
-  sudo brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
+  brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
       --gc --report run.html
-  sudo brokerlab bench connections --target kafka --set max.connections=200 --at-limit
+  brokerlab bench connections --target kafka --set max.connections=200 --at-limit
   brokerlab bench connections --bootstrap-server broker1:9092 --workers fleet@kafka:9092 \
       --max 50000 --behaviour metadata --every 10s --yes
   brokerlab bench connections --compare before.json --compare after.json
-  sudo brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
+  brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
       --assert 'connected=1000' --assert 'admission.p99<10s'
   brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%`,
 		Args: cobra.NoArgs,

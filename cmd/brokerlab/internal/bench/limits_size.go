@@ -59,9 +59,9 @@ reconnect at once. The broker must stay up and serve the clients that it admits.
 Use an otherwise idle broker: the memory used by other clients is counted too. The listener's protocol must be SSL or SASL_SSL.
 
 Exit status: 0 a limit is proposed; 1 the measurement or --verify failed; 2 there is no proposal, or --verify is inconclusive.`,
-		Example: `  sudo brokerlab limits size --target kafka --heap 512m --listener SSL
-  sudo brokerlab limits size --target kafka --heap 256m --listener SSL --verify --report size.html
-  sudo brokerlab limits size --target brokerlab --memory 256MiB --listener SSL --format json
+		Example: `  brokerlab limits size --target kafka --heap 512m --listener SSL
+  brokerlab limits size --target kafka --heap 256m --listener SSL --verify --report size.html
+  brokerlab limits size --target brokerlab --memory 256MiB --listener SSL --format json
   brokerlab limits size --bootstrap-server localhost:9093 --command-config client.properties \
       --pid $(pgrep -f server.properties)`,
 		Args: cobra.NoArgs,

@@ -25,6 +25,9 @@ import (
 // Main runs the command line of this process and returns the exit code. SIGINT and SIGTERM cancel the command, except lab exec:
 // its program replaces the process, and must find these signals as the caller left them.
 func Main() int {
+	if status, done := runRootless(); done {
+		return status
+	}
 	ctx := context.Background()
 	if len(os.Args) < 3 || os.Args[1] != "lab" || os.Args[2] != "exec" {
 		var stop context.CancelFunc
@@ -75,7 +78,8 @@ func newRoot(env cli.Env, name string) *cobra.Command {
 
 brokerlab builds network labs on one Linux machine, runs its own broker or Apache Kafka in them, and connects thousands of
 clients. It checks what a broker reports against the kernel's own counts. It has three jobs: run test suites, benchmark
-connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka.
+connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka. The jobs also run without
+sudo, in a user namespace, but the kernel's counts are then lower bounds.
 
 Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a command's help says otherwise.`,
 		Version: version(),

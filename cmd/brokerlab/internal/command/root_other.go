@@ -52,3 +52,6 @@ The Vagrantfile in the source tree starts a suitable Linux machine:
   git clone https://github.com/brokerlab/brokerlab && cd brokerlab
   vagrant up && vagrant ssh -c 'cd /vagrant && make demo'`
 }
+
+// runRootless does nothing: only Linux has labs.
+func runRootless() (status int, done bool) { return 0, false }

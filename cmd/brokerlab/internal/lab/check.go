@@ -58,8 +58,8 @@ coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, a decision could not be
 checked, no decision was proven, or --require-coverage is set and an ACL was not exercised.`,
-		Example: `  sudo brokerlab check reproduced.yaml --report report
-  sudo brokerlab check reproduced.yaml --target kafka --require-coverage
+		Example: `  brokerlab check reproduced.yaml --report report
+  brokerlab check reproduced.yaml --target kafka --require-coverage
   brokerlab check reproduced.yaml --bootstrap-server kafka1:9094 --command-config alice.properties`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -75,7 +75,7 @@ checked, no decision was proven, or --require-coverage is set and an ACL was not
 	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `PRODUCT`: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz (default: as in the lab file)")
 	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was exercised")
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")
-	f.BoolVar(&o.keep, "keep", false, "leave the lab running")
+	f.BoolVar(&o.keep, "keep", false, "leave the lab running; needs root")
 	f.DurationVar(&o.wait, "wait", 3*time.Minute, "timeout for all listeners of the lab to open")
 	o.Lengthy = true
 	cli.AddServers(f, &o.BootstrapOptions, "check this cluster: `host:port` of one or more brokers, separated by commas")

@@ -1,0 +1,83 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/rootless"
+)
+
+// labFlags says with which flags a command builds a temporary lab.
+type labFlags struct {
+	with    string // "": none is needed
+	without []string
+}
+
+// rootlessCommands are the commands that build their temporary labs in a user namespace, for a user who is not root.
+func rootlessCommands() map[string]labFlags {
+	outside := []string{"bootstrap-server", "lab", "pid"}
+	return map[string]labFlags{
+		"brokerlab bench connections": {with: "target", without: outside},
+		"brokerlab check":             {without: outside},
+		"brokerlab doctor":            {},
+		"brokerlab limits size":       {with: "target", without: outside},
+		"brokerlab run":               {without: []string{"list"}},
+	}
+}
+
+// runRootless runs the command line of this process in a user namespace, if it needs one. Where none can be created, done is false:
+// the command then runs here, and reports that with its own exit status when it needs a lab.
+func runRootless() (status int, done bool) {
+	if rootless.IsInit() {
+		return rootless.Init(), true
+	}
+	if os.Geteuid() == 0 || rootless.Inside() {
+		return 0, false
+	}
+	c := labCommand(os.Args)
+	if c == nil {
+		return 0, false
+	}
+	for _, flag := range []struct{ name, why string }{
+		{"keep", "a lab in a user namespace ends with the command"},
+		{"workers", "workers cannot enter a lab in a user namespace"},
+	} {
+		if isSet(c, flag.name) {
+			fmt.Fprintf(os.Stderr, "brokerlab: --%s needs root, because %s: run the command with sudo\n", flag.name, flag.why)
+			return cli.StatusNotRun, true
+		}
+	}
+	status, err := rootless.Run()
+	return status, err == nil
+}
+
+// labCommand returns the parsed command of a command line that builds a temporary lab, or else nil.
+func labCommand(args []string) *cobra.Command {
+	root := newRoot(cli.Env{Stdout: io.Discard, Stderr: io.Discard}, filepath.Base(args[0]))
+	c, flags, err := root.Find(args[1:])
+	if err != nil {
+		return nil
+	}
+	rule, listed := rootlessCommands()[c.CommandPath()]
+	if !listed || c.ParseFlags(flags) != nil { // also for --help
+		return nil
+	}
+	lacksFlag := rule.with != "" && !isSet(c, rule.with)
+	excluded := slices.ContainsFunc(rule.without, func(name string) bool { return isSet(c, name) })
+	if lacksFlag || excluded {
+		return nil
+	}
+	return c
+}
+
+// isSet reports whether c has this flag with a value other than its default.
+func isSet(c *cobra.Command, name string) bool {
+	flag := c.Flags().Lookup(name)
+	return flag != nil && flag.Value.String() != flag.DefValue
+}
