@@ -1,0 +1,120 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// installedBinary returns the brokerlab that an ordinary user gets a copy of.
+func installedBinary(t *testing.T) string {
+	t.Helper()
+	return path(t)
+}
+
+// ordinaryUser is a user ID without an account or privileges. The test's end checks that it has left nothing outside its home.
+type ordinaryUser struct {
+	id   string
+	dir  string // has bin, home, kafka and tmp
+	home string
+	// setUp is a shell script that root runs before each command, with private mounts.
+	setUp string
+}
+
+func newOrdinaryUser(t *testing.T) *ordinaryUser {
+	t.Helper()
+	needRoot(t)
+	dir, err := os.MkdirTemp("/tmp", "brokerlab-user-") //nolint:usetesting // only root can enter the test's directory
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	must(t, os.Chmod(dir, 0o755))
+	const unusedIDs = 1_500_000_000
+	u := &ordinaryUser{id: strconv.Itoa(unusedIDs + os.Getpid()), dir: dir, home: filepath.Join(dir, "home")}
+	mustRun(t, "", "install", "-D", installedBinary(t), filepath.Join(dir, "bin", "brokerlab"))
+	mustRun(t, "", "install", "-d", "-o", u.id, u.home)
+	mustRun(t, "", "install", "-d", "-m", "1777", filepath.Join(dir, "tmp"))
+	if out, err := u.command("unshare", "-Urnpf", "--mount-proc", "true").CombinedOutput(); err != nil {
+		t.Skipf("needs user namespaces for ordinary users: %v: %s", err, out)
+	}
+	t.Cleanup(func() { u.checkNothingLeft(t) })
+	return u
+}
+
+// installKafka copies a release to where the user can read it.
+func (u *ordinaryUser) installKafka(t *testing.T) {
+	t.Helper()
+	needKafka(t, "4.4.0")
+	releases := filepath.Join(u.dir, "kafka")
+	must(t, os.Mkdir(releases, 0o755))
+	release := strings.TrimSpace(mustRun(t, "", path(t), "kafka", "path", "4.4.0"))
+	mustRun(t, "", "cp", "-RL", "--no-preserve=mode", release, filepath.Join(releases, "4.4.0"))
+}
+
+// command returns a command that becomes the user's program, in a process group of its own.
+func (u *ordinaryUser) command(args ...string) *exec.Cmd {
+	setUp := []string{"-m", "sh", "-ec", u.setUp + "\n" + `exec "$@"`, "sh"}
+	become := []string{"setpriv", "--reuid", u.id, "--regid", u.id, "--clear-groups"}
+	cmd := exec.Command("unshare", slices.Concat(setUp, become, args)...)
+	cmd.Dir = u.home
+	cmd.Env = []string{"HOME=" + u.home, "PATH=" + u.dir + "/bin:" + os.Getenv("PATH"), "BROKERLAB_KAFKA_DIR=" + u.dir + "/kafka"}
+	cmd.Env = append(cmd.Env, "TMPDIR="+u.dir+"/tmp")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	return cmd
+}
+
+// shell runs a command line, which must exit with this status.
+func (u *ordinaryUser) shell(t *testing.T, status int, line string) result {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	cmd := u.command("sh", "-ec", line)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != status {
+		t.Fatalf("%s = %v, want exit status %d\n%s%s", line, err, status, &stdout, &stderr)
+	}
+	return result{stdout: stdout.String(), stderr: stderr.String(), code: status}
+}
+
+func (u *ordinaryUser) write(t *testing.T, name, text string) {
+	t.Helper()
+	must(t, os.Chmod(writeFile(t, u.home, name, text), 0o644))
+}
+
+// decode reads a JSON file in the home directory, which must belong to the user.
+func (u *ordinaryUser) decode(t *testing.T, name string, document any) {
+	t.Helper()
+	file := filepath.Join(u.home, name)
+	if owner := mustRun(t, "", "stat", "--printf", "%u:%g", file); owner != u.id+":"+u.id {
+		t.Errorf("owner of %s = %s, want %s", name, owner, u.id)
+	}
+	must(t, json.Unmarshal([]byte(read(t, file)), document))
+}
+
+// processes returns the status files of the user's processes that have not exited.
+func (u *ordinaryUser) processes() []string {
+	all, _ := filepath.Glob("/proc/[0-9]*/status")
+	return slices.DeleteFunc(all, func(file string) bool {
+		status, _ := os.ReadFile(file)
+		isUsers := strings.Contains(string(status), fmt.Sprintf("\nUid:\t%s\t", u.id))
+		return !isUsers || strings.Contains(string(status), "\nState:\tZ")
+	})
+}
+
+// checkNothingLeft looks for processes and files. The user's mounts cannot outlive the last process of their namespace.
+func (u *ordinaryUser) checkNothingLeft(t *testing.T) {
+	t.Helper()
+	kit.Eventually(t, "the user's processes have exited", func() bool { return len(u.processes()) == 0 })
+	found := run(t, "", "find", "/tmp", "/var/tmp", "/run", "/dev/shm", u.dir+"/tmp", "-maxdepth", "2", "-uid", u.id)
+	if found.stdout != u.home+"\n" {
+		t.Errorf("the user's files = %q, want only %s", found.stdout, u.home)
+	}
+}
