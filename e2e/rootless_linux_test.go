@@ -97,7 +97,7 @@ func TestWithoutRootJcmdReadsTheHeapOfKafka(t *testing.T) {
 
 func TestWithoutRootAScenarioPausesKillsAndRestartsABroker(t *testing.T) {
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
-		u.write(t, "s.yaml", pollersHead+`  - {pause: broker1, for: 300ms, assert: {responses: 0}}
+		u.writeScenario(t, pollersHead+`  - {pause: broker1, for: 300ms, assert: {responses: 0}}
   - {resume: broker1, until: {responses: ">= 4"}}
   - {kill: broker1, until: {connected: 0}}
   - {start: broker1, until: {connected: 4}, timeout: 3m}
@@ -110,7 +110,7 @@ func TestWithoutRootAScenarioPausesKillsAndRestartsABroker(t *testing.T) {
 func TestWithoutRootPauseAndKillReachADaemonOfTheNode(t *testing.T) {
 	kit.Long(t, "it builds a lab")
 	u := newOrdinaryUser(t)
-	u.write(t, "s.yaml", `name: daemon
+	u.writeScenario(t, `name: daemon
 nodes: {job: {kind: exec, cmd: '(setsid env -i sleep 3600 & echo $! >$HOME/pid); exec sleep 3600'}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 steps:
@@ -140,7 +140,7 @@ func (u *ordinaryUser) interruptRun(t *testing.T, target string, signal syscall.
 	port := kit.FreePort()
 	page := fmt.Sprintf("127.0.0.1:%d", kit.FreePort())
 	head := strings.Replace(pollersHead, "kind: broker", fmt.Sprintf("kind: broker, expose: [%d]", port), 1)
-	u.write(t, "s.yaml", head+"  - {exec: {in: dc, cmd: 'setsid sleep 3600 & touch began; wait'}, timeout: 5m}\n")
+	u.writeScenario(t, head+"  - {exec: {in: dc, cmd: 'setsid sleep 3600 & touch began; wait'}, timeout: 5m}\n")
 	u.shell(t, 0, "rm -rf began report; brokerlab lab validate s.yaml")
 	cmd := u.command("brokerlab", "run", "s.yaml", "--target", target, "--report", "report", "--ui", "--listen", page)
 	cmd.Stderr = t.Output()
@@ -174,7 +174,7 @@ func TestWithoutRootLinksNeedAccessToTheTUNDevice(t *testing.T) {
 	kit.Long(t, "it builds two labs")
 	u := newOrdinaryUser(t)
 	head := strings.Replace(pollersHead, "0/24", "0/24, link: {rtt: 20ms}", 1)
-	u.write(t, "s.yaml", head+`  - {for: 500ms, assert: {request.p50: ">= 15ms"}}`)
+	u.writeScenario(t, head+`  - {for: 500ms, assert: {request.p50: ">= 15ms"}}`)
 	for mode, status := range map[string]int{"666": 0, "600": 2} {
 		u.setUp = "mount -t tmpfs none /dev/net; mknod -m " + mode + " /dev/net/tun c 10 200"
 		r := u.shell(t, status, "brokerlab run s.yaml 2>&1")
@@ -187,7 +187,7 @@ func TestWithoutRootLinksNeedAccessToTheTUNDevice(t *testing.T) {
 func TestWithoutRootWhatNeedsRootNeverPasses(t *testing.T) {
 	u := newOrdinaryUser(t)
 	u.shell(t, 0, initACLLab+"; brokerlab lab init --example librdkafka-storm")
-	u.write(t, "s.yaml", pollersHead+`  - {for: 100ms, assert: {kernel.served: "<= 100"}}`)
+	u.writeScenario(t, pollersHead+`  - {for: 100ms, assert: {kernel.served: "<= 100"}}`)
 	for _, c := range []struct {
 		args   string
 		status int

@@ -84,9 +84,10 @@ func (u *ordinaryUser) shell(t *testing.T, status int, line string) result {
 	return result{stdout: stdout.String(), stderr: stderr.String(), code: status}
 }
 
-func (u *ordinaryUser) write(t *testing.T, name, text string) {
+// writeScenario writes s.yaml.
+func (u *ordinaryUser) writeScenario(t *testing.T, text string) {
 	t.Helper()
-	must(t, os.Chmod(writeFile(t, u.home, name, text), 0o644))
+	must(t, os.Chmod(writeFile(t, u.home, "s.yaml", text), 0o644))
 }
 
 // decode reads a JSON file in the home directory, which must belong to the user.

@@ -68,7 +68,7 @@ func startSelf(args []string, attributes *syscall.SysProcAttr) (pid int, _ error
 	if err != nil {
 		return 0, err
 	}
-	return syscall.ForkExec(self, args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: attributes})
+	return syscall.ForkExec(self, args, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: attributes}) //nolint:gosec // this program
 }
 
 // await collects children, selected as by wait4(2), until pid has exited. It returns the exit status as a shell does.
