@@ -42,27 +42,47 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func startAuditedKafka(t *testing.T, w *workshop, version string, users []string) *auditedKafka {
+// releaseLibs returns the directory with the jars of a release of Apache Kafka.
+func releaseLibs(t *testing.T, version string) string {
 	t.Helper()
 	current, err := kafkaLibs()
 	libs := filepath.Join(current, "..", "..", version, "libs")
 	if _, missing := os.Stat(libs); err != nil || missing != nil || need("java") != nil {
 		t.Skipf("missing dependency: Java and Apache Kafka %s", version)
 	}
+	return libs
+}
+
+// kafkaListener is a further listener of an auditedKafka. Its name is its protocol.
+type kafkaListener struct {
+	protocol string
+	port     int
+	settings []string
+}
+
+func startAuditedKafka(t *testing.T, w *workshop, version string, users []string, more ...kafkaListener) *auditedKafka {
+	t.Helper()
+	libs := releaseLibs(t, version)
 	k := &auditedKafka{w: w, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort()), log: &kit.Log{}}
 	controller := fmt.Sprint("127.0.0.1:", kit.FreePort())
-	login := `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="` + password + `"`
 	var accounts strings.Builder
 	for _, user := range append(users, "admin") {
 		fmt.Fprintf(&accounts, " user_%s=%q", user, password)
 	}
-	config := k.write(t, "server.properties", append(kafkaOnly(),
-		"node.id=1", "controller.quorum.voters=1@"+controller, "listeners=SASL_PLAINTEXT://"+k.address+",CONTROLLER://"+controller,
-		"listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "inter.broker.listener.name=SASL_PLAINTEXT",
-		"sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+login+accounts.String()+";",
+	settings := kafkaOnly()
+	listeners := []string{"SASL_PLAINTEXT://" + k.address, "CONTROLLER://" + controller}
+	for _, l := range more {
+		listeners = append(listeners, fmt.Sprint(l.protocol, "://127.0.0.1:", l.port))
+		settings = append(settings, l.settings...)
+	}
+	config := k.write(t, "server.properties", append(settings,
+		"node.id=1", "controller.quorum.voters=1@"+controller, "listeners="+strings.Join(listeners, ","),
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+		"inter.broker.listener.name=SASL_PLAINTEXT",
+		"sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config="+plainModule("admin")+accounts.String()+";",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
 		"allow.everyone.if.no.acl.found=true", "group.initial.rebalance.delay.ms=0", "log.cleaner.dedupe.buffer.size=2097152", "log.dirs="+k.dir+"/data")...)
-	k.write(t, "admin.properties", "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.jaas.config="+login+";")
+	k.write(t, "admin.properties", loginSettings("", "admin")...)
 	const layout = "[%d] %p %m (%c)%n"
 	options := append(java(), "-Xmx512m", "-cp", libs+"/*",
 		"-Dlog4j2.configurationFile="+k.write(t, "log4j2.properties", "appender.out.type=Console", "appender.out.name=out",
@@ -73,7 +93,7 @@ func startAuditedKafka(t *testing.T, w *workshop, version string, users []string
 			"log4j.appender.out=org.apache.log4j.ConsoleAppender", "log4j.appender.out.layout=org.apache.log4j.PatternLayout",
 			"log4j.appender.out.layout.ConversionPattern="+layout, "log4j.logger.kafka.authorizer.logger=DEBUG"))
 	}
-	_, err = runBuild(k.dir, nil, slices.Concat(options, []string{"kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", config})...)
+	_, err := runBuild(k.dir, nil, slices.Concat(options, []string{"kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", config})...)
 	must(t, err)
 	cmd := exec.CommandContext(t.Context(), options[0], slices.Concat(options[1:], []string{"kafka.Kafka", config})...)
 	cmd.Stdout, cmd.Stderr = k.log, k.log
@@ -92,27 +112,66 @@ func startAuditedKafka(t *testing.T, w *workshop, version string, users []string
 	return k
 }
 
+func plainModule(user string) string {
+	return fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q", user, password)
+}
+
+// loginSettings returns the properties of a Java client, each with a prefix.
+func loginSettings(prefix, user string) []string {
+	return []string{
+		prefix + "security.protocol=SASL_PLAINTEXT",
+		prefix + "sasl.mechanism=PLAIN",
+		prefix + "sasl.jaas.config=" + plainModule(user) + ";",
+	}
+}
+
+// brokerlab runs the binary, which must exit with the given status.
+func (w *workshop) brokerlab(t *testing.T, status int, args ...string) (stdout, stderr string) {
+	t.Helper()
+	var messages bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), w.broker, args...)
+	cmd.Stderr = &messages
+	out, err := cmd.Output()
+	if got := cmd.ProcessState.ExitCode(); got != status {
+		t.Fatalf("brokerlab %v = status %d (%v), want %d\n%s%s", args, got, err, status, out, &messages)
+	}
+	return string(out), messages.String()
+}
+
 // acls runs brokerlab acls and returns its standard output.
 func (k *auditedKafka) acls(t *testing.T, args ...string) string {
 	t.Helper()
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), k.w.broker, append([]string{"acls"}, args...)...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("acls %v: %v\n%s%s", args, err, out, &stderr)
-	}
-	return string(out)
+	out, _ := k.w.brokerlab(t, 0, append([]string{"acls"}, args...)...)
+	return out
 }
 
-// savedLog writes the complete lines of the log to a file.
-func (k *auditedKafka) savedLog(t *testing.T) string {
-	t.Helper()
+// logged returns the complete lines of the log.
+func (k *auditedKafka) logged() string {
 	text := k.log.String()
-	return k.write(t, "kafka.log", text[:strings.LastIndexByte(text, '\n')])
+	return text[:strings.LastIndexByte(text, '\n')+1]
+}
+
+// saveLog writes a log, without the lines of some loggers, to a file that go test -artifacts keeps. It returns the value for --log.
+func saveLog(t *testing.T, name, text string, without ...string) string {
+	t.Helper()
+	var kept bytes.Buffer
+	for entry := range strings.Lines(text) {
+		wrote := func(logger string) bool { return strings.HasSuffix(entry, "("+logger+")\n") }
+		if !slices.ContainsFunc(without, wrote) {
+			kept.WriteString(entry)
+		}
+	}
+	path := filepath.Join(t.ArtifactDir(), name+".log")
+	must(t, os.WriteFile(path, kept.Bytes(), 0o600))
+	return "1=" + path
 }
 
 const csvHeader = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host"
+
+func (k *auditedKafka) writeACLs(t *testing.T, name string, rows []string) string {
+	t.Helper()
+	return k.write(t, name, append([]string{csvHeader}, rows...)...)
+}
 
 // setACLs replaces all ACLs by rows of a CSV file, and waits until the broker has them.
 func (k *auditedKafka) setACLs(t *testing.T, rows ...string) {
@@ -126,7 +185,7 @@ func (k *auditedKafka) setACLs(t *testing.T, rows ...string) {
 	_, err := k.admin.DeleteACLs(t.Context(), everyACL())
 	must(t, err)
 	count(0)
-	k.acls(t, append([]string{"import", "--yes", k.write(t, "acls.csv", append([]string{csvHeader}, rows...)...)}, k.live()...)...)
+	k.acls(t, append([]string{"import", "--yes", k.writeACLs(t, "acls.csv", rows)}, k.live()...)...)
 	count(len(rows))
 }
 

@@ -41,7 +41,8 @@ func javaApplications() []application {
 		{
 			name: "streams", op: "streams", topics: []string{"", "-out"}, flags: []string{"--prefix", "transactional-id:streams-"},
 			want: "Group NAME Read, Topic NAME Read, Topic NAME-all-repartition Create, Topic NAME-all-repartition Delete, " +
-				"Topic NAME-all-repartition Read, Topic NAME-all-repartition Write, Topic NAME-counts-changelog Create, " +
+				"Topic NAME-all-repartition DescribeConfigs, Topic NAME-all-repartition Read, Topic NAME-all-repartition Write, " +
+				"Topic NAME-counts-changelog Create, Topic NAME-counts-changelog DescribeConfigs, " +
 				"Topic NAME-counts-changelog Read, Topic NAME-counts-changelog Write, Topic NAME-out Write, TransactionalId NAME- Write",
 		},
 		{name: "wideadmin", op: "admin", want: "Cluster kafka-cluster Delete, Topic NAME AlterConfigs, Topic NAME Create, Topic NAME Describe"},
@@ -70,9 +71,13 @@ func TestLongSuggestedACLsAreEnoughForEveryApplication(t *testing.T) {
 }
 
 // closingACLs give every resource an ACL, which ends the effect of allow.everyone.if.no.acl.found. The first is for the cluster.
-func closingACLs() (rows []string) {
+func closingACLs() []string {
+	return onEveryResource("nobody", "Describe")
+}
+
+func onEveryResource(user, operation string) (rows []string) {
 	for _, resource := range []string{"Cluster,LITERAL,kafka-cluster", "Topic,LITERAL,*", "Group,LITERAL,*", "TransactionalId,LITERAL,*"} {
-		rows = append(rows, "User:nobody,"+resource+",Describe,Allow,*")
+		rows = append(rows, "User:"+user+","+resource+","+operation+",Allow,*")
 	}
 	return rows
 }
@@ -96,7 +101,7 @@ func proveSuggestions(t *testing.T, version string, applications []application) 
 		}
 		a.mustWork(t, k, commands[a.client])
 	}
-	log := "1=" + k.savedLog(t)
+	log := saveLog(t, "applications-"+version, k.logged())
 	for _, a := range applications {
 		t.Run(a.name, func(t *testing.T) {
 			suggest := append([]string{"suggest", "--to", "ksm-csv", "--log", log, "--principal", "User:" + a.name}, a.flags...)
@@ -108,6 +113,9 @@ func proveSuggestions(t *testing.T, version string, applications []application) 
 			}
 			a.mustWork(t, k, commands[a.client])
 			for i := 0; i < len(rows) && version == kafkaVersion; i++ {
+				if strings.Contains(rows[i], ",DescribeConfigs,") {
+					continue // for the result of CreateTopics: no log shows whether a client reads it, and Kafka logs no denial
+				}
 				t.Run("without "+rows[i], func(t *testing.T) {
 					k.setACLs(t, slices.Concat(closingACLs(), rows[:i], rows[i+1:])...)
 					if denial, _ := a.try(t, k, commands[a.client]); denial == "" {

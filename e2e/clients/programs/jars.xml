@@ -12,6 +12,9 @@
       <item><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>4.0.0</version></item>
       <item><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>3.9.1</version></item>
       <item><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>3.7.2</version></item>
+      <item><groupId>org.apache.kafka</groupId><artifactId>connect-file</artifactId><version>3.9.1</version></item>
+      <item><groupId>org.apache.kafka</groupId><artifactId>connect-mirror</artifactId><version>3.9.1</version></item>
+      <item><groupId>org.apache.kafka</groupId><artifactId>connect-mirror-client</artifactId><version>3.9.1</version></item>
     </artifactItems></configuration>
   </plugin></plugins></build>
 </project>

@@ -1,4 +1,4 @@
-// An admin client and a Streams application for suggest_test.go. The input and output are those of programs/README.md.
+// Admin clients and a Streams application for the tests of acls suggest. The input and output are those of programs/README.md.
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -30,10 +30,10 @@ public final class Applications {
             + " password=" + request.get("password") + ";");
         String topic = request.get("topic").asText();
         try (Admin admin = Admin.create(p)) {
-            if (request.get("op").asText().equals("admin")) {
-                administer(admin, topic);
-            } else {
-                count(admin, p, topic, request.get("count").asInt(), args[0]);
+            switch (request.get("op").asText()) {
+                case "admin" -> administer(admin, topic);
+                case "create" -> create(admin, topic);
+                default -> count(admin, p, topic, request.get("count").asInt(), args[0]);
             }
             System.out.println("{\"ok\": true}");
         } catch (Throwable e) {
@@ -55,6 +55,13 @@ public final class Applications {
         AlterConfigOp set = new AlterConfigOp(new ConfigEntry("retention.ms", "60000"), AlterConfigOp.OpType.SET);
         admin.incrementalAlterConfigs(Map.of(resource, List.of(set))).all().get();
         admin.deleteTopics(List.of(topic)).all().get();
+    }
+
+    // create reads the result of CreateTopics, which throws unless the principal has DESCRIBE_CONFIGS on the topic.
+    private static void create(Admin admin, String topic) throws Exception {
+        CreateTopicsResult result = admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1)));
+        result.topicId(topic).get();
+        result.numPartitions(topic).get();
     }
 
     // count processes the input exactly once, waits until the repartition topic is purged, and restores its store after a restart.
