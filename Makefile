@@ -27,7 +27,7 @@ SERIAL := -p 1 -count=1
 
 .DEFAULT_GOAL := help
 .PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint vet generate fresh compat compat-baseline compile
-.PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross release clean FORCE
+.PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross package release clean FORCE
 
 help: ## print the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{ line = sprintf("  make %-17s", $$1); n = split($$2, word, " "); \
@@ -140,6 +140,7 @@ peers: build ## the same cases on Apache Kafka, compared, then real clients agai
 	@scripts/as-root.sh --or-skip "make peers" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SERIAL) -timeout 25m -- ./e2e/clients ./e2e/fidelity
 
 e2e: build client-libraries ## black-box tests of the binary, the guides and the examples, with kcat (root)
+	@$(FEWER_GCS) scripts/tool.sh nfpm >/dev/null
 	@scripts/as-root.sh --or-skip "make e2e" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		scripts/gotest.sh $(SERIAL) -timeout 30m $(if $(SKIP_JOBS),-skip '$(JOB_TESTS)') -- ./e2e ./e2e/storage ./e2e/internal/...
 
@@ -164,11 +165,14 @@ soak: build ## kill, churn and tear down for minutes: SOAK_KILLS (1000), SOAK_SE
 docs: build ## generate the reference pages in docs/
 	@scripts/docs.sh docs
 
-cross: ## vet and build for Linux on arm64, build for macOS
+cross: build ## vet and build for Linux on arm64, build for macOS
 	@scripts/cross.sh
 
-release: ## build static binaries for Linux and macOS, amd64 and arm64, in dist/
-	@scripts/release.sh dist
+package: build ## package bin/brokerlab for this machine, in dist/; FORMATS=deb selects among tar.gz, deb and rpm
+	@scripts/package.sh dist $(BIN) $(FORMATS)
+
+release: build ## write binaries, archives, .deb and .rpm files for Linux and macOS, amd64 and arm64, to dist/; PLATFORMS=linux/amd64 selects
+	@scripts/release.sh dist $(PLATFORMS)
 
 clean: ## remove what was built
 	rm -rf bin build dist reports

@@ -8,7 +8,7 @@ trap 'rm -rf "$tmp"' EXIT
 
 CGO_ENABLED=0 GOOS=linux GOARCH=arm64 "$go" vet ./...
 scripts/release.sh "$tmp" linux/arm64 darwin/arm64
-for f in "$tmp"/brokerlab-*; do
+for f in "$tmp"/brokerlab-{linux,darwin}-*; do
 	"$go" version -m "$f" | grep -q 'CGO_ENABLED=0' || { echo "cross: $(basename "$f") is not static" >&2; exit 1; }
 done
 for f in "$tmp"/brokerlab-darwin-*; do

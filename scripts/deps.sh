@@ -38,6 +38,7 @@ want mvn maven # downloads Apache Kafka
 want jattach jattach # loads the Java agent into Apache Kafka
 want node nodejs
 want npm npm
+want bsdtar libarchive-tools # unpacks the .rpm
 want dot graphviz # the example of lab graph
 want haproxy haproxy # the load balancer examples
 command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || want chromium chromium fonts-dejavu-core # tests of pages

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Builds the static binaries of a release and their checksums into the folder given: all of brokerlab for Linux, and for
-# macOS the commands that only talk to brokers; the others say there that they need Linux. usage: release.sh DIR [OS/ARCH …]
+# Builds the static binaries of a release, their archives and packages, and the checksums into DIR. The macOS binaries have only the
+# commands that talk to brokers. Run make build first: that binary prints the completions.
+# usage: release.sh DIR [OS/ARCH …]
 set -euo pipefail
 out=$1
 shift
@@ -11,5 +12,6 @@ for target; do
 	file=brokerlab-${target/\//-}
 	echo "release: $out/$file"
 	CGO_ENABLED=0 GOOS=${target%/*} GOARCH=${target#*/} "${GO:-go}" build -buildvcs=auto -trimpath -ldflags '-s -w' -o "$out/$file" ./cmd/brokerlab
+	BROKERLAB_BINARY=bin/brokerlab scripts/package.sh "$out" "$out/$file"
 done
 (cd "$out" && if command -v sha256sum >/dev/null; then sha256sum brokerlab-*; else shasum -a 256 brokerlab-*; fi >SHA256SUMS)

@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"debug/buildinfo"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// buildPackage packages the binary under test in a format of scripts/package.sh, and returns the file.
+func buildPackage(t *testing.T, format string) string {
+	t.Helper()
+	if _, err := exec.LookPath("dpkg-deb"); err != nil && format == "deb" {
+		t.Skip("missing dependency: dpkg-deb")
+	}
+	var problems strings.Builder
+	cmd := exec.CommandContext(t.Context(), "../scripts/package.sh", t.TempDir(), path(t), format) // no timeout: it may compile nfpm
+	cmd.Stderr = &problems
+	file, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("package.sh %s: %v\n%s", format, err, &problems)
+	}
+	return strings.TrimSpace(string(file))
+}
+
+// packagedBinary unpacks the .deb of the binary under test outside the checkout, and returns its brokerlab. Every user can run it.
+func packagedBinary(t *testing.T) string {
+	t.Helper()
+	root := t.TempDir()
+	mustRun(t, "", "dpkg-deb", "--extract", buildPackage(t, "deb"), root)
+	mustRun(t, "", "chmod", "755", root, filepath.Dir(root))
+	return filepath.Join(root, "usr/bin/brokerlab")
+}
+
+// packageLayout is where a format has its files.
+type packageLayout struct{ binary, license, thirdParty, bash, zsh, fish string }
+
+// check compares the files below root with the binary under test.
+func (l packageLayout) check(t *testing.T, root string) {
+	t.Helper()
+	program := filepath.Join(root, l.binary)
+	mustRun(t, "", "cmp", program, path(t))
+	mustRun(t, "", "cmp", filepath.Join(root, l.license), "../LICENSE")
+	for shell, file := range map[string]string{"bash": l.bash, "zsh": l.zsh, "fish": l.fish} {
+		if read(t, filepath.Join(root, file)) != mustRun(t, "", program, "completion", shell) {
+			t.Errorf("%s is not the completion for %s", file, shell)
+		}
+	}
+	if odd := mustRun(t, "", "find", root, "-type", "f", "!", "-perm", "644", "!", "-perm", "755"); odd != "" {
+		t.Errorf("these files have neither mode 644 nor 755:\n%s", odd)
+	}
+
+	info, err := buildinfo.ReadFile(program)
+	if err != nil || len(info.Deps) == 0 {
+		t.Fatalf("the build information = %v, %v, want modules", info, err)
+	}
+	wanted := []string{"Go standard library: LICENSE", ": NOTICE ==", ": dotenv/LICENSE ==", "Permission is hereby granted"}
+	for _, module := range info.Deps {
+		wanted = append(wanted, "== "+module.Path+" "+module.Version+": ")
+	}
+	texts := read(t, filepath.Join(root, l.thirdParty))
+	for _, want := range wanted {
+		if !strings.Contains(texts, want) {
+			t.Errorf("%s lacks %q", l.thirdParty, want)
+		}
+	}
+}
+
+func TestPackagesHaveTheBinaryCompletionsAndAllLicenses(t *testing.T) {
+	installed := packageLayout{
+		binary: "bin/brokerlab",
+		bash:   "share/bash-completion/completions/brokerlab",
+		fish:   "share/fish/vendor_completions.d/brokerlab.fish",
+	}
+	t.Run("deb", func(t *testing.T) {
+		layout := installed
+		layout.license = "share/doc/brokerlab/copyright"
+		layout.thirdParty = "share/doc/brokerlab/THIRD-PARTY-LICENSES"
+		layout.zsh = "share/zsh/vendor-completions/_brokerlab"
+		layout.check(t, strings.TrimSuffix(packagedBinary(t), layout.binary))
+	})
+	t.Run("rpm", func(t *testing.T) {
+		if _, err := exec.LookPath("bsdtar"); err != nil {
+			t.Skip("missing dependency: bsdtar is not installed: make deps installs it")
+		}
+		root := t.TempDir()
+		mustRun(t, "", "bsdtar", "-xpf", buildPackage(t, "rpm"), "-C", root)
+		layout := installed
+		layout.license = "share/licenses/brokerlab/LICENSE"
+		layout.thirdParty = "share/licenses/brokerlab/THIRD-PARTY-LICENSES"
+		layout.zsh = "share/zsh/site-functions/_brokerlab"
+		layout.check(t, filepath.Join(root, "usr"))
+	})
+	t.Run("tar.gz", func(t *testing.T) {
+		root := t.TempDir()
+		mustRun(t, "", "tar", "-xpf", buildPackage(t, "tar.gz"), "-C", root)
+		layout := packageLayout{
+			binary: "brokerlab", license: "LICENSE", thirdParty: "THIRD-PARTY-LICENSES",
+			bash: "completions/brokerlab.bash", zsh: "completions/brokerlab.zsh", fish: "completions/brokerlab.fish",
+		}
+		version := strings.Fields(mustRun(t, "", path(t), "version"))[1]
+		layout.check(t, filepath.Join(root, "brokerlab-"+version+"-linux-"+runtime.GOARCH))
+	})
+}
+
+func TestPackagingRefusesBadInputAndWritesNothing(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "dist")
+	for _, args := range [][]string{{out}, {out, "absent"}, {out, "../LICENSE"}, {out, path(t), "deb", "zip"}} {
+		got := run(t, "", "../scripts/package.sh", args...)
+		if _, err := os.Stat(out); got.code != 2 || err == nil {
+			t.Errorf("package.sh %v = %+v, want exit status 2 and no directory", args, got)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+# The .deb and .rpm packages. package.sh sets the variables, and runs nfpm in a directory with the content of the archive.
+name: brokerlab
+version: ${VERSION}
+arch: ${ARCH}
+section: net
+maintainer: The brokerlab authors
+license: Apache-2.0
+description: |-
+  Testbed for Kafka connections
+  Tests ACLs, connection limits and client behaviour against brokers in a lab of
+  Linux network namespaces.
+overrides: # only Apache Kafka needs these
+  deb:
+    suggests: [default-jdk-headless, maven, jattach]
+  rpm:
+    suggests: [java-devel, maven]
+contents:
+  - {src: brokerlab, dst: /usr/bin/brokerlab}
+  - {src: completions/brokerlab.bash, dst: /usr/share/bash-completion/completions/brokerlab}
+  - {src: completions/brokerlab.fish, dst: /usr/share/fish/vendor_completions.d/brokerlab.fish}
+  - {dst: /usr/share/doc/brokerlab, type: dir}
+  - {src: README.md, dst: /usr/share/doc/brokerlab/README.md}
+  - {src: CHANGELOG.md, dst: /usr/share/doc/brokerlab/CHANGELOG.md}
+
+  - {packager: deb, src: completions/brokerlab.zsh, dst: /usr/share/zsh/vendor-completions/_brokerlab}
+  - {packager: deb, src: LICENSE, dst: /usr/share/doc/brokerlab/copyright}
+  - {packager: deb, src: THIRD-PARTY-LICENSES, dst: /usr/share/doc/brokerlab/THIRD-PARTY-LICENSES}
+
+  - {packager: rpm, src: completions/brokerlab.zsh, dst: /usr/share/zsh/site-functions/_brokerlab}
+  - {packager: rpm, dst: /usr/share/licenses/brokerlab, type: dir}
+  - {packager: rpm, src: LICENSE, dst: /usr/share/licenses/brokerlab/LICENSE, type: license}
+  - {packager: rpm, src: THIRD-PARTY-LICENSES, dst: /usr/share/licenses/brokerlab/THIRD-PARTY-LICENSES, type: license}
