@@ -71,9 +71,13 @@ func give(f *os.File) {
 	info, errInfo := parent.Stat(".")
 	entry, errEntry := parent.Lstat(name)
 	created, errCreated := f.Stat()
-	if errors.Join(errInfo, errEntry, errCreated) == nil && os.SameFile(entry, created) && mayCreate(uid, gid, info) {
-		_ = f.Chown(uid, gid) // some file systems have no owners
+	if errors.Join(errInfo, errEntry, errCreated) != nil || !os.SameFile(entry, created) || !mayCreate(uid, gid, info) {
+		return
 	}
+	if info.Mode()&fs.ModeSetgid != 0 {
+		gid = -1 // keep the group that f inherited from the directory
+	}
+	_ = f.Chown(uid, gid) // some file systems have no owners
 }
 
 // mayCreate reports whether a user owns a directory, or its mode lets them create files in it.

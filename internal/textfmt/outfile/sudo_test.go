@@ -59,6 +59,27 @@ func TestUnderSudoTheUserGetsWhatTheyCouldHaveCreated(t *testing.T) {
 	}
 }
 
+func TestUnderSudoASetgidDirectoryPassesOnItsGroup(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to give files away")
+	}
+	const user, team = 1234, 5678
+	t.Setenv("SUDO_UID", "1234")
+	t.Setenv("SUDO_GID", "1234")
+	t.Chdir(t.TempDir())
+	must(t, os.Chown(".", user, team))
+	must(t, os.Chmod(".", 0o770|os.ModeSetgid))
+	must(t, MkdirAll("a/b"))
+	must(t, Write("a/b/file", nil, 0o644))
+	must(t, Replace("jar", nil, 0o644))
+	for _, path := range []string{"a", "a/b", "a/b/file", "jar"} {
+		var stat syscall.Stat_t
+		if err := syscall.Lstat(path, &stat); err != nil || stat.Uid != user || stat.Gid != team {
+			t.Errorf("the owner of %s = %d:%d, %v, want %d:%d", path, stat.Uid, stat.Gid, err, user, team)
+		}
+	}
+}
+
 func TestMkdirAllReadsAPathAsTheKernelDoes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	must(t, errors.Join(os.MkdirAll("deep/er", 0o700), os.Symlink("deep/er", "link"), os.WriteFile("file", nil, 0o600)))
