@@ -1,4 +1,4 @@
-# Reviews the ACL change of a pull request. Copy it to .github/workflows/, and set ACLS.
+# Reviews the ACL change of a pull request. Copy it to .github/workflows/, and set BROKERLAB_PACKAGE and ACLS.
 name: acl-review
 on: pull_request
 permissions:
@@ -8,6 +8,8 @@ concurrency: # an older run must not overwrite the comment of a newer one
   group: ${{ github.workflow_ref }}
   cancel-in-progress: true
 env:
+  # The .deb that brokerlab's "make release" wrote: a URL where you keep it, or a path on the runner.
+  BROKERLAB_PACKAGE: ${{ vars.BROKERLAB_PACKAGE }}
   ACLS: kafka # the file or directory with one cluster's ACLs and broker settings
   # Further flags for both diff and lint, such as "--exclude *.tpl --exclude staging/*".
   # They are split at white space. The shell expands no patterns and removes no quotes.
@@ -21,13 +23,14 @@ jobs:
         with:
           fetch-depth: 2 # the merge commit and its parents, of which the first is the base
           persist-credentials: false
-      - uses: actions/setup-go@v7
-        with:
-          go-version: stable
-          cache: false
       - name: Install brokerlab
-        # Replace "latest" with a tag or a commit to pin the version.
-        run: CGO_ENABLED=0 GOBIN="$RUNNER_TEMP" go install github.com/brokerlab/brokerlab/cmd/brokerlab@latest
+        run: |
+          package=$RUNNER_TEMP/brokerlab.deb
+          case ${BROKERLAB_PACKAGE:?set this repository variable to the URL or path of the .deb} in
+            *://*) curl --fail --silent --show-error --location --output "$package" "$BROKERLAB_PACKAGE" ;;
+            *) cp "$BROKERLAB_PACKAGE" "$package" ;;
+          esac
+          sudo dpkg --install "$package"
       - name: Compare the branch with its base
         # A change (status 1 of diff) is for the reviewer to judge.
         # A new finding of lint, or anything that was not compared, fails the job.
@@ -35,7 +38,7 @@ jobs:
           review=$RUNNER_TEMP/review.md
           base=$(git rev-parse --short=12 HEAD^1)
           read -ra flags <<<"${ACL_FLAGS//$'\n'/ }"
-          acls() { "$RUNNER_TEMP/brokerlab" acls "$1" --base "$base" "$ACLS" "${flags[@]}" --format markdown; }
+          acls() { brokerlab acls "$1" --base "$base" "$ACLS" "${flags[@]}" --format markdown; }
 
           diff=0
           acls diff >"$review" || diff=$?

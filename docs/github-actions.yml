@@ -3,6 +3,11 @@ name: brokerlab
 on:
   push:
   pull_request:
+permissions:
+  contents: read
+env:
+  # The .deb that brokerlab's "make release" wrote: a URL where you keep it, or a path on the runner.
+  BROKERLAB_PACKAGE: ${{ vars.BROKERLAB_PACKAGE }}
 jobs:
   suites:
     runs-on: ubuntu-24.04
@@ -12,21 +17,26 @@ jobs:
       matrix:
         part: [1, 2, 3, 4]
     steps:
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7 # for your own scenario and lab files
         with:
-          go-version: stable
-          cache: false # the cache needs a go.sum, which your repository may not have
+          persist-credentials: false
       - name: Install brokerlab
-        # Replace "latest" with a tag or a commit to pin the version.
-        run: CGO_ENABLED=0 GOBIN="$PWD/bin" go install github.com/brokerlab/brokerlab/cmd/brokerlab@latest
-      - name: Show what this kernel supports
-        run: sudo bin/brokerlab doctor || [ $? = 3 ]
+        run: |
+          package=$RUNNER_TEMP/brokerlab.deb
+          case ${BROKERLAB_PACKAGE:?set this repository variable to the URL or path of the .deb} in
+            *://*) curl --fail --silent --show-error --location --output "$package" "$BROKERLAB_PACKAGE" ;;
+            *) cp "$BROKERLAB_PACKAGE" "$package" ;;
+          esac
+          sudo dpkg --install "$package"
+      - name: Show what this machine supports
+        # sudo gives exact counts from eBPF. Ubuntu 24.04 also forbids the user namespaces that labs need without it.
+        run: sudo brokerlab doctor || [ $? = 3 ]
       - name: Run a quarter of the specs
         # Exit status 3: no spec failed, but some need a feature that this kernel lacks. Remove "|| ..." to fail on it.
-        run: sudo bin/brokerlab run --shard ${{ matrix.part }}/4 --scale 0.5 --report report || [ $? = 3 ]
+        run: sudo brokerlab run --shard ${{ matrix.part }}/4 --scale 0.5 --report report || [ $? = 3 ]
       - name: Upload the report and the evidence of failed specs
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: report-${{ matrix.part }}
           path: report

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
 // buildPackage packages the binary under test in a format of scripts/package.sh, and returns the file.
@@ -83,6 +85,7 @@ func TestPackagesHaveTheBinaryCompletionsAndAllLicenses(t *testing.T) {
 		layout.check(t, strings.TrimSuffix(packagedBinary(t), layout.binary))
 	})
 	t.Run("rpm", func(t *testing.T) {
+		kit.Long(t, "it compresses the binary again")
 		if _, err := exec.LookPath("bsdtar"); err != nil {
 			t.Skip("missing dependency: bsdtar is not installed: make deps installs it")
 		}
@@ -95,6 +98,7 @@ func TestPackagesHaveTheBinaryCompletionsAndAllLicenses(t *testing.T) {
 		layout.check(t, filepath.Join(root, "usr"))
 	})
 	t.Run("tar.gz", func(t *testing.T) {
+		kit.Long(t, "it compresses the binary again")
 		root := t.TempDir()
 		mustRun(t, "", "tar", "-xpf", buildPackage(t, "tar.gz"), "-C", root)
 		layout := packageLayout{

@@ -27,7 +27,7 @@ func TestTheCommandsOfTheActionsExampleAreOurs(t *testing.T) {
 	}
 	n := 0
 	for _, step := range workflow.Jobs["suites"].Steps {
-		_, line, ours := strings.Cut(step.Run, "sudo bin/brokerlab ")
+		_, line, ours := strings.Cut(step.Run, "sudo brokerlab ")
 		if !ours {
 			continue
 		}
