@@ -117,10 +117,26 @@ func Explain(f Feature, err error) error {
 	}
 	for _, r := range table() {
 		if r.feature == f {
-			return &Error{Feature: f, Serves: r.serves, Get: r.get, Err: privileged(err, r.need...)}
+			return r.explain(err)
 		}
 	}
 	return &Error{Feature: f, Err: err}
+}
+
+// errUserNamespace is why eBPF fails in a user namespace: the kernel checks the capabilities that a process has outside it.
+var errUserNamespace = errors.New("eBPF is not available in a user namespace")
+
+// explain finds the cause of an error of the feature, and the next step.
+func (r row) explain(err error) *Error {
+	e := &Error{Feature: r.feature, Serves: r.serves, Get: r.get, Err: privileged(err, r.need...)}
+	switch {
+	case slices.Contains(r.need, capBPF) && inUserNamespace():
+		e.Err = errUserNamespace
+		e.Get = "run with sudo, outside a rootless container"
+	case errors.Is(err, ErrPartialHierarchy):
+		e.Get = getHierarchy
+	}
+	return e
 }
 
 // Set is a set of features that are not to be used. The zero value is empty.
@@ -207,11 +223,10 @@ func Probe(ctx context.Context, off Set) []Status {
 		case off.Has(r.feature):
 			s.Err, s.Get = ErrForcedOff, "unset "+EnvOff
 		default:
-			if s.Err = privileged(r.probe(ctx), r.need...); s.Err != nil {
-				s.Get = r.get
-			}
-			if errors.Is(s.Err, ErrPartialHierarchy) {
-				s.Get = getHierarchy
+			if err := r.probe(ctx); err != nil {
+				explained := r.explain(err)
+				s.Err = explained.Err
+				s.Get = explained.Get
 			}
 		}
 		found = append(found, s)

@@ -103,6 +103,28 @@ func TestWithoutPrivilegesTheErrorsNameTheCapabilities(t *testing.T) {
 	}
 }
 
+func TestInAUserNamespaceTheErrorsOfEBPFNameIt(t *testing.T) {
+	if os.Getenv(unprivilegedEnv) != "" {
+		for _, f := range []Feature{Accounting, Seeding, Listing} {
+			if err := Require(t.Context(), f, nil); !errors.Is(err, errUserNamespace) {
+				t.Errorf("%s = %v, want %v", f, err, errUserNamespace)
+			}
+		}
+		return
+	}
+	testenv.NeedRoot(t)
+	c := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.v")
+	c.Env = []string{unprivilegedEnv + "=1"}
+	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: []syscall.SysProcIDMap{{Size: 1}}}
+	out, err := c.CombinedOutput()
+	if c.ProcessState == nil {
+		t.Skipf("needs user namespaces: %v", err)
+	}
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Errorf("in a user namespace: %v\n%s", err, out)
+	}
+}
+
 func TestProbingLeavesNothingOpen(t *testing.T) {
 	Probe(t.Context(), nil) // what a first time opens for good
 	testenv.NoLeakedFiles(t)
