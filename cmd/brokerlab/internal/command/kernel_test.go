@@ -453,8 +453,8 @@ func TestDoctorsExitStatusSaysWhetherAllWorks(t *testing.T) {
 	got := run(t, "brokerlab", "doctor", "--format", "json")
 	d := decoded[lab.Diagnosis](t, got)
 	missing := slices.ContainsFunc(d.Features, func(f lab.Finding) bool { return !f.Works })
-	if want := map[bool]int{false: 0, true: cli.StatusDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features())+1 { // and links
-		t.Errorf("doctor = %d of %d features, want %d of %d", got.code, len(d.Features), want, len(kernel.Features())+1)
+	if want := map[bool]int{false: 0, true: cli.StatusDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features())+3 { // and links, ipv6 and lab
+		t.Errorf("doctor = %d of %d features, want %d of %d", got.code, len(d.Features), want, len(kernel.Features())+3)
 	}
 	for _, f := range d.Features {
 		if f.For == "" || f.Works != (f.Missing == "") || f.Works != (f.Get == "") {

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/kernel"
+	"github.com/brokerlab/brokerlab/internal/labconfig/doctor"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
-	"github.com/brokerlab/brokerlab/netlab"
 )
 
 // NewDoctor returns the command brokerlab doctor.
@@ -26,12 +26,14 @@ func NewDoctor(env cli.Env) *cobra.Command {
 		Short: "Check which kernel features are available",
 		Long: `Check each kernel feature that brokerlab can use. For a missing one, show what needs it and how to enable it.
 
-Features are tested by using them, not by kernel version: BPF programs, sockets, namespaces and a TUN device are created
-and removed again. A missing feature affects only what needs it. Without privileges, for example, connections are counted
-from the socket table and labelled as lower bounds. To turn off features other than links, list them in the environment
-variable ` + kernel.EnvOff + `, separated by commas.
+Features are tested by using them, not by kernel version: BPF programs, sockets, a TUN device and a lab with one broker are
+created and removed again. A missing feature affects only what needs it. Without privileges, for example, connections are
+counted from the socket table and labelled as lower bounds. To turn off features other than links, ipv6 and lab, list them
+in the environment variable ` + kernel.EnvOff + `, separated by commas.
 
-Exit status: 0 if everything works, 3 if something is missing.`,
+Java, Maven and jcmd are listed too. Only Apache Kafka needs them, so they do not change the exit status.
+
+Exit status: 0 if every feature works, 3 if one is missing.`,
 		Example: `  brokerlab doctor
   brokerlab doctor --format json
   ` + kernel.EnvOff + `=seeding brokerlab doctor`,
@@ -55,6 +57,7 @@ type Finding struct {
 type Diagnosis struct {
 	Accounting string    `json:"accounting"` // how connections are counted here: full, sock_diag or unavailable
 	Features   []Finding `json:"features"`
+	Tools      []Finding `json:"tools"` // only Apache Kafka needs them
 }
 
 func (d Diagnosis) works(f kernel.Feature) bool {
@@ -66,7 +69,10 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 	if err != nil {
 		return cli.NotRun(err)
 	}
-	d, degraded := diagnose(append(kernel.Probe(ctx, off), probeLinks()))
+	d := diagnose(doctor.Features(ctx, off), doctor.Tools(ctx))
+	if ctx.Err() != nil {
+		return cli.NotRun(context.Cause(ctx))
+	}
 	if f == cli.FormatJSON {
 		err = cli.PrintJSON(env.Stdout, d)
 	} else {
@@ -75,29 +81,26 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 	if err != nil {
 		return err
 	}
-	if degraded {
+	if slices.ContainsFunc(d.Features, func(one Finding) bool { return !one.Works }) {
 		return &cli.ExitError{Code: cli.StatusDegraded}
 	}
 	return nil
 }
 
-// probeLinks tries what a subnet with a link needs.
-func probeLinks() kernel.Status {
-	s := kernel.Status{Feature: "links", Serves: "delay, loss and idle timeouts on a lab's subnets", Err: netlab.ProbeLinks()}
-	if s.Err != nil {
-		s.Get = "run as root on a kernel with CONFIG_TUN (modprobe tun); in a container, add --device /dev/net/tun"
-	}
-	return s
-}
-
-func diagnose(statuses []kernel.Status) (d Diagnosis, degraded bool) {
+func findingsOf(statuses []kernel.Status) []Finding {
+	var findings []Finding
 	for _, s := range statuses {
 		one := Finding{Feature: string(s.Feature), Works: s.Err == nil, For: s.Serves, Get: s.Get}
 		if s.Err != nil {
-			one.Missing, degraded = s.Err.Error(), true
+			one.Missing = s.Err.Error()
 		}
-		d.Features = append(d.Features, one)
+		findings = append(findings, one)
 	}
+	return findings
+}
+
+func diagnose(features, tools []kernel.Status) Diagnosis {
+	d := Diagnosis{Features: findingsOf(features), Tools: findingsOf(tools)}
 	switch {
 	case d.works(kernel.Accounting) && d.works(kernel.Cgroup2):
 		d.Accounting = "full"
@@ -106,7 +109,7 @@ func diagnose(statuses []kernel.Status) (d Diagnosis, degraded bool) {
 	default:
 		d.Accounting = "unavailable"
 	}
-	return d, degraded
+	return d
 }
 
 // servesWidth is how wide the last column of the diagnosis is, so that a line fits a terminal.
@@ -114,8 +117,9 @@ const servesWidth = 75
 
 func printDiagnosis(w io.Writer, d Diagnosis) error {
 	var text strings.Builder
+	findings := slices.Concat(d.Features, d.Tools)
 	rows := [][]string{{"FEATURE", "STATE", "FOR"}}
-	for _, f := range d.Features {
+	for _, f := range findings {
 		state := "works"
 		if !f.Works {
 			state = "missing"
@@ -128,7 +132,7 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 		}
 	}
 	textfmt.Columns(&text, rows, 0)
-	for _, f := range d.Features {
+	for _, f := range findings {
 		if !f.Works {
 			fmt.Fprintf(&text, "\n%s\n  %s\n",
 				textfmt.Fold(f.Feature+": "+f.Missing, textfmt.HelpWidth), strings.ReplaceAll(textfmt.Fold(f.Get, textfmt.HelpWidth-2), "\n", "\n  "))
