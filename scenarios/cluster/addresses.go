@@ -12,7 +12,7 @@ import (
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	It("hides the engine's address from clients, and lets only brokers reach the engine", func(ctx SpecContext) {
-		s := three(ctx)
+		s := three(ctx, longSession())
 		l := begin(ctx, s)
 		By("collecting the advertised addresses from every broker and listener")
 		names := map[string]bool{}

@@ -25,6 +25,10 @@ func three(ctx SpecContext, options ...stage.Option) *stage.Stage {
 	return s
 }
 
+// longSession is for specs in which no node stops. With the session of [three], a heartbeat has one second. On a slow machine, brokers
+// miss that, fence themselves and close new connections.
+func longSession() stage.Option { return stage.Broker("broker.session.timeout.ms=30000") }
+
 // everywhere waits until every broker knows a rule.
 func everywhere(ctx context.Context, s *stage.Stage, rule string) {
 	GinkgoHelper()

@@ -14,7 +14,7 @@ import (
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	It("enforces a new DENY ACL on a lagging broker as soon as that broker catches up", Label(stage.Long), func(ctx SpecContext) {
-		s := three(ctx)
+		s := three(ctx, longSession())
 		l := begin(ctx, s)
 		s.Grant(ctx, "allow carol READ Topic:"+topic)
 		lags := s.Broker(3)

@@ -17,7 +17,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			if _, err := k.command(ctx); err != nil {
 				stage.Without(string(k), err)
 			}
-			s := three(ctx)
+			s := three(ctx, longSession())
 			l := beginWith(ctx, s, k)
 			Eventually(func() map[string]string {
 				principals := map[string]string{}
