@@ -118,6 +118,12 @@ type Evidence struct {
 	Lab    string // the lab that was left standing; empty: none
 }
 
+// Diagnosis is what was found out about a failure afterwards. Of several, the first counts.
+type Diagnosis struct {
+	Message      string // replaces that of the failure
+	Inconclusive bool   // see [Spec.Inconclusive]
+}
+
 // Lack says what kind of thing a skipped spec would have needed.
 type Lack string
 
@@ -135,7 +141,8 @@ type Unchecked string
 // Notes is what a reader must know to interpret a spec's result. It replaces the notes that were attached before.
 type Notes []string
 
-// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Checks], [Notes], [Evidence], [Lack] or [Unchecked].
+// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Checks], [Notes], [Evidence], [Diagnosis],
+// [Lack] or [Unchecked].
 type Entry interface{ entryName() string }
 
 func (f Figure) entryName() string   { return f.Name }
@@ -146,6 +153,7 @@ func (Checks) entryName() string     { return "checks" }
 func (Notes) entryName() string      { return "notes" }
 func (Evidence) entryName() string   { return "evidence" }
 func (Unchecked) entryName() string  { return "unchecked" }
+func (Diagnosis) entryName() string  { return "diagnosis" }
 func (Lack) entryName() string       { return "lack" }
 
 // Attach adds e to the report of the spec that runs.

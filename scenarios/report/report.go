@@ -168,6 +168,17 @@ func (r *Report) SetScale(factor float64) {
 // Scaled tells whether the specs used another number of clients than their names say.
 func (r *Report) Scaled() bool { return r.Scale != 0 && r.Scale != 1 }
 
+// CountInconclusive returns how many of [Totals.Failed] are inconclusive.
+func (r *Report) CountInconclusive() int {
+	n := 0
+	for i := range r.Specs {
+		if r.Specs[i].Inconclusive {
+			n++
+		}
+	}
+	return n
+}
+
 // StateOf is how the spec of s ended.
 func StateOf(s *types.SpecReport) State {
 	switch {
@@ -187,6 +198,7 @@ func newSpec(s *types.SpecReport) Spec {
 	}
 	if spec.State == Failed {
 		spec.Location = fmt.Sprintf("%s:%d", filepath.Base(s.Failure.Location.FileName), s.Failure.Location.LineNumber)
+		spec.diagnose(s.ReportEntries)
 	}
 	for i := range s.AdditionalFailures {
 		if text := Clean(s.AdditionalFailures[i].Failure.Message); !strings.Contains(spec.Message, text) {
@@ -204,6 +216,17 @@ func newSpec(s *types.SpecReport) Spec {
 		spec.Timelines, spec.Tables = lastOfEach(spec.Timelines), lastOfEach(spec.Tables)
 	}
 	return spec
+}
+
+// diagnose applies the first [Diagnosis] among entries.
+func (s *Spec) diagnose(entries types.ReportEntries) {
+	for i := range entries {
+		if d, ok := entries[i].GetRawValue().(Diagnosis); ok {
+			s.Message = Clean(d.Message)
+			s.Inconclusive = d.Inconclusive
+			return
+		}
+	}
 }
 
 // lastOfEach keeps the last entry of each name.

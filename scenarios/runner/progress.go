@@ -103,10 +103,15 @@ func (p *progress) end(s ginkgo.SpecReport) {
 	p.number++
 	p.mu.Unlock()
 	mark, rest := "✓", ""
-	message := strings.TrimSpace(report.Clean(s.Failure.Message))
-	switch report.StateOf(&s) {
+	spec := report.New(runName, types.Report{SpecReports: types.SpecReports{s}}).Specs[0]
+	message := strings.TrimSpace(spec.Message)
+	switch spec.State {
 	case report.Failed:
 		mark, rest = "✗", indent(message)
+		if spec.Inconclusive {
+			mark = "?"
+			rest = indent("inconclusive: " + message)
+		}
 	case report.Skipped:
 		mark, rest = "–", indent("skipped: "+message)
 	case report.Passed:

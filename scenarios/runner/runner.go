@@ -290,14 +290,23 @@ var ErrNothingTried = errors.New("every spec was skipped")
 // kernel.
 var ErrKernelLacks = errors.New("this kernel lacks a required feature")
 
-// Verdict is nil for a report in which at least one promise was kept and none was broken, nor skipped because of the kernel. What the
-// target cannot do by its nature is no fault of the run: such promises may be skipped.
+// ErrInconclusive is returned by [Verdict] when no spec failed, but the machine was too small for one or could not start its lab.
+var ErrInconclusive = errors.New("inconclusive")
+
+// Verdict is nil if at least one spec passed, and none failed, was inconclusive or was skipped because of the kernel. Specs for features
+// that the target lacks may be skipped. An error can be both [ErrNothingTried] and [ErrKernelLacks]; the first counts more.
 func Verdict(r *report.Report) error {
+	inconclusive := r.CountInconclusive()
+	failed := r.Totals.Failed - inconclusive
 	switch {
 	case slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, "Interrupted") }):
 		return ErrInterrupted
+	case inconclusive > 0 && failed == 0:
+		return fmt.Errorf("%d of %d specs were %w", inconclusive, r.Totals.Specs, ErrInconclusive)
 	case !r.Succeeded:
-		return fmt.Errorf("%d of %d specs failed", r.Totals.Failed, r.Totals.Specs)
+		return fmt.Errorf("%d of %d specs failed", failed, r.Totals.Specs)
+	case lacking(r) > 0 && r.Totals.Passed == 0:
+		return fmt.Errorf("%w: %w", ErrNothingTried, ErrKernelLacks)
 	case lacking(r) > 0:
 		return fmt.Errorf("%d of %d specs were skipped: %w", lacking(r), r.Totals.Specs, ErrKernelLacks)
 	case r.Totals.Passed == 0:

@@ -141,6 +141,7 @@ func TestTheVerdictOfARunInWhichNothingCouldBeTriedIsAnErrorOfItsOwn(t *testing.
 	g.Expect(runner.Verdict(r)).To(MatchError(ContainSubstring("needs root")))
 	r.Specs[0].Lacks, r.Totals.Specs = report.LackKernel, 2
 	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrKernelLacks))
+	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrNothingTried))
 	r.Totals.Passed = 1
 	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs were skipped: this kernel lacks a required feature"))
 	r.Succeeded, r.Totals.Failed = false, 1
@@ -151,6 +152,18 @@ func TestTheVerdictOfARunInWhichNothingCouldBeTriedIsAnErrorOfItsOwn(t *testing.
 	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 2, Passed: 1, Skipped: 1}, Specs: target})).To(Succeed(),
 		"what a target has not is no fault")
 	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 1, Skipped: 1}, Specs: target[:1]})).To(MatchError(runner.ErrNothingTried))
+}
+
+func TestAnInconclusiveSpecCountsMoreThanAPassAndLessThanAFailure(t *testing.T) {
+	g := NewWithT(t)
+	r := &report.Report{
+		Totals: report.Totals{Specs: 2, Passed: 1, Failed: 1},
+		Specs:  []report.Spec{{State: report.Passed}, {State: report.Failed, Inconclusive: true}},
+	}
+	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrInconclusive))
+	r.Specs[0].State = report.Failed
+	r.Totals = report.Totals{Specs: 2, Failed: 2}
+	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs failed"))
 }
 
 func TestAShardIsAPartOfAWhole(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -21,6 +22,7 @@ import (
 // Alone is for a spec that needs no lab: it checks, when the spec ends, that nothing is left.
 func Alone() {
 	GinkgoHelper()
+	new(diagnosis).start()
 	before := lookAround()
 	DeferCleanup(before.expectAsBefore)
 }
@@ -38,6 +40,9 @@ type Program struct {
 // Listen starts a program at address, such as "127.0.0.1:0", "[::1]:0" or ":0" for both families. It ends with the spec.
 func Listen(ctx context.Context, address string) *Program {
 	GinkgoHelper()
+	if strings.HasPrefix(address, "[") {
+		needIPv6Loopback()
+	}
 	var config net.ListenConfig
 	l, err := config.Listen(context.WithoutCancel(ctx), "tcp", address)
 	Expect(err).NotTo(HaveOccurred())
@@ -54,6 +59,16 @@ func Listen(ctx context.Context, address string) *Program {
 		running.Wait()
 	})
 	return p
+}
+
+// needIPv6Loopback skips the spec unless ::1 works outside labs.
+func needIPv6Loopback() {
+	GinkgoHelper()
+	l, err := net.ListenTCP("tcp6", &net.TCPAddr{IP: net.IPv6loopback})
+	if err != nil {
+		skip(report.LackKernel, "the spec needs IPv6 on this machine's loopback interface: "+err.Error())
+	}
+	Expect(l.Close()).To(Succeed())
 }
 
 func (p *Program) serve(l net.Listener, running *sync.WaitGroup) {

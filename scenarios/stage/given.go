@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -29,7 +30,7 @@ func FromLab(ctx context.Context, given *topology.Lab, progress func(string)) (*
 	named.Name = specLabs.Name(os.Getpid(), number.Add(1))
 	o := netlab.Options{Binary: binary, Temporary: true, Progress: progress}
 	s := &Stage{scene: &scene{}}
-	if s.lab, err = netlab.Up(ctx, &named, o); err != nil {
+	if s.lab, err = templab.Up(ctx, &named, o); err != nil {
 		return nil, err
 	}
 	DeferCleanup(s.takeDown, NodeTimeout(downTime))

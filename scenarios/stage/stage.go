@@ -1,6 +1,7 @@
 package stage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -97,6 +99,8 @@ type scene struct {
 	timeline  *conntimeline.Recorder
 	unsampled atomic.Int32 // sets of workers, whose clients the timeline cannot count
 
+	diagnosis diagnosis
+
 	saved  sync.Once // what is known of a failed spec
 	folder string    // where that is, below the report's folder
 	kept   bool      // the lab is left standing
@@ -116,8 +120,9 @@ func New(ctx SpecContext, options ...Option) *Stage {
 		skip(report.LackPrivileges, err.Error())
 	}
 	Target().need()
-	before := lookAround()
 	s := &Stage{scene: &scene{subnets: map[string]*Network{}, secrets: map[string]string{}}}
+	s.diagnosis.start()
+	before := lookAround()
 	DeferCleanup(func() {
 		if s.kept {
 			return // its owner goes on
@@ -191,11 +196,16 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	Expect(err).NotTo(HaveOccurred())
 	o := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
 	s.lab, err = netlab.Up(ctx, lab, o)
-	Expect(err).NotTo(HaveOccurred(), "bring up the lab")
+	if err != nil {
+		s.diagnosis.noLab = true
+		Fail(fmt.Sprintf("the lab cannot start: %s\n%v", cmp.Or(templab.NextStep(err), "check this machine with brokerlab doctor"), err))
+	}
 	DeferCleanup(s.takeDown, NodeTimeout(downTime))
 	s.announce()
 	for _, skipped := range s.lab.Skipped() {
-		skip(report.LackKernel, fmt.Sprintf("%s %s: %s", skipped.Name, skipped.What, skipped.Why))
+		if _, isNode := nodes[skipped.Name]; !isNode { // every node has an IPv6 address, but only IPv6 subnets need it
+			skip(report.LackKernel, "the spec has IPv6 clients: "+skipped.Why)
+		}
 	}
 	for i, name := range brokers {
 		b := s
@@ -231,6 +241,7 @@ func (s *Stage) printLogs() {
 		if err != nil {
 			continue
 		}
+		s.diagnosis.logs.Write(text)
 		const most = 25 // lines: the spec's own message must be found beside them
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 		if len(lines) > most {

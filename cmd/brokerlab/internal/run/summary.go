@@ -31,8 +31,12 @@ func printSummary(w io.Writer, r *report.Report) error {
 	addUnchecked(&text, r)
 	addSkipped(&text, r)
 	parts := []string{fmt.Sprintf("%d passed", r.Totals.Passed)}
-	if r.Totals.Failed > 0 {
-		parts = append(parts, fmt.Sprintf("%d FAILED", r.Totals.Failed))
+	inconclusive := r.CountInconclusive()
+	if failed := r.Totals.Failed - inconclusive; failed > 0 {
+		parts = append(parts, fmt.Sprintf("%d FAILED", failed))
+	}
+	if inconclusive > 0 {
+		parts = append(parts, fmt.Sprintf("%d INCONCLUSIVE", inconclusive))
 	}
 	if r.Totals.Skipped > 0 {
 		parts = append(parts, fmt.Sprintf("%d skipped", r.Totals.Skipped))
@@ -55,6 +59,7 @@ func printSummary(w io.Writer, r *report.Report) error {
 func addSuites(text *strings.Builder, r *report.Report) {
 	type sum struct {
 		kept, broken, skipped int
+		inconclusive          int
 		seconds               float64
 	}
 	sums := map[string]*sum{}
@@ -70,7 +75,11 @@ func addSuites(text *strings.Builder, r *report.Report) {
 		case report.Passed:
 			s.kept++
 		case report.Failed:
-			s.broken++
+			if spec.Inconclusive {
+				s.inconclusive++
+			} else {
+				s.broken++
+			}
 		case report.Skipped:
 			s.skipped++
 		}
@@ -78,12 +87,19 @@ func addSuites(text *strings.Builder, r *report.Report) {
 	if len(sums) == len(r.Specs) {
 		return // one spec per suite: the table would repeat the progress lines
 	}
-	rows := [][]string{{"SUITE", "PASSED", "FAILED", "SKIPPED", "SECONDS"}}
+	rows := [][]string{{"SUITE", "PASSED", "FAILED", "INCONCLUSIVE", "SKIPPED", "SECONDS"}}
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[name]
 		rows = append(rows, []string{
-			name, strconv.Itoa(s.kept), strconv.Itoa(s.broken), strconv.Itoa(s.skipped), strconv.FormatFloat(s.seconds, 'f', 1, 64),
+			name, strconv.Itoa(s.kept), strconv.Itoa(s.broken), strconv.Itoa(s.inconclusive), strconv.Itoa(s.skipped),
+			strconv.FormatFloat(s.seconds, 'f', 1, 64),
 		})
+	}
+	if r.CountInconclusive() == 0 {
+		column := slices.Index(rows[0], "INCONCLUSIVE")
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], column, column+1)
+		}
 	}
 	text.WriteByte('\n')
 	textfmt.Columns(text, rows, 0)
@@ -100,7 +116,7 @@ func addUnchecked(text *strings.Builder, r *report.Report) {
 		}
 	}
 	for _, what := range slices.Sorted(maps.Keys(specs)) {
-		text.WriteString(textfmt.Truncate("Not checked in "+textfmt.Plural(specs[what], "passed spec")+": "+what, cli.SummaryWidth) + "\n")
+		text.WriteString(textfmt.Wrap("Not checked in "+textfmt.Plural(specs[what], "passed spec")+": "+what, "", "      ", cli.SummaryWidth) + "\n")
 	}
 }
 
@@ -118,13 +134,13 @@ func addSkipped(text *strings.Builder, r *report.Report) {
 	}
 	for _, why := range slices.Sorted(maps.Keys(names)) {
 		if r.Totals.Skipped > skippedNamed {
-			text.WriteString(textfmt.Truncate("  "+textfmt.Plural(len(names[why]), "spec")+": "+why, cli.SummaryWidth) + "\n")
+			text.WriteString(textfmt.Wrap(textfmt.Plural(len(names[why]), "spec")+": "+why, "  ", "      ", cli.SummaryWidth) + "\n")
 			continue
 		}
 		for _, name := range names[why] {
 			text.WriteString(textfmt.Truncate("  "+name, cli.SummaryWidth) + "\n")
 		}
-		text.WriteString(textfmt.Truncate("      "+why, cli.SummaryWidth) + "\n")
+		text.WriteString(textfmt.Wrap(why, "      ", "      ", cli.SummaryWidth) + "\n")
 	}
 }
 
@@ -168,19 +184,29 @@ func printBroken(w io.Writer, r *report.Report, folder string) error {
 	if folder != "" {
 		text.WriteString("report: " + filepath.Join(folder, report.HTMLFile) + "\n")
 	}
-	if r.Totals.Failed > 0 {
-		text.WriteString("\nFailed:\n")
-	}
+	addBroken(&text, "\nInconclusive:\n", r, folder, func(s *report.Spec) bool { return s.Inconclusive })
+	addBroken(&text, "\nFailed:\n", r, folder, func(s *report.Spec) bool { return s.State == report.Failed && !s.Inconclusive })
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
+// addBroken writes the selected specs below a heading, if there are any.
+func addBroken(text *strings.Builder, heading string, r *report.Report, folder string, selected func(*report.Spec) bool) {
 	for i := range r.Specs {
 		spec := &r.Specs[i]
-		if spec.State != report.Failed {
+		if !selected(spec) {
 			continue
 		}
+		text.WriteString(heading)
+		heading = ""
 		message, _, _ := strings.Cut(spec.Message, "\n")
 		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-2) + "\n")
-		text.WriteString("      " + textfmt.Truncate(message, cli.SummaryWidth-6) + "\n")
+		if !spec.Inconclusive { // otherwise it ends with the next step
+			message = textfmt.Truncate(message, cli.SummaryWidth-6)
+		}
+		text.WriteString(textfmt.Wrap(message, "      ", "      ", cli.SummaryWidth) + "\n")
 		if spec.Attempts > 1 {
-			fmt.Fprintf(&text, "      failed at attempt %d\n", spec.Attempts)
+			fmt.Fprintf(text, "      failed at attempt %d\n", spec.Attempts)
 		}
 		if spec.Folder != "" {
 			text.WriteString("      evidence: " + filepath.Join(folder, spec.Folder) + "\n")
@@ -189,13 +215,11 @@ func printBroken(w io.Writer, r *report.Report, folder string) error {
 			text.WriteString("      run it again:\n        " + spec.Rerun + "\n") // not wrapped, so that it can be pasted
 		}
 		if spec.Lab != "" {
-			fmt.Fprintf(&text, `      the lab is still running:
+			fmt.Fprintf(text, `      the lab is still running:
         brokerlab lab inspect %[1]s
         brokerlab lab exec %[1]s ops -- brokerlab connections list --bootstrap-server broker:9092
         brokerlab lab down %[1]s
 `, spec.Lab)
 		}
 	}
-	_, err := io.WriteString(w, text.String())
-	return err
 }

@@ -1,0 +1,111 @@
+package e2e
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// onMachine runs brokerlab with mounts, a network and a /run of its own, after a shell command has changed them.
+func onMachine(t *testing.T, change string, args ...string) result {
+	t.Helper()
+	needRoot(t)
+	script := "mount -t tmpfs none /run\nip link set lo up\n" + change + "\nexec \"$@\""
+	prefix := []string{"-mn", "env", "BROKERLAB_WAIT=no", "sh", "-ec", script, "sh", path(t)}
+	return run(t, "", "unshare", append(prefix, args...)...)
+}
+
+type doctorFinding struct {
+	Feature, Missing, Get string
+	Works                 bool
+}
+
+// doctorOn returns the exit status of doctor, and its features and tools by name.
+func doctorOn(t *testing.T, change string) (int, map[string]doctorFinding) {
+	t.Helper()
+	got := onMachine(t, change, "doctor", "--format", "json")
+	var d struct{ Features, Tools []doctorFinding }
+	if err := json.Unmarshal([]byte(got.stdout), &d); err != nil {
+		t.Fatalf("doctor = %+v: %v", got, err)
+	}
+	findings := map[string]doctorFinding{}
+	for _, f := range slices.Concat(d.Features, d.Tools) {
+		findings[f.Feature] = f
+	}
+	return got.code, findings
+}
+
+type specResult struct {
+	State, Message string
+	Inconclusive   bool
+}
+
+// specOn runs one spec, and returns the exit status and the spec's result.
+func specOn(t *testing.T, change, focus string) (int, specResult) {
+	t.Helper()
+	dir := t.TempDir()
+	got := onMachine(t, change, "run", "--focus", focus, "--report", dir)
+	t.Log(got.stdout, got.stderr)
+	var report struct{ Specs []specResult }
+	if err := json.Unmarshal([]byte(read(t, filepath.Join(dir, "report.json"))), &report); err != nil || len(report.Specs) != 1 {
+		t.Fatalf("report.json = %+v, %v, want one spec", report, err)
+	}
+	return got.code, report.Specs[0]
+}
+
+const quickIPv4Spec = "client.config.max.bytes"
+
+func TestWhereNoLabCanStartDoctorAndRunGiveTheNextStep(t *testing.T) {
+	for name, c := range map[string]struct{ change, step string }{
+		"read-only cgroups": {`for m in $(findmnt -nt cgroup2 -o TARGET); do mount -o remount,bind,ro "$m"; done`, "cgroup2"},
+		"read-only sysctls": {"mount --bind -o ro /proc/sys /proc/sys", "/proc/sys"},
+		"read-only run":     {"mount -t tmpfs -o ro none /run", "/run"},
+		"small run":         {"mount -t tmpfs -o size=64k none /run", "/run"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			code, findings := doctorOn(t, c.change)
+			lab := findings["lab"]
+			if code != 3 || lab.Works || !strings.Contains(lab.Get, c.step) {
+				t.Errorf("doctor = exit %d, %+v, want 3 and a step about %s", code, lab, c.step)
+			}
+			code, spec := specOn(t, c.change, quickIPv4Spec)
+			if code != 2 || !spec.Inconclusive || !strings.Contains(spec.Message, lab.Get) {
+				t.Errorf("run = exit %d, %+v, want 2 and an inconclusive spec with doctor's step", code, spec)
+			}
+		})
+	}
+}
+
+func TestMissingJavaToolsDoNotChangeDoctorsStatus(t *testing.T) {
+	want, _ := doctorOn(t, "")
+	dir := t.TempDir()
+	mustRun(t, "", "ln", "-s", "/bin/true", dir)
+	code, findings := doctorOn(t, "unset JAVA_HOME; PATH="+dir)
+	if code != want || !findings["lab"].Works {
+		t.Errorf("doctor without Java = exit %d, %+v, want %d and a lab", code, findings, want)
+	}
+	for _, tool := range []string{"java", "maven", "jcmd"} {
+		if f := findings[tool]; f.Works || f.Get == "" {
+			t.Errorf("%s = %+v, want it missing, with a next step", tool, f)
+		}
+	}
+}
+
+func TestTooFewFileDescriptorsMakeASpecInconclusive(t *testing.T) {
+	code, spec := specOn(t, "ulimit -n 1024", "3,000 clients")
+	if code != 2 || !spec.Inconclusive || !strings.Contains(spec.Message, "ulimit") || strings.Contains(spec.Message, "ShortageError") {
+		t.Errorf("run = exit %d, %+v, want 2 and an inconclusive spec that names ulimit", code, spec)
+	}
+}
+
+func TestWithoutIPv6OnlyTheSpecsThatNeedItAreSkipped(t *testing.T) {
+	const noIPv6 = "[ ! -d /proc/sys/net/ipv6 ] || echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6"
+	if code, spec := specOn(t, noIPv6, quickIPv4Spec); code != 0 || spec.State != "passed" {
+		t.Errorf("an IPv4 spec = exit %d, %+v, want it passed", code, spec)
+	}
+	if code, spec := specOn(t, noIPv6, "distinguishes TLS from plaintext by the first bytes, on any port and in any segment size"); code != 2 || spec.State != "skipped" {
+		t.Errorf("a spec that connects to ::1 = exit %d, %+v, want it skipped and 2, because nothing ran", code, spec)
+	}
+}

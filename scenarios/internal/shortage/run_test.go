@@ -1,0 +1,60 @@
+package shortage_test
+
+import (
+	"context"
+	"io"
+	"runtime"
+	"sync"
+	"testing"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/runner"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// fillCPUs keeps every CPU busy for a time, or until ctx ends.
+func fillCPUs(ctx context.Context, d time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	threads := 4 * runtime.NumCPU()
+	before := runtime.GOMAXPROCS(threads)
+	defer runtime.GOMAXPROCS(before)
+	var spinning sync.WaitGroup
+	for range threads {
+		spinning.Go(func() {
+			for ctx.Err() == nil {
+				continue
+			}
+		})
+	}
+	spinning.Wait()
+}
+
+var _ = Describe("On full CPUs", Label("full"), func() {
+	BeforeEach(stage.Alone)
+	It("times out", func(ctx SpecContext) {
+		By("spinning")
+		fillCPUs(ctx, time.Minute)
+	}, SpecTimeout(12*time.Second)) // longer than the ten seconds that count, so the threads have spread over the CPUs
+	It("gets a wrong answer", func(ctx SpecContext) {
+		fillCPUs(ctx, 2*time.Second)
+		Expect("allowed").To(Equal("denied"))
+	})
+})
+
+func TestOnFullCPUsATimeoutIsInconclusiveAndAWrongAnswerFails(t *testing.T) {
+	testenv.Long(t, "it fills the CPUs for 14 seconds")
+	g := NewWithT(t)
+	r, err := runner.Run(runner.Options{Out: io.Discard})
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(r.Specs).To(HaveEach(HaveField("State", report.Failed)))
+	g.Expect(r.Specs).To(ConsistOf(
+		And(HaveField("Inconclusive", true), HaveField("Message", ContainSubstring("spinning"))),
+		And(HaveField("Inconclusive", false), HaveField("Message", ContainSubstring("denied"))),
+	))
+}
