@@ -51,7 +51,7 @@ func (f Failure) Explain() (message string, inconclusive bool) {
 		return fmt.Sprintf("file descriptors ran out: lower --scale\n%v\n%s", f.FewFiles, f.Message), true
 	case tooSlow && !brokerFull && f.CPU.short():
 		return fmt.Sprintf("%v: lower --scale, or use more CPUs\n%s", f.CPU, f.Message), true
-	case tooSlow && f.CPU.Busy > 0, f.CPU.short():
+	case tooSlow && f.CPU.Busy > 0:
 		return fmt.Sprintf("%s\nMeanwhile, %v.", f.Message, f.CPU), false
 	}
 	return f.Message, false
