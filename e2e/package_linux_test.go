@@ -34,7 +34,7 @@ func packagedBinary(t *testing.T) string {
 	root := t.TempDir()
 	mustRun(t, "", "dpkg-deb", "--extract", buildPackage(t, "deb"), root)
 	mustRun(t, "", "chmod", "755", root, filepath.Dir(root))
-	return filepath.Join(root, "usr/bin/brokerlab")
+	return filepath.Join(root, "usr", "bin", "brokerlab")
 }
 
 // packageLayout is where a format has its files.
