@@ -102,7 +102,11 @@ func (c *Condition) HoldsAtZero() bool {
 
 // HoldsAlways reports whether c holds for every value that a metric can have.
 func (c *Condition) HoldsAlways() bool {
-	always, _ := c.holds(Between(0, math.Inf(1), ""))
+	highest := math.Inf(1)
+	if c.Metric.Unit == Share {
+		highest = Whole
+	}
+	always, _ := c.holds(Between(0, highest, ""))
 	return always
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,13 +13,17 @@ import (
 // Unit is the kind of value that a metric has.
 type Unit int
 
-// The units. Values are held as plain numbers, seconds, bytes, and events per second.
+// The units. Values are held as plain numbers, seconds, bytes, events per second, and percent.
 const (
 	Count Unit = iota
 	Duration
 	Bytes
 	PerSecond
+	Share
 )
+
+// Whole is the highest value of a [Share].
+const Whole = 100
 
 // Prefix says what may stand in front of a metric.
 type Prefix int
@@ -43,6 +48,10 @@ type Metric struct {
 	// Latency and Percent are set for a percentile: admission.p99 has "admission" and 99. The maximum has 100.
 	Latency string
 	Percent int
+	// PerMillion is the percentile with its decimals: delay.p99.9 has 999,000.
+	PerMillion int
+	// HasShare is set for a count that is a part of a known total. A condition with a percentage has the unit [Share].
+	HasShare bool
 	// Names, unless nil, are words that the metric can be compared with instead of a number. A * in one stands for any text.
 	Names []string
 }
@@ -70,7 +79,7 @@ func percentiles(latency string) []Metric {
 		suffix  string
 		percent int
 	}{{".p50", 50}, {".p90", 90}, {".p99", 99}, {".max", 100}} {
-		all = append(all, Metric{Name: latency + p.suffix, Unit: Duration, Prefix: GroupPrefix, Latency: latency, Percent: p.percent})
+		all = append(all, percentileOf(latency, p.suffix, p.percent*onePercent))
 	}
 	return all
 }
@@ -81,13 +90,18 @@ func ScenarioMetrics() []Metric {
 	for _, name := range []string{"timeouts", "responses", "errors", "records", "rebalances"} {
 		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
 	}
-	return append(all, Metric{Name: "working", Prefix: GroupPrefix}, Metric{Name: "connections", Prefix: GroupPrefix},
+	all = append(all, Metric{Name: "working", Prefix: GroupPrefix}, Metric{Name: "connections", Prefix: GroupPrefix},
 		Metric{Name: "mismatches", Prefix: NodePrefix},
 		Metric{Name: "kernel.attempts", Prefix: SubnetPrefix, Counter: true}, Metric{Name: "kernel.established", Prefix: SubnetPrefix})
+	parts := []string{"connected", "waiting", "working", "refused", "failed", "dropped", "timeouts", "errors", "denied", "throttled"}
+	for i := range all {
+		all[i].HasShare = slices.Contains(parts, all[i].Name)
+	}
+	return all
 }
 
 // quantity is a number that is not negative, and its unit.
-var quantity = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([a-zA-Z/]*)$`)
+var quantity = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([a-zA-Z/%]*)$`)
 
 // Parse reads a value in the base unit.
 func (u Unit) Parse(text string) (float64, error) {
@@ -105,11 +119,15 @@ func (u Unit) Parse(text string) (float64, error) {
 		what = "size %q (the units are B, KiB, MiB, GiB and TiB; example: 512MiB)"
 	case PerSecond:
 		factors, what = map[string]float64{"": 1, "/s": 1}, "rate %q (examples: 200, 200/s)"
+	case Share:
+		factors = map[string]float64{"%": 1}
+		what = "share %q (from 0%% to 100%%; example: 0.5%%)"
 	case Count, Duration:
 	}
 	if m := quantity.FindStringSubmatch(text); len(m) > 2 && (u != Count || !strings.Contains(m[1], ".")) {
 		n, err := strconv.ParseFloat(m[1], 64)
-		if factor, ok := factors[strings.ToLower(m[2])]; ok && err == nil {
+		inRange := u != Share || n <= Whole
+		if factor, ok := factors[strings.ToLower(m[2])]; ok && err == nil && inRange {
 			return n * factor, nil
 		}
 	}
@@ -134,6 +152,8 @@ func (u Unit) format(v float64, digits int) string {
 		}
 	case PerSecond:
 		suffix = "/s"
+	case Share:
+		suffix = "%"
 	case Count:
 	}
 	if v == math.Trunc(v) {

@@ -53,13 +53,16 @@ type Samples struct {
 
 // Percentile is the nearest-rank percentile of all samples, in seconds; 100 is the maximum. Its Low counts each waiting client with its
 // wait so far. Its High assumes that they never finish.
-func (s *Samples) Percentile(percent int) Observation {
+func (s *Samples) Percentile(percent int) Observation { return s.Quantile(percent * onePercent) }
+
+// Quantile is [Samples.Percentile] for [Metric.PerMillion].
+func (s *Samples) Quantile(perMillion int) Observation {
 	all := slices.Concat(s.Finished, s.Waiting)
 	if len(all) == 0 {
 		return Unavailable("no samples")
 	}
 	slices.Sort(all)
-	rank := max(1, ((len(all)+s.Unlisted)*percent+99)/100)
+	rank := rankOf(perMillion, len(all)+s.Unlisted)
 	low := 0.0
 	if rank > s.Unlisted {
 		low = all[rank-s.Unlisted-1].Seconds()

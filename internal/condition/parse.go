@@ -16,6 +16,8 @@ type Scope struct {
 	Groups  []string // of clients
 	Nodes   []string
 	Subnets []string
+	// AnyPercentile is set if the caller keeps all samples of its latencies.
+	AnyPercentile bool
 }
 
 // operatorChars end the name of a metric.
@@ -48,6 +50,12 @@ func (s *Scope) ParsePair(metric, value string) (Condition, error) {
 		return Condition{}, fmt.Errorf("invalid operator %q: use < <= > >= = or !=", op)
 	}
 	c.operand = strings.TrimSpace(operand)
+	if strings.HasSuffix(c.operand, "%") {
+		if !c.Metric.HasShare {
+			return Condition{}, s.noShare(c.Metric.Name)
+		}
+		c.Metric.Unit = Share
+	}
 	if c.Metric.Names != nil && c.operand != "" && !strings.ContainsAny(c.operand[:1], "-0123456789") {
 		err = c.parseName()
 	} else {
@@ -57,6 +65,20 @@ func (s *Scope) ParsePair(metric, value string) (Condition, error) {
 		return Condition{}, err
 	}
 	return c, nil
+}
+
+// noShare is the error for a percentage of a metric that has no total.
+func (s *Scope) noShare(metric string) error {
+	var parts []string
+	for _, m := range s.Metrics {
+		if m.HasShare {
+			parts = append(parts, m.Name)
+		}
+	}
+	if len(parts) == 0 {
+		return fmt.Errorf("%s cannot be a percentage here: give an absolute value", metric)
+	}
+	return fmt.Errorf("%s cannot be a percentage; these metrics can: %s", metric, strings.Join(parts, ", "))
 }
 
 func (c *Condition) parseName() error {
@@ -78,6 +100,14 @@ func (c *Condition) parseName() error {
 // [Scope.ParsePair] to tell an error in a key from one in its value.
 func (s *Scope) Lookup(name string) (Condition, error) {
 	name = strings.TrimSpace(name)
+	wider, err := s.withPercentile(name)
+	if err != nil {
+		return Condition{}, err
+	}
+	return wider.lookup(name)
+}
+
+func (s *Scope) lookup(name string) (Condition, error) {
 	prefixes := map[Prefix][]string{GroupPrefix: s.Groups, NodePrefix: s.Nodes, SubnetPrefix: s.Subnets}
 	var plain, prefixed []string
 	for _, m := range s.Metrics {
@@ -101,7 +131,7 @@ func (s *Scope) Lookup(name string) (Condition, error) {
 		}
 	}
 	if slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.Latency != "" && strings.HasSuffix("."+name, "."+m.Latency) }) {
-		return Condition{}, fmt.Errorf("%s needs .p50, .p90, .p99 or .max (example: %s.p99)", name, name)
+		return Condition{}, fmt.Errorf("%s needs a percentile or .max (example: %s.p99)", name, name)
 	}
 	if near := nearest(name, slices.Concat(plain, prefixed)); near != "" {
 		return Condition{}, Unknown("metric", name, []string{near})

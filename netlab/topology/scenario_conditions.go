@@ -64,10 +64,25 @@ func (r *stepResolver) conditions(path, metric, value string) []condition.Condit
 	switch all = slices.DeleteFunc(all, func(c condition.Condition) bool { return c.HoldsAlways() }); {
 	case len(all) == 0:
 		r.at(path, "%s is always true", first)
-	case len(all) > 1 && !satisfiable(all):
+	case !satisfiableByUnit(all):
 		r.at(path, "no value of %s is %.100s: all conditions of a list must hold, as in %s", metric, strings.Join(items, " and "), rangeExample)
 	}
 	return all
+}
+
+// satisfiableByUnit checks the shares and the absolute values of a list apart, because the total is not known yet.
+func satisfiableByUnit(all []condition.Condition) bool {
+	byUnit := map[condition.Unit][]condition.Condition{}
+	for i := range all {
+		unit := all[i].Metric.Unit
+		byUnit[unit] = append(byUnit[unit], all[i])
+	}
+	for _, alike := range byUnit {
+		if len(alike) > 1 && !satisfiable(alike) {
+			return false
+		}
+	}
+	return true
 }
 
 // satisfiable reports whether some value meets all conditions on one metric. If one does, so does one at or next to a bound.

@@ -40,6 +40,7 @@ func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
 		resolver: r, lab: lab, groups: groups,
 		scope: condition.Scope{
 			Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers(), Subnets: append(natural(r.sets), lab.subnetNames()...),
+			AnyPercentile: true,
 		},
 		connected: map[string]bool{}, stopped: map[string]bool{}, paused: map[string]bool{}, programs: map[string]bool{},
 		cut: map[[2]string]bool{}, links: map[string]Link{}, moved: map[string][]netip.Addr{},

@@ -163,7 +163,7 @@ func (q *question) starvation() string {
 			without.Low -= float64(g.Counts[fleet.CountErrors] - g.Counts[fleet.CountDenied])
 		}
 	}
-	if q.Check.Check(without).Outcome == condition.Failed {
+	if q.Check.Check(q.inUnit(without)).Outcome == condition.Failed {
 		return ""
 	}
 	return fmt.Sprintf("the clients had no CPU for %v: use fewer clients, a rate, or a faster machine", rounded(starved))

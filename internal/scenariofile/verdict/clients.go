@@ -162,7 +162,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	}
 	q := question{Check: c, seen: &o, isUntil: until, groups: measured, total: t}
 	o.Gaps = q.gaps()
-	result := Judge(kind, c, o)
+	result := Judge(kind, c, q.inUnit(o))
 	if why := q.starvation(); result.Outcome == Failed && why != "" {
 		result.Outcome = Inconclusive
 		result.Note = why
@@ -243,12 +243,14 @@ func percentile(t *fleet.Tally, m *condition.Metric, source string) condition.Ob
 	if name == fleet.DelayLatency && len(samples.Waiting) > 0 {
 		samples.Unlisted = t.Health.Unlisted
 	}
-	o := samples.Percentile(m.Percent)
+	o := samples.Quantile(m.PerMillion)
 	switch n := len(samples.Waiting) + samples.Unlisted; {
 	case !o.Measured:
 		o.Note = "no samples in this step"
 	case n > 0:
 		o.Note = fmt.Sprintf("%s: %d of %d samples did not finish", source, n, n+len(finished))
+	case m.TooFewSamples(len(finished)):
+		o.Note = fmt.Sprintf("%s: %d samples (the slowest)", source, len(finished))
 	default:
 		o.Note = fmt.Sprintf("%s: %d samples", source, len(finished))
 	}

@@ -59,7 +59,9 @@ func (q *question) gaps() []condition.Gap {
 		quotaIsUntried, modelIsThrottled, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
 		membersAreUnheard,
 	}
-	ofAllGroups := []func(*question) *condition.Gap{neverConnected, applicationsAreUndecided, clientsAreNotDue, gotNoResponse, allGaveUp}
+	ofAllGroups := []func(*question) *condition.Gap{
+		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareIsDiluted, gotNoResponse, allGaveUp,
+	}
 	var found []*condition.Gap
 	for _, rule := range ofEachGroup {
 		for _, g := range q.groups {
@@ -82,9 +84,9 @@ func (q *question) gaps() []condition.Gap {
 //
 // Example: {connect: [a, b], until: {a.connected: 5}, assert: {failed: 0}}. The step can end while b is still in its handshake.
 func noAttemptHasEnded(q *question, g *Group) *condition.Gap {
-	isUpperBound := q.Metric.Counter && q.HoldsAtZero()
+	canTurnFalse := q.Metric.Counter && (q.HoldsAtZero() || q.isShare())
 	justStarted := g.fresh && g.waited
-	if !isUpperBound || !justStarted || g.tried() {
+	if !canTurnFalse || !justStarted || g.tried() {
 		return nil
 	}
 	return q.mayBeHigher(untilTimeout, "no attempt of group %s has ended yet", g.Spec.Name)
@@ -271,15 +273,26 @@ func applicationsAreUndecided(q *question) *condition.Gap {
 	return gap
 }
 
-// clientsAreNotDue does not end a wait on the latency of the first few clients.
+// clientsAreNotDue does not end a wait on the latency of the first few clients, or on a share of what they did.
 //
 // Example: until: {admission.p99: < 1s} for 1,000 clients with rate: 10. The first client alone would meet it.
 func clientsAreNotDue(q *question) *condition.Gap {
-	waitsForLatency := q.isUntil && q.Metric.Latency != ""
-	if !waitsForLatency || q.total.NotDue == 0 {
+	isOfSamples := q.Metric.Latency != "" || q.Metric.Counter && q.isShare()
+	if !q.isUntil || !isOfSamples || q.total.NotDue == 0 {
 		return nil
 	}
 	return mayBeAnything(fmt.Sprintf("%d clients are not due yet", q.total.NotDue))
+}
+
+// shareIsDiluted does not let clients that have not started make a share of the clients look small.
+//
+// Example: waiting: < 5% after one second, for 1,000 clients with rate: 10. All ten that have started may be waiting.
+func shareIsDiluted(q *question) *condition.Gap {
+	if !q.isShare() || q.Metric.Counter || q.total.NotDue == 0 {
+		return nil
+	}
+	why := fmt.Sprintf("%d clients are not due yet", q.total.NotDue)
+	return &condition.Gap{Why: why, Low: q.seen.Low, High: q.seen.High + float64(q.total.NotDue)}
 }
 
 // gotNoResponse decides nothing about responses if there were none.

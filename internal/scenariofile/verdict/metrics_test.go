@@ -12,7 +12,7 @@ import (
 
 func parseCheck(t *testing.T, text string) *topology.Check {
 	t.Helper()
-	c, err := (&condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: []string{"busy", "other"}}).Parse(text)
+	c, err := (&condition.Scope{Metrics: condition.ScenarioMetrics(), Groups: []string{"busy", "other"}, AnyPercentile: true}).Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,6 +103,23 @@ func TestOneGroupsResponsesDoNotPassAConditionForAnother(t *testing.T) {
 		got := Groups{groupOf("busy", busy), groupOf("other", &c.other)}.Check("assert", parseCheck(t, c.condition))
 		if got.Outcome != want || !strings.Contains(got.Note, c.note) {
 			t.Errorf("%s beside %+v = %s (%s), want %s (%s)", c.condition, c.other, got.Outcome, got.Note, want, c.note)
+		}
+	}
+}
+
+func TestAnyPercentileIsTheSampleOfItsRank(t *testing.T) {
+	tally := fleet.NewTally()
+	tally.Started = true
+	for i := range 1000 {
+		tally.Finished[fleet.RequestLatency] = append(tally.Finished[fleet.RequestLatency], time.Duration(i+1)*time.Second)
+	}
+	for text, tooFew := range map[string]bool{
+		"request.p95 = 950s": false, "busy.request.p99.9 = 999s": false, "request.p0.1 = 1s": false, "request.p57.7 = 577s": false,
+		"request.p99.91 = 1000s": true, "request.p99.9999 = 1000s": true, "request.max = 1000s": false,
+	} {
+		got := Groups{groupOf("busy", tally)}.Check("assert", parseCheck(t, text))
+		if got.Outcome != Passed || strings.Contains(got.Note, "the slowest") != tooFew {
+			t.Errorf("%s = %+v, want a pass; too few samples: %v", text, got, tooFew)
 		}
 	}
 }

@@ -43,7 +43,7 @@ type CheckResult struct {
 	Observed string  `json:"observed"` // "" if nothing was measured
 	Outcome  Outcome `json:"outcome"`
 	Note     string  `json:"note"` // the source of the value, or why there is none
-	// Value is in seconds, bytes or a count. Unless Exact is set, it is a lower bound.
+	// Value is in seconds, bytes, percent or a count. Unless Exact is set, it is a lower bound.
 	Value *float64 `json:"value,omitempty"`
 	Exact bool     `json:"exact"`
 	// NoEvidence marks an inconclusive condition that holds only because there was nothing to count. Its step can still pass.

@@ -1,0 +1,53 @@
+package verdict
+
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/condition/health"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+func TestASharePassesOnlyIfItHoldsForEveryPossibleTotal(t *testing.T) {
+	oneError := counts{fleet.CountResponses: 1000, fleet.CountErrors: 1}
+	oneRefusal := counts{fleet.CountRefused: 1}
+	app := func(g *Group) { g.Spec.App = &topology.App{} }
+	for _, c := range []struct {
+		condition string // on a group of 10
+		tally     fleet.Tally
+		change    func(*Group)
+		want      Outcome
+	}{
+		{"errors <= 0.1%", fleet.Tally{Counts: oneError}, nil, Passed},
+		{"errors < 0.1%", fleet.Tally{Counts: oneError}, nil, Failed},
+		{"errors < 1%", fleet.Tally{Connected: 10}, nil, Inconclusive},
+		{"errors > 0.01%", fleet.Tally{Counts: oneError, Health: health.Details{UnsureErrors: "why"}}, app, Inconclusive},
+		{"errors = 100%", fleet.Tally{Counts: counts{fleet.CountResponses: 1, fleet.CountErrors: 2}}, nil, Inconclusive},
+		{"throttled < 1%", fleet.Tally{Counts: oneError}, nil, Passed},
+		{"throttled < 1%", fleet.Tally{Counts: oneError, Throttled: 10}, nil, Inconclusive},
+		{"throttled < 1%", fleet.Tally{Counts: oneError}, app, Inconclusive},
+		{"refused < 1%", fleet.Tally{Connected: 10}, nil, Inconclusive},
+		{"refused > 90%", fleet.Tally{Counts: oneRefusal}, nil, Passed},
+		{"refused > 90%", fleet.Tally{Counts: oneRefusal, Opening: 9}, nil, Inconclusive},
+		{"refused < 20%", fleet.Tally{Counts: oneRefusal, Opening: 9}, nil, Inconclusive},
+		{"refused > 90%", fleet.Tally{Counts: oneRefusal, NotDue: 9}, nil, Inconclusive},
+		{"refused > 90%", fleet.Tally{Counts: oneRefusal, Waiting: 9}, func(g *Group) { g.fresh = true }, Inconclusive},
+		{"connected >= 90%", fleet.Tally{Connected: 9, GaveUp: 1}, nil, Passed},
+		{"connected > 90%", fleet.Tally{Connected: 9, GaveUp: 1}, nil, Failed},
+		{"connected = 100%", fleet.Tally{Connected: 1, NotDue: 9}, nil, Failed},
+		{"connected < 20%", fleet.Tally{Connected: 1, NotDue: 9}, nil, Inconclusive},
+		{"connected = 100%", fleet.Tally{Connected: 10, Unconfirmed: 1}, nil, Inconclusive},
+		{"waiting < 5%", fleet.Tally{}, func(g *Group) { g.stopped = true }, Inconclusive},
+		{"working >= 90%", fleet.Tally{Working: 9, Undecided: 1}, app, Passed},
+		{"working >= 99%", fleet.Tally{Working: 9, Undecided: 1}, app, Inconclusive},
+	} {
+		c.tally.Started = true
+		g := groupOf("busy", &c.tally)
+		if c.change != nil {
+			c.change(g)
+		}
+		if got := (Groups{g}).Check("until", parseCheck(t, c.condition)); got.Outcome != c.want || got.NoEvidence {
+			t.Errorf("%s on %+v = %+v, want %s", c.condition, c.tally, got, c.want)
+		}
+	}
+}
