@@ -9,6 +9,8 @@ import (
 type File struct {
 	// The lab's name, which lab commands take. Its files are in /run/brokerlab/NAME.
 	Name string `json:"name"`
+	// Variables and their defaults. A value in the file's text uses one as $NAME or "${NAME}", and programs get them in their environment. brokerlab run --var NAME=VALUE sets one.
+	Vars map[string]Text `json:"vars,omitempty"`
 	// The number of brokerlab brokers that form one cluster. They are the nodes broker1, broker2 and so on, which can have more keys under nodes.
 	Brokers int `json:"brokers,omitempty" jsonschema:"minimum=1,maximum=100"`
 	// What stores the records and groups of these brokers: embedded (a shared brokerlab engine in the node engine) or kafka (as many Apache Kafka nodes, kafka1, kafka2 and so on). Default: embedded.

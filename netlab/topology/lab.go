@@ -25,6 +25,10 @@ type Lab struct {
 
 	// ACLPositions has the position of each of ACLs, and then of each of OmittedACLs.
 	ACLPositions []Position `json:"-"`
+	// Vars are the variables that the file declares, by name.
+	Vars map[string]Variable `json:"-"`
+	// VarWarnings name what looks like a misspelled variable, and has stayed as it is.
+	VarWarnings []string `json:"-"`
 	// Notes are what brokerlab check repeats in its reports.
 	Notes []string `json:"-"`
 	// Expect is what brokerlab check asks for, in the order of the file. It changes nothing in what is built.

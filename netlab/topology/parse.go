@@ -28,12 +28,15 @@ const (
 )
 
 // Load reads and resolves the lab file at path. A wrong file gives [InvalidError].
-func Load(path string) (*Lab, error) {
+func Load(path string) (*Lab, error) { return LoadWith(path, nil) }
+
+// LoadWith is [Load] with other values for the file's variables. It ignores names that the file does not declare: see [Lab.Vars].
+func LoadWith(path string, vars map[string]string) (*Lab, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read lab file: %w", err)
 	}
-	return Parse(path, text)
+	return parseWith(path, text, vars, nil)
 }
 
 // Parse reads and resolves the text of a lab file; path names it in problems, and files it names are relative to its
@@ -42,7 +45,11 @@ func Parse(path string, text []byte) (*Lab, error) { return ParseChecked(path, t
 
 // ParseChecked is [Parse] for a text that is not trusted. check may refuse each further file before it is opened.
 func ParseChecked(path string, text []byte, check func(path string) error) (*Lab, error) {
-	file, r := read(path, text)
+	return parseWith(path, text, nil, check)
+}
+
+func parseWith(path string, text []byte, vars map[string]string, check func(path string) error) (*Lab, error) {
+	file, r := read(path, text, vars)
 	r.allow = check
 	if len(r.problems) > 0 && file == nil {
 		return nil, r.err()
@@ -55,7 +62,7 @@ func ParseChecked(path string, text []byte, check func(path string) error) (*Lab
 }
 
 // read makes a File of the text. It is nil when the text is no YAML mapping at all.
-func read(path string, content []byte) (*File, *report) {
+func read(path string, content []byte, vars map[string]string) (*File, *report) {
 	r := &report{file: path, places: map[string]place{"": {1, 1}}}
 	text := content
 	if len(content) <= maxSaved {
@@ -84,6 +91,7 @@ func read(path string, content []byte) (*File, *report) {
 	if err != nil {
 		r.syntax(err)
 		r.noBreakSpace(text)
+		r.unquotedVariable(text)
 		return nil, r
 	}
 	if root == nil {
@@ -92,6 +100,7 @@ func read(path string, content []byte) (*File, *report) {
 	}
 	var file File
 	d := decoder{report: r}
+	d.declare(root, vars)
 	d.value("", root, reflect.ValueOf(&file).Elem(), 0)
 	r.unread = d.unreadable
 	return &file, r
@@ -173,6 +182,7 @@ func (r *report) noBreakSpace(text []byte) {
 type decoder struct {
 	*report
 	unreadable []string // paths of values that could not be read
+	literal    bool     // variables are not replaced in the current value
 }
 
 // bad reports a value that cannot be read.
@@ -248,7 +258,13 @@ func (d *decoder) object(path string, n ast.Node, to reflect.Value, depth int) {
 			d.unknownKey(e, to)
 			continue
 		}
-		d.value(e.path, e.value, field, depth+1)
+		switch e.key {
+		case varsKey: // see declare
+		case "cmd":
+			d.command(e, field, depth+1)
+		default:
+			d.value(e.path, e.value, field, depth+1)
+		}
 	}
 }
 
@@ -284,6 +300,10 @@ func (d *decoder) mapping(path string, n ast.Node, to reflect.Value, depth int) 
 	}
 	to.Set(reflect.MakeMap(to.Type()))
 	for _, e := range entries {
+		if d.vars.occursIn(e.key) {
+			d.bad(e.path, "key %.100q has a variable: only values can have one", e.key)
+			continue
+		}
 		v := reflect.New(to.Type().Elem()).Elem()
 		if owner := missingOwner(e, v); owner != "" {
 			d.bad(e.path, "the %s's name is missing before %.100s: write %s: {%s: {%.100[2]s: ...}}",
@@ -331,6 +351,9 @@ func (d *decoder) scalar(path string, n ast.Node, to reflect.Value) {
 		return
 	}
 	text := scalarText(n)
+	if !d.literal {
+		text = d.substitute(path, text)
+	}
 	switch to.Kind() {
 	case reflect.String:
 		if strings.ContainsRune(text, 0) {
@@ -341,7 +364,7 @@ func (d *decoder) scalar(path string, n ast.Node, to reflect.Value) {
 	case reflect.Int:
 		i, err := strconv.Atoi(text)
 		if err != nil {
-			d.bad(path, "%q is not a whole number", text)
+			d.bad(path, "%q is not a whole number%s", text, d.vars.hint(scalarText(n)))
 			return
 		}
 		to.SetInt(int64(i))

@@ -44,6 +44,7 @@ type report struct {
 	file     string
 	places   map[string]place // by path, such as nodes.broker1.expose[0]
 	problems InvalidError
+	vars     variables
 	unread   []string // paths of what could not be read: nothing more is said of them
 }
 

@@ -36,7 +36,7 @@ func (f *File) Resolve(folder string) (*Lab, error) {
 
 func (f *File) resolve(r *report, folder string) *Lab {
 	res := resolver{report: r, folder: folder, names: map[string]string{"router": "the lab's router", "localhost": "the loopback host name"}}
-	lab := &Lab{Name: f.Name}
+	lab := &Lab{Name: f.Name, Vars: r.vars.declared, VarWarnings: r.vars.warnings}
 	if f.Name == "" {
 		r.at("name", "name is missing")
 	} else {
@@ -430,6 +430,7 @@ func (r *resolver) exec(path string, n FileNode, node *Node) {
 	if len(n.Cmd) == 0 || n.Cmd[0] == "" {
 		r.at(path, "cmd is missing: the program that the node runs")
 	}
+	node.Env = r.vars.environment(node.Env)
 	if len(n.Cmd) == 1 {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
 	}

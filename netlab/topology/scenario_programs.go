@@ -12,7 +12,7 @@ import (
 )
 
 func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
-	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: texts(f.Env)}
+	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(texts(f.Env))}
 	if f.In == "" {
 		r.at(path, "in is missing: the subnet or node to run the program in")
 	} else {

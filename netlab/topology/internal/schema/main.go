@@ -38,6 +38,8 @@ func generate() ([]byte, error) {
 		return nil, fmt.Errorf("read comments: %w", err)
 	}
 	schema := r.Reflect(&topology.File{})
+	allowVariables(schema)
+	addConditions(schema)
 	schema.ID = "https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json"
 	schema.Title = "brokerlab lab file"
 	text, err := json.MarshalIndent(schema, "", "  ")

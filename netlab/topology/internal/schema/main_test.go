@@ -48,7 +48,8 @@ func TestExamplesResolveAndMatchTheSchema(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("Glob = %v, %v, want examples", files, err)
 	}
-	for _, file := range files {
+	scenarios, _ := filepath.Glob("../../examples/*/*.yaml")
+	for _, file := range append(files, scenarios...) {
 		if _, err := topology.Load(file); err != nil {
 			t.Errorf("Load(%s) = %v, want nil", file, err)
 		}
@@ -67,6 +68,8 @@ func TestSchemaRefusesWhatTheParserRefuses(t *testing.T) {
 	schema := compiled(t)
 	for _, text := range []string{
 		"nodes: {b: {kind: broker}}",
+		"name: x\nbrokers: many",
+		"name: x\nbrokers: 1\nsteps: [{assert: {kernel.servd: 1}}]",
 		"name: x\nnode: {b: {kind: broker}}",
 		"name: x\nnodes: {b: {kind: brocker}}",
 		"name: x\nnodes: {b: {kind: exec, cmd: true, ports: [0]}}",
@@ -93,11 +96,15 @@ func validate(schema *jsonschema.Schema, text []byte) error {
 	return schema.Validate(value)
 }
 
-func TestSchemaAcceptsRangesAndNamedPrograms(t *testing.T) {
+func TestSchemaAcceptsRangesVariablesAndNamedPrograms(t *testing.T) {
 	t.Chdir(source)
 	const text = `name: x
 subnets: {dc: {cidr: 10.1.0.0/24}}
+vars: {n: 3, kind: broker, library: java}
+nodes: {b: {kind: $kind, expose: [$n]}}
+clients: {a: {count: "${n}", reconnect: $library}}
 steps:
+  - {connect: a, until: {connected: 100%, a.admission.p99.9: "< 1s"}}
   - {exec: {name: app, in: dc, cmd: x, background: true}, until: {dc.kernel.established: [">= 3", "<= 6"]}}
   - {await: app, status: 3, output: done, assert: {dc.kernel.attempts: [">= 3", "<= 6"]}}
 `

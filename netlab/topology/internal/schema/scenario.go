@@ -1,0 +1,68 @@
+package main
+
+import (
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/invopop/jsonschema"
+
+	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// addConditions gives until and assert their keys. Editors complete the listed ones; a pattern admits prefixes and other percentiles.
+func addConditions(schema *jsonschema.Schema) {
+	value := &jsonschema.Schema{Ref: "#/$defs/Condition"}
+	conditions := &jsonschema.Schema{Type: "object", Properties: jsonschema.NewProperties(), AdditionalProperties: jsonschema.FalseSchema}
+	patterns := []string{"prints", "never-prints"}
+	for _, m := range condition.ScenarioMetrics() {
+		if m.Prefix != condition.SubnetPrefix {
+			conditions.Properties.Set(m.Name, value)
+		}
+		pattern := regexp.QuoteMeta(m.Name)
+		if m.Latency != "" {
+			pattern = m.Latency + `\.(max|` + condition.PercentilePattern + `)`
+		}
+		if !slices.Contains(patterns, pattern) {
+			patterns = append(patterns, pattern)
+		}
+	}
+	conditions.PatternProperties = map[string]*jsonschema.Schema{`(^|\.)(` + strings.Join(patterns, "|") + `)$`: value}
+	schema.Definitions["Condition"] = special(reflect.TypeFor[topology.Text]())
+	schema.Definitions["Conditions"] = conditions
+	for _, key := range []string{"until", "assert"} {
+		property := schema.Definitions["FileStep"].Properties.Value(key)
+		*property = jsonschema.Schema{Ref: "#/$defs/Conditions", Description: property.Description}
+	}
+}
+
+// allowVariables admits a variable wherever the schema wants a whole number or one of some words.
+func allowVariables(schema *jsonschema.Schema) {
+	seen := map[*jsonschema.Schema]bool{nil: true}
+	var visit func(*jsonschema.Schema)
+	visit = func(s *jsonschema.Schema) {
+		if seen[s] {
+			return
+		}
+		seen[s] = true
+		if s.Type == "integer" || len(s.Enum) > 0 {
+			literal := *s
+			literal.Description = ""
+			*s = jsonschema.Schema{Description: s.Description, AnyOf: []*jsonschema.Schema{&literal, {Ref: "#/$defs/Variable"}}}
+			return
+		}
+		for _, part := range slices.Concat(s.OneOf, s.AnyOf, []*jsonschema.Schema{s.Items, s.AdditionalProperties}) {
+			visit(part)
+		}
+		for property := s.Properties.Oldest(); property != nil; property = property.Next() {
+			visit(property.Value)
+		}
+	}
+	visit(schema)
+	for _, definition := range schema.Definitions {
+		visit(definition)
+	}
+	schema.Definitions["Variable"] = &jsonschema.Schema{Type: "string", Pattern: `\$\{?[A-Za-z_]`}
+}
