@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
@@ -38,20 +39,25 @@ type Scenario struct {
 	whyWorkers string
 }
 
-// Load reads a scenario file, and refuses one that cannot run on this machine. Its error has one line for each problem, with the
+// New plans a scenario file, and refuses one that cannot run on this machine. Its error has one line for each problem, with the
 // place in the file.
-func Load(path string, o Options) (*Scenario, error) {
-	lab, err := topology.Load(path)
-	if err != nil {
-		return nil, err
+func New(file *inputs.Variant, o Options) (*Scenario, error) {
+	if file.Err != nil {
+		return nil, file.Err
 	}
-	p, err := newPlan(path, lab, o)
+	p, err := newPlan(file.File, file.Lab, o)
 	if err != nil {
 		return nil, err
 	}
 	shown := o.Set.Configs.Shown()
-	s := &Scenario{plan: p, lab: p.Lab, Warnings: p.Warnings}
-	s.Result = Result{File: path, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}, label: o.Set.Label}
+	s := &Scenario{plan: p, lab: p.Lab, Warnings: slices.Concat(file.Lab.VarWarnings, p.Warnings)}
+	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}}
+	s.Result.label = slices.Concat(file.Vars.Label, o.Set.Label)
+	s.Result.Vars = file.Vars.Configs.Shown().Map()
+	s.Result.settings = cmp.Or(s.Result.label.String(), slices.Concat(file.Vars.Configs.Shown(), shown).String())
+	for i := range p.Steps {
+		s.Result.stepNames = append(s.Result.stepNames, p.Steps[i].Name)
+	}
 	if len(shown) > 0 {
 		s.Result.Configs = shown.Map()
 		s.Result.Set = cmp.Or(o.Set.Label.String(), shown.String())
@@ -62,7 +68,7 @@ func Load(path string, o Options) (*Scenario, error) {
 	return s, nil
 }
 
-// Validate returns the problems of a scenario file that no target and no machine can run, as [Load] reports them for the file as it
+// Validate returns the problems of a scenario file that no target and no machine can run, as [New] reports them for the file as it
 // is. A problem that some --target or --real removes is a warning.
 func Validate(path string, lab *topology.Lab) (warnings []string, _ error) {
 	p, refusal := newPlan(path, lab, Options{})
@@ -96,7 +102,7 @@ func (o *Options) flags() string {
 	return strings.Join(words, " ")
 }
 
-// newPlan does the part of [Load] that is the same on every machine.
+// newPlan does the part of [New] that is the same on every machine.
 func newPlan(path string, lab *topology.Lab, o Options) (*plan.Plan, error) {
 	if lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
 		return nil, fmt.Errorf("%s:1:1: the file has no steps: add some, or build the lab with brokerlab lab up", path)

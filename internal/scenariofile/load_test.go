@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/condition/action"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -61,7 +62,7 @@ func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Load(path, c.options); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := load(path, c.options); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: Load = %v, want an error with %q", name, err, c.want)
 		}
 	}
@@ -82,7 +83,7 @@ steps:
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Load(path, Options{})
+	s, err := load(path, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +105,7 @@ func TestARunGetsAllItsConfigsAndIsNamedByThoseThatAreCompared(t *testing.T) {
 		"max.connections.per.ip=0 max.connections=5 max.connections.per.ip.overrides=10.1.0.1:1 max.connections=6": "max.connections=5",
 	} {
 		options := withSet(t, strings.Fields(line)...)
-		s, err := Load(path, options)
+		s, err := load(path, options)
 		if err != nil {
 			t.Fatalf("Load with %s: %v", line, err)
 		}
@@ -131,7 +132,7 @@ func writeScenario(t *testing.T, nodes, group, steps string) string {
 }
 
 func TestAResultNamesBothVersionsOfAnUpgrade(t *testing.T) {
-	s, err := Load(writeScenario(t, "k: {kind: kafka, version: 4.3.0}", "count: 1", "{restart: k, with: {version: 4.4.0}}"), Options{})
+	s, err := load(writeScenario(t, "k: {kind: kafka, version: 4.3.0}", "count: 1", "{restart: k, with: {version: 4.4.0}}"), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +142,7 @@ func TestAResultNamesBothVersionsOfAnUpgrade(t *testing.T) {
 }
 
 func TestAPasswordDoesNotChangeWhileAClusterIsStopped(t *testing.T) {
-	s, err := Load(writeScenario(t, "b: {kind: broker}", "count: 1, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256", "{password: {alice: x}}"), Options{})
+	s, err := load(writeScenario(t, "b: {kind: broker}", "count: 1, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256", "{password: {alice: x}}"), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,4 +189,12 @@ func TestEachActionHasAFunction(t *testing.T) {
 			t.Errorf("action %q has no function in run.actions", name)
 		}
 	}
+}
+
+func load(path string, o Options) (*Scenario, error) {
+	variants, _, err := inputs.Read([]string{path}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return New(&variants[0], o)
 }

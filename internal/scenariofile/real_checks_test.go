@@ -30,7 +30,7 @@ func TestLoadRefusesWhatARealGroupCannotDoOrReport(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Load(path, Options{Real: true})
+		_, err := load(path, Options{Real: true})
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "connected cannot") != (name == "a sum") {
 			t.Errorf("%s: Load = %v, want an error with %q", name, err, c.want)
 		}

@@ -1,11 +1,13 @@
 package scenariofile
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -27,13 +29,18 @@ type Result struct {
 	Lab         string `json:"lab,omitempty"`      // that was kept
 	// Configs are those of --set, without the values of secrets.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Vars are those of --var that the file declares, without the values of secrets.
+	Vars map[string]string `json:"vars,omitempty"`
 
-	label configset.Set // the compared configs
+	label       configset.Set // the compared variables and configs
+	settings    string        // label or, without a comparison, all Vars and Configs
+	interrupted bool
+	stepNames   []string // of all steps in the file
 }
 
 // Title is the name of the scenario's spec.
 func (r *Result) Title() string {
-	return strings.TrimSuffix(fmt.Sprintf("%s (%s) with %s", r.Name, r.File, r.Set), " with ")
+	return strings.TrimSuffix(fmt.Sprintf("%s (%s) with %s", r.Name, r.File, r.settings), " with ")
 }
 
 // StepResult is one step that ran.
@@ -50,6 +57,24 @@ type StepResult struct {
 	Causes []string `json:"causes,omitempty"`
 	// Groups has the gauges and counters of each client group that has been connected.
 	Groups map[string]map[string]int `json:"groups"`
+}
+
+// Text is the step as the terminal shows it. The notes of a step that did not pass are in its message instead.
+func (s *StepResult) Text() string {
+	var text strings.Builder // it never fails
+	_ = textfmt.PrintHanging(&text, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, textfmt.Shown(s.Name), s.Seconds))
+	rows := make([][]string, len(s.Checks))
+	for i := range s.Checks {
+		c := &s.Checks[i]
+		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
+	}
+	_ = textfmt.PrintTable(&text, rows, 3)
+	if s.Outcome == verdict.Passed {
+		for _, note := range s.Notes {
+			_ = textfmt.PrintHanging(&text, "    ", note)
+		}
+	}
+	return text.String()
 }
 
 // Unchecked describes the conditions without evidence in the steps that passed.

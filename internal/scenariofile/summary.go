@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/condition"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -17,8 +18,10 @@ type Summary struct {
 	Outcome   verdict.Outcome `json:"outcome"`
 	Seed      int64           `json:"seed"`
 	Scenarios []*Result       `json:"scenarios"`
-	// Comparisons has a table for each file that ran with several values of a config.
+	// Comparisons has a table for each file that ran with several values of a config or a variable.
 	Comparisons []report.Table `json:"comparisons,omitempty"`
+	// Skipped is what a directory has besides the scenarios.
+	Skipped []inputs.Skipped `json:"skipped,omitempty"`
 }
 
 // Summarize joins the scenarios' results with the runner's report of their specs, and completes both. dir is the report's directory.
@@ -64,6 +67,7 @@ func (r *Result) join(spec *report.Spec, dir string) {
 		r.Outcome, r.Message = verdict.Inconclusive, cmp.Or(spec.Message, "it did not run")
 	}
 	if spec.State == report.Skipped { // as when it was interrupted
+		r.interrupted = true
 		spec.State, spec.Message = report.Failed, report.Clean(r.Message)
 	}
 	spec.Inconclusive = spec.State == report.Failed && r.Outcome == verdict.Inconclusive
@@ -73,40 +77,6 @@ func (r *Result) join(spec *report.Spec, dir string) {
 	if spec.State == report.Failed && len(r.Steps) > 0 {
 		spec.Location = fmt.Sprintf("%s:%d", r.File, r.Steps[len(r.Steps)-1].Line)
 	}
-}
-
-// compare returns a table of runs of one file, with a column for each value of --set and a row for each step and condition.
-func compare(runs []*Result) report.Table {
-	keys, _ := runs[0].heading()
-	t := report.Table{Name: "Comparison of " + runs[0].File, Columns: []string{keys}}
-	rows := map[[2]int][]string{} // by step and condition; -1 is the step itself
-	var order [][2]int
-	set := func(at [2]int, label string, run int, cell string) {
-		if rows[at] == nil {
-			rows[at], order = append([]string{label}, slices.Repeat([]string{"-"}, len(runs))...), append(order, at)
-		}
-		rows[at][1+run] = cell
-	}
-	outcomes := []string{"result"}
-	for run, r := range runs {
-		_, values := r.heading()
-		t.Columns = append(t.Columns, values)
-		outcomes = append(outcomes, string(r.Outcome))
-		for i := range r.Steps {
-			s := &r.Steps[i]
-			set([2]int{i, -1}, fmt.Sprintf("%d. %s", s.Number, s.Name), run, fmt.Sprintf("%.1fs", s.Seconds))
-			for k := range s.Checks {
-				c := &s.Checks[k]
-				set([2]int{i, k}, "   "+c.Metric+" "+c.Expected, run, c.Outcome.Mark()+" "+cmp.Or(c.Observed, "not measured"))
-			}
-		}
-	}
-	slices.SortFunc(order, func(a, b [2]int) int { return slices.Compare(a[:], b[:]) })
-	for _, at := range order {
-		t.Rows = append(t.Rows, rows[at])
-	}
-	t.Rows = append(t.Rows, outcomes)
-	return t
 }
 
 // heading returns the compared keys and this run's values, each separated by slashes.
@@ -132,7 +102,7 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 	}
 	for i := range timelines {
 		t := &timelines[i]
-		name := fmt.Sprintf("run %d: %s", i+1, report.Clean(runs[i].Set))
+		name := fmt.Sprintf("run %d: %s", i+1, report.Clean(runs[i].settings))
 		c.Timeline.Series = append(c.Timeline.Series, report.Series{Name: name, Source: string(runs[i].Outcome), Points: t.Series[0].Points})
 		for _, s := range t.Series {
 			if s.Scope != "" {

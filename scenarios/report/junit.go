@@ -13,18 +13,19 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 )
 
-// writeJUnit writes a test case for each selected spec, with its suite as the class.
-func (r *Report) writeJUnit(folder string) error {
+// junitOfSpecs returns a test case for each selected spec, with its suite as the class. Measurements are left to report.json.
+func (r *Report) junitOfSpecs(folder string) (*reporters.JUnitTestSuites, error) {
 	run := r.ginkgo
 	run.SpecReports = slices.DeleteFunc(slices.Clone(run.SpecReports), func(s types.SpecReport) bool {
 		return s.LeafNodeType != types.NodeTypeIt || leftOut(&s)
 	})
 	for i := range run.SpecReports {
-		run.SpecReports[i].ReportEntries = withoutGroups(run.SpecReports[i].ReportEntries)
+		run.SpecReports[i].ReportEntries = nil
+		run.SpecReports[i].SpecEvents = nil
 	}
 	all, err := ginkgoJUnit(run, folder)
 	if err != nil {
-		return fmt.Errorf("write %s: %w", JUnitFile, err)
+		return nil, err
 	}
 	suite := &all.TestSuites[0]
 	for i := range suite.TestCases {
@@ -34,14 +35,18 @@ func (r *Report) writeJUnit(folder string) error {
 			r.Specs[i].addTo(c)
 		}
 	}
-	for i := len(suite.TestCases); i < len(r.Specs); i++ { // scenarios that an interrupt kept from running
-		c := reporters.JUnitTestCase{Name: "[It] " + r.Specs[i].Name, Classname: r.Specs[i].Suite, Status: "interrupted"}
-		c.Error = &reporters.JUnitError{Type: c.Status}
-		r.Specs[i].addTo(&c)
-		suite.TestCases = append(suite.TestCases, c)
-		suite.Tests, suite.Errors, all.Tests, all.Errors = suite.Tests+1, suite.Errors+1, all.Tests+1, all.Errors+1
+	return all, nil
+}
+
+func (r *Report) writeJUnit(folder string) error {
+	all, err := r.junitOfSpecs(folder)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
-	properties := &suite.Properties.Properties
+	if cases := r.cases(); len(cases) > 0 {
+		replaceCases(all, cases)
+	}
+	properties := &all.TestSuites[0].Properties.Properties
 	if r.Target != "" {
 		*properties = append(*properties, reporters.JUnitProperty{Name: "Target", Value: r.Target})
 	}
@@ -53,18 +58,6 @@ func (r *Report) writeJUnit(folder string) error {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
 	return writeFile(folder, JUnitFile, slices.Concat([]byte(xml.Header), text, []byte("\n")))
-}
-
-// withoutGroups is a copy of entries whose timelines have no groups. Ginkgo writes each entry as a property, and again as text.
-func withoutGroups(entries types.ReportEntries) types.ReportEntries {
-	entries = slices.Clone(entries)
-	for i := range entries {
-		if t, ok := entries[i].GetRawValue().(Timeline); ok {
-			t.Groups = nil
-			entries[i].Value = types.WrapEntryValue(t)
-		}
-	}
-	return entries
 }
 
 // addTo gives the spec's test case what ginkgo does not know.

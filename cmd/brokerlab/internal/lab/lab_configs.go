@@ -17,36 +17,33 @@ import (
 // broker would refuse are an error with exit status 2.
 func checkConfigs(env cli.Env, lab *topology.Lab) error {
 	warnings, err := labconfig.Check(lab)
-	return showFindings(env, lab, warnings, err)
+	printWarnings(env, slices.Concat(lab.NameWarnings(), lab.VarWarnings, warnings))
+	if err != nil {
+		return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
+	}
+	return nil
 }
 
-// checkFile is checkConfigs, and for a file with steps also refuses what no run could use.
-func checkFile(env cli.Env, path string, lab *topology.Lab) error {
-	if lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
-		return checkConfigs(env, lab)
-	}
-	warnings, err := labconfig.Check(lab)
-	if err != nil {
-		return showFindings(env, lab, warnings, err)
+// checkFile checks the broker properties of a lab, and for a file with steps also refuses what no run could use.
+func checkFile(path string, lab *topology.Lab) (warnings []string, err error) {
+	warnings, err = labconfig.Check(lab)
+	if err != nil || lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
+		return warnings, err
 	}
 	planned, err := scenariofile.Validate(path, lab)
+	if err != nil {
+		return nil, err // it repeats the warnings that matter
+	}
 	for _, w := range planned {
 		if !slices.Contains(warnings, w) {
 			warnings = append(warnings, w)
 		}
 	}
-	if err != nil {
-		warnings = nil // the error repeats those that matter
-	}
-	return showFindings(env, lab, warnings, err)
+	return warnings, nil
 }
 
-func showFindings(env cli.Env, lab *topology.Lab, warnings []string, err error) error {
-	for _, w := range append(lab.NameWarnings(), warnings...) {
+func printWarnings(env cli.Env, warnings []string) {
+	for _, w := range warnings {
 		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
 	}
-	if err != nil {
-		return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
-	}
-	return nil
 }

@@ -4,21 +4,29 @@ package lab
 
 import (
 	"fmt"
+	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 func newLabValidate(env cli.Env) *cobra.Command {
 	var f cli.Format
+	var vars []string
 	c := &cobra.Command{
-		Use:   "validate FILE",
-		Short: "Check a lab file and report each problem with its line and column",
-		Long: `Check a lab file or scenario file without building anything. Root is not needed. --format json prints the lab
-with all defaults applied.
+		Use:   "validate FILE|DIR …",
+		Short: "Check lab files and report each problem with its line and column",
+		Long: `Check lab files and scenario files without building anything. Root is not needed. A DIR stands for the lab files below it
+(*.yaml and *.yml); other YAML files are named as skipped.
+
+For one FILE, --format json prints the lab with all defaults applied. For several files, a DIR or several values of a variable, it
+prints the lists files and skipped.
 
 The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
 is a warning on standard error. Key stores and host names are checked only when the broker starts.
@@ -26,26 +34,97 @@ is a warning on standard error. Key stores and host names are checked only when 
 A file with steps is planned as "brokerlab run" plans it. It is invalid if run would refuse it on every target and machine, as for
 a misspelled key. A step or group that only some targets refuse is a warning.
 
-Exit status: 0 if the file is valid, 2 if it is not.`,
+Exit status: 0 if all files are valid, 2 if one is not.`,
 		Example: `  brokerlab lab init --example quickstart
   brokerlab lab validate quickstart.yaml`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			lab, err := topology.Load(args[0])
-			if err != nil {
-				return cli.NotRun(fmt.Errorf("lab file cannot be used:\n%w", err))
-			}
-			err = checkFile(env, args[0], lab)
-			if err != nil {
-				return err
-			}
-			if f == cli.FormatJSON {
-				return cli.PrintJSON(env.Stdout, lab)
-			}
-			_, err = fmt.Fprintf(env.Stdout, "%s: lab %s, %s, %s\n", args[0], lab.Name, textfmt.Plural(len(lab.Nodes), "node"), textfmt.Plural(len(lab.Subnets), "subnet"))
-			return err
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(_ *cobra.Command, paths []string) error {
+			return cli.DefaultStatus(cli.StatusNotRun, labValidate(env, paths, vars, f))
 		},
 	}
+	c.Flags().StringArrayVar(&vars, "var", nil, "set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
 	cli.AddFormat(c, &f)
 	return c
+}
+
+// validation is the JSON of lab validate for several files.
+type validation struct {
+	Files   []validatedFile  `json:"files"`
+	Skipped []inputs.Skipped `json:"skipped,omitempty"`
+}
+
+type validatedFile struct {
+	File  string            `json:"file"`
+	Vars  map[string]string `json:"vars,omitempty"`
+	Valid bool              `json:"valid"`
+	Error string            `json:"error,omitempty"`
+	Lab   *topology.Lab     `json:"lab,omitempty"`
+
+	title string
+}
+
+func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
+	files, skipped, err := inputs.Find(paths, inputs.LabFiles)
+	if err != nil {
+		return err
+	}
+	variants, warnings, err := inputs.Read(files, vars)
+	if err != nil {
+		return err
+	}
+	printWarnings(env, warnings)
+	result := validation{Skipped: skipped}
+	var problems []string
+	for i := range variants {
+		file := validate(env, &variants[i])
+		result.Files = append(result.Files, file)
+		if !file.Valid {
+			problems = append(problems, file.Error)
+		}
+	}
+	switch {
+	case f != cli.FormatJSON:
+		_, err = io.WriteString(env.Stdout, result.text())
+	case len(variants) > 1 || inputs.IsDirectory(paths[0]):
+		err = cli.PrintJSON(env.Stdout, result)
+	case len(problems) == 0:
+		err = cli.PrintJSON(env.Stdout, variants[0].Lab)
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("lab file cannot be used:\n%s", strings.Join(problems, "\n"))
+	}
+	return err
+}
+
+// validate checks one file, and prints its warnings.
+func validate(env cli.Env, v *inputs.Variant) validatedFile {
+	file := validatedFile{File: v.File, Vars: v.Vars.Configs.Shown().Map(), title: v.Title()}
+	err := v.Err
+	if err == nil {
+		var warnings []string
+		warnings, err = checkFile(v.File, v.Lab)
+		printWarnings(env, slices.Concat(v.Lab.NameWarnings(), v.Lab.VarWarnings, warnings))
+	}
+	if err != nil {
+		file.Error = v.Explain(err).Error()
+		return file
+	}
+	file.Valid = true
+	file.Lab = v.Lab
+	return file
+}
+
+// text has a line for each file that is valid or skipped.
+func (v *validation) text() string {
+	var text strings.Builder
+	for _, file := range v.Files {
+		if lab := file.Lab; file.Valid {
+			fmt.Fprintf(&text, "%s: lab %s, %s, %s\n",
+				textfmt.Shown(file.title), lab.Name, textfmt.Plural(len(lab.Nodes), "node"), textfmt.Plural(len(lab.Subnets), "subnet"))
+		}
+	}
+	for _, skipped := range v.Skipped {
+		fmt.Fprintf(&text, "skipped %s\n", textfmt.Shown(skipped.String()))
+	}
+	return text.String()
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 	"github.com/brokerlab/brokerlab/internal/labconfig/configset"
 	"github.com/brokerlab/brokerlab/internal/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -27,8 +28,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// isFile tells a scenario file from the name of a suite.
-func isFile(arg string) bool { return strings.ContainsAny(arg, "./") }
+// isFile tells a scenario file or a directory from the name of a suite. A suite wins over a directory of its name.
+func isFile(arg string) bool {
+	return strings.ContainsAny(arg, "./") || inputs.IsDirectory(arg) && !slices.Contains(runner.Suites(), arg)
+}
 
 // runFiles runs scenario files. Its exit status is 1 if one failed, and 2 for anything else that is not a pass.
 func runFiles(ctx context.Context, env cli.Env, files []string, o *runOptions, flags *pflag.FlagSet) error {
@@ -57,6 +60,10 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if flags.Changed("target") {
 		target = &options.Target
 	}
+	files, skipped, err := findFiles(files)
+	if err != nil {
+		return "", err
+	}
 	scenarios, err := o.load(env, files, target) //nolint:contextcheck // the checks do not use the network
 	if err != nil {
 		return "", err
@@ -84,6 +91,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 		return "", err
 	}
 	summary := scenariofile.Summarize(scenarios, r, o.folder)
+	summary.Skipped = skipped
 	for _, result := range summary.Scenarios {
 		if spec := result.SpecIn(r.Specs); spec != nil && result.Outcome != verdict.Passed {
 			spec.Rerun = o.rerunFile(result, r, flags)
@@ -91,7 +99,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	}
 	err = o.printResults(env.Stdout, summary, r)
 	if o.folder != "" {
-		err = errors.Join(err, r.Write(o.folder))
+		err = errors.Join(err, summary.WriteReport(r, o.folder))
 	}
 	if interrupted := runner.Verdict(r); errors.Is(interrupted, runner.ErrInterrupted) {
 		return "", interrupted
@@ -105,12 +113,9 @@ func (o *runOptions) checkFileFlags(files []string, flags *pflag.FlagSet) error 
 			return fmt.Errorf("--%s is for suites, and cannot be used with scenario files", name)
 		}
 	}
-	for i, file := range files {
-		switch {
-		case !isFile(file):
+	for _, file := range files {
+		if !isFile(file) {
 			return fmt.Errorf("%q is not a file name such as storm.yaml: run suites and scenario files separately", file)
-		case slices.ContainsFunc(files[:i], func(other string) bool { return filepath.Clean(other) == filepath.Clean(file) }):
-			return fmt.Errorf("%s is given twice: use --repeat to run it again", file)
 		}
 	}
 	set, err := configset.Parse(o.set)
@@ -122,29 +127,43 @@ func (o *runOptions) checkFileFlags(files []string, flags *pflag.FlagSet) error 
 	return err
 }
 
-// load reads each file once for each run that --set asks for, and prints the warnings.
+// findFiles replaces directories with their scenario files.
+func findFiles(paths []string) ([]string, []inputs.Skipped, error) {
+	files, skipped, err := inputs.Find(paths, inputs.ScenarioFiles)
+	for i, file := range files {
+		if slices.ContainsFunc(files[:i], func(other string) bool { return filepath.Clean(other) == filepath.Clean(file) }) {
+			return nil, nil, fmt.Errorf("%s is given twice: use --repeat to run it again", file)
+		}
+	}
+	return files, skipped, err
+}
+
+// load plans each file once for each run that --var and --set ask for, and prints the warnings.
 func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([]*scenariofile.Scenario, error) {
 	set, err := configset.Parse(o.set)
 	if err != nil {
 		return nil, err
 	}
+	variants, warnings, err := inputs.Read(files, o.vars)
+	if err != nil {
+		return nil, err
+	}
 	var all []*scenariofile.Scenario
 	var problems []error
-	var warned []string
-	for _, file := range files {
+	for i := range variants {
 		for _, run := range set.Runs() {
-			s, err := scenariofile.Load(file, scenariofile.Options{Target: target, Set: run, Real: o.real})
+			s, err := scenariofile.New(&variants[i], scenariofile.Options{Target: target, Set: run, Real: o.real})
 			if err != nil {
-				problems = append(problems, err)
+				problems = append(problems, variants[i].Explain(err))
 				break
 			}
 			all = append(all, s)
-			for _, w := range s.Warnings {
-				if !slices.Contains(warned, w) {
-					warned = append(warned, w)
-					_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
-				}
-			}
+			warnings = append(warnings, s.Warnings...)
+		}
+	}
+	for i, w := range warnings {
+		if !slices.Contains(warnings[:i], w) {
+			_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
 		}
 	}
 	if len(problems) > 0 {
@@ -158,6 +177,9 @@ func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, fl
 	words := []string{fmt.Sprintf("%s %s --seed %d", runCommand(), textfmt.ShellQuote(result.File), r.Seed)}
 	for _, key := range slices.Sorted(maps.Keys(result.Configs)) {
 		words = append(words, "--set", textfmt.ShellQuote(key+"="+result.Configs[key]))
+	}
+	for _, name := range slices.Sorted(maps.Keys(result.Vars)) {
+		words = append(words, "--var", textfmt.ShellQuote(name+"="+result.Vars[name]))
 	}
 	if o.real {
 		words = append(words, "--real")

@@ -49,18 +49,7 @@ func (p *stepPrinter) pause() {
 
 func (p *stepPrinter) StepEnded(s *scenariofile.StepResult) {
 	p.pause()
-	_ = textfmt.PrintHanging(p.out, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, textfmt.Shown(s.Name), s.Seconds))
-	rows := make([][]string, len(s.Checks))
-	for i := range s.Checks {
-		c := &s.Checks[i]
-		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
-	}
-	_ = textfmt.PrintTable(p.out, rows, 3)
-	if s.Outcome == verdict.Passed {
-		for _, note := range s.Notes {
-			_ = textfmt.PrintHanging(p.out, "    ", note)
-		}
-	}
+	_, _ = io.WriteString(p.out, s.Text())
 }
 
 // printResults prints the comparisons, why scenarios did not pass, and the totals.
@@ -99,6 +88,9 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	if unchecked > 0 {
 		fmt.Fprintf(&text, "not checked: %s without evidence (marked ?)\n", textfmt.Plural(unchecked, "condition"))
 	}
+	for _, skipped := range summary.Skipped {
+		text.WriteString("skipped " + textfmt.Shown(skipped.String()) + "\n")
+	}
 	if o.folder != "" {
 		text.WriteString("report: " + filepath.Join(o.folder, report.HTMLFile) + "\n")
 	}
@@ -115,6 +107,7 @@ func addPointers(text *strings.Builder, result *scenariofile.Result) {
 		text.WriteString("  logs and client records: " + result.Evidence + "\n")
 	}
 	if result.Lab != "" {
-		fmt.Fprintf(text, "  the lab is still running, without its clients:\n    brokerlab lab inspect %[1]s\n    brokerlab lab down %[1]s\n", result.Lab)
+		fmt.Fprintf(text, "  the lab is still running, without its clients:\n    %[2]sbrokerlab lab inspect %[1]s\n    %[2]sbrokerlab lab down %[1]s\n",
+			result.Lab, cli.Sudo())
 	}
 }

@@ -49,6 +49,7 @@ type runOptions struct {
 	target string
 	wait   string
 	set    []string
+	vars   []string
 
 	workers, workersConfig string
 
@@ -59,14 +60,18 @@ type runOptions struct {
 func New(env cli.Env) *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{
-		Use:   "run [SUITE … | FILE …]",
+		Use:   "run [SUITE … | FILE|DIR …]",
 		Short: "Run built-in suites or scenario files against a broker in a lab",
 		Long: `Run the built-in suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
 what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
 --target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
-table compares the runs. Other keys apply to every run.
+table compares the runs. Other keys apply to every run. --var sets a variable that the file declares in vars, and compares
+repeated values in the same way.
+
+A DIR stands for the scenario files below it (*.yaml and *.yml). The run names the YAML files that it skips, such as lab files
+without steps. A suite's name wins over a directory: write ./acl for the directory.
 
 --report DIR writes report.html, report.json and junit.xml. Each failed spec gets a directory below failed/ with the broker's
 log, its properties (passwords removed) and the clients' records. A suite's spec adds the broker's connections and the kernel's
@@ -119,6 +124,9 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if len(o.set) > 0 {
 				return cli.Usage("--set needs a scenario file, such as storm.yaml")
 			}
+			if len(o.vars) > 0 {
+				return cli.Usage("--var needs a scenario file, such as storm.yaml")
+			}
 			if o.real {
 				return cli.Usage("--real needs a scenario file with app groups, such as storm.yaml")
 			}
@@ -141,6 +149,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f.StringVar(&o.workers, "workers", "", "split large fleets over the workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat a key to compare its values")
+	f.StringArrayVar(&o.vars, "var", nil, "set a variable of scenario files, as `NAME=VALUE`; repeat a name to compare its values")
 	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
 	f.StringVar(&o.wait, "wait", "forever", "wait at most this `TIME` for another run, such as 5m, then exit 2; no: run at the same time")
 	o.ui.addFlags(f)
