@@ -44,7 +44,13 @@ users: {alice: {}, bob: {}}
 			t.Fatal(err)
 		}
 	}
-	out := mustRun(t, "", path(t), "lab", "inspect", file, "--wide")
+	if under := mustRun(t, "", "env", "SUDO_USER=nobody", path(t), "lab", "inspect", file); strings.Count(under, " sudo ") != 6 {
+		t.Errorf("under sudo, inspect does not print six commands with sudo:\n%s", under)
+	}
+	if labs := mustRun(t, "", path(t), "__complete", "lab", "down", "e2e-past"); !strings.HasPrefix(labs, "e2e-paste\n") {
+		t.Errorf("lab down completes to %q, want the running lab", labs)
+	}
+	out := mustRun(t, "", "env", "SUDO_USER=", path(t), "lab", "inspect", file, "--wide")
 	_, lines, ok := strings.Cut(out, "\nTo paste:\n")
 	if !ok {
 		t.Fatalf("inspect prints nothing to paste:\n%s", out)

@@ -222,6 +222,14 @@ func (l listenerView) LimitText() string {
 	return "none"
 }
 
+// WaitingText shows a lower bound of 0 as unknown, because it says nothing.
+func (l listenerView) WaitingText() string {
+	if l.Waiting.Lower && l.Waiting.N == 0 {
+		return observe.Count{}.String()
+	}
+	return l.Waiting.String()
+}
+
 // Used is the percentage of the tightest limit in use, or "" if that is unknown.
 func (l listenerView) Used() string {
 	const percent = 100

@@ -63,10 +63,10 @@ func TestClientsAreListedPageByPage(t *testing.T) {
 	var asked []*protocol.DescribeClientConfigsRequest
 	c := keeper(t, &asked)
 	got := run(t, "brokerlab", "clients", "list", "--bootstrap-server", c.Addr(0), "--principal", "User:orders", "--client-address", "10.1.0.0/16")
-	want := `NODE  PRINCIPAL    CLIENT-ID  ADDRESS   LISTENER  SOFTWARE       CONNS  CONFIGS  BYTES  PUSHED
-1     User:orders  orders-1   10.1.0.4  SSL       franz-go/1.22  2      1        59 B   1m30s ago
-1     User:orders  orders-2   10.1.0.4  SSL       franz-go/1.22  2      1        39 B   1m30s ago
-1     User:orders  -          10.1.0.4  SSL       franz-go/1.22  2      2        29 B   1m30s ago
+	want := `NODE  PRINCIPAL    CLIENT-ID  ADDRESS   LISTENER  SOFTWARE       CONNS  VARIANTS  BYTES  PUSHED
+1     User:orders  orders-1   10.1.0.4  SSL       franz-go/1.22  2      1         59 B   1m30s ago
+1     User:orders  orders-2   10.1.0.4  SSL       franz-go/1.22  2      1         39 B   1m30s ago
+1     User:orders  -          10.1.0.4  SSL       franz-go/1.22  2      2         29 B   1m30s ago
 `
 	if got.code != 0 || got.out != want {
 		t.Errorf("clients list = %d\n%s%s, want\n%s", got.code, got.out, got.errout, want)

@@ -19,7 +19,7 @@ func newClientsList(env cli.Env) *cobra.Command {
 		Short: "List the clients that have pushed a configuration",
 		Long: `List the clients that have pushed a configuration, including disconnected ones that a broker still keeps.
 
-CONNS is the number of the client's open connections. CONFIGS is the number of configurations from clients with the same
+CONNS is the number of the client's open connections. VARIANTS is the number of different configurations from clients with the same
 identity; more than one makes the client ambiguous.
 
 Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond.`,
@@ -108,7 +108,7 @@ func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, asked err
 	if len(rows) == 0 && asked != nil {
 		return nil //nolint:nilerr // the errors say all that there is
 	}
-	table := [][]string{{"NODE", "PRINCIPAL", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "CONNS", "CONFIGS", "BYTES", "PUSHED"}}
+	table := [][]string{{"NODE", "PRINCIPAL", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "CONNS", "VARIANTS", "BYTES", "PUSHED"}}
 	for i := range rows {
 		r := &rows[i]
 		latest := r.Latest()
@@ -119,7 +119,7 @@ func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, asked err
 		})
 	}
 	l := textfmt.Layout{
-		CutMiddle: []string{"CLIENT-ID"}, CutEnd: []string{"PRINCIPAL", "LISTENER", "SOFTWARE"},
+		CutMiddle: []string{"CLIENT-ID"}, CutEnd: []string{"PRINCIPAL", "LISTENER"},
 		Movable: [][]string{{"LISTENER", "SOFTWARE"}, {"BYTES"}},
 	}
 	return l.Print(env.Stdout, table)

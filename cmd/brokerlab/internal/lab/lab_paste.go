@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/netlab"
 )
@@ -69,14 +70,15 @@ func near(st *netlab.Status, n *netlab.NodeStatus) string {
 	return n.Name
 }
 
-// commands are the lines that produce and consume, ready to be pasted into a root shell.
+// commands are the lines that produce and consume, ready to be pasted. Only root can enter a lab or read its credentials.
 func (p paste) commands() []string {
 	properties := p.files[0]
-	kcat := p.prefix + "kcat -F " + strings.TrimSuffix(properties, ".properties") + ".kcat"
+	prefix := cli.Sudo() + p.prefix
+	kcat := prefix + "kcat -F " + strings.TrimSuffix(properties, ".properties") + ".kcat"
 	return []string{
 		"echo hello | " + kcat + " -P -t " + pasteTopic,
 		kcat + " -C -t " + pasteTopic + " -o beginning -e",
-		"echo hello | " + p.prefix + "kafka-console-producer.sh --bootstrap-server " + strings.Join(p.servers, ",") +
+		"echo hello | " + prefix + "kafka-console-producer.sh --bootstrap-server " + strings.Join(p.servers, ",") +
 			" --producer.config " + properties + " --topic " + pasteTopic,
 	}
 }

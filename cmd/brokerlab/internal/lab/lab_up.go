@@ -125,9 +125,10 @@ func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 				break
 			}
 		}
-		fmt.Fprintf(&b, "\nFrom a subnet:     brokerlab lab exec %s %s -- %s\n", st.Name, s.Name, command)
+		fmt.Fprintf(&b, "\nFrom a subnet:     %sbrokerlab lab exec %s %s -- %s\n", cli.Sudo(), st.Name, s.Name, command)
 	}
-	fmt.Fprintf(&b, "Produce, consume:  brokerlab lab inspect %s (prints commands to paste)\nTake it down:      brokerlab lab down %s\n", st.Name, lab.Name())
+	fmt.Fprintf(&b, "Client commands:   %sbrokerlab lab inspect %s\n", cli.Sudo(), st.Name)
+	fmt.Fprintf(&b, "Take it down:      %sbrokerlab lab down %s\n", cli.Sudo(), lab.Name())
 	_, err := io.WriteString(w, b.String())
 	return err
 }
