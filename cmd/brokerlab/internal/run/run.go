@@ -63,7 +63,8 @@ func New(env cli.Env) *cobra.Command {
 		Use:   "run [SUITE … | FILE|DIR …]",
 		Short: "Run built-in suites or scenario files against a broker in a lab",
 		Long: `Run the built-in suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
-what the clients, the broker and the kernel report. Without a SUITE, all suites run. Labs need root.
+what the clients, the broker and the kernel report. Without a SUITE, all suites run. Without root, labs are built in a user
+namespace, where the kernel's counts are lower bounds.
 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
 --target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
