@@ -109,9 +109,9 @@ steps:
   - disconnect: [held, all]
 `))
 	g.Expect(code).To(gomega.Equal(0))
-	for _, name := range []string{"report.html", "report.json", "junit.xml"} {
+	for name, inStepTwo := range map[string]string{"report.html": "Step 2: ", "report.json": "Step 2: ", "junit.xml": `<system-out>✓ 2\. [^<]*`} {
 		g.Expect(read(t, filepath.Join(dir, name))).To(gomega.And(
-			gomega.ContainSubstring("Step 2: held: 6 of 9 clients have not started yet"),
+			gomega.MatchRegexp(inStepTwo+"held: 6 of 9 clients have not started yet"),
 			gomega.ContainSubstring("6 of 9 clients of group held, not started by the end"),
 			gomega.ContainSubstring("all.refused = 0 in step 2 (no evidence: 0 of 0 attempts)"),
 			gomega.Not(gomega.ContainSubstring("of group all"))), name)
