@@ -46,7 +46,7 @@ func (q *question) denominator() (known, pending int) {
 		case q.Metric.Counter:
 			n, _ := g.basis(fleet.Counter(q.Metric.Name))
 			known += n
-		case g.Started && !g.stopped:
+		case !g.stopped:
 			known += g.Spec.Count
 		}
 		if q.counts(fleet.CountRefused, fleet.CountFailed, fleet.CountTimeouts) {
