@@ -15,7 +15,7 @@ const (
 )
 
 // PercentilePattern is a regular expression for what follows a latency and a dot, such as p99.9.
-const PercentilePattern = `p[1-9]?[0-9](\.[0-9]{1,4})?`
+const PercentilePattern = `p[1-9]?\d(\.\d{1,4})?`
 
 var (
 	validPercentile = regexp.MustCompile(`^` + PercentilePattern + `$`)
@@ -29,7 +29,7 @@ func percentileOf(latency, suffix string, perMillion int) Metric {
 // withPercentile returns a scope whose latencies also have the percentile that name ends with, if it ends with one.
 func (s *Scope) withPercentile(name string) (*Scope, error) {
 	match := likePercentile.FindStringSubmatch(name)
-	if match == nil || slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.Name == match[0] }) {
+	if len(match) == 0 || slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.Name == match[0] }) {
 		return s, nil
 	}
 	latency := match[1]

@@ -47,7 +47,7 @@ func stepRows(runs []*Result, step int) [][]string {
 		}
 		for k := range s.Checks {
 			at := place{line: s.Checks[k].Line, column: s.Checks[k].Column}
-			for checks[at] != nil && checks[at][run] != nil {
+			for len(checks[at]) > 0 && checks[at][run] != nil {
 				at.item++
 			}
 			if checks[at] == nil {
