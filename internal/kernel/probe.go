@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/bpf/sockacct"
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
 // wantFiles is how many open files a fleet of the size that the suites use needs.
@@ -131,6 +132,9 @@ func probeRepair(context.Context) error {
 		return err
 	}
 	err = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 1)
+	if errors.Is(err, unix.EPERM) && rootless.Inside() {
+		err = nil // the kernel has the option, and CAP_NET_ADMIN applies to the sockets of labs, though not to this one
+	}
 	return errors.Join(err, unix.Close(fd))
 }
 

@@ -61,7 +61,7 @@ func TestEachPercentileHasItsOwnRatio(t *testing.T) {
 func TestFailuresOfOneRunAloneAreShown(t *testing.T) {
 	runs := slowTail(t)
 	runs[0].Result.Steps[1].Failed = 0
-	if rows := NewComparison(runs).Rows(); !hasRow(rows, "100", "failed", "0", "48", "-") || hasRow(rows, "10", "failed", "0", "0", "-") {
+	if rows := NewComparison(runs).Rows(); !hasRow(rows, "100", "unconnected", "0", "48", "-") || hasRow(rows, "10", "unconnected", "0", "0", "-") {
 		t.Errorf("Rows() = %q, want the failures of the second step only", rows)
 	}
 }

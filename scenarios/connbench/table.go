@@ -78,7 +78,7 @@ func stepFields() []field {
 	first, first99 := latency(func(s *Step) *report.Latency { return &s.First })
 	return append([]field{
 		{id: "connected", name: "connections", value: func(s *Step) float64 { return float64(s.Connections) }, print: whole},
-		{id: "unconnected", name: "failed", value: func(s *Step) float64 {
+		{id: "unconnected", name: "unconnected", value: func(s *Step) float64 {
 			if s.Failed == 0 {
 				return math.NaN()
 			}

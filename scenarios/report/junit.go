@@ -65,6 +65,13 @@ func (s *Spec) addTo(c *reporters.JUnitTestCase) {
 	if s.Inconclusive && c.Error != nil {
 		c.Error.Message = s.Message
 	}
+	if c.Failure != nil {
+		c.Failure.Message = s.Message
+		if s.Inconclusive {
+			c.Failure.Type = "inconclusive"
+			c.Failure.Description = s.Message
+		}
+	}
 	for _, note := range s.Notes {
 		c.SystemOut += note + "\n"
 	}

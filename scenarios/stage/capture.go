@@ -61,7 +61,11 @@ func newCapture(ns *netns.Handle) (*capture, error) {
 			return err
 		}
 		c.packets = os.NewFile(uintptr(fd), "packets")
-		return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, captureBuffer)
+		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, captureBuffer)
+		if errors.Is(err, unix.EPERM) { // a user namespace gets at most net.core.rmem_max
+			return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, captureBuffer)
+		}
+		return err
 	})
 	if err == nil {
 		c.file, err = os.CreateTemp("", "brokerlab-*.pcap")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/rootless"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -89,8 +90,7 @@ func takeTurn(ctx context.Context, waiting func()) (release func() error, alone 
 	if err != nil {
 		return nil, false, fmt.Errorf("%s: %w", WaitVariable, err)
 	}
-	path := filepath.Join(os.TempDir(), fmt.Sprintf("brokerlab-stage-%d.lock", os.Getuid()))
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
+	f, err := openLock()
 	if err != nil {
 		return nil, false, fmt.Errorf("lock out other runs: %w", err)
 	}
@@ -106,6 +106,15 @@ func takeTurn(ctx context.Context, waiting func()) (release func() error, alone 
 		return nil, false, errors.Join(err, f.Close())
 	}
 	return f.Close, alone, nil
+}
+
+// openLock opens what runs lock. Those in user namespaces lock the temporary directory itself, and so leave no file.
+func openLock() (*os.File, error) {
+	if rootless.Inside() {
+		return os.Open(os.TempDir())
+	}
+	path := filepath.Join(os.TempDir(), fmt.Sprintf("brokerlab-stage-%d.lock", os.Getuid()))
+	return os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
 }
 
 func tryLock(f *os.File) (locked bool, err error) {

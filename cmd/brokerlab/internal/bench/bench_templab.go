@@ -58,7 +58,7 @@ func (o *benchTarget) inLab(ctx context.Context, env cli.Env, v *variant, i int,
 	say := func(line string) { progress.Set(v.product.Title() + ": " + line) }
 	up, cancel := context.WithTimeoutCause(ctx, upTime, fmt.Errorf("the lab did not start within %v", upTime))
 	defer cancel()
-	lab, err := netlab.Up(up, topo, netlab.Options{Progress: say, Temporary: true})
+	lab, err := templab.Up(up, topo, netlab.Options{Progress: say, Temporary: true})
 	if err != nil {
 		return interrupted(ctx, err)
 	}

@@ -63,7 +63,15 @@ func UnknownCommand(c *cobra.Command, args []string) error {
 		return nil
 	}
 	text := "unknown command: " + c.CommandPath() + " " + args[0]
-	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
+	near := c.SuggestionsFor(args[0])
+	for _, group := range c.Commands() {
+		for _, sub := range group.Commands() {
+			if sub.Name() == args[0] && !sub.Hidden && !group.Hidden {
+				near = append(near, group.Name()+" "+sub.Name())
+			}
+		}
+	}
+	if len(near) > 0 {
 		text += ": did you mean " + strings.Join(near, " or ") + "?"
 	}
 	return errors.New(text)

@@ -91,6 +91,7 @@ Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a
 	groupCommands(root)
 	cli.OfferLab(root)
 	cli.StyleHelp(root)
+	addCompletions(root)
 	return finish(root, env)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/principal"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
@@ -175,7 +176,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 // checkLab brings the lab up, checks it, and removes it.
 func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *reproduce.Book, p *cli.Progress, tell func(done, of int)) (_ []reproduce.Result, err error) {
 	up, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
-	lab, err := netlab.Up(up, file, netlab.Options{Progress: p.Set, Temporary: !o.keep})
+	lab, err := templab.Up(up, file, netlab.Options{Progress: p.Set, Temporary: !o.keep})
 	cancel()
 	if err != nil {
 		return nil, err

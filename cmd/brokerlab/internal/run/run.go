@@ -92,8 +92,9 @@ Large fleets are split over local processes. With --workers they are split over 
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
 the run starts. If a worker dies, the spec fails and names it.
 
-Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 nothing could run, or the run was
-interrupted; 3 no spec failed, but some were skipped because this kernel lacks a feature. For files: 0 all passed; 1 one
+Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 every spec was skipped, a lab could
+not start, the machine was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
+were skipped because this kernel lacks a feature. For files: 0 all passed; 1 one
 failed; 2 one is invalid, could not run or could not be measured.`,
 		Example: `  sudo brokerlab run --report report
   sudo brokerlab run listing --scale 0.1
@@ -249,7 +250,7 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		return err
 	}
 	switch err := runner.Verdict(r); {
-	case errors.Is(err, runner.ErrNothingTried), errors.Is(err, runner.ErrInterrupted):
+	case errors.Is(err, runner.ErrNothingTried), errors.Is(err, runner.ErrInconclusive), errors.Is(err, runner.ErrInterrupted):
 		return err
 	case errors.Is(err, runner.ErrKernelLacks):
 		return &cli.ExitError{Code: cli.StatusDegraded, Err: err}

@@ -216,10 +216,10 @@ func addBroken(text *strings.Builder, heading string, r *report.Report, folder s
 		}
 		if spec.Lab != "" {
 			fmt.Fprintf(text, `      the lab is still running:
-        brokerlab lab inspect %[1]s
-        brokerlab lab exec %[1]s ops -- brokerlab connections list --bootstrap-server broker:9092
-        brokerlab lab down %[1]s
-`, spec.Lab)
+        %[2]sbrokerlab lab inspect %[1]s
+        %[2]sbrokerlab lab exec %[1]s ops -- brokerlab connections list --bootstrap-server broker:9092
+        %[2]sbrokerlab lab down %[1]s
+`, spec.Lab, cli.Sudo())
 		}
 	}
 }
