@@ -52,6 +52,6 @@ node_clients() {
 }
 
 # Maven gets a repository of its own, because make kafka may be writing to the user's.
-install "$into/jars" "$programs/jars.xml" "Kafka Streams" mvn -B -C -U -q -f "$programs/jars.xml" -Dmaven.repo.local="$PWD/$into/jars/m2" dependency:copy
+install "$into/jars" "$programs/jars.xml" "Kafka Streams, Connect and MirrorMaker" mvn -B -C -U -q -f "$programs/jars.xml" -Dmaven.repo.local="$PWD/$into/jars/m2" dependency:copy
 install "$into/venv" "$programs/requirements.txt" "Python clients" python_clients
 install "$into/node_modules" "$programs/kafkajs/package-lock.json" "kafkajs" node_clients
