@@ -28,6 +28,7 @@ func asUserOnBothBrokers(t *testing.T, test func(u *ordinaryUser, target string)
 	t.Helper()
 	kit.Long(t, "it starts Apache Kafka")
 	u := newOrdinaryUser(t)
+	u.installPackage(t)
 	u.installKafka(t)
 	for _, target := range []string{"brokerlab", "kafka"} {
 		t.Log("--target", target)
@@ -48,12 +49,15 @@ func (u *ordinaryUser) checkACLs(t *testing.T, target string) {
 }
 
 func TestWithoutRootCheckProvesEveryDecision(t *testing.T) {
-	newOrdinaryUser(t).checkACLs(t, "brokerlab")
+	u := newOrdinaryUser(t)
+	u.installPackage(t)
+	u.checkACLs(t, "brokerlab")
 }
 
 func TestWithoutRootCheckProvesEveryDecisionOnKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	u := newOrdinaryUser(t)
+	u.installPackage(t)
 	u.installKafka(t)
 	u.checkACLs(t, "kafka")
 }

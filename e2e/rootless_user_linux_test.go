@@ -15,12 +15,6 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// installedBinary returns the brokerlab that an ordinary user gets a copy of.
-func installedBinary(t *testing.T) string {
-	t.Helper()
-	return path(t)
-}
-
 // ordinaryUser is a user ID without an account or privileges. The test's end checks that it has left nothing outside its home.
 type ordinaryUser struct {
 	id   string
@@ -39,7 +33,7 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	must(t, os.Chmod(dir, 0o755))
 	const unusedIDs = 1_500_000_000
 	u := &ordinaryUser{id: strconv.Itoa(unusedIDs + os.Getpid()), dir: dir, home: filepath.Join(dir, "home")}
-	mustRun(t, "", "install", "-D", installedBinary(t), filepath.Join(dir, "bin", "brokerlab"))
+	mustRun(t, "", "install", "-D", path(t), filepath.Join(dir, "bin", "brokerlab"))
 	mustRun(t, "", "install", "-d", "-o", u.id, u.home)
 	mustRun(t, "", "install", "-d", "-m", "1777", filepath.Join(dir, "tmp"))
 	if out, err := u.command("unshare", "-Urnpf", "--mount-proc", "true").CombinedOutput(); err != nil {
@@ -47,6 +41,12 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	}
 	t.Cleanup(func() { u.checkNothingLeft(t) })
 	return u
+}
+
+// installPackage replaces the user's brokerlab with that of the .deb.
+func (u *ordinaryUser) installPackage(t *testing.T) {
+	t.Helper()
+	mustRun(t, "", "install", packagedBinary(t), filepath.Join(u.dir, "bin", "brokerlab"))
 }
 
 // installKafka copies a release to where the user can read it.
