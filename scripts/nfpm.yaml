@@ -11,9 +11,9 @@ description: |-
   Linux network namespaces.
 overrides: # only Apache Kafka needs these
   deb:
-    suggests: [default-jdk-headless, maven, jattach]
+    suggests: [default-jdk-headless, maven, jattach, bash-completion]
   rpm:
-    suggests: [java-devel, maven]
+    suggests: [java-devel, maven, bash-completion]
 contents:
   - {src: brokerlab, dst: /usr/bin/brokerlab}
   - {src: completions/brokerlab.bash, dst: /usr/share/bash-completion/completions/brokerlab}

@@ -56,7 +56,7 @@ func openCounters(pid int) (*os.File, error) {
 			return openRegular(dir+"/root/"+name, unix.O_NOFOLLOW)
 		}
 	}
-	return nil, errors.New("it does not share its performance counters (-XX:+PerfDisableSharedMem or -XX:-UsePerfData)")
+	return nil, errors.New("it does not share its performance counters (-XX:+PerfDisableSharedMem, -XX:-UsePerfData, or a user ID without a name)")
 }
 
 // openRegular opens a file for reading, unless it is a pipe, a terminal or another special file.

@@ -131,7 +131,7 @@ func (all Groups) Absent() []string {
 			lines = slices.Concat(lines, g.outage(), g.unowned(), g.raceForSlots())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
-		case g.fresh && g.Connected == 0 && g.waited:
+		case g.fresh && g.Connected == 0 && g.waited, g.fresh && g.Requests:
 			say(g.Waiting, "clients are not connected", g.LastError)
 		}
 	}

@@ -57,7 +57,7 @@ func (q *question) gaps() []condition.Gap {
 	ofEachGroup := []func(*question, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelIsThrottled, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
-		membersAreUnheard,
+		membersAreUnheard, responsesPredateTheEnd,
 	}
 	ofAllGroups := []func(*question) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareIsDiluted, gotNoResponse, allGaveUp,
@@ -233,6 +233,17 @@ func membersAreUnheard(q *question, g *Group) *condition.Gap {
 		return nil
 	}
 	return q.mayBeHigher(g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
+}
+
+// responsesPredateTheEnd does not let the last responses of a broker stand for the time after its end.
+//
+// Example: {stop: broker1, for: 5s, assert: {errors: 0}} with one broker. A few responses arrive while it shuts down.
+func responsesPredateTheEnd(q *question, g *Group) *condition.Gap {
+	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
+	if !needsResponses || g.beforeEnd == 0 || g.Counts[fleet.CountResponses] > g.beforeEnd {
+		return nil
+	}
+	return q.mayBeHigher(SettleTime, "group %s has had no response since the broker ended", g.Spec.Name)
 }
 
 // isHiddenByOthers does not let one group's responses stand for a group that got none.

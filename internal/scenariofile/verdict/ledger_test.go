@@ -145,3 +145,18 @@ func TestSuccessesBeforeTheFirstEndOfABrokerDoNotCount(t *testing.T) {
 		t.Errorf("responses, errors and records = %v, want %v", got, want)
 	}
 }
+
+func TestNoErrorsAfterAStopNeedsALaterResponse(t *testing.T) {
+	p := planSteps(t, "behaviour: metadata", "{stop: b}")
+	l := NewLedger(p)
+	l.Begin(&p.Steps[1])
+	seen := counts{fleet.CountResponses: 4}
+	l.Tallies["a"] = &fleet.Tally{Started: true, Waiting: 1, Requests: true, Counts: seen}
+	l.MarkBrokerEnded()
+	for _, want := range []Outcome{Inconclusive, Passed} {
+		if got := l.Groups().Check("assert", parseCheck(t, "errors = 0")); got.Outcome != want {
+			t.Errorf("with %v, check = %+v, want %s", seen, got, want)
+		}
+		seen[fleet.CountResponses]++
+	}
+}
