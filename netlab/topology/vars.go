@@ -25,7 +25,8 @@ const (
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_]\w{0,63}$`)
 	reference    = regexp.MustCompile(`\$?\$(?:[A-Za-z_]\w*|\{[A-Za-z_]\w*\})`) // with $$, it stands for itself
-	scriptOption = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
+	scriptOption = regexp.MustCompile(`^-[A-Za-z]*c[A-Za-z]*$`)
+	valueOption  = regexp.MustCompile(`^([-+][A-Za-z]*[oO][A-Za-z]*|--rcfile|--init-file)$`) // of a shell, as in -o pipefail
 )
 
 // Variable is an entry of a file's vars.
@@ -195,16 +196,21 @@ func (d *decoder) command(e entry, to reflect.Value, depth int) {
 
 // expectsScript reports whether the argument after these is the script of a shell, as after bash -ec.
 func expectsScript(before []string) bool {
-	shell := slices.IndexFunc(before, func(arg string) bool {
-		return slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "zsh"}, filepath.Base(arg))
-	})
-	if shell < 0 {
-		return false
+	for i, arg := range before {
+		isShell := slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "zsh"}, filepath.Base(arg))
+		if isShell && asksForScript(before[i+1:]) {
+			return true
+		}
 	}
-	options := before[shell+1:]
+	return false
+}
+
+// asksForScript reports whether a shell's arguments so far are all options, and -c is among them.
+func asksForScript(options []string) bool {
 	for i, arg := range options {
-		isOptionValue := i > 0 && strings.HasSuffix(options[i-1], "o") // as in -o pipefail
-		if !strings.HasPrefix(arg, "-") && !isOptionValue {
+		isOption := strings.HasPrefix(arg, "-") || strings.HasPrefix(arg, "+")
+		isOptionValue := i > 0 && valueOption.MatchString(options[i-1])
+		if !isOption && !isOptionValue {
 			return false
 		}
 	}

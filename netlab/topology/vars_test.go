@@ -61,3 +61,16 @@ func TestAVariableThatWouldNotBeReplacedIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAVariableIsReplacedInAShellsArgumentsButNotInItsScript(t *testing.T) {
+	g := gomega.NewWithT(t)
+	for before, want := range map[string]string{
+		"bash, -Eeuc": "$v", "sh, +e, -c": "$v", "bash, -O, extglob, -c": "$v", "bash, -oc, pipefail": "$v",
+		"bash, --rcfile, rc, -c": "$v", "sh, retry.sh, /bin/bash, -c": "$v",
+		"bash, load.sh, -c": "x", "bash, --norc, load.sh, -c": "x", "sh, -c, echo": "x",
+	} {
+		lab, err := loadWithVars(t, "vars: {v: x}\nnodes: {a: {kind: exec, cmd: ["+before+", $v]}}", nil)
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		g.Expect(strings.Join(lab.Nodes[0].Cmd, ", ")).To(gomega.Equal(before + ", " + want))
+	}
+}
