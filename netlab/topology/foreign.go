@@ -2,13 +2,14 @@ package topology
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 )
 
 // IsOtherYAML reports whether content is valid YAML for another purpose, such as a Compose file. It is false for all that could be a
-// damaged lab file: an empty text, a syntax error, or a document with a key such as nodes or steps.
+// damaged lab file: an empty text, a syntax error, a document with a key such as nodes or Steps, or a scenario in a list or below a key.
 func IsOtherYAML(content []byte) (other bool) {
 	text, _, err := decodeText(content)
 	if err != nil || len(text) > maxSaved || tooDeep(text) > 0 {
@@ -24,14 +25,27 @@ func IsOtherYAML(content []byte) (other bool) {
 		return false
 	}
 	for _, doc := range parsed.Docs {
+		if doc.Body == nil {
+			continue
+		}
+		hasScenario := slices.ContainsFunc(ast.Filter(ast.MappingType, doc.Body), func(n ast.Node) bool {
+			return hasLabKey(n) && hasKey(n, "steps")
+		})
+		if hasScenario || hasLabKey(doc.Body) || hasKey(doc.Body, "steps") {
+			return false
+		}
 		for _, e := range topLevel(doc.Body) {
-			if slices.Contains([]string{"nodes", "brokers", "subnets", "clients", "steps"}, e.key) {
-				return false
-			}
 			other = other || e.key != "name" && e.key != varsKey
 		}
 		_, isList := doc.Body.(*ast.SequenceNode)
 		other = other || isList
 	}
 	return other
+}
+
+func hasLabKey(n ast.Node) bool { return hasKey(n, "nodes", "brokers", "subnets", "clients") }
+
+// hasKey reports whether n is a mapping with one of these keys, in any case.
+func hasKey(n ast.Node, keys ...string) bool {
+	return slices.ContainsFunc(topLevel(n), func(e entry) bool { return slices.Contains(keys, strings.ToLower(e.key)) })
 }

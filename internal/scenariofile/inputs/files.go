@@ -121,10 +121,12 @@ func (w *walk) yamlFile(path string) error {
 	if err != nil {
 		return err
 	}
-	switch lab, invalid := topology.Parse(path, text); {
+	lab, invalid := topology.Parse(path, text)
+	isPlainLab := invalid == nil && lab.Scenario == nil && !stepsKey.Match(text) // steps: [] gives no scenario either
+	switch {
 	case invalid != nil && topology.IsOtherYAML(text):
 		w.skip(path, "it is not a lab file")
-	case invalid == nil && w.kind == ScenarioFiles && lab.Scenario == nil:
+	case isPlainLab && w.kind == ScenarioFiles:
 		w.skip(path, "it has neither clients nor steps")
 	default:
 		w.files = append(w.files, path)
