@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -23,10 +24,12 @@ type kernelCount struct {
 	overflows, elsewhere int64
 }
 
+func isKernelCount(c *topology.Check) bool {
+	return c.Metric.Prefix == condition.NodePrefix && strings.HasPrefix(c.Metric.Name, "kernel.")
+}
+
 func (r *run) countInKernel(ctx context.Context) error {
-	if !slices.ContainsFunc(r.plan.Checks(), func(c *topology.Check) bool {
-		return c.Metric.Prefix == condition.NodePrefix && strings.HasPrefix(c.Metric.Name, "kernel.")
-	}) {
+	if !slices.ContainsFunc(r.plan.Checks(), isKernelCount) {
 		return nil
 	}
 	r.kernels = map[string]*kernelCount{}
@@ -103,7 +106,7 @@ func (k *kernelCount) observeOverflows() condition.Observation {
 }
 
 func (k *kernelCount) observe(ctx context.Context, metric string) condition.Observation {
-	if metric == "kernel.overflows" {
+	if metric == overflowsMetric {
 		return k.observeOverflows()
 	}
 	counts, err := k.observer.Counts(ctx)
@@ -115,14 +118,14 @@ func (k *kernelCount) observe(ctx context.Context, metric string) condition.Obse
 
 // observeKernel reads a gauge or a mark. Sockets that the broker has closed, and that only wait for TCP to end, do not count.
 func observeKernel(counts *broker.KernelReport, metric string) condition.Observation {
-	if counts.Lost["drift"] > 0 || counts.Mode != broker.KernelModeFull && metric != "kernel.established" {
-		return condition.Unavailable("eBPF does not count here: " + counts.Why)
+	if counts.Lost["drift"] > 0 || counts.Mode != broker.KernelModeFull && metric != establishedMetric {
+		return withoutEBPF(counts)
 	}
 	var low, high int64
 	for i := range counts.Ports {
 		p := &counts.Ports[i]
 		switch metric {
-		case "kernel.established":
+		case establishedMetric:
 			low, high = low+p.Established-p.Closing, high+p.Established-p.Closing
 		case "kernel.tls": // the kernel does not say which of the closing sockets had TLS
 			low, high = low+max(p.TLS-p.Closing, 0), high+min(p.TLS+p.Unknown, p.Established-p.Closing)
@@ -139,4 +142,36 @@ func observeKernel(counts *broker.KernelReport, metric string) condition.Observa
 		return condition.Unavailable("the kernel's counts changed while they were read")
 	}
 	return condition.Between(float64(low), float64(high), "eBPF")
+}
+
+func withoutEBPF(counts *broker.KernelReport) condition.Observation {
+	return condition.Unavailable("eBPF does not count here: " + counts.Why)
+}
+
+// needsEBPF reports whether c can pass only with eBPF. The socket table gives a lower bound of the established connections.
+func needsEBPF(c *topology.Check) bool {
+	if !isKernelCount(c) || c.Metric.Name == overflowsMetric {
+		return false
+	}
+	lowerBoundCanPass := c.Check(condition.AtLeast(c.Value+1, "")).Outcome == condition.Passed
+	return c.Metric.Name != establishedMetric || !lowerBoundCanPass
+}
+
+// untilWithoutEBPF returns the conditions that the step would wait for in vain, as not measured.
+func (r *run) untilWithoutEBPF(ctx context.Context, s *plan.Step) []verdict.CheckResult {
+	var checks []verdict.CheckResult
+	for i := range s.Until {
+		c := &s.Until[i]
+		if !needsEBPF(c) {
+			continue
+		}
+		for _, n := range plan.Selected(r.lab, c) {
+			counts, err := r.kernels[n.Name].observer.Counts(ctx) // the wait reports an error that lasts
+			if err == nil && counts.Mode != broker.KernelModeFull {
+				checks = append(checks, verdict.Judge("until", c, withoutEBPF(&counts)))
+				break
+			}
+		}
+	}
+	return checks
 }

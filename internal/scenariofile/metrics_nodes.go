@@ -19,7 +19,11 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-const servedMaxMetric = "kernel.served.max"
+const (
+	servedMaxMetric   = "kernel.served.max"
+	overflowsMetric   = "kernel.overflows"
+	establishedMetric = "kernel.established"
+)
 
 // observeNodes reads a broker or kernel metric, summed over the brokers that the condition is about.
 func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Observation {
@@ -31,7 +35,7 @@ func (r *run) observeNodes(ctx context.Context, c *topology.Check) condition.Obs
 	}
 	brokers := plan.Selected(r.lab, c)
 	running := slices.ContainsFunc(brokers, func(n *topology.Node) bool { return !r.stopped[n.Name] })
-	if !running && (c.Metric.Name == servedMaxMetric || c.Metric.Name == "kernel.overflows") {
+	if !running && (c.Metric.Name == servedMaxMetric || c.Metric.Name == overflowsMetric) {
 		return condition.Unavailable("the broker is stopped")
 	}
 	sum, highest := r.sumNodes(ctx, brokers, c.Metric.Name)

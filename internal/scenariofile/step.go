@@ -71,8 +71,8 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 	if err := r.resetKernel(ctx); err != nil {
 		return err
 	}
-	if held := r.heldBefore(ctx, s, before); len(held) > 0 {
-		r.step.Checks = held
+	if useless := slices.Concat(r.untilWithoutEBPF(ctx, s), r.heldBefore(ctx, s, before)); len(useless) > 0 {
+		r.step.Checks = useless
 		return nil
 	}
 	if s.Does.Starts || s.Does.Signals() {

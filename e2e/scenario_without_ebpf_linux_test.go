@@ -1,0 +1,22 @@
+package e2e
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWithoutEBPFAStepWaitsOnlyForWhatCanBeMeasured(t *testing.T) {
+	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
+	for until, want := range map[string]int{
+		"kernel.served: 5":      2,
+		"kernel.established: 5": 2,
+		`kernel.established: ">= 5", kernel.overflows: 0, dc.kernel.established: 5`: 0,
+	} {
+		step := "  - {connect: apps, until: {connected: 5, " + until + "}, timeout: 1m, assert: {connected: 5}}\n"
+		began := time.Now()
+		code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", scenarioHead+step), "--wait", "no")
+		if took := time.Since(began); code != want || took >= time.Minute {
+			t.Errorf("until %s = exit %d after %v, want %d before the timeout: %+v", until, code, took, want, r)
+		}
+	}
+}
