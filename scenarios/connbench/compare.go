@@ -242,6 +242,10 @@ func Compare(runs []Named) [][]string {
 	for i := range c.Figures {
 		switch f := &c.Figures[i]; {
 		case !f.shared() || f.Step == 0:
+		case f.Name == "unconnected":
+			row := f.row()
+			row[1] = "failed" // its released name in JSON
+			rows = append(rows, row)
 		case strings.HasSuffix(f.Name, ".p99"):
 			p50, p99 := rows[len(rows)-1], f.row()
 			p50[1] += " / p99"

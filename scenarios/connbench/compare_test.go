@@ -58,6 +58,12 @@ func TestEachPercentileHasItsOwnRatio(t *testing.T) {
 	}
 }
 
+func TestProgramsFindUnconnectedClientsInTheRowFailed(t *testing.T) {
+	if rows := Compare(slowTail(t)); !hasRow(rows, "100", "failed", "48", "48", "1.00") {
+		t.Errorf("Compare() = %q, want the row failed", rows)
+	}
+}
+
 func TestFailuresOfOneRunAloneAreShown(t *testing.T) {
 	runs := slowTail(t)
 	runs[0].Result.Steps[1].Failed = 0
