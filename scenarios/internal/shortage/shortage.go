@@ -6,6 +6,7 @@ package shortage
 import (
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -15,12 +16,29 @@ import (
 var (
 	clientsShort = regexp.MustCompile(fleet.ShortageText + `\d+ [^\n"]+? are available`)
 	outOfFiles   = regexp.MustCompile(`(?i)too many open files|too few file descriptors are left`)
-	crashed      = regexp.MustCompile(`(?m)^panic: |^fatal error: |recovered from a panic|OutOfMemoryError`)
+	crashed      = regexp.MustCompile(`(?m)^ *panic: |^ *fatal error: |recovered from a panic|OutOfMemoryError`)
 	late         = regexp.MustCompile(`(?i)timed[ _]out|timeout occurred|i/o timeout|deadline exceeded`)
 	tookTooLong  = regexp.MustCompile(`<time\.Duration>.*\nto be <`)
 	disconnected = regexp.MustCompile(`\bEOF\b|connection reset|broken pipe|closed the connection|is fenced|unknown broker`)
 	fenced       = regexp.MustCompile(`this broker is fenced`)
 )
+
+// Clients beyond a limit time out on any machine, so a tally of their outcomes is no symptom by itself.
+var (
+	tally        = regexp.MustCompile(`map\[[^\]]*timed out:\d+[^\]]*\]`)
+	onlyTimeouts = regexp.MustCompile(`map\[timed out:\d+(?: up:\d+)?\]\nExpected\s+<int>: (\d+)\nto equal\s+<int>: (\d+)`)
+)
+
+// tooFewInTime reports whether fewer clients connected than expected, and all others timed out.
+func tooFewInTime(message string) bool {
+	counts := onlyTimeouts.FindStringSubmatch(message)
+	if counts == nil {
+		return false
+	}
+	got, _ := strconv.Atoi(counts[1]) // both are digits
+	want, _ := strconv.Atoi(counts[2])
+	return got < want
+}
 
 // Failure is what is known about a spec that did not pass.
 type Failure struct {
@@ -44,7 +62,8 @@ func (f Failure) Explain() (message string, inconclusive bool) {
 	}
 	observed, _, _ := strings.Cut(f.Message, "\nto ") // the rest is what the spec expected, which may be a timeout
 	missedHeartbeats := disconnected.MatchString(observed) && fenced.MatchString(f.Logs)
-	tooSlow := late.MatchString(observed) || tookTooLong.MatchString(f.Message) || missedHeartbeats
+	timedOut := late.MatchString(tally.ReplaceAllString(observed, "")) || tooFewInTime(f.Message)
+	tooSlow := timedOut || tookTooLong.MatchString(f.Message) || missedHeartbeats
 	brokerFull := tooSlow && outOfFiles.MatchString(f.Logs)
 	switch {
 	case f.FewFiles != nil && (brokerFull || outOfFiles.MatchString(f.Message)):

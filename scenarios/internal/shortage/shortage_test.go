@@ -2,6 +2,7 @@ package shortage
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,6 +12,26 @@ import (
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
+
+func TestOnBusyCPUsABrokenLimitStaysAFailure(t *testing.T) {
+	const limit = 100
+	for _, c := range []struct {
+		outcomes     map[fleet.Outcome]int
+		inconclusive bool
+	}{
+		{map[fleet.Outcome]int{fleet.Up: limit + 1, fleet.TimedOut: 50}, false},
+		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.TimedOut: 50, fleet.Refused: 1}, false},
+		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.TimedOut: 50}, true},
+		{map[fleet.Outcome]int{fleet.TimedOut: 150}, true},
+	} {
+		f := Failure{CPU: CPU{Busy: 0.99}}
+		g := gomega.NewGomega(func(message string, _ ...int) { f.Message = message })
+		g.Expect(c.outcomes[fleet.Up]).To(gomega.Equal(limit), fmt.Sprint(c.outcomes))
+		if message, got := f.Explain(); got != c.inconclusive {
+			t.Errorf("Explain() = %q, %v, want %v", message, got, c.inconclusive)
+		}
+	}
+}
 
 func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 	const (
