@@ -1,7 +1,6 @@
 package stage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -197,8 +195,7 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	o := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
 	s.lab, err = netlab.Up(ctx, lab, o)
 	if err != nil {
-		s.diagnosis.noLab = true
-		Fail(fmt.Sprintf("the lab cannot start: %s\n%v", cmp.Or(templab.NextStep(err), "check this machine with brokerlab doctor"), err))
+		s.diagnosis.failStart(ctx, err)
 	}
 	DeferCleanup(s.takeDown, NodeTimeout(downTime))
 	s.announce()
