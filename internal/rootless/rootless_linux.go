@@ -21,6 +21,14 @@ func Inside() bool {
 	return err == nil
 }
 
+// TempDir is [os.TempDir], except in the namespaces of [Run]: there it is [Dir], which not even SIGKILL leaves behind.
+func TempDir() string {
+	if Inside() {
+		return Dir
+	}
+	return os.TempDir()
+}
+
 // Failure returns the error of this process's call of [Run], or nil.
 func Failure() error {
 	err, _ := failure.Load().(error)

@@ -14,6 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/brokerlab/brokerlab/internal/rootless"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -54,7 +55,9 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 // start runs a broker with one more property, which is to end by itself, and returns what it said.
 func start(ctx context.Context, property string) (string, error) {
 	GinkgoHelper()
-	folder := GinkgoT().TempDir()
+	folder, err := os.MkdirTemp(rootless.TempDir(), "brokerlab-start-")
+	Expect(err).NotTo(HaveOccurred())
+	DeferCleanup(os.RemoveAll, folder)
 	config := filepath.Join(folder, "server.properties")
 	properties := []string{"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + filepath.Join(folder, "data"), property}
 	if stage.Target().IsKafka() {

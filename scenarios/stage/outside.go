@@ -62,7 +62,7 @@ func (k *kafkaLister) close() error {
 // watchFromOutside begins to count all of the broker's connections.
 func (s *Stage) watchFromOutside(ctx context.Context) {
 	GinkgoHelper()
-	w := &Witness{}
+	w := &Witness{dir: s.lab.Folder()}
 	ns, err := s.node.Netns()
 	Expect(err).NotTo(HaveOccurred())
 	w.ns = ns.Path()

@@ -171,7 +171,8 @@ func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, err
 		if err := kafkahome.WriteLogging(dir); err != nil {
 			return nil, err
 		}
-		line = home.JavaWith(append([]string{home.LoggingOption(dir)}, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
+		options := []string{home.LoggingOption(dir), "-XX:+PerfDisableSharedMem"} // or the JVM leaves /tmp/hsperfdata_USER
+		line = home.JavaWith(append(options, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
 	} else {
 		binary, err := Binary(ctx)
 		if err != nil {

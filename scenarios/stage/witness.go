@@ -20,6 +20,7 @@ import (
 // when a limit changes. Connections that are there when it begins are counted.
 type Witness struct {
 	ns    string // path of the broker's network namespace
+	dir   string // the lab's directory, which is removed even if this process is killed
 	ports []uint16
 
 	mu     sync.Mutex // guards what follows
@@ -34,7 +35,7 @@ func (s *Stage) Witness(ctx context.Context, listeners ...string) *Witness {
 	s.NeedKernel(ctx)
 	ns, err := s.node.Netns()
 	Expect(err).NotTo(HaveOccurred())
-	w := &Witness{ns: ns.Path()}
+	w := &Witness{ns: ns.Path(), dir: s.lab.Folder()}
 	for _, name := range listeners {
 		w.ports = append(w.ports, s.listener(name).Port)
 	}
@@ -57,7 +58,7 @@ func (w *Witness) begin(ctx context.Context) {
 // start loads programs of the witness's own: what they count begins here.
 func (w *Witness) start(ctx context.Context) {
 	GinkgoHelper()
-	folder, err := os.MkdirTemp("", "brokerlab-witness-")
+	folder, err := os.MkdirTemp(w.dir, "witness-")
 	Expect(err).NotTo(HaveOccurred())
 	socket := filepath.Join(folder, "counts")
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
