@@ -78,6 +78,32 @@ func TestWhereNoLabCanStartDoctorAndRunGiveTheNextStep(t *testing.T) {
 	}
 }
 
+func TestABrokerThatExitsAtStartFailsTheSpec(t *testing.T) {
+	t.Setenv("REAL_BINARY", path(t))
+	t.Setenv("BROKEN_BINARY", writeFile(t, t.TempDir(), "broken", `#!/bin/sh
+[ "$1" != broker ] || exit 1
+exec "$REAL_BINARY" "$@"
+`))
+	code, spec := specOn(t, `chmod +x "$BROKEN_BINARY"; export BROKERLAB_BINARY="$BROKEN_BINARY"`, quickIPv4Spec)
+	if code != 1 || spec.State != "failed" || spec.Inconclusive {
+		t.Errorf("run = exit %d, %+v, want 1 and a failed spec", code, spec)
+	}
+}
+
+// SIGKILL would leave such files behind.
+func TestSpecsCreateNothingInTheTemporaryDirectory(t *testing.T) {
+	t.Run("kernel counts", func(t *testing.T) {
+		needEveryFeature(t)
+		const roomForTheLockOnly = "export TMPDIR=/run/tmp; mkdir $TMPDIR; mount -t tmpfs -o nr_inodes=2 none $TMPDIR"
+		if code, spec := specOn(t, roomForTheLockOnly, "admits only the addresses that have overrides"); code != 0 {
+			t.Errorf("run = exit %d, %+v, want 0", code, spec)
+		}
+	})
+	t.Run("a broker outside a lab, without root", func(t *testing.T) {
+		newOrdinaryUser(t).shell(t, 0, "mkdir -m 500 full; TMPDIR=$PWD/full brokerlab run limits --focus 'at startup without overrides'")
+	})
+}
+
 func TestMissingJavaToolsDoNotChangeDoctorsStatus(t *testing.T) {
 	want, _ := doctorOn(t, "")
 	dir := t.TempDir()
