@@ -62,3 +62,10 @@ func TestAGroupThatStaysWhereApplicationsWouldNotGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestAShareWarnsOfAGroupThatNoStepConnects(t *testing.T) {
+	for until, warnings := range map[string]int{"connected: 100%": 1, "a.connected: 100%": 0, "connected: 2": 0} {
+		p, err := loadGroup(t, "", "behaviour: idle}, forgotten: {count: 50", until)
+		NewWithT(t).Expect(p, err).To(HaveField("Warnings", HaveLen(warnings)), until)
+	}
+}

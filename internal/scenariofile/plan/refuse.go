@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/condition"
 	"github.com/brokerlab/brokerlab/internal/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -31,6 +32,18 @@ func (s *Step) checksSomething() bool {
 	return len(s.Until)+len(s.Assert) > 0 || s.Exit != nil || waitsForProgram
 }
 
+// warnOfUnusedGroups names the groups that a condition such as connected: 100% seems to cover, although no step starts them.
+func (p *checker) warnOfUnusedGroups() {
+	for i := range p.File.Scenario.Clients {
+		c := &p.File.Scenario.Clients[i]
+		connects := func(s Step) bool { return s.Does.Connects && s.IsAbout(c.Name) }
+		isShare := func(check *topology.Check) bool { return check.Metric.Unit == condition.Share && Covers(check, c.Name) }
+		if !slices.ContainsFunc(p.Steps, connects) && slices.ContainsFunc(p.Checks(), isShare) {
+			p.warn("%s: no step connects group %s, so no percentage includes it", c.At, c.Name)
+		}
+	}
+}
+
 // checkSteps refuses a scenario that checks nothing, and what the brokers cannot enforce or report.
 func (p *checker) checkSteps() error {
 	var problems []error
@@ -41,6 +54,7 @@ func (p *checker) checkSteps() error {
 			problems = append(problems, fmt.Errorf("%s: %w", s.At, err))
 		}
 	}
+	p.warnOfUnusedGroups()
 	for _, c := range p.Checks() {
 		problems = append(problems, p.checkAcks(c), p.checkListing(c))
 	}

@@ -92,9 +92,9 @@ Large fleets are split over local processes. With --workers they are split over 
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
 the run starts. If a worker dies, the spec fails and names it.
 
-Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 every spec was skipped, a lab could
-not start, the machine was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
-were skipped because this kernel lacks a feature. For files: 0 all passed; 1 one
+Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 every spec was skipped, the machine
+could not build a lab or was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
+were skipped because a kernel feature is missing or needs root. For files: 0 all passed; 1 one
 failed; 2 one is invalid, could not run or could not be measured.`,
 		Example: `  sudo brokerlab run --report report
   sudo brokerlab run listing --scale 0.1
