@@ -124,3 +124,18 @@ func TestANodeAboveDebugIsNotHiddenByOtherFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestNoResultRefersToTheBufferOfALine(t *testing.T) {
+	zoned := strings.ReplaceAll(allowedAt("09:15:04", "t")+apache(request(3, client, `{"topics":null}`, "{}")), "10.0.0.7", "fe80::7%eth0")
+	for _, name := range append([]string{"logins-4.4.0"}, releases...) {
+		copied := newReader()
+		borrowed := newReader()
+		for line := range strings.SplitSeq(sample(t, name)+zoned+sample(t, name)+zoned, "\n") {
+			buffer := []byte(line)
+			equal(t, "error", borrowed.readLine(borrow(buffer)), copied.readLine(line))
+			clear(buffer)
+		}
+		equal(t, "the latest time", borrowed.written, copied.written)
+		equal(t, name, borrowed.finish(), copied.finish())
+	}
+}

@@ -76,7 +76,7 @@ func (r *reader) readLayout(prefix, suffix string) (*layout, moment, error) {
 	}
 	written := writtenTime{clock: prefix[l.clock[0]:l.clock[1]], zone: prefix[l.zone[0]:l.zone[1]]}
 	if written != r.written {
-		r.written = written
+		r.written = writtenTime{strings.Clone(written.clock), strings.Clone(written.zone)}
 		r.now = written.parse()
 		r.period.add(r.now)
 	}

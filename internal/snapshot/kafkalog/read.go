@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"unsafe"
 
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 	"github.com/brokerlab/brokerlab/internal/textfmt"
@@ -145,8 +146,10 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 	first := ""
 	hasMessage := false
 	for r.err == nil && ctx.Err() == nil && lines.Scan() {
-		line := lines.Text()
-		first = cmp.Or(first, line)
+		line := borrow(lines.Bytes())
+		if first == "" {
+			first = strings.Clone(line)
+		}
 		hasMessage = hasMessage || r.file.Entries() > 0 || isMessage(line)
 		r.file.Lines++
 		if r.file.Lines%4096 == 1 && o.Progress != nil {
@@ -162,6 +165,12 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 		return fmt.Errorf("line %d is longer than 16 MiB; to read the other lines, filter the log with cut -b -16000000", r.file.Lines+1)
 	}
 	return cmp.Or(r.err, ctx.Err(), lines.Err(), r.checkIsLog(first, hasMessage))
+}
+
+// borrow returns a line without a copy, which would take a third of the reading time. The next line overwrites it, so whatever
+// outlives a line must be copied, as [reader.keep] and [memo] do.
+func borrow(line []byte) string {
+	return unsafe.String(unsafe.SliceData(line), len(line)) //nolint:gosec // see above
 }
 
 var timeOfDay = regexp.MustCompile(`:\d\d:\d\d|"epochSecond"|"timeMillis"`)
@@ -202,7 +211,7 @@ func (r *reader) notUnderstood(cause error) {
 	}
 }
 
-// keep counts a distinct use, and returns a copy of its name that does not hold the line in memory. A long name counts as several.
+// keep counts a distinct use, and returns a copy of its name. A long name counts as several.
 func (r *reader) keep(name string) string {
 	r.uses += 1 + len(name)/512
 	r.limit(r.uses, MaxUses, "distinct uses")
