@@ -461,6 +461,7 @@ func TestAWaitForASlotIsToldApartFromOneForARate(t *testing.T) {
 	t.Parallel()
 	b := limitable(t, "max.connection.creation.rate=5\nlistener.name.inside.max.connection.creation.rate=1000\nmax.connections=6\n")
 	admin := dial(t, b.Addr("INSIDE"))
+	describeLimits(admin, nil) // so it has its slot before the others connect
 	inside := hold(t, 5, "127.0.0.1", b, "CLIENT")
 	waiting := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
 	waiting.waits("one more")
