@@ -3,6 +3,7 @@ package aclimpact
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -69,7 +70,6 @@ func (c *logCheck) checkController(changes []audit.Change) {
 	if missing == "" {
 		return
 	}
-	var principals []string
 	lost := map[string][]string{}
 	asked := map[acl.Query]bool{}
 	for i := range changes {
@@ -77,13 +77,12 @@ func (c *logCheck) checkController(changes []audit.Change) {
 		for _, op := range one.Denied {
 			q := acl.Query{Principal: one.Principal, Client: one.Witness, Operation: op, Type: one.Resource.Type}
 			if !asked[q] && c.before.NeedsController(q) {
-				principals = append(principals, one.Principal)
 				lost[one.Principal] = append(lost[one.Principal], op.String())
 			}
 			asked[q] = true
 		}
 	}
-	for _, who := range distinct(principals) {
+	for _, who := range slices.Sorted(maps.Keys(lost)) {
 		c.Unproven = append(c.Unproven, fmt.Sprintf("%s loses %s, which controllers check, and %s: add it with --log",
 			loserText(who), strings.Join(distinct(lost[who]), ", "), missing))
 	}

@@ -73,7 +73,8 @@ func (t *Traffic) filesOf(s kafkalog.Source) string {
 // isOfBroker reports whether only a broker logs a series. Controllers also serve some requests about the cluster and about configs.
 func isOfBroker(s *kafkalog.Series) bool {
 	isAboutData := s.Operation == acl.Read || s.Operation == acl.Write || s.Operation == acl.Describe
-	return s.Request == "ListGroups" || s.Type != acl.Cluster && isAboutData && !aclneeds.OnlyController(s.Request)
+	mayBeOfController := s.Type == acl.Cluster || !isAboutData || aclneeds.OnlyController(s.Request)
+	return s.Request == "ListGroups" || !mayBeOfController
 }
 
 // controllerLogs is what the logs have of the active controller, which logs a heartbeat of each broker every few seconds.

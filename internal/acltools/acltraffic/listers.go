@@ -16,6 +16,7 @@ type Lister struct {
 
 // Listers returns the clients that list topics, groups or transactions.
 func (t *Traffic) Listers() (all []Lister) {
+	seen := map[Lister]bool{}
 	for _, s := range t.allowed() {
 		l := Lister{Caller: s.Caller(), isSuper: s.Rule == "SuperUser"}
 		switch {
@@ -28,7 +29,10 @@ func (t *Traffic) Listers() (all []Lister) {
 		default:
 			continue
 		}
-		all = append(all, l)
+		if !seen[l] {
+			seen[l] = true
+			all = append(all, l)
+		}
 	}
 	return all
 }

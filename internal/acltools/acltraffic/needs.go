@@ -161,7 +161,8 @@ func (n *Need) Doubt() string {
 
 // isUnrestricted reports whether what allowed a check would allow it for a new name too.
 func isUnrestricted(d *kafkalog.Decision) bool {
-	return d.Allowed && (d.Wildcard || d.Rule == "DefaultAllow" || d.Rule == "SuperUser")
+	needsNoACL := d.Rule == "DefaultAllow" || d.Rule == "SuperUser"
+	return d.Allowed && (d.Wildcard || needsNoACL)
 }
 
 func with(q acl.Query, op acl.Operation, t acl.ResourceType, name string) acl.Query {
