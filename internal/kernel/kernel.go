@@ -132,7 +132,7 @@ func (r row) explain(err error) *Error {
 	switch {
 	case slices.Contains(r.need, capBPF) && inUserNamespace():
 		e.Err = errUserNamespace
-		e.Get = "run with sudo, outside a rootless container"
+		e.Get = "run with sudo on the host"
 	case errors.Is(err, ErrPartialHierarchy):
 		e.Get = getHierarchy
 	}
