@@ -45,6 +45,9 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 	if file.Err != nil {
 		return nil, file.Err
 	}
+	if err := file.CheckSet(o.Set.Configs); err != nil {
+		return nil, err
+	}
 	p, err := newPlan(file.File, file.Lab, o)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,7 @@ func (r *resolver) config(path string, n FileNode, node *Node) {
 	if n.ConfigFile == "" && len(n.Config) == 0 {
 		return
 	}
-	node.ConfigSource = &ConfigSource{Places: map[string]string{}}
+	node.ConfigSource = &ConfigSource{Places: map[string]string{}, Vars: map[string][]string{}}
 	if n.ConfigFile != "" {
 		if err := r.configFile(n, node); err != nil {
 			r.at(path+".config-file", "read properties: %v", err)
@@ -31,6 +31,9 @@ func (r *resolver) config(path string, n FileNode, node *Node) {
 		node.Config[key], node.ConfigSource.Places[key] = string(value), r.file
 		if at, known := r.places[path+".config."+key]; known {
 			node.ConfigSource.Places[key] = fmt.Sprintf("%s:%d", r.file, at.line)
+		}
+		if names := r.vars.usedAt[path+".config."+key]; len(names) > 0 {
+			node.ConfigSource.Vars[key] = names
 		}
 	}
 }
@@ -77,6 +80,7 @@ func (r *resolver) configFile(n FileNode, node *Node) error {
 
 // ConfigSource tells where the Config of a node comes from.
 type ConfigSource struct {
-	Places   map[string]string // by key: "file:line" in the lab file or the config-file, or less where that is not known
-	Warnings []string          // about the text of the config-file, such as its encoding
+	Places   map[string]string   // by key: "file:line" in the lab file or the config-file, or less where that is not known
+	Vars     map[string][]string // by key: the variables that its value has
+	Warnings []string            // about the text of the config-file, such as its encoding
 }

@@ -39,6 +39,7 @@ type Variable struct {
 // variables are those of one file, while it is read.
 type variables struct {
 	declared map[string]Variable
+	usedAt   map[string][]string // the names that were replaced in a value, by its path
 	warnings []string
 	inserted int // bytes
 }
@@ -71,9 +72,21 @@ func (v *variables) hint(text string) string {
 		return ""
 	case v.isDeclared(ref):
 		return ": it comes from the variable " + referredName(ref)
+	case v.nearest(ref) != "":
+		return fmt.Sprintf(": did you mean $%s?", v.nearest(ref))
 	default:
 		return fmt.Sprintf(": declare the variable, as in vars: {%s: 10}", referredName(ref))
 	}
+}
+
+// nearest returns the declared name that a reference may be a misspelling of, or "".
+func (v *variables) nearest(ref string) string {
+	const maxEdits = 2
+	name := referredName(ref)
+	if !variableName.MatchString(name) {
+		return ""
+	}
+	return textfmt.NearestFold(name, natural(v.declared), min(maxEdits, len(name)/2))
 }
 
 // environment returns the variables, overridden by a program's own env.
@@ -114,6 +127,7 @@ func (d *decoder) declare(root ast.Node, given map[string]string) {
 		return
 	}
 	d.vars.declared = map[string]Variable{}
+	d.vars.usedAt = map[string][]string{}
 	for name, usual := range defaults {
 		value, isGiven := given[name]
 		if !isGiven {
@@ -147,6 +161,7 @@ func (d *decoder) substitute(path, text string) string {
 			return ref[1:]
 		}
 		value := d.vars.use(ref)
+		d.vars.usedAt[path] = append(d.vars.usedAt[path], referredName(ref))
 		d.vars.inserted += len(value)
 		if d.vars.inserted > maxFile {
 			d.at(path, "variables add more than %d bytes to the file", maxFile)
@@ -158,12 +173,10 @@ func (d *decoder) substitute(path, text string) string {
 
 // warnOfMisspelling names only what is near a declared name. Other text may be part of a password.
 func (d *decoder) warnOfMisspelling(path, ref string) {
-	const maxEdits = 2
-	name := referredName(ref)
-	if !variableName.MatchString(name) || len(d.vars.warnings) >= maxProblems {
+	if len(d.vars.warnings) >= maxProblems {
 		return
 	}
-	if near := textfmt.NearestFold(name, natural(d.vars.declared), min(maxEdits, len(name)/2)); near != "" {
+	if near := d.vars.nearest(ref); near != "" {
 		at := d.places[path]
 		text := fmt.Sprintf("%s is not declared in vars, and is not replaced: did you mean $%s?", ref, near)
 		d.vars.warnings = append(d.vars.warnings, Problem{d.file, at.line, at.column, text}.String())

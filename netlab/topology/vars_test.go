@@ -50,6 +50,7 @@ func TestAVariableThatWouldNotBeReplacedIsRefused(t *testing.T) {
 		"vars: {n: x}\ntopics: {t: {partitions: $n}}":                       "from the variable n",
 		"vars: {n: 1}\nnodes: {a: {kind: kafka, config: {$n: 1}}}":          "only values",
 		"vars: {n: 1}\nnodes: {a: {kind: exec, cmd: [python3, -c, f($n)]}}": "whole argument",
+		"vars: {pods: 1}\ntopics: {t: {partitions: $pod}}":                  "$pods?",
 		"vars: {n: 1, m: $n}":                                               "cannot use a variable",
 		"vars: {a-b: 1}":                                                    "invalid variable name",
 		"vars: {BROKERLAB_LAB: 1}":                                          "reserved",

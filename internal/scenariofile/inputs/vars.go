@@ -55,6 +55,24 @@ func (v *Variant) Explain(err error) error {
 	return fmt.Errorf("%w (with %s)", err, v.Vars.Label)
 }
 
+// CheckSet refuses a --set that replaces a value of --var. The result would name a value that the broker never had.
+func (v *Variant) CheckSet(set configset.Set) error {
+	for _, broker := range v.Lab.ClientBrokers() {
+		source := v.Lab.NodeNamed(broker).ConfigSource
+		if source == nil {
+			continue
+		}
+		for _, config := range set {
+			for _, variable := range v.Vars.Configs {
+				if slices.Contains(source.Vars[config.Key], variable.Key) {
+					return fmt.Errorf("%s: both --set and --var %s change %s: use one of them", source.Places[config.Key], variable.Key, config.Key)
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // Read returns each file once for each combination of the variables that it declares. An invalid file is a variant with an error.
 // assignments are the values of --var. Read itself fails for a variable that can have no effect.
 func Read(files, assignments []string) (all []Variant, warnings []string, _ error) {

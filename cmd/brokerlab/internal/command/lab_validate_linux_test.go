@@ -54,6 +54,7 @@ func TestFilesAndVariablesThatWouldHaveNoEffectAreRefused(t *testing.T) {
 	inTree(t, map[string]string{
 		"a.yaml": treeScenario, "acl/lab.yaml": treeLab, "half/a.yaml": treeScenario, "half/b.yaml": treeLab + "clients: {a: {count: 1}}",
 		"config.yaml": strings.Replace(treeScenario, "broker}", "broker, config: {max.connection.per.ip: 5}}", 1),
+		"limit.yaml":  strings.Replace(treeScenario, "broker}", "broker, config: {max.connections: $idle}}", 1),
 	})
 	for _, c := range []struct {
 		line string
@@ -67,6 +68,8 @@ func TestFilesAndVariablesThatWouldHaveNoEffectAreRefused(t *testing.T) {
 		{"lab validate acl --var pods=5", 2, "no file declares"},
 		{"run a.yaml --var pod=5", 2, "did you mean pods"},
 		{"run a.yaml --var idle=5", 2, "no effect"},
+		{"run limit.yaml --var idle=5 --var idle=6 --set max.connections=9", 2, "both --set and --var idle"},
+		{"lab validate half", 0, "warning: half/b.yaml"},
 		{"run a.yaml --var pods", 2, "NAME=VALUE"},
 		{"run a.yaml --var pods=1 --var pods=1", 2, "twice"},
 		{"run acl --var pods=1", 2, "needs a scenario file"},

@@ -27,8 +27,11 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 // checkFile checks the broker properties of a lab, and for a file with steps also refuses what no run could use.
 func checkFile(path string, lab *topology.Lab) (warnings []string, err error) {
 	warnings, err = labconfig.Check(lab)
-	if err != nil || lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
+	if err != nil || lab.Scenario == nil {
 		return warnings, err
+	}
+	if len(lab.Scenario.Steps) == 0 {
+		return append(warnings, path+": the file has clients but no steps: lab up starts no clients, and run refuses the file"), nil
 	}
 	planned, err := scenariofile.Validate(path, lab)
 	if err != nil {
