@@ -26,10 +26,10 @@ var (
 // Clients beyond a limit time out on any machine, so a tally of their outcomes is no symptom by itself.
 var (
 	tally        = regexp.MustCompile(`map\[[^\]]*timed out:\d+[^\]]*\]`)
-	onlyTimeouts = regexp.MustCompile(`map\[timed out:\d+(?: up:\d+)?\]\nExpected\s+<int>: (\d+)\nto equal\s+<int>: (\d+)`)
+	onlyTimeouts = regexp.MustCompile(`map\[(?:reset by broker:\d+ )?timed out:\d+(?: up:\d+)?\]\nExpected\s+<int>: (\d+)\nto equal\s+<int>: (\d+)`)
 )
 
-// tooFewInTime reports whether fewer clients connected than expected, and all others timed out.
+// tooFewInTime reports whether fewer clients connected than expected, and all others timed out. A full accept queue may reset some.
 func tooFewInTime(message string) bool {
 	counts := onlyTimeouts.FindStringSubmatch(message)
 	if counts == nil {

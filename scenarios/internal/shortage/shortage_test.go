@@ -22,6 +22,8 @@ func TestOnBusyCPUsABrokenLimitStaysAFailure(t *testing.T) {
 		{map[fleet.Outcome]int{fleet.Up: limit + 1, fleet.TimedOut: 50}, false},
 		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.TimedOut: 50, fleet.Refused: 1}, false},
 		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.TimedOut: 50}, true},
+		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.TimedOut: 50, fleet.Reset: 1}, true},
+		{map[fleet.Outcome]int{fleet.Up: limit - 1, fleet.Reset: 51}, false},
 		{map[fleet.Outcome]int{fleet.TimedOut: 150}, true},
 	} {
 		f := Failure{CPU: CPU{Busy: 0.99}}
