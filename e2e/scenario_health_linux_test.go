@@ -168,3 +168,21 @@ func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 		t.Errorf("run = exit %d, want 2 and the lack of CPU time:\n%s", code, out)
 	}
 }
+
+func TestResponsesThatArriveAfterABrokersEndDoNotShowThatItWorks(t *testing.T) {
+	killBehindSlowLink := func(group string) string {
+		return healthHead + singleBroker + "subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 400ms}}}\n" +
+			"clients: {a: {count: 10, rate: 25, every: 100ms, " + group + "}}\nsteps:\n" +
+			"  - {connect: a, until: {responses: '> 50'}, timeout: 2m}\n  - {kill: broker1, for: 1s, assert: {denied: 0}}\n"
+	}
+	expectScenario(t, 2, "assert denied", killBehindSlowLink("behaviour: metadata"))
+	for _, app := range []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"} {
+		t.Run(app, func(t *testing.T) {
+			kit.Long(t, "it runs each model and library")
+			needRealLibraries(t)
+			file := killBehindSlowLink("topic: t, app: " + app)
+			expectScenario(t, 2, "assert denied", file)
+			expectScenario(t, 2, "assert denied", file, "--real")
+		})
+	}
+}

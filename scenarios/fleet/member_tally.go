@@ -99,6 +99,7 @@ func (m *member) responded(t *Tally, r *reply) {
 		return // it counts what the application sees
 	}
 	t.Counts[CountResponses]++
+	t.Health.NoteResponse(sent)
 	t.Counts[CountRecords] += r.records
 	if r.code != 0 {
 		t.Counts[CountErrors]++

@@ -151,7 +151,7 @@ func (p *Population) start(c *cohort, now time.Time) {
 	members, routes := make([]*member, c.share.part(c.Count)), c.routes()
 	c.members = members
 	if c.library != nil {
-		c.health = health.NewGroup(health.Spec{Consumer: c.library.consumer, Every: c.Every, Patience: condition.Overdue})
+		c.health = health.NewGroup(health.Spec{Epoch: p.began, Consumer: c.library.consumer, Every: c.Every, Patience: condition.Overdue})
 	}
 	c.running.Add(len(members))
 	for k := range members {

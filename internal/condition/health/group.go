@@ -10,6 +10,9 @@ type Instant = time.Duration
 
 // Spec describes the applications of a group.
 type Spec struct {
+	// Epoch is the time of the [Instant] 0.
+	Epoch time.Time
+
 	Consumer bool
 	Every    time.Duration
 	// Patience is how long a request may be unfinished in an application that works.
@@ -66,6 +69,7 @@ func (g *Group) ForgetResponses(now Instant) {
 	r.Responses = 0
 	r.Errors = 0
 	r.Unanswered = 0
+	r.LastAnswered = time.Time{}
 	r.Denied = 0
 	r.Records = 0
 }
@@ -104,6 +108,7 @@ func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
 		r.Unanswered++
 	} else {
 		r.Responses++
+		r.NoteResponse(g.spec.Epoch.Add(began))
 	}
 	if outcome != OK {
 		r.Errors++

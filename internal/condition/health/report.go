@@ -40,6 +40,8 @@ type Details struct {
 	Outages map[int]time.Duration
 	// Unanswered is how many of the errors were no response: failed logins, and what a library has given up.
 	Unanswered int
+	// LastAnswered is when the newest request that got a response began. It is zero if none did.
+	LastAnswered time.Time
 	// Starved is the longest time for which the applications could not run for lack of CPU time. See [CPUWatch].
 	Starved time.Duration
 
@@ -84,11 +86,20 @@ func (d *Details) Add(other *Details) {
 // ForgetResponses removes what follows from the responses so far.
 func (d *Details) ForgetResponses() {
 	d.Unanswered = 0
+	d.LastAnswered = time.Time{}
 	d.UnsureErrors = ""
 	d.Unmodelled = ""
 }
 
+// NoteResponse records a response to a request that began at this time.
+func (d *Details) NoteResponse(began time.Time) {
+	if began.After(d.LastAnswered) {
+		d.LastAnswered = began
+	}
+}
+
 func (d *Details) addEvents(other *Details) {
+	d.NoteResponse(other.LastAnswered)
 	d.Unanswered += other.Unanswered
 	d.Starved = max(d.Starved, other.Starved)
 	if other.Unseen > d.Unseen {

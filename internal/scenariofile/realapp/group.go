@@ -72,6 +72,7 @@ func now() health.Instant {
 func newGroup(s *Spec) *Group {
 	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally(), partitions: Partitions(s.Lab, s.Topic), brokers: map[string]string{}}
 	g.health = health.NewGroup(health.Spec{
+		Epoch:    time.Now().Add(-now()),
 		Consumer: s.App.Consumer(), Every: s.Every, Patience: s.patience(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
 	})
 	for _, name := range s.Lab.ClientBrokers() {

@@ -237,13 +237,16 @@ func membersAreUnheard(q *question, g *Group) *condition.Gap {
 
 // responsesPredateTheEnd does not let the last responses of a broker stand for the time after its end.
 //
-// Example: {stop: broker1, for: 5s, assert: {errors: 0}} with one broker. A few responses arrive while it shuts down.
+// Example: {stop: broker1, for: 5s, assert: {errors: 0}} with one broker. A few responses arrive while it shuts down, and
+// over a slow link even afterwards.
 func responsesPredateTheEnd(q *question, g *Group) *condition.Gap {
 	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
-	if !needsResponses || g.beforeEnd == 0 || g.Counts[fleet.CountResponses] > g.beforeEnd {
+	hasSamples := !g.Health.LastAnswered.IsZero() || len(g.Finished[fleet.RequestLatency]) > 0
+	allAreOlder := hasSamples && g.Health.LastAnswered.Before(g.lastEnd)
+	if !needsResponses || !allAreOlder {
 		return nil
 	}
-	return q.mayBeHigher(SettleTime, "group %s has had no response since the broker ended", g.Spec.Name)
+	return q.mayBeHigher(g.Round+SettleTime, "group %s has had no response to a request sent after the broker ended", g.Spec.Name)
 }
 
 // isHiddenByOthers does not let one group's responses stand for a group that got none.

@@ -26,8 +26,8 @@ type Group struct {
 	earlier int             // of the attempts that end in this step, those that began before that change
 	moved   string          // a broker that has moved since the group was connected
 
-	beforeEnd int           // see [Ledger.beforeEnd]
-	newQuota  time.Duration // until a window of the quota that the step has set for its applications has passed
+	lastEnd  time.Time     // when a step last ended a broker
+	newQuota time.Duration // until a window of the quota that the step has set for its applications has passed
 }
 
 // Groups are those that have been connected, sorted by name.

@@ -25,8 +25,10 @@ type Ledger struct {
 	starved map[string]time.Duration
 	// quotaSettles has, by group, when a whole window of the quota that this step has set for it will have passed.
 	quotaSettles map[string]time.Time
-	// beforeEnd has, by group, the responses that came before this step ended its first broker. It is nil until then.
-	beforeEnd map[string]int
+	// brokerEnded is true once this step has ended a broker.
+	brokerEnded bool
+	// lastEnd is when this or an earlier step last did.
+	lastEnd time.Time
 }
 
 // NewLedger returns the ledger before the first step.
@@ -44,7 +46,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 		}
 	}
 	l.step = s
-	l.beforeEnd = nil
+	l.brokerEnded = false
 	l.quotaSettles = map[string]time.Time{}
 	l.Tallies = Tallies{}
 	return before
@@ -70,8 +72,8 @@ func (l *Ledger) Groups() Groups {
 			earlier: earlier,
 			moved:   l.step.After.Group(name).Moved,
 
-			beforeEnd: l.beforeEnd[name],
-			newQuota:  max(time.Until(l.quotaSettles[name]), 0),
+			lastEnd:  l.lastEnd,
+			newQuota: max(time.Until(l.quotaSettles[name]), 0),
 		})
 	}
 	return all
@@ -94,16 +96,16 @@ func (l *Ledger) MarkChange() {
 // MarkBrokerEnded records that the step has just ended a broker. What succeeded for an application before the first such end is
 // discarded: it says nothing about the time after it, and chance decides how much it is. Errors and delays stay.
 func (l *Ledger) MarkBrokerEnded() {
-	if l.beforeEnd != nil {
+	l.lastEnd = time.Now()
+	if l.brokerEnded {
 		return
 	}
-	l.beforeEnd = map[string]int{}
+	l.brokerEnded = true
 	for _, g := range l.Groups() {
 		if g.Spec.App != nil && g.Counts[fleet.CountResponses] > 0 {
 			g.Counts[fleet.CountResponses] = g.Counts[fleet.CountErrors] - g.Health.Unanswered
 			delete(g.Counts, fleet.CountRecords)
 		}
-		l.beforeEnd[g.Spec.Name] = g.Counts[fleet.CountResponses]
 	}
 }
 

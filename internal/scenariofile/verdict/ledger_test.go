@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -146,17 +147,24 @@ func TestSuccessesBeforeTheFirstEndOfABrokerDoNotCount(t *testing.T) {
 	}
 }
 
-func TestNoErrorsAfterAStopNeedsALaterResponse(t *testing.T) {
-	p := planSteps(t, "behaviour: metadata", "{stop: b}")
+func TestNoErrorsAfterAStopNeedsAResponseToARequestAfterTheLastEnd(t *testing.T) {
+	p := planSteps(t, "behaviour: metadata", "{stop: [b, c]}")
 	l := NewLedger(p)
 	l.Begin(&p.Steps[1])
-	seen := counts{fleet.CountResponses: 4}
-	l.Tallies["a"] = &fleet.Tally{Started: true, Waiting: 1, Requests: true, Counts: seen}
+	tally := &fleet.Tally{Started: true, Waiting: 1, Requests: true, Counts: counts{}}
+	l.Tallies["a"] = tally
+	beforeBoth := time.Now()
 	l.MarkBrokerEnded()
-	for _, want := range []Outcome{Inconclusive, Passed} {
-		if got := l.Groups().Check("assert", parseCheck(t, "errors = 0")); got.Outcome != want {
-			t.Errorf("with %v, check = %+v, want %s", seen, got, want)
+	between := time.Now()
+	l.MarkBrokerEnded()
+	for i, c := range []struct {
+		sent time.Time
+		want Outcome
+	}{{beforeBoth, Inconclusive}, {between, Inconclusive}, {time.Now(), Passed}} {
+		tally.Counts[fleet.CountResponses]++
+		tally.Health.NoteResponse(c.sent)
+		if got := l.Groups().Check("assert", parseCheck(t, "errors = 0")); got.Outcome != c.want {
+			t.Errorf("after response %d, check = %+v, want %s", i, got, c.want)
 		}
-		seen[fleet.CountResponses]++
 	}
 }
