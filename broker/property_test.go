@@ -232,7 +232,7 @@ func (g *requester) send(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// learn follows the producer of "tx" and the newest member of a group.
+// learn follows the producer of "tx", the newest member of a group and the broker's registration.
 func (g *requester) learn(req kmsg.Request, resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
@@ -243,9 +243,20 @@ func (g *requester) learn(req kmsg.Request, resp kmsg.Response) {
 		if r.ErrorCode == 0 && r.Version >= 5 {
 			g.pools["ProducerEpoch"] = []any{r.ProducerEpoch}
 		}
+	case *kmsg.UnregisterBrokerResponse:
+		if r.ErrorCode == 0 {
+			g.awaitRegistration()
+		}
 	case *kmsg.JoinGroupResponse:
 		g.pools["MemberID"] = append(g.pools["MemberID"][:3:3], r.MemberID)
 	}
+}
+
+// awaitRegistration waits for a broker that has unregistered itself. It refuses new connections until it has registered again.
+func (g *requester) awaitRegistration() {
+	g.r.close()
+	g.r = dial(g.t, g.addr)
+	testenv.Eventually(g.t, "the broker to accept connections again", func() bool { return g.send(versionsRequest(3)) != nil })
 }
 
 // fill gives v, a field of this name or an element of it, a value from its pool or a small one of its type.
