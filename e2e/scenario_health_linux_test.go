@@ -171,16 +171,18 @@ func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 
 func TestResponsesThatArriveAfterABrokersEndDoNotShowThatItWorks(t *testing.T) {
 	killBehindSlowLink := func(group string) string {
-		return healthHead + singleBroker + "subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 400ms}}}\n" +
-			"clients: {a: {count: 10, rate: 25, every: 100ms, " + group + "}}\nsteps:\n" +
-			"  - {connect: a, until: {responses: '> 50'}, timeout: 2m}\n  - {kill: broker1, for: 1s, assert: {denied: 0}}\n"
+		return healthHead + "nodes: {broker1: {kind: broker, config: {client.config.policy.class.name: log}}}\n" +
+			"subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 400ms}}}\n" +
+			"clients: {a: {count: 10, rate: 8, " + group + "}}\nsteps:\n" +
+			"  - {connect: a, until: {responses: '> 20'}, timeout: 2m}\n  - {kill: broker1, for: 1s, assert: {denied: 0}}\n"
 	}
-	expectScenario(t, 2, "assert denied", killBehindSlowLink("behaviour: metadata"))
+	expectScenario(t, 2, "assert denied", killBehindSlowLink("behaviour: metadata, every: 100ms"))
+	expectScenario(t, 2, "assert denied", killBehindSlowLink("push: {linger.ms: 7}, lifetime: 100ms"))
 	for _, app := range []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"} {
 		t.Run(app, func(t *testing.T) {
 			kit.Long(t, "it runs each model and library")
 			needRealLibraries(t)
-			file := killBehindSlowLink("topic: t, app: " + app)
+			file := killBehindSlowLink("every: 100ms, topic: t, app: " + app)
 			expectScenario(t, 2, "assert denied", file)
 			expectScenario(t, 2, "assert denied", file, "--real")
 		})

@@ -154,7 +154,7 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 	r.paused.Delete(node.Name)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name == node.Name }, false)
 	r.population.Doubt(func(t fleet.Target) bool { return t.Name != node.Name && r.plan.IsExec(t.Name) }, true) // which may lead there
-	if node.Kind != topology.Exec && !s.Does.Waits {
+	if node.Kind != topology.Exec {
 		if err := r.take(); err != nil {
 			return err
 		}

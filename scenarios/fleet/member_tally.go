@@ -29,6 +29,7 @@ func (m *member) opened(t *Tally, r *Record) {
 	t.Counts[CountOpened]++
 	if r.Pushed > 0 {
 		t.Counts[CountResponses]++
+		t.Health.NoteResponse(r.Started)
 	}
 	if r.Push != 0 {
 		t.Counts[CountErrors]++

@@ -29,6 +29,8 @@ type Ledger struct {
 	brokerEnded bool
 	// lastEnd is when this or an earlier step last did.
 	lastEnd time.Time
+	// awaitedEnd is when a step last saw a broker end by itself.
+	awaitedEnd time.Time
 }
 
 // NewLedger returns the ledger before the first step.
@@ -47,6 +49,9 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	}
 	l.step = s
 	l.brokerEnded = false
+	if l.awaitedEnd.After(l.lastEnd) {
+		l.lastEnd = l.awaitedEnd
+	}
 	l.quotaSettles = map[string]time.Time{}
 	l.Tallies = Tallies{}
 	return before
@@ -95,7 +100,12 @@ func (l *Ledger) MarkChange() {
 
 // MarkBrokerEnded records that the step has just ended a broker. What succeeded for an application before the first such end is
 // discarded: it says nothing about the time after it, and chance decides how much it is. Errors and delays stay.
+// A step that awaits the end is about the time before it, so that end counts from the next step on.
 func (l *Ledger) MarkBrokerEnded() {
+	if l.step.Does.Waits {
+		l.awaitedEnd = time.Now()
+		return
+	}
 	l.lastEnd = time.Now()
 	if l.brokerEnded {
 		return

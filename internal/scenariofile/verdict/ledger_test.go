@@ -168,3 +168,21 @@ func TestNoErrorsAfterAStopNeedsAResponseToARequestAfterTheLastEnd(t *testing.T)
 		}
 	}
 }
+
+func TestAnAwaitedEndCountsFromTheNextStep(t *testing.T) {
+	p := planSteps(t, "behaviour: metadata", "{await: b, status: 1}, {for: 1s, assert: {errors: 0}}")
+	l := NewLedger(p)
+	tally := &fleet.Tally{Started: true, Waiting: 1, Requests: true, Counts: counts{fleet.CountResponses: 1}}
+	tally.Health.NoteResponse(time.Now())
+	for i, want := range []Outcome{Passed, Inconclusive} {
+		step := &p.Steps[i+1]
+		l.Begin(step)
+		l.Tallies["a"] = tally
+		if step.Does.Waits {
+			l.MarkBrokerEnded()
+		}
+		if got := l.Groups().Check("assert", parseCheck(t, "errors = 0")); got.Outcome != want {
+			t.Errorf("in step %s, check = %+v, want %s", step.Name, got, want)
+		}
+	}
+}
