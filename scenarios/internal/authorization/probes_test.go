@@ -133,9 +133,10 @@ func (r *trial) prepare(t *testing.T) {
 	}
 	previous := r.before
 	testenv.Eventually(t, "the broker has applied "+r.probe.setup, func() bool {
-		r.before = r.client.send(t, root, r.probe.state)
-		return !r.row.Controller || r.before != previous
+		return !r.row.Controller || r.client.send(t, root, r.probe.state) != previous
 	})
+	// The first response that differs may mix both states: Kafka's Metadata can have a new topic's ID and call the topic unknown.
+	r.before = r.client.send(t, root, r.probe.state)
 }
 
 func (r *trial) request(t *testing.T, user string) string {
