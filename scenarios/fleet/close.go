@@ -26,6 +26,10 @@ func (h How) prepare(s *sock) error {
 			return fmt.Errorf("set SO_LINGER: %w", err)
 		}
 	case Vanish:
+		// Send a delayed ACK first. Otherwise the broker retransmits its last response, and this machine answers with a reset.
+		if err := unix.SetsockoptInt(s.fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1); err != nil {
+			return fmt.Errorf("set TCP_QUICKACK: %w", err)
+		}
 		if err := unix.SetsockoptInt(s.fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 1); err != nil {
 			return fmt.Errorf("set TCP_REPAIR: %w", err)
 		}

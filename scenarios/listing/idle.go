@@ -50,14 +50,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		Expect(differences(clients, s.Connections(ctx))).To(BeEmpty(), "nobody can know yet that they are gone")
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
-		if !stage.Checks(closeReasons, stage.Metrics) {
-			return
-		}
-		// What the broker had sent last may be unacknowledged: the client's machine, which lives, then answers the
-		// retransmission with a reset.
-		closed := s.Closed(ctx)
-		Expect(closed["idle"]+closed["client_reset"]).To(BeNumerically(">=", 20), "%v", closed)
-		Expect(closed["idle"]).To(BeNumerically(">", 0), "%v", closed)
+		expectClosed(ctx, s, "idle", BeNumerically(">=", 20))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("stays, with its age, until the idle timeout when its client's network is partitioned", Label(stage.Long), func(ctx SpecContext) {
