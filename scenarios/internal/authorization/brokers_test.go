@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	root     = "root" // a super user
+	root     = "root"     // a super user
+	observer = "observer" // finds out whether the controller has an ACL
 	password = "secret"
 	users    = 1000 // u0 and so on, one for each set of ACLs
 )
@@ -40,6 +41,7 @@ func must(t *testing.T, err error) {
 func commonProperties() []string {
 	var logins strings.Builder
 	fmt.Fprintf(&logins, "user_%s=%q", root, password)
+	fmt.Fprintf(&logins, " user_%s=%q", observer, password)
 	for i := range users {
 		fmt.Fprintf(&logins, " user_%s=%q", userName(i), password)
 	}

@@ -177,17 +177,21 @@ func (c *client) replaceACLs(t *testing.T, sets []aclSet) {
 	c.awaitMetadata(t)
 }
 
-// awaitMetadata returns when the broker has applied all that the controller has acknowledged. It applies changes in order, but
-// those of one batch in any order, so this waits for two changes in turn.
+// awaitMetadata returns when the broker and the controller's authorizer have applied all that the controller has acknowledged.
+// Each applies changes in order, but those of one batch in any order, so this waits for two changes in turn.
 func (c *client) awaitMetadata(t *testing.T) {
 	t.Helper()
 	for range 2 {
 		c.barriers++
-		marker := fmt.Sprintf(`{"ResourceType":"GROUP","ResourceName":"barrier-%d","ResourcePatternType":"LITERAL",`+
-			`"Principal":"User:other","Host":"*","Operation":"READ","PermissionType":"ALLOW"}`, c.barriers)
+		marker := fmt.Sprintf(`{"ResourceType":"TOPIC","ResourceName":"barrier-%d","ResourcePatternType":"LITERAL",`+
+			`"Principal":"User:%s","Host":"*","Operation":"DELETE","PermissionType":"ALLOW"}`, c.barriers, observer)
 		c.apply(t, `CreateAcls {"Creations":[`+marker+`]}`)
 		testenv.Eventually(t, "the broker has the latest ACL", func() bool {
 			return strings.Contains(c.send(t, root, "DescribeAcls "+marker), "barrier-")
+		})
+		forwarded := fmt.Sprintf(`DeleteTopics {"TimeoutMillis":60000,"Topics":[{"Topic":"barrier-%d"}]}`, c.barriers)
+		testenv.Eventually(t, "the controller has the latest ACL", func() bool {
+			return !slices.ContainsFunc(errorCodes(c.send(t, observer, forwarded)), isDenial)
 		})
 	}
 }
