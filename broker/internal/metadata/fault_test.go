@@ -175,6 +175,17 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	}
 	fill(t, a, 0, 60)
 	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, a) > b.Image().Offset() })
+	// A snapshot that covers the waiting change would leave its result unknown.
+	testenv.Eventually(t, "no snapshot is running or nearly due", func() bool {
+		image := a.Image()
+		if image.offset-image.snapshot.offset < o.every.entries/2 {
+			return !a.snapshotting.Load()
+		}
+		if err := a.Append(within(t), alice()); err != nil {
+			t.Fatal(err)
+		}
+		return false
+	})
 	way.heal()
 	if err := <-waits; err != nil {
 		t.Errorf("Append() at a broker that had fallen behind = %v", err)
