@@ -68,10 +68,9 @@ func (g *Group) ForgetResponses(now Instant) {
 	r := &g.report
 	r.Responses = 0
 	r.Errors = 0
-	r.Unanswered = 0
-	r.LastAnswered = time.Time{}
 	r.Denied = 0
 	r.Records = 0
+	r.ForgetResponses()
 }
 
 // ForgetWork makes each application show again that it works.
