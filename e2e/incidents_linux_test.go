@@ -39,14 +39,29 @@ func (i incident) hasKafkaNodes() bool { return strings.Contains(i.text, "kind: 
 
 func (i incident) needsBrokerlab() bool { return strings.Contains(i.text, "max.ssl.connections") }
 
+// needDependencies skips the test unless the programs, libraries and Kafka releases that the incident uses are installed.
+func (i incident) needDependencies(t *testing.T) {
+	t.Helper()
+	if strings.Contains(i.text, "haproxy") {
+		needProgram(t, "haproxy")
+	}
+	if i.needsLibraries() {
+		needInstalledPython(t)
+	}
+	if i.hasKafkaNodes() || i.needsLibraries() {
+		needKafka(t, "4.4.0")
+	}
+	for _, version := range regexp.MustCompile(`\bversion: ([\d.]+)`).FindAllStringSubmatch(i.text, -1) {
+		needKafka(t, version[1])
+	}
+}
+
 // run writes the incident into an empty directory, as a user without the source tree does, and expects it to pass there.
 func (i incident) run(t *testing.T, flags ...string) {
 	t.Helper()
 	needRoot(t)
 	needEveryFeature(t)
-	if strings.Contains(i.text, "haproxy") {
-		needProgram(t, "haproxy")
-	}
+	i.needDependencies(t)
 	dir := t.TempDir()
 	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--wait", "no"}, flags...)} {
 		if code := finishIn(t, dir, args...).cmd.ProcessState.ExitCode(); code != 0 {
@@ -80,14 +95,6 @@ func TestIncidentsPass(t *testing.T) {
 			t.Parallel()
 			if i.hasKafkaNodes() {
 				kit.Long(t, "it starts Apache Kafka")
-				needKafka(t, "4.4.0")
-			}
-			if i.needsLibraries() {
-				needInstalledPython(t)
-				needKafka(t, "4.4.0")
-			}
-			for _, version := range regexp.MustCompile(`\bversion: ([\d.]+)`).FindAllStringSubmatch(i.text, -1) {
-				needKafka(t, version[1])
 			}
 			i.run(t)
 		})

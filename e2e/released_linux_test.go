@@ -29,22 +29,27 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	needRoot(t)
 	needEveryFeature(t)
+	usePython(t)
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
 		i := readIncident(t, file)
 		if slices.Contains(incidents(t), i) && !strings.Contains(i.text, "../") { // a file that it names may differ
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
-		if i.hasKafkaNodes() {
-			needKafka(t, "4.4.0")
-		}
-		if strings.Contains(i.text, "haproxy") {
-			needProgram(t, "haproxy")
-		}
+		i.needDependencies(t)
 		if p := finish(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
 			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.said())
 		}
 	})
+}
+
+func TestLabFilesOfReleasesStayValid(t *testing.T) {
+	for _, pattern := range []string{"*.yaml", "*/*.yaml"} {
+		eachReleased(t, pattern, func(t *testing.T, file string) {
+			t.Helper()
+			brokerlab(t, "lab", "validate", file).want(t, 0)
+		})
+	}
 }
 
 // Each connection of a snapshot is already one of an application's, so an app group in its place would multiply them.
