@@ -79,13 +79,13 @@ test-more: ## the rest of what CI runs: the linter, the race detector, the other
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/principal) Fuzz
 LONG_PACKAGES = $(or $(PKG),$$(scripts/packages.sh long))
 
-test-long: deps build kafka kafka-3 client-libraries ## the slow tests, cross builds and a short fuzz run (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+test-long: deps build kafka kafka-3 client-libraries ## the slow tests, cross builds and a short fuzz run, except those that have passed on this code (root); PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
 	@$(COMPILE) $(LONG_PACKAGES) >/dev/null
+ifeq ($(value RUN)$(ARGS),)
+	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/test-long.sh $(PKG)
+else
 	@scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		$(GO) test $(SERIAL) -timeout 3h -run '$(value RUN)' $(LONG_PACKAGES) $(ARGS)
-ifeq ($(PKG)$(value RUN),)
-	@$(MAKE) --no-print-directory cross
-	@FUZZTIME="$${FUZZTIME:-2000x}" FUZZ="$${FUZZ:-$(UNTRUSTED)}" $(MAKE) --no-print-directory fuzz
 endif
 
 quick: build vet ## the two-minute subset: vet and short unit tests

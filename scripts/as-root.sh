@@ -3,6 +3,7 @@
 # usage: as-root.sh [COMMAND [ARG …]]            exits 2 if root is not available
 #        as-root.sh --or-skip NAME COMMAND …     reports NAME as not run instead
 #        as-root.sh --check                      exits 0 if root is available
+#        as-root.sh --keep                       keeps sudo's password valid until the calling process ends
 set -euo pipefail
 
 available() {
@@ -16,6 +17,10 @@ case "${1:-}" in
 --check)
 	available
 	exit
+	;;
+--keep)
+	while [ "$(id -u)" != 0 ] && sleep 30 && kill -0 $PPID && sudo -n true; do :; done
+	exit 0
 	;;
 --or-skip)
 	available || exec "$(dirname "$0")/not-run.sh" "$2 ($why)"

@@ -6,5 +6,5 @@ flags=()
 while [ "$1" != -- ]; do flags+=("$1"); shift; done
 shift
 [ -n "${TEST_RESULTS:-}" ] || exec "${GO:-go}" test "${flags[@]}" "$@"
-exec "$(scripts/tool.sh gotestsum)" --format standard-quiet --hide-summary skipped --jsonfile "$TEST_RESULTS/$$.json" \
+exec "$("$(dirname "$0")/tool.sh" gotestsum)" --format standard-quiet --hide-summary skipped --jsonfile "$TEST_RESULTS/$$.json" \
 	--packages="$*" -- "${flags[@]}"

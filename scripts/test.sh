@@ -12,7 +12,7 @@ export GORACE="log_path=$TEST_RESULTS/race ${GORACE:-}"
 
 # Ask for the sudo password now, and keep it valid until this script ends.
 if [ "$(id -u)" != 0 ] && scripts/as-root.sh --check; then
-	while sleep 30 && kill -0 $$ && sudo -n true; do :; done >/dev/null 2>&1 &
+	scripts/as-root.sh --keep >/dev/null 2>&1 &
 	keeper=$!
 	trap 'kill $keeper 2>/dev/null; rm -rf "$TEST_RESULTS"' EXIT
 fi
