@@ -23,7 +23,7 @@ import (
 // How the commands introduce themselves to brokers (KIP-511).
 const (
 	SoftwareName    = "brokerlab"
-	SoftwareVersion = "0.4.0"
+	SoftwareVersion = "0.5.0"
 )
 
 // LongestAnswer is what a broker's answer may take: KIP-1329's list has no pages, and 250 bytes a connection are usual.
