@@ -16,21 +16,22 @@ import (
 	"github.com/onsi/ginkgo/v2"
 )
 
-// BinaryVariable is the environment variable that names the binary which runs brokers and owns labs.
+// BinaryVariable is the environment variable with the path of the brokerlab binary that runs brokers and lab owner
+// processes.
 const BinaryVariable = "BROKERLAB_BINARY"
 
-// binaryPackage is what brokerlab is built from.
+// binaryPackage is the import path of the brokerlab command.
 const binaryPackage = "github.com/brokerlab/brokerlab/cmd/brokerlab"
 
-// built is the binary of a test process, which is not that binary itself. It is built once.
-var built struct { //nolint:gochecknoglobals // one build a test process
+// builtBinary caches the brokerlab binary that a test process builds, because a test binary cannot run brokers itself.
+var builtBinary struct { //nolint:gochecknoglobals // one build per test process
 	once sync.Once
 	path string
 	err  error
 }
 
-// Binary is the path of brokerlab's binary: this process's own, or the one of BROKERLAB_BINARY, or, under
-// go test, one that is built for the run.
+// Binary returns the path of the brokerlab binary. That is the value of [BinaryVariable] if it is set, and otherwise
+// this process's executable. Under `go test` it builds brokerlab, once per process.
 func Binary(ctx context.Context) (string, error) {
 	if path := os.Getenv(BinaryVariable); path != "" {
 		return path, nil
@@ -42,53 +43,55 @@ func Binary(ctx context.Context) (string, error) {
 	if !strings.HasSuffix(self, ".test") {
 		return self, nil
 	}
-	built.once.Do(func() { built.path, built.err = build(ctx) })
-	return built.path, built.err
+	builtBinary.once.Do(func() { builtBinary.path, builtBinary.err = buildBinary(ctx) })
+	return builtBinary.path, builtBinary.err
 }
 
-func build(ctx context.Context) (string, error) {
-	folder, err := binaryFolder()
+// buildBinary compiles brokerlab into the user's cache directory and returns its path.
+func buildBinary(ctx context.Context) (string, error) {
+	dir, err := binaryCacheDir()
 	if err != nil {
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
-	fresh := filepath.Join(folder, fmt.Sprintf("new-%d", os.Getpid()))
-	// By its import path: a test of another module builds the version that it requires.
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", fresh, binaryPackage) //nolint:gosec // a path of our own making
+	tempPath := filepath.Join(dir, fmt.Sprintf("new-%d", os.Getpid()))
+	// Building by import path makes a test in another module build the version that its go.mod requires.
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", tempPath, binaryPackage) //nolint:gosec // the path is generated here
 	cmd.Stdout, cmd.Stderr = ginkgo.GinkgoWriter, ginkgo.GinkgoWriter
 	if err = cmd.Run(); err != nil {
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
-	// Named by what it is, so that test processes that run at the same time share it and none replaces another's.
-	text, err := os.ReadFile(fresh)
+	// The file is named after its hash, so concurrent test processes share identical builds and never overwrite a
+	// different one.
+	content, err := os.ReadFile(tempPath)
 	if err != nil {
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
-	path := filepath.Join(folder, fmt.Sprintf("brokerlab-%x", sha256.Sum256(text)))
-	if err := os.Rename(fresh, path); err != nil { //nolint:gosec // paths of our own making
+	path := filepath.Join(dir, fmt.Sprintf("brokerlab-%x", sha256.Sum256(content)))
+	if err := os.Rename(tempPath, path); err != nil { //nolint:gosec // the paths are generated here
 		return "", fmt.Errorf("build brokerlab: %w", err)
 	}
 	return path, nil
 }
 
-// binaryFolder is where test binaries' brokerlab is kept: a folder of the user's own, since what is in it runs as root. Builds of
-// other days are removed.
-func binaryFolder() (string, error) {
+// binaryCacheDir returns the directory for built binaries, and creates it if necessary. It is private to the user,
+// because the binaries run as root. Builds older than 24 hours are removed.
+func binaryCacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	folder := filepath.Join(cache, "brokerlab-scenarios")
-	entries, err := os.ReadDir(folder)
+	dir := filepath.Join(cache, "brokerlab-scenarios")
+	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return folder, os.MkdirAll(folder, 0o700)
+		return dir, os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
 		return "", err
 	}
 	for _, e := range entries {
-		if info, gone := e.Info(); gone == nil && time.Since(info.ModTime()) > 24*time.Hour {
-			_ = os.Remove(filepath.Join(folder, e.Name())) // another test process may have been faster
+		if info, statErr := e.Info(); statErr == nil && time.Since(info.ModTime()) > 24*time.Hour {
+			_ = os.Remove(filepath.Join(dir, e.Name())) // another test process may have removed it first
 		}
 	}
-	return folder, nil
+	return dir, nil
 }

@@ -18,25 +18,25 @@ import (
 )
 
 const (
-	// snapLength is how much of each packet is recorded: all headers, and the beginning of what a client says.
+	// snapLength is the number of bytes recorded per packet: enough for all headers and the start of the payload.
 	snapLength = 256
-	// captureLimit bounds a recording; what comes after is left out.
+	// captureLimit is the maximum size of a capture in bytes. Later packets are dropped.
 	captureLimit = 64 << 20
-	// captureBuffer is what the kernel holds while nobody reads.
+	// captureBuffer is the size in bytes of the packet socket's receive buffer.
 	captureBuffer = 16 << 20
 )
 
 // capture records the packets of one network namespace in an unlinked pcap file.
 type capture struct {
-	packets, file *os.File
-	reading       sync.WaitGroup
-	once          sync.Once
-	text          []byte
-	err           error
+	socket, file *os.File
+	reader       sync.WaitGroup
+	stopOnce     sync.Once
+	pcap         []byte
+	err          error
 }
 
-// record begins to record the broker's packets, if that was asked for, until the spec ends.
-func (s *Stage) record() {
+// startCapture records the broker's packets until the spec ends, if [CaptureVariable] is set.
+func (s *Stage) startCapture() {
 	GinkgoHelper()
 	if os.Getenv(CaptureVariable) == "" {
 		return
@@ -51,18 +51,18 @@ func (s *Stage) record() {
 	})
 }
 
-// newCapture begins to record all interfaces of ns.
+// newCapture starts recording the packets of all interfaces in ns.
 func newCapture(ns *netns.Handle) (*capture, error) {
 	c := &capture{}
 	err := ns.Do(func() error {
-		const everything = unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8 // in network order
-		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, everything)
+		const allProtocols = unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8 // in network byte order
+		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, allProtocols)
 		if err != nil {
 			return err
 		}
-		c.packets = os.NewFile(uintptr(fd), "packets")
+		c.socket = os.NewFile(uintptr(fd), "packets")
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, captureBuffer)
-		if errors.Is(err, unix.EPERM) { // a user namespace gets at most net.core.rmem_max
+		if errors.Is(err, unix.EPERM) { // in a user namespace, net.core.rmem_max caps the buffer
 			return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, captureBuffer)
 		}
 		return err
@@ -71,52 +71,53 @@ func newCapture(ns *netns.Handle) (*capture, error) {
 		c.file, err = os.CreateTemp("", "brokerlab-*.pcap")
 	}
 	if err == nil {
-		err = os.Remove(c.file.Name()) // so that a killed process leaves nothing
+		err = os.Remove(c.file.Name()) // so that a killed process leaves no file behind
 	}
 	if err != nil {
-		if c.packets != nil {
-			err = errors.Join(err, c.packets.Close())
+		if c.socket != nil {
+			err = errors.Join(err, c.socket.Close())
 		}
 		return nil, fmt.Errorf("record packets: %w", err)
 	}
-	c.reading.Go(func() { c.err = c.read() })
+	c.reader.Go(func() { c.err = c.writePackets() })
 	return c, nil
 }
 
-// read writes packets to the file until the socket is given a deadline.
-func (c *capture) read() error {
+// writePackets writes the pcap header, and then copies packets from the socket to the file until stop sets a read
+// deadline.
+func (c *capture) writePackets() error {
 	out := bufio.NewWriter(c.file)
-	const magic, ethernet = 0xa1b23c4d, 1 // nanoseconds
-	head := binary.LittleEndian.AppendUint32(nil, magic)
-	head = binary.LittleEndian.AppendUint16(head, 2) // version 2.4
-	head = binary.LittleEndian.AppendUint16(head, 4)
-	head = append(head, make([]byte, 8)...)
-	head = binary.LittleEndian.AppendUint32(head, snapLength)
-	head = binary.LittleEndian.AppendUint32(head, ethernet)
-	if _, err := out.Write(head); err != nil {
+	const magic, ethernet = 0xa1b23c4d, 1 // this magic number selects nanosecond timestamps
+	header := binary.LittleEndian.AppendUint32(nil, magic)
+	header = binary.LittleEndian.AppendUint16(header, 2) // pcap version 2.4
+	header = binary.LittleEndian.AppendUint16(header, 4)
+	header = append(header, make([]byte, 8)...)
+	header = binary.LittleEndian.AppendUint32(header, snapLength)
+	header = binary.LittleEndian.AppendUint32(header, ethernet)
+	if _, err := out.Write(header); err != nil {
 		return err
 	}
-	written := len(head)
-	keep := func(packet []byte) error {
-		now, kept := time.Now(), min(len(packet), snapLength)
-		if written += 16 + kept; written > captureLimit {
+	written := len(header)
+	writePacket := func(packet []byte) error {
+		now, captured := time.Now(), min(len(packet), snapLength)
+		if written += 16 + captured; written > captureLimit {
 			return nil
 		}
-		head = binary.LittleEndian.AppendUint32(head[:0], uint32(now.Unix()))
-		for _, v := range []int{now.Nanosecond(), kept, len(packet)} {
-			head = binary.LittleEndian.AppendUint32(head, uint32(v))
+		header = binary.LittleEndian.AppendUint32(header[:0], uint32(now.Unix()))
+		for _, v := range []int{now.Nanosecond(), captured, len(packet)} {
+			header = binary.LittleEndian.AppendUint32(header, uint32(v))
 		}
-		_, err := out.Write(append(head, packet[:kept]...))
+		_, err := out.Write(append(header, packet[:captured]...))
 		return err
 	}
 	buffer := make([]byte, 64<<10+snapLength)
 	for {
-		n, err := c.packets.Read(buffer)
+		n, err := c.socket.Read(buffer)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return errors.Join(c.drain(buffer, keep), out.Flush())
+			return errors.Join(c.drain(buffer, writePacket), out.Flush())
 		}
 		if err == nil {
-			err = keep(buffer[:n])
+			err = writePacket(buffer[:n])
 		}
 		if err != nil {
 			return errors.Join(err, out.Flush())
@@ -124,34 +125,35 @@ func (c *capture) read() error {
 	}
 }
 
-// drain keeps the packets that the kernel holds already: a deadline ends a read though there is something to read.
-func (c *capture) drain(buffer []byte, keep func([]byte) error) error {
-	raw, err := c.packets.SyscallConn()
+// drain writes the packets that are still in the socket's buffer. It is needed because a read past the deadline fails
+// even if data is available.
+func (c *capture) drain(buffer []byte, writePacket func([]byte) error) error {
+	raw, err := c.socket.SyscallConn()
 	if err != nil {
 		return err
 	}
-	var kept error
+	var writeErr error
 	err = raw.Control(func(fd uintptr) {
-		for held := 0; held < captureBuffer && kept == nil; {
-			n, unread := unix.Read(int(fd), buffer)
-			if unread != nil {
-				return // nothing is left
+		for drained := 0; drained < captureBuffer && writeErr == nil; {
+			n, readErr := unix.Read(int(fd), buffer)
+			if readErr != nil {
+				return // the buffer is empty
 			}
-			held += n
-			kept = keep(buffer[:n])
+			drained += n
+			writeErr = writePacket(buffer[:n])
 		}
 	})
-	return errors.Join(err, kept)
+	return errors.Join(err, writeErr)
 }
 
-// stop ends the recording and returns it. It can be called again.
+// stop ends the capture and returns the content of the pcap file. Later calls return the same result.
 func (c *capture) stop() ([]byte, error) {
-	c.once.Do(func() {
-		deadline := c.packets.SetReadDeadline(time.Unix(1, 0))
-		c.reading.Wait()
-		text, err := io.ReadAll(io.NewSectionReader(c.file, 0, captureLimit))
-		c.text = text
-		c.err = errors.Join(c.err, deadline, err, c.packets.Close(), c.file.Close())
+	c.stopOnce.Do(func() {
+		deadlineErr := c.socket.SetReadDeadline(time.Unix(1, 0))
+		c.reader.Wait()
+		pcap, err := io.ReadAll(io.NewSectionReader(c.file, 0, captureLimit))
+		c.pcap = pcap
+		c.err = errors.Join(c.err, deadlineErr, err, c.socket.Close(), c.file.Close())
 	})
-	return c.text, c.err
+	return c.pcap, c.err
 }

@@ -21,15 +21,18 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Nobody is the user of clients that have no name: plaintext, or TLS without a certificate.
+// Nobody is the user name for clients that do not authenticate: they use plaintext, or TLS without a client
+// certificate.
 const Nobody = ""
 
-// Anonymous is the principal of Nobody.
+// Anonymous is the principal that the broker gives to clients of the user [Nobody].
 const Anonymous = "User:ANONYMOUS"
 
-// Group is count clients from the subnet with this prefix at one of the broker's listeners, of the address family of the prefix. A
-// user brings a certificate on SSL and a password (PLAIN) on SASL listeners; the record's Principal is what the broker
-// should take them for. Change what you need before you open it.
+// Group describes count clients that connect from the subnet with this prefix to one of the broker's listeners, over
+// the prefix's address family. They authenticate as user, with a client certificate on an SSL listener and with a
+// password (PLAIN) on a SASL listener. The group's Principal is the principal that the broker should give them.
+//
+// Group opens no connections. Adjust the result as needed, and pass it to [Stage.Fleet].
 func (s *Stage) Group(prefix, listener, user string, count int) fleet.Group {
 	GinkgoHelper()
 	network := s.Network(prefix)
@@ -40,7 +43,7 @@ func (s *Stage) Group(prefix, listener, user string, count int) fleet.Group {
 		Target:   netip.AddrPortFrom(s.Address(network.prefix.Addr().Is6()), l.Port),
 		Protocol: fleet.Protocol(l.Protocol),
 		Source:   network,
-		From:     network.spec(),
+		From:     network.sourceSpec(),
 		Listener: l.Name, Principal: Anonymous,
 	}
 	if user != Nobody {
@@ -68,14 +71,15 @@ func readFile(path string) string {
 	return string(text)
 }
 
-// password is that of a user of the lab, or one that was made at run time.
+// password returns the password of a user that [Stage.Scram] created or that the lab defines. It fails the spec for any
+// other user.
 func (s *Stage) password(user string) string {
 	GinkgoHelper()
 	s.mu.Lock()
-	secret, ok := s.secrets[user]
+	password, ok := s.scramPasswords[user]
 	s.mu.Unlock()
 	if ok {
-		return secret
+		return password
 	}
 	for _, u := range s.lab.Topology().Users {
 		if u.Name == user {
@@ -86,38 +90,40 @@ func (s *Stage) password(user string) string {
 	return ""
 }
 
-// Scram makes a user with SCRAM credentials while the broker runs. Making one twice is fine.
+// Scram creates SCRAM credentials for a user on the running broker. [Stage.Group] and [Stage.Client] then use their
+// password. A second call for the same user does nothing, even with another mechanism.
 func (s *Stage) Scram(ctx context.Context, user, mechanism string) {
 	GinkgoHelper()
 	s.mu.Lock()
-	_, known := s.secrets[user]
-	s.secrets[user] = user + "-secret"
+	_, exists := s.scramPasswords[user]
+	s.scramPasswords[user] = user + "-secret"
 	s.mu.Unlock()
-	if known {
+	if exists {
 		return
 	}
-	m := kadm.ScramSha256
+	scramMechanism := kadm.ScramSha256
 	if mechanism == fleet.ScramSHA512 {
-		m = kadm.ScramSha512
+		scramMechanism = kadm.ScramSha512
 	}
-	answers, err := s.kadm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{
-		User: user, Mechanism: m, Iterations: 4096, Password: user + "-secret",
+	results, err := s.kadm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{
+		User: user, Mechanism: scramMechanism, Iterations: 4096, Password: user + "-secret",
 	}})
 	Expect(err).NotTo(HaveOccurred())
-	Expect(answers.Error()).NotTo(HaveOccurred())
+	Expect(results.Error()).NotTo(HaveOccurred())
 }
 
-// CreateTopic makes a topic, with as many replicas as the broker gives one by itself.
+// CreateTopic creates a topic with the broker's default replication factor. Against Apache Kafka it waits until every
+// partition has a leader.
 func (s *Stage) CreateTopic(ctx context.Context, name string, partitions int32) {
 	GinkgoHelper()
-	const asUsual = -1
-	answer, err := s.kadm.CreateTopic(ctx, partitions, asUsual, nil, name)
+	const defaultReplication = -1
+	resp, err := s.kadm.CreateTopic(ctx, partitions, defaultReplication, nil, name)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(answer.Err).NotTo(HaveOccurred())
-	s.settleTopic(ctx, name, partitions)
+	Expect(resp.Err).NotTo(HaveOccurred())
+	s.awaitTopic(ctx, name, partitions)
 }
 
-// EndOffset is the offset of the next record of a partition.
+// EndOffset returns the offset that the next record of a partition will get.
 func (s *Stage) EndOffset(ctx context.Context, topic string, partition int32) (int64, error) {
 	offsets, err := s.kadm.ListEndOffsets(ctx, topic)
 	if err != nil {
@@ -130,14 +136,14 @@ func (s *Stage) EndOffset(ctx context.Context, topic string, partition int32) (i
 	return o.Offset, o.Err
 }
 
-// Fleet opens clients and closes them when the spec ends. Clients that fail are in its records; only a fleet that
-// cannot start fails the spec.
+// Fleet connects the clients of the groups, and closes them when the spec ends. A client that fails does not fail the
+// spec: its error is in the fleet's records (see [AllUp]). Only a fleet that cannot start fails the spec.
 func (s *Stage) Fleet(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
 	GinkgoHelper()
 	return s.Open(ctx, fleet.Plan{Groups: groups})
 }
 
-// Open is [Stage.Fleet] for a whole plan.
+// Open is like [Stage.Fleet], but takes a complete [fleet.Plan].
 func (s *Stage) Open(ctx context.Context, plan fleet.Plan) *fleet.Fleet {
 	GinkgoHelper()
 	f := s.NewFleet()
@@ -145,25 +151,26 @@ func (s *Stage) Open(ctx context.Context, plan fleet.Plan) *fleet.Fleet {
 	return f
 }
 
-// NewFleet is an empty fleet, to be filled by Add or Churn. It is closed when the spec ends, and what it measured goes
-// into the report.
+// NewFleet returns an empty fleet. Add clients with its Add or Churn method. When the spec ends, the fleet is closed
+// and its latencies are added to the report.
 func (s *Stage) NewFleet() *fleet.Fleet {
 	GinkgoHelper()
 	return s.NewFleetOf(0)
 }
 
-// NewFleetOf is [Stage.NewFleet] with a bound on each step of a client other than the usual; 0: the usual.
+// NewFleetOf is like [Stage.NewFleet], with a timeout for each step of a client. Zero selects the default of
+// [fleet.New].
 func (s *Stage) NewFleetOf(timeout time.Duration) *fleet.Fleet {
 	GinkgoHelper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := newFleet(fmt.Sprintf("clients %d", len(s.fleets)+1), timeout)
-	DeferCleanup(s.evidence) // before it is closed
+	DeferCleanup(s.saveEvidence) // clean-ups run in reverse order, so this runs before the fleet is closed
 	s.fleets = append(s.fleets, f)
 	return f
 }
 
-// NewFleet is a fleet without a stage. It is closed when the spec ends.
+// NewFleet connects the clients of the groups, for a spec that has no stage. The fleet is closed when the spec ends.
 func NewFleet(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
 	GinkgoHelper()
 	f := newFleet("clients", 0)
@@ -171,6 +178,8 @@ func NewFleet(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
 	return f
 }
 
+// newFleet creates an empty fleet. When the spec ends, it closes the fleet and attaches its latencies to the report
+// under label.
 func newFleet(label string, timeout time.Duration) *fleet.Fleet {
 	GinkgoHelper()
 	f, err := fleet.New(timeout)
@@ -182,9 +191,9 @@ func newFleet(label string, timeout time.Duration) *fleet.Fleet {
 	return f
 }
 
-func attachLatencies(label string, all map[fleet.Latency]*hdrhistogram.Histogram) {
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		report.Attach(report.NewLatency(label+": "+string(name), all[name]))
+func attachLatencies(label string, histograms map[fleet.Latency]*hdrhistogram.Histogram) {
+	for _, name := range slices.Sorted(maps.Keys(histograms)) {
+		report.Attach(report.NewLatency(label+": "+string(name), histograms[name]))
 	}
 }
 
@@ -197,7 +206,7 @@ func AllUp(f *fleet.Fleet) {
 	Expect(stats.Up).To(Equal(stats.Begun), "%v", stats.Outcomes)
 }
 
-// Network is a client network of the stage: a source of sockets for fleets.
+// Network is a client subnet of the stage. It implements [fleet.Source], so fleets can create their sockets in it.
 type Network struct {
 	subnet *netlab.Subnet
 	prefix netip.Prefix
@@ -208,36 +217,36 @@ var (
 	_ fleet.PortRanger = (*Network)(nil)
 )
 
-// Socket makes a socket in the network's namespace.
+// Socket creates a socket in the network's namespace and returns its descriptor.
 func (n *Network) Socket(family int) (int, error) { return n.subnet.Socket(family) }
 
-// Addr is the network's i-th client address.
+// Addr returns the network's i-th client address, as [fleet.Nth] numbers them.
 func (n *Network) Addr(i int) netip.Addr { return fleet.Nth(n.prefix, i) }
 
-// spec describes the network to a worker process.
-func (n *Network) spec() *fleet.SourceSpec {
+// sourceSpec returns a description of the network that can be sent to a worker process.
+func (n *Network) sourceSpec() *fleet.SourceSpec {
 	GinkgoHelper()
 	ns, err := n.subnet.Netns()
 	Expect(err).NotTo(HaveOccurred())
 	return &fleet.SourceSpec{Namespace: ns.Path(), Prefix: n.prefix}
 }
 
-// Dialer is for clients that are not of a fleet: it dials from an address of the network and knows the broker by the name
-// "broker".
+// Dialer returns a dial function for clients that are not part of a fleet. It connects from source, an address of the
+// network, and resolves the names of the lab's nodes, such as "broker".
 func (n *Network) Dialer(source netip.Addr) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return n.subnet.Dialer(source)
 }
 
-// Prefix is the network's addresses.
+// Prefix returns the network's CIDR range.
 func (n *Network) Prefix() netip.Prefix { return n.prefix }
 
-// At is one address of the network as a source of its own.
+// At returns a network whose clients all use addr, which is one of the addresses of n.
 func (n *Network) At(addr string) *Network {
 	a := netip.MustParseAddr(addr)
 	return &Network{subnet: n.subnet, prefix: netip.PrefixFrom(a, a.BitLen())}
 }
 
-// PortRange is the ephemeral ports of the network's namespace.
+// PortRange returns the ephemeral port range of the network's namespace.
 func (n *Network) PortRange() (first, last int, err error) {
 	ns, err := n.subnet.Netns()
 	if err != nil {
@@ -257,7 +266,7 @@ func (n *Network) PortRange() (first, last int, err error) {
 	return first, last, nil
 }
 
-// SetPortRange bounds the ephemeral ports of the network's namespace, for clients that are to run out of them.
+// SetPortRange sets the ephemeral port range of the network's namespace. Use it to make clients run out of ports.
 func (n *Network) SetPortRange(_ context.Context, first, last int) {
 	GinkgoHelper()
 	ns, err := n.subnet.Netns()
@@ -267,15 +276,15 @@ func (n *Network) SetPortRange(_ context.Context, first, last int) {
 	})).To(Succeed())
 }
 
-// Listen listens at an IPv4 address of the network.
-func (n *Network) Listen(at netip.AddrPort) net.Listener {
+// Listen opens a TCP listener on an IPv4 address of the network. The caller must close it.
+func (n *Network) Listen(addr netip.AddrPort) net.Listener {
 	GinkgoHelper()
-	Expect(at.Addr().Is4()).To(BeTrue(), "%v is not IPv4", at)
+	Expect(addr.Addr().Is4()).To(BeTrue(), "%v is not IPv4", addr)
 	fd, err := n.subnet.Socket(unix.AF_INET)
 	Expect(err).NotTo(HaveOccurred())
 	f := os.NewFile(uintptr(fd), "listen")
-	defer func() { Expect(f.Close()).To(Succeed()) }() // the listener has a descriptor of its own
-	Expect(unix.Bind(fd, &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()})).To(Succeed())
+	defer func() { Expect(f.Close()).To(Succeed()) }() // net.FileListener duplicates the descriptor
+	Expect(unix.Bind(fd, &unix.SockaddrInet4{Port: int(addr.Port()), Addr: addr.Addr().As4()})).To(Succeed())
 	Expect(unix.Listen(fd, 1024)).To(Succeed())
 	l, err := net.FileListener(f)
 	Expect(err).NotTo(HaveOccurred())

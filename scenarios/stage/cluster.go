@@ -27,67 +27,69 @@ import (
 )
 
 const (
-	// clusterName is the cluster of a stage's brokers.
+	// clusterName is the name of the cluster that a stage's brokers form.
 	clusterName = "brokers"
-	// engineNode is the node of the embedded engine of brokers that are a cluster.
+	// engineNode is the name of the node that runs a cluster's shared engine.
 	engineNode = "engine"
-	// EngineVersion is the release of Apache Kafka that [BeforeKafka] puts brokers before.
+	// EngineVersion is the Apache Kafka release that runs behind the brokers with [BeforeKafka].
 	EngineVersion = kafkahome.Default
 )
 
-// Brokers makes the stage's brokers a cluster of so many, named broker1, broker2 and so on, before an embedded engine in a node of
-// its own. The stage itself is about the first of them; [Stage.Broker] gives the others. Against Apache Kafka they are a cluster
-// of its own.
+// Brokers gives the stage a cluster of count brokers, named broker1, broker2 and so on. They share an engine that runs
+// in a separate node. If the target is Apache Kafka, they form a Kafka cluster and there is no engine node.
+//
+// The Stage that [New] returns addresses the first broker. [Stage.Broker] returns the others.
 func Brokers(count int) Option {
-	return func(p *plan) { p.brokers = count }
+	return func(s *settings) { s.clusterSize = count }
 }
 
-// BeforeKafka puts the brokers before as many nodes of Apache Kafka, named kafka1, kafka2 and so on, instead of an embedded engine.
+// BeforeKafka runs the cluster of [Brokers] in proxy mode, in front of Apache Kafka instead of a shared engine. There
+// is one Kafka node for each broker, named kafka1, kafka2 and so on.
 func BeforeKafka() Option {
-	return func(p *plan) { p.kafka = true }
+	return func(s *settings) { s.proxyMode = true }
 }
 
-// nodes are the nodes of the stage's lab, and the names of its brokers in order.
-func (p *plan) nodes() (nodes map[string]topology.FileNode, brokers []string) {
-	if p.brokers == 0 {
-		return map[string]topology.FileNode{brokerNode: p.node(Target())}, []string{brokerNode}
+// nodes returns the nodes of the stage's lab, and the names of its brokers in the order of their node IDs.
+func (s *settings) nodes() (nodes map[string]topology.FileNode, brokers []string) {
+	if s.clusterSize == 0 {
+		return map[string]topology.FileNode{brokerNode: s.nodeDefinition(Target())}, []string{brokerNode}
 	}
 	nodes = map[string]topology.FileNode{}
-	for i := range p.brokers {
+	for i := range s.clusterSize {
 		name := brokerNode + strconv.Itoa(i+1)
-		n := p.node(Target())
+		n := s.nodeDefinition(Target())
 		n.Cluster = clusterName
 		nodes[name], brokers = n, append(brokers, name)
-		if p.kafka {
-			behind := fast(topology.FileNode{Kind: topology.Kafka, Version: EngineVersion, Cluster: clusterName, Config: p.kafkaConfig})
-			nodes[topology.Kafka+strconv.Itoa(i+1)] = behind
+		if s.proxyMode {
+			upstream := withFastJVMStart(topology.FileNode{Kind: topology.Kafka, Version: EngineVersion, Cluster: clusterName, Config: s.kafkaConfig})
+			nodes[topology.Kafka+strconv.Itoa(i+1)] = upstream
 		}
 	}
-	if !p.kafka && !Target().IsKafka() {
+	if !s.proxyMode && !Target().IsKafka() {
 		nodes[engineNode] = topology.FileNode{Kind: topology.Engine, Cluster: clusterName}
 	}
 	return nodes, brokers
 }
 
-// needKafka skips the spec where there is no Apache Kafka to put brokers before.
-func (p *plan) needKafka() {
-	if p.kafka {
-		Product{Kafka: EngineVersion}.need()
+// skipIfKafkaMissing skips a spec that uses [BeforeKafka] if Apache Kafka or Java is not installed.
+func (s *settings) skipIfKafkaMissing() {
+	if s.proxyMode {
+		Product{Kafka: EngineVersion}.skipIfMissing()
 	}
 }
 
-// Broker is the stage seen from its broker with this node.id: its node, its list, its counts, clients at its listeners, requests to
-// it alone. Everything else is shared.
+// Broker returns the Stage that addresses the broker with this node.id. Its requests, connection lists, counts and
+// client groups concern only that broker. The lab, the subnets and the fleets are shared.
 func (s *Stage) Broker(id int) *Stage {
 	GinkgoHelper()
 	Expect(id).To(And(BeNumerically(">", 0), BeNumerically("<=", len(s.brokers))), "the stage has no broker %d", id)
 	return s.brokers[id-1]
 }
 
-// All is the stage seen from each of its brokers, in order.
+// All returns one Stage for each broker, in the order of their node IDs. See [Stage.Broker].
 func (s *Stage) All() []*Stage { return s.brokers }
 
-// Part is another node of the stage's lab by its name: "engine", or "kafka1" and so on.
+// Part returns a node of the stage's lab by name, such as "engine" or "kafka1".
 func (s *Stage) Part(name string) *netlab.Node {
 	GinkgoHelper()
 	n, err := s.lab.Node(name)
@@ -95,10 +97,11 @@ func (s *Stage) Part(name string) *netlab.Node {
 	return n
 }
 
-// Name is the name of the broker's node.
+// Name returns the name of the broker's node.
 func (s *Stage) Name() string { return s.node.Name }
 
-// Cut lets no packet pass between the broker's node and another node or subnet of the lab, until heal is called or the spec ends.
+// Cut partitions the broker's node from another node or subnet of the lab. No packet passes between them until heal is
+// called or the spec ends.
 func (s *Stage) Cut(ctx context.Context, other string) (heal func(context.Context)) {
 	GinkgoHelper()
 	Expect(s.lab.Cut(ctx, s.node.Name, other)).To(Succeed())
@@ -110,59 +113,62 @@ func (s *Stage) Cut(ctx context.Context, other string) (heal func(context.Contex
 	return heal
 }
 
-// nodes is what is asked of a cluster to ask this broker alone; a broker that is alone needs no name.
-func (s *Stage) nodes() []int32 {
+// nodeFilter returns the Nodes filter that limits an admin request to this broker. It is nil if the stage has only one
+// broker.
+func (s *Stage) nodeFilter() []int32 {
 	if len(s.brokers) < 2 {
 		return nil
 	}
 	return []int32{s.id}
 }
 
-// self sends requests to this broker.
-func (s *Stage) self() kmsg.Requestor {
+// requestor returns a requestor that sends to this broker through the admin client.
+func (s *Stage) requestor() kmsg.Requestor {
 	if len(s.brokers) < 2 {
 		return s.client
 	}
-	return one{s.client.Broker(int(s.id))}
+	return brokerRequestor{s.client.Broker(int(s.id))}
 }
 
-// Of is this broker as a client sees it, or as the stage's own client does if c is nil: where no answer, or a refusal, is one of the answers.
+// Of returns a requestor that sends requests to this broker through c, or through the stage's admin client if c is nil.
+// Unlike [Stage.Ask], it returns errors, so use it where a request may fail.
 func (s *Stage) Of(c *kgo.Client) kmsg.Requestor {
 	if c == nil {
-		return s.self()
+		return s.requestor()
 	}
-	return one{c.Broker(int(s.id))}
+	return brokerRequestor{c.Broker(int(s.id))}
 }
 
-// one sends requests to one broker of a cluster.
-type one struct{ broker *kgo.Broker }
+// brokerRequestor sends requests to one broker of a cluster.
+type brokerRequestor struct{ broker *kgo.Broker }
 
-// Request sends a request, again where that can help.
-func (o one) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return o.broker.RetriableRequest(ctx, req)
+// Request sends req, and retries after retriable errors.
+func (r brokerRequestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return r.broker.RetriableRequest(ctx, req)
 }
 
-// Bootstrap is the address of a listener of every broker of the stage, as --bootstrap-server takes them.
+// Bootstrap returns the host:port of a listener on every broker, separated by commas, as --bootstrap-server expects.
 func (s *Stage) Bootstrap(listener string) string {
 	GinkgoHelper()
-	all := make([]string, len(s.brokers))
+	addresses := make([]string, len(s.brokers))
 	for i, b := range s.brokers {
-		all[i] = fmt.Sprintf("%s:%d", b.node.Name, b.listener(listener).Port)
+		addresses[i] = fmt.Sprintf("%s:%d", b.node.Name, b.listener(listener).Port)
 	}
-	return strings.Join(all, ",")
+	return strings.Join(addresses, ",")
 }
 
-// PID is the broker's process.
+// PID returns the ID of the broker's process. It fails the spec if the broker is not running.
 func (s *Stage) PID(ctx context.Context) int {
 	GinkgoHelper()
 	return s.pid(ctx)
 }
 
-// Faces are the node ids of the brokers that have an address, as this broker tells its clients.
+// Faces returns the sorted node IDs of the brokers that this broker advertises in its Metadata response. ("Face" is
+// this package's word for a broker in front of a shared engine or of Apache Kafka.)
 func (s *Stage) Faces(ctx context.Context) ([]int32, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none; null would be all
-	resp, err := req.RequestWith(ctx, s.self())
+	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all
+	resp, err := req.RequestWith(ctx, s.requestor())
 	if err != nil {
 		return nil, err
 	}
@@ -174,39 +180,41 @@ func (s *Stage) Faces(ctx context.Context) ([]int32, error) {
 	return ids, nil
 }
 
-// HasUser tells whether the broker has SCRAM credentials of a user.
+// HasUser reports whether the broker has SCRAM credentials for a user.
 func (s *Stage) HasUser(ctx context.Context, user string) bool {
 	GinkgoHelper()
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	one := kmsg.NewDescribeUserSCRAMCredentialsRequestUser()
-	one.Name = user
-	req.Users = append(req.Users, one)
-	resp, err := req.RequestWith(ctx, s.self())
+	reqUser := kmsg.NewDescribeUserSCRAMCredentialsRequestUser()
+	reqUser.Name = user
+	req.Users = append(req.Users, reqUser)
+	resp, err := req.RequestWith(ctx, s.requestor())
 	Expect(err).NotTo(HaveOccurred())
 	return len(resp.Results) == 1 && resp.Results[0].ErrorCode == 0
 }
 
-// Upgrade takes the cluster to a level of metadata.version. The zero Refusal is success.
+// Upgrade asks the cluster to upgrade metadata.version to level. It returns the broker's error, or the zero [Refusal]
+// on success.
 func (s *Stage) Upgrade(ctx context.Context, level string) Refusal {
 	GinkgoHelper()
-	to, err := feature.Parse(level)
+	featureLevel, err := feature.Parse(level)
 	Expect(err).NotTo(HaveOccurred())
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	update.Feature, update.MaxVersionLevel, update.UpgradeType = feature.MetadataVersion, to, 1
+	update.Feature, update.MaxVersionLevel, update.UpgradeType = feature.MetadataVersion, featureLevel, 1
 	req.FeatureUpdates = append(req.FeatureUpdates, update)
-	resp, err := req.RequestWith(ctx, s.self())
+	resp, err := req.RequestWith(ctx, s.requestor())
 	Expect(err).NotTo(HaveOccurred())
-	refusal := Refusal{Code: resp.ErrorCode, Text: textOf(resp.ErrorMessage)}
+	refusal := Refusal{Code: resp.ErrorCode, Text: stringOrEmpty(resp.ErrorMessage)}
 	for i := range resp.Results {
 		if r := &resp.Results[i]; r.ErrorCode != 0 {
-			refusal = Refusal{Code: r.ErrorCode, Text: textOf(r.ErrorMessage)}
+			refusal = Refusal{Code: r.ErrorCode, Text: stringOrEmpty(r.ErrorMessage)}
 		}
 	}
 	return refusal
 }
 
-// Rewrite sets a key of the broker's server.properties, which its next start reads; an empty value takes the key away.
+// Rewrite sets a key in the broker's server.properties. An empty value removes the key. The change takes effect at the
+// broker's next start.
 func (s *Stage) Rewrite(key, value string) {
 	GinkgoHelper()
 	path := filepath.Join(filepath.Dir(s.node.LogPath()), propertiesFile)
@@ -222,17 +230,19 @@ func (s *Stage) Rewrite(key, value string) {
 	Expect(os.WriteFile(path, []byte(strings.Join(lines, "")), 0o600)).To(Succeed())
 }
 
-// Knock connects anew from a subnet to a listener without TLS, and asks what everybody may ask before they log in.
+// Knock checks that a listener serves new connections. It connects from the subnet with this prefix, sends an
+// ApiVersions request, which needs no authentication, and waits for the response to begin. It returns an error if that
+// fails or takes more than 5 seconds. The listener must not use TLS.
 func (s *Stage) Knock(ctx context.Context, prefix, listener string) error {
 	GinkgoHelper()
-	const bound = 5 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, bound)
+	const timeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := s.Network(prefix).Dialer(netip.Addr{})(ctx, "tcp", fmt.Sprintf("%s:%d", s.node.Name, s.listener(listener).Port))
 	if err != nil {
 		return err
 	}
-	defer c.Close() //nolint:errcheck // all that is wanted was read, or nothing will be
+	defer c.Close() //nolint:errcheck // the result is known by then
 	defer context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })()
 	_, writeErr := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 0))
 	var size [4]byte
@@ -240,11 +250,11 @@ func (s *Stage) Knock(ctx context.Context, prefix, listener string) error {
 	return errors.Join(writeErr, readErr)
 }
 
-// Reach connects from a subnet to a port of a node of the lab.
+// Reach checks that a TCP connection from the subnet with this prefix to a node's port succeeds within 2 seconds.
 func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) error {
 	GinkgoHelper()
-	const bound = 2 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, bound)
+	const timeout = 2 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := s.Network(prefix).Dialer(netip.Addr{})(ctx, "tcp", fmt.Sprintf("%s:%d", node, port))
 	if err != nil {
@@ -253,55 +263,57 @@ func (s *Stage) Reach(ctx context.Context, prefix, node string, port uint16) err
 	return c.Close()
 }
 
-// Told are the addresses of brokers, as host:port, that this broker tells a client of a listener: in Metadata, DescribeCluster and
-// FindCoordinator.
+// Told returns the broker addresses (host:port, without duplicates) that this broker advertises to a client of a
+// listener. It connects as user from the subnet with this prefix, and collects them from the responses to Metadata for
+// topic, DescribeCluster, and FindCoordinator for group.
 func (s *Stage) Told(ctx context.Context, prefix, listener, user, topic, group string) []string {
 	GinkgoHelper()
 	c := s.Client(prefix, s.Network(prefix).Addr(0).String(), listener, user)
 	defer c.Close()
-	self := one{c.Broker(int(s.id))}
-	var all []string
-	tell := func(host string, port int32) {
-		if address := fmt.Sprintf("%s:%d", host, port); !slices.Contains(all, address) {
-			all = append(all, address)
+	requestor := brokerRequestor{c.Broker(int(s.id))}
+	var addresses []string
+	add := func(host string, port int32) {
+		if address := fmt.Sprintf("%s:%d", host, port); !slices.Contains(addresses, address) {
+			addresses = append(addresses, address)
 		}
 	}
-	metadata := kmsg.NewPtrMetadataRequest()
-	asked := kmsg.NewMetadataRequestTopic()
-	asked.Topic = new(topic)
-	metadata.Topics = append(metadata.Topics, asked)
-	answer, err := metadata.RequestWith(ctx, self)
+	metadataReq := kmsg.NewPtrMetadataRequest()
+	reqTopic := kmsg.NewMetadataRequestTopic()
+	reqTopic.Topic = new(topic)
+	metadataReq.Topics = append(metadataReq.Topics, reqTopic)
+	metadataResp, err := metadataReq.RequestWith(ctx, requestor)
 	Expect(err).NotTo(HaveOccurred())
-	for i := range answer.Brokers {
-		tell(answer.Brokers[i].Host, answer.Brokers[i].Port)
+	for i := range metadataResp.Brokers {
+		add(metadataResp.Brokers[i].Host, metadataResp.Brokers[i].Port)
 	}
-	described, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, self)
+	clusterResp, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, requestor)
 	Expect(err).NotTo(HaveOccurred())
-	for i := range described.Brokers {
-		tell(described.Brokers[i].Host, described.Brokers[i].Port)
+	for i := range clusterResp.Brokers {
+		add(clusterResp.Brokers[i].Host, clusterResp.Brokers[i].Port)
 	}
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorKeys = []string{group}
-	found, err := find.RequestWith(ctx, self)
+	findReq := kmsg.NewPtrFindCoordinatorRequest()
+	findReq.CoordinatorKeys = []string{group}
+	findResp, err := findReq.RequestWith(ctx, requestor)
 	Expect(err).NotTo(HaveOccurred())
-	for i := range found.Coordinators {
-		if found.Coordinators[i].ErrorCode == 0 {
-			tell(found.Coordinators[i].Host, found.Coordinators[i].Port)
+	for i := range findResp.Coordinators {
+		if findResp.Coordinators[i].ErrorCode == 0 {
+			add(findResp.Coordinators[i].Host, findResp.Coordinators[i].Port)
 		}
 	}
-	return all
+	return addresses
 }
 
-// TryCommand is [Stage.Command] where a failure is one of the answers: what it printed, what it said on standard error, and its exit code.
-func (s *Stage) TryCommand(ctx context.Context, args ...string) (out, problems string, code int) {
+// TryCommand is like [Stage.Command], but the command may fail. It returns the standard output, the standard error and
+// the exit status.
+func (s *Stage) TryCommand(ctx context.Context, args ...string) (stdout, stderr string, code int) {
 	GinkgoHelper()
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
-	var printed, said bytes.Buffer
-	err = s.lab.Exec(ctx, opsName, netlab.Command{Args: append([]string{binary}, args...), Stdout: &printed, Stderr: &said})
-	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
-		return printed.String(), said.String(), ended.ExitCode()
+	var outBuf, errBuf bytes.Buffer
+	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{Args: append([]string{binary}, args...), Stdout: &outBuf, Stderr: &errBuf})
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
+		return outBuf.String(), errBuf.String(), exitErr.ExitCode()
 	}
 	Expect(err).NotTo(HaveOccurred())
-	return printed.String(), said.String(), 0
+	return outBuf.String(), errBuf.String(), 0
 }

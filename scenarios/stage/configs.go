@@ -13,43 +13,47 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Set alters configs of the broker while it runs, as key=value, and has to succeed.
+// Set changes dynamic configs of the running broker, each given as key=value, and returns once the broker has applied
+// them. It fails the spec if the broker rejects the change.
 func (s *Stage) Set(ctx context.Context, properties ...string) {
 	GinkgoHelper()
 	Expect(s.TrySet(ctx, properties...)).To(Equal(Refusal{}), "alter %s", strings.Join(properties, ", "))
 }
 
-// TrySet is [Stage.Set] where a refusal is one of the answers.
+// TrySet is like [Stage.Set], but returns the broker's error instead of failing the spec. The zero [Refusal] means
+// success.
 func (s *Stage) TrySet(ctx context.Context, properties ...string) Refusal {
 	GinkgoHelper()
-	var all []labclient.Config
+	var changes []labclient.Config
 	for _, property := range properties {
 		key, value, ok := strings.Cut(property, "=")
 		Expect(ok).To(BeTrue(), "%q is not key=value", property)
-		all = append(all, labclient.Config{Key: key, Value: &value})
+		changes = append(changes, labclient.Config{Key: key, Value: &value})
 	}
-	return s.alter(ctx, all)
+	return s.alterConfigs(ctx, changes)
 }
 
-// Unset takes back what [Stage.Set] has set.
+// Unset deletes dynamic configs of the broker, and so undoes [Stage.Set].
 func (s *Stage) Unset(ctx context.Context, keys ...string) {
 	GinkgoHelper()
-	var all []labclient.Config
+	var changes []labclient.Config
 	for _, key := range keys {
-		all = append(all, labclient.Config{Key: key})
+		changes = append(changes, labclient.Config{Key: key})
 	}
-	Expect(s.alter(ctx, all)).To(Equal(Refusal{}), "delete %s", strings.Join(keys, ", "))
+	Expect(s.alterConfigs(ctx, changes)).To(Equal(Refusal{}), "delete %s", strings.Join(keys, ", "))
 }
 
-func (s *Stage) alter(ctx context.Context, changes []labclient.Config) Refusal {
+// alterConfigs sends config changes to the broker. If it accepts them, alterConfigs waits until they are applied, and
+// records them for the timeline and the live page.
+func (s *Stage) alterConfigs(ctx context.Context, changes []labclient.Config) Refusal {
 	GinkgoHelper()
-	refusal, err := labclient.AlterConfigs(ctx, s.self(), &s.node.Node, changes)
+	refusal, err := labclient.AlterConfigs(ctx, s.requestor(), &s.node.Node, changes)
 	Expect(err).NotTo(HaveOccurred())
 	if refusal.Code == 0 {
 		for i := range changes {
 			s.timeline.Configure(s.node.Name, changes[i].Key, changes[i].Value)
 		}
-		s.settle(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
+		s.awaitApplied(ctx, "the altered configs", func() bool { return s.hasConfigs(ctx, changes) })
 		for i := range changes {
 			labfeed.SetConfig(s.lab.Name(), s.node.Name, changes[i].Key, changes[i].Value)
 		}
@@ -57,17 +61,18 @@ func (s *Stage) alter(ctx context.Context, changes []labclient.Config) Refusal {
 	return Refusal(refusal)
 }
 
-// EachIP is what [Stage.SetIPRate] takes for all addresses that have no rate of their own.
+// EachIP is the address for [Stage.SetIPRate] that sets the default rate, which applies to each address without its
+// own.
 const EachIP = ""
 
-// SetIPRate lets an address make so many connections a second (connection_creation_rate of an ip entity); a negative rate takes the
-// quota away.
+// SetIPRate limits an address to rate new connections per second (the connection_creation_rate quota of an ip entity).
+// A negative rate removes the quota.
 func (s *Stage) SetIPRate(ctx context.Context, address string, rate float64) {
 	GinkgoHelper()
 	quota := labclient.Quota("ip", cmp.Or(address, topology.DefaultEntity), "connection_creation_rate", rate)
-	Expect(labclient.AlterQuota(ctx, s.self(), quota)).To(HaveField("Code", BeZero()))
-	s.settleQuotas(ctx, func() bool {
-		has, err := labclient.HasQuota(ctx, s.self(), quota)
+	Expect(labclient.AlterQuota(ctx, s.requestor(), quota)).To(HaveField("Code", BeZero()))
+	s.awaitQuotas(ctx, func() bool {
+		has, err := labclient.HasQuota(ctx, s.requestor(), quota)
 		Expect(err).NotTo(HaveOccurred())
 		return has
 	})

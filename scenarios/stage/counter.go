@@ -19,25 +19,28 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Alone is for a spec that needs no lab: it checks, when the spec ends, that nothing is left.
+// Alone replaces [New] in a spec that needs no lab. When the spec ends, it checks for leaked goroutines and file
+// descriptors. If the spec failed, it also checks whether the machine was too small.
 func Alone() {
 	GinkgoHelper()
 	new(diagnosis).start()
-	before := lookAround()
-	DeferCleanup(before.expectAsBefore)
+	baseline := newLeakBaseline()
+	DeferCleanup(baseline.expectNoLeaks)
 }
 
-// Program is a server that is not ours: it accepts whatever connects and never says a word.
+// Program is a minimal TCP server in this process, for specs that count connections without a broker. It accepts every
+// connection, discards what it reads and never writes.
 type Program struct {
-	// Addr is where it listens.
+	// Addr is the address that the server listens on.
 	Addr netip.AddrPort
 
-	mu   sync.Mutex // guards what follows
-	held map[net.Conn]bool
-	seen int
+	mu       sync.Mutex // guards the fields below
+	conns    map[net.Conn]bool
+	accepted int
 }
 
-// Listen starts a program at address, such as "127.0.0.1:0", "[::1]:0" or ":0" for both families. It ends with the spec.
+// Listen starts a [Program] on address, such as "127.0.0.1:0", "[::1]:0", or ":0" for both address families. The server
+// stops when the spec ends.
 func Listen(ctx context.Context, address string) *Program {
 	GinkgoHelper()
 	if strings.HasPrefix(address, "[") {
@@ -46,17 +49,17 @@ func Listen(ctx context.Context, address string) *Program {
 	var config net.ListenConfig
 	l, err := config.Listen(context.WithoutCancel(ctx), "tcp", address)
 	Expect(err).NotTo(HaveOccurred())
-	p := &Program{Addr: netip.MustParseAddrPort(l.Addr().String()), held: map[net.Conn]bool{}}
-	var running sync.WaitGroup
-	running.Go(func() { p.serve(l, &running) })
+	p := &Program{Addr: netip.MustParseAddrPort(l.Addr().String()), conns: map[net.Conn]bool{}}
+	var goroutines sync.WaitGroup
+	goroutines.Go(func() { p.serve(l, &goroutines) })
 	DeferCleanup(func() {
 		Expect(l.Close()).To(Succeed())
 		p.mu.Lock()
-		for c := range p.held {
+		for c := range p.conns {
 			_ = c.Close()
 		}
 		p.mu.Unlock()
-		running.Wait()
+		goroutines.Wait()
 	})
 	return p
 }
@@ -71,16 +74,17 @@ func needIPv6Loopback() {
 	Expect(l.Close()).To(Succeed())
 }
 
-func (p *Program) serve(l net.Listener, running *sync.WaitGroup) {
+// serve accepts connections until l is closed, and reads from each until the read fails.
+func (p *Program) serve(l net.Listener, goroutines *sync.WaitGroup) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
 		p.mu.Lock()
-		p.held[c], p.seen = true, p.seen+1
+		p.conns[c], p.accepted = true, p.accepted+1
 		p.mu.Unlock()
-		running.Go(func() {
+		goroutines.Go(func() {
 			var scratch [512]byte
 			for {
 				if _, err := c.Read(scratch[:]); err != nil {
@@ -88,45 +92,46 @@ func (p *Program) serve(l net.Listener, running *sync.WaitGroup) {
 				}
 			}
 			p.mu.Lock()
-			delete(p.held, c)
+			delete(p.conns, c)
 			p.mu.Unlock()
 			_ = c.Close()
 		})
 	}
 }
 
-// Port is the program's port.
+// Port returns the port that the server listens on.
 func (p *Program) Port() uint16 { return p.Addr.Port() }
 
-// Held is how many connections the program holds.
+// Held returns the number of connections that are open now.
 func (p *Program) Held() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.held)
+	return len(p.conns)
 }
 
-// Seen is how many connections the program has accepted.
+// Seen returns the number of connections that the server has accepted so far.
 func (p *Program) Seen() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.seen
+	return p.accepted
 }
 
-// Need skips the spec where the kernel does not have a feature, or where it is forced off.
+// Need skips the spec if the kernel lacks a feature, or if the environment disables it.
 func Need(ctx context.Context, f kernel.Feature) {
 	GinkgoHelper()
-	off, err := kernel.FromEnv()
+	disabled, err := kernel.FromEnv()
 	Expect(err).NotTo(HaveOccurred())
-	if err := kernel.Require(ctx, f, off); err != nil {
+	if err := kernel.Require(ctx, f, disabled); err != nil {
 		skip(report.LackKernel, err.Error())
 	}
 }
 
-// Counter counts in the kernel, from this process and for this machine, whatever listens.
+// Counter counts the connections of [Program] servers with eBPF. It runs in this process and watches this process's
+// network namespace, so it needs no lab and no broker.
 type Counter struct{ source broker.KernelSource }
 
-// Attach starts counting the ports of programs that may be at work already. It ends with the spec, which is skipped
-// where the kernel cannot count exactly.
+// Attach starts counting connections on the programs' ports, which may have connections already. Counting stops when
+// the spec ends. Attach skips the spec if the kernel cannot count exactly.
 func Attach(ctx context.Context, programs ...*Program) *Counter {
 	GinkgoHelper()
 	source, err := kernelsource.Local(kernelsource.Auto, kernelsource.Options{})
@@ -146,7 +151,7 @@ func Attach(ctx context.Context, programs ...*Program) *Counter {
 	return c
 }
 
-// Report is what the kernel counted.
+// Report returns the kernel's counts for all watched ports.
 func (c *Counter) Report(ctx context.Context) broker.KernelReport {
 	GinkgoHelper()
 	r, err := c.source.Report(ctx)
@@ -154,7 +159,7 @@ func (c *Counter) Report(ctx context.Context) broker.KernelReport {
 	return r
 }
 
-// Port is what the kernel counted for one program.
+// Port returns the kernel's counts for one program's port.
 func (c *Counter) Port(ctx context.Context, p *Program) broker.KernelPort {
 	GinkgoHelper()
 	ports := c.Report(ctx).Ports
@@ -163,7 +168,7 @@ func (c *Counter) Port(ctx context.Context, p *Program) broker.KernelPort {
 	return ports[i]
 }
 
-// Sockets are the program's sockets as the kernel lists them.
+// Sockets returns the kernel's list of the sockets on a program's port.
 func (c *Counter) Sockets(ctx context.Context, p *Program) []broker.KernelSocket {
 	GinkgoHelper()
 	sockets, err := c.source.Sockets(ctx, p.Port())

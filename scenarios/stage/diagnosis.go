@@ -15,10 +15,11 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// diagnosis finds out whether the machine is the cause of a spec's failure. The spec's nodes use it one after another.
+// diagnosis determines whether the machine caused a spec's failure. It needs no lock, because Ginkgo runs a spec's body
+// and clean-ups one after another.
 type diagnosis struct {
 	noLab bool            // the machine could not build the lab
-	logs  strings.Builder // of the nodes of a failed spec
+	logs  strings.Builder // logs of the lab's nodes, collected if the spec failed
 }
 
 // start watches the machine until the spec ends. Call it before other clean-ups are registered, so that it sees their failures.
@@ -34,32 +35,34 @@ func (d *diagnosis) start() {
 			report.Attach(report.Diagnosis{Message: spec.Failure.Message, Inconclusive: true})
 			return
 		}
-		message, short := shortage.Failure{
+		message, shortOfResources := shortage.Failure{
 			Message:  failureMessage(&spec),
 			Logs:     d.logs.String(),
 			CPU:      watch.Before(spec.Failure.TimelineLocation.Time),
 			FewFiles: kernel.Require(ctx, kernel.Files, nil),
 		}.Explain()
-		report.Attach(report.Diagnosis{Message: message, Inconclusive: short || d.noLab})
+		report.Attach(report.Diagnosis{Message: message, Inconclusive: shortOfResources || d.noLab})
 	})
 }
 
-// failStart ends a spec whose lab did not start. A broker that exits or hangs is a failure like any other, unless the error names a
-// fault of the machine.
+// failStart fails a spec whose lab did not start. If a broker exited or hung, and the error names no fault of the
+// machine, that is an ordinary failure. Any other error makes the spec inconclusive.
 func (d *diagnosis) failStart(ctx context.Context, err error) {
 	GinkgoHelper()
-	step := templab.NextStep(err)
-	exited := strings.Contains(err.Error(), "exited before it was ready") // the lab's owner hands over only text
+	advice := templab.NextStep(err)
+	// the lab's owner process returns errors only as text
+	exited := strings.Contains(err.Error(), "exited before it was ready")
 	hung := ctx.Err() != nil
-	if step == "" && (exited || hung) {
-		d.logs.WriteString(err.Error()) // it ends with the nodes' logs
+	if advice == "" && (exited || hung) {
+		d.logs.WriteString(err.Error()) // the error ends with the nodes' logs
 		Fail(err.Error())
 	}
 	d.noLab = true
-	Fail(fmt.Sprintf("the lab cannot start: %s\n%v", cmp.Or(step, "check this machine with brokerlab doctor"), err))
+	Fail(fmt.Sprintf("the lab cannot start: %s\n%v", cmp.Or(advice, "check this machine with brokerlab doctor"), err))
 }
 
-// failureMessage adds to a timeout of the whole spec its step, and what the spec was waiting for.
+// failureMessage returns the message of a failed spec. If the whole spec timed out, it adds the current step and the
+// assertion that the spec was waiting for.
 func failureMessage(spec *SpecReport) string {
 	message := spec.Failure.Message
 	if spec.State != types.SpecStateTimedout {
@@ -69,8 +72,8 @@ func failureMessage(spec *SpecReport) string {
 		message += " in the step: " + step
 	}
 	if pending := spec.Failure.AdditionalFailure; pending != nil {
-		_, what, _ := strings.Cut(pending.Failure.Message, "\n") // the first line repeats the timeout
-		message += "\nat " + pending.Failure.Location.String() + "\n" + what
+		_, detail, _ := strings.Cut(pending.Failure.Message, "\n") // the first line repeats the timeout
+		message += "\nat " + pending.Failure.Location.String() + "\n" + detail
 	}
 	return message
 }

@@ -1,13 +1,18 @@
-// Package stage sets up what a spec needs and takes it down: a lab with a real broker process, client subnets, fleets from
-// them, and the three views of who is connected (the clients' own, the broker's and the kernel's).
+// Package stage sets up and tears down the environment of a Ginkgo spec. A [Stage] is a lab with a real broker process
+// and client subnets. It opens fleets of clients from those subnets, and offers three views of the connections: the
+// clients', the broker's and the kernel's.
 //
 //	s := stage.New(ctx, stage.Broker("connections.max.idle.ms=2000"), stage.Subnet("10.1.0.0/24"))
 //	f := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 100))
 //	Expect(s.Connections(ctx)).To(HaveLen(100))
-//	Expect(s.Reconcile(ctx)).To(BeExplained())
+//	Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 //
-// The life of a stage: [New] skips the spec where the machine cannot have a lab, starts the lab and connects an admin client
-// from a subnet of its own, whose connections are left out of every list. While the spec runs, the counts of broker and
-// kernel are sampled for the report. When it ends, whatever its end, fleets are closed, the lab is removed, and
-// the spec fails if anything is left: processes, namespaces, cgroups, links, goroutines or file descriptors.
+// [New] starts the lab, or skips the spec if this machine cannot run labs. It also connects an admin client from a
+// separate subnet. [Stage.Connections] and [Stage.Describe] omit these admin connections, but the kernel's counts
+// include them. While the spec runs, the broker's and the kernel's counts are sampled for the report.
+//
+// When the spec ends, passed or not, its fleets are closed and the lab is removed (but see [KeepVariable]). The spec
+// fails if it leaked processes, namespaces, cgroups, links, goroutines or file descriptors.
+//
+// Most functions of this package return no error. They fail the current spec when something goes wrong.
 package stage

@@ -23,75 +23,78 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Environment variables that say what is kept of a spec that fails. The runner sets them.
+// Environment variables that control what is saved when a spec fails. The runner sets them.
 const (
-	// ReportVariable is the report's folder; what is saved of a failed spec gets a folder below it.
+	// ReportVariable names the report directory. The evidence of each failed spec is saved in a directory below it.
 	ReportVariable = "BROKERLAB_REPORT_DIR"
-	// KeepVariable, if not empty, leaves the lab of a failed spec standing.
+	// KeepVariable, if not empty, leaves the lab of a failed spec running.
 	KeepVariable = "BROKERLAB_KEEP"
-	// CaptureVariable, if not empty, records the broker's packets and saves those of failed specs.
+	// CaptureVariable, if not empty, captures the broker's packets and saves the capture if the spec fails.
 	CaptureVariable = "BROKERLAB_PCAP"
 )
 
-// failedFolder is the folder of failed specs below the report's.
-const failedFolder = "failed"
+// failedDir is the subdirectory of the report that holds the evidence of failed specs.
+const failedDir = "failed"
 
-// evidenceTime bounds how long a broker is asked for what it knows.
-const evidenceTime = 10 * time.Second
+// evidenceTimeout limits the time for fetching one broker's connection list and kernel counts as evidence.
+const evidenceTimeout = 10 * time.Second
 
-// Files that are saved of a failed spec.
+// Names of the evidence files that are saved for a failed spec.
 const (
 	specFile        = "spec.txt"
 	logFile         = "broker.log"
 	propertiesFile  = "server.properties"
-	connectionsFile = "connections.json" // DescribeConnections, or what is known from outside; the stage's own included
-	kernelFile      = "kernel.json"      // DescribeKernel
-	socketsFile     = "sockets.txt"      // the socket table of the broker's namespace, which answers also while the broker does not
-	clientsFile     = "clients.json"     // the fleets' records
+	connectionsFile = "connections.json" // DescribeConnections or Apache Kafka's list, with admin connections
+	kernelFile      = "kernel.json"      // the DescribeKernel response
+	socketsFile     = "sockets.txt"      // the socket table, which is readable even if the broker hangs
+	clientsFile     = "clients.json"     // the fleets' client records
 	packetsFile     = "broker.pcap"
-	missingFile     = "missing.txt" // what could not be had
+	missingFile     = "missing.txt" // errors for the files that could not be saved
 )
 
-// evidence saves, once, what is known at the end of a spec that failed: it is called before the first fleet is closed.
-func (s *Stage) evidence() {
+// saveEvidence saves the state of a failed spec below the report directory. It is registered as a clean-up in several
+// places, so that it runs before any fleet is closed. Only the first call after the failure saves anything.
+func (s *Stage) saveEvidence() {
 	if !CurrentSpecReport().Failed() || os.Getenv(ReportVariable) == "" {
 		return
 	}
-	s.saved.Do(func() {
-		below := filepath.Join(failedFolder, folderName(CurrentSpecReport().FullText(), s.lab.Name()))
-		problems := s.save(filepath.Join(os.Getenv(ReportVariable), below))
-		if problems != nil {
-			GinkgoWriter.Printf("save the evidence: %v\n", problems)
+	s.evidenceOnce.Do(func() {
+		relativeDir := filepath.Join(failedDir, evidenceDirName(CurrentSpecReport().FullText(), s.lab.Name()))
+		err := s.writeEvidence(filepath.Join(os.Getenv(ReportVariable), relativeDir))
+		if err != nil {
+			GinkgoWriter.Printf("save the evidence: %v\n", err)
 		}
-		s.folder = below
+		s.evidenceDir = relativeDir
 	})
 }
 
-// folderName makes a file name of a spec's text and its lab's name, which tells repetitions apart.
-func folderName(text, lab string) string {
-	const most = 60
+// evidenceDirName builds a safe directory name from a spec's text and its lab's name. The lab's name keeps repetitions
+// of a spec apart.
+func evidenceDirName(text, lab string) string {
+	const maxLength = 60
 	name := strings.Trim(regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(text), "-"), "-")
-	if len(name) > most {
-		name = strings.TrimRight(name[:most], "-")
+	if len(name) > maxLength {
+		name = strings.TrimRight(name[:maxLength], "-")
 	}
 	return name + "-" + lab
 }
 
-// save writes all that can be had into folder. What cannot be had is written down there, and returned if that is impossible.
-func (s *Stage) save(folder string) error {
-	if err := outfile.MkdirAll(folder); err != nil {
+// writeEvidence writes all available evidence files into dir. The errors for the other files are written to
+// missingFile, and also returned.
+func (s *Stage) writeEvidence(dir string) error {
+	if err := outfile.MkdirAll(dir); err != nil {
 		return fmt.Errorf("create the evidence directory: %w", err)
 	}
 	var missing []error
 	write := func(name string, text []byte, err error) {
 		if err == nil {
-			err = outfile.Write(filepath.Join(folder, name), text, 0o644)
+			err = outfile.Write(filepath.Join(dir, name), text, 0o644)
 		}
 		if err != nil {
 			missing = append(missing, fmt.Errorf("%s: %w", name, err))
 		}
 	}
-	asJSON := func(name string, v any, err error) {
+	writeJSON := func(name string, v any, err error) {
 		if err != nil {
 			write(name, nil, err)
 			return
@@ -107,11 +110,11 @@ func (s *Stage) save(folder string) error {
 		clients = append(clients, f.Records()...)
 	}
 	s.mu.Unlock()
-	asJSON(clientsFile, clients, nil)
+	writeJSON(clientsFile, clients, nil)
 	for _, b := range s.brokers {
-		b.saveBroker(write, asJSON)
+		b.writeBrokerEvidence(write, writeJSON)
 	}
-	for _, n := range s.lab.Nodes() { // the engine of a cluster, or what is behind it
+	for _, n := range s.lab.Nodes() { // a cluster's shared engine, or the Kafka nodes behind its proxy brokers
 		if n.Kind == topology.Engine || s.lab.Topology().Behind(&n.Node) {
 			text, err := os.ReadFile(n.LogPath())
 			write(n.Name+".log", text, err)
@@ -127,8 +130,9 @@ func (s *Stage) save(folder string) error {
 	return errors.Join(missing...)
 }
 
-// saveBroker writes what is known of one broker. In a cluster its name comes first in the files' names.
-func (s *Stage) saveBroker(write func(name string, text []byte, err error), asJSON func(name string, v any, err error)) {
+// writeBrokerEvidence writes the evidence files of one broker. In a cluster, the file names start with the broker's
+// name.
+func (s *Stage) writeBrokerEvidence(write func(name string, text []byte, err error), writeJSON func(name string, v any, err error)) {
 	name := func(file string) string { return file }
 	if len(s.brokers) > 1 {
 		name = func(file string) string { return s.node.Name + "-" + file }
@@ -136,16 +140,16 @@ func (s *Stage) saveBroker(write func(name string, text []byte, err error), asJS
 	text, err := s.socketTable()
 	write(name(socketsFile), text, err)
 	if s.admin != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), evidenceTime)
-		if s.outside != nil {
-			rows, unlisted := s.listKafka(ctx, admin.DescribeFilter{})
-			asJSON(name(connectionsFile), rows, unlisted)
+		ctx, cancel := context.WithTimeout(context.Background(), evidenceTimeout)
+		if s.kafkaObserver != nil {
+			rows, listErr := s.listAcceptedByKafka(ctx, admin.DescribeFilter{})
+			writeJSON(name(connectionsFile), rows, listErr)
 		} else {
-			rows, unlisted := s.admin.DescribeConnections(ctx, admin.DescribeFilter{Nodes: s.nodes()})
-			asJSON(name(connectionsFile), rows, unlisted)
+			rows, listErr := s.admin.DescribeConnections(ctx, admin.DescribeFilter{Nodes: s.nodeFilter()})
+			writeJSON(name(connectionsFile), rows, listErr)
 		}
-		kernel, uncounted := s.tryKernel(ctx, admin.KernelFilter{Sources: true})
-		asJSON(name(kernelFile), kernel, uncounted)
+		kernel, kernelErr := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
+		writeJSON(name(kernelFile), kernel, kernelErr)
 		cancel()
 	}
 	text, err = os.ReadFile(s.node.LogPath())
@@ -167,7 +171,7 @@ func withoutSecrets(path string) ([]byte, error) {
 	return javaprops.Format(properties), nil
 }
 
-// socketTable is all TCP sockets of the broker's listeners, one a line.
+// socketTable formats the TCP sockets of the broker's listeners as a table, with one socket per line.
 func (s *Stage) socketTable() ([]byte, error) {
 	states := sockdiag.Connected() | sockdiag.Set(sockdiag.Listen, sockdiag.SynRecv, sockdiag.TimeWait)
 	var b strings.Builder
@@ -177,15 +181,16 @@ func (s *Stage) socketTable() ([]byte, error) {
 		sockets, err := s.sockets(l.Port, states)
 		errs = append(errs, err)
 		for i := range sockets {
-			k := &sockets[i]
-			fmt.Fprintln(&b, l.Name, k.State, k.Local, k.Remote, k.Queue, k.Backlog, k.Drops, k.BytesIn, k.BytesOut)
+			socket := &sockets[i]
+			fmt.Fprintln(&b, l.Name, socket.State, socket.Local, socket.Remote, socket.Queue, socket.Backlog, socket.Drops, socket.BytesIn, socket.BytesOut)
 		}
 	}
 	return []byte(b.String()), errors.Join(errs...)
 }
 
-// keep leaves the lab of a failed spec standing, if that was asked for, and marks it so that [Sweep] does not take it.
-func (s *Stage) keep() bool {
+// keepLabIfFailed leaves the lab of a failed spec running if [KeepVariable] is set, and marks it so that [Sweep] does
+// not remove it. It reports whether the lab was kept.
+func (s *Stage) keepLabIfFailed() bool {
 	if !CurrentSpecReport().Failed() || os.Getenv(KeepVariable) == "" {
 		return false
 	}
@@ -196,22 +201,22 @@ func (s *Stage) keep() bool {
 	if err := s.lab.Close(); err != nil {
 		GinkgoWriter.Printf("release the lab: %v\n", err)
 	}
-	s.kept = true
+	s.labKept = true
 	return true
 }
 
 // missingDependency begins the message of a spec that is skipped because Kafka, Java or a client library is not installed.
 const missingDependency = "missing dependency: "
 
-// Without ends the spec as skipped, since this machine has no client of a kind.
-func Without(client string, why error) {
+// Without skips the spec because a client library is not installed on this machine. reason is shown in the report.
+func Without(client string, reason error) {
 	GinkgoHelper()
-	skip(report.LackClient, fmt.Sprintf("%sclient library %s: %v", missingDependency, client, why))
+	skip(report.LackClient, fmt.Sprintf("%sclient library %s: %v", missingDependency, client, reason))
 }
 
-// skip ends the spec as skipped, and notes what kind of thing the machine lacks.
-func skip(lack report.Lack, why string) {
+// skip skips the spec, and records in the report which kind of prerequisite is missing.
+func skip(lack report.Lack, reason string) {
 	GinkgoHelper()
 	report.Attach(lack)
-	Skip(why)
+	Skip(reason)
 }

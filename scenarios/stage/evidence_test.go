@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 
-func TestAFailedSpecsFolderHasAPlainName(t *testing.T) {
+func TestEvidenceDirNameIsSafeAndShort(t *testing.T) {
 	for text, want := range map[string]string{
 		"The list has 10,000 rows": "the-list-has-10-000-rows-spec-1-2",
 		"../../etc/passwd":         "etc-passwd-spec-1-2",
@@ -23,13 +23,13 @@ func TestAFailedSpecsFolderHasAPlainName(t *testing.T) {
 		"Größe <script>":           "gr-e-script-spec-1-2",
 		"a promise that is far too long to be the name of a folder on anybody's disk": "a-promise-that-is-far-too-long-to-be-the-name-of-a-folder-on-spec-1-2",
 	} {
-		if got := folderName(text, "spec-1-2"); got != want {
+		if got := evidenceDirName(text, "spec-1-2"); got != want {
 			t.Errorf("folderName(%q) = %q, want %q", text, got, want)
 		}
 	}
 }
 
-func TestACaptureHasThePacketsOfItsNamespaceAndNothingIsLeft(t *testing.T) {
+func TestCaptureRecordsPacketsAndLeavesNoFile(t *testing.T) {
 	testenv.NeedRoot(t)
 	testenv.NoLeakedFiles(t)
 	g := NewWithT(t)

@@ -13,32 +13,33 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-// Job is a program that runs in one of the stage's client networks, as on a machine of a client. It knows the stage's brokers by their
-// names. Safe for concurrent use.
+// Job is a program that runs in one of the stage's client networks, as if on a client's machine. It can resolve the
+// brokers' names. A Job is safe for concurrent use.
 type Job struct {
-	input   *os.File
+	stdin   *os.File
 	process *os.Process
 	ended   chan struct{}
-	err     error // how it ended, once ended is closed
+	err     error // the program's result; valid once ended is closed
 }
 
-// Job starts a program in the client network with this prefix; its standard input is [Job.Tell]'s. It is killed when the spec ends.
+// Job starts a program in the client network with this prefix. Write to its standard input with [Job.Tell]. The program
+// is killed when the spec ends.
 func (s *Stage) Job(ctx context.Context, prefix string, c netlab.Command) *Job {
 	GinkgoHelper()
-	read, write, err := os.Pipe()
+	readEnd, writeEnd, err := os.Pipe()
 	Expect(err).NotTo(HaveOccurred())
 	subnet := s.Network(prefix).subnet.Name
-	j := &Job{input: write, ended: make(chan struct{})}
+	j := &Job{stdin: writeEnd, ended: make(chan struct{})}
 	started := make(chan *os.Process, 1)
-	c.Stdin, c.Started = read, func(p *os.Process) { started <- p }
+	c.Stdin, c.Started = readEnd, func(p *os.Process) { started <- p }
 	go func() {
 		defer close(j.ended)
-		j.err = errors.Join(s.lab.Exec(context.WithoutCancel(ctx), subnet, c), read.Close())
+		j.err = errors.Join(s.lab.Exec(context.WithoutCancel(ctx), subnet, c), readEnd.Close())
 	}()
 	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's own context has ended by then
 		j.Kill()
 		j.HangUp()
-		Eventually(j.ended).WithContext(ctx).WithTimeout(downTime).Should(BeClosed(), "%s is still running", c.Args[0])
+		Eventually(j.ended).WithContext(ctx).WithTimeout(teardownTimeout).Should(BeClosed(), "%s is still running", c.Args[0])
 	})
 	select {
 	case j.process = <-started:
@@ -50,24 +51,24 @@ func (s *Stage) Job(ctx context.Context, prefix string, c netlab.Command) *Job {
 
 // Tell writes a line to the program's standard input.
 func (j *Job) Tell(line string) error {
-	_, err := j.input.WriteString(line + "\n")
+	_, err := j.stdin.WriteString(line + "\n")
 	return err
 }
 
-// HangUp ends the program's standard input. Hanging up twice is fine.
-func (j *Job) HangUp() { _ = j.input.Close() }
+// HangUp closes the program's standard input. It may be called more than once.
+func (j *Job) HangUp() { _ = j.stdin.Close() }
 
-// Kill ends the program with SIGKILL; one that has ended is left alone.
+// Kill sends SIGKILL to the program. It does nothing if the program has exited.
 func (j *Job) Kill() {
 	if j.process != nil {
-		_ = j.process.Kill() // it has ended by itself
+		_ = j.process.Kill() // fails if the program has exited already
 	}
 }
 
-// Ended is closed once the program has ended.
+// Ended returns a channel that is closed when the program has exited.
 func (j *Job) Ended() <-chan struct{} { return j.ended }
 
-// Code waits until the program has ended, and is its exit status; -1 if a signal ended it.
+// Code waits for the program to exit and returns its exit status, or -1 if a signal killed it.
 func (j *Job) Code(ctx context.Context) int {
 	GinkgoHelper()
 	select {
@@ -75,29 +76,30 @@ func (j *Job) Code(ctx context.Context) int {
 	case <-ctx.Done():
 		Expect(ctx.Err()).NotTo(HaveOccurred(), "the program has not ended")
 	}
-	if status, ok := errors.AsType[*exec.ExitError](j.err); ok {
-		return status.ExitCode()
+	if exitErr, ok := errors.AsType[*exec.ExitError](j.err); ok {
+		return exitErr.ExitCode()
 	}
 	Expect(j.err).NotTo(HaveOccurred())
 	return 0
 }
 
-// Lines is what a program prints, a line at a time. It is not safe for concurrent use: one stream of one program writes to it.
+// Lines is an [io.Writer] that splits a program's output into lines, and calls Each for every line, without its
+// newline. It is not safe for concurrent use, so use a separate Lines for each output stream.
 type Lines struct {
 	Each func(line string)
 
-	begun []byte // of a line that has no end yet
+	partial []byte // the last line, until its newline arrives
 }
 
-// Write takes text in and passes whole lines on.
+// Write calls Each for every line that text completes, and buffers the rest.
 func (l *Lines) Write(text []byte) (int, error) {
-	l.begun = append(l.begun, text...)
+	l.partial = append(l.partial, text...)
 	for {
-		line, rest, ok := bytes.Cut(l.begun, []byte("\n"))
+		line, rest, ok := bytes.Cut(l.partial, []byte("\n"))
 		if !ok {
 			return len(text), nil
 		}
 		l.Each(string(line))
-		l.begun = rest
+		l.partial = rest
 	}
 }

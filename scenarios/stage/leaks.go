@@ -10,60 +10,62 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// world is what a spec may not leave behind in this process.
-type world struct {
-	files      int
-	goroutines map[string]bool
+// leakBaseline holds this process's descriptor count and goroutine IDs from before a spec, to detect leaks after it.
+type leakBaseline struct {
+	descriptors int
+	goroutines  map[string]bool
 }
 
-func lookAround() world {
-	w := world{files: openFiles(), goroutines: map[string]bool{}}
-	for id := range ours() {
-		w.goroutines[id] = true
+func newLeakBaseline() leakBaseline {
+	b := leakBaseline{descriptors: countDescriptors(), goroutines: map[string]bool{}}
+	for id := range goroutineStacks() {
+		b.goroutines[id] = true
 	}
-	return w
+	return b
 }
 
-// expectAsBefore fails the spec if this process has more of anything than before. What ends by itself gets a while.
-func (w world) expectAsBefore() {
+// expectNoLeaks fails the spec if this process has new goroutines, or more descriptors than at the baseline. It waits
+// up to 10 seconds for each, because some end asynchronously.
+func (b leakBaseline) expectNoLeaks() {
 	GinkgoHelper()
 	Eventually(func() map[string]string {
-		left := ours()
-		for id := range w.goroutines {
-			delete(left, id)
+		leaked := goroutineStacks()
+		for id := range b.goroutines {
+			delete(leaked, id)
 		}
-		return left
+		return leaked
 	}).WithTimeout(10*time.Second).Should(BeEmpty(), "the spec leaked goroutines")
-	Eventually(openFiles).WithTimeout(10*time.Second).Should(BeNumerically("<=", w.files), "the spec leaked file descriptors")
+	Eventually(countDescriptors).WithTimeout(10*time.Second).Should(BeNumerically("<=", b.descriptors), "the spec leaked file descriptors")
 }
 
-// openFiles counts this process's file descriptors; -1 where there is no /proc.
-func openFiles() int {
-	names, _ := os.ReadDir("/proc/self/fd") // nothing to compare then, before or after
-	return len(names) - 1                   // the folder just read
+// countDescriptors returns the number of this process's open file descriptors, or -1 if there is no /proc.
+func countDescriptors() int {
+	names, _ := os.ReadDir("/proc/self/fd") // without /proc, the count is -1 both before and after the spec
+	return len(names) - 1                   // not the descriptor that read the directory
 }
 
-// ours are the stacks of goroutines that run code of this module or of a library that it starts things in, by goroutine.
-func ours() map[string]string {
-	b := make([]byte, 1<<20)
+// goroutineStacks returns the stacks of the goroutines that run code of brokerlab, franz-go or cilium/ebpf. The keys
+// are the stacks' "goroutine N" headers.
+func goroutineStacks() map[string]string {
+	buf := make([]byte, 1<<20)
 	for {
-		if n := runtime.Stack(b, true); n < len(b) {
-			b = b[:n]
+		if n := runtime.Stack(buf, true); n < len(buf) {
+			buf = buf[:n]
 			break
 		}
-		b = make([]byte, 2*len(b))
+		buf = make([]byte, 2*len(buf))
 	}
-	found := map[string]string{}
-	for stack := range strings.SplitSeq(string(b), "\n\n") {
+	stacks := map[string]string{}
+	for stack := range strings.SplitSeq(string(buf), "\n\n") {
 		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") || strings.Contains(stack, "webui/labrun.") {
-			continue // the spec itself, and what watches it
+			continue // the spec itself, the runner and the live page
 		}
 		for _, path := range []string{"brokerlab/brokerlab/", "twmb/franz-go/", "cilium/ebpf"} {
 			if strings.Contains(stack, path) {
-				head, _, _ := strings.Cut(stack, "[")
-				found[head] = stack
+				id, _, _ := strings.Cut(stack, "[")
+				stacks[id] = stack
 			}
 		}
 	}
-	return found
+	return stacks
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// linksDown takes down all links but loopback of the network namespace that the calling thread is in.
-func linksDown() error {
+// setLinksDown takes down every interface except loopback in the calling thread's network namespace.
+func setLinksDown() error {
 	links, err := netlink.LinkList()
 	if err != nil {
 		return fmt.Errorf("list the subnet's links: %w", err)

@@ -19,22 +19,22 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-// pid is the broker's process.
+// pid returns the ID of the broker's process, and fails the spec if it is not running.
 func (s *Stage) pid(ctx context.Context) int {
 	GinkgoHelper()
-	pid, err := s.running(ctx)
+	pid, err := s.lookupPID(ctx)
 	Expect(err).NotTo(HaveOccurred(), "the broker is not running")
 	return pid
 }
 
-// Freeze stops the broker's process in the middle of what it does (SIGSTOP), so that nothing is accepted or answered,
-// until thaw is called or the spec ends.
+// Freeze suspends the broker's process with SIGSTOP until thaw is called or the spec ends. Meanwhile the broker accepts
+// no connections and sends no responses.
 func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	GinkgoHelper()
 	pid := s.pid(ctx)
 	s.frozen.Store(true)
 	Expect(unix.Kill(pid, unix.SIGSTOP)).To(Succeed())
-	Eventually(func() []string { return busy(pid) }).WithContext(ctx).Should(BeEmpty(), "threads are still running after SIGSTOP")
+	Eventually(func() []string { return unstoppedThreadStates(pid) }).WithContext(ctx).Should(BeEmpty(), "threads are still running after SIGSTOP")
 	thaw = sync.OnceFunc(func() {
 		Expect(unix.Kill(pid, unix.SIGCONT)).To(Succeed())
 		s.frozen.Store(false)
@@ -43,8 +43,8 @@ func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	return thaw
 }
 
-// busy are the states of those threads of a process that are not stopped.
-func busy(pid int) []string {
+// unstoppedThreadStates returns the state of each thread of a process that is not stopped by a signal.
+func unstoppedThreadStates(pid int) []string {
 	GinkgoHelper()
 	var states []string
 	threads, err := procfs.AllThreads(pid)
@@ -52,7 +52,7 @@ func busy(pid int) []string {
 	for _, t := range threads {
 		stat, err := t.Stat()
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH) {
-			continue // it has ended meanwhile
+			continue // the thread has exited since it was listed
 		}
 		Expect(err).NotTo(HaveOccurred())
 		if stat.State != "T" {
@@ -62,12 +62,12 @@ func busy(pid int) []string {
 	return states
 }
 
-// BrokerFiles is how many file descriptors the broker's process has open; of a target whose log files come and go by themselves, how
-// many sockets.
+// BrokerFiles returns the number of file descriptors that the broker's process has open. For Apache Kafka it counts
+// only sockets, because Kafka opens and closes log files on its own.
 func (s *Stage) BrokerFiles(ctx context.Context) int {
 	GinkgoHelper()
 	p := proc.PID(s.pid(ctx))
-	if s.outside != nil {
+	if s.kafkaObserver != nil {
 		sockets, err := p.Sockets()
 		Expect(err).NotTo(HaveOccurred())
 		return len(sockets)
@@ -77,12 +77,13 @@ func (s *Stage) BrokerFiles(ctx context.Context) int {
 	return n
 }
 
-// Queue is a listening socket as the socket table has it, which answers also while the broker does not.
+// Queue is the state of a listening socket: the length of its accept queue, the queue's capacity, and the number of
+// drops. It comes from the socket table, which is readable even if the broker hangs.
 type Queue struct {
 	Queue, Backlog, Drops int64
 }
 
-// Listener is the accept queue of one of the broker's listeners.
+// Listener returns the state of the accept queue of one of the broker's listeners.
 func (s *Stage) Listener(_ context.Context, name string) Queue {
 	GinkgoHelper()
 	port := s.listener(name).Port
@@ -92,7 +93,8 @@ func (s *Stage) Listener(_ context.Context, name string) Queue {
 	return Queue{int64(sockets[0].Queue), int64(sockets[0].Backlog), int64(sockets[0].Drops)}
 }
 
-// CloseWait is how many sockets of the broker's listeners their clients have closed and the broker has not.
+// CloseWait returns the number of CLOSE_WAIT sockets on the broker's listeners: the client has closed them, and the
+// broker has not.
 func (s *Stage) CloseWait(context.Context) int {
 	GinkgoHelper()
 	n := 0
@@ -104,7 +106,7 @@ func (s *Stage) CloseWait(context.Context) int {
 	return n
 }
 
-// sockets reads the socket table of the broker's namespace.
+// sockets returns the sockets in the broker's namespace that have this local port and one of the states.
 func (s *Stage) sockets(port uint16, states sockdiag.States) ([]sockdiag.Socket, error) {
 	ns, err := s.node.Netns()
 	if err != nil {
@@ -125,14 +127,14 @@ func (s *Stage) sockets(port uint16, states sockdiag.States) ([]sockdiag.Socket,
 	return sockets, nil
 }
 
-// Command runs brokerlab with these arguments in the stage's own subnet, as a person would who knows the broker by the name "broker", and
-// returns what it printed. It has to succeed.
+// Command runs brokerlab with these arguments in the stage's admin subnet, and returns its standard output. The command
+// can resolve the names of nodes, such as "broker". The spec fails if the command does.
 func (s *Stage) Command(ctx context.Context, args ...string) string {
 	GinkgoHelper()
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
-	var out, problems bytes.Buffer
-	err = s.lab.Exec(ctx, opsName, netlab.Command{Args: append([]string{binary}, args...), Stdout: &out, Stderr: &problems})
-	Expect(err).NotTo(HaveOccurred(), "brokerlab %s\n%s%s", strings.Join(args, " "), out.String(), problems.String())
-	return out.String()
+	var stdout, stderr bytes.Buffer
+	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{Args: append([]string{binary}, args...), Stdout: &stdout, Stderr: &stderr})
+	Expect(err).NotTo(HaveOccurred(), "brokerlab %s\n%s%s", strings.Join(args, " "), stdout.String(), stderr.String())
+	return stdout.String()
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/reconcile"
 )
 
-// Reconcile compares the broker's list of connections with the kernel's count, listener by listener, the stage's own
-// connections included. A difference without a name is looked at again, and only what is still there is kept. Where the
-// kernel does not count at all, there is nothing to compare: no result.
+// Reconcile compares the broker's connection list with the kernel's count, for each listener, including the stage's
+// admin connections. If a difference is unexplained, it reads both again and keeps only the difference that persists.
+// The result is empty if kernel accounting is off. Check it with [BeExplained].
 func (s *Stage) Reconcile(ctx context.Context) []reconcile.Result {
 	GinkgoHelper()
-	if s.outside != nil {
+	if s.kafkaObserver != nil {
 		return s.reconcileKafka(ctx)
 	}
 	const readings = 2
@@ -47,7 +47,8 @@ func (s *Stage) reconcileKafka(ctx context.Context) []reconcile.Result {
 	return second
 }
 
-// compareKafka reads the kernel's counts before and after the list, to know how much changed meanwhile.
+// compareKafka compares the agent's list with the kernel's counts once. It reads the counts before and after the list,
+// to know how many connections opened or closed meanwhile.
 func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 	GinkgoHelper()
 	k := s.Kernel(ctx)
@@ -55,13 +56,13 @@ func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 		s.KernelExact(ctx) // notes in the report that nothing was compared
 		return nil
 	}
-	counted, err := s.outside.witness.try(ctx)
+	counted, err := s.kafkaObserver.witness.tryReport(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	later := counted.Message().Ports
 	results := make([]reconcile.Result, len(k.Ports))
 	for i := range k.Ports {
 		before := &k.Ports[i]
-		after := portNumbered(later, before.Port)
+		after := findPort(later, before.Port)
 		Expect(after).NotTo(BeNil(), "the kernel no longer counts listener %s", before.ListenerName)
 		results[i] = reconcile.Compare(&reconcile.Counts{
 			Listener: before.ListenerName, Port: uint16(before.Port), Kernel: after.Gauge.Established, Broker: before.Broker.Listed,
@@ -73,13 +74,14 @@ func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 	return results
 }
 
-// BeExplained succeeds when every difference between broker and kernel has a name.
-func BeExplained() types.GomegaMatcher { return explained{} }
+// BeExplained returns a matcher for the result of [Stage.Reconcile]. It succeeds if every difference between the
+// broker's and the kernel's count has a known cause, such as a connection in the accept queue.
+func BeExplained() types.GomegaMatcher { return explainedMatcher{} }
 
-type explained struct{}
+type explainedMatcher struct{}
 
-// Match takes what [Stage.Reconcile] returned.
-func (explained) Match(actual any) (bool, error) {
+// Match reports whether all results of [Stage.Reconcile] are explained.
+func (explainedMatcher) Match(actual any) (bool, error) {
 	results, ok := actual.([]reconcile.Result)
 	if !ok {
 		return false, fmt.Errorf("BeExplained takes the result of Reconcile, not a %T", actual)
@@ -87,17 +89,17 @@ func (explained) Match(actual any) (bool, error) {
 	return !slices.ContainsFunc(results, func(r reconcile.Result) bool { return !r.Explained() }), nil
 }
 
-// FailureMessage shows all listeners.
-func (explained) FailureMessage(actual any) string {
-	return "Expected every difference between broker and kernel to be explained:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match looked
+// FailureMessage lists the result of every listener.
+func (explainedMatcher) FailureMessage(actual any) string {
+	return "Expected every difference between broker and kernel to be explained:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match has checked the type
 }
 
-// NegatedFailureMessage shows all listeners.
-func (explained) NegatedFailureMessage(actual any) string {
-	return "Expected an unexplained difference:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match looked
+// NegatedFailureMessage lists the result of every listener.
+func (explainedMatcher) NegatedFailureMessage(actual any) string {
+	return "Expected an unexplained difference:\n" + Explain(actual.([]reconcile.Result)) //nolint:forcetypeassert // Match has checked the type
 }
 
-// Explain prints results one a line, with the connections behind what is not explained.
+// Explain formats one result per line. Below each, it lists the connections that only the broker knows.
 func Explain(results []reconcile.Result) string {
 	var b strings.Builder
 	for i := range results {

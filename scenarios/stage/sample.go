@@ -18,14 +18,15 @@ import (
 )
 
 const (
-	// sampleEvery is the time between two samples of the timeline.
-	sampleEvery = 200 * time.Millisecond
-	// silence is how much later than that a sample may come before the timeline has a gap.
-	silence = time.Second
+	// sampleInterval is the time between two samples of the timeline.
+	sampleInterval = 200 * time.Millisecond
+	// maxSampleDelay is how late a sample may be before the timeline shows a gap.
+	maxSampleDelay = time.Second
 )
 
-// sample takes the three counts, over and over, until the spec ends, and attaches them to the report.
-func (s *Stage) sample() {
+// startSampling samples the clients', the brokers' and the kernel's connection counts in the background. When the spec
+// ends, it attaches them to the report as a timeline.
+func (s *Stage) startSampling() {
 	var brokers []*topology.Node
 	for _, b := range s.brokers {
 		n := b.node.Node
@@ -34,26 +35,26 @@ func (s *Stage) sample() {
 	s.timeline = conntimeline.New(brokers, func(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
 		return observe.NodeConfigs(s.lab, n, dynamic)
 	})
-	every, source := sampleEvery, "connection table"
-	if s.outside != nil {
-		source, every = "file descriptors of the process", 3*sampleEvery // which take longer to read
+	interval, source := sampleInterval, "connection table"
+	if s.kafkaObserver != nil {
+		source, interval = "file descriptors of the process", 3*sampleInterval // descriptors take longer to read
 	}
 	clients := report.Series{Name: "clients", Source: "client records"}
 	ctx, stop := context.WithCancel(context.Background())
 	var sampling sync.WaitGroup
 	// The clients have their own goroutine, because a request to a broker that is down takes long to fail.
 	sampling.Go(func() {
-		repeat(ctx, every, func() {
-			p := report.Point{At: s.timeline.At(time.Now()), Value: float64(s.up()), Unknown: s.unsampled.Load() > 0}
+		repeat(ctx, interval, func() {
+			p := report.Point{At: s.timeline.At(time.Now()), Value: float64(s.countClientsUp()), Unknown: s.workerSets.Load() > 0}
 			if clients.Points = append(clients.Points, p); p.Unknown {
 				clients.Source = "client records; not sampled while worker processes run"
 			}
 		})
 	})
 	sampling.Go(func() {
-		repeat(ctx, every, func() {
-			if read, kernelSource := s.readBrokers(ctx); ctx.Err() == nil {
-				s.timeline.Add(read, kernelSource)
+		repeat(ctx, interval, func() {
+			if readings, kernelSource := s.readBrokers(ctx); ctx.Err() == nil {
+				s.timeline.Add(readings, kernelSource)
 			}
 		})
 	})
@@ -61,16 +62,17 @@ func (s *Stage) sample() {
 		stop()
 		sampling.Wait()
 		if len(clients.Points) > 1 {
-			t := s.timeline.Timeline("Connections over time", source, every+silence, clients)
+			t := s.timeline.Timeline("Connections over time", source, interval+maxSampleDelay, clients)
 			t.Note += " The broker and the kernel also count the spec's admin connections."
-			t.Steps = s.steps(CurrentSpecReport())
+			t.Steps = s.stepMarkers(CurrentSpecReport())
 			report.Attach(t)
 		}
 	})
 }
 
-func repeat(ctx context.Context, every time.Duration, do func()) {
-	tick := time.NewTicker(every)
+// repeat calls do once per interval until ctx ends.
+func repeat(ctx context.Context, interval time.Duration, do func()) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -82,8 +84,8 @@ func repeat(ctx context.Context, every time.Duration, do func()) {
 	}
 }
 
-// steps returns a marker for each By of the spec's latest attempt, and marks where it failed.
-func (s *Stage) steps(spec SpecReport) []report.Step {
+// stepMarkers returns a timeline marker for each By of the spec's latest attempt, and marks where the spec failed.
+func (s *Stage) stepMarkers(spec SpecReport) []report.Step {
 	var steps []report.Step
 	for i := range spec.SpecEvents {
 		e := &spec.SpecEvents[i]
@@ -102,12 +104,13 @@ func (s *Stage) steps(spec SpecReport) []report.Step {
 	return append(steps, report.Step{Name: "the spec failed", At: at, Failed: true})
 }
 
-// readBrokers returns the brokers that have a process, or none if one of them does not answer.
+// readBrokers returns the counts of each running broker, and a label for the source of the kernel's counts. It returns
+// nothing if a running broker does not respond.
 func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, kernelSource string) {
 	for _, b := range s.brokers {
-		r, err := b.read(ctx)
+		r, err := b.readCounts(ctx)
 		if err != nil {
-			if _, stopped := b.running(ctx); errors.Is(stopped, errNoAnswer) {
+			if _, pidErr := b.lookupPID(ctx); errors.Is(pidErr, errNoResponse) {
 				s.timeline.SetStopped(b.node.Name, true)
 				continue
 			}
@@ -122,14 +125,14 @@ func (s *Stage) readBrokers(ctx context.Context) (brokers []*observe.Broker, ker
 	return brokers, kernelSource
 }
 
-// read returns the broker's and the kernel's counts. It does not use Kafka's agent.
-func (s *Stage) read(ctx context.Context) (*observe.Reading, error) {
+// readCounts returns the broker's and the kernel's counts. It does not use Kafka's agent.
+func (s *Stage) readCounts(ctx context.Context) (*observe.Reading, error) {
 	switch {
 	case s.frozen.Load():
-		return nil, errNoAnswer
-	case s.outside != nil:
-		counted, errKernel := s.outside.witness.try(ctx)
-		listing, err := s.outside.sockets.list(ctx, s)
+		return nil, errNoResponse
+	case s.kafkaObserver != nil:
+		counted, errKernel := s.kafkaObserver.witness.tryReport(ctx)
+		listing, err := s.kafkaObserver.socketLister.list(ctx, s)
 		return &observe.Reading{Process: &listing, Kernel: counted.Message()}, errors.Join(errKernel, err)
 	}
 	k, err := s.TryKernel(ctx)
@@ -146,8 +149,8 @@ func (s *Stage) read(ctx context.Context) (*observe.Reading, error) {
 	return r, nil
 }
 
-// up is how many clients of all fleets are up.
-func (s *Stage) up() int64 {
+// countClientsUp returns the number of clients that are up, over all fleets.
+func (s *Stage) countClientsUp() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := 0

@@ -6,10 +6,10 @@ import (
 	"strconv"
 )
 
-// ScaleVariable is the environment variable that multiplies how many clients specs use. The runner sets it.
+// ScaleVariable is the environment variable with the factor that [Scale] applies to client counts. The runner sets it.
 const ScaleVariable = "BROKERLAB_SCALE"
 
-// ScaleFactor is the run's scale: 1 unless [ScaleVariable] is a positive number.
+// ScaleFactor returns the value of [ScaleVariable], or 1 if that is not a positive number.
 func ScaleFactor() float64 {
 	factor, err := strconv.ParseFloat(os.Getenv(ScaleVariable), 64)
 	if err != nil || !(factor > 0) || math.IsInf(factor, 0) {
@@ -18,5 +18,5 @@ func ScaleFactor() float64 {
 	return factor
 }
 
-// Scale is n times the run's scale, and at least one.
+// Scale multiplies a client count by [ScaleFactor] and rounds down. A positive n gives at least 1.
 func Scale(n int) int { return max(min(n, 1), int(float64(n)*ScaleFactor())) }

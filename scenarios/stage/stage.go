@@ -27,137 +27,144 @@ import (
 
 const (
 	brokerNode = "broker"
-	// opsName and opsPrefix are the stage's own subnet: who asks the broker must not be mistaken for who is asked about.
-	opsName   = "ops"
-	opsPrefix = "192.0.2.0/28"
-	// metricsPort is where the broker serves its metrics, inside the lab.
+	// adminSubnetName and adminSubnetPrefix define the subnet of the stage's admin client. It is separate so that admin
+	// connections can be told apart from the clients under test.
+	adminSubnetName   = "ops"
+	adminSubnetPrefix = "192.0.2.0/28"
+	// metricsPort is the port of the broker's HTTP metrics inside the lab.
 	metricsPort = 9404
-	// downTime bounds the removal of a lab.
-	downTime = time.Minute
+	// teardownTimeout limits the removal of a lab, and the wait for a killed [Job].
+	teardownTimeout = time.Minute
 )
 
-// Option is a part of a stage.
-type Option func(*plan)
+// Option configures the stage that [New] builds.
+type Option func(*settings)
 
-type plan struct {
+// settings collects the options that were passed to [New].
+type settings struct {
 	config      map[string]topology.Text
 	listeners   []string
 	prefixes    []string
 	users       map[string]topology.FileUser
-	brokers     int                      // that are a cluster; 0: a broker alone
-	kafka       bool                     // Apache Kafka is behind them
-	kafkaConfig map[string]topology.Text // of its nodes
+	clusterSize int                      // number of brokers; 0 means one standalone broker
+	proxyMode   bool                     // the brokers run in front of Apache Kafka
+	kafkaConfig map[string]topology.Text // configs of the Kafka nodes in proxy mode
 }
 
-// Broker sets keys of the broker's server.properties, as key=value.
+// Broker sets keys in the broker's server.properties. Each property is given as key=value.
 func Broker(properties ...string) Option {
-	return func(p *plan) {
+	return func(s *settings) {
 		for _, property := range properties {
 			key, value, ok := strings.Cut(property, "=")
 			if !ok {
 				panic(fmt.Sprintf("stage.Broker: %q is not key=value", property))
 			}
-			p.config[key] = topology.Text(value)
+			s.config[key] = topology.Text(value)
 		}
 	}
 }
 
-// Listeners replaces the four standard listeners (PLAINTEXT on 9092, SSL on 9093, SASL_PLAINTEXT on 9094, SASL_SSL on
-// 9095), as Kafka writes them.
+// Listeners replaces the four default listeners (PLAINTEXT on 9092, SSL on 9093, SASL_PLAINTEXT on 9094, SASL_SSL on
+// 9095). Each is written as in Kafka's listeners config. The stage's admin client needs one with the protocol
+// PLAINTEXT.
 func Listeners(listeners ...string) Option {
-	return func(p *plan) { p.listeners = listeners }
+	return func(s *settings) { s.listeners = listeners }
 }
 
-// Subnet adds client networks by their prefixes. A client can have any address of them.
+// Subnet adds a client network for each CIDR prefix. Clients can use any address in it. Other functions identify the
+// network by the same prefix string.
 func Subnet(prefixes ...string) Option {
-	return func(p *plan) { p.prefixes = append(p.prefixes, prefixes...) }
+	return func(s *settings) { s.prefixes = append(s.prefixes, prefixes...) }
 }
 
-// Stage is what a spec works on, seen from one of its brokers. Safe for concurrent use.
+// Stage is the environment of one spec: a lab with brokers, client subnets and an admin client. Its methods address one
+// broker; in a cluster, [Stage.Broker] selects another. A Stage is safe for concurrent use.
 type Stage struct {
-	*scene
+	*sharedState
 
-	node    *netlab.Node
-	id      int32       // its node.id
-	frozen  atomic.Bool // nobody answers
-	outside *outside    // nil: the broker itself tells
+	node          *netlab.Node
+	id            int32          // the broker's node.id
+	frozen        atomic.Bool    // the broker is suspended by Freeze
+	kafkaObserver *kafkaObserver // nil unless the broker is Apache Kafka
 }
 
-// scene is what all brokers of a stage have in common.
-type scene struct {
-	lab     *netlab.Lab
-	ops     *netlab.Subnet
-	subnets map[string]*Network
-	brokers []*Stage // by their node.id, from 1
-	client  *kgo.Client
-	admin   *admin.Client
-	kadm    *kadm.Client
-	capture *capture // nil unless packets are recorded
+// sharedState is the state that the Stage values of all brokers in a lab share.
+type sharedState struct {
+	lab         *netlab.Lab
+	adminSubnet *netlab.Subnet
+	subnets     map[string]*Network
+	brokers     []*Stage // the index is node.id minus 1
+	client      *kgo.Client
+	admin       *admin.Client
+	kadm        *kadm.Client
+	capture     *capture // nil unless packets are captured
 
-	timeline  *conntimeline.Recorder
-	unsampled atomic.Int32 // sets of workers, whose clients the timeline cannot count
+	timeline   *conntimeline.Recorder
+	workerSets atomic.Int32 // open sets of workers, whose clients the timeline cannot count
 
 	diagnosis diagnosis
 
-	saved  sync.Once // what is known of a failed spec
-	folder string    // where that is, below the report's folder
-	kept   bool      // the lab is left standing
+	evidenceOnce sync.Once // saves the evidence of a failed spec
+	evidenceDir  string    // relative to the report directory; empty until saved
+	labKept      bool      // the lab stays up after the spec
 
-	mu      sync.Mutex // guards what follows
-	fleets  []*fleet.Fleet
-	secrets map[string]string // passwords of users that were made at run time
+	mu             sync.Mutex // guards the fields below
+	fleets         []*fleet.Fleet
+	scramPasswords map[string]string // by user name, for users that Scram created
 }
 
-// number tells labs of one process apart.
-var number atomic.Int64 //nolint:gochecknoglobals // one process, one count
+// labCounter numbers the labs of this process, to make their names unique.
+var labCounter atomic.Int64 //nolint:gochecknoglobals // one counter per process
 
-// New builds a stage and waits until its broker serves. The stage ends with the spec.
+// New starts a lab and returns when its brokers respond to requests. The lab is removed when the spec ends. New skips
+// the spec if this process lacks the privileges for labs, or if the [Target] is not installed.
 func New(ctx SpecContext, options ...Option) *Stage {
 	GinkgoHelper()
 	if err := netlab.Privileges(); err != nil {
 		skip(report.LackPrivileges, err.Error())
 	}
-	Target().need()
-	s := &Stage{scene: &scene{subnets: map[string]*Network{}, secrets: map[string]string{}}}
+	Target().skipIfMissing()
+	s := &Stage{sharedState: &sharedState{subnets: map[string]*Network{}, scramPasswords: map[string]string{}}}
 	s.diagnosis.start()
-	before := lookAround()
+	baseline := newLeakBaseline()
 	DeferCleanup(func() {
-		if s.kept {
-			return // its owner goes on
+		if s.labKept {
+			return // the lab's owner process keeps running
 		}
-		before.expectAsBefore()
+		baseline.expectNoLeaks()
 	})
 
-	p := plan{config: map[string]topology.Text{}, users: map[string]topology.FileUser{}}
-	Broker(fmt.Sprintf("metrics.listener=0.0.0.0:%d", metricsPort))(&p)
-	for _, o := range options {
-		o(&p)
+	setup := settings{config: map[string]topology.Text{}, users: map[string]topology.FileUser{}}
+	Broker(fmt.Sprintf("metrics.listener=0.0.0.0:%d", metricsPort))(&setup)
+	for _, option := range options {
+		option(&setup)
 	}
-	p.needKafka()
-	s.raise(ctx, &p)
-	s.record()
+	setup.skipIfKafkaMissing()
+	s.startLab(ctx, &setup)
+	s.startCapture()
 	if Target().IsKafka() {
 		for _, b := range s.brokers {
-			b.watchFromOutside(ctx)
+			b.observeKafka(ctx)
 		}
 	}
-	s.connect(ctx)
-	s.sample()
-	DeferCleanup(s.evidence)
+	s.connectAdmin(ctx)
+	s.startSampling()
+	DeferCleanup(s.saveEvidence)
 	return s
 }
 
-// node is a broker.
-func (p *plan) node(product Product) topology.FileNode {
-	n := product.Node(p.config, p.listeners)
+// nodeDefinition returns the definition of a node that runs product with the configs and listeners of s.
+func (s *settings) nodeDefinition(product Product) topology.FileNode {
+	n := product.Node(s.config, s.listeners)
 	if !product.IsKafka() {
 		return n
 	}
-	return fast(n)
+	return withFastJVMStart(n)
 }
 
-// fast tells a JVM to start fast, unless the environment tells it otherwise: a spec has it for seconds.
-func fast(n topology.FileNode) topology.FileNode {
+// withFastJVMStart sets JVM options that shorten Kafka's start, because a spec uses the JVM only for seconds. A
+// variable that is already set in the environment is not overridden.
+func withFastJVMStart(n topology.FileNode) topology.FileNode {
 	n.Env = map[string]topology.Text{}
 	for name, options := range map[string]topology.Text{
 		"KAFKA_HEAP_OPTS":            "-Xms256m -Xmx1g",
@@ -170,35 +177,35 @@ func fast(n topology.FileNode) topology.FileNode {
 	return n
 }
 
-// file is the lab file of p.
-func (p *plan) file(name string, nodes map[string]topology.FileNode) *topology.File {
+// labFile returns a lab file with the nodes, the admin subnet and the client subnets.
+func (s *settings) labFile(name string, nodes map[string]topology.FileNode) *topology.File {
 	f := &topology.File{
 		Name:    name,
 		Nodes:   nodes,
-		Subnets: map[string]topology.FileSubnet{opsName: {CIDR: topology.Strings{opsPrefix}}},
+		Subnets: map[string]topology.FileSubnet{adminSubnetName: {CIDR: topology.Strings{adminSubnetPrefix}}},
 	}
-	for i, prefix := range p.prefixes {
+	for i, prefix := range s.prefixes {
 		f.Subnets[fmt.Sprintf("clients-%d", i+1)] = topology.FileSubnet{CIDR: topology.Strings{prefix}}
 	}
 	return f
 }
 
-// raise builds the lab and sees to its end.
-func (s *Stage) raise(ctx context.Context, p *plan) {
+// startLab builds the lab, registers its removal, and looks up its brokers and subnets.
+func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	GinkgoHelper()
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
-	name := specLabs.Name(os.Getpid(), number.Add(1))
-	nodes, brokers := p.nodes()
-	lab, err := p.file(name, nodes).Resolve("")
+	name := specLabs.Name(os.Getpid(), labCounter.Add(1))
+	nodes, brokers := setup.nodes()
+	lab, err := setup.labFile(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())
-	o := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
-	s.lab, err = netlab.Up(ctx, lab, o)
+	options := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
+	s.lab, err = netlab.Up(ctx, lab, options)
 	if err != nil {
 		s.diagnosis.failStart(ctx, err)
 	}
-	DeferCleanup(s.takeDown, NodeTimeout(downTime))
-	s.announce()
+	DeferCleanup(s.tearDown, NodeTimeout(teardownTimeout))
+	s.announceLab()
 	for _, skipped := range s.lab.Skipped() {
 		if _, isNode := nodes[skipped.Name]; !isNode { // every node has an IPv6 address, but only IPv6 subnets need it
 			skip(report.LackKernel, "the spec has IPv6 clients: "+skipped.Why)
@@ -207,31 +214,31 @@ func (s *Stage) raise(ctx context.Context, p *plan) {
 	for i, name := range brokers {
 		b := s
 		if i > 0 {
-			b = &Stage{scene: s.scene}
+			b = &Stage{sharedState: s.sharedState}
 		}
 		b.node, err = s.lab.Node(name)
 		Expect(err).NotTo(HaveOccurred())
 		b.id = int32(i + 1)
 		s.brokers = append(s.brokers, b)
 	}
-	s.ops, err = s.lab.Subnet(opsName)
+	s.adminSubnet, err = s.lab.Subnet(adminSubnetName)
 	Expect(err).NotTo(HaveOccurred())
-	for i, text := range p.prefixes {
+	for i, prefix := range setup.prefixes {
 		subnet, err := s.lab.Subnet(fmt.Sprintf("clients-%d", i+1))
 		Expect(err).NotTo(HaveOccurred())
-		s.subnets[text] = &Network{subnet: subnet, prefix: netip.MustParsePrefix(text).Masked()}
+		s.subnets[prefix] = &Network{subnet: subnet, prefix: netip.MustParsePrefix(prefix).Masked()}
 	}
 }
 
-// keptLab is the name of the lab if it is left standing.
-func (s *Stage) keptLab() string {
-	if !s.kept {
+// keptLabName returns the lab's name if the lab stays up after the spec, and otherwise "".
+func (s *Stage) keptLabName() string {
+	if !s.labKept {
 		return ""
 	}
 	return s.lab.Name()
 }
 
-// printLogs puts the last that the lab's nodes said into the report of a spec that failed.
+// printLogs adds the end of each node's log to the output of a failed spec, and passes the whole logs to the diagnosis.
 func (s *Stage) printLogs() {
 	for _, n := range s.lab.Nodes() {
 		text, err := os.ReadFile(n.LogPath())
@@ -239,22 +246,23 @@ func (s *Stage) printLogs() {
 			continue
 		}
 		s.diagnosis.logs.Write(text)
-		const most = 25 // lines: the spec's own message must be found beside them
+		const maxLines = 25 // more would bury the spec's own message
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-		if len(lines) > most {
-			lines = append([]string{"…"}, lines[len(lines)-most:]...)
+		if len(lines) > maxLines {
+			lines = append([]string{"…"}, lines[len(lines)-maxLines:]...)
 		}
 		GinkgoWriter.Printf("--- log of %s\n%s\n", n.Name, strings.Join(lines, "\n"))
 	}
 }
 
-// connect makes the stage's own client, over plaintext from the subnet ops.
-func (s *Stage) connect(ctx context.Context) {
+// connectAdmin creates the admin client, which connects over plaintext from the admin subnet, and waits until every
+// broker responds.
+func (s *Stage) connectAdmin(ctx context.Context) {
 	GinkgoHelper()
 	var err error
 	s.client, err = kgo.NewClient(
-		kgo.SeedBrokers(strings.Split(s.Bootstrap(s.plainListener()), ",")...),
-		kgo.Dialer(s.ops.Dialer(netip.Addr{})),
+		kgo.SeedBrokers(strings.Split(s.Bootstrap(s.plaintextListener()), ",")...),
+		kgo.Dialer(s.adminSubnet.Dialer(netip.Addr{})),
 		kgo.ClientID("stage"),
 		admin.Versions(),
 	)
@@ -263,12 +271,13 @@ func (s *Stage) connect(ctx context.Context) {
 	s.admin, s.kadm = admin.New(s.client), kadm.NewClient(s.client)
 	for _, b := range s.brokers {
 		Eventually(b.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
-		b.hasConfigs(ctx, nil) // so that the connection to the broker under its own name, too, is there before anybody counts
+		// This request opens the connection to the broker's advertised address too, before the spec counts connections.
+		b.hasConfigs(ctx, nil)
 	}
 }
 
-// plainListener is the first listener with protocol PLAINTEXT.
-func (s *Stage) plainListener() string {
+// plaintextListener returns the name of the first listener with the protocol PLAINTEXT.
+func (s *Stage) plaintextListener() string {
 	GinkgoHelper()
 	for _, l := range s.node.Listeners {
 		if l.Protocol == string(fleet.Plaintext) {
@@ -290,7 +299,7 @@ func (s *Stage) listener(name string) topology.Listener {
 	return topology.Listener{}
 }
 
-// Address is the broker's address of a family.
+// Address returns the broker's IPv6 address if v6 is true, and otherwise its IPv4 address.
 func (s *Stage) Address(v6 bool) netip.Addr {
 	GinkgoHelper()
 	a := s.node.Addr(v6)
@@ -298,7 +307,7 @@ func (s *Stage) Address(v6 bool) netip.Addr {
 	return a
 }
 
-// Network is the client network with this prefix, as given to [Subnet].
+// Network returns the client network with this prefix, spelled as it was passed to [Subnet].
 func (s *Stage) Network(prefix string) *Network {
 	GinkgoHelper()
 	n := s.subnets[prefix]
@@ -308,28 +317,29 @@ func (s *Stage) Network(prefix string) *Network {
 	return n
 }
 
-// Node is the broker's node: stop, kill and start it there.
+// Node returns the broker's lab node, which has the methods to stop, kill and start the broker.
 func (s *Stage) Node() *netlab.Node { return s.node }
 
-// Ping asks the broker for a sign of life.
+// Ping sends a request through the admin client, and returns an error if the broker does not respond.
 func (s *Stage) Ping(ctx context.Context) error {
 	if len(s.brokers) < 2 {
 		return s.client.Ping(ctx)
 	}
-	_, err := s.self().Request(ctx, kmsg.NewPtrApiVersionsRequest())
+	_, err := s.requestor().Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	return err
 }
 
-// Lab is the stage's lab.
+// Lab returns the stage's lab.
 func (s *Stage) Lab() *netlab.Lab { return s.lab }
 
-// CutOff takes down the link of a subnet, inside it, so that not one packet comes or goes any more. Its clients stay.
+// CutOff takes down the network interface inside the subnet with this prefix, so that no packet enters or leaves it.
+// The subnet's clients keep their sockets open. To partition a broker temporarily, use [Stage.Cut].
 func (s *Stage) CutOff(_ context.Context, prefix string) {
 	GinkgoHelper()
 	ns, err := s.Network(prefix).subnet.Netns()
 	Expect(err).NotTo(HaveOccurred())
-	Expect(ns.Do(linksDown)).To(Succeed())
+	Expect(ns.Do(setLinksDown)).To(Succeed())
 }
 
-// errNoLink is returned where a subnet has no link to take down.
+// errNoLink is returned if a subnet has no interface to take down.
 var errNoLink = errors.New("the subnet has no link")

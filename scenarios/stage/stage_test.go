@@ -37,26 +37,26 @@ func TestBeExplainedShowsTheConnectionsBehindADifference(t *testing.T) {
 	g.Expect(err).To(HaveOccurred())
 }
 
-func TestALeftGoroutineAndFileAreSeen(t *testing.T) {
+func TestLeakedGoroutinesAndDescriptorsAreDetected(t *testing.T) {
 	g := NewWithT(t)
-	before := lookAround()
+	before := newLeakBaseline()
 	f, err := fleet.New(0)
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(openFiles()).To(BeNumerically(">", before.files))
-	g.Eventually(func() map[string]string { // a goroutine shows whose it is once it has begun
-		left := ours()
+	g.Expect(countDescriptors()).To(BeNumerically(">", before.descriptors))
+	g.Eventually(func() map[string]string { // a goroutine's stack shows its package only once it has started
+		left := goroutineStacks()
 		for id := range before.goroutines {
 			delete(left, id)
 		}
 		return left
 	}, time.Minute, time.Millisecond).ShouldNot(BeEmpty())
 	g.Expect(f.Close()).To(Succeed())
-	g.Expect(openFiles()).To(Equal(before.files))
+	g.Expect(countDescriptors()).To(Equal(before.descriptors))
 }
 
-func TestOwnConnectionsAreThoseFromTheStagesSubnet(t *testing.T) {
+func TestIsAdminAddressMatchesOnlyTheAdminSubnet(t *testing.T) {
 	for address, want := range map[string]bool{"192.0.2.1": true, "::ffff:192.0.2.3": true, "192.0.2.77": false, "10.1.0.1": false, "": false, "fd00::1": false} {
-		if got := own(address); got != want {
+		if got := isAdminAddress(address); got != want {
 			t.Errorf("own(%q) = %v, want %v", address, got, want)
 		}
 	}

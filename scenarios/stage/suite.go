@@ -14,24 +14,24 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Long is the label of slow specs, such as those with thousands of clients or with Apache Kafka. `go test` skips them unless
-// BROKERLAB_LONG is set; `brokerlab run` runs them unless its label filter says otherwise.
+// Long is the label of slow specs, such as those with thousands of clients or with Apache Kafka. `go test` skips them
+// unless [LongVariable] is set. `brokerlab run` runs them unless its label filter excludes them.
 const Long = "long"
 
 // Demo is the label of the specs that `make demo` runs. The summary of a run shows the first three figures of each.
 const Demo = "demo"
 
-// LongVariable is the environment variable that has `go test` run specs that are [Long], too.
+// LongVariable is the environment variable that, if not empty, makes `go test` also run the specs labelled [Long].
 const LongVariable = "BROKERLAB_LONG"
 
-// skipLong skips the spec that runs if it takes long and nobody asked for that.
+// skipLong skips the current spec if it is labelled [Long] and [LongVariable] is not set.
 func skipLong() {
 	if os.Getenv(LongVariable) == "" && slices.Contains(CurrentSpecReport().Labels(), Long) {
 		Skip("long spec: set " + LongVariable + "=1, or use make test-long or brokerlab run")
 	}
 }
 
-// Tester is what [RunSuite] needs of a test.
+// Tester is the part of [testing.T] that [RunSuite] uses.
 type Tester interface {
 	Helper()
 	Context() context.Context
@@ -39,13 +39,14 @@ type Tester interface {
 	Fatalf(format string, args ...any)
 }
 
-// RunSuite runs the specs of a test binary, as `go test` has it: with its turn taken and brokerlab built before the first
-// spec's time begins. Where BROKERLAB_REPORT_DIR names a folder, the report is written into it.
+// RunSuite runs the specs of a test binary. Call it from the suite's Test function. It waits for other runs on this
+// machine ([Prepare]) and builds brokerlab first, so that neither counts against a spec's timeout. If [ReportVariable]
+// names a directory, it writes the report there.
 func RunSuite(t Tester, name string) {
 	t.Helper()
 	target, err := ParseTarget(os.Getenv(TargetVariable))
 	if err == nil && target.Home != "" {
-		err = os.Setenv(TargetVariable, target.String()) // so that an archive is not read for each spec
+		err = os.Setenv(TargetVariable, target.String()) // so that an archive is not read again for each spec
 	}
 	if err != nil {
 		t.Fatalf("%s: %v", TargetVariable, err)
@@ -55,18 +56,18 @@ func RunSuite(t Tester, name string) {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	defer release() //nolint:errcheck // the process ends
+	defer release() //nolint:errcheck // the process is about to exit
 	if netlab.Privileges() == nil {
 		if _, err := Binary(t.Context()); err != nil {
 			t.Fatalf("%v", err)
 		}
 	}
-	if folder := os.Getenv(ReportVariable); folder != "" {
+	if dir := os.Getenv(ReportVariable); dir != "" {
 		ReportAfterSuite("write the report", func(r Report) {
-			made := report.New(name, r)
-			made.Target = Target().Title()
-			made.SetScale(ScaleFactor())
-			Expect(made.Write(folder)).To(Succeed())
+			result := report.New(name, r)
+			result.Target = Target().Title()
+			result.SetScale(ScaleFactor())
+			Expect(result.Write(dir)).To(Succeed())
 		})
 	}
 	BeforeEach(SkipForTarget)
@@ -74,12 +75,12 @@ func RunSuite(t Tester, name string) {
 	var specs []report.Spec
 	ReportAfterSuite("collect the results", func(r Report) { specs = report.New(name, r).Specs })
 	RunSpecs(t, name)
-	asSubtests(t, specs)
+	reportAsSubtests(t, specs)
 }
 
-// asSubtests repeats each result as a subtest. To `go test` a whole suite is otherwise one test, which passes even if all its specs
-// were skipped.
-func asSubtests(t Tester, specs []report.Spec) {
+// reportAsSubtests repeats each spec's result as a subtest. Otherwise `go test` sees a whole suite as one test, which
+// passes even if all its specs were skipped.
+func reportAsSubtests(t Tester, specs []report.Spec) {
 	parent, ok := t.(*testing.T)
 	if !ok {
 		return

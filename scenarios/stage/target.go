@@ -18,29 +18,33 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// TargetVariable is the environment variable that says which product specs run against, as [ParseTarget] reads it. The runner
-// sets it; without it that is brokerlab's own broker.
+// TargetVariable is the environment variable that selects the broker under test, in the syntax of [ParseTarget]. The
+// runner sets it. The default is brokerlab's broker.
 const TargetVariable = "BROKERLAB_TARGET"
 
-// Product is a broker that specs can run against. The zero value is brokerlab's own.
+// Product is a broker implementation that specs can run against: brokerlab's broker, which is the zero value, or a
+// release of Apache Kafka.
 type Product struct {
-	// Kafka is the release of Apache Kafka, such as 4.4.0; "" for brokerlab's own broker.
+	// Kafka is the version of Apache Kafka, such as 4.4.0. It is empty for brokerlab's broker.
 	Kafka string
-	// Home is the absolute directory of that release; "" for the one that was fetched.
+	// Home is the absolute path of that release's directory. It is empty for a release that brokerlab has fetched.
 	Home string
 }
 
-// ErrTarget is returned for a text that names no product.
+// ErrTarget is wrapped by the errors that [ParseTarget] returns for an invalid target.
 var ErrTarget = errors.New("want brokerlab, kafka or kafka:VERSION, such as kafka:3.9, or a release as kafka:DIR or kafka:FILE.tgz")
 
-// ParseTarget reads a product: brokerlab (or broker), kafka (the release that brokerlab is made after), kafka:VERSION, as
-// [kafkahome.ParseVersion] reads it, or kafka:PATH, which [kafkahome.Open] reads and may unpack.
+// ParseTarget parses the name of a product, which has one of these forms:
+//   - "brokerlab", "broker" or "": brokerlab's broker
+//   - "kafka": the Apache Kafka release that brokerlab follows
+//   - "kafka:VERSION": see [kafkahome.ParseVersion]
+//   - "kafka:PATH": a release's directory, or an archive that [kafkahome.Open] unpacks
 func ParseTarget(text string) (Product, error) {
-	kind, version, given := strings.Cut(text, ":")
+	kind, version, hasVersion := strings.Cut(text, ":")
 	switch {
 	case text == "brokerlab", text == topology.Broker, text == "":
 		return Product{}, nil
-	case kind == topology.Kafka && !given:
+	case kind == topology.Kafka && !hasVersion:
 		return Product{Kafka: kafkahome.Default}, nil
 	case kind == topology.Kafka && isPath(version):
 		home, err := kafkahome.Open(version)
@@ -58,18 +62,20 @@ func ParseTarget(text string) (Product, error) {
 	return Product{}, fmt.Errorf("invalid target %q: %w", text, ErrTarget)
 }
 
-// isPath tells the path of a release from a version. A directory that is named like a version needs a slash, as in ./4.4.0.
+// isPath reports whether text is the path of a release rather than a version. A directory that is named like a version
+// needs a slash, as in ./4.4.0.
 func isPath(text string) bool {
 	isArchive := strings.HasSuffix(text, ".tgz") || strings.HasSuffix(text, ".tar.gz")
 	if isArchive || strings.Contains(text, "/") {
 		return true
 	}
-	_, notVersion := kafkahome.ParseVersion(text)
-	_, missing := os.Stat(text) //nolint:gosec // the user names the release
-	return notVersion != nil && missing == nil
+	_, parseErr := kafkahome.ParseVersion(text)
+	_, statErr := os.Stat(text) //nolint:gosec // the user names the release
+	return parseErr != nil && statErr == nil
 }
 
-// releaseError is an [ErrTarget] for a path that holds no release. Its text leaves out the forms of a target, because the form was right.
+// releaseError is an [ErrTarget] for a path that holds no release. Its message does not list the valid forms, because
+// the syntax was correct.
 type releaseError struct {
 	target string
 	cause  error
@@ -79,20 +85,21 @@ func (e *releaseError) Error() string { return fmt.Sprintf("invalid target %q: %
 
 func (e *releaseError) Unwrap() []error { return []error{ErrTarget, e.cause} }
 
-// Target is the product that specs run against. What cannot be read is brokerlab's own: whoever begins a run has looked. A release
-// that was removed since then is still Apache Kafka, for which [Product.Find] fails.
+// Target returns the product that specs run against, as selected by [TargetVariable]. An invalid value selects
+// brokerlab's broker; the runner and [RunSuite] have validated it already. If the release has been removed since then,
+// Target still returns Apache Kafka, and [Product.Find] fails for it.
 func Target() Product {
 	p, err := ParseTarget(os.Getenv(TargetVariable))
-	if gone, ok := errors.AsType[*releaseError](err); ok {
-		return Product{Kafka: kafkahome.Default, Home: strings.TrimPrefix(gone.target, topology.Kafka+":")}
+	if releaseErr, ok := errors.AsType[*releaseError](err); ok {
+		return Product{Kafka: kafkahome.Default, Home: strings.TrimPrefix(releaseErr.target, topology.Kafka+":")}
 	}
 	return p
 }
 
-// IsKafka tells whether p is Apache Kafka.
+// IsKafka reports whether p is Apache Kafka.
 func (p Product) IsKafka() bool { return p.Kafka != "" }
 
-// String is p as [ParseTarget] reads it.
+// String returns p in the syntax of [ParseTarget].
 func (p Product) String() string {
 	if p.Home != "" {
 		return topology.Kafka + ":" + p.Home
@@ -100,7 +107,7 @@ func (p Product) String() string {
 	return p.Name()
 }
 
-// Name is p in results, such as kafka:4.4.0. It does not depend on where the release is.
+// Name returns the name of p in results, such as kafka:4.4.0. It does not depend on the release's location.
 func (p Product) Name() string {
 	if p.IsKafka() {
 		return topology.Kafka + ":" + p.Kafka
@@ -108,7 +115,7 @@ func (p Product) Name() string {
 	return topology.Broker
 }
 
-// Title is what people call p.
+// Title returns the name of p for display, such as "Apache Kafka 4.4.0".
 func (p Product) Title() string {
 	if p.IsKafka() {
 		return "Apache Kafka " + p.Kafka
@@ -116,7 +123,7 @@ func (p Product) Title() string {
 	return "brokerlab's broker"
 }
 
-// Find tells whether p can be started here: Apache Kafka has to have been fetched, and needs Java.
+// Find returns an error if p cannot be started on this machine. Apache Kafka needs its release and Java.
 func (p Product) Find() error {
 	if !p.IsKafka() {
 		return nil
@@ -138,30 +145,31 @@ func (p Product) release() (kafkahome.Home, error) {
 	return kafkahome.Find(p.Kafka)
 }
 
-// Node is a lab's node that runs p with these keys of server.properties. What a broker is told as metadata.version, Apache Kafka
-// is formatted with.
+// Node returns the definition of a lab node that runs p with these listeners and server.properties keys. For Apache
+// Kafka, metadata.version becomes the release that the storage is formatted with, and the keys that start with
+// "metrics." are dropped.
 func (p Product) Node(config map[string]topology.Text, listeners []string) topology.FileNode {
 	if !p.IsKafka() {
 		return topology.FileNode{Kind: topology.Broker, Config: config, Listeners: listeners}
 	}
-	const level = "metadata.version"
-	n := topology.FileNode{Kind: topology.Kafka, Version: p.Kafka, Config: map[string]topology.Text{}, Listeners: listeners, Release: string(config[level])}
+	const versionKey = "metadata.version"
+	n := topology.FileNode{Kind: topology.Kafka, Version: p.Kafka, Config: map[string]topology.Text{}, Listeners: listeners, Release: string(config[versionKey])}
 	if p.Home != "" {
-		n.Version = "" // a node has one of the two
+		n.Version = "" // a node has either a version or a home
 		n.Home = p.Home
 	}
 	for key, value := range config {
-		if key != level && !strings.HasPrefix(key, "metrics.") {
+		if key != versionKey && !strings.HasPrefix(key, "metrics.") {
 			n.Config[key] = value
 		}
 	}
 	return n
 }
 
-// Command is p as a process of this machine, outside of labs, told by a server.properties. Kafka's logging
-// configuration is written beside that file.
+// Command returns a command that runs p directly on this machine, outside any lab. properties is the path of its
+// server.properties. For Apache Kafka, a logging configuration is written next to that file.
 func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, error) {
-	var line []string
+	var args []string
 	if p.IsKafka() {
 		home, err := p.release()
 		if err != nil {
@@ -172,89 +180,91 @@ func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, err
 			return nil, err
 		}
 		options := []string{home.LoggingOption(dir), "-XX:+PerfDisableSharedMem"} // or the JVM leaves /tmp/hsperfdata_USER
-		line = home.JavaWith(append(options, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
+		args = home.JavaWith(append(options, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
 	} else {
 		binary, err := Binary(ctx)
 		if err != nil {
 			return nil, err
 		}
-		line = []string{binary, "broker", "--config", properties}
+		args = []string{binary, "broker", "--config", properties}
 	}
-	return exec.CommandContext(ctx, line[0], line[1:]...), nil //nolint:gosec // programs of our own choice
+	return exec.CommandContext(ctx, args[0], args[1:]...), nil //nolint:gosec // the program is brokerlab or Java
 }
 
-// Ability is a thing that some specs are about or look through, and that not every product has.
+// Ability is a broker feature that not every [Product] has. Specs that test or use one declare it with [Needs].
 type Ability string
 
-// What a product can lack.
+// The features that a product may lack.
 const (
 	Listing    Ability = "listing"     // requests that list connections (KIP-1329); [Stage.Connections] does not need them
-	ConfigPush Ability = "config-push" // clients push their configurations (KIP-1324)
+	ConfigPush Ability = "config-push" // configuration push by clients (KIP-1324)
 	MaxSSL     Ability = "max-ssl"     // max.ssl.connections (KIP-1015)
-	Ranges     Ability = "ranges"      // hosts of ACLs that are ranges (KIP-1276)
-	Metrics    Ability = "metrics"     // metrics over HTTP, with the reasons for which connections ended
+	Ranges     Ability = "ranges"      // CIDR ranges as the hosts of ACLs (KIP-1276)
+	Metrics    Ability = "metrics"     // metrics over HTTP, including the reasons why connections closed
 	History    Ability = "history"     // connect times and closed connections
 	ClientIDs  Ability = "client-ids"  // the client ID of each connection
-	Faces      Ability = "faces"       // brokers before an engine that is somewhere else
+	Faces      Ability = "faces"       // brokers in front of a shared engine or of Apache Kafka
 
 	FetchSessions Ability = "fetch-sessions" // incremental Fetch requests (KIP-227)
 )
 
-// Specs with the label "kafka" are the few that CI asks of Apache Kafka with each change; every spec can be asked by hand.
+// Specs with the label "kafka" are the few that `make test-long` also runs against Apache Kafka. Any other spec can be
+// run against it by setting the target.
 
 // NoTarget is the label of specs that start no broker, such as those of the kernel counter alone. They prove nothing about Apache Kafka,
 // so they are skipped against it.
 const NoTarget = "no-target"
 
-// needLabel begins the labels that [Needs] makes.
-const needLabel = "needs:"
+// needLabelPrefix is the prefix of the labels that [Needs] returns.
+const needLabelPrefix = "needs:"
 
-// Needs declares what specs cannot do without, in place of a label. Against a product that lacks it they are skipped, with the
-// reason:
+// Needs returns Ginkgo labels that declare the features which a spec or container requires. If the target lacks one,
+// the specs are skipped with that reason:
 //
 //	var _ = Describe("The list", Label("listing"), stage.Needs(stage.Listing), func() {
 func Needs(needs ...Ability) Labels {
 	labels := make(Labels, len(needs))
 	for i, n := range needs {
-		labels[i] = needLabel + string(n)
+		labels[i] = needLabelPrefix + string(n)
 	}
 	return labels
 }
 
-// Has tells whether the target has what need is about, for a spec that can check the same thing in another way. To leave a check
-// out, use [Checks].
-func Has(need Ability) bool { return Target().lacks(need) == "" }
+// Has reports whether the target has a feature. Use it in a spec that can check the same thing in another way. To omit
+// a check, use [Checks].
+func Has(need Ability) bool { return Target().missingFeature(need) == "" }
 
-// Checks is [Has] for a part of a spec. If the target lacks the ability, the report names that part as not checked.
+// Checks is like [Has], for a part of a spec that is omitted without the feature. If it returns false, the report lists
+// part as not checked.
 func Checks(part string, need Ability) bool {
-	why := Target().Lacks(Needs(need))
-	if why != "" {
-		report.Attach(report.Unchecked(part + ": " + why))
+	reason := Target().Lacks(Needs(need))
+	if reason != "" {
+		report.Attach(report.Unchecked(part + ": " + reason))
 	}
-	return why == ""
+	return reason == ""
 }
 
-// Lacks is why specs with these labels cannot run against p; "" if they can.
+// Lacks returns the reason why specs with these labels cannot run against p, or "" if they can.
 func (p Product) Lacks(labels []string) string {
 	if p.IsKafka() && slices.Contains(labels, NoTarget) {
 		return "this spec starts no broker, so it does not test " + p.Title()
 	}
-	var whys []string
+	var missing []string
 	for _, label := range labels {
-		if need, ok := strings.CutPrefix(label, needLabel); ok {
-			if why := p.lacks(Ability(need)); why != "" {
-				whys = append(whys, why)
+		if need, ok := strings.CutPrefix(label, needLabelPrefix); ok {
+			if reason := p.missingFeature(Ability(need)); reason != "" {
+				missing = append(missing, reason)
 			}
 		}
 	}
-	if len(whys) == 0 {
+	if len(missing) == 0 {
 		return ""
 	}
-	return p.Title() + " has no " + strings.Join(whys, " and no ")
+	return p.Title() + " has no " + strings.Join(missing, " and no ")
 }
 
-// lacks is what p has not that need is about; "" if it has it.
-func (p Product) lacks(need Ability) string {
+// missingFeature returns a description of the feature if p lacks it, and "" if p has it.
+func (p Product) missingFeature(need Ability) string {
 	if !p.IsKafka() && need != FetchSessions {
 		return ""
 	}
@@ -287,28 +297,29 @@ func (p Product) lacks(need Ability) string {
 	return fmt.Sprintf("%q (unknown feature)", string(need))
 }
 
-// SkipForTarget skips the spec that runs if the target lacks what it [Needs]. Runs of specs call it before each.
+// SkipForTarget skips the current spec if the target lacks a feature that the spec [Needs], or if the spec is labelled
+// [NoTarget] and the target is Apache Kafka. [RunSuite] and the runner call it before each spec.
 func SkipForTarget() {
-	if why := Target().Lacks(CurrentSpecReport().Labels()); why != "" {
-		skip(report.LackTarget, why)
+	if reason := Target().Lacks(CurrentSpecReport().Labels()); reason != "" {
+		skip(report.LackTarget, reason)
 	}
 }
 
-// need skips the spec unless p is installed.
-func (p Product) need() {
+// skipIfMissing skips the spec unless p is installed.
+func (p Product) skipIfMissing() {
 	if err := p.Find(); err != nil {
 		skip(report.LackTarget, missingDependency+err.Error())
 	}
 }
 
-// startTime is what a start of Apache Kafka may take on a machine that is busy with other things.
-const startTime = 2 * time.Minute
+// kafkaStartAllowance is the time that Apache Kafka may take to start on a busy machine.
+const kafkaStartAllowance = 2 * time.Minute
 
-// Within is the time that a spec may take which takes that long against brokerlab's own broker: starts of Apache Kafka, of which a
-// spec has few, are allowed for.
+// Within adapts a spec's timeout to the target. d is the timeout against brokerlab's broker. Against Apache Kafka,
+// Within doubles it and adds two minutes for Kafka to start.
 func Within(d time.Duration) time.Duration {
 	if Target().IsKafka() {
-		return 2*d + startTime
+		return 2*d + kafkaStartAllowance
 	}
 	return d
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-func TestATargetIsNamedAsItIsGiven(t *testing.T) {
+func TestParseTargetRoundTripsAndRejectsInvalidNames(t *testing.T) {
 	t.Setenv(kafkahome.Variable, t.TempDir())
 	for text, want := range map[string]struct{ name, title string }{
 		"":             {"broker", "brokerlab's broker"},
@@ -36,7 +36,7 @@ func TestATargetIsNamedAsItIsGiven(t *testing.T) {
 	}
 }
 
-func TestATargetSaysWhatItLacks(t *testing.T) {
+func TestLacksNamesTheMissingFeatures(t *testing.T) {
 	kafka := func(version string) Product { return Product{Kafka: version} }
 	for _, test := range []struct {
 		product Product
@@ -68,7 +68,7 @@ func TestASpecMayTakeLongerAgainstKafka(t *testing.T) {
 		t.Errorf("Within(1m) = %v, want 1m", got)
 	}
 	t.Setenv(TargetVariable, "kafka")
-	if got := Within(time.Minute); got < time.Minute+startTime {
+	if got := Within(time.Minute); got < time.Minute+kafkaStartAllowance {
 		t.Errorf("Within(1m) = %v against Kafka, want a start more", got)
 	}
 }

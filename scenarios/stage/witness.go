@@ -15,37 +15,38 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Witness counts in the kernel, from this process, the connections of some of the broker's listeners, apart from the count that the
-// broker itself asks for. So a spec has high-water marks over just the listeners that a limit is about, and can begin them anew
-// when a limit changes. Connections that are there when it begins are counted.
+// Witness is an independent kernel counter for the connections of some of the broker's listeners. This process loads
+// its eBPF programs, separately from those that the broker uses. A spec can thus get high-water marks for exactly the
+// listeners that a limit covers, and reset them when the limit changes. Connections that already exist when counting
+// starts are included.
 type Witness struct {
-	ns    string // path of the broker's network namespace
-	dir   string // the lab's directory, which is removed even if this process is killed
-	ports []uint16
+	netnsPath string // path of the broker's network namespace
+	dir       string // the lab's directory, which is removed even if this process is killed
+	ports     []uint16
 
-	mu     sync.Mutex // guards what follows
-	client *kernelsource.Client
-	end    func()
+	mu         sync.Mutex // guards the fields below
+	client     *kernelsource.Client
+	stopServer func()
 }
 
-// Witness begins to count the connections of these listeners. It ends with the spec, which is skipped where the kernel cannot count
-// exactly.
+// Witness starts a [Witness] that counts the connections of these listeners until the spec ends. It skips the spec if
+// the kernel cannot count exactly.
 func (s *Stage) Witness(ctx context.Context, listeners ...string) *Witness {
 	GinkgoHelper()
 	s.NeedKernel(ctx)
 	ns, err := s.node.Netns()
 	Expect(err).NotTo(HaveOccurred())
-	w := &Witness{ns: ns.Path(), dir: s.lab.Folder()}
+	w := &Witness{netnsPath: ns.Path(), dir: s.lab.Folder()}
 	for _, name := range listeners {
 		w.ports = append(w.ports, s.listener(name).Port)
 	}
 	DeferCleanup(w.Close)
-	w.begin(ctx)
+	w.startExact(ctx)
 	return w
 }
 
-// begin starts the counting, which has to be exact.
-func (w *Witness) begin(ctx context.Context) {
+// startExact starts counting, and skips the spec unless the counts are exact.
+func (w *Witness) startExact(ctx context.Context) {
 	GinkgoHelper()
 	w.start(ctx)
 	r, err := w.client.Report(ctx)
@@ -55,68 +56,69 @@ func (w *Witness) begin(ctx context.Context) {
 	}
 }
 
-// start loads programs of the witness's own: what they count begins here.
+// start runs a kernel accounting server with its own eBPF programs, connects to it over a Unix socket, and watches the
+// ports.
 func (w *Witness) start(ctx context.Context) {
 	GinkgoHelper()
-	folder, err := os.MkdirTemp(w.dir, "witness-")
+	dir, err := os.MkdirTemp(w.dir, "witness-")
 	Expect(err).NotTo(HaveOccurred())
-	socket := filepath.Join(folder, "counts")
+	socket := filepath.Join(dir, "counts")
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
 	Expect(err).NotTo(HaveOccurred())
-	counting, stop := context.WithCancel(context.WithoutCancel(ctx))
+	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		defer GinkgoRecover()
-		Expect(kernelsource.Serve(counting, l, kernelsource.Options{})).To(Succeed())
+		Expect(kernelsource.Serve(serveCtx, l, kernelsource.Options{})).To(Succeed())
 	})
-	w.end = func() {
+	w.stopServer = func() {
 		stop()
 		serving.Wait()
-		Expect(os.RemoveAll(folder)).To(Succeed())
+		Expect(os.RemoveAll(dir)).To(Succeed())
 	}
-	ns, err := os.Open(w.ns)
+	ns, err := os.Open(w.netnsPath)
 	Expect(err).NotTo(HaveOccurred())
-	w.client, err = kernelsource.Dial(socket, ns) //nolint:contextcheck // bounds itself
+	w.client, err = kernelsource.Dial(socket, ns) //nolint:contextcheck // it has its own timeout
 	Expect(ns.Close()).To(Succeed())
 	Expect(err).NotTo(HaveOccurred())
-	Expect(w.client.Watch(w.ports)).To(Succeed()) //nolint:contextcheck // bounds itself
+	Expect(w.client.Watch(w.ports)).To(Succeed()) //nolint:contextcheck // it has its own timeout
 }
 
-// Again begins to count anew, from what is there now.
+// Again restarts the counting. The counts and high-water marks start over from the connections that exist now.
 func (w *Witness) Again(ctx context.Context) {
 	GinkgoHelper()
 	w.Close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.begin(ctx)
+	w.startExact(ctx)
 }
 
-// Close ends the counting, before the spec does.
+// Close stops the counting. It is called automatically when the spec ends, and may be called more than once.
 func (w *Witness) Close() {
 	GinkgoHelper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.end == nil {
+	if w.stopServer == nil {
 		return
 	}
 	if w.client != nil {
 		Expect(w.client.Close()).To(Succeed())
 	}
-	w.end()
-	w.client, w.end = nil, nil
+	w.stopServer()
+	w.client, w.stopServer = nil, nil
 }
 
-// try is what the kernel counted, exact or not.
-func (w *Witness) try(ctx context.Context) (broker.KernelReport, error) {
+// tryReport returns the kernel's counts, whether or not they are exact.
+func (w *Witness) tryReport(ctx context.Context) (broker.KernelReport, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.client == nil {
-		return broker.KernelReport{}, errNoAnswer // the spec is over
+		return broker.KernelReport{}, errNoResponse // the witness is closed
 	}
 	return w.client.Report(ctx)
 }
 
-// Report is what the kernel counted. It has to be exact.
+// Report returns the kernel's counts. It fails the spec unless they are exact.
 func (w *Witness) Report(ctx context.Context) broker.KernelReport {
 	GinkgoHelper()
 	w.mu.Lock()

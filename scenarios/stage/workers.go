@@ -18,14 +18,15 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// Where the workers of [Stage.Workers] wait, as TOPIC@HOST:PORT[,HOST:PORT], and the client.properties for that cluster. Empty: they
-// are processes that the stage starts.
+// Environment variables that make [Stage.Workers] use distributed workers instead of starting its own processes.
+// WorkersVariable names the Kafka topic at which the workers wait, as TOPIC@HOST:PORT[,HOST:PORT].
+// WorkersConfigVariable is the path of a client.properties for that cluster.
 const (
 	WorkersVariable       = "BROKERLAB_WORKERS"
 	WorkersConfigVariable = "BROKERLAB_WORKERS_CONFIG"
 )
 
-// ParseWorkers takes TOPIC@HOST:PORT[,HOST:PORT] apart.
+// ParseWorkers splits TOPIC@HOST:PORT[,HOST:PORT] into the topic and the bootstrap servers.
 func ParseWorkers(text string) (topic string, seeds []string, err error) {
 	topic, servers, ok := strings.Cut(text, "@")
 	if !ok || topic == "" || servers == "" {
@@ -34,22 +35,23 @@ func ParseWorkers(text string) (topic string, seeds []string, err error) {
 	return topic, strings.Split(servers, ","), nil
 }
 
-// Workers opens each plan in a process of its own, and ends them with the spec. With [WorkersVariable] the processes are workers that
-// wait at a topic; they must be able to enter this machine's network namespaces.
+// Workers opens the clients of each plan in a separate worker process, and closes them when the spec ends. If
+// [WorkersVariable] is set, it uses the distributed workers that wait at that topic. They must be able to enter this
+// machine's network namespaces.
 func (s *Stage) Workers(ctx context.Context, plans ...fleet.Plan) *fleet.Workers {
 	GinkgoHelper()
-	s.unsampled.Add(1)
-	DeferCleanup(func() { s.unsampled.Add(-1) })
+	s.workerSets.Add(1)
+	DeferCleanup(func() { s.workerSets.Add(-1) })
 	w, err := openWorkers(ctx, plans)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(w.Close)
-	DeferCleanup(s.evidence) // before they are closed
+	DeferCleanup(s.saveEvidence) // clean-ups run in reverse order, so this runs before the workers are closed
 	return w
 }
 
 func openWorkers(ctx context.Context, plans []fleet.Plan) (*fleet.Workers, error) {
-	if place := os.Getenv(WorkersVariable); place != "" {
-		return openAt(ctx, place, plans)
+	if address := os.Getenv(WorkersVariable); address != "" {
+		return openDistributedWorkers(ctx, address, plans)
 	}
 	binary, err := Binary(ctx)
 	if err != nil {
@@ -66,32 +68,32 @@ func workerCommand(binary string) func(context.Context) *exec.Cmd {
 	}
 }
 
-// FindWorkers has an error unless workers wait at a place, TOPIC@HOST:PORT[,HOST:PORT], now; config is the client.properties for its
-// cluster, or "".
-func FindWorkers(ctx context.Context, place, config string) error {
-	o, err := workersAt(place, config)
+// FindWorkers returns an error unless at least one worker is waiting at address, which has the form
+// TOPIC@HOST:PORT[,HOST:PORT]. config is the path of a client.properties for that cluster, or "".
+func FindWorkers(ctx context.Context, address, config string) error {
+	o, err := crewOptions(address, config)
 	if err != nil {
 		return err
 	}
-	const patience = 20 * time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no response within %v", patience))
+	const timeout = 20 * time.Second
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
 	names, err := crew.Waiting(ctx, o)
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("workers at %s: %w", place, context.Cause(ctx))
+		return fmt.Errorf("workers at %s: %w", address, context.Cause(ctx))
 	case err != nil:
-		return fmt.Errorf("workers at %s: %w", place, err)
+		return fmt.Errorf("workers at %s: %w", address, err)
 	case len(names) == 0:
-		_, servers, _ := strings.Cut(place, "@")
-		return fmt.Errorf("workers at %s: no worker is waiting; start one: brokerlab fleet worker --bootstrap-server %s --topic %s", place, servers, o.Topic)
+		_, servers, _ := strings.Cut(address, "@")
+		return fmt.Errorf("workers at %s: no worker is waiting; start one: brokerlab fleet worker --bootstrap-server %s --topic %s", address, servers, o.Topic)
 	}
 	return nil
 }
 
-// workersAt is how a place is reached.
-func workersAt(place, config string) (crew.Options, error) {
-	topic, seeds, err := ParseWorkers(place)
+// crewOptions returns the options for reaching the distributed workers at address.
+func crewOptions(address, config string) (crew.Options, error) {
+	topic, seeds, err := ParseWorkers(address)
 	if err != nil {
 		return crew.Options{}, err
 	}
@@ -109,26 +111,26 @@ func workersAt(place, config string) (crew.Options, error) {
 	}, nil
 }
 
-// openAt gives plans out to the workers at a topic.
-func openAt(ctx context.Context, place string, plans []fleet.Plan) (*fleet.Workers, error) {
-	const most = time.Minute // for workers to be there
-	o, err := workersAt(place, os.Getenv(WorkersConfigVariable))
+// openDistributedWorkers assigns the plans to the workers that wait at address.
+func openDistributedWorkers(ctx context.Context, address string, plans []fleet.Plan) (*fleet.Workers, error) {
+	const timeout = time.Minute // for workers to appear and take their assignments
+	o, err := crewOptions(address, os.Getenv(WorkersConfigVariable))
 	if err != nil {
 		return nil, err
 	}
-	bounded, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("waited for %v", most))
+	waitCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("waited for %v", timeout))
 	defer cancel()
-	c, err := crew.Gather(bounded, o, 1)
+	c, err := crew.Gather(waitCtx, o, 1)
 	if err != nil {
-		return nil, fmt.Errorf("workers at %s: %w", place, err)
+		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
-	DeferCleanup(c.Close) // after what Give returns
-	w, _, err := c.Give(bounded, len(plans))
+	DeferCleanup(c.Close) // runs after the caller's clean-up has closed w
+	w, _, err := c.Give(waitCtx, len(plans))
 	if err != nil {
-		return nil, fmt.Errorf("workers at %s: %w", place, err)
+		return nil, fmt.Errorf("workers at %s: %w", address, err)
 	}
 	if err := w.Add(ctx, plans, nil); err != nil {
-		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // it bounds itself
+		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // it has its own timeout
 	}
 	return w, nil
 }

@@ -19,18 +19,19 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Authorizer makes the broker ask its rules. The stage's own client, who is anonymous, is a super user.
+// Authorizer enables ACL checks with the standard authorizer. It makes the [Anonymous] principal a super user, because
+// the stage's admin client does not authenticate.
 func Authorizer() Option {
 	return Broker("authorizer.class.name="+broker.StandardAuthorizer, "super.users="+Anonymous)
 }
 
-// Rule reads a rule as specs write it, such as
+// Rule parses an ACL from the short form that specs use:
 //
 //	allow alice READ Topic:orders from 10.1.0.0/24
 //	deny * ALL Group:pay* from *
 //
-// A user is of type User; a name that ends in a star and is no star alone is a prefix; Cluster needs no name; without "from"
-// the host is *.
+// The principal gets the type User. A resource name that ends in "*" is a prefixed pattern, except for the wildcard "*"
+// itself. The Cluster resource needs no name. Without "from", the host is "*".
 func Rule(text string) acl.Binding {
 	GinkgoHelper()
 	words := strings.Fields(text)
@@ -40,13 +41,13 @@ func Rule(text string) acl.Binding {
 	Expect(words).To(HaveLen(6), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
 	Expect(words[4]).To(Equal("from"), "invalid ACL %q (example: allow alice READ Topic:orders from 10.1.0.0/24)", text)
 	b := acl.Binding{Principal: "User:" + words[1], Host: words[5], Pattern: acl.Pattern{Kind: acl.Literal}}
-	kind, name, _ := strings.Cut(words[3], ":")
+	resourceType, name, _ := strings.Cut(words[3], ":")
 	var err error
 	b.Permission, err = acl.ParsePermission(words[0])
 	Expect(err).NotTo(HaveOccurred())
 	b.Operation, err = acl.ParseOperation(words[2])
 	Expect(err).NotTo(HaveOccurred())
-	b.Type, err = acl.ParseResourceType(kind)
+	b.Type, err = acl.ParseResourceType(resourceType)
 	Expect(err).NotTo(HaveOccurred())
 	b.Name = name
 	if b.Type == acl.Cluster {
@@ -58,36 +59,37 @@ func Rule(text string) acl.Binding {
 	return b
 }
 
-// Refusal is what became of a rule that was to be created: code 0 is success.
+// Refusal is the error code and message with which the broker rejected a change, such as a new ACL or config. The zero
+// value means success.
 type Refusal struct {
 	Code int16
 	Text string
 }
 
-// Create asks for rules in one request and tells what became of each.
+// Create creates ACLs in one request, and returns the result for each, in order. A rejected ACL does not fail the spec.
 func (s *Stage) Create(ctx context.Context, rules ...acl.Binding) []Refusal {
 	GinkgoHelper()
-	refused, err := admin.ACLs(s.self()).Create(ctx, rules...)
+	errs, err := admin.ACLs(s.requestor()).Create(ctx, rules...)
 	Expect(err).NotTo(HaveOccurred())
-	all := make([]Refusal, len(rules))
+	results := make([]Refusal, len(rules))
 	for i, b := range rules {
-		if e, ok := errors.AsType[*admin.ACLError](refused[i]); ok {
-			all[i] = Refusal{Code: e.Code, Text: textOf(e.Message)}
+		if e, ok := errors.AsType[*admin.ACLError](errs[i]); ok {
+			results[i] = Refusal{Code: e.Code, Text: stringOrEmpty(e.Message)}
 			continue
 		}
-		s.settle(ctx, "the ACL", func() bool { return s.hasRules(ctx, b.Filter()) })
+		s.awaitApplied(ctx, "the ACL", func() bool { return s.hasACLs(ctx, b.Filter()) })
 	}
-	return all
+	return results
 }
 
-func textOf(text *string) string {
+func stringOrEmpty(text *string) string {
 	if text == nil {
 		return ""
 	}
 	return *text
 }
 
-// Grant creates rules as [Rule] reads them; each has to succeed.
+// Grant creates ACLs that are written in the syntax of [Rule]. It fails the spec if the broker rejects one.
 func (s *Stage) Grant(ctx context.Context, rules ...string) {
 	GinkgoHelper()
 	bindings := make([]acl.Binding, len(rules))
@@ -99,7 +101,7 @@ func (s *Stage) Grant(ctx context.Context, rules ...string) {
 	}
 }
 
-// Revoke removes rules as [Rule] reads them, each of which has to be there.
+// Revoke deletes ACLs that are written in the syntax of [Rule]. It fails the spec if one does not exist.
 func (s *Stage) Revoke(ctx context.Context, rules ...string) {
 	GinkgoHelper()
 	bindings, filters := make([]acl.Binding, len(rules)), make([]acl.Filter, len(rules))
@@ -107,41 +109,43 @@ func (s *Stage) Revoke(ctx context.Context, rules ...string) {
 		bindings[i] = Rule(text)
 		filters[i] = bindings[i].Filter()
 	}
-	Expect(admin.ACLs(s.self()).Delete(ctx, filters...)).To(ConsistOf(bindings), "the deleted ACLs")
+	Expect(admin.ACLs(s.requestor()).Delete(ctx, filters...)).To(ConsistOf(bindings), "the deleted ACLs")
 	for _, f := range filters {
-		s.settle(ctx, "the deletion", func() bool { return !s.hasRules(ctx, f) })
+		s.awaitApplied(ctx, "the deletion", func() bool { return !s.hasACLs(ctx, f) })
 	}
 }
 
-// RevokeAll removes every rule.
+// RevokeAll deletes all ACLs.
 func (s *Stage) RevokeAll(ctx context.Context) {
 	GinkgoHelper()
-	Expect(admin.ACLs(s.self()).Delete(ctx, acl.AnyFilter())).Error().NotTo(HaveOccurred())
-	s.settle(ctx, "the deletion", func() bool { return !s.hasRules(ctx, acl.AnyFilter()) })
+	Expect(admin.ACLs(s.requestor()).Delete(ctx, acl.AnyFilter())).Error().NotTo(HaveOccurred())
+	s.awaitApplied(ctx, "the deletion", func() bool { return !s.hasACLs(ctx, acl.AnyFilter()) })
 }
 
-// Ask sends one request as the stage's own client, who is a super user under [Authorizer].
+// Ask sends a request to this broker through the stage's admin client, which is a super user with [Authorizer]. It
+// fails the spec if no response arrives, but does not check the response's error codes.
 func (s *Stage) Ask(ctx context.Context, req kmsg.Request) kmsg.Response {
 	GinkgoHelper()
-	resp, err := s.self().Request(ctx, req)
+	resp, err := s.requestor().Request(ctx, req)
 	Expect(err).NotTo(HaveOccurred())
 	return resp
 }
 
-// LogText is what the broker has printed so far.
+// LogText returns the broker's log so far.
 func (s *Stage) LogText() string {
 	GinkgoHelper()
 	return readFile(s.node.LogPath())
 }
 
-// Client makes a kgo client that logs in as a user at a listener, by password (PLAIN) or by certificate, from one address of a
-// subnet. It knows all brokers of the stage, and is closed when the spec ends.
+// Client returns a franz-go client that connects to a listener from addr, an address in the subnet with this prefix. It
+// authenticates as user, with a password (PLAIN) on a SASL listener and with a certificate on an SSL listener. All
+// brokers of the stage are its seed brokers. It is closed when the spec ends.
 func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
 	protocol, dial := fleet.Protocol(s.listener(listener).Protocol), s.Network(prefix).Dialer(netip.MustParseAddr(addr))
-	all := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Bootstrap(listener), ",")...)}
+	defaults := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Bootstrap(listener), ",")...)}
 	if protocol.SASL() {
-		all = append(all, kgo.SASL(plain.Auth{User: user, Pass: s.password(user)}.AsMechanism()))
+		defaults = append(defaults, kgo.SASL(plain.Auth{User: user, Pass: s.password(user)}.AsMechanism()))
 		user = Nobody // no client certificate
 	}
 	if protocol.TLS() {
@@ -149,50 +153,53 @@ func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) 
 		dial, err = labclient.OverTLS(dial, s.lab, user)
 		Expect(err).NotTo(HaveOccurred())
 	}
-	all = append(all, kgo.Dialer(dial))
-	c, err := kgo.NewClient(append(all, options...)...)
+	defaults = append(defaults, kgo.Dialer(dial))
+	c, err := kgo.NewClient(append(defaults, options...)...)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(c.Close)
 	return c
 }
 
-// Every is a source of each address of a prefix within the network: the first is Addr(0), the last is not left out.
+// Every returns a source whose clients use the addresses of prefix in turn, up to 65,536 of them. Unlike
+// [Network.Addr], it includes the first and the last address. The prefix must lie within the network.
 func (n *Network) Every(prefix string) fleet.Source {
 	GinkgoHelper()
 	p := netip.MustParsePrefix(prefix)
 	Expect(n.prefix.Overlaps(p) && n.prefix.Bits() <= p.Bits()).To(BeTrue(), "%s is not within %s", prefix, n.prefix)
-	return &every{n, p}
+	return &prefixSource{n, p}
 }
 
-// These is a source of just these addresses of the network.
+// These returns a source whose clients use the given addresses of the network in turn.
 func (n *Network) These(addresses ...string) fleet.Source {
-	list := &these{network: n}
+	list := &listSource{network: n}
 	for _, a := range addresses {
 		list.addresses = append(list.addresses, netip.MustParseAddr(a))
 	}
 	return list
 }
 
-type every struct {
+// prefixSource is the [fleet.Source] that [Network.Every] returns.
+type prefixSource struct {
 	network *Network
 	prefix  netip.Prefix
 }
 
-func (e *every) Socket(family int) (int, error) { return e.network.Socket(family) }
+func (s *prefixSource) Socket(family int) (int, error) { return s.network.Socket(family) }
 
-func (e *every) Addr(i int) netip.Addr {
-	a := e.prefix.Masked().Addr()
-	for range i % (1 << min(e.prefix.Addr().BitLen()-e.prefix.Bits(), 16)) {
+func (s *prefixSource) Addr(i int) netip.Addr {
+	a := s.prefix.Masked().Addr()
+	for range i % (1 << min(s.prefix.Addr().BitLen()-s.prefix.Bits(), 16)) {
 		a = a.Next()
 	}
 	return a
 }
 
-type these struct {
+// listSource is the [fleet.Source] that [Network.These] returns.
+type listSource struct {
 	network   *Network
 	addresses []netip.Addr
 }
 
-func (t *these) Socket(family int) (int, error) { return t.network.Socket(family) }
+func (s *listSource) Socket(family int) (int, error) { return s.network.Socket(family) }
 
-func (t *these) Addr(i int) netip.Addr { return t.addresses[i%len(t.addresses)] }
+func (s *listSource) Addr(i int) netip.Addr { return s.addresses[i%len(s.addresses)] }

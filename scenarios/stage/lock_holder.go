@@ -13,20 +13,22 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// holder names the process that has locked a file. It asks the kernel, so the other process may be of any release.
-func holder(lock *os.File) string {
+// describeLockHolder returns the PID and command of the process that has locked a file. It reads them from /proc, so
+// the other process may be any release of brokerlab.
+func describeLockHolder(lock *os.File) string {
 	const unknown = "its process is not visible from here"
 	var file unix.Stat_t
 	locks, err := os.ReadFile("/proc/locks")
 	if err != nil || unix.Fstat(int(lock.Fd()), &file) != nil {
 		return unknown
 	}
-	// On some file systems the device in /proc/locks is not that of stat, so the process's open files decide.
+	// On some file systems the device in /proc/locks differs from the one that stat returns. So this matches only the
+	// inode, and then checks that the process has the file open.
 	entry := regexp.MustCompile(fmt.Sprintf(`(?m)^\d+: FLOCK +ADVISORY +WRITE +(\d+) +\w+:\w+:%d `, file.Ino))
 	for _, match := range entry.FindAllStringSubmatch(string(locks), -1) {
 		pid := match[1]
-		open, _ := filepath.Glob("/proc/" + pid + "/fd/*") // the pattern is valid
-		hasFile := slices.ContainsFunc(open, func(path string) bool {
+		descriptors, _ := filepath.Glob("/proc/" + pid + "/fd/*") // the pattern is valid
+		hasFile := slices.ContainsFunc(descriptors, func(path string) bool {
 			var other unix.Stat_t
 			return unix.Stat(path, &other) == nil && other.Dev == file.Dev && other.Ino == file.Ino
 		})
@@ -40,7 +42,7 @@ func holder(lock *os.File) string {
 // commandWithoutFlags returns a command's name, its words before the first flag, and its scenario files. The value of a flag, such
 // as --set, may be a secret.
 func commandWithoutFlags(args []string) string {
-	const most = 60
+	const maxLength = 60
 	word, scenario := regexp.MustCompile(`^[\pL\pN_./][\pL\pN_./-]*$`), regexp.MustCompile(`\.ya?ml$`)
 	var shown []string
 	leading := true
@@ -48,12 +50,12 @@ func commandWithoutFlags(args []string) string {
 		if i == 0 {
 			arg = filepath.Base(arg)
 		}
-		plain := word.MatchString(arg)
-		if leading = leading && plain; leading || plain && scenario.MatchString(arg) {
+		isWord := word.MatchString(arg)
+		if leading = leading && isWord; leading || isWord && scenario.MatchString(arg) {
 			shown = append(shown, filepath.Base(arg))
 		} else {
 			shown = append(shown, "…")
 		}
 	}
-	return textfmt.Truncate(strings.Join(slices.Compact(shown), " "), most)
+	return textfmt.Truncate(strings.Join(slices.Compact(shown), " "), maxLength)
 }

@@ -20,100 +20,103 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Connections is the broker's list (ListClientConnections) without the stage's own. Apache Kafka is listed through the agent. Its
-// connect times are the kernel's, and are 0 without eBPF.
+// Connections returns the broker's connection list (ListClientConnections), without the stage's admin connections.
+// Apache Kafka is listed through the Java agent. Its connect times come from the kernel, and are 0 without eBPF.
 func (s *Stage) Connections(ctx context.Context) []admin.ClientConnection {
 	GinkgoHelper()
 	return s.ListWhere(ctx, admin.ListFilter{})
 }
 
-// everyConnection is [Stage.ListWhere] with the stage's own.
-func (s *Stage) everyConnection(ctx context.Context, f admin.ListFilter) []admin.ClientConnection {
+// listWithAdmin is like [Stage.ListWhere], but includes the stage's admin connections.
+func (s *Stage) listWithAdmin(ctx context.Context, f admin.ListFilter) []admin.ClientConnection {
 	GinkgoHelper()
 	var rows []admin.ClientConnection
 	var err error
-	if s.outside != nil {
-		rows, err = s.listFromOutside(ctx, f)
+	if s.kafkaObserver != nil {
+		rows, err = s.listKafkaConnections(ctx, f)
 	} else {
-		f.Nodes = s.nodes()
+		f.Nodes = s.nodeFilter()
 		rows, err = s.admin.ListClientConnections(ctx, f)
 	}
 	Expect(err).NotTo(HaveOccurred())
 	return rows
 }
 
-// ListWhere is [Stage.Connections] with filters.
+// ListWhere is like [Stage.Connections], but returns only the connections that match f.
 func (s *Stage) ListWhere(ctx context.Context, f admin.ListFilter) []admin.ClientConnection {
 	GinkgoHelper()
-	return slices.DeleteFunc(s.everyConnection(ctx, f), func(r admin.ClientConnection) bool { return own(r.ClientAddress) })
+	return slices.DeleteFunc(s.listWithAdmin(ctx, f), func(r admin.ClientConnection) bool { return isAdminAddress(r.ClientAddress) })
 }
 
-// Describe is the broker's rich list (DescribeConnections) without the stage's own connections. Apache Kafka's rows have
-// no client ID, and come in one page.
+// Describe returns the broker's detailed connection list (DescribeConnections), without the stage's admin connections.
+// Apache Kafka's rows have no client ID, and are not paged.
 func (s *Stage) Describe(ctx context.Context, f admin.DescribeFilter) []admin.Connection {
 	GinkgoHelper()
 	var rows []admin.Connection
 	var err error
-	if s.outside != nil {
-		rows, err = s.describeFromOutside(ctx, f)
+	if s.kafkaObserver != nil {
+		rows, err = s.describeKafkaConnections(ctx, f)
 	} else {
-		f.Nodes = s.nodes()
+		f.Nodes = s.nodeFilter()
 		rows, err = s.admin.DescribeConnections(ctx, f)
 	}
 	Expect(err).NotTo(HaveOccurred())
-	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return own(r.ClientAddress) })
+	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return isAdminAddress(r.ClientAddress) })
 }
 
-// ClientConfigs is what clients have pushed of their configurations, as the broker keeps it (client.config.policy.class.name=store).
+// ClientConfigs returns the configurations that clients have pushed. The broker stores them if
+// client.config.policy.class.name is "store".
 func (s *Stage) ClientConfigs(ctx context.Context, f admin.ClientConfigsFilter) []protocol.DescribeClientConfigsResponseClient {
 	GinkgoHelper()
-	f.Nodes = s.nodes()
-	answers, err := s.admin.DescribeClientConfigs(ctx, f)
+	f.Nodes = s.nodeFilter()
+	responses, err := s.admin.DescribeClientConfigs(ctx, f)
 	Expect(err).NotTo(HaveOccurred())
-	Expect(answers).To(HaveLen(1))
-	return answers[0].Clients
+	Expect(responses).To(HaveLen(1))
+	return responses[0].Clients
 }
 
-// own tells whether a connection from this address is the stage's.
-func own(address string) bool {
+// isAdminAddress reports whether address is in the stage's admin subnet.
+func isAdminAddress(address string) bool {
 	a, err := netip.ParseAddr(address)
-	return err == nil && netip.MustParsePrefix(opsPrefix).Contains(a.Unmap())
+	return err == nil && netip.MustParsePrefix(adminSubnetPrefix).Contains(a.Unmap())
 }
 
-// Kernel is what the kernel counted for the broker, and what the broker counted at that moment. The stage's own connections
-// are among them. Where the target cannot be asked, the kernel counts for this process, and of the broker's own side only Listed and
-// Held are known.
+// Kernel returns the kernel's connection counts for the broker, along with the broker's own counts at that moment
+// (DescribeKernel). Both include the stage's admin connections. For Apache Kafka this process collects the kernel's
+// counts, and only Listed and Held of the broker's own counts are filled in.
 func (s *Stage) Kernel(ctx context.Context) *protocol.DescribeKernelResponse {
 	GinkgoHelper()
-	k, err := s.tryKernel(ctx, admin.KernelFilter{Sources: true})
+	k, err := s.describeKernel(ctx, admin.KernelFilter{Sources: true})
 	Expect(err).NotTo(HaveOccurred())
 	return k
 }
 
-// errNoAnswer is returned for a broker that does not answer.
-var errNoAnswer = errors.New("the broker did not respond")
+// errNoResponse is returned for a broker that is stopped, frozen or does not respond.
+var errNoResponse = errors.New("the broker did not respond")
 
-// TryKernel is [Stage.Kernel], without the addresses of clients, for what looks while a broker may be down.
+// TryKernel is like [Stage.Kernel], but returns an error instead of failing the spec, and does not request the counts
+// per client address. Use it while the broker may be down.
 func (s *Stage) TryKernel(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
-	return s.tryKernel(ctx, admin.KernelFilter{})
+	return s.describeKernel(ctx, admin.KernelFilter{})
 }
 
-func (s *Stage) tryKernel(ctx context.Context, f admin.KernelFilter) (*protocol.DescribeKernelResponse, error) {
-	if s.outside != nil {
-		return s.kernelFromOutside(ctx)
+func (s *Stage) describeKernel(ctx context.Context, f admin.KernelFilter) (*protocol.DescribeKernelResponse, error) {
+	if s.kafkaObserver != nil {
+		return s.describeKafkaKernel(ctx)
 	}
-	f.Nodes = s.nodes()
-	answers, err := s.admin.DescribeKernel(ctx, f)
+	f.Nodes = s.nodeFilter()
+	responses, err := s.admin.DescribeKernel(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	if len(answers) != 1 {
-		return nil, errNoAnswer
+	if len(responses) != 1 {
+		return nil, errNoResponse
 	}
-	return answers[0], nil
+	return responses[0], nil
 }
 
-// KernelExact tells whether the kernel counts in the broker's lab exactly. If not, the report says that its counts were not checked.
+// KernelExact reports whether the kernel's counts for the broker are exact. If they are not, it notes in the report
+// that they were not checked.
 func (s *Stage) KernelExact(ctx context.Context) bool {
 	GinkgoHelper()
 	k := s.Kernel(ctx)
@@ -123,7 +126,7 @@ func (s *Stage) KernelExact(ctx context.Context) bool {
 	return k.Exactness == "exact"
 }
 
-// NeedKernel skips the spec unless the kernel counts in the broker's lab exactly, and tells why it does not.
+// NeedKernel skips the spec, with the reason, unless the kernel's counts for the broker are exact.
 func (s *Stage) NeedKernel(ctx context.Context) {
 	GinkgoHelper()
 	if k := s.Kernel(ctx); k.Exactness != "exact" {
@@ -131,7 +134,7 @@ func (s *Stage) NeedKernel(ctx context.Context) {
 	}
 }
 
-// Port is the kernel's and the broker's counts of one listener.
+// Port returns the kernel's and the broker's counts for one listener.
 func (s *Stage) Port(ctx context.Context, listener string) protocol.DescribeKernelResponsePort {
 	GinkgoHelper()
 	ports := s.Kernel(ctx).Ports
@@ -140,7 +143,8 @@ func (s *Stage) Port(ctx context.Context, listener string) protocol.DescribeKern
 	return ports[i]
 }
 
-// KernelByClient is how many established connections the kernel counts for each client address, without the stage's own.
+// KernelByClient returns the kernel's count of established connections for each client address, without the stage's
+// admin connections.
 func (s *Stage) KernelByClient(ctx context.Context) map[netip.Addr]int64 {
 	GinkgoHelper()
 	count := map[netip.Addr]int64{}
@@ -149,7 +153,7 @@ func (s *Stage) KernelByClient(ctx context.Context) map[netip.Addr]int64 {
 		for _, source := range ports[i].Sources {
 			a, err := netip.ParseAddr(source.Address)
 			Expect(err).NotTo(HaveOccurred())
-			if source.Count != 0 && !own(source.Address) {
+			if source.Count != 0 && !isAdminAddress(source.Address) {
 				count[a] += source.Count
 			}
 		}
@@ -157,7 +161,7 @@ func (s *Stage) KernelByClient(ctx context.Context) map[netip.Addr]int64 {
 	return count
 }
 
-// CountByClient counts records by client address.
+// CountByClient returns the number of records for each client address, for comparison with [Stage.KernelByClient].
 func CountByClient(records []fleet.Record) map[netip.Addr]int64 {
 	count := map[netip.Addr]int64{}
 	for i := range records {
@@ -166,37 +170,37 @@ func CountByClient(records []fleet.Record) map[netip.Addr]int64 {
 	return count
 }
 
-// Own is how many of the stage's own connections are at a listener.
+// Own returns the number of the stage's own admin connections on a listener.
 func (s *Stage) Own(ctx context.Context, listener string) int64 {
 	GinkgoHelper()
-	rows := s.everyConnection(ctx, admin.ListFilter{})
+	rows := s.listWithAdmin(ctx, admin.ListFilter{})
 	n := int64(0)
 	for i := range rows {
-		if own(rows[i].ClientAddress) && strings.EqualFold(rows[i].ListenerName, listener) {
+		if isAdminAddress(rows[i].ClientAddress) && strings.EqualFold(rows[i].ListenerName, listener) {
 			n++
 		}
 	}
 	return n
 }
 
-// OwnAddresses are the addresses that the stage asks from, as the broker sees them.
+// OwnAddresses returns the source addresses of the stage's own admin connections, as the broker sees them.
 func (s *Stage) OwnAddresses(ctx context.Context) []string {
 	GinkgoHelper()
-	rows := s.everyConnection(ctx, admin.ListFilter{})
-	var all []string
+	rows := s.listWithAdmin(ctx, admin.ListFilter{})
+	var addresses []string
 	for i := range rows {
-		if a := rows[i].ClientAddress; own(a) && !slices.Contains(all, a) {
-			all = append(all, a)
+		if a := rows[i].ClientAddress; isAdminAddress(a) && !slices.Contains(addresses, a) {
+			addresses = append(addresses, a)
 		}
 	}
-	return all
+	return addresses
 }
 
-// Metrics is the broker's metrics: each series, with its labels as it prints them, and its value. A spec that reads them needs
-// [Metrics], or asks [Has] before it does.
+// Metrics scrapes the broker's HTTP metrics. The keys are the series' names with their labels, exactly as the broker
+// prints them. A spec that calls it must declare [Metrics] with [Needs], or check it with [Has].
 func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	GinkgoHelper()
-	transport := &http.Transport{DialContext: s.ops.Dialer(netip.Addr{}), DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: s.adminSubnet.Dialer(netip.Addr{}), DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/metrics", s.node.Name, metricsPort), http.NoBody)
 	Expect(err).NotTo(HaveOccurred())
@@ -218,10 +222,11 @@ func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	return series
 }
 
-// closedMetric counts connections that ended, by listener and reason.
+// closedMetric is the counter of closed connections, labelled by listener and reason.
 const closedMetric = "brokerlab_connections_closed_total"
 
-// Closed is how many connections the broker has closed, by reason, over all listeners.
+// Closed returns the number of closed connections for each close reason, summed over all listeners. It reads
+// [Stage.Metrics].
 func (s *Stage) Closed(ctx context.Context) map[string]int {
 	GinkgoHelper()
 	reasons := map[string]int{}

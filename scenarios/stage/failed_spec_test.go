@@ -31,19 +31,19 @@ var _ = Describe("A promise", Label("broken"), func() {
 	}, SpecTimeout(time.Minute))
 })
 
-// Ginkgo runs once a process, so everything about a spec that fails is in one test.
-func TestAFailedSpecLeavesWhatIsKnownOfItAndItsLab(t *testing.T) {
+// Ginkgo can run only once per process, so this one test checks everything about a failed spec.
+func TestFailedSpecSavesEvidenceAndKeepsItsLab(t *testing.T) {
 	testenv.NeedRoot(t)
 	g := NewWithT(t)
 	release, err := stage.Prepare(t.Context(), nil)
 	g.Expect(err).NotTo(HaveOccurred())
-	defer release() //nolint:errcheck // the process ends
-	folder := t.TempDir()
+	defer release() //nolint:errcheck // the process is about to exit
+	dir := t.TempDir()
 	for _, name := range []string{stage.ReportVariable, stage.KeepVariable, stage.CaptureVariable} {
-		t.Setenv(name, "") // the run sets them, and the test sets them back
+		t.Setenv(name, "") // Run sets these; Setenv restores them after the test
 	}
-	r, err := runner.Run(runner.Options{Suites: []string{"broken"}, Folder: folder, Keep: true, Capture: true, Out: io.Discard})
-	RegisterTestingT(t) // the run took gomega's fail handler
+	r, err := runner.Run(runner.Options{Suites: []string{"broken"}, Folder: dir, Keep: true, Capture: true, Out: io.Discard})
+	RegisterTestingT(t) // Run replaced Gomega's fail handler
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(r.Specs).To(HaveLen(1))
 	spec := r.Specs[0]
@@ -52,16 +52,16 @@ func TestAFailedSpecLeavesWhatIsKnownOfItAndItsLab(t *testing.T) {
 	}
 	g.Expect(spec.Lab).NotTo(BeEmpty(), "%+v", spec)
 	t.Cleanup(func() {
-		if left := netlab.Down(context.Background(), spec.Lab, netlab.Options{}); left != nil { //nolint:usetesting // a test's context has ended when it is cleaned up
-			t.Errorf("take down the lab that was kept: %v", left)
+		if downErr := netlab.Down(context.Background(), spec.Lab, netlab.Options{}); downErr != nil { //nolint:usetesting // a test's context has ended when it is cleaned up
+			t.Errorf("take down the lab that was kept: %v", downErr)
 		}
 	})
 	g.Expect(spec.Message).To(Equal("on purpose"), "nothing else may be wrong")
 
 	read := func(name string) []byte {
 		t.Helper()
-		text, unread := os.ReadFile(filepath.Join(folder, spec.Folder, name))
-		g.Expect(unread).NotTo(HaveOccurred())
+		text, readErr := os.ReadFile(filepath.Join(dir, spec.Folder, name))
+		g.Expect(readErr).NotTo(HaveOccurred())
 		return text
 	}
 	var rows []admin.Connection
@@ -82,7 +82,7 @@ func TestAFailedSpecLeavesWhatIsKnownOfItAndItsLab(t *testing.T) {
 	g.Expect(string(read("kernel.json"))).To(ContainSubstring("SSL"))
 	g.Expect(string(read("spec.txt"))).To(ContainSubstring("on purpose"))
 	g.Expect(binary.LittleEndian.Uint32(read("broker.pcap"))).To(BeEquivalentTo(0xa1b23c4d))
-	_, err = os.Stat(filepath.Join(folder, spec.Folder, "missing.txt"))
+	_, err = os.Stat(filepath.Join(dir, spec.Folder, "missing.txt"))
 	g.Expect(err).To(MatchError(os.ErrNotExist))
 
 	g.Expect(stage.Sweep(t.Context())).To(Succeed())

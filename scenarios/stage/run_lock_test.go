@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-func TestWhoWaitsForTheTurnCanBeInterrupted(t *testing.T) {
+func TestWaitForRunLockCanBeCanceled(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	release, err := TakeTurn(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer release() //nolint:errcheck // nothing was written
+	defer release() //nolint:errcheck // nothing was written to the lock file
 	ctx, cancel := context.WithCancel(t.Context())
 	if _, err := TakeTurn(ctx, cancel); !errors.Is(err, context.Canceled) {
 		t.Errorf("TakeTurn = %v, want that it was canceled", err)

@@ -18,17 +18,18 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-// WaitVariable is the environment variable that says how long [TakeTurn] waits for another run: see [CheckWait].
+// WaitVariable is the environment variable that sets how long [TakeTurn] waits for another run. See [CheckWait] for its
+// values.
 const WaitVariable = "BROKERLAB_WAIT"
 
 const (
 	noWait = time.Duration(-1)
-	// remindEvery is the time between two lines about a wait.
-	remindEvery = 10 * time.Second
+	// reminderInterval is the time between two "still waiting" messages.
+	reminderInterval = 10 * time.Second
 )
 
-// CheckWait returns an error unless text is a value of [WaitVariable]: "forever", which is the default; a duration, after which the
-// wait is an error; or "no", to run at the same time as the other run.
+// CheckWait returns an error unless text is a valid value of [WaitVariable]: "forever", which is the default; a
+// duration, after which the wait fails; or "no", to run at the same time as the other run.
 func CheckWait(text string) error {
 	_, err := parseWait(text)
 	return err
@@ -47,45 +48,52 @@ func parseWait(text string) (time.Duration, error) {
 	return 0, fmt.Errorf("invalid value %.100q: want forever, no, or a duration such as 5m", text)
 }
 
-// Prepare is to be called before a run: it takes the turn ([TakeTurn]) and removes what killed runs left ([Sweep]). Beside another
-// run it removes nothing, and without the privileges for labs there is nothing to prepare. release gives the turn up, and removes
-// labs that specs of this process left.
+// Prepare readies this machine for a run. It takes the run lock ([TakeTurn]) and removes the labs that killed runs left
+// behind ([Sweep]). It removes nothing if it runs alongside another run, and does nothing without the privileges for
+// labs.
+//
+// release removes the labs that this process's specs left behind, except kept ones, and releases the lock.
 func Prepare(ctx context.Context, waiting func()) (release func() error, err error) {
 	if netlab.Privileges() != nil {
-		return func() error { return nil }, nil //nolint:nilerr // each spec tells why it is skipped
+		return func() error { return nil }, nil //nolint:nilerr // each spec reports why it is skipped
 	}
-	giveUp, alone, err := takeTurn(ctx, waiting)
+	unlock, locked, err := acquireRunLock(ctx, waiting)
 	if err != nil {
 		return nil, err
 	}
-	if alone {
+	if locked {
 		if err := Sweep(ctx); err != nil {
-			return nil, errors.Join(err, giveUp())
+			return nil, errors.Join(err, unlock())
 		}
 	}
 	return func() error {
-		// A second interrupt ends a spec without its clean-up.
+		// A lab can be left over because a second interrupt ends a spec without its clean-up.
 		err := specLabs.Remove(context.WithoutCancel(ctx), func(pid int) bool { return pid == os.Getpid() })
-		return errors.Join(err, giveUp())
+		return errors.Join(err, unlock())
 	}, nil
 }
 
+// specLabs is the kind, and so the name prefix, of the temporary labs that specs create.
 const specLabs templab.Kind = "spec"
 
-// Sweep removes labs of specs whose process was killed before it could. Those that were left standing on purpose stay. It is
-// called when the turn is taken.
+// Sweep removes the labs of specs whose process was killed before it could clean up. Labs that were kept on purpose
+// stay. [Prepare] calls it after taking the run lock.
 func Sweep(ctx context.Context) error { return specLabs.Remove(ctx, templab.Exited) }
 
-// TakeTurn waits until no other process of this user runs scenarios, and returns what gives the turn up: suites that run
-// at the same time, as `go test ./...` has it, would measure each other. While it waits, it writes the other process and the time
-// waited to standard error. waiting (unless nil) is called once when the wait begins. [WaitVariable] limits or skips the wait.
+// TakeTurn takes the run lock, which lets only one of a user's processes run scenarios at a time, and returns a
+// function that releases it. Without the lock, the suites that `go test ./...` starts in parallel would disturb each
+// other's measurements.
+//
+// While it waits, TakeTurn prints the other process and the time waited to standard error. waiting, unless nil, is
+// called once when the wait begins. [WaitVariable] limits or skips the wait.
 func TakeTurn(ctx context.Context, waiting func()) (release func() error, err error) {
-	release, _, err = takeTurn(ctx, waiting)
+	release, _, err = acquireRunLock(ctx, waiting)
 	return release, err
 }
 
-// takeTurn also reports whether this process has the lock.
-func takeTurn(ctx context.Context, waiting func()) (release func() error, alone bool, err error) {
+// acquireRunLock implements [TakeTurn]. locked is false if the run goes ahead without the lock, because [WaitVariable]
+// is "no".
+func acquireRunLock(ctx context.Context, waiting func()) (release func() error, locked bool, err error) {
 	limit, err := parseWait(cmp.Or(os.Getenv(WaitVariable), "forever"))
 	if err != nil {
 		return nil, false, fmt.Errorf("%s: %w", WaitVariable, err)
@@ -94,21 +102,22 @@ func takeTurn(ctx context.Context, waiting func()) (release func() error, alone 
 	if err != nil {
 		return nil, false, fmt.Errorf("lock out other runs: %w", err)
 	}
-	alone, err = tryLock(f)
+	locked, err = tryLock(f)
 	switch {
-	case alone || err != nil:
+	case locked || err != nil:
 	case limit == noWait:
-		fmt.Fprintf(os.Stderr, "brokerlab: warning: sharing the CPUs with another run, which can change the timing of both: %s\n", holder(f))
+		fmt.Fprintf(os.Stderr, "brokerlab: warning: sharing the CPUs with another run, which can change the timing of both: %s\n", describeLockHolder(f))
 	default:
-		alone, err = true, awaitLock(ctx, f, limit, waiting)
+		locked, err = true, awaitLock(ctx, f, limit, waiting)
 	}
 	if err != nil {
 		return nil, false, errors.Join(err, f.Close())
 	}
-	return f.Close, alone, nil
+	return f.Close, locked, nil
 }
 
-// openLock opens what runs lock. Those in user namespaces lock the temporary directory itself, and so leave no file.
+// openLock opens the file that runs lock. A run in a user namespace locks the temporary directory itself, and so leaves
+// no file behind.
 func openLock() (*os.File, error) {
 	if rootless.Inside() {
 		return os.Open(os.TempDir())
@@ -130,7 +139,7 @@ func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting fun
 	defer labfeed.SetWaiting("")
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	began, other := time.Now(), holder(f)
+	began, other := time.Now(), describeLockHolder(f)
 	fmt.Fprintf(os.Stderr, "waiting for another run on this machine to finish: %s\n", other)
 	if waiting != nil {
 		waiting()
@@ -138,10 +147,10 @@ func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting fun
 	shown, printed := time.Duration(-1), time.Duration(0)
 	for time.Since(began) < limit {
 		if waited := time.Since(began).Truncate(time.Second); waited > shown {
-			shown, other = waited, holder(f) // a third run may have got the lock
+			shown, other = waited, describeLockHolder(f) // a third run may have got the lock
 			labfeed.SetWaiting(fmt.Sprintf("Waiting for another run on this machine to finish: %s. Waited %v.", other, waited))
 		}
-		if shown >= printed+remindEvery {
+		if shown >= printed+reminderInterval {
 			printed = shown
 			fmt.Fprintf(os.Stderr, "still waiting after %v: %s\n", shown, other)
 		}

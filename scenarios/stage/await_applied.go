@@ -1,0 +1,103 @@
+package stage
+
+import (
+	"context"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/labclient"
+)
+
+// brokerlab's broker responds to a change after it has applied it. Apache Kafka responds when its controller has stored
+// the change, and the broker applies it a moment later. Specs test the behaviour after a change, so the functions in
+// this file wait for that.
+
+// applyTimeout is the longest wait for Apache Kafka to apply a change. It allows for a busy machine.
+const applyTimeout = 30 * time.Second
+
+// awaitApplied polls until applied returns true if the target is Apache Kafka, and otherwise returns immediately.
+// change names the change in the failure message.
+func (*Stage) awaitApplied(ctx context.Context, change string, applied func() bool) {
+	GinkgoHelper()
+	if Target().IsKafka() {
+		Eventually(applied).WithContext(ctx).WithTimeout(applyTimeout).WithPolling(10*time.Millisecond).Should(BeTrue(), "the broker has not applied %s", change)
+	}
+}
+
+// HasRule reports whether the broker has exactly this ACL, written in the syntax of [Rule].
+func (s *Stage) HasRule(ctx context.Context, rule string) bool {
+	GinkgoHelper()
+	return s.hasACLs(ctx, Rule(rule).Filter())
+}
+
+// hasACLs reports whether the broker has an ACL that f selects.
+func (s *Stage) hasACLs(ctx context.Context, f acl.Filter) bool {
+	GinkgoHelper()
+	found, err := admin.ACLs(s.requestor()).Describe(ctx, f)
+	Expect(err).NotTo(HaveOccurred())
+	return len(found) > 0
+}
+
+// hasConfigs reports whether the broker's DescribeConfigs response reflects the changes.
+func (s *Stage) hasConfigs(ctx context.Context, changes []labclient.Config) bool {
+	GinkgoHelper()
+	has, err := labclient.HasConfigs(ctx, s.requestor(), &s.node.Node, changes)
+	Expect(err).NotTo(HaveOccurred())
+	return has
+}
+
+// awaitQuotas waits until Apache Kafka enforces the quotas that were just stored. It is not enough that described
+// returns true, because Kafka describes quotas as soon as it starts to apply their batch of changes. But it applies
+// batches in order, so awaitQuotas then makes a harmless config change and waits for that.
+func (s *Stage) awaitQuotas(ctx context.Context, described func() bool) {
+	GinkgoHelper()
+	if !Target().IsKafka() {
+		return
+	}
+	s.awaitApplied(ctx, "the quota", described)
+	const harmless = "leader.replication.throttled.rate" // has no effect in a cluster of one broker
+	s.Set(ctx, harmless+"=1000000000")
+	s.Unset(ctx, harmless)
+}
+
+// awaitTopic waits until Apache Kafka has a leader for every partition of a topic.
+func (s *Stage) awaitTopic(ctx context.Context, name string, partitions int32) {
+	GinkgoHelper()
+	s.awaitApplied(ctx, "topic "+name, func() bool {
+		topics, err := s.kadm.ListTopics(ctx, name)
+		if err != nil || topics[name].Err != nil {
+			return false
+		}
+		withLeader := int32(0)
+		for _, p := range topics[name].Partitions {
+			if p.Err == nil && p.Leader >= 0 {
+				withLeader++
+			}
+		}
+		return withLeader == partitions
+	})
+}
+
+// Coordinators waits until the group and transaction coordinators are available. Apache Kafka creates their internal
+// topics on the first FindCoordinator request.
+func (s *Stage) Coordinators(ctx context.Context) {
+	GinkgoHelper()
+	for _, coordinatorType := range []int8{0, 1} { // group, transaction
+		req := kmsg.NewPtrFindCoordinatorRequest()
+		// Old request versions take one key, and new ones a list.
+		req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = coordinatorType, "any", []string{"any"}
+		Eventually(func(eventually Gomega) {
+			resp, err := req.RequestWith(ctx, s.client)
+			eventually.Expect(err).NotTo(HaveOccurred())
+			eventually.Expect(resp.ErrorCode).To(BeZero())
+			for i := range resp.Coordinators {
+				eventually.Expect(resp.Coordinators[i].ErrorCode).To(BeZero())
+			}
+		}).WithContext(ctx).WithTimeout(applyTimeout).Should(Succeed())
+	}
+}

@@ -1,0 +1,61 @@
+package stage
+
+import (
+	"context"
+	"fmt"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+)
+
+// Image identifies a broker's metadata image: the cluster metadata that it has replayed from the log.
+type Image struct {
+	Offset int64  // next log entry that the broker will apply
+	Hash   string // hash of all metadata before Offset
+	Level  int16  // feature level of metadata.version
+}
+
+// Images returns the metadata image of each broker that responds, is connected to the metadata log and is not fenced,
+// sorted by node ID. A failed request is logged and does not fail the spec.
+func (s *Stage) Images(ctx context.Context) []Image {
+	responses, err := s.admin.DescribeMetadata(ctx, admin.MetadataFilter{Hash: true})
+	if err != nil {
+		GinkgoWriter.Printf("describe the metadata of the brokers: %v\n", err)
+	}
+	var images []Image
+	for _, resp := range responses {
+		if resp.Connected && !resp.Fenced && resp.Hash != nil {
+			images = append(images, Image{resp.Offset, *resp.Hash, resp.Level})
+		}
+	}
+	return images
+}
+
+// Held returns a message for each connection slot count that clients still occupy at the broker: addresses other than
+// the stage's own that hold slots, listeners with more slots in use than the stage has admin connections, and listeners
+// with waiting connections. It is empty once all clients have left and the broker has released their slots.
+func (s *Stage) Held(ctx context.Context) []string {
+	GinkgoHelper()
+	responses, err := s.admin.DescribeLimits(ctx, admin.LimitsFilter{Nodes: s.nodeFilter()})
+	Expect(err).NotTo(HaveOccurred())
+	Expect(responses).To(HaveLen(1))
+	var held []string
+	for i := range responses[0].Addresses {
+		if a := &responses[0].Addresses[i]; a.Connections != 0 && !isAdminAddress(a.Address) {
+			held = append(held, fmt.Sprintf("%s holds %d slots", a.Address, a.Connections))
+		}
+	}
+	for i := range responses[0].Listeners {
+		l := &responses[0].Listeners[i]
+		// The stage's admin connections hold slots too.
+		if adminConns := s.Own(ctx, l.ListenerName); l.Connections > adminConns {
+			held = append(held, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections", l.ListenerName, l.Connections, adminConns))
+		}
+		if n := l.Throttled + l.Queued; n != 0 || l.Held != nil {
+			held = append(held, fmt.Sprintf("%s has %d waiting sockets", l.ListenerName, n))
+		}
+	}
+	return held
+}

@@ -1,0 +1,109 @@
+package stage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/labconfig/templab"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// FromLab builds a stage from the topology of a lab file, under a generated lab name, and removes it when the spec
+// ends. It connects no admin client, so use only [Stage.Lab], [Stage.NewFleet] and [Stage.StartWorkers]. Unlike [New],
+// it returns an error if the lab cannot be built.
+func FromLab(ctx context.Context, lab *topology.Lab, progress func(string)) (*Stage, error) {
+	binary, err := Binary(ctx)
+	if err != nil {
+		return nil, err
+	}
+	renamed := *lab
+	renamed.Name = specLabs.Name(os.Getpid(), labCounter.Add(1))
+	options := netlab.Options{Binary: binary, Temporary: true, Progress: progress}
+	s := &Stage{sharedState: &sharedState{}}
+	if s.lab, err = templab.Up(ctx, &renamed, options); err != nil {
+		return nil, err
+	}
+	DeferCleanup(s.tearDown, NodeTimeout(teardownTimeout))
+	s.announceLab()
+	for _, name := range lab.ClientBrokers() {
+		b := s
+		if len(s.brokers) > 0 {
+			b = &Stage{sharedState: s.sharedState}
+		}
+		if b.node, err = s.lab.Node(name); err != nil {
+			return nil, err
+		}
+		s.brokers = append(s.brokers, b)
+	}
+	if s.node != nil {
+		s.startCapture()
+	}
+	return s, nil
+}
+
+// StartWorkers starts n worker processes that have no clients yet, as an alternative to a fleet in this process. They
+// stop when the spec ends. Their latencies go into the report, and their client records into the evidence if the spec
+// fails.
+func (s *Stage) StartWorkers(ctx context.Context, n int) (*fleet.Workers, error) {
+	binary, err := Binary(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w, err := fleet.StartWorkers(ctx, n, workerCommand(binary))
+	if err != nil {
+		return nil, err
+	}
+	DeferCleanup(func() { //nolint:contextcheck // evidence is saved after the spec's context has ended
+		s.saveWorkerRecords(w)
+		// a worker without clients has none, and a lost worker has already failed the spec
+		latencies, _ := w.Latencies()
+		attachLatencies("clients", latencies)
+		lost := len(w.Lost()) > 0
+		if err := w.Close(); !lost {
+			Expect(err).NotTo(HaveOccurred())
+		}
+	})
+	return w, nil
+}
+
+// saveWorkerRecords saves the evidence of a failed spec, and writes the workers' client records to its clientsFile.
+func (s *Stage) saveWorkerRecords(w *fleet.Workers) {
+	s.saveEvidence()
+	if s.evidenceDir == "" {
+		return
+	}
+	records, recordsErr := w.Records()
+	text, err := json.MarshalIndent(records, "", "  ")
+	dir := filepath.Join(os.Getenv(ReportVariable), s.evidenceDir)
+	err = errors.Join(err, outfile.Write(filepath.Join(dir, clientsFile), append(text, '\n'), 0o644))
+	if err = errors.Join(recordsErr, err); err != nil {
+		GinkgoWriter.Printf("%s is incomplete: %v\n", clientsFile, err)
+	}
+}
+
+// tearDown saves the evidence of a failed spec, and removes the lab unless it is to be kept.
+func (s *Stage) tearDown(ctx SpecContext) {
+	if CurrentSpecReport().Failed() {
+		s.printLogs()
+		s.saveEvidence()
+	}
+	kept := s.keepLabIfFailed()
+	if s.evidenceDir != "" || kept {
+		report.Attach(report.Evidence{Folder: s.evidenceDir, Lab: s.keptLabName()})
+	}
+	if kept {
+		return
+	}
+	Expect(s.lab.Down(ctx)).To(Succeed())
+	Expect(s.lab.Leaks()).To(BeEmpty(), "the lab leaked resources")
+}
