@@ -14,74 +14,77 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// progress prints a line for each promise, and beside it, while one is tried, a line that changes in place or a
-// heartbeat when it takes long.
+// progress prints one line for each finished spec. While a spec runs, it shows a status line that is updated in place
+// on a terminal, and otherwise prints a heartbeat line if the spec takes long.
 type progress struct {
 	heartbeat time.Duration
 	total     int
 	live      bool
 
-	mu     sync.Mutex // guards what follows
-	out    io.Writer
-	number int
-	cancel func()
+	mu            sync.Mutex // guards the fields below
+	out           io.Writer
+	finished      int
+	stopHeartbeat func()
 }
 
-func (p *progress) begin(s ginkgo.SpecReport) {
+// beginSpec shows that a spec has started, and starts its heartbeat.
+func (p *progress) beginSpec(s ginkgo.SpecReport) {
 	if s.State.Is(types.SpecStateSkipped | types.SpecStatePending) {
 		return
 	}
-	every := p.heartbeat
+	interval := p.heartbeat
 	switch {
-	case every != 0:
+	case interval != 0:
 	case p.live:
-		every = time.Second
+		interval = time.Second
 	default:
-		every = 10 * time.Second
+		interval = 10 * time.Second
 	}
-	begun, done := time.Now(), make(chan struct{})
-	p.still(s.FullText(), 0)
-	var beats sync.WaitGroup
-	beats.Go(func() {
-		tick := time.NewTicker(every)
+	started, done := time.Now(), make(chan struct{})
+	p.showRunning(s.FullText(), 0)
+	var heartbeat sync.WaitGroup
+	heartbeat.Go(func() {
+		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for {
 			select {
 			case <-tick.C:
-				p.still(s.FullText(), time.Since(begun))
+				p.showRunning(s.FullText(), time.Since(started))
 			case <-done:
 				return
 			}
 		}
 	})
 	p.mu.Lock()
-	p.cancel = sync.OnceFunc(func() {
+	p.stopHeartbeat = sync.OnceFunc(func() {
 		close(done)
-		beats.Wait()
+		heartbeat.Wait()
 	})
 	p.mu.Unlock()
 }
 
+// stop ends the heartbeat of the current spec, if there is one, and waits for its goroutine.
 func (p *progress) stop() {
 	p.mu.Lock()
-	cancel := p.cancel
+	cancel := p.stopHeartbeat
 	p.mu.Unlock()
 	if cancel != nil {
 		cancel()
 	}
 }
 
-// still says that a promise is being tried, and for how long: in place on a terminal, else a line once it has been for a while.
-func (p *progress) still(name string, spent time.Duration) {
-	const width = 80 // leaves room for the numbers on a narrow terminal
+// showRunning shows that a spec is running, and for how long. On a terminal it overwrites the status line. Otherwise it
+// prints a new line, except at the spec's start.
+func (p *progress) showRunning(name string, elapsed time.Duration) {
+	const width = 80 // leaves room for the counter and the time on a narrow terminal
 	switch {
 	case p.live:
 		name = textfmt.Truncate(name, width)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		_, _ = fmt.Fprintf(p.out, "\r\x1b[K… [%d/%d] %s %s", p.number+1, p.total, name, spent.Round(time.Second))
-	case spent > 0:
-		p.print("%s\n", fold(fmt.Sprintf("… %s: %s so far", name, spent.Round(time.Second))))
+		_, _ = fmt.Fprintf(p.out, "\r\x1b[K… [%d/%d] %s %s", p.finished+1, p.total, name, elapsed.Round(time.Second))
+	case elapsed > 0:
+		p.print("%s\n", wrapLine(fmt.Sprintf("… %s: %s so far", name, elapsed.Round(time.Second))))
 	}
 }
 
@@ -91,60 +94,62 @@ func (p *progress) print(format string, args ...any) {
 	if p.live {
 		format = "\r\x1b[K" + format
 	}
-	_, _ = fmt.Fprintf(p.out, format, args...) // nobody to tell if nobody can be told
+	_, _ = fmt.Fprintf(p.out, format, args...) // there is nowhere else to report a write error
 }
 
-func (p *progress) end(s ginkgo.SpecReport) {
+// endSpec prints a spec's result, and its message if it failed or was skipped.
+func (p *progress) endSpec(s ginkgo.SpecReport) {
 	p.stop()
 	if s.State.Is(types.SpecStateSkipped) && s.Failure.Message == "" {
-		return // not chosen
+		return // a filter excluded the spec
 	}
 	p.mu.Lock()
-	p.number++
+	p.finished++
 	p.mu.Unlock()
-	mark, rest := "✓", ""
+	mark, details := "✓", ""
 	spec := report.New(runName, types.Report{SpecReports: types.SpecReports{s}}).Specs[0]
 	message := strings.TrimSpace(spec.Message)
 	switch spec.State {
 	case report.Failed:
-		mark, rest = "✗", indent(message)
+		mark, details = "✗", formatMessage(message)
 		if spec.Inconclusive {
 			mark = "?"
-			rest = indent("inconclusive: " + message)
+			details = formatMessage("inconclusive: " + message)
 		}
 	case report.Skipped:
-		mark, rest = "–", indent("skipped: "+message)
+		mark, details = "–", formatMessage("skipped: "+message)
 	case report.Passed:
 	}
 	name := s.FullText()
 	if suite := report.SuiteOf(&s); suite != "" {
 		name = suite + ": " + name
 	}
-	line := fmt.Sprintf("%s [%d/%d] %s (%s)", mark, p.number, p.total, name, s.RunTime.Round(10*time.Millisecond))
-	p.print("%s\n%s", fold(line), rest)
+	line := fmt.Sprintf("%s [%d/%d] %s (%s)", mark, p.finished, p.total, name, s.RunTime.Round(10*time.Millisecond))
+	p.print("%s\n%s", wrapLine(line), details)
 }
 
-// indent shortens a message to what a terminal can bear; the report has all of it.
-func indent(message string) string {
+// formatMessage indents and wraps a message, and truncates it to 12 lines. The report has the full text.
+func formatMessage(message string) string {
 	lines := strings.Split(message, "\n")
-	const most = 12
-	if len(lines) > most {
-		lines = append(lines[:most], fmt.Sprintf("… %d more lines in the report", len(lines)-most))
+	const maxLines = 12
+	if len(lines) > maxLines {
+		lines = append(lines[:maxLines], fmt.Sprintf("… %d more lines in the report", len(lines)-maxLines))
 	}
 	for i, line := range lines {
-		lines[i] = fold(margin + line)
+		lines[i] = wrapLine(margin + line)
 	}
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// What is printed of a promise is at most lineWidth wide, and all below its first line is set in by margin.
+// A spec's output is wrapped at lineWidth columns. All lines after its first are indented by margin.
 const (
 	lineWidth = 100
 	margin    = "      "
 )
 
-// fold wraps a line that is too wide. A word that is too wide by itself stays whole, so that it can be copied.
-func fold(line string) string {
+// wrapLine wraps a line that is wider than lineWidth. A single word that is too wide stays whole, so that it can be
+// copied.
+func wrapLine(line string) string {
 	if textfmt.Width(line) <= lineWidth {
 		return line
 	}

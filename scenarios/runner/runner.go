@@ -1,8 +1,11 @@
 // Package runner runs scenario suites from an ordinary program, as `go test` does from a test binary.
 //
-// The suites are whatever specs the program has imported; a suite's name is the first label of its specs' outermost
-// container. [Run] chooses among them, prints a line as each one ends, and returns the report. Ginkgo allows
-// one run a process. Only here do suite-level nodes exist: two suites with nodes of their own could not be in one binary.
+// The suites are the Ginkgo specs that the program has imported. A suite's name is the first label of its specs'
+// outermost container. [Run] selects specs, prints a line as each one ends, and returns the report. Ginkgo allows only
+// one run per process.
+//
+// Suites must not declare suite-level nodes such as BeforeSuite: two suites that did could not be linked into one
+// binary.
 package runner
 
 import (
@@ -26,79 +29,86 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// Options are what to run and how.
+// Options selects the specs to run and configures the run.
 type Options struct {
-	// Suites are the suites to run; none: all.
+	// Suites names the suites to run. Empty means all.
 	Suites []string
-	// Focus keeps only specs whose name contains this plain text. Case and the kind and amount of white space are ignored, and the name
-	// may be preceded by "SUITE: ", as progress lines have it.
+	// Focus selects only the specs whose name contains this plain text. Case and differences in white space are
+	// ignored. The name may be preceded by "SUITE: ", as in the progress lines.
 	Focus string
-	// LabelFilter is ginkgo's, such as "!slow && (ipv6 || tls)".
+	// LabelFilter is a Ginkgo label filter, such as "!slow && (ipv6 || tls)".
 	LabelFilter string
-	// Seed decides the order of specs and all that they draw; 0: the time.
+	// Seed is the random seed for the order of specs and for their random choices. Zero means the current time.
 	Seed int64
-	// Scale multiplies how many clients specs use; 0: 1.
+	// Scale multiplies the number of clients that specs use. Zero leaves [stage.ScaleVariable] as it is, and the
+	// default is 1.
 	Scale float64
-	// Shard is which part of the promises to run, of how many; the zero value: all. Every promise is in one part, whatever the seed.
+	// Shard selects one part of the specs. The zero value means all. Each spec is in exactly one part, regardless of
+	// the seed.
 	Shard Shard
-	// Repeat is how often each promise is tried, until it breaks; 0: once.
+	// Repeat is the number of times that each spec runs. A spec is not repeated after it fails. Zero means once.
 	Repeat int
-	// Target is the product that specs run against; the zero value: brokerlab's own broker.
+	// Target is the product that specs run against. The zero value is brokerlab's broker.
 	Target stage.Product
-	// Workers is where the workers of large fleets wait, as TOPIC@HOST:PORT, and WorkersConfig a client.properties for that cluster;
-	// empty: they are processes that the run starts.
+	// Workers names the Kafka topic at which distributed workers wait, as TOPIC@HOST:PORT, and WorkersConfig is the
+	// path of a client.properties for that cluster. If Workers is empty, specs with large fleets start their own worker
+	// processes.
 	Workers, WorkersConfig string
-	// Folder is where failed specs save what is known of them; empty: nowhere.
+	// Folder is the directory in which failed specs save their evidence, such as logs and connection lists. If it is
+	// empty, they save it only if [stage.ReportVariable] is set.
 	Folder string
-	// Keep leaves the lab of a failed spec standing.
+	// Keep leaves the lab of a failed spec running.
 	Keep bool
-	// Capture records the broker's packets, and saves those of failed specs in Folder.
+	// Capture records the broker's packets, and saves the capture of each failed spec below Folder.
 	Capture bool
-	// Timeout bounds the whole run; 0: an hour.
+	// Timeout limits the whole run. Zero means one hour.
 	Timeout time.Duration
-	// Heartbeat is how long a promise may take before a line says that it still runs; 0: 10 s.
+	// Heartbeat is the interval at which a running spec is reported as still running. Zero means 10 seconds, or 1
+	// second with Live.
 	Heartbeat time.Duration
-	// Out gets a line for each promise.
+	// Out receives the progress output: one line for each spec.
 	Out io.Writer
-	// Live says that Out is a terminal: the promise that is tried is shown on its last line, which the next line replaces.
+	// Live indicates that Out is a terminal. The running spec is then shown on the last line, which later output
+	// overwrites.
 	Live bool
 }
 
-// Shard is one of several parts of a run, counted from 1.
+// Shard is part number Part of a run that is split into Of parts. Parts are counted from 1.
 type Shard struct{ Part, Of int }
 
-// ParseShard reads PART/OF, such as 1/4.
+// ParseShard parses PART/OF, such as 1/4.
 func ParseShard(text string) (Shard, error) {
-	part, of, ok := strings.Cut(text, "/")
-	k, err := strconv.Atoi(part)
-	n, err2 := strconv.Atoi(of)
-	if !ok || err != nil || err2 != nil || k < 1 || k > n {
+	partText, totalText, ok := strings.Cut(text, "/")
+	part, partErr := strconv.Atoi(partText)
+	total, totalErr := strconv.Atoi(totalText)
+	if !ok || partErr != nil || totalErr != nil || part < 1 || part > total {
 		return Shard{}, &SelectionError{fmt.Sprintf("invalid shard %q: want PART/OF, such as 1/4", text)}
 	}
-	return Shard{k, n}, nil
+	return Shard{part, total}, nil
 }
 
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Part, s.Of) }
 
-// SelectionError says that a choice of specs makes no sense.
+// SelectionError is returned for options that are invalid or that select no spec.
 type SelectionError struct{ Text string }
 
 func (e *SelectionError) Error() string { return e.Text }
 
-// verdict is what ginkgo needs in place of a test.
-type verdict struct{ failed bool }
+// failureRecorder stands in for the *testing.T that Ginkgo expects.
+type failureRecorder struct{ failed bool }
 
-// Fail is called by ginkgo.
-func (t *verdict) Fail() { t.failed = true }
+// Fail is called by Ginkgo if the run fails.
+func (t *failureRecorder) Fail() { t.failed = true }
 
-// Run runs the chosen specs, one after another, and returns the report of them. An error means that there was nothing to
-// run; specs that fail are in the report. An interrupt of the process ends the spec that runs, which cleans up, and the run.
+// Run runs the selected specs one after another, and returns their report. An error means that nothing was run; failed
+// specs are in the report. If the process is interrupted, the current spec stops and cleans up, and the run ends.
 func Run(o Options) (*report.Report, error) {
 	suite, reporter := ginkgo.GinkgoConfiguration()
-	if err := o.tellStage(); err != nil { // before the specs' tree is built: how long they may take is in it
+	// This must happen before Ginkgo builds the spec tree, because the specs' timeouts depend on the target.
+	if err := o.setStageEnv(); err != nil {
 		return nil, err
 	}
-	if err := o.choose(&suite); err != nil {
+	if err := o.selectSpecs(&suite); err != nil {
 		return nil, err
 	}
 	suite.MustPassRepeatedly, suite.Timeout = o.Repeat, cmp.Or(o.Timeout, suite.Timeout)
@@ -106,19 +116,19 @@ func Run(o Options) (*report.Report, error) {
 		suite.RandomSeed = time.Now().Unix()
 	}
 	reporter.NoColor, reporter.Succinct = true, true
-	total := count(ginkgo.PreviewSpecs(runName, suite, reporter))
+	total := countSelected(ginkgo.PreviewSpecs(runName, suite, reporter))
 	if total == 0 {
 		return nil, &SelectionError{fmt.Sprintf("no spec matches the label filter %q", suite.LabelFilter)}
 	}
 	p := &progress{out: o.Out, total: total, heartbeat: o.Heartbeat, live: o.Live}
 	gomega.RegisterFailHandler(ginkgo.Fail)
 	ginkgo.BeforeEach(stage.SkipForTarget)
-	ginkgo.ReportBeforeEach(p.begin)
-	ginkgo.ReportAfterEach(p.end)
+	ginkgo.ReportBeforeEach(p.beginSpec)
+	ginkgo.ReportAfterEach(p.endSpec)
 	var run types.Report
 	ginkgo.ReportAfterSuite("report", func(r ginkgo.Report) { run = r })
-	formatter.ColorableStdOut = io.Discard // progress is ours to print
-	var t verdict
+	formatter.ColorableStdOut = io.Discard // the runner prints its own progress
+	var t failureRecorder
 	ginkgo.RunSpecs(&t, runName, suite, reporter)
 	p.stop()
 	r := report.New(runName, run)
@@ -128,28 +138,28 @@ func Run(o Options) (*report.Report, error) {
 	return r, nil
 }
 
-// tellStage sets the environment variables that the stage reads.
-func (o *Options) tellStage() error {
-	set := map[string]string{stage.TargetVariable: o.Target.String()}
+// setStageEnv sets the environment variables that the stage reads.
+func (o *Options) setStageEnv() error {
+	variables := map[string]string{stage.TargetVariable: o.Target.String()}
 	if o.Workers != "" {
 		if _, _, err := stage.ParseWorkers(o.Workers); err != nil {
 			return &SelectionError{"workers " + err.Error()}
 		}
-		set[stage.WorkersVariable], set[stage.WorkersConfigVariable] = o.Workers, o.WorkersConfig
+		variables[stage.WorkersVariable], variables[stage.WorkersConfigVariable] = o.Workers, o.WorkersConfig
 	}
 	if o.Scale != 0 {
-		set[stage.ScaleVariable] = strconv.FormatFloat(o.Scale, 'g', -1, 64)
+		variables[stage.ScaleVariable] = strconv.FormatFloat(o.Scale, 'g', -1, 64)
 	}
 	if o.Folder != "" {
-		set[stage.ReportVariable] = o.Folder
+		variables[stage.ReportVariable] = o.Folder
 	}
 	if o.Keep {
-		set[stage.KeepVariable] = "1"
+		variables[stage.KeepVariable] = "1"
 	}
 	if o.Capture {
-		set[stage.CaptureVariable] = "1"
+		variables[stage.CaptureVariable] = "1"
 	}
-	for name, value := range set {
+	for name, value := range variables {
 		if err := os.Setenv(name, value); err != nil {
 			return fmt.Errorf("set %s: %w", name, err)
 		}
@@ -157,49 +167,54 @@ func (o *Options) tellStage() error {
 	return nil
 }
 
-// choose sets what ginkgo is to run.
-func (o *Options) choose(suite *types.SuiteConfig) error {
-	filter, err := o.filter()
+// selectSpecs sets Ginkgo's label filter and focus from the suites, label filter, focus and shard in o.
+func (o *Options) selectSpecs(suite *types.SuiteConfig) error {
+	filter, err := o.combinedLabelFilter()
 	if err != nil {
 		return err
 	}
-	suite.LabelFilter, suite.FocusStrings = filter, nil // ginkgo keeps what it was given last
+	suite.LabelFilter, suite.FocusStrings = filter, nil // Ginkgo keeps the settings of the previous call
 	if o.Shard.Of <= 1 && o.Focus == "" {
 		return nil
 	}
-	whole := *o
-	whole.Shard, whole.Focus = Shard{}, ""
-	promises, err := List(whole)
+	unnarrowed := *o
+	unnarrowed.Shard, unnarrowed.Focus = Shard{}, ""
+	specs, err := List(unnarrowed)
 	if err != nil {
 		return err
 	}
 	if o.Focus != "" {
-		promises = slices.DeleteFunc(promises, func(p Promise) bool { return !strings.Contains(plain(p.Suite+": "+p.Name), plain(o.Focus)) })
-		if len(promises) == 0 {
+		specs = slices.DeleteFunc(specs, func(p Promise) bool {
+			return !strings.Contains(normalizeName(p.Suite+": "+p.Name), normalizeName(o.Focus))
+		})
+		if len(specs) == 0 {
 			return &SelectionError{fmt.Sprintf("no selected spec has %q in its name", o.Focus)}
 		}
 	}
-	var mine []string
-	for i := range promises {
+	var patterns []string
+	for i := range specs {
 		if o.Shard.Of <= 1 || i%o.Shard.Of == o.Shard.Part-1 {
-			mine = append(mine, regexp.QuoteMeta(promises[i].Name))
+			patterns = append(patterns, regexp.QuoteMeta(specs[i].Name))
 		}
 	}
-	if len(mine) == 0 {
-		return &SelectionError{fmt.Sprintf("shard %v is empty: there are more shards than selected specs (%d)", o.Shard, len(promises))}
+	if len(patterns) == 0 {
+		return &SelectionError{fmt.Sprintf("shard %v is empty: there are more shards than selected specs (%d)", o.Shard, len(specs))}
 	}
-	suite.FocusStrings = []string{"^" + regexp.QuoteMeta(runName) + " (?:" + strings.Join(mine, "|") + ")$"}
+	suite.FocusStrings = []string{"^" + regexp.QuoteMeta(runName) + " (?:" + strings.Join(patterns, "|") + ")$"}
 	return nil
 }
 
-// plain is text in lower case with single spaces, so that a name that was wrapped on a screen still matches.
-func plain(text string) string { return strings.ToLower(strings.Join(strings.Fields(text), " ")) }
+// normalizeName converts text to lower case with single spaces, so that a name that was wrapped on a screen still
+// matches.
+func normalizeName(text string) string {
+	return strings.ToLower(strings.Join(strings.Fields(text), " "))
+}
 
-// runName is what ginkgo calls the run.
+// runName is the name of the run in Ginkgo. Ginkgo puts it before each spec's name when it matches a focus.
 const runName = "brokerlab"
 
-// filter joins the suites' names and the label filter.
-func (o *Options) filter() (string, error) {
+// combinedLabelFilter validates o.Suites and o.LabelFilter, and combines them into one Ginkgo label filter.
+func (o *Options) combinedLabelFilter() (string, error) {
 	if _, err := types.ParseLabelFilter(o.LabelFilter); err != nil {
 		return "", &SelectionError{fmt.Sprintf("invalid label filter %q: %s", o.LabelFilter, firstLine(err))}
 	}
@@ -224,10 +239,10 @@ func firstLine(err error) string {
 	return line
 }
 
-// Suites lists the suites of this program.
+// Suites returns the sorted names of the suites that are linked into this program.
 func Suites() []string {
 	config, reporter := ginkgo.GinkgoConfiguration()
-	config.LabelFilter, config.FocusStrings = "", nil // ginkgo keeps what it was given last
+	config.LabelFilter, config.FocusStrings = "", nil // Ginkgo keeps the settings of the previous call
 	all := ginkgo.PreviewSpecs(runName, config, reporter)
 	var names []string
 	for i := range all.SpecReports {
@@ -239,62 +254,63 @@ func Suites() []string {
 	return names
 }
 
-// Promise is a spec that could be run.
+// Promise describes a spec that can be run, as [List] returns it. ("Promise" is this package's word for a spec.)
 type Promise struct {
 	Suite  string   `json:"suite"`
 	Name   string   `json:"name"`
 	Labels []string `json:"labels"`
-	Skips  string   `json:"skips,omitempty"` // why it is skipped against the target
+	Skips  string   `json:"skips,omitempty"` // why the spec is skipped against the target; empty if it is not
 }
 
-// List lists the promises that o chooses, by suite and name.
+// List returns the specs that o selects, sorted by suite and name, without running them.
 func List(o Options) ([]Promise, error) {
 	config, reporter := ginkgo.GinkgoConfiguration()
-	if err := o.choose(&config); err != nil {
+	if err := o.selectSpecs(&config); err != nil {
 		return nil, err
 	}
 	all := ginkgo.PreviewSpecs(runName, config, reporter)
-	var promises []Promise
+	var specs []Promise
 	for i := range all.SpecReports {
-		if s := &all.SpecReports[i]; chosen(s) {
-			promises = append(promises, Promise{report.SuiteOf(s), s.FullText(), s.Labels(), o.Target.Lacks(s.Labels())})
+		if s := &all.SpecReports[i]; isSelected(s) {
+			specs = append(specs, Promise{report.SuiteOf(s), s.FullText(), s.Labels(), o.Target.Lacks(s.Labels())})
 		}
 	}
-	slices.SortFunc(promises, func(a, b Promise) int {
+	slices.SortFunc(specs, func(a, b Promise) int {
 		return strings.Compare(a.Suite+"\x00"+a.Name, b.Suite+"\x00"+b.Name)
 	})
-	return promises, nil
+	return specs, nil
 }
 
-func chosen(s *types.SpecReport) bool {
+func isSelected(s *types.SpecReport) bool {
 	return s.LeafNodeType.Is(types.NodeTypeIt) && !s.State.Is(types.SpecStateSkipped)
 }
 
-func count(all types.Report) int {
+func countSelected(all types.Report) int {
 	n := 0
 	for i := range all.SpecReports {
-		if chosen(&all.SpecReports[i]) {
+		if isSelected(&all.SpecReports[i]) {
 			n++
 		}
 	}
 	return n
 }
 
-// ErrInterrupted is returned by [Verdict] for a run that somebody ended.
+// ErrInterrupted is returned by [Verdict] for a run that was interrupted.
 var ErrInterrupted = errors.New("the run was interrupted")
 
-// ErrNothingTried is returned by [Verdict] when every promise was skipped.
+// ErrNothingTried is returned by [Verdict] when every spec was skipped.
 var ErrNothingTried = errors.New("every spec was skipped")
 
-// ErrKernelLacks is returned by [Verdict] when no promise was broken, but some could not be tried for want of a feature of the
-// kernel.
+// ErrKernelLacks is returned by [Verdict] when no spec failed, but some were skipped because the kernel lacks a
+// feature.
 var ErrKernelLacks = errors.New("this kernel lacks a required feature")
 
 // ErrInconclusive is returned by [Verdict] when no spec failed, but the machine was too small for one or could not start its lab.
 var ErrInconclusive = errors.New("inconclusive")
 
-// Verdict is nil if at least one spec passed, and none failed, was inconclusive or was skipped because of the kernel. Specs for features
-// that the target lacks may be skipped. An error can be both [ErrNothingTried] and [ErrKernelLacks]; the first counts more.
+// Verdict returns nil if at least one spec passed, and none failed, was inconclusive or was skipped because of the
+// kernel. Specs for features that the target lacks may be skipped. An error can match both [ErrNothingTried] and
+// [ErrKernelLacks]; the first takes precedence.
 func Verdict(r *report.Report) error {
 	inconclusive := r.CountInconclusive()
 	failed := r.Totals.Failed - inconclusive
@@ -305,10 +321,10 @@ func Verdict(r *report.Report) error {
 		return fmt.Errorf("%d of %d specs were %w", inconclusive, r.Totals.Specs, ErrInconclusive)
 	case !r.Succeeded:
 		return fmt.Errorf("%d of %d specs failed", failed, r.Totals.Specs)
-	case lacking(r) > 0 && r.Totals.Passed == 0:
+	case countKernelSkips(r) > 0 && r.Totals.Passed == 0:
 		return fmt.Errorf("%w: %w", ErrNothingTried, ErrKernelLacks)
-	case lacking(r) > 0:
-		return fmt.Errorf("%d of %d specs were skipped: %w", lacking(r), r.Totals.Specs, ErrKernelLacks)
+	case countKernelSkips(r) > 0:
+		return fmt.Errorf("%d of %d specs were skipped: %w", countKernelSkips(r), r.Totals.Specs, ErrKernelLacks)
 	case r.Totals.Passed == 0:
 		for i := range r.Specs {
 			if m := r.Specs[i].Message; m != "" {
@@ -320,8 +336,8 @@ func Verdict(r *report.Report) error {
 	return nil
 }
 
-// lacking counts the promises that were skipped because of the kernel.
-func lacking(r *report.Report) int {
+// countKernelSkips counts the specs that were skipped because the kernel lacks a feature.
+func countKernelSkips(r *report.Report) int {
 	n := 0
 	for i := range r.Specs {
 		if r.Specs[i].State == report.Skipped && r.Specs[i].Lacks == report.LackKernel {

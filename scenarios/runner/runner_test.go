@@ -17,13 +17,13 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// wheels counts the attempts at a promise.
-var wheels int
+// attempts counts the runs of the first spec below.
+var attempts int
 
 var _ = Describe("A toy", Label("toys"), func() {
 	It("keeps its promise", func() {
-		wheels++
-		report.Attach(report.Figure{Name: "wheels", Value: float64(wheels)})
+		attempts++
+		report.Attach(report.Figure{Name: "wheels", Value: float64(attempts)})
 	})
 	It("breaks", func() { Expect("whole").To(Equal("broken")) })
 	It("takes its time", func(ctx SpecContext) {
@@ -61,20 +61,20 @@ func TestFocusSelectsByPlainText(t *testing.T) {
 	g.Expect(err).To(MatchError(`no selected spec has "breaks" in its name`))
 }
 
-// Ginkgo runs once a process, so everything about a run is in one test.
-func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
+// Ginkgo can run only once per process, so this one test checks everything about a run.
+func TestRunPrintsAndReportsEachSelectedSpec(t *testing.T) {
 	g := NewWithT(t)
 	g.Expect(runner.Suites()).To(Equal([]string{"tools", "toys"}))
-	promises, err := runner.List(runner.Options{Suites: []string{"toys"}, LabelFilter: "!dear"})
+	specs, err := runner.List(runner.Options{Suites: []string{"toys"}, LabelFilter: "!dear"})
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(promises).To(HaveLen(5))
-	g.Expect(promises[0]).To(HaveField("Name", "A toy breaks"))
-	g.Expect(promises).To(HaveEach(HaveField("Skips", "")))
+	g.Expect(specs).To(HaveLen(5))
+	g.Expect(specs[0]).To(HaveField("Name", "A toy breaks"))
+	g.Expect(specs).To(HaveEach(HaveField("Skips", "")))
 	kafka := stage.Product{Kafka: "4.4.0"}
 	const why = "Apache Kafka 4.4.0 has no request that lists connections (KIP-1329) and no max.ssl.connections (KIP-1015)"
-	promises, err = runner.List(runner.Options{Suites: []string{"toys"}, LabelFilter: "needs: containsAny listing", Target: kafka})
+	specs, err = runner.List(runner.Options{Suites: []string{"toys"}, LabelFilter: "needs: containsAny listing", Target: kafka})
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(promises).To(ConsistOf(HaveField("Skips", why)))
+	g.Expect(specs).To(ConsistOf(HaveField("Skips", why)))
 
 	for _, wrong := range []runner.Options{{Suites: []string{"games"}}, {LabelFilter: "(("}, {LabelFilter: "nothing"}, {Focus: "A t.y"}} {
 		_, err = runner.Run(wrong)
@@ -83,8 +83,8 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	}
 
 	shard := func(part int) []runner.Promise {
-		all, failed := runner.List(runner.Options{Suites: []string{"toys"}, Shard: runner.Shard{Part: part, Of: 3}})
-		g.Expect(failed).NotTo(HaveOccurred())
+		all, listErr := runner.List(runner.Options{Suites: []string{"toys"}, Shard: runner.Shard{Part: part, Of: 3}})
+		g.Expect(listErr).NotTo(HaveOccurred())
 		return all
 	}
 	whole, err := runner.List(runner.Options{Suites: []string{"toys"}})
@@ -95,11 +95,11 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(err).To(MatchError("shard 2/2 is empty: there are more shards than selected specs (1)"))
 
 	var out bytes.Buffer
-	t.Setenv(stage.TargetVariable, "") // the run sets it, and the test sets it back
+	t.Setenv(stage.TargetVariable, "") // Run sets it; Setenv restores it after the test
 	r, err := runner.Run(runner.Options{
 		Suites: []string{"toys"}, LabelFilter: "!dear", Seed: 7, Out: &out, Heartbeat: 20 * time.Millisecond, Repeat: 3, Target: kafka,
 	})
-	RegisterTestingT(t) // the run took gomega's fail handler
+	RegisterTestingT(t) // Run replaced Gomega's fail handler
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(r.Totals).To(Equal(report.Totals{Specs: 5, Passed: 2, Failed: 1, Skipped: 2}))
 	g.Expect(r).To(And(HaveField("Succeeded", false), HaveField("Seed", int64(7)), HaveField("Scale", 1.0), HaveField("Target", "Apache Kafka 4.4.0")))
@@ -107,23 +107,23 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(runner.Verdict(r)).To(MatchError("1 of 5 specs failed"))
 	g.Expect(r.Specs).To(ContainElement(And(HaveField("Name", "A toy lists who plays with it"), HaveField("State", report.Skipped),
 		HaveField("Lacks", report.LackTarget), HaveField("Message", why))))
-	folder := t.TempDir()
-	g.Expect(r.Write(folder)).To(Succeed())
+	dir := t.TempDir()
+	g.Expect(r.Write(dir)).To(Succeed())
 	for _, name := range []string{report.HTMLFile, report.JSONFile, report.JUnitFile} {
-		text, unread := os.ReadFile(filepath.Join(folder, name))
-		g.Expect(unread).NotTo(HaveOccurred())
+		text, readErr := os.ReadFile(filepath.Join(dir, name))
+		g.Expect(readErr).NotTo(HaveOccurred())
 		g.Expect(string(text)).To(ContainSubstring(why), name)
 	}
 	for i := range r.Specs {
 		switch s := &r.Specs[i]; s.Name {
 		case "A toy keeps its promise":
 			g.Expect(s.Attempts).To(Equal(3))
-			g.Expect(s.Figures).To(ConsistOf(report.Figure{Name: "wheels", Value: float64(wheels)}), "of the last attempt")
+			g.Expect(s.Figures).To(ConsistOf(report.Figure{Name: "wheels", Value: float64(attempts)}), "of the last attempt")
 		case "A toy breaks":
 			g.Expect(s.Attempts).To(Equal(1), "the first break is the end")
 		}
 	}
-	g.Expect(wheels).To(Equal(3))
+	g.Expect(attempts).To(Equal(3))
 	for _, line := range []string{
 		"] toys: A toy keeps its promise", "✓ [", "] toys: A toy breaks", "✗ [", "to equal", "] toys: A toy cannot be tried", "– [", "skipped: no batteries",
 		"… A toy takes its time", "[5/5] ", "skipped: Apache Kafka 4.4.0 has no request that lists",
@@ -134,7 +134,7 @@ func TestARunTellsOfEachPromiseAndReportsAll(t *testing.T) {
 	g.Expect(out.String()).NotTo(ContainSubstring("\x1b"))
 }
 
-func TestTheVerdictOfARunInWhichNothingCouldBeTriedIsAnErrorOfItsOwn(t *testing.T) {
+func TestVerdictDistinguishesSkippedFailedAndInterruptedRuns(t *testing.T) {
 	g := NewWithT(t)
 	r := &report.Report{Succeeded: true, Totals: report.Totals{Specs: 1, Skipped: 1}, Specs: []report.Spec{{State: report.Skipped, Message: "needs root"}}}
 	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrNothingTried))
@@ -154,7 +154,7 @@ func TestTheVerdictOfARunInWhichNothingCouldBeTriedIsAnErrorOfItsOwn(t *testing.
 	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 1, Skipped: 1}, Specs: target[:1]})).To(MatchError(runner.ErrNothingTried))
 }
 
-func TestAnInconclusiveSpecCountsMoreThanAPassAndLessThanAFailure(t *testing.T) {
+func TestVerdictRanksInconclusiveBetweenPassedAndFailed(t *testing.T) {
 	g := NewWithT(t)
 	r := &report.Report{
 		Totals: report.Totals{Specs: 2, Passed: 1, Failed: 1},
@@ -166,7 +166,7 @@ func TestAnInconclusiveSpecCountsMoreThanAPassAndLessThanAFailure(t *testing.T) 
 	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs failed"))
 }
 
-func TestAShardIsAPartOfAWhole(t *testing.T) {
+func TestParseShardAcceptsOnlyValidParts(t *testing.T) {
 	for text, want := range map[string]runner.Shard{"1/4": {Part: 1, Of: 4}, "4/4": {Part: 4, Of: 4}, "1/1": {Part: 1, Of: 1}} {
 		got, err := runner.ParseShard(text)
 		if err != nil || got != want || got.String() != text {

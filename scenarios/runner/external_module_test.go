@@ -12,25 +12,26 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// examples/own-suites is a module of its own, as somebody has it who does not work in this tree.
-func TestASuiteOutsideThisTreeCompilesAndRuns(t *testing.T) {
+// examples/own-suites is a separate module, like the suites of a user who does not work in this repository.
+func TestSuiteInAnotherModuleCompilesAndRuns(t *testing.T) {
 	testenv.Long(t, "it compiles the suites again, in another module")
 	g := NewWithT(t)
 	root, err := filepath.Abs("../..")
 	g.Expect(err).NotTo(HaveOccurred())
-	folder, reports := t.TempDir(), t.TempDir()
-	g.Expect(os.CopyFS(folder, os.DirFS(filepath.Join(root, "examples", "own-suites")))).To(Succeed())
+	dir, reports := t.TempDir(), t.TempDir()
+	g.Expect(os.CopyFS(dir, os.DirFS(filepath.Join(root, "examples", "own-suites")))).To(Succeed())
 	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(os.WriteFile(filepath.Join(folder, "go.sum"), sums, 0o600)).To(Succeed())
+	g.Expect(os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o600)).To(Succeed())
 	run := func(args ...string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "go", args...)
-		cmd.Dir = folder
-		// To complete go.mod, go reads go.mod files that a build of this tree never needs: it may have to fetch them.
+		cmd.Dir = dir
+		// To complete go.mod, the go command reads go.mod files that a build of this repository never needs. It may
+		// have to download them.
 		cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", "GOWORK=off", "BROKERLAB_SCALE=0.2", "BROKERLAB_REPORT_DIR="+reports)
-		out, failed := cmd.CombinedOutput()
-		g.Expect(failed).NotTo(HaveOccurred(), "go %v\n%s", args, out)
+		out, runErr := cmd.CombinedOutput()
+		g.Expect(runErr).NotTo(HaveOccurred(), "go %v\n%s", args, out)
 	}
 	run("mod", "edit", "-replace", "github.com/brokerlab/brokerlab="+root)
 	run("vet", ".")
