@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// mostIntervals is how many intervals an axis has at most. Their labels fit a phone.
-const mostIntervals = 6
+// maxIntervals is the maximum number of intervals on an axis, so that its labels fit on a phone's screen.
+const maxIntervals = 6
 
-// tick is a label of an axis.
+// tick is a labelled position on an axis.
 type tick struct {
-	At    float64 // in hundredths of the chart, from its left or top
+	At    float64 // in percent of the chart, from its left or top edge
 	Label string
 }
 
-// timeTicks labels the times from 0 to end, at multiples of a round duration.
+// timeTicks returns the ticks of a time axis from 0 to end, at multiples of a round duration.
 func timeTicks(end time.Duration) []tick {
 	step := timeStep(end)
 	unit, name := time.Second, " s"
@@ -32,10 +32,11 @@ func timeTicks(end time.Duration) []tick {
 	return ticks
 }
 
+// timeStep returns a round distance between the ticks of a time axis from 0 to end.
 func timeStep(end time.Duration) time.Duration {
 	for _, unit := range []time.Duration{time.Second, time.Minute} {
 		for _, n := range []int{1, 2, 5, 10, 15, 30} {
-			if step := time.Duration(n) * unit; end > time.Second*mostIntervals/2 && end <= mostIntervals*step {
+			if step := time.Duration(n) * unit; end > time.Second*maxIntervals/2 && end <= maxIntervals*step {
 				return step
 			}
 		}
@@ -47,20 +48,21 @@ func timeStep(end time.Duration) time.Duration {
 	return unit * time.Duration(roundStep(float64(end)/float64(unit)))
 }
 
-// roundStep is the smallest of 1, 2, 5, 10, 20 … that divides span into at most mostIntervals.
+// roundStep returns the smallest of 1, 2, 5, 10, 20 … that divides span into at most maxIntervals intervals.
 func roundStep(span float64) float64 {
-	for next := steps(); ; {
-		if step := float64(next()); step*mostIntervals >= span || step >= math.MaxInt64/10 {
+	for next := roundNumbers(); ; {
+		if step := float64(next()); step*maxIntervals >= span || step >= math.MaxInt64/10 {
 			return step
 		}
 	}
 }
 
-// valueTicks labels the values from 0 to top, which is above peak. Small whole numbers get no fractions.
+// valueTicks returns the ticks of a vertical axis from 0 to top, which is above peak. If peak is a whole number, so are
+// all ticks.
 func valueTicks(peak float64) (ticks []tick, top float64) {
 	const headroom, finest = 1.1, 1e4
 	scale := 1.0
-	for peak != math.Trunc(peak) && peak*scale < mostIntervals/2 && scale < finest {
+	for peak != math.Trunc(peak) && peak*scale < maxIntervals/2 && scale < finest {
 		scale *= 10
 	}
 	step := roundStep(peak * scale * headroom)
@@ -69,10 +71,10 @@ func valueTicks(peak float64) (ticks []tick, top float64) {
 		top = next
 	}
 	for v := 0.0; v <= top; v += step {
-		ticks = append(ticks, tick{percent(top-v, top), measure(v / scale)})
+		ticks = append(ticks, tick{percent(top-v, top), formatValue(v / scale)})
 	}
 	return ticks, top / scale
 }
 
-// percent is part in hundredths of whole, to two decimals.
+// percent returns part as a percentage of whole, rounded to two decimals.
 func percent(part, whole float64) float64 { return math.Round(part/whole*1e4) / 100 }

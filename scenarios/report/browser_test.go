@@ -17,8 +17,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// save writes a page to a file and returns its URL.
-func save(t *testing.T, page interface{ HTML() ([]byte, error) }) string {
+// savePage writes a page to a file and returns its URL.
+func savePage(t *testing.T, page interface{ HTML() ([]byte, error) }) string {
 	t.Helper()
 	html, err := page.HTML()
 	path := filepath.Join(t.TempDir(), "page.html")
@@ -31,14 +31,15 @@ func save(t *testing.T, page interface{ HTML() ([]byte, error) }) string {
 	return "file://" + path
 }
 
-// helpers defines all(selector), box(element), middle(element), and at(path, fraction): a point of a path in the window.
-const helpers = `var all = s => [...document.querySelectorAll(s)], box = e => e.getBoundingClientRect(),
+// jsHelpers defines the JavaScript functions all(selector), box(element), middle(element), text(content), and at(path,
+// fraction), which returns the window coordinates of a point on a path.
+const jsHelpers = `var all = s => [...document.querySelectorAll(s)], box = e => e.getBoundingClientRect(),
 	middle = e => ({x: box(e).x + box(e).width / 2, y: box(e).y + box(e).height / 2}),
 	at = (p, f) => { const q = p.getPointAtLength(f * p.getTotalLength()); return new DOMPoint(q.x, q.y).matrixTransform(p.getScreenCTM()) },
 	text = s => all('svg text, .bars span').find(e => e.textContent === s);`
 
 func eval[T any](b *browsertest.Browser, expression string) T {
-	return browsertest.Eval[T](b, helpers+expression)
+	return browsertest.Eval[T](b, jsHelpers+expression)
 }
 
 func TestReportsInABrowser(t *testing.T) {
@@ -57,12 +58,12 @@ func TestReportsInABrowser(t *testing.T) {
 
 func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
-	g, r := NewWithT(t), report.New("brokerlab", run())
+	g, r := NewWithT(t), report.New("brokerlab", sampleRun())
 	r.Specs[1].Timelines, r.Specs[1].Rerun = r.Specs[0].Timelines, "brokerlab run again"
 	for range 40 { // so many that the suite is collapsed
 		r.Specs = append(r.Specs, report.Spec{Suite: "listing", Name: "passes", State: report.Passed})
 	}
-	b.Open(save(t, r), width)
+	b.Open(savePage(t, r), width)
 	b.CheckFits("report")
 	g.Expect(eval[[]string](b, `all('main > *').slice(0, 4).map(e => e.className)`)).To(Equal([]string{"verdict failed", "scroll", "failure failed", "card lead"}))
 	g.Expect(eval[string](b, `all('.suites tbody')[0].innerText`)).To(MatchRegexp(`^listing\s+43\s+41.passed \(1 in part\), 1 failed, 1 skipped`))
@@ -77,7 +78,7 @@ func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 func checkText(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
 	g := NewWithT(t)
-	b.Open(save(t, report.New("brokerlab", run())), width)
+	b.Open(savePage(t, report.New("brokerlab", sampleRun())), width)
 	eval[bool](b, `all('details').every(d => d.open = true)`)
 	b.CheckFits("report-open")
 	g.Expect(eval[int](b, `all('script, img, link, iframe').length + performance.getEntriesByType('resource').length`)).To(BeZero())
@@ -96,7 +97,7 @@ func checkHistogram(t *testing.T, b *browsertest.Browser, width int64) {
 	l := report.Latency{Name: "known", Count: 250, Buckets: []report.Bar{
 		{UpTo: 200e3, Count: 100}, {UpTo: 500e3, Count: 20}, {UpTo: 1e6, Count: 40}, {UpTo: 2e6, Count: 80}, {UpTo: 5e6, Count: 10},
 	}}
-	b.Open(save(t, &report.Page{Sections: []report.Section{{Latencies: []report.Latency{l}}}}), width)
+	b.Open(savePage(t, &report.Page{Sections: []report.Section{{Latencies: []report.Latency{l}}}}), width)
 	beside := func(label string) float64 { // the length of the bar at the label's height
 		return eval[float64](b, `all('.bars i').map(box).find(r => r.top < middle(text('`+label+`')).y && middle(text('`+label+`')).y < r.bottom).width`)
 	}
@@ -109,7 +110,7 @@ func checkTimeline(t *testing.T, b *browsertest.Browser, width int64) {
 	t.Helper()
 	g := NewWithT(t)
 	points := []report.Point{{At: 2 * time.Second, Value: 20}, {At: 8 * time.Second, Value: 60}, {At: 9300 * time.Millisecond, Unknown: true}}
-	b.Open(save(t, &report.Page{Sections: []report.Section{{Chart: &report.Timeline{
+	b.Open(savePage(t, &report.Page{Sections: []report.Section{{Chart: &report.Timeline{
 		Series: []report.Series{{Name: "clients", Points: points}, {Name: "broker", Points: points}, {Name: "kernel", Points: points}},
 		Limits: []report.Limit{{Name: "max.connections", Value: 80, Until: 4 * time.Second}, {Name: "max.connections", Value: 40, From: 4 * time.Second}},
 		Steps:  []report.Step{{Number: 1, Name: "connect"}, {Number: 2, Name: "lower", At: 4 * time.Second, Until: 6 * time.Second, Failed: true}},

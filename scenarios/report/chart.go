@@ -11,44 +11,46 @@ import (
 	"time"
 )
 
-// chart.gohtml draws timelines and plots. Positions are in hundredths of a panel, so it fills any width while text and lines keep their
-// size. Colours are classes of style.css.
+// The template chart.gohtml draws timelines and plots. Positions are percentages of a panel, so a chart fills any width
+// while its text and lines keep their size. Colours are classes in style.css.
 
 const (
-	// otherColours is how many colours style.css has for lines without a role.
+	// otherColours is the number of colours that style.css has for lines without a role.
 	otherColours = 8
-	// The room of a step's number in a narrow and in a wide chart.
+	// The width that a step's number needs in a narrow and in a wide window, in percent of the chart.
 	narrowBadge, wideBadge = 14, 4.5
 )
 
-// chart is one or more panels over the same horizontal axis.
+// chart is the data of chart.gohtml: one or more panels that share a horizontal axis.
 type chart struct {
 	Timeline
 	Ticks       []tick
 	Panels      []*panel
 	Markers     []marker
-	Badges      map[string][]label // by the class of the windows that show them
-	Left, Right int                // characters of the longest labels beside the panels
-	Dots        bool               // each point is marked
+	Badges      map[string][]label // step numbers, by CSS class: "narrow" or "wide" windows
+	Left, Right int                // length in characters of the longest label on each side of the panels
+	Dots        bool               // mark each point with a dot
 
-	end    time.Duration
-	joined bool                                // lines have no gaps
-	span   func(from, to time.Duration) string // names a part of the horizontal axis
-	others []string                            // the names of the lines without a role
+	end              time.Duration
+	joinGaps         bool                                // draw lines across unknown points
+	formatSpan       func(from, to time.Duration) string // formats a range of the horizontal axis
+	namesWithoutRole []string                            // line names; the index selects the colour
 }
 
+// label is a text at a position, in percent, along one axis of a panel.
 type label struct {
 	At          float64
 	Text, Class string
 }
 
+// marker is a step with its position and width, in percent of the chart.
 type marker struct {
 	Step
 	X, Width float64
-	Crowded  bool // the sign of another step that did not pass is there
+	Crowded  bool // the mark of an earlier failed or inconclusive step is too close to draw another
 }
 
-// Class is the style of a step that did not pass.
+// Class returns the CSS class of a failed or inconclusive step.
 func (m marker) Class() State {
 	if m.Inconclusive {
 		return Skipped
@@ -56,7 +58,7 @@ func (m marker) Class() State {
 	return Failed
 }
 
-// Mark is the sign of a step that did not pass.
+// Mark returns the symbol of a failed or inconclusive step.
 func (m marker) Mark() string {
 	if m.Inconclusive {
 		return "?"
@@ -64,38 +66,42 @@ func (m marker) Mark() string {
 	return "✗"
 }
 
-// Chart draws t with its legend, for a page that uses [Style]. It needs no script, and is empty if there is nothing to draw.
+// Chart renders t and its legend as HTML, for a page that uses [Style]. The result needs no script, and is empty if
+// there is nothing to draw.
 func (t Timeline) Chart() (template.HTML, error) {
 	end := t.end()
 	if len(t.Series)+len(t.Groups) == 0 || end == 0 {
 		return "", nil
 	}
-	c := chart{Timeline: t, Ticks: timeTicks(end), end: end, span: timeSpan}
+	c := chart{Timeline: t, Ticks: timeTicks(end), end: end, formatSpan: formatTimeSpan}
 	return c.draw()
 }
 
-// plotChart draws p as a timeline in which each label has the same time, with its point in the middle.
+// plotChart renders p by converting it to a timeline. Each label gets an equal share of the axis, with its point in the
+// middle, unless p.At gives the positions.
 func plotChart(p Plot) (template.HTML, error) {
 	if len(p.Labels) == 0 || len(p.Lines) == 0 {
 		return "", nil
 	}
-	const each = time.Second
-	middle := func(i int) time.Duration { return time.Duration(i)*each + each/2 }
-	c := chart{Timeline: Timeline{Name: p.Name, Limits: p.Limits, Note: p.Note}, Dots: true, end: time.Duration(len(p.Labels)) * each}
-	c.joined = p.JoinGaps
-	c.span = func(from, to time.Duration) string { return between(p.Labels[from/each], p.Labels[to/each]) }
-	for i := 0; i < len(p.Labels); i += (len(p.Labels) + mostIntervals - 2) / (mostIntervals - 1) {
-		c.Ticks = append(c.Ticks, tick{c.x(middle(i)), p.Labels[i]})
+	const labelWidth = time.Second
+	position := func(i int) time.Duration { return time.Duration(i)*labelWidth + labelWidth/2 }
+	c := chart{Timeline: Timeline{Name: p.Name, Limits: p.Limits, Note: p.Note}, Dots: true, end: time.Duration(len(p.Labels)) * labelWidth}
+	c.joinGaps = p.JoinGaps
+	c.formatSpan = func(from, to time.Duration) string {
+		return formatRange(p.Labels[from/labelWidth], p.Labels[to/labelWidth])
+	}
+	for i := 0; i < len(p.Labels); i += (len(p.Labels) + maxIntervals - 2) / (maxIntervals - 1) {
+		c.Ticks = append(c.Ticks, tick{c.x(position(i)), p.Labels[i]})
 	}
 	if len(p.At) == len(p.Labels) {
-		middle = func(i int) time.Duration { return time.Duration(p.At[i]) * each }
-		c.numberAxis(p.Labels, middle)
+		position = func(i int) time.Duration { return time.Duration(p.At[i]) * labelWidth }
+		c.useNumericAxis(p.Labels, position)
 	}
 	for _, line := range p.Lines {
 		s := Series{Name: line.Name, Role: line.Role}
 		for i := range p.Labels {
-			if s.Points = append(s.Points, Point{At: middle(i), Unknown: true}); i < len(line.Values) && line.Values[i] != nil {
-				s.Points[i] = Point{At: middle(i), Value: *line.Values[i]}
+			if s.Points = append(s.Points, Point{At: position(i), Unknown: true}); i < len(line.Values) && line.Values[i] != nil {
+				s.Points[i] = Point{At: position(i), Value: *line.Values[i]}
 			}
 		}
 		c.Series = append(c.Series, s)
@@ -103,9 +109,10 @@ func plotChart(p Plot) (template.HTML, error) {
 	return c.draw()
 }
 
-// numberAxis makes the horizontal axis end just after the last point, with a tick at each point that has room for its label.
-func (c *chart) numberAxis(labels []string, at func(i int) time.Duration) {
-	const margin, tickRoom = 20, 15.0 // a twentieth of the axis; hundredths of it
+// useNumericAxis makes the horizontal axis end just after the last point, and puts a tick at each point that has room
+// for its label.
+func (c *chart) useNumericAxis(labels []string, at func(i int) time.Duration) {
+	const margin, tickRoom = 20, 15.0 // the margin is 1/20 of the axis; a label needs 15% of it
 	last := at(len(labels) - 1)
 	c.end = last + last/margin + 1
 	c.Ticks = nil
@@ -121,13 +128,14 @@ func (c *chart) numberAxis(labels []string, at func(i int) time.Duration) {
 		}
 		return labels[i]
 	}
-	c.span = func(from, to time.Duration) string { return between(label(from), label(to)) }
+	c.formatSpan = func(from, to time.Duration) string { return formatRange(label(from), label(to)) }
 }
 
+// draw lays out the panels and the step markers, and executes chart.gohtml.
 func (c *chart) draw() (template.HTML, error) {
-	c.split()
+	c.splitIntoPanels()
 	for _, p := range c.Panels {
-		p.draw()
+		p.layOut()
 		for _, v := range p.Values {
 			c.Left = max(c.Left, len(v.Label))
 		}
@@ -142,8 +150,8 @@ func (c *chart) draw() (template.HTML, error) {
 	}
 	c.Badges = map[string][]label{"narrow": c.badges(narrowBadge), "wide": c.badges(wideBadge)}
 	page, err := template.New("chart.gohtml").Funcs(template.FuncMap{
-		"since": func(at time.Duration) string { return timeSpan(at, at) },
-	}).ParseFS(pages, "chart.gohtml")
+		"since": func(at time.Duration) string { return formatTimeSpan(at, at) },
+	}).ParseFS(templates, "chart.gohtml")
 	var out strings.Builder
 	if err == nil {
 		err = page.Execute(&out, c)
@@ -154,37 +162,38 @@ func (c *chart) draw() (template.HTML, error) {
 	return template.HTML(out.String()), nil //nolint:gosec // html/template has escaped it
 }
 
-// split makes a panel for the groups and one for each scope, and gives each limit to the panel of the count that it limits.
-func (c *chart) split() {
+// splitIntoPanels creates a panel for the client groups, one for the total and one for each scope. It assigns each
+// limit to the panel of the count that it limits.
+func (c *chart) splitIntoPanels() {
 	total := &panel{chart: c}
 	c.Panels = []*panel{total}
-	of := func(scope string) int {
+	indexOfScope := func(scope string) int {
 		return slices.IndexFunc(c.Panels, func(p *panel) bool { return p.Title == scope })
 	}
 	for _, s := range c.Series {
 		if s.Scope != "" && s.peak() == 0 {
 			continue
 		}
-		if of(s.Scope) < 0 {
+		if indexOfScope(s.Scope) < 0 {
 			c.Panels = append(c.Panels, &panel{chart: c, Title: s.Scope})
 		}
-		c.Panels[of(s.Scope)].add(s)
+		c.Panels[indexOfScope(s.Scope)].add(s)
 	}
 	for _, l := range c.Limits {
-		if of(l.Scope) < 0 && slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
+		if indexOfScope(l.Scope) < 0 && slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
 			l.LegendOnly = true
 		}
-		p := c.Panels[max(of(l.Scope), 0)]
+		p := c.Panels[max(indexOfScope(l.Scope), 0)]
 		p.limits = append(p.limits, l)
 	}
 	groups := &panel{chart: c, Title: "clients by group"}
 	for _, s := range c.Groups {
 		groups.add(s)
 	}
-	repeats := func(group Series) bool { // as the only group does
+	repeatsTotal := func(group Series) bool { // as a lone group does
 		return slices.ContainsFunc(total.series, func(s Series) bool { return slices.Equal(s.Points, group.Points) })
 	}
-	if slices.ContainsFunc(groups.series, func(s Series) bool { return !repeats(s) }) {
+	if slices.ContainsFunc(groups.series, func(s Series) bool { return !repeatsTotal(s) }) {
 		c.Panels = slices.Insert(c.Panels, 0, groups)
 	}
 	if len(c.Panels) > 1 {
@@ -193,26 +202,28 @@ func (c *chart) split() {
 	c.Panels = slices.DeleteFunc(c.Panels, func(p *panel) bool { return len(p.series) == 0 })
 }
 
-// colour is the class of a line. Lines without a role have the same colour if they have the same name.
+// colour returns the CSS class of a line. Lines without a role have the same colour if they have the same name.
 func (c *chart) colour(s Series) string {
 	if s.Role != "" {
 		return string(s.Role)
 	}
-	if !slices.Contains(c.others, s.Name) {
-		c.others = append(c.others, s.Name)
+	if !slices.Contains(c.namesWithoutRole, s.Name) {
+		c.namesWithoutRole = append(c.namesWithoutRole, s.Name)
 	}
-	i := slices.Index(c.others, s.Name)
+	i := slices.Index(c.namesWithoutRole, s.Name)
 	if i >= otherColours {
 		return fmt.Sprintf("other%d again", i%otherColours)
 	}
 	return fmt.Sprintf("other%d", i)
 }
 
+// x converts a time to a horizontal position in percent.
 func (c *chart) x(at time.Duration) float64 {
 	return percent(float64(min(max(at, 0), c.end)), float64(c.end))
 }
 
-// badges numbers the steps that did not fail. Those closer than room share a label, such as "2–4".
+// badges returns labels with the numbers of the steps that did not fail. Steps less than room percent apart share a
+// label, such as "2–4".
 func (c *chart) badges(room float64) []label {
 	var all []label
 	first := 0
@@ -228,32 +239,33 @@ func (c *chart) badges(room float64) []label {
 	return all
 }
 
-// barWidth is the length of a histogram's bar, in hundredths of the longest.
+// barWidth returns the length of a histogram's bar, in percent of the longest bar.
 func barWidth(l Latency, b Bar) float64 {
 	longest := slices.MaxFunc(l.Buckets, func(a, b Bar) int { return cmp.Compare(a.Count, b.Count) })
 	return percent(float64(b.Count), float64(max(longest.Count, 1)))
 }
 
-func timeSpan(from, to time.Duration) string {
-	return between(fmt.Sprintf("%.1f", from.Seconds()), fmt.Sprintf("%.1f", to.Seconds())) + "\u00a0s"
+func formatTimeSpan(from, to time.Duration) string {
+	return formatRange(fmt.Sprintf("%.1f", from.Seconds()), fmt.Sprintf("%.1f", to.Seconds())) + "\u00a0s"
 }
 
-func between(from, to string) string {
+func formatRange(from, to string) string {
 	if from == to {
 		return from
 	}
 	return from + "–" + to
 }
 
-// measure prints a value of a chart.
-func measure(v float64) string {
+// formatValue formats a value of a chart: with three significant digits, or without decimals if it is whole or at least
+// 100.
+func formatValue(v float64) string {
 	if v == math.Trunc(v) || math.Abs(v) >= 100 {
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64)
 }
 
-// Micros prints a time in the unit that fits.
+// Micros formats a duration in microseconds as µs, ms or s, depending on its size.
 func Micros(us int64) string {
 	switch {
 	case us < 1000:

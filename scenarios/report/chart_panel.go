@@ -10,19 +10,20 @@ import (
 )
 
 const (
-	// periods is how many periods a line is reduced to.
-	periods = 400
-	// mostReadings is how many places of a panel show their values.
-	mostReadings = 50
-	// limitHeadroom is how many times the peak a limit may be and still be drawn. A higher one would flatten the lines.
+	// lineResolution is the number of periods into which the horizontal axis is divided to thin out a line's points.
+	lineResolution = 400
+	// maxReadings is the number of parts into which a panel is divided for its readings.
+	maxReadings = 50
+	// limitHeadroom is the largest ratio of a limit to the peak value at which the limit is still drawn. A higher limit
+	// would flatten the lines.
 	limitHeadroom = 4
-	// valuesNamed is how many values of a limit the legend has.
-	valuesNamed = 6
-	// labelHeight is the room of a limit's label.
+	// maxLegendValues is the maximum number of values that the legend lists for a limit that changes.
+	maxLegendValues = 6
+	// labelHeight is the height of a limit's label, in percent of the panel.
 	labelHeight = 11
 )
 
-// panel is the lines that share a vertical axis, and their limits.
+// panel holds the lines that share a vertical axis, and their limits.
 type panel struct {
 	Title       string
 	Values      []tick
@@ -36,13 +37,15 @@ type panel struct {
 	top    float64
 }
 
+// line is a series or a limit as the template draws it.
 type line struct {
 	Name, Note, Class string
-	Path, Dots        string // "" for a line that is only in the legend
+	Path, Dots        string // SVG paths; "" for a line that is only in the legend
 	Width             float64
 }
 
-// reading is the values in a part of a panel. They show while the pointer or the keyboard's focus is there.
+// reading is a tooltip with the values in one part of a panel. It is shown while the pointer or the keyboard focus is
+// on that part.
 type reading struct {
 	Middle, Width float64
 	Text          string
@@ -50,7 +53,7 @@ type reading struct {
 	from, to time.Duration
 }
 
-// add adds s with its points in order, unless it is a secondary line without a value.
+// add adds s with its points sorted by time, unless it is a secondary line that never exceeds 0.
 func (p *panel) add(s Series) {
 	if !s.Secondary || s.peak() > 0 {
 		s.Points = slices.Clone(s.Points)
@@ -59,14 +62,15 @@ func (p *panel) add(s Series) {
 	}
 }
 
-func (p *panel) draw() {
+// layOut scales the vertical axis, and computes the panel's lines, limits and readings.
+func (p *panel) layOut() {
 	peak := 0.0
 	for _, s := range p.series {
 		peak = max(peak, s.peak())
 	}
 	highest := peak
 	for _, l := range p.limits {
-		if !l.LegendOnly && l.Value <= limitHeadroom*max(peak, mostIntervals) {
+		if !l.LegendOnly && l.Value <= limitHeadroom*max(peak, maxIntervals) {
 			highest = max(highest, l.Value)
 		}
 	}
@@ -76,10 +80,12 @@ func (p *panel) draw() {
 	p.addReadings()
 }
 
+// y converts a value to a vertical position, in percent from the top.
 func (p *panel) y(value float64) float64 { return percent(p.top-max(value, 0), p.top) }
 
+// addLines chooses the path, colour and width of each series.
 func (p *panel) addLines() {
-	const thin, wider, mostBelow = 2, 3, 3
+	const thin, wider, maxWidenings = 2, 3, 3
 	colour := ""
 	for i, s := range p.series {
 		if !s.Secondary || s.Role != "" || colour == "" {
@@ -92,8 +98,8 @@ func (p *panel) addLines() {
 		if s.Secondary {
 			l.Class += " secondary"
 		}
-		for _, later := range p.series[i+1:] { // it shows on both sides of the lines that cover it
-			if !s.Secondary && !later.Secondary && l.Width < thin+mostBelow*wider && p.covers(later, s) {
+		for _, later := range p.series[i+1:] { // widen a line so that it shows on both sides of the lines that cover it
+			if !s.Secondary && !later.Secondary && l.Width < thin+maxWidenings*wider && p.covers(later, s) {
 				l.Width += wider
 			}
 		}
@@ -104,38 +110,38 @@ func (p *panel) addLines() {
 	}
 }
 
-// covers reports whether a hides b at most of the times at which b is clear of the axis.
+// covers reports whether line a hides line b at most of the times at which b is clearly above the horizontal axis.
 func (p *panel) covers(a, b Series) bool {
 	const near, low = 0.015, 0.05
-	hidden, all := 0, 0
-	for i := range mostReadings {
-		at := p.chart.end * time.Duration(i) / mostReadings
-		if _, y, known := b.during(at, at); known && y > low*p.top {
-			if _, x, both := a.during(at, at); both && math.Abs(x-y) < near*p.top {
+	hidden, sampled := 0, 0
+	for i := range maxReadings {
+		at := p.chart.end * time.Duration(i) / maxReadings
+		if _, valueB, known := b.rangeDuring(at, at); known && valueB > low*p.top {
+			if _, valueA, both := a.rangeDuring(at, at); both && math.Abs(valueA-valueB) < near*p.top {
 				hidden++
 			}
-			all++
+			sampled++
 		}
 	}
-	return 2*hidden > all
+	return 2*hidden > sampled
 }
 
-// path returns the SVG paths of s and of its dots. A stretch of one point is always a dot.
+// path returns the SVG paths of the line of s and of its dots. An isolated point always gets a dot.
 func (p *panel) path(s Series) (lines, dots string) {
 	var path, marks strings.Builder
-	if p.chart.joined {
+	if p.chart.joinGaps {
 		s.Points = slices.DeleteFunc(slices.Clone(s.Points), Point.unknown)
 	}
-	for _, stretch := range s.stretches(max(p.chart.end/periods, 1)) {
-		for i, point := range stretch {
+	for _, segment := range s.segments(max(p.chart.end/lineResolution, 1)) {
+		for i, point := range segment {
 			x, y := p.chart.x(point.At), p.y(point.Value)
 			switch {
 			case i == 0:
 				fmt.Fprintf(&path, "M%g %gh0.01", x, y)
-			case i+1 == len(stretch) || point.Value != stretch[i-1].Value || point.Value != stretch[i+1].Value:
+			case i+1 == len(segment) || point.Value != segment[i-1].Value || point.Value != segment[i+1].Value:
 				fmt.Fprintf(&path, "L%g %g", x, y)
 			}
-			if p.chart.Dots || len(stretch) == 1 {
+			if p.chart.Dots || len(segment) == 1 {
 				fmt.Fprintf(&marks, "M%g %gh0.01", x, y)
 			}
 		}
@@ -143,12 +149,13 @@ func (p *panel) path(s Series) (lines, dots string) {
 	return path.String(), marks.String()
 }
 
-// addLimits makes one line of all limits with the same name and scope. Its label is right of the panel, where it covers nothing.
+// addLimits draws one line for all limits with the same name and scope. Its label is to the right of the panel, where
+// it covers nothing.
 func (p *panel) addLimits() {
 	for rest := slices.Clone(p.limits); len(rest) > 0; {
 		first := rest[0]
 		same := func(l Limit) bool { return l.Name == first.Name && l.Scope == first.Scope }
-		all := slices.DeleteFunc(slices.Clone(rest), func(l Limit) bool { return !same(l) })
+		changes := slices.DeleteFunc(slices.Clone(rest), func(l Limit) bool { return !same(l) })
 		rest = slices.DeleteFunc(rest, same)
 		drawn := line{Class: "limit", Width: 1.5}
 		if i := slices.IndexFunc(p.series, func(s Series) bool { return s.Name == first.Series }); i >= 0 {
@@ -158,8 +165,8 @@ func (p *panel) addLimits() {
 			drawn.Note = first.Scope
 		}
 		var values []string
-		for _, l := range all {
-			switch values = append(values, measure(l.Value)); {
+		for _, l := range changes {
+			switch values = append(values, formatValue(l.Value)); {
 			case l.LegendOnly:
 				drawn.Note = strings.TrimPrefix(l.Scope+"; not drawn", "; ")
 			case l.Value > p.top:
@@ -167,12 +174,12 @@ func (p *panel) addLimits() {
 			default:
 				drawn.Path += fmt.Sprintf("M%g %gH%g", p.chart.x(l.From), p.y(l.Value), p.chart.x(cmp.Or(l.Until, p.chart.end)))
 				if l.Until == 0 {
-					p.LimitLabels = append(p.LimitLabels, label{p.y(l.Value), "limit " + measure(l.Value), drawn.Class})
+					p.LimitLabels = append(p.LimitLabels, label{p.y(l.Value), "limit " + formatValue(l.Value), drawn.Class})
 				}
 			}
 		}
-		if n := len(values); n > valuesNamed {
-			values = append(values[:valuesNamed-1], fmt.Sprintf("%d more changes", n-valuesNamed+1))
+		if n := len(values); n > maxLegendValues {
+			values = append(values[:maxLegendValues-1], fmt.Sprintf("%d more changes", n-maxLegendValues+1))
 		}
 		drawn.Name = first.Name + " = " + strings.Join(values, ", then ")
 		p.Lines = append(p.Lines, drawn)
@@ -180,7 +187,8 @@ func (p *panel) addLimits() {
 	p.spreadLabels()
 }
 
-// spreadLabels moves each label below the one above it, and drops those that repeat it or find no room.
+// spreadLabels moves the limits' labels down so that they do not overlap. It drops a label that repeats the one above
+// it or no longer fits.
 func (p *panel) spreadLabels() {
 	slices.SortStableFunc(p.LimitLabels, func(a, b label) int { return cmp.Compare(a.At, b.At) })
 	p.LimitLabels = slices.CompactFunc(p.LimitLabels, func(a, b label) bool { return a.Text == b.Text })
@@ -190,12 +198,13 @@ func (p *panel) spreadLabels() {
 	p.LimitLabels = slices.DeleteFunc(p.LimitLabels, func(l label) bool { return l.At > 100 })
 }
 
-// addReadings divides the panel between the times of its points. Neighbours with the same values are one reading.
+// addReadings divides the panel into readings around the times of its points. Adjacent parts with the same values share
+// a reading.
 func (p *panel) addReadings() {
-	var parts [mostReadings + 1]*reading
+	var parts [maxReadings + 1]*reading
 	for _, s := range p.series {
 		for _, point := range s.Points {
-			part := &parts[int(p.chart.x(point.At))*mostReadings/100]
+			part := &parts[int(p.chart.x(point.At))*maxReadings/100]
 			if *part == nil {
 				*part = &reading{from: point.At, to: point.At}
 			}
@@ -203,7 +212,7 @@ func (p *panel) addReadings() {
 		}
 	}
 	for _, r := range slices.DeleteFunc(parts[:], func(r *reading) bool { return r == nil }) {
-		r.Text = p.values(r.from, r.to)
+		r.Text = p.formatReading(r.from, r.to)
 		if n := len(p.Readings); n > 0 && p.Readings[n-1].Text == r.Text && !p.chart.Dots {
 			p.Readings[n-1].to = r.to
 		} else {
@@ -216,23 +225,23 @@ func (p *panel) addReadings() {
 		if i+1 < len(p.Readings) {
 			right = p.chart.x((r.to + p.Readings[i+1].from) / 2)
 		}
-		r.Middle, r.Width, r.Text, left = percent(left+right, 200), percent(right-left, 100), p.chart.span(r.from, r.to)+r.Text, right
+		r.Middle, r.Width, r.Text, left = percent(left+right, 200), percent(right-left, 100), p.chart.formatSpan(r.from, r.to)+r.Text, right
 	}
 }
 
-// values lists the range of each line in a period, and the limits at its end.
-func (p *panel) values(from, to time.Duration) string {
+// formatReading lists the range of each line's values in a period, and the limits that apply at its end.
+func (p *panel) formatReading(from, to time.Duration) string {
 	var text strings.Builder
 	for _, s := range p.series {
 		value := "not measured"
-		if low, high, known := s.during(from, to); known {
-			value = between(measure(low), measure(high))
+		if low, high, known := s.rangeDuring(from, to); known {
+			value = formatRange(formatValue(low), formatValue(high))
 		}
 		fmt.Fprintf(&text, "\n%s: %s", s.Name, value)
 	}
 	for _, l := range p.limits {
 		if !l.LegendOnly && l.From <= to && (l.Until == 0 || to < l.Until) {
-			fmt.Fprintf(&text, "\n%s: %s", l.Name, measure(l.Value))
+			fmt.Fprintf(&text, "\n%s: %s", l.Name, formatValue(l.Value))
 		}
 	}
 	return text.String()

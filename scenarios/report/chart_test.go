@@ -9,17 +9,17 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// ramp is a line that has each value for one second.
-func ramp(s Series, values ...float64) Series {
+// withValues returns s with one point per second for the values. A negative value is unknown.
+func withValues(s Series, values ...float64) Series {
 	for i, v := range values {
 		s.Points = append(s.Points, Point{At: time.Duration(i) * time.Second, Value: v, Unknown: v < 0})
 	}
 	return s
 }
 
-func drawn(t *testing.T, timeline Timeline) []*panel {
+func drawPanels(t *testing.T, timeline Timeline) []*panel {
 	t.Helper()
-	c := chart{Timeline: timeline, end: timeline.end(), span: timeSpan}
+	c := chart{Timeline: timeline, end: timeline.end(), formatSpan: formatTimeSpan}
 	if _, err := c.draw(); err != nil {
 		t.Fatal(err)
 	}
@@ -28,12 +28,12 @@ func drawn(t *testing.T, timeline Timeline) []*panel {
 
 func TestALimitIsDrawnOnlyBesideTheCountThatItLimits(t *testing.T) {
 	g := NewWithT(t)
-	panels := drawn(t, Timeline{
-		Groups: []Series{ramp(Series{Name: "web"}, 0, 250), ramp(Series{Name: "web, waiting", Secondary: true}, 0, 150), ramp(Series{Name: "orders"}, 50, 50)},
+	panels := drawPanels(t, Timeline{
+		Groups: []Series{withValues(Series{Name: "web"}, 0, 250), withValues(Series{Name: "web, waiting", Secondary: true}, 0, 150), withValues(Series{Name: "orders"}, 50, 50)},
 		Series: []Series{
-			ramp(Series{Name: "broker", Role: RoleBroker}, 50, 300),
-			ramp(Series{Name: "ssl", Scope: "listener SSL", Role: RoleBroker}, 0, 250),
-			ramp(Series{Name: "idle", Scope: "listener IDLE", Role: RoleBroker}, 0, 0),
+			withValues(Series{Name: "broker", Role: RoleBroker}, 50, 300),
+			withValues(Series{Name: "ssl", Scope: "listener SSL", Role: RoleBroker}, 0, 250),
+			withValues(Series{Name: "idle", Scope: "listener IDLE", Role: RoleBroker}, 0, 0),
 		},
 		Limits: []Limit{
 			{Name: "all", Value: 400, Series: "broker"},
@@ -59,13 +59,13 @@ func TestALimitIsDrawnOnlyBesideTheCountThatItLimits(t *testing.T) {
 }
 
 func TestALimitWithAScopeThatNoSeriesHasIsDrawnInTheTotal(t *testing.T) {
-	panels := drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, 0, 9)}, Limits: []Limit{{Name: "own", Value: 5, Scope: "x"}}})
+	panels := drawPanels(t, Timeline{Series: []Series{withValues(Series{Name: "n"}, 0, 9)}, Limits: []Limit{{Name: "own", Value: 5, Scope: "x"}}})
 	NewWithT(t).Expect(panels[0].Lines[1]).To(And(HaveField("Path", Not(BeEmpty())), HaveField("Note", "x")))
 }
 
 func TestTheLimitOfAnIdleScopeIsNotDrawnAgainstATotalOfTheSameName(t *testing.T) {
-	panels := drawn(t, Timeline{
-		Series: []Series{ramp(Series{Name: "run 1"}, 0, 30), ramp(Series{Name: "run 1", Scope: "listener SSL"}, 0, 0)},
+	panels := drawPanels(t, Timeline{
+		Series: []Series{withValues(Series{Name: "run 1"}, 0, 30), withValues(Series{Name: "run 1", Scope: "listener SSL"}, 0, 0)},
 		Limits: []Limit{{Name: "own", Value: 5, Scope: "listener SSL", Series: "run 1"}, {Name: "shared", Value: 9, Scope: "listener SSL"}},
 	})
 	NewWithT(t).Expect(panels[0].Lines[1:]).To(HaveEach(And(HaveField("Path", ""), HaveField("Note", "listener SSL; not drawn"))))
@@ -73,7 +73,7 @@ func TestTheLimitOfAnIdleScopeIsNotDrawnAgainstATotalOfTheSameName(t *testing.T)
 
 func TestTheLegendSaysWhichValueOfALimitIsAboveTheChart(t *testing.T) {
 	limits := []Limit{{Name: "max", Value: 600, Until: time.Second}, {Name: "max", Value: 24, From: time.Second}}
-	panels := drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, 0, 9, 9)}, Limits: limits})
+	panels := drawPanels(t, Timeline{Series: []Series{withValues(Series{Name: "n"}, 0, 9, 9)}, Limits: limits})
 	NewWithT(t).Expect(panels[0].Lines[1]).To(And(HaveField("Name", "max = 600 (above the chart), then 24"), HaveField("Note", "")))
 }
 
@@ -89,11 +89,11 @@ func TestAPlotHasGapsUnlessItJoinsThem(t *testing.T) {
 func TestReadingsHaveEveryPeakAndNoValueInAGap(t *testing.T) {
 	g, values := NewWithT(t), make([]float64, 1001)
 	values[505] = 77
-	g.Expect(drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, values...)}})[0].Readings).To(HaveExactElements(
+	g.Expect(drawPanels(t, Timeline{Series: []Series{withValues(Series{Name: "n"}, values...)}})[0].Readings).To(HaveExactElements(
 		HaveField("Text", "0.0–499.0\u00a0s\nn: 0"), HaveField("Text", "500.0–519.0\u00a0s\nn: 0–77"), HaveField("Text", "520.0–1000.0\u00a0s\nn: 0")))
 
-	ended := ramp(Series{Name: "ended"}, 1)
-	g.Expect(drawn(t, Timeline{Series: []Series{ramp(Series{Name: "n"}, 5, -1, 7), ended}})[0].Readings).To(HaveExactElements(
+	ended := withValues(Series{Name: "ended"}, 1)
+	g.Expect(drawPanels(t, Timeline{Series: []Series{withValues(Series{Name: "n"}, 5, -1, 7), ended}})[0].Readings).To(HaveExactElements(
 		HaveField("Text", HaveSuffix("n: 5\nended: 1")), HaveField("Text", HaveSuffix("n: not measured\nended: not measured")),
 		HaveField("Text", HaveSuffix("n: 7\nended: not measured"))))
 }
@@ -111,7 +111,7 @@ func TestAPlotHasAReadingForEachLabelAndAnAxisForSmallValues(t *testing.T) {
 }
 
 func TestTheHeadingNamesWhatRanAndTheTarget(t *testing.T) {
-	g, moving := NewWithT(t), []Timeline{{Series: []Series{ramp(Series{}, 0, 10)}}}
+	g, moving := NewWithT(t), []Timeline{{Series: []Series{withValues(Series{}, 0, 10)}}}
 	for want, suites := range map[string][]string{
 		"brokerlab":             {""},
 		"Suite acl":             {"acl", "acl"},

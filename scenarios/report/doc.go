@@ -1,8 +1,8 @@
-// Package report writes down what a run of scenario suites found: report.json for programs, junit.xml for CI and
+// Package report writes the results of a run of scenario suites: report.json for programs, junit.xml for CI and
 // report.html for people.
 //
-// A spec attaches what it measured with [Attach]: figures, checks, latency histograms, timelines, tables. When the suites have run, [New]
-// makes a [Report] of ginkgo's own report and these entries, and [Report.Write] writes the three files. The HTML is one file
-// that needs nothing else, no network either. All text in it is escaped by html/template, because
-// names of software, users and certificates come from clients.
+// A spec adds its measurements with [Attach]: figures, checks, latency histograms, timelines and tables. After the run,
+// [New] builds a [Report] from Ginkgo's report and these entries, and [Report.Write] writes the three files. The HTML
+// is a single file that needs no other file and no network. html/template escapes all its text, because the names of
+// software, users and certificates come from clients.
 package report

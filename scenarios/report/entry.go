@@ -10,10 +10,10 @@ type Figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit,omitempty"`
-	Note  string  `json:"note,omitempty"` // what it is to be compared with, how exact it is
+	Note  string  `json:"note,omitempty"` // such as a reference value, or the figure's accuracy
 }
 
-// Latency is a histogram of times, in microseconds.
+// Latency summarizes a histogram of durations, in microseconds.
 type Latency struct {
 	Name    string  `json:"name"`
 	Count   int64   `json:"count"`
@@ -24,35 +24,36 @@ type Latency struct {
 	P99     int64   `json:"p99Micros"`
 	P999    int64   `json:"p999Micros"`
 	Max     int64   `json:"maxMicros"`
-	Buckets []Bar   `json:"buckets"` // in steps of one, two and five; only those between Min and Max
+	Buckets []Bar   `json:"buckets"` // bounds in steps of 1, 2, 5, 10 …; no empty buckets at either end
 }
 
-// Bar is how many times lie above the bar before and up to UpTo.
+// Bar is a histogram bucket. It counts the durations above the previous bucket's bound, up to and including UpTo.
 type Bar struct {
 	UpTo  int64 `json:"upToMicros"`
 	Count int64 `json:"count"`
 }
 
-// NewLatency sums up a histogram of microseconds.
+// NewLatency summarizes a histogram of microseconds.
 func NewLatency(name string, h *hdrhistogram.Histogram) Latency {
 	l := Latency{Name: name, Count: h.TotalCount()}
 	if l.Count > 0 {
 		l.Min, l.Mean, l.Max = h.Min(), h.Mean(), h.Max()
 		l.P50, l.P90 = h.ValueAtQuantile(50), h.ValueAtQuantile(90)
 		l.P99, l.P999 = h.ValueAtQuantile(99), h.ValueAtQuantile(99.9)
-		l.Buckets = buckets(h)
+		l.Buckets = coarseBuckets(h)
 	}
 	return l
 }
 
-// buckets gathers h's own, finer ones in steps of one, two and five, without the empty ones at both ends.
-func buckets(h *hdrhistogram.Histogram) []Bar {
+// coarseBuckets merges the fine buckets of h into buckets with the bounds 1, 2, 5, 10 and so on. It omits the empty
+// ones at both ends.
+func coarseBuckets(h *hdrhistogram.Histogram) []Bar {
 	var out []Bar
-	limit := steps()
-	upTo := limit()
+	nextBound := roundNumbers()
+	upTo := nextBound()
 	for _, fine := range h.Distribution() {
 		for fine.To > upTo {
-			upTo = limit()
+			upTo = nextBound()
 			if len(out) > 0 {
 				out = append(out, Bar{UpTo: upTo})
 			}
@@ -70,8 +71,8 @@ func buckets(h *hdrhistogram.Histogram) []Bar {
 	return out
 }
 
-// steps counts 1, 2, 5, 10, 20, 50 …
-func steps() (next func() int64) {
+// roundNumbers returns a generator of the sequence 1, 2, 5, 10, 20, 50 …
+func roundNumbers() (next func() int64) {
 	decade, i := int64(1), 0
 	return func() int64 {
 		if i == 3 {
@@ -82,29 +83,30 @@ func steps() (next func() int64) {
 	}
 }
 
-// Check is one condition of a spec, with what was observed. One without a Name only shows that its step ran.
+// Check is one condition of a spec, with the value that was observed. A Check without a Name only shows that its step
+// ran.
 type Check struct {
 	Step     string `json:"step,omitempty"`
 	Name     string `json:"name,omitempty"`
 	Expected string `json:"expected,omitempty"`
 	Observed string `json:"observed,omitempty"` // "" if nothing was measured
-	Source   string `json:"source,omitempty"`   // of the value, or why there is none
+	Source   string `json:"source,omitempty"`   // where the value comes from, or why there is none
 	State    State  `json:"state"`              // skipped if it could not be decided, or did not run
 }
 
-// Checks is all conditions of a spec, in their order.
+// Checks lists all conditions of a spec, in order.
 type Checks []Check
 
-// Table is rows of text.
+// Table is a named table of text.
 type Table struct {
 	Name     string     `json:"name"`
 	Columns  []string   `json:"columns"`
 	Rows     [][]string `json:"rows"`
-	States   []State    `json:"-"` // colour the rows of a page; may be shorter than Rows
-	OnlyJSON bool       `json:"-"` // a report's page leaves it out, because it shows the same in another way
+	States   []State    `json:"-"` // the colour of each row in HTML; may be shorter than Rows
+	OnlyJSON bool       `json:"-"` // omit it from report.html, which shows the same data in another form
 }
 
-// StateOf is the state of a row, or "".
+// StateOf returns the state of a row, or "" if it has none.
 func (t Table) StateOf(row int) State {
 	if row < len(t.States) {
 		return t.States[row]
@@ -112,37 +114,37 @@ func (t Table) StateOf(row int) State {
 	return ""
 }
 
-// Evidence is what was kept of a spec that failed.
+// Evidence records where the files and the lab of a failed spec were kept.
 type Evidence struct {
-	Folder string // below the report's own folder; empty: nothing was saved
-	Lab    string // the lab that was left standing; empty: none
+	Folder string // relative to the report directory; empty if nothing was saved
+	Lab    string // name of the lab that was left running; empty if none
 }
 
-// Diagnosis is what was found out about a failure afterwards. Of several, the first counts.
+// Diagnosis is the result of examining a spec's failure afterwards. If a spec attaches several, the first is used.
 type Diagnosis struct {
-	Message      string // replaces that of the failure
+	Message      string // replaces the failure's message
 	Inconclusive bool   // see [Spec.Inconclusive]
 }
 
-// Lack says what kind of thing a skipped spec would have needed.
+// Lack is the kind of prerequisite whose absence made a spec skip.
 type Lack string
 
-// What can be lacking.
+// The kinds of missing prerequisites.
 const (
 	LackPrivileges Lack = "privileges" // root, or a capability
-	LackKernel     Lack = "kernel"     // a feature of the kernel
-	LackTarget     Lack = "target"     // something that the product which the specs run against does not have
-	LackClient     Lack = "client"     // a library of clients, on this machine
+	LackKernel     Lack = "kernel"     // a kernel feature
+	LackTarget     Lack = "target"     // a feature of the broker under test, or its installation
+	LackClient     Lack = "client"     // a client library on this machine
 )
 
 // Unchecked names a part of a spec that could not be checked, and why. The rest of the spec may still pass.
 type Unchecked string
 
-// Notes is what a reader must know to interpret a spec's result. It replaces the notes that were attached before.
+// Notes holds remarks that a reader needs to interpret a spec's result. Attaching it replaces any earlier notes.
 type Notes []string
 
-// Entry is what a spec can attach: [Figure], [Latency], [Timeline], [Table], [Checks], [Notes], [Evidence], [Diagnosis],
-// [Lack] or [Unchecked].
+// Entry is a value that a spec can attach to its report: [Figure], [Latency], [Timeline], [Table], [Checks], [Notes],
+// [Evidence], [Diagnosis], [Lack] or [Unchecked].
 type Entry interface{ entryName() string }
 
 func (f Figure) entryName() string   { return f.Name }
@@ -156,7 +158,7 @@ func (Unchecked) entryName() string  { return "unchecked" }
 func (Diagnosis) entryName() string  { return "diagnosis" }
 func (Lack) entryName() string       { return "lack" }
 
-// Attach adds e to the report of the spec that runs.
+// Attach adds e to the report of the current spec.
 func Attach(e Entry) {
 	ginkgo.AddReportEntry(e.entryName(), ginkgo.ReportEntryVisibilityNever, ginkgo.Offset(1), e)
 }

@@ -1,7 +1,7 @@
 package report
 
 import (
-	_ "embed" // for the script
+	_ "embed" // for grid.js
 	"html/template"
 	"slices"
 
@@ -9,21 +9,24 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 )
 
-// Grid shows access decisions by principal, network and resource, with filters and the coverage of the ACLs. A page may have one.
+// Grid shows access decisions by principal, network and resource, with filters and the coverage of the ACLs. A page may
+// have at most one.
 type Grid struct {
 	Sheets []audit.Sheet
-	Cells  [][][]GridCell // by sheet, resource and network
+	Cells  [][][]GridCell // indexed by sheet, resource and network
 
-	// Results are the legend. A cell names the last one only if all of its decisions have it.
+	// Results is the legend. The last entry is the default: a cell shows it only if all of the cell's decisions have
+	// it.
 	Results []GridResult
-	// Others is the principal that stands for all without a row for a resource; empty if there is none.
+	// Others is the principal that stands for everyone who has no row for a resource. It is empty if there is none.
 	Others string
-	// FilterNote is shown while a principal or resource is typed: what holds for the rows that are hidden.
+	// FilterNote is shown while the reader filters by principal or resource. It explains what applies to the hidden
+	// rows.
 	FilterNote string
 
 	ACLs      []GridACL
-	Covered   string // the heading of the ACLs without a gap
-	Uncovered string // that of the others
+	Covered   string // heading of the list of ACLs without a Gap
+	Uncovered string // heading of the list of ACLs with a Gap
 }
 
 // GridResult is a kind of decision in a [Grid].
@@ -31,10 +34,10 @@ type GridResult struct {
 	Label  string
 	Symbol string
 	Colour string // green (allowed), slate or blue (denied; both look alike), red (a failure), amber or grey
-	First  bool   // the principals that have it come first
+	First  bool   // list the principals with this result first
 }
 
-// GridCell is the decisions for one principal, network and resource.
+// GridCell holds the decisions for one principal, network and resource.
 type GridCell struct {
 	Decisions []GridDecision
 	Note      string
@@ -43,14 +46,15 @@ type GridCell struct {
 // GridDecision is the decision on one operation.
 type GridDecision struct {
 	Operation acl.Operation
-	Result    int    // an index of [Grid.Results]
+	Result    int    // index into [Grid.Results]
 	Text      string // replaces the label of the result, unless empty
 	ACLs      []int  // the numbers of the deciding ACLs
 	Why       string // shown when the cell is selected
 }
 
-// ExplainDecision returns the authorizer's reason for a request, and a decision that names it. That has every matching ACL with
-// the winning permission, beginning with the one that Kafka logs. The caller sets the result.
+// ExplainDecision returns the authorizer's reason for a request, and a [GridDecision] that explains it. If an ACL
+// decided, the decision lists every matching ACL with the winning permission, starting with the one that Kafka logs.
+// numbers maps each ACL to its number in the grid. The caller sets the decision's Result.
 func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query) (acl.Reason, GridDecision) {
 	reason, d := a.Reason(q), GridDecision{Operation: q.Operation}
 	switch {
@@ -74,9 +78,9 @@ func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query
 	return reason, d
 }
 
-// GridACL is an ACL in the coverage of a [Grid].
+// GridACL is an ACL in the coverage lists of a [Grid].
 type GridACL struct {
-	Number int // 0 if no decision can name it
+	Number int // 0 if no decision can refer to it
 	Text   string
 	Gap    string // why the grid does not cover it; empty if it does
 }
@@ -84,5 +88,5 @@ type GridACL struct {
 //go:embed grid.js
 var gridScript template.JS
 
-// gridFuncs are the functions that grid.gohtml uses.
+// gridFuncs returns the functions that grid.gohtml uses.
 func gridFuncs() template.FuncMap { return template.FuncMap{"gridView": newGridView} }

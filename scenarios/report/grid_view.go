@@ -15,27 +15,27 @@ import (
 )
 
 const (
-	openCells   = 200 // how many cells may be unfolded at first: the browser lays out only those
-	openGaps    = 10  // up to this many uncovered ACLs are unfolded
-	mostColumns = 5   // the cells of a wider sheet wrap, and each names its network
-	longSheet   = 100 // the rows of a longer sheet are laid out when they come into view
-	mostNamed   = 2   // how many ACLs a cell names, and how many narrower networks a column
+	maxOpenCells  = 200 // principals start expanded until this many cells show; the browser lays out only those
+	maxOpenGaps   = 10  // the list of uncovered ACLs starts expanded up to this length
+	maxColumns    = 5   // in a wider sheet the cells wrap, and each shows its network
+	longSheetRows = 100 // in a longer sheet, rows are laid out only when they scroll into view
+	maxNamed      = 2   // ACLs that a cell names, and narrower networks that a column names
 )
 
-// gridView is a [Grid] as grid.gohtml and grid.js read it.
+// gridView is a [Grid] in the form that grid.gohtml and grid.js read.
 type gridView struct {
 	*Grid
 
 	Principals []*principalView
 	Operations []acl.Operation
 	Decisions  [][]any // each distinct decision: operation, result, text, why and ACLs
-	Total      int     // of cells
+	Total      int     // number of cells
 	OpenCells  int
 	Gaps, Rest []GridACL
 	OpenGaps   bool
 
-	known      map[string]int // the index in Decisions
-	operations map[acl.Operation]bool
+	decisionIndexes map[string]int // index in Decisions, by a key made of the decision's fields
+	operations      map[acl.Operation]bool
 }
 
 type principalView struct {
@@ -46,7 +46,7 @@ type principalView struct {
 	Counts      []lineView
 
 	cells  int
-	counts []int // of decisions, by result
+	counts []int // number of decisions for each result
 }
 
 type sheetView struct {
@@ -72,10 +72,10 @@ type cellView struct {
 type lineView struct{ Colour, Text string }
 
 func newGridView(g *Grid) *gridView {
-	v := &gridView{Grid: g, OpenCells: openCells, known: map[string]int{}, operations: map[acl.Operation]bool{}}
+	v := &gridView{Grid: g, OpenCells: maxOpenCells, decisionIndexes: map[string]int{}, operations: map[acl.Operation]bool{}}
 	for i := range g.Sheets {
-		if who := g.Sheets[i].Principal; i == 0 || who != g.Sheets[i-1].Principal {
-			p := &principalView{Name: Clean(who), Label: gridName(who), Others: who == g.Others, counts: make([]int, len(g.Results))}
+		if principal := g.Sheets[i].Principal; i == 0 || principal != g.Sheets[i-1].Principal {
+			p := &principalView{Name: Clean(principal), Label: gridName(principal), Others: principal == g.Others, counts: make([]int, len(g.Results))}
 			if p.Others {
 				p.Label = "anybody else"
 			}
@@ -85,19 +85,19 @@ func newGridView(g *Grid) *gridView {
 	}
 	v.Operations = slices.Sorted(maps.Keys(v.operations))
 	v.summarize()
-	for _, one := range g.ACLs {
-		one.Text, one.Gap = Clean(one.Text), Clean(one.Gap)
-		if one.Gap != "" {
-			v.Gaps = append(v.Gaps, one)
+	for _, gridACL := range g.ACLs {
+		gridACL.Text, gridACL.Gap = Clean(gridACL.Text), Clean(gridACL.Gap)
+		if gridACL.Gap != "" {
+			v.Gaps = append(v.Gaps, gridACL)
 		} else {
-			v.Rest = append(v.Rest, one)
+			v.Rest = append(v.Rest, gridACL)
 		}
 	}
-	v.OpenGaps = len(v.Gaps) <= openGaps
+	v.OpenGaps = len(v.Gaps) <= maxOpenGaps
 	return v
 }
 
-// summarize counts each principal's results, orders the principals, and chooses those that start unfolded.
+// summarize counts each principal's results, orders the principals, and chooses those that start expanded.
 func (v *gridView) summarize() {
 	var first, rest []*principalView
 	for _, p := range v.Principals {
@@ -117,13 +117,13 @@ func (v *gridView) summarize() {
 	v.Principals = slices.Concat(first, rest)
 	opened := 0
 	for i, p := range v.Principals {
-		p.Open = opened < openCells && (i < len(first) || v.Total <= openCells || len(v.Principals) == 1)
+		p.Open = opened < maxOpenCells && (i < len(first) || v.Total <= maxOpenCells || len(v.Principals) == 1)
 		opened += p.cells
 	}
 }
 
 func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell) {
-	sheet := sheetView{Wide: len(s.Networks) > mostColumns, Long: len(s.Resources) > longSheet, Columns: columns(s.Networks)}
+	sheet := sheetView{Wide: len(s.Networks) > maxColumns, Long: len(s.Resources) > longSheetRows, Columns: columns(s.Networks)}
 	for i, r := range s.Resources {
 		row := rowView{Type: r.Type, Name: Clean(r.Name), Label: gridName(r.Name), Prefix: r.Others != ""}
 		if row.Prefix {
@@ -147,14 +147,15 @@ func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell
 	p.Sheets = append(p.Sheets, sheet)
 }
 
-// intern returns the indexes of decisions in the list that the script reads.
+// intern adds new decisions to v.Decisions, which grid.js reads, and returns the indexes of all of them, separated by
+// spaces.
 func (v *gridView) intern(decisions []GridDecision) string {
 	indexes := make([]string, len(decisions))
 	for i, d := range decisions {
 		key := fmt.Sprint(int(d.Operation), d.Result, d.ACLs, len(d.Text), d.Text, d.Why)
-		index, ok := v.known[key]
+		index, ok := v.decisionIndexes[key]
 		if !ok {
-			index, v.known[key], v.operations[d.Operation] = len(v.Decisions), len(v.Decisions), true
+			index, v.decisionIndexes[key], v.operations[d.Operation] = len(v.Decisions), len(v.Decisions), true
 			v.Decisions = append(v.Decisions, []any{d.Operation.String(), d.Result, v.text(d), Clean(d.Why), append([]int{}, d.ACLs...)})
 		}
 		indexes[i] = strconv.Itoa(index)
@@ -167,12 +168,13 @@ func (v *gridView) text(d GridDecision) string {
 	return r.Symbol + " " + cmp.Or(d.Text, r.Label)
 }
 
-// lines has a line for each result of a cell, with its operations and its deciding ACLs. Operations that no ACL decides get their own.
+// lines returns a line for each result in a cell, with its operations and its deciding ACLs. Operations that no ACL
+// decides get a separate line.
 func (v *gridView) lines(decisions []GridDecision) []lineView {
-	quiet := len(v.Results) - 1
-	rest := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == quiet })
+	defaultResult := len(v.Results) - 1
+	rest := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool { return d.Result == defaultResult })
 	if len(rest) == 0 {
-		return []lineView{{v.Results[quiet].Colour, v.text(GridDecision{Result: quiet})}}
+		return []lineView{{v.Results[defaultResult].Colour, v.text(GridDecision{Result: defaultResult})}}
 	}
 	byLine := func(a, b GridDecision) int {
 		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), min(len(b.ACLs), 1)-min(len(a.ACLs), 1))
@@ -184,14 +186,15 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 		for n < len(rest) && byLine(rest[n], rest[0]) == 0 {
 			n++
 		}
-		lines = append(lines, lineView{v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + operationsAndACLs(rest[:n], len(decisions))})
+		lines = append(lines, lineView{v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + describeDecisions(rest[:n], len(decisions))})
 		rest = rest[n:]
 	}
 	return lines
 }
 
-// operationsAndACLs describes some of a cell's decisions, which has this many in all.
-func operationsAndACLs(decisions []GridDecision, all int) string {
+// describeDecisions lists the operations and deciding ACLs of some of a cell's decisions. cellTotal is the number of
+// all decisions in the cell.
+func describeDecisions(decisions []GridDecision, cellTotal int) string {
 	var operations, acls []string
 	for _, d := range decisions {
 		if name := d.Operation.String(); !slices.Contains(operations, name) {
@@ -204,23 +207,24 @@ func operationsAndACLs(decisions []GridDecision, all int) string {
 		}
 	}
 	text := strings.Join(operations, ", ")
-	if len(decisions) == all && len(operations) > mostNamed {
+	if len(decisions) == cellTotal && len(operations) > maxNamed {
 		text = "all operations"
 	}
 	if len(acls) > 0 {
-		text += " (" + firstNames(acls) + ")"
+		text += " (" + abbreviateList(acls) + ")"
 	}
 	return text
 }
 
-func firstNames(names []string) string {
-	if len(names) > mostNamed {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:mostNamed], ", "), len(names)-mostNamed)
+func abbreviateList(names []string) string {
+	if len(names) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
 	}
 	return strings.Join(names, ", ")
 }
 
-// columns names networks. Each is followed by the narrower ones inside it.
+// columns returns the column heading of each network. In networks, each must be followed by the narrower ones that it
+// contains.
 func columns(networks []audit.Network) []columnView {
 	all := make([]columnView, len(networks))
 	for i, n := range networks {
@@ -236,26 +240,27 @@ func columns(networks []audit.Network) []columnView {
 			}
 		}
 		if len(inside) > 0 {
-			all[i].Except = "except " + firstNames(inside)
+			all[i].Except = "except " + abbreviateList(inside)
 		}
 	}
 	return all
 }
 
-func networkLabel(n audit.Network, of int) string {
+func networkLabel(n audit.Network, networkCount int) string {
 	switch {
 	case n.Exact:
 		return Clean(n.Client.String())
 	case n.Prefix.IsValid():
 		return n.Prefix.String()
-	case of == 1:
+	case networkCount == 1:
 		return "everywhere"
 	}
 	return "everywhere else"
 }
 
-// networkBits is the address family and the bits of a network's prefix, so that one network contains another if it is a prefix
-// of it as text. An address whose clients differ by zone gets a suffix: it then contains no typed address, and lies inside it.
+// networkBits encodes a network as its address family and the bits of its prefix. One network then contains another if
+// its string is a prefix of the other's. An address whose clients differ by IPv6 zone gets a suffix, so that it lies
+// inside the address that a reader types into the filter and does not contain it.
 func networkBits(n audit.Network) string {
 	if !n.Prefix.IsValid() {
 		return ""

@@ -14,24 +14,25 @@ import (
 )
 
 //go:embed *.gohtml
-var pages embed.FS
+var templates embed.FS
 
 //go:embed style.css
 var style template.CSS
 
-// Style is the style sheet of every report, for pages that should look the same.
+// Style returns the style sheet of the reports, for other pages that should look the same.
 func Style() template.CSS { return style }
 
-// HTML is report.html.
+// HTML returns the content of report.html.
 func (r *Report) HTML() ([]byte, error) {
 	if r.Page != nil {
 		return r.Page.HTML()
 	}
-	return fill("report.gohtml", r.overview(), "")
+	return renderPage("report.gohtml", r.overview(), "")
 }
 
-// fill executes the page of this name; script is the only one that its content security policy allows.
-func fill(name string, data any, script template.JS) ([]byte, error) {
+// renderPage executes the template with this name. script is the only script that the page's content security policy
+// allows.
+func renderPage(name string, data any, script template.JS) ([]byte, error) {
 	t, err := template.New(name).Funcs(template.FuncMap{
 		"style":      Style,
 		"script":     func() template.JS { return script },
@@ -41,10 +42,10 @@ func fill(name string, data any, script template.JS) ([]byte, error) {
 		"plot":       plotChart,
 		"breakable":  breakable,
 		"micros":     Micros,
-		"value":      figureValue,
-		"seconds":    seconds,
+		"value":      formatFigure,
+		"seconds":    formatSeconds,
 		"time":       func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
-	}).Funcs(gridFuncs()).ParseFS(pages, name, "parts.gohtml", "grid.gohtml")
+	}).Funcs(gridFuncs()).ParseFS(templates, name, "parts.gohtml", "grid.gohtml")
 	if err != nil {
 		return nil, fmt.Errorf("parse the page: %w", err)
 	}
@@ -55,7 +56,7 @@ func fill(name string, data any, script template.JS) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// scriptHash is the source expression that allows script in a content security policy, or "" without a script.
+// scriptHash returns the hash that allows script in a content security policy, or "" if there is no script.
 func scriptHash(script template.JS) string {
 	if script == "" {
 		return ""
@@ -64,20 +65,20 @@ func scriptHash(script template.JS) string {
 	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// breakable lets a line break after each slash, so that a long path does not break inside a word.
+// breakable escapes text and allows a line break after each slash, so that a long path does not break inside a word.
 func breakable(text string) template.HTML {
 	return template.HTML(strings.ReplaceAll(template.HTMLEscapeString(text), "/", "/<wbr>")) //nolint:gosec // it is escaped
 }
 
-func seconds(s float64) string {
+func formatSeconds(s float64) string {
 	if s < 1 {
 		return fmt.Sprintf("%.0f ms", s*1000)
 	}
 	return fmt.Sprintf("%.1f s", s)
 }
 
-// figureValue prints six digits, and large numbers in full.
-func figureValue(v float64) string {
+// formatFigure formats v with six significant digits, and large numbers in full.
+func formatFigure(v float64) string {
 	if math.Abs(v) >= 1e5 {
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	}

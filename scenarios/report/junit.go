@@ -14,54 +14,55 @@ import (
 )
 
 // junitOfSpecs returns a test case for each selected spec, with its suite as the class. Measurements are left to report.json.
-func (r *Report) junitOfSpecs(folder string) (*reporters.JUnitTestSuites, error) {
+func (r *Report) junitOfSpecs(dir string) (*reporters.JUnitTestSuites, error) {
 	run := r.ginkgo
 	run.SpecReports = slices.DeleteFunc(slices.Clone(run.SpecReports), func(s types.SpecReport) bool {
-		return s.LeafNodeType != types.NodeTypeIt || leftOut(&s)
+		return s.LeafNodeType != types.NodeTypeIt || isFilteredOut(&s)
 	})
 	for i := range run.SpecReports {
 		run.SpecReports[i].ReportEntries = nil
 		run.SpecReports[i].SpecEvents = nil
 	}
-	all, err := ginkgoJUnit(run, folder)
+	suites, err := ginkgoJUnit(run, dir)
 	if err != nil {
 		return nil, err
 	}
-	suite := &all.TestSuites[0]
+	suite := &suites.TestSuites[0]
 	for i := range suite.TestCases {
 		c := &suite.TestCases[i]
 		c.Classname = cmp.Or(SuiteOf(&run.SpecReports[i]), c.Classname)
 		if i < len(r.Specs) {
-			r.Specs[i].addTo(c)
+			r.Specs[i].annotateTestCase(c)
 		}
 	}
-	return all, nil
+	return suites, nil
 }
 
-func (r *Report) writeJUnit(folder string) error {
-	all, err := r.junitOfSpecs(folder)
+func (r *Report) writeJUnit(dir string) error {
+	suites, err := r.junitOfSpecs(dir)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
 	if cases := r.cases(); len(cases) > 0 {
-		replaceCases(all, cases)
+		replaceCases(suites, cases)
 	}
-	properties := &all.TestSuites[0].Properties.Properties
+	properties := &suites.TestSuites[0].Properties.Properties
 	if r.Target != "" {
 		*properties = append(*properties, reporters.JUnitProperty{Name: "Target", Value: r.Target})
 	}
 	if r.Scale != 0 {
 		*properties = append(*properties, reporters.JUnitProperty{Name: "Scale", Value: strconv.FormatFloat(r.Scale, 'g', -1, 64)})
 	}
-	text, err := xml.MarshalIndent(all, "", "  ")
+	text, err := xml.MarshalIndent(suites, "", "  ")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
-	return writeFile(folder, JUnitFile, slices.Concat([]byte(xml.Header), text, []byte("\n")))
+	return writeFile(dir, JUnitFile, slices.Concat([]byte(xml.Header), text, []byte("\n")))
 }
 
-// addTo gives the spec's test case what ginkgo does not know.
-func (s *Spec) addTo(c *reporters.JUnitTestCase) {
+// annotateTestCase adds to a spec's JUnit test case the details that Ginkgo does not know: the diagnosis, notes,
+// unchecked parts and the command to run it again.
+func (s *Spec) annotateTestCase(c *reporters.JUnitTestCase) {
 	if s.Inconclusive && c.Error != nil {
 		c.Error.Message = s.Message
 	}
@@ -75,21 +76,23 @@ func (s *Spec) addTo(c *reporters.JUnitTestCase) {
 	for _, note := range s.Notes {
 		c.SystemOut += note + "\n"
 	}
-	for _, what := range s.Unchecked {
-		c.SystemOut += "Not checked: " + what + "\n"
+	for _, part := range s.Unchecked {
+		c.SystemOut += "Not checked: " + part + "\n"
 	}
 	if s.Rerun != "" {
 		c.SystemOut += "Run it again: " + s.Rerun + "\n"
 	}
 }
 
-// ginkgoJUnit returns ginkgo's JUnit form of run: one suite, with a case for each spec. Ginkgo offers it only as a file.
-func ginkgoJUnit(run types.Report, folder string) (*reporters.JUnitTestSuites, error) {
-	scratch, err := os.MkdirTemp(folder, ".junit-*") // ginkgo would follow any link, and a pipe cannot be read back
+// ginkgoJUnit returns Ginkgo's JUnit report of run: one suite, with a case for each spec. Ginkgo can only write it to a
+// file, so this reads it back from a temporary directory below dir.
+func ginkgoJUnit(run types.Report, dir string) (*reporters.JUnitTestSuites, error) {
+	// Ginkgo must not write junit.xml itself: it would follow a symlink, and a pipe cannot be read back.
+	scratch, err := os.MkdirTemp(dir, ".junit-*")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(scratch) //nolint:errcheck // the report is complete without that
+	defer os.RemoveAll(scratch) //nolint:errcheck // the report is complete even if this fails
 	path := filepath.Join(scratch, JUnitFile)
 	config := reporters.JunitReportConfig{OmitTimelinesForSpecState: types.SpecStatePassed | types.SpecStateSkipped}
 	err = reporters.GenerateJUnitReportWithConfig(run, path, config)
@@ -100,6 +103,6 @@ func ginkgoJUnit(run types.Report, folder string) (*reporters.JUnitTestSuites, e
 	if err != nil {
 		return nil, err
 	}
-	var all reporters.JUnitTestSuites
-	return &all, xml.Unmarshal(text, &all)
+	var suites reporters.JUnitTestSuites
+	return &suites, xml.Unmarshal(text, &suites)
 }

@@ -11,8 +11,8 @@ import (
 type Case struct {
 	Class, Name  string
 	State        State
-	Inconclusive bool // a failed case could not run or could not be measured
-	Interrupted  bool // a failed case is a JUnit error
+	Inconclusive bool // the failed case could not run or could not be measured
+	Interrupted  bool // report the failed case as a JUnit error
 	Seconds      float64
 	Message      string // why it failed or was skipped
 	Output       string
@@ -24,7 +24,7 @@ func (r *Report) SetCases(cases []Case) {
 	r.ginkgo.SpecReports = append(slices.Clip(r.ginkgo.SpecReports), types.SpecReport{LeafNodeType: types.NodeTypeReportAfterSuite, ReportEntries: entries})
 }
 
-// cases returns what [Report.SetCases] was given last.
+// cases returns the argument of the last call of [Report.SetCases].
 func (r *Report) cases() (cases []Case) {
 	for i := range r.ginkgo.SpecReports {
 		entries := r.ginkgo.SpecReports[i].ReportEntries
@@ -37,9 +37,9 @@ func (r *Report) cases() (cases []Case) {
 	return cases
 }
 
-// replaceCases gives the only suite other cases, and counts them.
-func replaceCases(all *reporters.JUnitTestSuites, cases []Case) {
-	old := &all.TestSuites[0]
+// replaceCases replaces the test cases of the only suite, and recomputes the totals.
+func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
+	old := &suites.TestSuites[0]
 	suite := reporters.JUnitTestSuite{
 		Name: old.Name, Package: old.Package, Time: old.Time, Timestamp: old.Timestamp, Properties: old.Properties, Tests: len(cases),
 	}
@@ -64,9 +64,9 @@ func replaceCases(all *reporters.JUnitTestSuites, cases []Case) {
 		}
 		suite.TestCases = append(suite.TestCases, out)
 	}
-	all.TestSuites[0] = suite
-	all.Tests = suite.Tests
-	all.Disabled = suite.Skipped
-	all.Errors = suite.Errors
-	all.Failures = suite.Failures
+	suites.TestSuites[0] = suite
+	suites.Tests = suite.Tests
+	suites.Disabled = suite.Skipped
+	suites.Errors = suite.Errors
+	suites.Failures = suite.Failures
 }

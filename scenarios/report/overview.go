@@ -7,59 +7,62 @@ import (
 )
 
 const (
-	// failuresShown is how many failures the top of a report has. The others are in their suites.
+	// failuresShown is the maximum number of failures at the top of a report. The others appear only in their suites.
 	failuresShown = 10
-	// rowsShown is how many specs a report may have for its suites to start open.
-	rowsShown = 30
-	// messageLines is how much of a failure's message is at the top.
+	// maxSpecsExpanded is the largest number of specs for which a report's suites start expanded.
+	maxSpecsExpanded = 30
+	// messageLines is the number of lines of a failure's message that are shown at the top.
 	messageLines = 8
-	// A histogram needs histogramCount times in histogramBars bars to say more than its percentiles. A spec shows histogramsShown.
-	histogramCount, histogramBars, histogramsShown = 200, 3, 3
-	// suitesNamed is how many suites the heading names.
+	// A histogram is drawn only with at least minHistogramSamples samples and minHistogramBars bars; with fewer it adds
+	// nothing to its percentiles. A spec shows at most histogramsShown.
+	minHistogramSamples, minHistogramBars, histogramsShown = 200, 3, 3
+	// suitesNamed is the maximum number of suites that the heading lists by name.
 	suitesNamed = 4
-	// figuresShown is how many figures the row of a spec has.
+	// figuresShown is the number of figures in a spec's collapsed row.
 	figuresShown = 3
-	// plainTitle is the title of brokerlab run. The heading replaces it with what ran.
-	plainTitle = "brokerlab"
+	// defaultTitle is the title that `brokerlab run` gives its reports. The heading replaces it with the names of the
+	// suites or scenarios.
+	defaultTitle = "brokerlab"
 )
 
-// overview is a report as report.gohtml shows it.
+// overview is a report in the form that report.gohtml reads.
 type overview struct {
 	*Report
 	Verdict  Verdict
-	Counts   counts
-	Failures []*row // the first failuresShown
-	Gaps     []*gap
-	Lead     *row // whose first timeline is at the top; may be nil
-	Suites   []*suite
+	Counts   resultCounts
+	Failures []*specRow // at most failuresShown
+	Gaps     []*coverageGap
+	Lead     *specRow // the spec whose first timeline is shown at the top; may be nil
+	Suites   []*suiteView
 }
 
-// row is a spec on the page.
-type row struct {
+// specRow is one spec's row on the page.
+type specRow struct {
 	*Spec
 	ID         string
-	Charts     []Timeline // without the one at the top
+	Charts     []Timeline // without the timeline that is shown at the top
 	Histograms []Latency
 	Lead, Open bool
 }
 
-// suite is the specs of one suite, in the order in which they ran.
-type suite struct {
+// suiteView holds the specs of one suite, in the order in which they ran.
+type suiteView struct {
 	Name   string
-	Counts counts
-	Rows   []*row
+	Counts resultCounts
+	Rows   []*specRow
 	Open   bool
 }
 
-// counts is how many specs ended in each way. Unlike in [Totals], the failed ones do not include the inconclusive ones.
-type counts struct {
+// resultCounts counts specs by their result. Unlike in a report's [Totals], Failed does not include the inconclusive
+// specs.
+type resultCounts struct {
 	Totals
 	Inconclusive int
-	Partial      int // of the passed ones, those that left out a check
+	Partial      int // passed specs that omitted a check
 	Seconds      float64
 }
 
-func (c *counts) count(s *Spec) {
+func (c *resultCounts) count(s *Spec) {
 	c.add(s.State)
 	c.Seconds += s.Seconds
 	if s.State == Passed && len(s.Unchecked) > 0 {
@@ -70,22 +73,22 @@ func (c *counts) count(s *Spec) {
 	}
 }
 
-// gap is one reason why specs were skipped or not checked in full.
-type gap struct {
+// coverageGap is one reason why specs were skipped or not checked in full, with the first such spec and their number.
+type coverageGap struct {
 	Text  string
-	First *row
+	First *specRow
 	Specs int
 }
 
 func (r *Report) overview() *overview {
 	o := &overview{Report: r, Verdict: r.verdict()}
-	rows := make([]*row, len(r.Specs))
-	suites := map[string]*suite{}
+	rows := make([]*specRow, len(r.Specs))
+	suites := map[string]*suiteView{}
 	for i := range r.Specs {
-		s := newRow(&r.Specs[i], i)
+		s := newSpecRow(&r.Specs[i], i)
 		rows[i], s.Open = s, len(r.Specs) == 1
 		if suites[s.Suite] == nil {
-			suites[s.Suite] = &suite{Name: s.Suite, Open: len(r.Specs) <= rowsShown}
+			suites[s.Suite] = &suiteView{Name: s.Suite, Open: len(r.Specs) <= maxSpecsExpanded}
 			o.Suites = append(o.Suites, suites[s.Suite])
 		}
 		suites[s.Suite].Rows = append(suites[s.Suite].Rows, s)
@@ -95,21 +98,23 @@ func (r *Report) overview() *overview {
 			o.Failures = append(o.Failures, s)
 		}
 	}
-	o.Gaps = gaps(rows)
-	if o.Lead = o.lead(rows); o.Lead != nil {
+	o.Gaps = collectGaps(rows)
+	if o.Lead = o.chooseLead(rows); o.Lead != nil {
 		o.Lead.Lead, o.Lead.Charts = true, o.Lead.Charts[1:]
 	}
 	return o
 }
 
-func newRow(s *Spec, index int) *row {
-	r := &row{Spec: s, ID: fmt.Sprintf("spec-%d", index)}
+// newSpecRow builds a spec's row, and selects the timelines and histograms that are worth drawing.
+func newSpecRow(s *Spec, index int) *specRow {
+	r := &specRow{Spec: s, ID: fmt.Sprintf("spec-%d", index)}
 	r.Charts = slices.DeleteFunc(slices.Clone(s.Timelines), func(t Timeline) bool {
-		return t.end() == 0 || s.State != Failed && len(s.Checks) == 0 && t.flat()
+		return t.end() == 0 || s.State != Failed && len(s.Checks) == 0 && t.isFlat()
 	})
-	for _, l := range slices.Backward(s.Latencies) { // those of the fleets come last, after the spec's own
+	// Fleets attach their latencies after the spec's own. Of two equal histograms, the earlier is kept.
+	for _, l := range slices.Backward(s.Latencies) {
 		same := func(other Latency) bool { return slices.Equal(other.Buckets, l.Buckets) }
-		if l.Count >= histogramCount && len(l.Buckets) >= histogramBars {
+		if l.Count >= minHistogramSamples && len(l.Buckets) >= minHistogramBars {
 			r.Histograms = slices.Insert(slices.DeleteFunc(r.Histograms, same), 0, l)
 		}
 	}
@@ -117,41 +122,43 @@ func newRow(s *Spec, index int) *row {
 	return r
 }
 
-// lead chooses the spec whose chart is at the top: the only one, or the first failure that has a chart and is not among overlaid runs.
-func (o *overview) lead(rows []*row) *row {
+// chooseLead returns the spec whose chart is shown at the top, or nil: the only spec, or else the first failed one. It
+// must have a chart and not be part of a [Comparison].
+func (o *overview) chooseLead(rows []*specRow) *specRow {
 	for _, r := range rows {
-		if (r.State == Failed || len(rows) == 1) && len(r.Charts) > 0 && !o.compared(r.Spec) {
+		if (r.State == Failed || len(rows) == 1) && len(r.Charts) > 0 && !o.isCompared(r.Spec) {
 			return r
 		}
 	}
 	return nil
 }
 
-// Heading says what ran, and against what.
+// Heading returns the page's heading: the suites or scenarios that ran, and the target.
 func (o *overview) Heading() string {
 	var names []string
 	for _, s := range o.Suites {
 		names = append(names, s.Name)
 	}
-	what := o.Title
+	subject := o.Title
 	switch n := len(names); {
-	case what != "" && what != plainTitle:
+	case subject != "" && subject != defaultTitle:
 	case o.Noun() == "scenario" && len(o.Specs) == 1:
-		what = withoutFile(o.Specs[0].Name)
+		subject = withoutFile(o.Specs[0].Name)
 	case o.Noun() == "scenario":
-		what = fmt.Sprintf("%d scenarios", len(o.Specs))
+		subject = fmt.Sprintf("%d scenarios", len(o.Specs))
 	case n == 0 || slices.Contains(names, ""):
 	case n == 1:
-		what = "Suite " + names[0]
+		subject = "Suite " + names[0]
 	case n <= suitesNamed:
-		what = "Suites " + strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+		subject = "Suites " + strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	default:
-		what = fmt.Sprintf("%d suites", n)
+		subject = fmt.Sprintf("%d suites", n)
 	}
-	return strings.TrimSuffix(what+" on "+o.Target, " on ")
+	return strings.TrimSuffix(subject+" on "+o.Target, " on ")
 }
 
-// withoutFile cuts a scenario's title before its file, which is in the last parentheses. Name and file may have their own.
+// withoutFile removes the file name, which is in the final parentheses, from a scenario's title. The name and the file
+// may contain parentheses too.
 func withoutFile(title string) string {
 	for rest := title; strings.Contains(rest, " ("); {
 		rest = rest[:strings.LastIndex(rest, " (")]
@@ -162,14 +169,14 @@ func withoutFile(title string) string {
 	return title
 }
 
-func (o *overview) compared(s *Spec) bool {
+func (o *overview) isCompared(s *Spec) bool {
 	return slices.ContainsFunc(o.Comparisons, func(c Comparison) bool { return slices.Contains(c.Specs, s.Name) })
 }
 
-// LeadChart is the chart at the top.
-func (o *overview) LeadChart() Timeline { return newRow(o.Lead.Spec, 0).Charts[0] }
+// LeadChart returns the chart that is shown at the top.
+func (o *overview) LeadChart() Timeline { return newSpecRow(o.Lead.Spec, 0).Charts[0] }
 
-// Noun is what the report counts.
+// Noun returns the word for the report's items: "spec" or "scenario".
 func (o *overview) Noun() string {
 	if len(o.Suites) == 1 && o.Suites[0].Name == "scenario" {
 		return "scenario"
@@ -177,31 +184,32 @@ func (o *overview) Noun() string {
 	return "spec"
 }
 
-// MoreFailures is how many failures are not at the top.
+// MoreFailures returns the number of failures that are not shown at the top.
 func (o *overview) MoreFailures() int { return o.Totals.Failed - len(o.Failures) }
 
-func gaps(rows []*row) []*gap {
-	var all []*gap
-	byText := map[string]*gap{}
-	add := func(text string, r *row) {
+func collectGaps(rows []*specRow) []*coverageGap {
+	var all []*coverageGap
+	byText := map[string]*coverageGap{}
+	add := func(text string, r *specRow) {
 		if byText[text] == nil {
-			byText[text] = &gap{Text: text, First: r}
+			byText[text] = &coverageGap{Text: text, First: r}
 			all = append(all, byText[text])
 		}
 		byText[text].Specs++
 	}
 	for _, r := range rows {
-		if why, _, _ := strings.Cut(r.Message, "\n"); r.State == Skipped {
-			add(strings.TrimSuffix("skipped: "+why, ": "), r)
+		if reason, _, _ := strings.Cut(r.Message, "\n"); r.State == Skipped {
+			add(strings.TrimSuffix("skipped: "+reason, ": "), r)
 		}
-		for _, what := range r.Unchecked {
-			add("not checked: "+what, r)
+		for _, part := range r.Unchecked {
+			add("not checked: "+part, r)
 		}
 	}
 	return all
 }
 
-// verdict is a plain pass only if specs ran, and all of them passed with all their checks.
+// verdict returns the overall result. It is an unqualified "passed" only if specs ran, and all of them passed with all
+// their checks.
 func (r *Report) verdict() Verdict {
 	some := func(is func(Spec) bool) bool { return slices.ContainsFunc(r.Specs, is) }
 	switch {
@@ -221,8 +229,8 @@ func (r *Report) verdict() Verdict {
 	return Verdict{State: Passed, Text: "passed"}
 }
 
-// Result is the spec's state as the page shows it.
-func (r *row) Result() Verdict {
+// Result returns the spec's state as the page shows it.
+func (r *specRow) Result() Verdict {
 	switch {
 	case r.Inconclusive:
 		return Verdict{State: Skipped, Text: "inconclusive"}
@@ -232,26 +240,26 @@ func (r *row) Result() Verdict {
 	return Verdict{State: r.State, Text: string(r.State)}
 }
 
-// Excerpt is the beginning of the message.
-func (r *row) Excerpt() string {
-	const mostBytes = 1000
+// Excerpt returns the beginning of the spec's message.
+func (r *specRow) Excerpt() string {
+	const maxBytes = 1000
 	lines := strings.SplitAfterN(r.Message, "\n", messageLines+1)
 	text := strings.Join(lines[:min(len(lines), messageLines)], "")
-	if text = strings.ToValidUTF8(text[:min(len(text), mostBytes)], ""); text != r.Message {
+	if text = strings.ToValidUTF8(text[:min(len(text), maxBytes)], ""); text != r.Message {
 		text += "…"
 	}
 	return text
 }
 
-// Unmet is the checks that ran and did not pass.
-func (r *row) Unmet() Checks {
+// Unmet returns the checks that ran and did not pass.
+func (r *specRow) Unmet() Checks {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.State == Passed || c.Expected == "" })
 }
 
-// KeyFigures is the figures that the row shows without being opened.
-func (r *row) KeyFigures() []Figure { return r.Figures[:min(len(r.Figures), figuresShown)] }
+// KeyFigures returns the figures that the row shows while it is collapsed.
+func (r *specRow) KeyFigures() []Figure { return r.Figures[:min(len(r.Figures), figuresShown)] }
 
-// Detailed reports whether the row opens.
-func (r *row) Detailed() bool {
+// Detailed reports whether the row has details to expand.
+func (r *specRow) Detailed() bool {
 	return r.Lead || r.Message != "" || r.Output != "" || len(r.Checks)+len(r.Notes)+len(r.Figures)+len(r.Latencies)+len(r.Charts)+len(r.Tables) > 0
 }

@@ -5,23 +5,24 @@ import (
 	"slices"
 )
 
-// Page is a report of something else than suites, as one HTML file: figures, charts and tables under headings.
+// Page is a single-file HTML report for results other than those of suites. It has sections with figures, charts and
+// tables.
 type Page struct {
 	Title    string
 	Verdict  *Verdict // may be nil
-	Lead     []string // lines below the title
+	Lead     []string // lines of text below the title
 	Sections []Section
 }
 
-// Verdict is the answer with which a [Page] opens.
+// Verdict is the overall result that is shown at the top of a [Page].
 type Verdict struct {
-	State    State // gives the colour: [Skipped] for an answer with gaps, "" for one that neither passes nor fails
+	State    State // selects the colour: [Skipped] for an incomplete result, "" for one that neither passes nor fails
 	Text     string
 	Failures []string
 	Details  []string
 }
 
-// Section is a part of a [Page].
+// Section is the part of a [Page] under one heading.
 type Section struct {
 	Name      string
 	Text      []string // paragraphs
@@ -44,12 +45,13 @@ type Headline struct {
 	Note  string
 }
 
-// Plot is lines over something else than time.
+// Plot is a line chart whose horizontal axis is not time.
 type Plot struct {
 	Name   string
 	Unit   string
-	Labels []string // of the points
-	// At places the points on an axis of numbers from 0, in ascending order; nil: they are evenly spaced.
+	Labels []string // one for each point on the horizontal axis
+	// At gives the points' positions on a numeric axis that starts at 0, in ascending order. If it is nil, they are
+	// evenly spaced.
 	At     []int
 	Lines  []Line
 	Limits []Limit
@@ -58,18 +60,18 @@ type Plot struct {
 	JoinGaps bool
 }
 
-// Line is one line of a plot: a value for each label; nil where there is none.
+// Line is one line of a [Plot]. Values has an entry for each label, which is nil if there is no value.
 type Line struct {
 	Name   string
 	Values []*float64
 	Role   Role
 }
 
-// HTML is the page.
+// HTML renders the page.
 func (p *Page) HTML() ([]byte, error) {
 	var script template.JS
 	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Grid != nil }) {
 		script = gridScript
 	}
-	return fill("page.gohtml", p, script)
+	return renderPage("page.gohtml", p, script)
 }

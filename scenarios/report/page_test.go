@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAPageEscapesWhatOthersWroteAndLeavesOutWhatIsNotKnown(t *testing.T) {
+func TestPageEscapesTextAndOmitsUnknownValues(t *testing.T) {
 	const hostile = "<script>alert(1)</script>"
 	p := Page{Title: hostile, Lead: []string{hostile}, Sections: []Section{{
 		Name: hostile, Text: []string{hostile},
@@ -33,7 +33,7 @@ func TestAPageEscapesWhatOthersWroteAndLeavesOutWhatIsNotKnown(t *testing.T) {
 
 func TestTicksFitTheirAxis(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 2.5: "2.5", 1234.4: "1234", 190000: "190000", 0.123456: "0.123", -3: "-3"} {
-		if got := measure(v); got != want {
+		if got := formatValue(v); got != want {
 			t.Errorf("measure(%v) = %q, want %q", v, got, want)
 		}
 	}

@@ -19,10 +19,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
-// Schema names the shape of report.json. It changes when a field changes its meaning or goes; new fields may come.
+// Schema identifies the format of report.json. It changes when a field is removed or changes its meaning, but not when
+// one is added.
 const Schema = "brokerlab/report/v1"
 
-// Report is report.json.
+// Report holds the results of a run. Its JSON encoding is report.json.
 type Report struct {
 	Schema    string    `json:"schema"`
 	Title     string    `json:"title"`
@@ -32,27 +33,27 @@ type Report struct {
 	Seed      int64     `json:"seed"`
 	Scale     float64   `json:"scale,omitempty"` // factor on the number of clients; see [Report.SetScale]
 	Filter    string    `json:"labelFilter,omitempty"`
-	Target    string    `json:"target,omitempty"`   // the product that the specs ran against, as people call it
-	Problems  []string  `json:"problems,omitempty"` // of the run as a whole
-	Notes     []string  `json:"notes,omitempty"`    // what a reader must know to interpret the results
+	Target    string    `json:"target,omitempty"`   // display name of the product that the specs ran against
+	Problems  []string  `json:"problems,omitempty"` // errors of the run as a whole
+	Notes     []string  `json:"notes,omitempty"`    // remarks that a reader needs to interpret the results
 	Host      Host      `json:"host"`
 	Totals    Totals    `json:"totals"`
 	Specs     []Spec    `json:"specs"`
-	Page      *Page     `json:"-"` // if not nil, it is report.html
+	Page      *Page     `json:"-"` // if not nil, it is rendered as report.html
 	// Comparisons are shown after the failures. Their data is in the specs.
 	Comparisons []Comparison `json:"-"`
 
 	ginkgo types.Report
 }
 
-// Comparison is several runs of one scenario, overlaid in one chart and side by side in a table.
+// Comparison holds several runs of one scenario, overlaid in one chart and side by side in a table.
 type Comparison struct {
-	Specs    []string // their names
+	Specs    []string // names of the compared specs
 	Timeline Timeline
 	Table    Table
 }
 
-// Host is where the suites ran.
+// Host describes the machine that ran the suites.
 type Host struct {
 	Kernel string `json:"kernel"`
 	Arch   string `json:"arch"`
@@ -60,7 +61,7 @@ type Host struct {
 	Go     string `json:"go"`
 }
 
-// Totals counts the specs that were chosen.
+// Totals counts the selected specs by state.
 type Totals struct {
 	Specs   int `json:"specs"`
 	Passed  int `json:"passed"`
@@ -80,20 +81,20 @@ func (t *Totals) add(s State) {
 	}
 }
 
-// State is how a spec ended.
+// State is the result of a spec.
 type State string
 
-// The states. A spec that was interrupted, ran out of time or panicked has failed.
+// The states. A spec that timed out or panicked has failed. One that was interrupted counts as skipped.
 const (
 	Passed  State = "passed"
 	Failed  State = "failed"
 	Skipped State = "skipped"
 )
 
-// Spec is one promise.
+// Spec holds the result and the measurements of one spec.
 type Spec struct {
 	Suite     string     `json:"suite"` // see [SuiteOf]
-	Name      string     `json:"name"`  // with all containers around it
+	Name      string     `json:"name"`  // includes the texts of its containers
 	Labels    []string   `json:"labels"`
 	State     State      `json:"state"`
 	Seconds   float64    `json:"seconds"`
@@ -101,25 +102,25 @@ type Spec struct {
 	Message   string     `json:"message,omitempty"` // why it failed or was skipped
 	Location  string     `json:"location,omitempty"`
 	Output    string     `json:"output,omitempty"`
-	Attempts  int        `json:"attempts,omitempty"`  // how often it was tried, where a run repeats its specs
-	Lacks     Lack       `json:"lacks,omitempty"`     // what kind of thing was not there, of a skipped spec
-	Folder    string     `json:"folder,omitempty"`    // what was saved of a failed spec, relative to the report
-	Lab       string     `json:"lab,omitempty"`       // the lab of a failed spec that was left standing
+	Attempts  int        `json:"attempts,omitempty"`  // number of runs, if the run repeats its specs
+	Lacks     Lack       `json:"lacks,omitempty"`     // the kind of prerequisite that a skipped spec lacked
+	Folder    string     `json:"folder,omitempty"`    // evidence directory of a failed spec, relative to the report
+	Lab       string     `json:"lab,omitempty"`       // name of a failed spec's lab, if it was left running
 	Unchecked []string   `json:"unchecked,omitempty"` // see [Unchecked]
 	Rerun     string     `json:"rerun,omitempty"`     // the shell command that runs a failed spec again
 	Figures   []Figure   `json:"figures,omitempty"`
 	Latencies []Latency  `json:"latencies,omitempty"`
 	Timelines []Timeline `json:"timelines,omitempty"`
 	Tables    []Table    `json:"tables,omitempty"`
-	Plots     []Plot     `json:"-"` // suites attach none
+	Plots     []Plot     `json:"-"` // specs cannot attach plots
 	Checks    Checks     `json:"checks,omitempty"`
 	Notes     Notes      `json:"notes,omitempty"`
-	// Inconclusive says that a failed spec could not run or could not be measured.
+	// Inconclusive is true if a failed spec could not run or could not be measured.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
-// SuiteOf is the suite that a spec belongs to: the first label of its outermost container, which is how `brokerlab run
-// SUITE` finds it. "" without one.
+// SuiteOf returns the suite that a spec belongs to, or "" if it has none. The suite is the first label of the spec's
+// outermost container, which is how `brokerlab run SUITE` finds it.
 func SuiteOf(s *types.SpecReport) string {
 	if len(s.ContainerHierarchyLabels) == 0 || len(s.ContainerHierarchyLabels[0]) == 0 {
 		return ""
@@ -127,7 +128,7 @@ func SuiteOf(s *types.SpecReport) string {
 	return s.ContainerHierarchyLabels[0][0]
 }
 
-// New makes a report of what ginkgo ran. Specs that the label filter left out are not in it.
+// New builds a report from Ginkgo's report of a run. It omits the specs that a filter excluded.
 func New(title string, run types.Report) *Report {
 	r := &Report{
 		Schema: Schema, Title: title, Succeeded: run.SuiteSucceeded, Started: run.StartTime, Seconds: run.RunTime.Seconds(),
@@ -142,7 +143,7 @@ func New(title string, run types.Report) *Report {
 			}
 			continue
 		}
-		if leftOut(s) {
+		if isFilteredOut(s) {
 			continue
 		}
 		spec := newSpec(s)
@@ -152,8 +153,8 @@ func New(title string, run types.Report) *Report {
 	return r
 }
 
-// leftOut tells whether a filter excluded the spec.
-func leftOut(s *types.SpecReport) bool {
+// isFilteredOut reports whether a filter excluded the spec.
+func isFilteredOut(s *types.SpecReport) bool {
 	return s.State == types.SpecStateSkipped && s.Failure.Message == ""
 }
 
@@ -165,7 +166,7 @@ func (r *Report) SetScale(factor float64) {
 	}
 }
 
-// Scaled tells whether the specs used another number of clients than their names say.
+// Scaled reports whether the specs used a different number of clients than their names state.
 func (r *Report) Scaled() bool { return r.Scale != 0 && r.Scale != 1 }
 
 // CountInconclusive returns how many of [Totals.Failed] are inconclusive.
@@ -179,13 +180,13 @@ func (r *Report) CountInconclusive() int {
 	return n
 }
 
-// StateOf is how the spec of s ended.
+// StateOf converts the state in Ginkgo's report of a spec to a [State].
 func StateOf(s *types.SpecReport) State {
 	switch {
 	case s.State.Is(types.SpecStatePassed):
 		return Passed
 	case s.State.Is(types.SpecStateSkipped | types.SpecStatePending), s.State.Is(types.SpecStateInterrupted):
-		return Skipped // whoever ended the run has not broken a promise
+		return Skipped // an interrupt is not a failure of the spec
 	}
 	return Failed
 }
@@ -211,9 +212,9 @@ func newSpec(s *types.SpecReport) Spec {
 	for i := range s.ReportEntries {
 		spec.add(s.ReportEntries[i].GetRawValue())
 	}
-	if spec.Attempts > 1 { // what the last attempt measured
-		spec.Figures, spec.Latencies = lastOfEach(spec.Figures), lastOfEach(spec.Latencies)
-		spec.Timelines, spec.Tables = lastOfEach(spec.Timelines), lastOfEach(spec.Tables)
+	if spec.Attempts > 1 { // keep only the measurements of the last attempt
+		spec.Figures, spec.Latencies = lastPerName(spec.Figures), lastPerName(spec.Latencies)
+		spec.Timelines, spec.Tables = lastPerName(spec.Timelines), lastPerName(spec.Tables)
 	}
 	return spec
 }
@@ -229,8 +230,8 @@ func (s *Spec) diagnose(entries types.ReportEntries) {
 	}
 }
 
-// lastOfEach keeps the last entry of each name.
-func lastOfEach[E Entry](all []E) []E {
+// lastPerName returns the last entry of each name.
+func lastPerName[E Entry](all []E) []E {
 	var kept []E
 	for i, e := range all {
 		if !slices.ContainsFunc(all[i+1:], func(later E) bool { return later.entryName() == e.entryName() }) {
@@ -240,7 +241,7 @@ func lastOfEach[E Entry](all []E) []E {
 	return kept
 }
 
-// add takes an entry in, with its text cleaned.
+// add stores an attached entry in s, after applying [Clean] to its text.
 func (s *Spec) add(entry any) {
 	switch v := entry.(type) {
 	case Figure:
@@ -267,8 +268,8 @@ func (s *Spec) add(entry any) {
 	case Evidence:
 		s.Folder, s.Lab = Clean(v.Folder), Clean(v.Lab)
 	case Unchecked:
-		if what := Clean(string(v)); !slices.Contains(s.Unchecked, what) {
-			s.Unchecked = append(s.Unchecked, what)
+		if part := Clean(string(v)); !slices.Contains(s.Unchecked, part) {
+			s.Unchecked = append(s.Unchecked, part)
 		}
 	case Lack:
 		s.Lacks = v
@@ -283,11 +284,12 @@ func cleanAll(texts []string) []string {
 	return texts
 }
 
-var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
+var ansiColours = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// Clean takes ginkgo's colours and every other control character out of text, which may quote what a client sent.
+// Clean makes text safe to display, since it may quote data from a client. It removes ANSI colour codes, and replaces
+// other control characters, except newline and tab, with U+FFFD.
 func Clean(text string) string {
-	text = colours.ReplaceAllString(text, "")
+	text = ansiColours.ReplaceAllString(text, "")
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t':
@@ -309,21 +311,21 @@ func ThisHost() Host {
 	return h
 }
 
-// Names of the files that [Report.Write] makes.
+// Names of the files that [Report.Write] creates.
 const (
 	JSONFile  = "report.json"
 	JUnitFile = "junit.xml"
 	HTMLFile  = "report.html"
 )
 
-// Reset makes folder if it is missing, and removes an earlier report from it. A run that ends without a report then leaves
-// none that could be taken for its own. It fails if folder is not writable.
+// Reset creates the directory folder if it is missing, and removes an earlier report from it. If the run then ends
+// without a report, no stale one can be mistaken for it. Reset fails if the directory is not writable.
 func Reset(folder string) error {
 	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)
 	}
 	for _, name := range []string{JSONFile, JUnitFile, HTMLFile} {
-		if err := discard(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := removeUnlessStream(filepath.Join(folder, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove the earlier report: %w", err)
 		}
 	}
@@ -334,15 +336,15 @@ func Reset(folder string) error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// discard removes a file. Of a symbolic link it removes only the link, and it leaves a device or a pipe alone.
-func discard(path string) error {
+// removeUnlessStream removes a file, but leaves a device or a pipe alone. For a symbolic link it removes only the link.
+func removeUnlessStream(path string) error {
 	if outfile.IsStream(path) {
 		return nil
 	}
 	return os.Remove(path)
 }
 
-// Write makes the three files in folder, which is made if it is missing.
+// Write writes report.json, junit.xml and report.html into the directory folder, which it creates if necessary.
 func (r *Report) Write(folder string) error {
 	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)
@@ -362,8 +364,8 @@ func (r *Report) Write(folder string) error {
 	)
 }
 
-func writeFile(folder, name string, content []byte) error {
-	if err := outfile.Write(filepath.Join(folder, name), content, 0o644); err != nil {
+func writeFile(dir, name string, content []byte) error {
+	if err := outfile.Write(filepath.Join(dir, name), content, 0o644); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	return nil

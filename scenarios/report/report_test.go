@@ -24,7 +24,9 @@ const hostile = "<script>alert('x')</script>\" & \x1b]0;title\x07 \u202e"
 
 func entry(v any) types.ReportEntry { return types.ReportEntry{Value: types.WrapEntryValue(v)} }
 
-func run() types.Report {
+// sampleRun returns a Ginkgo report with a passed, a failed, a skipped and a filtered-out spec. Their text includes
+// HTML and control characters.
+func sampleRun() types.Report {
 	h := fleet.NewHistogram()
 	for i := range int64(5000) {
 		_ = h.RecordValue(50 + i*i/1000)
@@ -59,10 +61,10 @@ func run() types.Report {
 	}
 }
 
-func TestAReportCountsAndKeepsWhatSpecsAttached(t *testing.T) {
+func TestReportHasTotalsAndAttachedEntries(t *testing.T) {
 	g := NewWithT(t)
 	folder := filepath.Join(t.TempDir(), "new", "report")
-	g.Expect(report.New("brokerlab", run()).Write(folder)).To(Succeed())
+	g.Expect(report.New("brokerlab", sampleRun()).Write(folder)).To(Succeed())
 
 	text, err := os.ReadFile(filepath.Join(folder, report.JSONFile))
 	g.Expect(err).NotTo(HaveOccurred())
@@ -90,7 +92,7 @@ func TestAReportCountsAndKeepsWhatSpecsAttached(t *testing.T) {
 
 func TestEveryReportHasTheScaleAndJUnitOnlyTheSelectedSpecs(t *testing.T) {
 	g := NewWithT(t)
-	folder, r := t.TempDir(), report.New("brokerlab", run())
+	folder, r := t.TempDir(), report.New("brokerlab", sampleRun())
 	r.SetScale(0.25)
 	r.Specs[1].Rerun = "brokerlab run --focus never"
 	g.Expect(r.Write(folder)).To(Succeed())
@@ -126,7 +128,7 @@ func TestBucketsAddUpToTheHistogram(t *testing.T) {
 
 func TestThePageIsOneSafeFile(t *testing.T) {
 	g := NewWithT(t)
-	page, err := report.New("brokerlab", run()).HTML()
+	page, err := report.New("brokerlab", sampleRun()).HTML()
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(string(page)).NotTo(ContainSubstring("<script"))
 	g.Expect(string(page)).NotTo(ContainSubstring("\x1b"))
@@ -162,11 +164,11 @@ func TestAnEmptyRunStillMakesAReport(t *testing.T) {
 	}}}}).Write(folder)).To(Succeed())
 }
 
-// A program that reads report.json finds what it found in an earlier release: a field may come, but one that goes or
-// changes its name needs another Schema.
-func TestTheFieldsOfReportJSONStay(t *testing.T) {
+// Programs that read report.json rely on its fields. A field may be added, but removing or renaming one requires a new
+// Schema.
+func TestReportJSONFieldsAreStable(t *testing.T) {
 	g := NewWithT(t)
-	text, err := json.Marshal(report.New("brokerlab", run()))
+	text, err := json.Marshal(report.New("brokerlab", sampleRun()))
 	g.Expect(err).NotTo(HaveOccurred())
 	var r map[string]any
 	g.Expect(json.Unmarshal(text, &r)).To(Succeed())

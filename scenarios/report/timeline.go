@@ -8,30 +8,32 @@ import (
 	"time"
 )
 
-// Timeline is how several numbers of one kind went on during a spec.
+// Timeline is a chart of how several values with the same unit changed during a spec.
 type Timeline struct {
 	Name   string   `json:"name"`
 	Unit   string   `json:"unit,omitempty"`
 	Series []Series `json:"series"`
 	Groups Groups   `json:"groups,omitempty"` // the clients by group, drawn above the series
 	Limits []Limit  `json:"limits,omitempty"`
-	Steps  []Step   `json:"steps,omitempty"` // in the order of their times
-	Note   string   `json:"note,omitempty"`  // how to read it
+	Steps  []Step   `json:"steps,omitempty"` // sorted by time
+	Note   string   `json:"note,omitempty"`  // explains how to read the chart
 }
 
 // Series is one line of a timeline.
 type Series struct {
-	Name   string  `json:"name"`
-	Source string  `json:"source,omitempty"` // who says so: clients, broker, kernel (exact) …
+	Name string `json:"name"`
+	// Source names where the values come from, such as the clients, the broker or the kernel.
+	Source string  `json:"source,omitempty"`
 	Points []Point `json:"points"`
-	// Scope says what the series counts, if not everything. Each scope has its own panel, unless it is always 0.
+	// Scope names the subset that the series counts, and is empty for a total. Each scope gets its own panel, unless
+	// its series are always 0.
 	Scope string `json:"scope,omitempty"`
 	Role  Role   `json:"-"`
 	// Secondary draws the line dotted, and not at all if it is always 0. Without a role, it has the colour of the line before it.
 	Secondary bool `json:"-"`
 }
 
-// Groups is the lines of the client groups.
+// Groups holds the series of the client groups.
 type Groups []Series
 
 // MarshalJSON leaves out the points that equal both their neighbours, and the secondary lines that are always 0.
@@ -59,22 +61,25 @@ const (
 	RoleKernel  Role = "of-kernel"
 )
 
-// Point is a value at a time since the timeline's beginning.
+// Point is a value at a time, measured from the start of the timeline.
 type Point struct {
 	At    time.Duration `json:"atNanos"`
 	Value float64       `json:"value"`
-	// Unknown says that the source had no value at this time. The line has a gap there.
+	// Unknown is true if the source had no value at this time. The line has a gap there.
 	Unknown bool `json:"-"`
 }
 
-// Limit is a dashed horizontal line in a chart. A limit that changes is several with one name. It is drawn in the panel of its scope,
-// or of the total if no series has that scope. If those that have it are always 0 or unknown, only the legend names it.
+// Limit is a dashed horizontal line in a chart. A limit that changes over time is given as several Limits with the same
+// name.
+//
+// It is drawn in the panel of its scope, or in the panel of the total if no series has that scope. If the series with
+// that scope are always 0 or unknown, the limit appears only in the legend.
 type Limit struct {
 	Name  string        `json:"name"`
 	Value float64       `json:"value"`
-	Scope string        `json:"scope,omitempty"` // what it counts, if not all that the lines show
+	Scope string        `json:"scope,omitempty"` // the subset that it limits; empty for the total
 	From  time.Duration `json:"fromNanos,omitempty"`
-	Until time.Duration `json:"untilNanos,omitempty"` // 0: to the end
+	Until time.Duration `json:"untilNanos,omitempty"` // 0 means until the end
 	// Series names the line that it limits, whose colour it gets. It may be "".
 	Series string `json:"series,omitempty"`
 	// LegendOnly names the limit without drawing it, because no line shows the count that it limits.
@@ -86,13 +91,13 @@ type Step struct {
 	Number int           `json:"number,omitempty"` // 0 for a failure outside the steps
 	Name   string        `json:"name"`
 	At     time.Duration `json:"atNanos"`
-	Until  time.Duration `json:"untilNanos,omitempty"` // 0 for a moment
-	Failed bool          `json:"failed,omitempty"`     // or inconclusive
-	// Inconclusive says that a step with Failed could not run or could not be measured.
+	Until  time.Duration `json:"untilNanos,omitempty"` // 0 for a step without duration
+	Failed bool          `json:"failed,omitempty"`     // also true if the step was inconclusive
+	// Inconclusive is true if a failed step could not run or could not be measured.
 	Inconclusive bool `json:"inconclusive,omitempty"`
 }
 
-// MarshalJSON writes unknown points as times apart from the others, so that no reader takes them for 0.
+// MarshalJSON writes the times of unknown points in a separate list, so that no reader mistakes their values for 0.
 func (s Series) MarshalJSON() ([]byte, error) {
 	type plain Series
 	out := struct {
@@ -130,8 +135,9 @@ func (s Series) peak() float64 {
 	return high
 }
 
-// during returns the range of the values in a period. Between two points, it is the earlier value. The points must be in order.
-func (s Series) during(from, to time.Duration) (low, high float64, known bool) {
+// rangeDuring returns the lowest and the highest value in a period. For a period between two points it returns the
+// earlier point's value. The points must be sorted by time.
+func (s Series) rangeDuring(from, to time.Duration) (low, high float64, known bool) {
 	search := func(at time.Duration) int {
 		i, _ := slices.BinarySearchFunc(s.Points, at, func(p Point, at time.Duration) int { return cmp.Compare(p.At, at) })
 		return i
@@ -145,9 +151,9 @@ func (s Series) during(from, to time.Duration) (low, high float64, known bool) {
 	return low, high, slices.ContainsFunc(s.Points, func(p Point) bool { return !p.unknown() })
 }
 
-// stretches returns the runs of known points, which must be in order. Of those in each period of the given length it keeps only the first,
-// the lowest, the highest and the last, so no peak is lost.
-func (s Series) stretches(period time.Duration) [][]Point {
+// segments splits the points, which must be sorted by time, into runs of known points. From each period of the given
+// length it keeps only the first, the lowest, the highest and the last point, so no peak is lost.
+func (s Series) segments(period time.Duration) [][]Point {
 	points := s.Points
 	byValue := func(a, b Point) int { return cmp.Compare(a.Value, b.Value) }
 	all := [][]Point{nil}
@@ -164,7 +170,7 @@ func (s Series) stretches(period time.Duration) [][]Point {
 		slices.SortStableFunc(kept, func(a, b Point) int { return cmp.Compare(a.At, b.At) })
 		all[len(all)-1], points = append(all[len(all)-1], slices.Compact(kept)...), points[n:]
 	}
-	return slices.DeleteFunc(all, func(stretch []Point) bool { return len(stretch) == 0 })
+	return slices.DeleteFunc(all, func(segment []Point) bool { return len(segment) == 0 })
 }
 
 // end returns the time of the last point or step.
@@ -180,8 +186,9 @@ func (t Timeline) end() (end time.Duration) {
 	return end
 }
 
-// flat reports whether a chart would say nothing: it has no limit, and no line moves by more than an admin client's few connections.
-func (t Timeline) flat() bool {
+// isFlat reports whether the chart would show nothing of interest: it has no limit, and no line moves. A line without a
+// unit counts connections, and may move by the few that an admin client opens.
+func (t Timeline) isFlat() bool {
 	const few = 3
 	return len(t.Limits) == 0 && !slices.ContainsFunc(t.Series, func(s Series) bool {
 		low, high := s.extremes()
@@ -189,7 +196,7 @@ func (t Timeline) flat() bool {
 	})
 }
 
-// cleaned is a copy of t without control characters.
+// cleaned returns a copy of t with [Clean] applied to all its text.
 func (t Timeline) cleaned() Timeline {
 	t.Name, t.Unit, t.Note = Clean(t.Name), Clean(t.Unit), Clean(t.Note)
 	t.Series, t.Groups, t.Limits, t.Steps = slices.Clone(t.Series), slices.Clone(t.Groups), slices.Clone(t.Limits), slices.Clone(t.Steps)

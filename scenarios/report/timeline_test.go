@@ -43,7 +43,7 @@ func TestALongLineKeepsASinglePeakAndItsGap(t *testing.T) {
 	}
 }
 
-func TestAnUnknownPointIsNoValueInJSON(t *testing.T) {
+func TestUnknownPointHasNoValueInJSON(t *testing.T) {
 	got, err := json.Marshal(Series{Name: "broker", Points: []Point{{At: 1, Value: 5}, {At: 2, Unknown: true}}})
 	if want := `{"name":"broker","points":[{"atNanos":1,"value":5}],"unknownAtNanos":[2]}`; err != nil || string(got) != want {
 		t.Errorf("Marshal() = %s, %v, want %s", got, err, want)
@@ -97,7 +97,7 @@ func TestOnlyACompletePassIsAPlainPass(t *testing.T) {
 func TestAFlatTimelineIsDrawnOnlyForAFailure(t *testing.T) {
 	flat := []Timeline{{Series: []Series{{Points: []Point{{Value: 2}, {At: time.Second, Value: 2}}}}}}
 	for state, want := range map[State]int{Passed: 0, Failed: 1} {
-		if got := newRow(&Spec{State: state, Timelines: flat}, 0).Charts; len(got) != want {
+		if got := newSpecRow(&Spec{State: state, Timelines: flat}, 0).Charts; len(got) != want {
 			t.Errorf("a spec that %s has %d charts, want %d", state, len(got), want)
 		}
 	}
@@ -116,10 +116,10 @@ func TestAnInconclusiveStepIsNotMarkedAsAFailure(t *testing.T) {
 	}
 }
 
-func TestGroupsAreStoredWithoutWhatRepeats(t *testing.T) {
+func TestGroupsJSONOmitsRepeatedPoints(t *testing.T) {
 	g := NewWithT(t)
 	timeline := Timeline{Groups: Groups{
-		ramp(Series{Name: "web"}, 5, 5, 5, -1, 5, 5, 5, 5, 7), ramp(Series{Name: "web, waiting", Secondary: true}, 0, 0),
+		withValues(Series{Name: "web"}, 5, 5, 5, -1, 5, 5, 5, 5, 7), withValues(Series{Name: "web, waiting", Secondary: true}, 0, 0),
 	}}
 	g.Expect(json.Marshal(timeline.Groups)).To(MatchJSON(`[{"name": "web", "unknownAtNanos": [3e9], "points": [
 		{"atNanos": 0, "value": 5}, {"atNanos": 2e9, "value": 5}, {"atNanos": 4e9, "value": 5}, {"atNanos": 7e9, "value": 5}, {"atNanos": 8e9, "value": 7}]}]`))
