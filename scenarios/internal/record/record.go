@@ -19,12 +19,12 @@ func Batch(values ...[]byte) []byte {
 	batch.NumRecords, batch.LastOffsetDelta = int32(len(values)), int32(len(values)-1)
 	for i, value := range values {
 		r := kmsg.Record{OffsetDelta: int32(i), Value: value}
-		r.Length = int32(len(r.AppendTo(nil)) - 1) // a zero length takes one byte
+		r.Length = int32(len(r.AppendTo(nil)) - 1) // minus the one byte that encodes the Length field, which is still 0
 		batch.Records = r.AppendTo(batch.Records)
 	}
 	raw := batch.AppendTo(nil)
-	const lengthAt, crcAt = 8, 17
-	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-lengthAt-4))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	const lengthOffset, crcOffset = 8, 17
+	binary.BigEndian.PutUint32(raw[lengthOffset:], uint32(len(raw)-lengthOffset-4))
+	binary.BigEndian.PutUint32(raw[crcOffset:], crc32.Checksum(raw[crcOffset+4:], crc32.MakeTable(crc32.Castagnoli)))
 	return raw
 }
