@@ -12,43 +12,45 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// usage is two counters that only grow: all time, and the part of it without CPU time to spare.
-type usage struct{ full, total float64 }
+// usage holds two cumulative counters, in seconds of CPU time or in cgroup periods: the total, and the part of it in
+// which the CPU was busy or throttled.
+type usage struct{ saturated, total float64 }
 
-// since returns the share of the time after earlier that had no CPU time to spare.
-func (u usage) since(earlier usage) float64 {
-	if earlier.total == 0 || u.total <= earlier.total { // one of them could not be read
+// saturationSince returns the fraction of the time since earlier in which the CPU was busy or throttled.
+func (u usage) saturationSince(earlier usage) float64 {
+	if earlier.total == 0 || u.total <= earlier.total { // one of the samples could not be read
 		return 0
 	}
-	return (u.full - earlier.full) / (u.total - earlier.total)
+	return (u.saturated - earlier.saturated) / (u.total - earlier.total)
 }
 
-// readCPUs reads the usage of the CPUs that this process may run on. Time that a hypervisor took counts as used.
+// readCPUs reads the usage of the CPUs that this process may run on. Steal time counts as busy.
 func readCPUs() usage {
 	var allowed unix.CPUSet
 	fs, err := procfs.NewDefaultFS()
 	if err != nil || unix.SchedGetaffinity(0, &allowed) != nil {
 		return usage{}
 	}
-	stat, _ := fs.Stat() // no CPUs after an error
+	stat, _ := fs.Stat() // after an error, stat has no CPUs
 	var u usage
 	for id, c := range stat.CPU {
 		if allowed.IsSet(int(id)) {
 			used := c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ + c.Steal
-			u.full += used
+			u.saturated += used
 			u.total += used + c.Idle + c.Iowait
 		}
 	}
 	return u
 }
 
-// readQuota reads in how many periods a cgroup has used up its CPU quota. Both versions of cgroups have these fields.
+// readQuota reads the number of a cgroup's periods, and of those in which it used up its CPU quota. cgroup v1 and v2
+// both have these fields.
 func readQuota(dir string) usage {
 	text, _ := os.ReadFile(filepath.Join(dir, "cpu.stat")) // missing without the CPU controller
 	var u usage
 	for line := range strings.Lines(string(text)) {
-		_, _ = fmt.Sscanf(line, "nr_periods %g", &u.total) // other lines change nothing
-		_, _ = fmt.Sscanf(line, "nr_throttled %g", &u.full)
+		_, _ = fmt.Sscanf(line, "nr_periods %g", &u.total) // a line that does not match changes nothing
+		_, _ = fmt.Sscanf(line, "nr_throttled %g", &u.saturated)
 	}
 	return u
 }
@@ -59,7 +61,7 @@ func quotaCgroups() []string {
 	if err != nil {
 		return nil
 	}
-	groups, _ := self.Cgroups() // none after an error
+	groups, _ := self.Cgroups() // empty after an error
 	var dirs []string
 	for _, group := range groups {
 		mount := "/sys/fs/cgroup"
@@ -89,19 +91,19 @@ func takeSample(cgroups []string) sample {
 	return s
 }
 
-// CPU is the load during some time, as shares from 0 to 1.
+// CPU is the CPU load over an interval, as fractions from 0 to 1.
 type CPU struct {
-	Busy      float64 // of the time of the CPUs that this process may use
-	Throttled float64 // of the periods of a cgroup's quota
+	Busy      float64 // fraction of the time of the CPUs that this process may use
+	Throttled float64 // fraction of quota periods, in the most throttled cgroup
 }
 
-// From these shares on, CPU time is short.
+// At or above either of these fractions, the machine is short of CPU time.
 const (
 	fullyBusy       = 0.9
 	mostlyThrottled = 0.5
 )
 
-func (c CPU) short() bool { return c.Busy >= fullyBusy || c.Throttled >= mostlyThrottled }
+func (c CPU) isSaturated() bool { return c.Busy >= fullyBusy || c.Throttled >= mostlyThrottled }
 
 func (c CPU) String() string {
 	if c.Throttled >= mostlyThrottled {
@@ -112,21 +114,21 @@ func (c CPU) String() string {
 
 // loadBetween returns the load from one sample to a later one.
 func loadBetween(first, last sample) CPU {
-	c := CPU{Busy: last.cpus.since(first.cpus)}
+	c := CPU{Busy: last.cpus.saturationSince(first.cpus)}
 	for i, quota := range last.quotas {
-		c.Throttled = max(c.Throttled, quota.since(first.quotas[i]))
+		c.Throttled = max(c.Throttled, quota.saturationSince(first.quotas[i]))
 	}
 	return c
 }
 
-// Watch samples the CPU load every second. Its goroutine owns samples until [Watch.Stop].
+// Watch samples the CPU load every second. Only its goroutine may access the samples until [Watch.Stop] is called.
 type Watch struct {
 	cgroups []string
 	samples []sample
 	stop    chan struct{}
 }
 
-// StartWatch starts to sample. Call [Watch.Stop] exactly once.
+// StartWatch starts sampling. Call [Watch.Stop] exactly once.
 func StartWatch() *Watch {
 	w := &Watch{cgroups: quotaCgroups(), stop: make(chan struct{})}
 	w.sample()
@@ -153,17 +155,17 @@ func (w *Watch) Stop() {
 	w.sample()
 }
 
-// Before returns the load of the ten seconds before a moment if CPU time was short in them, and otherwise that of all the time until
-// then. Call it after [Watch.Stop].
+// Before returns the load in the ten seconds before moment if the CPUs were saturated then. Otherwise it returns the
+// load from the start of the watch until moment. Call it after [Watch.Stop].
 func (w *Watch) Before(moment time.Time) CPU {
 	last := w.sampleAt(moment)
-	if recent := loadBetween(w.sampleAt(moment.Add(-10*time.Second)), last); recent.short() {
+	if recent := loadBetween(w.sampleAt(moment.Add(-10*time.Second)), last); recent.isSaturated() {
 		return recent
 	}
 	return loadBetween(w.samples[0], last)
 }
 
-// sampleAt returns the first sample from a moment on, or else the last one.
+// sampleAt returns the first sample at or after moment, or the last sample if there is none.
 func (w *Watch) sampleAt(moment time.Time) sample {
 	i, _ := slices.BinarySearchFunc(w.samples, moment, func(s sample, t time.Time) int { return s.at.Compare(t) })
 	return w.samples[min(i, len(w.samples)-1)]

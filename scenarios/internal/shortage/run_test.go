@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// fillCPUs keeps every CPU busy for a time, or until ctx ends.
+// fillCPUs keeps every CPU busy for d, or until ctx ends.
 func fillCPUs(ctx context.Context, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
@@ -40,7 +40,7 @@ var _ = Describe("On full CPUs", Label("full"), func() {
 	It("times out", func(ctx SpecContext) {
 		By("spinning")
 		fillCPUs(ctx, time.Minute)
-	}, SpecTimeout(12*time.Second)) // longer than the ten seconds that count, so the threads have spread over the CPUs
+	}, SpecTimeout(12*time.Second)) // longer than the 10 s that Watch.Before examines, so the threads have spread over the CPUs by then
 	It("gets a wrong answer", func(ctx SpecContext) {
 		fillCPUs(ctx, 2*time.Second)
 		Expect("allowed").To(Equal("denied"))

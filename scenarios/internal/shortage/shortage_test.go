@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-func TestOnBusyCPUsABrokenLimitStaysAFailure(t *testing.T) {
+func TestOnBusyCPUsAViolatedLimitStaysAFailure(t *testing.T) {
 	const limit = 100
 	for _, c := range []struct {
 		outcomes     map[fleet.Outcome]int
@@ -80,11 +80,11 @@ func TestOnlyAShortageWithItsSymptomIsInconclusive(t *testing.T) {
 func TestLoadLongBeforeOrAfterAFailureDoesNotExplainIt(t *testing.T) {
 	var w Watch
 	for second := range 100 { // busy from second 30 to 50
-		cpus := usage{full: float64(min(max(second, 30), 50)), total: float64(100 + second)}
+		cpus := usage{saturated: float64(min(max(second, 30), 50)), total: float64(100 + second)}
 		w.samples = append(w.samples, sample{at: time.Unix(int64(second), 0), cpus: cpus})
 	}
 	for second, want := range map[int64]bool{0: false, 29: false, 45: true, 70: false, 200: false} {
-		if got := w.Before(time.Unix(second, 0)); got.short() != want {
+		if got := w.Before(time.Unix(second, 0)); got.isSaturated() != want {
 			t.Errorf("Before(second %d) = %v, want short to be %v", second, got, want)
 		}
 	}
@@ -102,7 +102,7 @@ func TestThrottlingIsReadFromCPUStat(t *testing.T) {
 	if got := loadBetween(samples[0], samples[1]).Throttled; got != 0.75 {
 		t.Errorf("Throttled = %v, want 0.75", got)
 	}
-	if cpus := samples[0].cpus; cpus.full <= 0 || cpus.full > cpus.total {
+	if cpus := samples[0].cpus; cpus.saturated <= 0 || cpus.saturated > cpus.total {
 		t.Errorf("this machine's CPUs = %+v, want some of their time used", cpus)
 	}
 }
