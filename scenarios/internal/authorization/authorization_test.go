@@ -31,8 +31,8 @@ func TestEachRowHasAProbe(t *testing.T) {
 	}
 }
 
-func TestRequestsNeedWhatTheTableSays(t *testing.T) {
-	c := comparison{alphabet: likelyPermissions, reference: map[string]results{}}
+func TestRequestsNeedThePermissionsInTheTable(t *testing.T) {
+	c := comparison{permissionsFor: likelyPermissions, reference: map[string]results{}}
 	t.Run("kafka", func(t *testing.T) {
 		testenv.Long(t, "it starts a broker and a controller of Apache Kafka")
 		c.runKafka(t, kafkahome.Default)
@@ -42,31 +42,31 @@ func TestRequestsNeedWhatTheTableSays(t *testing.T) {
 
 func TestNoOtherACLDecidesARequest(t *testing.T) {
 	testenv.Long(t, "it sends every request under every ACL to four brokers")
-	c := comparison{alphabet: everyPermission, reference: map[string]results{}}
+	c := comparison{permissionsFor: everyPermission, reference: map[string]results{}}
 	t.Run("kafka", func(t *testing.T) { c.runKafka(t, kafkahome.Default) })
 	t.Run("3.9.1", func(t *testing.T) { c.runKafka(t, "3.9.1") })
 	t.Run("standalone", func(t *testing.T) { c.runBrokerlab(t) })
 	t.Run("proxy", func(t *testing.T) {
-		c.runBrokerlab(t, "engine.bootstrap.servers="+startKafka(t, kafkahome.Default).internal)
+		c.runBrokerlab(t, "engine.bootstrap.servers="+startKafka(t, kafkahome.Default).internalAddr)
 	})
 }
 
-// comparison checks brokers against the table, one after another.
+// comparison checks brokers against the table of internal/aclneeds, one after another.
 type comparison struct {
-	alphabet  alphabet
-	reference map[string]results // of the default Kafka version, by row
+	permissionsFor permissionChooser
+	reference      map[string]results // results of the default Kafka version, by row
 }
 
 func (c comparison) runKafka(t *testing.T, version string) {
 	t.Helper()
 	k := startKafka(t, version)
-	c.run(t, newClient(t, k.clients), version, func(t *testing.T, row aclneeds.Request, sets []aclSet, seen results) {
+	c.run(t, newClient(t, k.clientAddr), version, func(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
 		t.Helper()
 		if version == kafkahome.Default {
-			c.reference[row.String()] = seen
+			c.reference[row.String()] = observed
 		}
-		e := evidence{row: row, sets: sets, seen: seen}
-		e.readLogs(t, k)
+		e := kafkaObservation{row: row, sets: sets, observed: observed}
+		e.checkLogs(t, k)
 		e.checkExplain(t)
 		e.checkDiffMatrixAndLint(t)
 		e.checkLogTools(t)
@@ -77,21 +77,22 @@ func (c comparison) runBrokerlab(t *testing.T, properties ...string) {
 	t.Helper()
 	cl := newClient(t, startBrokerlab(t, properties...))
 	for key := range protocol.DefaultKeys().Names() {
-		delete(cl.versions, key) // brokerlab's own APIs
+		delete(cl.versions, key) // brokerlab's own APIs are not in the table
 	}
-	c.run(t, cl, kafkahome.Default, func(t *testing.T, row aclneeds.Request, sets []aclSet, seen results) {
+	c.run(t, cl, kafkahome.Default, func(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
 		t.Helper()
 		for _, set := range sets {
 			want, known := c.reference[row.String()][set.String()]
-			if got := seen[set.String()]; known && got != want {
+			if got := observed[set.String()]; known && got != want {
 				t.Fatalf("under %s: brokerlab = %v, Kafka = %v", set, got, want)
 			}
 		}
 	})
 }
 
-// run compares each row with a broker, and passes the results on to further checks. It logs the rows that it could not check.
-func (c comparison) run(t *testing.T, cl *client, version string, further func(*testing.T, aclneeds.Request, []aclSet, results)) {
+// run checks each row of the table against a broker, and passes the results to checkMore. It logs the rows that it
+// could not check.
+func (c comparison) run(t *testing.T, cl *client, version string, checkMore func(*testing.T, aclneeds.Request, []aclSet, results)) {
 	t.Helper()
 	for key := range cl.versions {
 		if !slices.ContainsFunc(aclneeds.Requests(), func(r aclneeds.Request) bool { return r.Key == key }) {
@@ -103,30 +104,31 @@ func (c comparison) run(t *testing.T, cl *client, version string, further func(*
 	var rows, cases int
 	for _, row := range aclneeds.Requests() {
 		p := cmp.Or(probes[row.String()], &probe{unchecked: "it has no probe"})
-		if why := whyUnchecked(t, cl, version, row, p); why != "" {
-			t.Logf("not checked: %s: %s", row, why)
+		if reason := skipReason(t, cl, version, row, p); reason != "" {
+			t.Logf("not checked: %s: %s", row, reason)
 			continue
 		}
 		t.Run(row.String(), func(t *testing.T) {
 			if kafkahome.Before(version, 4, 0) {
 				row.Checks = slices.DeleteFunc(slices.Clone(row.Checks), func(c aclneeds.Check) bool { return c.NotIn3 })
 			}
-			permissions := c.alphabet(row)
-			if kafkahome.Before(version, 4, 1) { // it cannot store such an ACL
+			permissions := c.permissionsFor(row)
+			if kafkahome.Before(version, 4, 1) { // older versions cannot store a TWO_PHASE_COMMIT ACL
 				permissions = slices.DeleteFunc(permissions, func(p aclneeds.Permission) bool { return acl.Operation(p.Operation) == acl.TwoPhaseCommit })
 			}
-			sets := generate(row, permissions)
-			seen := (&trial{client: cl, probe: p, row: row}).run(t, sets)
+			sets := generateSets(row, permissions)
+			observed := (&trial{client: cl, probe: p, row: row}).run(t, sets)
 			rows++
 			cases += len(sets)
-			compareWithTable(t, row, sets, seen)
-			further(t, row, sets, seen)
+			compareWithTable(t, row, sets, observed)
+			checkMore(t, row, sets, observed)
 		})
 	}
 	t.Logf("checked %d of %d rows in %d cases", rows, len(aclneeds.Requests()), cases)
 }
 
-func whyUnchecked(t *testing.T, cl *client, version string, row aclneeds.Request, p *probe) string {
+// skipReason returns why a row cannot be checked against this broker, or "" if it can.
+func skipReason(t *testing.T, cl *client, version string, row aclneeds.Request, p *probe) string {
 	t.Helper()
 	highest, advertised := cl.versions[row.Key]
 	major, _ := strconv.Atoi(p.since)
@@ -144,14 +146,14 @@ func whyUnchecked(t *testing.T, cl *client, version string, row aclneeds.Request
 	return ""
 }
 
-func compareWithTable(t *testing.T, row aclneeds.Request, sets []aclSet, seen results) {
+func compareWithTable(t *testing.T, row aclneeds.Request, sets []aclSet, observed results) {
 	t.Helper()
-	differing := slices.DeleteFunc(slices.Clone(sets), func(s aclSet) bool { return seen[s.String()].outcome == predict(row, s) })
+	differing := slices.DeleteFunc(slices.Clone(sets), func(s aclSet) bool { return observed[s.String()].outcome == predict(row, s) })
 	if len(differing) == 0 {
 		return
 	}
 	t.Errorf("%d of %d cases differ from the table; the smallest follow", len(differing), len(sets))
 	for _, set := range differing[:min(len(differing), 4)] {
-		t.Errorf("under %s: broker = %v, table = %s", set, seen[set.String()], predict(row, set))
+		t.Errorf("under %s: broker = %v, table = %s", set, observed[set.String()], predict(row, set))
 	}
 }

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	root     = "root"     // a super user
-	observer = "observer" // finds out whether the controller has an ACL
-	password = "secret"
-	users    = 1000 // u0 and so on, one for each set of ACLs
+	root      = "root"     // a super user
+	observer  = "observer" // probes whether the controller has applied an ACL
+	password  = "secret"
+	userCount = 1000 // u0 and so on, one for each set of ACLs
 )
 
 func userName(i int) string { return fmt.Sprintf("u%d", i) }
@@ -37,12 +37,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// commonProperties are those of every node. Nodes and the proxy use plaintext listeners, as the super user ANONYMOUS.
+// commonProperties returns the properties that every node has. Nodes and the proxy connect to each other over plaintext
+// listeners, as the super user ANONYMOUS.
 func commonProperties() []string {
 	var logins strings.Builder
 	fmt.Fprintf(&logins, "user_%s=%q", root, password)
 	fmt.Fprintf(&logins, " user_%s=%q", observer, password)
-	for i := range users {
+	for i := range userCount {
 		fmt.Fprintf(&logins, " user_%s=%q", userName(i), password)
 	}
 	return []string{
@@ -74,13 +75,14 @@ func startBrokerlab(t *testing.T, properties ...string) string {
 	return b.Addr("SASL_PLAINTEXT").String()
 }
 
-// kafka is a broker and a controller. They are two processes, so that their logs show which of them makes a check.
-type kafka struct {
-	clients, internal        string // addresses
+// kafkaCluster is a Kafka broker and a controller. They are separate processes, so that their logs show which of them
+// makes a check.
+type kafkaCluster struct {
+	clientAddr, internalAddr string // the SASL_PLAINTEXT and the PLAINTEXT listener
 	brokerLog, controllerLog *os.File
 }
 
-func startKafka(t *testing.T, version string) *kafka {
+func startKafka(t *testing.T, version string) *kafkaCluster {
 	t.Helper()
 	home, err := kafkahome.Find(version)
 	if err == nil {
@@ -90,7 +92,7 @@ func startKafka(t *testing.T, version string) *kafka {
 		t.Skip("missing dependency: " + err.Error())
 	}
 	addresses := freeAddresses(t, 3)
-	k := &kafka{clients: addresses[0], internal: addresses[1]}
+	k := &kafkaCluster{clientAddr: addresses[0], internalAddr: addresses[1]}
 	controller := addresses[2]
 	shared := strings.Join(commonProperties(), "\n") + `
 controller.quorum.voters=2@` + controller + `
@@ -123,7 +125,7 @@ share.coordinator.state.topic.min.isr=1
 		shared += "group.coordinator.rebalance.protocols=classic,consumer\n"
 	}
 	k.controllerLog = startNode(t, home, shared+"node.id=2\nprocess.roles=controller\nlisteners=CONTROLLER://"+controller)
-	k.brokerLog = startNode(t, home, shared+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clients+",PLAINTEXT://"+k.internal)
+	k.brokerLog = startNode(t, home, shared+"node.id=1\nprocess.roles=broker\nlisteners=SASL_PLAINTEXT://"+k.clientAddr+",PLAINTEXT://"+k.internalAddr)
 	testenv.Eventually(t, "Kafka has started", func() bool {
 		text, err := os.ReadFile(k.brokerLog.Name())
 		must(t, err)
@@ -132,7 +134,7 @@ share.coordinator.state.topic.min.isr=1
 	return k
 }
 
-// startNode runs a process of Kafka until the test ends, and returns its log for reading.
+// startNode runs a Kafka process until the test ends, and returns its log, open for reading.
 func startNode(t *testing.T, home kafkahome.Home, properties string) *os.File {
 	t.Helper()
 	dir := t.TempDir()
@@ -175,8 +177,9 @@ func freeAddresses(t *testing.T, n int) (addresses []string) {
 	return addresses
 }
 
-// newEntries returns what a node has logged for the generated users since the last call.
-func newEntries(t *testing.T, file *os.File) string {
+// readNewLogLines returns the authorizer's log lines about the generated users that a node has written since the last
+// call.
+func readNewLogLines(t *testing.T, file *os.File) string {
 	t.Helper()
 	text, err := io.ReadAll(file)
 	must(t, err)
@@ -193,7 +196,7 @@ func linesWith(text, part string) string {
 	return lines.String()
 }
 
-func readEntries(t *testing.T, entries string) *kafkalog.Log {
+func parseLogLines(t *testing.T, entries string) *kafkalog.Log {
 	t.Helper()
 	if entries == "" {
 		return &kafkalog.Log{}

@@ -22,13 +22,13 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
-// client has a connection to one broker for each user. Unlike a library, it never splits, rewrites or retries a request.
-// It is for one goroutine.
+// client holds one connection to a broker for each user. Unlike a client library, it never splits, rewrites or retries
+// a request. It is not safe for concurrent use.
 type client struct {
 	address     string
 	connections map[string]net.Conn
-	versions    map[int16]int16   // the highest of each API that the broker advertises
-	topicIDs    map[string]string // as JSON
+	versions    map[int16]int16   // the highest version that the broker advertises, by API key
+	topicIDs    map[string]string // encoded as JSON, by topic name
 	serial      int               // the value of $N
 	barriers    int
 }
@@ -78,14 +78,14 @@ func (c *client) exchange(t *testing.T, user string, request kmsg.Request) kmsg.
 
 	header := 4 // the correlation ID
 	if request.IsFlexible() && kmsg.Key(request.Key()) != kmsg.ApiVersions {
-		header++ // no tagged fields
+		header++ // the header's empty list of tagged fields
 	}
 	response := request.ResponseKind()
 	must(t, response.ReadFrom(frame[header:]))
 	return response
 }
 
-// send takes a request as [client.parse] does, and returns the response as JSON.
+// send sends a request that is written in the syntax of [client.parse], and returns the response as JSON.
 func (c *client) send(t *testing.T, user, text string) string {
 	t.Helper()
 	return asJSON(t, c.exchange(t, user, c.parse(t, text)))
@@ -105,8 +105,9 @@ func (c *client) apply(t *testing.T, text string) (response string) {
 
 var topicIDVariable = regexp.MustCompile(`\$ID\((.*?)\)`)
 
-// parse reads an API's name and kmsg's fields as JSON. The version defaults to the highest. $N is a number of three digits,
-// $ID(name) a topic's ID, and $RECORDS and $TRANSACTIONAL are record batches.
+// parse builds a request from text: an API's name, followed by kmsg's fields as JSON. The version defaults to the
+// highest that both sides support. $N stands for a three-digit number, $ID(name) for a topic's ID, and $RECORDS and
+// $TRANSACTIONAL for record batches.
 func (c *client) parse(t *testing.T, text string) kmsg.Request {
 	t.Helper()
 	api, fields, _ := strings.Cut(text, " ")
@@ -116,7 +117,7 @@ func (c *client) parse(t *testing.T, text string) kmsg.Request {
 	for _, match := range topicIDVariable.FindAllStringSubmatch(fields, -1) {
 		fields = strings.ReplaceAll(fields, match[0], c.topicID(t, match[1]))
 	}
-	request := kmsg.RequestForKey(rowsOf(api)[0].Key)
+	request := kmsg.RequestForKey(rowsForAPI(api)[0].Key)
 	request.SetVersion(min(request.MaxVersion(), c.versions[request.Key()]))
 	decoder := json.NewDecoder(strings.NewReader(fields))
 	decoder.DisallowUnknownFields()
@@ -155,7 +156,7 @@ func (c *client) createResources(t *testing.T) {
 	c.apply(t, fmt.Sprintf(begin, producer.ProducerID, producer.ProducerEpoch))
 }
 
-// replaceACLs gives each user the set with its number, and removes all other ACLs.
+// replaceACLs deletes all ACLs, and then gives user number i the ACLs of sets[i].
 func (c *client) replaceACLs(t *testing.T, sets []aclSet) {
 	t.Helper()
 	c.apply(t, `DeleteAcls {"Filters":[{"ResourceType":"ANY","ResourcePatternType":"ANY","Operation":"ANY","PermissionType":"ANY"}]}`)
@@ -177,8 +178,9 @@ func (c *client) replaceACLs(t *testing.T, sets []aclSet) {
 	c.awaitMetadata(t)
 }
 
-// awaitMetadata returns when the broker and the controller's authorizer have applied all that the controller has acknowledged.
-// Each applies changes in order, but those of one batch in any order, so this waits for two changes in turn.
+// awaitMetadata waits until the broker and the controller's authorizer have applied every change that the controller
+// has acknowledged. Both apply batches in order, but the changes within a batch in any order. So this makes two marker
+// changes, one after the other, and waits for each.
 func (c *client) awaitMetadata(t *testing.T) {
 	t.Helper()
 	for range 2 {
@@ -205,7 +207,7 @@ func asJSON(t *testing.T, v any) string {
 
 var errorCodeField = regexp.MustCompile(`"ErrorCode":(-?[1-9]\d*)`)
 
-// errorCodes returns the distinct errors anywhere in a response, in order.
+// errorCodes returns the distinct non-zero error codes anywhere in a response, sorted.
 func errorCodes(response string) (codes []int16) {
 	for _, match := range errorCodeField.FindAllStringSubmatch(response, -1) {
 		code, _ := strconv.Atoi(match[1])

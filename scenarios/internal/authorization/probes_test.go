@@ -16,19 +16,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// probe says how to send a row's request and how to see its outcome. [client.parse] describes the form of requests.
+// probe describes how to send the request of one row of the table, and how to observe its outcome. Requests are written
+// in the syntax of [client.parse].
 type probe struct {
 	send    string // the fields of the row's request
-	after   string // a request that the same user sends directly before
-	shows   string // a regular expression for what a filtered response lacks
+	after   string // a request that the same user sends immediately before the row's request
+	shows   string // a regular expression that matches a full response, but not a filtered one
 	refusal string // the text of a denial that has no error code
-	pending string // an error that a served request may get until its effect shows
+	pending string // an error that a served request may return until its effect is visible
 
-	// The super user sends these. $N changes whenever the row's request has been served.
-	first string // before all sets, until the response has what it should show
-	setup string // before each use of a new $N; needs a state
+	// The super user sends these requests. $N changes whenever the row's request has been served.
+	first string // sent before all sets, until the response to the row's request matches shows
+	setup string // sent before each use of a new $N; requires state
 	state string // its response changes if and only if the row's request takes effect
-	undo  string // after that effect
+	undo  string // sent after the row's request has taken effect
 
 	since     string // the first major version of Kafka that has this variant
 	unchecked string // why the request cannot be sent
@@ -58,54 +59,55 @@ func readProbes(t *testing.T) map[string]*probe {
 	return probes
 }
 
-// result is an outcome with the authorization errors that show it.
+// result is an outcome and, for a denial, the error codes of the response.
 type result struct {
 	outcome outcome
 	errors  string
 }
 
-// results has the result under each set of ACLs, by the set's text.
+// results holds the result under each set of ACLs, keyed by the set's String.
 type results map[string]result
 
-// trial sends one row's request to one broker.
+// trial sends one row's request to one broker, under each set of ACLs.
 type trial struct {
 	client *client
 	probe  *probe
 	row    aclneeds.Request
 
-	shows  *regexp.Regexp
-	usual  []int16 // errors that the super user gets too, such as UNKNOWN_MEMBER_ID
-	before string  // the state before the request
+	shows          *regexp.Regexp
+	baselineErrors []int16 // errors that the super user gets too, such as UNKNOWN_MEMBER_ID
+	stateBefore    string  // the response to probe.state before the request
 }
 
-// run sends the request under each set. The sets that should be denied come first, so that one look at the state covers them all.
+// run sends the request under each set. The sets that should be denied go first, so that one check of the state covers
+// them all.
 func (r *trial) run(t *testing.T, sets []aclSet) results {
 	t.Helper()
 	r.client.replaceACLs(t, sets)
-	r.start(t)
-	seen := results{}
+	r.recordBaseline(t)
+	observed := results{}
 	var rest []int
 	for i, set := range sets {
 		if predict(r.row, set) == denied {
-			seen[set.String()] = r.try(t, userName(i))
+			observed[set.String()] = r.try(t, userName(i))
 		} else {
 			rest = append(rest, i)
 		}
 	}
 	if r.probe.state != "" {
 		r.client.awaitMetadata(t)
-		if now := r.client.send(t, root, r.probe.state); now != r.before {
-			t.Errorf("denied requests changed the state from %s to %s", r.before, now)
+		if now := r.client.send(t, root, r.probe.state); now != r.stateBefore {
+			t.Errorf("denied requests changed the state from %s to %s", r.stateBefore, now)
 		}
 	}
 	for _, i := range rest {
-		seen[sets[i].String()] = r.try(t, userName(i))
+		observed[sets[i].String()] = r.try(t, userName(i))
 	}
-	return seen
+	return observed
 }
 
-// start learns what the response is for the super user.
-func (r *trial) start(t *testing.T) {
+// recordBaseline sends the request as the super user until it gets a full response, and records that response's errors.
+func (r *trial) recordBaseline(t *testing.T) {
 	t.Helper()
 	r.shows = regexp.MustCompile(r.probe.shows)
 	r.client.serial = 100
@@ -113,30 +115,32 @@ func (r *trial) start(t *testing.T) {
 	testenv.Eventually(t, "a full response for the super user", func() bool {
 		r.client.apply(t, r.probe.first)
 		response := r.request(t, root)
-		r.usual = errorCodes(response)
-		return r.shows.MatchString(response) && !slices.ContainsFunc(r.usual, isStarting)
+		r.baselineErrors = errorCodes(response)
+		return r.shows.MatchString(response) && !slices.ContainsFunc(r.baselineErrors, isCoordinatorStarting)
 	})
 	r.awaitEffect(t)
 	r.prepare(t)
 }
 
+// prepare advances $N, runs the probe's setup, and records the state before the next request.
 func (r *trial) prepare(t *testing.T) {
 	t.Helper()
 	r.client.serial++
 	if r.probe.state == "" {
 		return
 	}
-	r.before = r.client.send(t, root, r.probe.state)
+	r.stateBefore = r.client.send(t, root, r.probe.state)
 	r.client.apply(t, r.probe.setup)
 	if r.probe.setup == "" {
 		return
 	}
-	previous := r.before
+	previous := r.stateBefore
 	testenv.Eventually(t, "the broker has applied "+r.probe.setup, func() bool {
 		return !r.row.Controller || r.client.send(t, root, r.probe.state) != previous
 	})
-	// The first response that differs may mix both states: Kafka's Metadata can have a new topic's ID and call the topic unknown.
-	r.before = r.client.send(t, root, r.probe.state)
+	// Read the state again, because the first response that differs may mix both states. For example, Kafka's Metadata
+	// can contain a new topic's ID and still report the topic as unknown.
+	r.stateBefore = r.client.send(t, root, r.probe.state)
 }
 
 func (r *trial) request(t *testing.T, user string) string {
@@ -147,18 +151,20 @@ func (r *trial) request(t *testing.T, user string) string {
 	return r.client.send(t, user, r.row.API+" "+r.probe.send)
 }
 
+// awaitEffect waits until a served request has changed the state, and then undoes the change.
 func (r *trial) awaitEffect(t *testing.T) {
 	t.Helper()
 	if r.probe.state == "" {
 		return
 	}
-	testenv.Eventually(t, "a served request changes "+r.before, func() bool {
-		return r.client.send(t, root, r.probe.state) != r.before
+	testenv.Eventually(t, "a served request changes "+r.stateBefore, func() bool {
+		return r.client.send(t, root, r.probe.state) != r.stateBefore
 	})
 	r.client.apply(t, r.probe.undo)
 }
 
-// try sends the request as a user. It counts as served only with its effect, and without errors that the super user lacks.
+// try sends the request as a user and returns the result. A request that is not denied must take effect, and must not
+// return errors that the super user did not get.
 func (r *trial) try(t *testing.T, user string) result {
 	t.Helper()
 	response := r.request(t, user)
@@ -169,8 +175,8 @@ func (r *trial) try(t *testing.T, user string) result {
 	}
 	for _, code := range codes {
 		pending := kerr.TypedErrorForCode(code).Message == r.probe.pending
-		if !pending && !slices.Contains(r.usual, code) {
-			t.Fatalf("error %d shows no decision, since the super user got %v: %s", code, r.usual, response)
+		if !pending && !slices.Contains(r.baselineErrors, code) {
+			t.Fatalf("error %d shows no decision, since the super user got %v: %s", code, r.baselineErrors, response)
 		}
 	}
 	r.awaitEffect(t)
@@ -185,6 +191,6 @@ func isDenial(code int16) bool {
 	return strings.HasSuffix(kerr.TypedErrorForCode(code).Message, "_AUTHORIZATION_FAILED")
 }
 
-func isStarting(code int16) bool {
+func isCoordinatorStarting(code int16) bool {
 	return slices.Contains([]int16{kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code}, code)
 }

@@ -17,10 +17,10 @@ import (
 // sender is the principal of every set. On a broker, each set has its own user instead.
 const sender = "User:sender"
 
-// aclSet is all the ACLs of a request's sender.
+// aclSet holds all ACLs of a request's sender.
 type aclSet []acl.Binding
 
-// String is equal for sets with the same ACLs.
+// String returns the same text for sets with the same ACLs, in any order.
 func (s aclSet) String() string {
 	var texts []string
 	for _, b := range s {
@@ -32,7 +32,7 @@ func (s aclSet) String() string {
 
 func (s aclSet) policy() *audit.Policy { return &audit.Policy{Rules: s} }
 
-// with adds an ACL that covers all resources of its type that the probes use.
+// with returns a copy of s with an ACL for p, which covers all resources of its type that the probes use.
 func (s aclSet) with(permission acl.Permission, p aclneeds.Permission) aclSet {
 	q := queryFor(p)
 	pattern := acl.Pattern{Type: q.Type, Name: q.Name, Kind: acl.Prefixed}
@@ -62,10 +62,10 @@ func queryFor(p aclneeds.Permission) acl.Query {
 	return q
 }
 
-// An alphabet returns the permissions to try for a row.
-type alphabet func(aclneeds.Request) []aclneeds.Permission
+// A permissionChooser returns the permissions to try for a row of the table.
+type permissionChooser func(aclneeds.Request) []aclneeds.Permission
 
-// everyPermission is each operation on each resource type, even those that kafka-acls.sh refuses.
+// everyPermission returns each operation on each resource type, even those that kafka-acls.sh refuses.
 func everyPermission(aclneeds.Request) (all []aclneeds.Permission) {
 	for resource := acl.Topic; resource.String() != "UNKNOWN"; resource++ {
 		for operation := acl.All; operation.String() != "UNKNOWN"; operation++ {
@@ -75,25 +75,26 @@ func everyPermission(aclneeds.Request) (all []aclneeds.Permission) {
 	return all
 }
 
-// likelyPermissions are the row's own, and ALL on the cluster.
+// likelyPermissions returns the row's own permissions, and ALL on the cluster.
 func likelyPermissions(row aclneeds.Request) []aclneeds.Permission {
 	return append(row.Permissions(), aclneeds.Of(acl.All, acl.Cluster))
 }
 
-// sufficient allows the permission of each check, in their order.
-func sufficient(row aclneeds.Request) (set aclSet) {
+// sufficientACLs returns an ALLOW for the permission of each of the row's checks, in their order.
+func sufficientACLs(row aclneeds.Request) (set aclSet) {
 	for _, check := range row.Checks {
 		set = set.with(acl.Allow, check.Permission)
 	}
 	return set
 }
 
-// generate returns the sets for a row, the smallest first. Each permission is allowed alone, in place of each check's own, and
-// beside a DENY of that. It is also denied beside sufficient ACLs.
-func generate(row aclneeds.Request, permissions []aclneeds.Permission) []aclSet {
+// generateSets returns the ACL sets to try for a row, smallest first. Each permission is allowed alone, in place of
+// each check's own permission, and together with a DENY of that permission. It is also denied on top of sufficient
+// ACLs.
+func generateSets(row aclneeds.Request, permissions []aclneeds.Permission) []aclSet {
 	sets := map[string]aclSet{}
 	add := func(s aclSet) { sets[s.String()] = s }
-	enough := sufficient(row)
+	enough := sufficientACLs(row)
 	add(nil)
 	for _, p := range permissions {
 		add(aclSet{}.with(acl.Allow, p))

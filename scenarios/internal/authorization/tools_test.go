@@ -17,19 +17,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// evidence is what Kafka did with one row's request. Its methods check the ACL tools against that.
-type evidence struct {
-	row    aclneeds.Request
-	sets   []aclSet
-	seen   results
-	logged string
+// kafkaObservation holds Kafka's results and log lines for one row's request. Its methods check the ACL tools against
+// them.
+type kafkaObservation struct {
+	row      aclneeds.Request
+	sets     []aclSet
+	observed results
+	logged   string
 }
 
 func (s aclSet) setup() *aclsource.Setup {
 	return &aclsource.Setup{ACLs: s, Version: kafkaversion.Default(), Config: &serverconfig.Config{}}
 }
 
-func rowsOf(api string) (rows []aclneeds.Request) {
+func rowsForAPI(api string) (rows []aclneeds.Request) {
 	if api == "ListClientMetricsResources" { // its name in Kafka 3.9
 		api = "ListConfigResources"
 	}
@@ -41,18 +42,19 @@ func rowsOf(api string) (rows []aclneeds.Request) {
 	return rows
 }
 
-// readLogs checks that the table has every check that Kafka logged, on the right node and at the right level.
-func (e *evidence) readLogs(t *testing.T, k *kafka) {
+// checkLogs reads Kafka's new log lines into e.logged. It verifies that the table has every check that Kafka logged,
+// and is right about whether the controller makes checks and which denials are logged.
+func (e *kafkaObservation) checkLogs(t *testing.T, k *kafkaCluster) {
 	t.Helper()
-	ofController := newEntries(t, k.controllerLog)
-	e.logged = newEntries(t, k.brokerLog) + ofController
-	if got := ofController != ""; got != e.row.Controller {
+	controllerLines := readNewLogLines(t, k.controllerLog)
+	e.logged = readNewLogLines(t, k.brokerLog) + controllerLines
+	if got := controllerLines != ""; got != e.row.Controller {
 		t.Errorf("the controller logged checks = %t, table = %t", got, e.row.Controller)
 	}
 	loggedDenial := map[aclneeds.Permission]bool{}
-	for c := range readEntries(t, e.logged).Checks() {
+	for c := range parseLogLines(t, e.logged).Checks() {
 		p := aclneeds.Of(c.Operation, c.Type)
-		if !slices.ContainsFunc(rowsOf(c.Request), func(r aclneeds.Request) bool { return slices.Contains(r.Permissions(), p) }) {
+		if !slices.ContainsFunc(rowsForAPI(c.Request), func(r aclneeds.Request) bool { return slices.Contains(r.Permissions(), p) }) {
 			t.Fatalf("Kafka checked %s on %s for %s, which the table lacks", c.Operation, c.Type, c.Request)
 		}
 		loggedDenial[p] = loggedDenial[p] || !c.Allowed
@@ -65,8 +67,9 @@ func (e *evidence) readLogs(t *testing.T, k *kafka) {
 	}
 }
 
-// checkExplain checks that Kafka served the request exactly if explain allows each permission, or notes that it is not needed.
-func (e *evidence) checkExplain(t *testing.T) {
+// checkExplain verifies that Kafka served the request if and only if explain allows each permission or notes that it is
+// not needed.
+func (e *kafkaObservation) checkExplain(t *testing.T) {
 	t.Helper()
 	for _, set := range e.sets {
 		explainer := aclexplain.New(set.setup())
@@ -77,20 +80,21 @@ func (e *evidence) checkExplain(t *testing.T) {
 			noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, e.row.API+" still succeeds")
 			succeeds = succeeds && (a.Allowed || noted)
 		}
-		if got := e.seen[set.String()].outcome; succeeds != (got == served) {
+		if got := e.observed[set.String()].outcome; succeeds != (got == served) {
 			t.Errorf("under %s: Kafka %s it, but explain says that it succeeds = %t", set, got, succeeds)
 			return
 		}
 	}
 }
 
-// checkDiffMatrixAndLint checks that the tools see each ACL whose removal changed Kafka's outcome.
-func (e *evidence) checkDiffMatrixAndLint(t *testing.T) {
+// checkDiffMatrixAndLint verifies that diff, matrix and lint see the effect of each ACL whose removal changed Kafka's
+// outcome.
+func (e *kafkaObservation) checkDiffMatrixAndLint(t *testing.T) {
 	t.Helper()
 	for _, set := range e.sets {
 		for i := range set {
-			other, tried := e.seen[set.without(i).String()]
-			if !tried || other.outcome == e.seen[set.String()].outcome {
+			other, tried := e.observed[set.without(i).String()]
+			if !tried || other.outcome == e.observed[set.String()].outcome {
 				continue
 			}
 			if blind := e.toolsBlindTo(t, set, i); len(blind) > 0 {
@@ -101,7 +105,8 @@ func (e *evidence) checkDiffMatrixAndLint(t *testing.T) {
 	}
 }
 
-func (e *evidence) toolsBlindTo(t *testing.T, set aclSet, i int) (tools []string) {
+// toolsBlindTo returns the names of the tools that see no effect of the ACL set[i].
+func (e *kafkaObservation) toolsBlindTo(t *testing.T, set aclSet, i int) (tools []string) {
 	t.Helper()
 	// An implied DESCRIBE that the request does not need must not be the only change that diff and matrix see.
 	with := set
@@ -113,7 +118,7 @@ func (e *evidence) toolsBlindTo(t *testing.T, set aclSet, i int) (tools []string
 	if len(changes) == 0 {
 		tools = append(tools, "diff")
 	}
-	if slices.Equal(matrixOf(t, with), matrixOf(t, with.without(i))) {
+	if slices.Equal(allowedByMatrix(t, with), allowedByMatrix(t, with.without(i))) {
 		tools = append(tools, "matrix")
 	}
 	useless := []audit.Code{audit.NoEffect, audit.Hidden, audit.Implied, audit.OtherOperation}
@@ -125,7 +130,7 @@ func (e *evidence) toolsBlindTo(t *testing.T, set aclSet, i int) (tools []string
 	return tools
 }
 
-func matrixOf(t *testing.T, set aclSet) (allowed []aclneeds.Permission) {
+func allowedByMatrix(t *testing.T, set aclSet) (allowed []aclneeds.Permission) {
 	t.Helper()
 	cells, err := audit.Matrix(set.policy(), audit.Want{Principal: sender})
 	must(t, err)
@@ -137,14 +142,14 @@ func matrixOf(t *testing.T, set aclSet) (allowed []aclneeds.Permission) {
 	return allowed
 }
 
-// checkLogTools takes Kafka's log of the request under sufficient ACLs. It checks what suggest makes of it, and the verdict of
-// diff --log on a change to each other set.
-func (e *evidence) checkLogTools(t *testing.T) {
+// checkLogTools feeds the tools with Kafka's log of the request under sufficient ACLs. It verifies the ACLs that
+// suggest proposes, and the verdict of diff --log on a change to each set.
+func (e *kafkaObservation) checkLogTools(t *testing.T) {
 	t.Helper()
-	enough := sufficient(e.row).String()
+	enough := sufficientACLs(e.row).String()
 	user := slices.IndexFunc(e.sets, func(s aclSet) bool { return s.String() == enough })
 	allowed := "User:" + userName(user) + " is Allowed"
-	traffic := acltraffic.New(readEntries(t, strings.ReplaceAll(linesWith(e.logged, allowed), allowed, sender+" is Allowed")))
+	traffic := acltraffic.New(parseLogLines(t, strings.ReplaceAll(linesWith(e.logged, allowed), allowed, sender+" is Allowed")))
 	suggestion, err := acltraffic.Suggest(traffic, aclSet{}.setup(), acltraffic.Options{})
 	must(t, err)
 
@@ -156,14 +161,14 @@ func (e *evidence) checkLogTools(t *testing.T) {
 		t.Errorf("suggest = %s, under which the request is denied", suggested)
 	}
 
-	unambiguous := len(rowsOf(e.row.API)) == 1 // a log does not name the variant
+	unambiguous := len(rowsForAPI(e.row.API)) == 1 // a log does not name the variant
 	for _, set := range e.sets {
 		judge := acltraffic.NewJudge(set.setup())
 		worst := acltraffic.Allowed
 		for n := range traffic.Allowed() {
 			worst = max(worst, judge.Met(n))
 		}
-		got := e.seen[set.String()].outcome
+		got := e.observed[set.String()].outcome
 		falsePass := got == denied && worst < acltraffic.Unknown
 		falseAlarm := got != denied && worst == acltraffic.Denied && unambiguous
 		if falsePass || falseAlarm {
