@@ -1,4 +1,4 @@
-// Package soak repeats for minutes what elsewhere is tested a few times: labs killed while they are built, and connections by
-// the million, with limits and without. Its files have the build tag soak. `make soak` runs them after the model test of
-// e2e/storage, which kills brokers while they are written to.
+// Package soak holds tests that repeat for minutes what other tests do a few times. They kill labs while they are being
+// built, and open a million connections to a broker, with and without limits. The test files have the build tag soak.
+// `make soak` runs them after the model test of e2e/storage, which kills brokers during writes.
 package soak

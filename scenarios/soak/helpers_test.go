@@ -30,12 +30,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// number reads an environment variable that says how much to do.
-func number(t *testing.T, name string, usual int) int {
+// envCount returns the positive number in an environment variable, or defaultValue if it is not set.
+func envCount(t *testing.T, name string, defaultValue int) int {
 	t.Helper()
 	text := os.Getenv(name)
 	if text == "" {
-		return usual
+		return defaultValue
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
@@ -44,33 +44,33 @@ func number(t *testing.T, name string, usual int) int {
 	return n
 }
 
-// progress prints a line now and then, and figures at the end, where a person sees them while the test runs.
+// progress prints progress lines and a final summary to standard error, so that they are visible while the test runs.
 type progress struct {
-	what  string
-	of    int
-	begin time.Time
-	last  time.Time
+	name        string
+	total       int
+	started     time.Time
+	lastPrinted time.Time
 }
 
-func newProgress(what string, of int) *progress {
-	return &progress{what: what, of: of, begin: time.Now(), last: time.Now()}
+func newProgress(name string, total int) *progress {
+	return &progress{name: name, total: total, started: time.Now(), lastPrinted: time.Now()}
 }
 
-// at says how far it is, at most every three seconds.
-func (p *progress) at(n int, more string) {
-	if time.Since(p.last) < 3*time.Second && n < p.of {
+// update prints that n of the total are done. Until the last, it prints at most every three seconds.
+func (p *progress) update(n int, detail string) {
+	if time.Since(p.lastPrinted) < 3*time.Second && n < p.total {
 		return
 	}
-	p.last = time.Now()
-	_, _ = fmt.Fprintf(os.Stderr, "%s: %d of %d (%d %%), %s%s\n", p.what, n, p.of, 100*n/p.of, time.Since(p.begin).Round(time.Second), more)
+	p.lastPrinted = time.Now()
+	_, _ = fmt.Fprintf(os.Stderr, "%s: %d of %d (%d %%), %s%s\n", p.name, n, p.total, 100*n/p.total, time.Since(p.started).Round(time.Second), detail)
 }
 
 func (p *progress) summary(format string, args ...any) {
-	_, _ = fmt.Fprintf(os.Stderr, "%s: done in %s: %s\n", p.what, time.Since(p.begin).Round(time.Second), fmt.Sprintf(format, args...))
+	_, _ = fmt.Fprintf(os.Stderr, "%s: done in %s: %s\n", p.name, time.Since(p.started).Round(time.Second), fmt.Sprintf(format, args...))
 }
 
-// brokerlab is the binary, which `make soak` has built.
-func brokerlab(t *testing.T) string {
+// brokerlabBinary returns the path of the binary that `make soak` has built.
+func brokerlabBinary(t *testing.T) string {
 	t.Helper()
 	path, err := filepath.Abs(os.Getenv("BROKERLAB_BINARY"))
 	if err != nil || os.Getenv("BROKERLAB_BINARY") == "" {
@@ -79,8 +79,8 @@ func brokerlab(t *testing.T) string {
 	return path
 }
 
-// process is a broker of a properties file.
-type process struct {
+// brokerProcess is a running `brokerlab broker` and its output.
+type brokerProcess struct {
 	cmd *exec.Cmd
 	log *lockedBuffer
 }
@@ -102,10 +102,10 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// startBroker runs `brokerlab broker`. It is killed with the test at the latest.
-func startBroker(t *testing.T, config string) *process {
+// startBroker runs `brokerlab broker` with a properties file, and kills it when the test ends.
+func startBroker(t *testing.T, config string) *brokerProcess {
 	t.Helper()
-	p := &process{exec.CommandContext(context.WithoutCancel(t.Context()), brokerlab(t), "broker", "--config", config, "--log-level", "WARN"), &lockedBuffer{}}
+	p := &brokerProcess{exec.CommandContext(context.WithoutCancel(t.Context()), brokerlabBinary(t), "broker", "--config", config, "--log-level", "WARN"), &lockedBuffer{}}
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -120,14 +120,14 @@ func startBroker(t *testing.T, config string) *process {
 	return p
 }
 
-// kill is kill -9.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may be gone
+// kill sends SIGKILL and waits for the process to exit.
+func (p *brokerProcess) kill() {
+	_ = p.cmd.Process.Kill() // it may have exited already
 	_ = p.cmd.Wait()
 }
 
-// files is how many file descriptors it has open.
-func (p *process) files(t *testing.T) int {
+// countDescriptors returns the number of the broker's open file descriptors.
+func (p *brokerProcess) countDescriptors(t *testing.T) int {
 	t.Helper()
 	names, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.cmd.Process.Pid))
 	if err != nil {
@@ -136,8 +136,8 @@ func (p *process) files(t *testing.T) int {
 	return len(names)
 }
 
-// resident is its resident memory in bytes.
-func (p *process) resident(t *testing.T) int {
+// residentBytes returns the broker's resident memory.
+func (p *brokerProcess) residentBytes(t *testing.T) int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.cmd.Process.Pid))
 	if err != nil {
@@ -150,7 +150,8 @@ func (p *process) resident(t *testing.T) int {
 	return pages * os.Getpagesize()
 }
 
-// newClient is a client that tries for as long as its context lasts.
+// newClient returns a client that supports brokerlab's admin requests and retries after 20 ms. It is closed when the
+// test ends.
 func newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{
@@ -163,8 +164,8 @@ func newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// untilAnswers waits until c's broker answers.
-func untilAnswers(t *testing.T, c *kgo.Client) {
+// awaitBroker waits until the broker of c responds.
+func awaitBroker(t *testing.T, c *kgo.Client) {
 	t.Helper()
 	testenv.Eventually(t, "the broker answers", func() bool {
 		ctx, stop := context.WithTimeout(t.Context(), time.Second)
@@ -173,8 +174,9 @@ func untilAnswers(t *testing.T, c *kgo.Client) {
 	})
 }
 
-// metric is a series of a broker's metrics, or the sum of those that differ in labels only; 0 if it has none.
-func metric(t *testing.T, address, name string) float64 {
+// readMetric scrapes the broker's metrics and returns the value of a series. For a name without labels it returns the
+// sum of all series with that name. It returns 0 if none matches.
+func readMetric(t *testing.T, address, name string) float64 {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/metrics", http.NoBody)
 	if err != nil {
@@ -200,15 +202,16 @@ func metric(t *testing.T, address, name string) float64 {
 	return sum
 }
 
-// settled waits a moment: the time of a kill is the point of a round, not a condition.
-func settled(ctx context.Context, d time.Duration) {
+// sleep waits for d, or until ctx ends. A plain delay is right here: it picks the moment of a kill, and waits for no
+// condition.
+func sleep(ctx context.Context, d time.Duration) {
 	wait, stop := context.WithTimeout(ctx, d)
 	defer stop()
 	<-wait.Done()
 }
 
-// selfSigned writes a key store, PEM, of a certificate that nobody vouches for.
-func selfSigned(t *testing.T) string {
+// writeSelfSignedKeyStore writes a PEM key store with a self-signed certificate, and returns its path.
+func writeSelfSignedKeyStore(t *testing.T) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

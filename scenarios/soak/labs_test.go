@@ -31,8 +31,9 @@ subnets: {many: {count: 20, from: [10.8.0.0/13, "fd00:8::/48"], prefix: [24, 64]
 users: {alice: {}}
 `
 
-// programs is how many BPF programs the kernel has. Another program of this machine may change it at any time.
-func programs(t *testing.T) int {
+// countBPFPrograms returns the number of BPF programs in the kernel. Other processes on this machine may change it at
+// any time.
+func countBPFPrograms(t *testing.T) int {
 	t.Helper()
 	n := 0
 	for id := ebpf.ProgramID(0); ; n++ {
@@ -47,9 +48,9 @@ func programs(t *testing.T) int {
 	}
 }
 
-// pidsIn are the processes of a cgroup of a lab; none if it does not exist.
-func pidsIn(folder string) (pids []int) {
-	text, _ := os.ReadFile(filepath.Join(folder, "cgroup.procs")) // it may not exist yet, or any more
+// cgroupPIDs returns the processes in the cgroup at dir, or none if it does not exist.
+func cgroupPIDs(dir string) (pids []int) {
+	text, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs")) // the cgroup may not exist yet, or be removed already
 	for field := range strings.FieldsSeq(string(text)) {
 		if pid, err := strconv.Atoi(field); err == nil {
 			pids = append(pids, pid)
@@ -58,15 +59,16 @@ func pidsIn(folder string) (pids []int) {
 	return pids
 }
 
-// A lab is brought up, something of it is killed at any moment, and it is taken down. Nothing is left: no file, mount, cgroup or
-// process of it, no link in the host's namespace and no BPF program.
-func TestLabsLeaveNothingWhateverIsKilled(t *testing.T) {
-	rounds := number(t, "SOAK_LABS", 50)
+// Each round starts `lab up`, kills that command, the lab's owner process or its broker at a random moment, and runs
+// `lab down`. No file, mount, cgroup or process of the lab may remain, and no interface in the host's namespace and no
+// BPF program.
+func TestLabDownCleansUpAfterAnyKill(t *testing.T) {
+	rounds := envCount(t, "SOAK_LABS", 50)
 	release, err := stage.TakeTurn(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer release() //nolint:errcheck // the process ends
+	defer release() //nolint:errcheck // the process is about to exit
 	name := fmt.Sprintf("soak-%d", os.Getpid())
 	path := filepath.Join(t.TempDir(), "lab.yaml")
 	if err := os.WriteFile(path, []byte(strings.Replace(soakLab, "NAME", name, 1)), 0o600); err != nil {
@@ -78,35 +80,37 @@ func TestLabsLeaveNothingWhateverIsKilled(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	random := rand.New(rand.NewPCG(seed, 0))
 	t.Logf("seed %d", seed)
-	links, loaded := countLinks(t), programs(t)
+	links, bpfPrograms := countLinks(t), countBPFPrograms(t)
 	victims := []string{"up", "owner", "broker"}
 	killed := map[string]int{}
 	p := newProgress("labs", rounds)
 	for round := range rounds {
 		victim := victims[round%len(victims)]
-		up := exec.CommandContext(context.WithoutCancel(t.Context()), brokerlab(t), "lab", "up", path)
+		up := exec.CommandContext(context.WithoutCancel(t.Context()), brokerlabBinary(t), "lab", "up", path)
 		if err := up.Start(); err != nil {
 			t.Fatal(err)
 		}
-		settled(t.Context(), time.Duration(random.IntN(900))*time.Millisecond)
-		killed[victim] += kill(up, name, victim)
-		_ = up.Wait() // however it ended
-		down := exec.CommandContext(t.Context(), brokerlab(t), "lab", "down", name)
+		sleep(t.Context(), time.Duration(random.IntN(900))*time.Millisecond)
+		killed[victim] += killVictim(up, name, victim)
+		_ = up.Wait() // any exit status is fine
+		down := exec.CommandContext(t.Context(), brokerlabBinary(t), "lab", "down", name)
 		if out, err := down.CombinedOutput(); err != nil && !strings.Contains(string(out), "no lab") {
 			t.Errorf("round %d, %s killed: lab down = %v: %s", round, victim, err, out)
 		}
-		if left, err := netlab.Leaks(name, netlab.Options{}); err != nil || len(left) > 0 {
-			t.Fatalf("round %d, %s killed: left %v, %v", round, victim, left, err)
+		if leaks, err := netlab.Leaks(name, netlab.Options{}); err != nil || len(leaks) > 0 {
+			t.Fatalf("round %d, %s killed: left %v, %v", round, victim, leaks, err)
 		}
-		p.at(round+1, fmt.Sprintf(", killed %v", killed))
+		p.update(round+1, fmt.Sprintf(", killed %v", killed))
 	}
 	testenv.Eventually(t, "the host's links are as before", func() bool { return countLinks(t) <= links })
-	testenv.Eventually(t, "the kernel's BPF programs are as before", func() bool { return programs(t) <= loaded })
+	testenv.Eventually(t, "the kernel's BPF programs are as before", func() bool { return countBPFPrograms(t) <= bpfPrograms })
 	p.summary("%d labs of 20 subnets, killed %v (victims that lived at that moment); left: no file, mount, cgroup, process, link (%d) or BPF program (%d)",
-		rounds, killed, countLinks(t), programs(t))
+		rounds, killed, countLinks(t), countBPFPrograms(t))
 }
 
-func kill(up *exec.Cmd, name, victim string) (killed int) {
+// killVictim kills the `lab up` command, the lab's owner process or its broker, and returns the number of processes
+// that it killed.
+func killVictim(up *exec.Cmd, name, victim string) (killed int) {
 	if victim == "up" {
 		if up.Process.Kill() == nil {
 			return 1
@@ -117,11 +121,11 @@ func kill(up *exec.Cmd, name, victim string) (killed int) {
 	if victim == "owner" {
 		group = ".owner"
 	}
-	// cgroup2 is at either place.
-	alone, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + name + ".*/" + group)          // the pattern is good
+	// cgroup2 is mounted at /sys/fs/cgroup, or at /sys/fs/cgroup/unified on a hybrid system.
+	unified, _ := filepath.Glob("/sys/fs/cgroup/brokerlab/" + name + ".*/" + group)        // the pattern is valid
 	hybrid, _ := filepath.Glob("/sys/fs/cgroup/unified/brokerlab/" + name + ".*/" + group) // likewise
-	for _, folder := range append(alone, hybrid...) {
-		for _, pid := range pidsIn(folder) {
+	for _, dir := range append(unified, hybrid...) {
+		for _, pid := range cgroupPIDs(dir) {
 			if p, err := os.FindProcess(pid); err == nil && p.Kill() == nil {
 				killed++
 			}
