@@ -31,7 +31,7 @@ func BenchmarkApplications(b *testing.B) {
 		name  string
 		count int
 		flags []string
-	}{{"model", sized(5000, 500), nil}, {"real", sized(50, 5), []string{"--real"}}} {
+	}{{"model", fullOrShort(5000, 500), nil}, {"real", fullOrShort(50, 5), []string{"--real"}}} {
 		b.Run(c.name, func(b *testing.B) {
 			file := filepath.Join(b.TempDir(), "consumers.yaml")
 			text := strings.NewReplacer(": 5000", ": "+strconv.Itoa(c.count), ">= 25000", ">= "+strconv.Itoa(5*c.count)).Replace(string(example))
@@ -50,7 +50,8 @@ func BenchmarkApplications(b *testing.B) {
 	}
 }
 
-// peakMemory runs a scenario that must pass, and sums the kernel's high-water marks of resident memory, in bytes.
+// peakMemory runs a scenario that must pass, and returns sums of peak resident memory in bytes: generator for the
+// runner and its workers, and java for the JVMs.
 func peakMemory(b *testing.B, cmd *exec.Cmd) (generator, java float64) {
 	b.Helper()
 	var out bytes.Buffer

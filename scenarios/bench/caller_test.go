@@ -21,19 +21,21 @@ import (
 )
 
 const (
-	callersAtOnce = 16
-	callTimeout   = time.Minute
-	largeRequest  = 16 << 10
+	concurrentCalls = 16
+	callTimeout     = time.Minute
+	largeRequest    = 16 << 10
 )
 
-// caller is the one client that all compared servers get. It fails if a server negotiates other TLS parameters than the others.
+// caller is the client that is used for all compared servers. It fails unless a server negotiates the same TLS
+// parameters as the others.
 type caller struct {
 	peer    *peer
-	config  *tls.Config // nil: plaintext
+	config  *tls.Config // nil for plaintext
 	tickets *ticketCounter
 }
 
-// ticketCounter counts the session tickets that arrive. It offers the latest one if resume is set.
+// ticketCounter is a TLS session cache that counts the session tickets it receives. It offers the latest one if resume
+// is set.
 type ticketCounter struct {
 	resume bool
 	latest atomic.Pointer[tls.ClientSessionState]
@@ -97,8 +99,8 @@ func (c *caller) verify(s tls.ConnectionState, resumes bool) error {
 	return nil
 }
 
-// visit opens a connection and closes it in order. It returns when the server has closed its end.
-func (c *caller) visit() error {
+// openAndClose opens a connection and closes it gracefully. It returns when the server has closed its end.
+func (c *caller) openAndClose() error {
 	conn, err := c.open()
 	if err != nil {
 		return err
@@ -113,16 +115,16 @@ func (c *caller) visit() error {
 	return nil
 }
 
-// repeat calls do n times, several at once, and checks that each TLS connection got one session ticket.
+// repeat calls do n times, with several calls in parallel, and checks that each TLS connection got one session ticket.
 func (c *caller) repeat(b *testing.B, n int, do func(i int) error) {
 	b.Helper()
 	before := c.tickets.count.Load()
-	all, ctx := errgroup.WithContext(b.Context())
-	all.SetLimit(callersAtOnce)
+	group, ctx := errgroup.WithContext(b.Context())
+	group.SetLimit(concurrentCalls)
 	for i := 0; i < n && ctx.Err() == nil; i++ {
-		all.Go(func() error { return do(i) })
+		group.Go(func() error { return do(i) })
 	}
-	if err := all.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		b.Fatalf("%s: %v", c.peer.name, err)
 	}
 	if got := c.tickets.count.Load() - before; c.config != nil && got != int64(n) {
@@ -130,7 +132,8 @@ func (c *caller) repeat(b *testing.B, n int, do func(i int) error) {
 	}
 }
 
-// request makes one round trip in the peer's protocol: ApiVersions or GET, or if large, Metadata or POST with 16 KB.
+// request makes one round trip in the peer's protocol. A small request is ApiVersions or an HTTP GET. A large one is
+// Metadata or an HTTP POST, of 16 KB.
 func (c *caller) request(conn net.Conn, large bool) error {
 	switch {
 	case c.peer.name == nginxName && large:
@@ -175,9 +178,9 @@ func kafkaCall(conn net.Conn, req kmsg.Request) error {
 	return err
 }
 
-// largeMetadata asks for topics that do not exist.
+// largeMetadata returns a Metadata request of about 16 KB, for topics that do not exist.
 func largeMetadata() *kmsg.MetadataRequest {
-	const nameLength = 249 // the longest, so that the request is cheap to serve
+	const nameLength = 249 // the longest topic name, so that the request has few topics and is cheap to serve
 	req := &kmsg.MetadataRequest{Version: 9}
 	for i := range largeRequest / nameLength {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("%0*d", nameLength, i))})

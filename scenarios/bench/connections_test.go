@@ -18,7 +18,7 @@ func eachListener(b *testing.B, run func(*testing.B, fleet.Protocol, certificate
 	b.Run("plaintext", func(b *testing.B) { run(b, fleet.Plaintext, newCertificate(b, tlsparams.DefaultKeyType)) })
 }
 
-// contender is a caller whose results have a name.
+// contender is a caller with the name under which its results are reported.
 type contender struct {
 	*caller
 
@@ -30,27 +30,27 @@ type contender struct {
 func BenchmarkConnections(b *testing.B) {
 	eachListener(b, func(b *testing.B, protocol fleet.Protocol, cert certificate) {
 		b.Helper()
-		all := contenders(b, protocol, cert)
+		all := startContenders(b, protocol, cert)
 		for _, c := range all {
-			doing("%s: warming up %s", b.Name(), c.name)
-			c.repeat(b, 1, func(int) error { return c.visit() }) // gets a ticket to resume with
-			warm := sized(300, 20)
+			printProgress("%s: warming up %s", b.Name(), c.name)
+			c.repeat(b, 1, func(int) error { return c.openAndClose() }) // gets a ticket to resume with
+			warm := fullOrShort(300, 20)
 			if c.name == kafkaName {
-				warm = sized(4000, 20) // for the JIT compiler
+				warm = fullOrShort(4000, 20) // for the JIT compiler
 			}
-			c.batch(b, warm)
+			c.runBatch(b, warm)
 		}
-		rounds := sized(7, 1)
+		rounds := fullOrShort(7, 1)
 		for round := range rounds {
-			doing("%s: round %d of %d", b.Name(), round+1, rounds)
+			printProgress("%s: round %d of %d", b.Name(), round+1, rounds)
 			cpu := map[string]float64{}
 			for i := range all {
 				c := all[(i+round)%len(all)]
-				n := sized(1000, 50)
+				n := fullOrShort(1000, 50)
 				if c.name == kafkaName {
 					n /= 2
 				}
-				spent, took := c.batch(b, n)
+				spent, took := c.runBatch(b, n)
 				cpu[c.name] = micros(spent, n)
 				report(b, c.name, cpu[c.name], "cpu-us")
 				report(b, c.name, float64(n)/took.Seconds(), "conn/s")
@@ -62,17 +62,18 @@ func BenchmarkConnections(b *testing.B) {
 	})
 }
 
-// contenders starts the servers. With TLS they include a plain Go server, and brokerlab with other TLS parameters.
-func contenders(b *testing.B, protocol fleet.Protocol, cert certificate) (all []contender) {
+// startContenders starts the servers to compare. With TLS they include a plain Go server, and brokerlab with other TLS
+// parameters.
+func startContenders(b *testing.B, protocol fleet.Protocol, cert certificate) (all []contender) {
 	b.Helper()
 	add := func(name string, p *peer) *caller {
 		if p.cmd == nil {
-			p.run(b)
+			p.launch(b)
 		}
 		all = append(all, contender{newCaller(p, protocol), name})
 		return all[len(all)-1].caller
 	}
-	peers := comparedPeers(b, protocol, cert, callersAtOnce)
+	peers := comparedPeers(b, protocol, cert, concurrentCalls)
 	for _, p := range peers {
 		add(p.name, p)
 	}
@@ -93,21 +94,22 @@ func contenders(b *testing.B, protocol fleet.Protocol, cert certificate) (all []
 		b.Fatal(err)
 	}
 	mutual := brokerlabPeer(b, protocol, cert, "ssl.client.auth=required", "ssl.truststore.type=PEM",
-		"ssl.truststore.location="+peers[0].write(b, "client.pem", client.ca))
+		"ssl.truststore.location="+peers[0].writeFile(b, "client.pem", client.ca))
 	add("mutual", mutual).config.Certificates = []tls.Certificate{pair}
 	return all
 }
 
-// batch makes n connections. The CPU time includes what the server does afterwards, such as collecting garbage or compiling, which
-// would otherwise also slow down the next server's batch.
-func (c contender) batch(b *testing.B, n int) (spent, took time.Duration) {
+// runBatch makes n connections, and returns the server's CPU time and the elapsed time. It then waits for the server to
+// become idle, so the CPU time includes later work such as garbage collection or JIT compilation, which would otherwise
+// slow down the next server's batch.
+func (c contender) runBatch(b *testing.B, n int) (cpu, elapsed time.Duration) {
 	b.Helper()
-	const window, quiet, longest = 30 * time.Millisecond, 2 * time.Millisecond, 5 * time.Second
+	const window, quiet, maxWait = 30 * time.Millisecond, 2 * time.Millisecond, 5 * time.Second
 	before, begun := c.peer.cpu(b), time.Now()
-	c.repeat(b, n, func(int) error { return c.visit() })
-	took = time.Since(begun)
-	for last, ended := before, time.Now(); c.peer.cpu(b)-last >= quiet && time.Since(ended) < longest; <-time.After(window) {
+	c.repeat(b, n, func(int) error { return c.openAndClose() })
+	elapsed = time.Since(begun)
+	for last, ended := before, time.Now(); c.peer.cpu(b)-last >= quiet && time.Since(ended) < maxWait; <-time.After(window) {
 		last = c.peer.cpu(b)
 	}
-	return c.peer.cpu(b) - before, took
+	return c.peer.cpu(b) - before, elapsed
 }

@@ -25,30 +25,31 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// generatorTurn is how many connections one client opens before it is the next one's turn.
-const generatorTurn = 1000
+// connectionsPerTurn is the number of connections that one kind of client opens before the next kind takes over.
+const connectionsPerTurn = 1000
 
-// CPU time of the load generator per connection: connect, TLS 1.3 handshake (ECDSA P-256, X25519, certificate verified), ApiVersions
-// and reset. Three clients take turns at one broker process, with 1,000 connections each: a fleet-worker process, a population as
-// scenario files use it, and a bare crypto/tls client. The last two run in the benchmark's process.
+// BenchmarkGeneratorCPU measures the load generator's CPU time per connection: connect, TLS 1.3 handshake (ECDSA P-256,
+// X25519, certificate verified), ApiVersions and reset. Three kinds of client take turns against one broker process,
+// with 1,000 connections each: a fleet-worker process, a population as scenario files use it, and a bare crypto/tls
+// client. The last two run in the benchmark's process.
 func BenchmarkGeneratorCPU(b *testing.B) {
-	rounds := sized(4, 1)
+	rounds := fullOrShort(4, 1)
 	for _, name := range []string{"TLS", "mTLS", "mTLS-resumed"} {
 		b.Run(name, func(b *testing.B) {
-			group := generatorGroup(b, name != "TLS", generatorTurn)
+			group := generatorGroup(b, name != "TLS", connectionsPerTurn)
 			group.TLS.Resume = name == "mTLS-resumed"
 			turns := []func() time.Duration{workerTurn(b, group), populationTurn(b, group), bareTurn(b, group)}
-			for _, take := range turns {
-				take()
+			for _, runTurn := range turns {
+				runTurn()
 			}
 			for b.Loop() {
 				var spent [3]time.Duration
 				for i := range rounds * len(turns) {
 					spent[i%len(turns)] += turns[i%len(turns)]()
 				}
-				b.ReportMetric(micros(spent[0], rounds*generatorTurn), "worker-cpu-us/conn")
-				b.ReportMetric(micros(spent[1], rounds*generatorTurn), "scenario-cpu-us/conn")
-				b.ReportMetric(micros(spent[2], rounds*generatorTurn), "bare-cpu-us/conn")
+				b.ReportMetric(micros(spent[0], rounds*connectionsPerTurn), "worker-cpu-us/conn")
+				b.ReportMetric(micros(spent[1], rounds*connectionsPerTurn), "scenario-cpu-us/conn")
+				b.ReportMetric(micros(spent[2], rounds*connectionsPerTurn), "bare-cpu-us/conn")
 				b.ReportMetric(float64(spent[0])/float64(spent[2]), "worker-ratio")
 				b.ReportMetric(float64(spent[1])/float64(spent[2]), "scenario-ratio")
 			}
@@ -56,7 +57,8 @@ func BenchmarkGeneratorCPU(b *testing.B) {
 	}
 }
 
-// generatorGroup starts a broker and describes count clients of it.
+// generatorGroup starts a broker, and returns a group of count TLS clients for it. With mutual, they present a
+// certificate.
 func generatorGroup(b *testing.B, mutual bool, count int) *fleet.Group {
 	b.Helper()
 	g := &fleet.Group{Name: "generator", Count: count, Protocol: fleet.SSL, From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")}}
@@ -95,7 +97,7 @@ func addClients(b *testing.B, w *fleet.Workers, g *fleet.Group) {
 	}
 }
 
-// closeClients also checks that want clients were still up.
+// closeClients resets all clients of the workers, and fails unless want of them were still up.
 func closeClients(b *testing.B, w *fleet.Workers, want int) {
 	b.Helper()
 	if n, err := w.CloseAll(fleet.RST); n != want || err != nil {
@@ -112,7 +114,8 @@ func checkResumed(b *testing.B, g *fleet.Group, handshakes []fleet.Handshakes) {
 	}
 }
 
-// workerTurn returns a function that opens and closes g's clients, and returns the CPU time for it. So do the next two.
+// workerTurn returns a function that opens and closes g's clients in a fleet-worker process, and returns the CPU time
+// that this took.
 func workerTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	w, process := startGenerator(b)
@@ -132,6 +135,7 @@ func workerTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 
 func thisProcess() *server { return &server{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}} }
 
+// populationTurn is like [workerTurn], with a fleet.Population in this process.
 func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	f, err := fleet.New(0)
@@ -167,6 +171,7 @@ func populationTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	}
 }
 
+// bareTurn is like [workerTurn], with plain crypto/tls clients in this process.
 func bareTurn(b *testing.B, g *fleet.Group) func() time.Duration {
 	b.Helper()
 	config := bareConfig(b, g)
@@ -239,21 +244,22 @@ func bareClient(to netip.AddrPort, config *tls.Config, request []byte) (*tls.Con
 	return c, err
 }
 
-// Growth of the generator's resident memory per idle TLS client, from no clients to 10,000. "worker" is a fleet-worker process, and
-// "scenario" is brokerlab run with clients that reconnect as Java's do. The benchmark forces no garbage collection, but both commands
-// run one by themselves after a storm, so the peak is reported too.
+// BenchmarkGeneratorMemory measures the growth of the generator's resident memory per idle TLS client, from no clients
+// to 10,000. "worker" is a fleet-worker process, and "scenario" is brokerlab run with clients that reconnect as Java's
+// do. The benchmark forces no garbage collection, but both commands run one on their own after a burst of connections,
+// so the peak is reported too.
 func BenchmarkGeneratorMemory(b *testing.B) {
-	clients := sized(held, 3000)
-	testenv.NeedFiles(b, held+500)
+	clients := fullOrShort(idleConnections, 3000)
+	testenv.NeedFiles(b, idleConnections+500)
 	for _, name := range []string{"TLS", "mTLS"} {
 		b.Run("worker/"+name, func(b *testing.B) {
 			for b.Loop() {
 				group := generatorGroup(b, name == "mTLS", clients)
 				w, process := startGenerator(b)
-				process.settle(b)
+				process.awaitStableMemory(b)
 				measure := watchGrowth(b, process, clients)
 				addClients(b, w, group)
-				process.settle(b)
+				process.awaitStableMemory(b)
 				measure()
 				closeClients(b, w, clients)
 			}
@@ -271,13 +277,13 @@ func BenchmarkGeneratorMemory(b *testing.B) {
 	}
 }
 
-// watchGrowth returns a function that reports how much the process has grown from now on.
+// watchGrowth records the process's memory now, and returns a function that reports its growth per client since then.
 func watchGrowth(b *testing.B, process *server, clients int) func() {
 	b.Helper()
-	anonymous, all := process.memory(b), process.status(b, "VmRSS:")
+	anonymous, all := process.anonymousMemory(b), process.statusBytes(b, "VmRSS:")
 	return func() {
-		b.ReportMetric(float64(process.memory(b)-anonymous)/float64(clients), "B/client")
-		b.ReportMetric(float64(process.status(b, "VmHWM:")-all)/float64(clients), "peak-B/client")
+		b.ReportMetric(float64(process.anonymousMemory(b)-anonymous)/float64(clients), "B/client")
+		b.ReportMetric(float64(process.statusBytes(b, "VmHWM:")-all)/float64(clients), "peak-B/client")
 	}
 }
 
@@ -312,10 +318,10 @@ func measureScenario(b *testing.B, clients int, rate string) {
 		b.Fatal(err)
 	}
 	var measure func()
-	var said strings.Builder
+	var output strings.Builder
 	measured := false
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		fmt.Fprintln(&said, lines.Text())
+		fmt.Fprintln(&output, lines.Text())
 		switch {
 		case strings.Contains(lines.Text(), ". without-clients"):
 			measure = watchGrowth(b, runner, clients)
@@ -325,7 +331,7 @@ func measureScenario(b *testing.B, clients int, rate string) {
 		}
 	}
 	// Clients in worker processes would not show in the runner's memory.
-	if err := runner.cmd.Wait(); err != nil || !measured || strings.Contains(said.String(), "worker processes") {
-		b.Fatalf("brokerlab run = %v, want both named steps to pass in one process:\n%s", err, &said)
+	if err := runner.cmd.Wait(); err != nil || !measured || strings.Contains(output.String(), "worker processes") {
+		b.Fatalf("brokerlab run = %v, want both named steps to pass in one process:\n%s", err, &output)
 	}
 }

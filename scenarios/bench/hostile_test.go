@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// Runs the suite hostile, and prints the rows of its report's tables for docs/hostile-clients.md.
+// BenchmarkHostile runs the suite hostile, and prints the rows of its report's tables for docs/hostile-clients.md.
 func BenchmarkHostile(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root: it builds a lab")
 	}
 	binary, dir := brokerBinary(b), b.TempDir()
 	for b.Loop() {
-		args := append([]string{"run", "hostile", "--report", dir}, sized(nil, []string{"--focus", "garbage"})...)
+		args := append([]string{"run", "hostile", "--report", dir}, fullOrShort(nil, []string{"--focus", "garbage"})...)
 		if out, err := exec.CommandContext(b.Context(), binary, args...).CombinedOutput(); err != nil {
 			b.Errorf("brokerlab %v: %v\n%s", args, err, out)
 		}

@@ -22,16 +22,16 @@ import (
 // clients. brokerlab has its default kernel accounting, which it uses if it runs as root.
 func BenchmarkStartup(b *testing.B) {
 	cert := newCertificate(b, tlsparams.DefaultKeyType)
-	for range sized(3, 1) {
+	for range fullOrShort(3, 1) {
 		both := []*peer{brokerlabPeer(b, fleet.Plaintext, cert, "kernel.accounting=auto"), kafkaPeer(b, fleet.Plaintext, cert)}
 		for _, p := range both {
-			report(b, p.name, millis(p.run(b)), "ms")
+			report(b, p.name, millis(p.launch(b)), "ms")
 		}
-		settledTogether(b, both[0].server, both[1].server)
+		stableMemory(b, both[0].server, both[1].server)
 		for _, p := range both {
-			report(b, p.name, float64(p.status(b, "VmRSS:"))/1e6, "MB")
-			report(b, p.name, float64(p.memory(b))/1e6, "anonymous-MB")
-			p.end()
+			report(b, p.name, float64(p.statusBytes(b, "VmRSS:"))/1e6, "MB")
+			report(b, p.name, float64(p.anonymousMemory(b))/1e6, "anonymous-MB")
+			p.stop()
 		}
 	}
 }
@@ -39,15 +39,15 @@ func BenchmarkStartup(b *testing.B) {
 // BenchmarkFreedSlot closes connections of a full listener one by one, while other clients wait. Each sample is the time from a close
 // to the next client's first response.
 func BenchmarkFreedSlot(b *testing.B) {
-	const inside = 200
-	limit := "listener.name.bench.max.connections=" + strconv.Itoa(inside)
+	const slots = 200
+	limit := "listener.name.bench.max.connections=" + strconv.Itoa(slots)
 	for _, protocol := range []fleet.Protocol{fleet.Plaintext, fleet.SSL} {
 		b.Run(string(protocol), func(b *testing.B) {
 			cert := newCertificate(b, tlsparams.DefaultKeyType)
 			for _, p := range []*peer{brokerlabPeer(b, protocol, cert, limit), kafkaPeer(b, protocol, cert, limit)} {
-				p.run(b)
-				freeSlots(b, p, fleet.Group{Name: "inside", Count: inside, Target: p.addr, Protocol: protocol, Source: loopbackSources()})
-				p.end()
+				p.launch(b)
+				measureFreedSlots(b, p, fleet.Group{Name: "inside", Count: slots, Target: p.addr, Protocol: protocol, Source: loopbackSources()})
+				p.stop()
 			}
 		})
 	}
@@ -55,11 +55,12 @@ func BenchmarkFreedSlot(b *testing.B) {
 
 func loopbackSources() fleet.Source { return fleet.Loopback(netip.MustParsePrefix("127.1.0.0/24")) }
 
-func freeSlots(b *testing.B, p *peer, group fleet.Group) {
+// measureFreedSlots fills a listener with group, queues more clients, and then frees one slot at a time.
+func measureFreedSlots(b *testing.B, p *peer, group fleet.Group) {
 	b.Helper()
 	const warm = 20
-	waiting := warm + sized(100, 3)
-	inside := openAll(b, group)
+	waiting := warm + fullOrShort(100, 3)
+	admitted := openAll(b, group)
 	group.Name, group.Count = "waiting", waiting
 	queue, err := fleet.New(5 * time.Minute)
 	if err != nil {
@@ -73,7 +74,7 @@ func freeSlots(b *testing.B, p *peer, group fleet.Group) {
 		if queue.UpCount() != n {
 			b.Fatalf("%s admitted %d waiting clients for %d freed slots", p.name, queue.UpCount(), n)
 		}
-		if took := freed(b, inside, queue, n); n >= warm {
+		if took := timeFreedSlot(b, admitted, queue, n); n >= warm {
 			report(b, p.name, millis(took), "ms")
 		}
 	}
@@ -95,8 +96,8 @@ func openAll(b *testing.B, group fleet.Group) *fleet.Fleet {
 	return f
 }
 
-// freed closes the n-th client inside and returns after how long a client that waited had its first answer.
-func freed(b *testing.B, inside, queue *fleet.Fleet, n int) time.Duration {
+// timeFreedSlot closes the n-th admitted client, and returns the time until a waiting client got its first response.
+func timeFreedSlot(b *testing.B, admitted, queue *fleet.Fleet, n int) time.Duration {
 	b.Helper()
 	before := map[int]bool{}
 	up := queue.Up()
@@ -104,7 +105,7 @@ func freed(b *testing.B, inside, queue *fleet.Fleet, n int) time.Duration {
 		before[up[i].ID] = true
 	}
 	closed := time.Now()
-	if _, err := inside.CloseWhere(func(r fleet.Record) bool { return r.ID == n }, fleet.FIN); err != nil {
+	if _, err := admitted.CloseWhere(func(r fleet.Record) bool { return r.ID == n }, fleet.FIN); err != nil {
 		b.Fatal(err)
 	}
 	testenv.Eventually(b, "one is let in", func() bool { return queue.UpCount() > n })
@@ -123,10 +124,10 @@ func freed(b *testing.B, inside, queue *fleet.Fleet, n int) time.Duration {
 func BenchmarkKafkaAuthorizer(b *testing.B) {
 	home := needKafka(b)
 	args := []string{
-		"-Xms1g", "-Xmx4g", "-XX:+UseParallelGC", "-Dlog4j2.configurationFile=" + quietLog(b, b.TempDir()),
+		"-Xms1g", "-Xmx4g", "-XX:+UseParallelGC", "-Dlog4j2.configurationFile=" + writeQuietLogConfig(b, b.TempDir()),
 		"-cp", filepath.Join(home.Folder, "libs", "*"), filepath.Join("..", "..", "e2e", "java", "Authorize.java"), "--time", "ranges", "1",
 	}
-	sizes := sized(slices.Repeat([]string{"100", "10000", "1000000"}, 3), []string{"100"})
+	sizes := fullOrShort(slices.Repeat([]string{"100", "10000", "1000000"}, 3), []string{"100"})
 	java := exec.CommandContext(b.Context(), kafkahome.Program("java", os.Getenv), append(args, sizes...)...)
 	java.Stderr = os.Stderr
 	out, err := java.Output()

@@ -22,8 +22,9 @@ const listedRows = 15_000
 // A listing lists all connections once, and returns the elapsed time and the client's CPU time.
 type listing func(b *testing.B) (took, cpu time.Duration)
 
-// Listing 15,000 idle plaintext connections of a broker process from a client process. list and wide time the calls of broker/admin,
-// from the first request to the sorted rows; table and json time the whole command connections list. CPU times are means per listing.
+// BenchmarkListing lists 15,000 idle plaintext connections of a broker process from a client process. "list" and "wide"
+// time the calls of broker/admin, from the first request to the sorted rows. "table" and "json" time the whole command
+// `connections list`. CPU times are means per listing.
 func BenchmarkListing(b *testing.B) {
 	testenv.NeedFiles(b, listedRows+1000)
 	binary, broker := brokerBinary(b), startBroker(b, "PLAINTEXT")
@@ -39,17 +40,18 @@ func BenchmarkListing(b *testing.B) {
 	}
 	b.Cleanup(func() { _ = workers.Close() })
 	call := startLister(b, broker)
-	for _, what := range []string{"list", "wide"} {
-		call(what)(b) // connects and warms up
-		b.Run(what, func(b *testing.B) { timeListings(b, broker, sized(51, 3), call(what)) })
+	for _, request := range []string{"list", "wide"} {
+		call(request)(b) // connects and warms up
+		b.Run(request, func(b *testing.B) { timeListings(b, broker, fullOrShort(51, 3), call(request)) })
 	}
 	for _, format := range []string{"table", "json"} {
-		b.Run(format, func(b *testing.B) { timeListings(b, broker, sized(7, 1), listCommand(binary, broker, format)) })
+		b.Run(format, func(b *testing.B) { timeListings(b, broker, fullOrShort(7, 1), listCommand(binary, broker, format)) })
 	}
 }
 
-// startLister builds and starts testdata/lister. It returns the listing for each of the lister's requests.
-func startLister(b *testing.B, broker *server) func(what string) listing {
+// startLister builds and starts testdata/lister. It returns a function that gives the listing for one of the lister's
+// requests, "list" or "wide".
+func startLister(b *testing.B, broker *server) func(request string) listing {
 	b.Helper()
 	path := filepath.Join(b.TempDir(), "lister")
 	build := exec.Command("go", "build", "-buildvcs=false", "-o", path, "./testdata/lister")
@@ -72,20 +74,20 @@ func startLister(b *testing.B, broker *server) func(what string) listing {
 	}
 	b.Cleanup(func() { _ = cmd.Wait() })
 	lister, out := &server{cmd: cmd}, bufio.NewReader(pipe)
-	return func(what string) listing {
+	return func(request string) listing {
 		return func(b *testing.B) (took, cpu time.Duration) {
 			b.Helper()
 			before, rows := lister.cpu(b), 0
-			fmt.Fprintln(in, what)
+			fmt.Fprintln(in, request)
 			if _, err := fmt.Fscanln(out, &rows, &took); err != nil || rows < listedRows {
-				b.Fatalf("%s = %d rows, %v, want at least %d", what, rows, err, listedRows)
+				b.Fatalf("%s = %d rows, %v, want at least %d", request, rows, err, listedRows)
 			}
 			return took, lister.cpu(b) - before
 		}
 	}
 }
 
-// listCommand is connections list, from exec to exit.
+// listCommand returns a listing that runs `connections list` and times it from exec to exit.
 func listCommand(binary string, broker *server, format string) listing {
 	return func(b *testing.B) (took, cpu time.Duration) {
 		b.Helper()

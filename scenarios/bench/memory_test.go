@@ -12,67 +12,69 @@ import (
 )
 
 const (
-	// held is how many idle connections brokerlab's memory is measured with, and warmUp how many it has before.
-	held, warmUp = 10000, 1000
-	// othersShare divides both counts for nginx and Kafka, so that one process can hold the clients of all three.
-	othersShare = 5
+	// The benchmark opens warmUpConnections to brokerlab, and then measures the memory that idleConnections more add.
+	idleConnections, warmUpConnections = 10000, 1000
+	// othersDivisor divides both counts for nginx and Kafka, so that one process can hold the clients of all three.
+	othersDivisor = 5
 	// maxIdleTLSBytes is the most that an idle TLS connection may cost brokerlab.
 	maxIdleTLSBytes = 5500
 )
 
-// BenchmarkIdleMemory measures the growth of anonymous resident memory per idle connection, each after a small request and one of
-// 16 KB. Each round has new processes, because all three servers reuse memory that was freed.
+// BenchmarkIdleMemory measures the growth of anonymous resident memory per idle connection. Each connection has sent a
+// small request and one of 16 KB. Each round starts new processes, because all three servers reuse memory that was
+// freed.
 func BenchmarkIdleMemory(b *testing.B) {
-	testenv.NeedFiles(b, 2*(held+warmUp)/othersShare+held+warmUp+500)
+	testenv.NeedFiles(b, 2*(idleConnections+warmUpConnections)/othersDivisor+idleConnections+warmUpConnections+500)
 	eachListener(b, func(b *testing.B, protocol fleet.Protocol, cert certificate) {
 		b.Helper()
-		rounds := sized(3, 1)
+		rounds := fullOrShort(3, 1)
 		for round := range rounds {
-			doing("%s: round %d of %d", b.Name(), round+1, rounds)
-			idleRound(b, protocol, comparedPeers(b, protocol, cert, (held+warmUp)/othersShare))
+			printProgress("%s: round %d of %d", b.Name(), round+1, rounds)
+			idleRound(b, protocol, comparedPeers(b, protocol, cert, (idleConnections+warmUpConnections)/othersDivisor))
 		}
 	})
 }
 
+// idleRound starts the peers, opens idle connections to them, and reports each peer's memory per connection.
 func idleRound(b *testing.B, protocol fleet.Protocol, peers []*peer) {
 	b.Helper()
 	open := make([][]net.Conn, len(peers))
 	servers := make([]*server, len(peers))
 	for i, p := range peers {
-		p.run(b)
+		p.launch(b)
 		servers[i] = p.server
 	}
-	share := func(p *peer, n int) int {
+	countFor := func(p *peer, n int) int {
 		if p.name != brokerlabName {
-			n /= othersShare
+			n /= othersDivisor
 		}
-		return sized(n, n/20)
+		return fullOrShort(n, n/20)
 	}
 	add := func(n int) (resident []int64, heap int64) {
 		for i, p := range peers {
-			open[i] = append(open[i], holdIdle(b, newCaller(p, protocol), share(p, n))...)
+			open[i] = append(open[i], holdIdle(b, newCaller(p, protocol), countFor(p, n))...)
 			if p.name == kafkaName {
 				heap = liveHeap(b, p)
 			}
 		}
-		return settledTogether(b, servers...), heap
+		return stableMemory(b, servers...), heap
 	}
-	before, heapBefore := add(warmUp)
-	after, heapAfter := add(held)
+	before, heapBefore := add(warmUpConnections)
+	after, heapAfter := add(idleConnections)
 	for i, p := range peers {
 		requireOpen(b, p, open[i])
-		p.end()
+		p.stop()
 		for _, conn := range open[i] {
 			_ = conn.Close()
 		}
-		n := float64(share(p, held))
-		each := float64(after[i]-before[i]) / n
-		report(b, p.name, each, "B/conn")
+		n := float64(countFor(p, idleConnections))
+		bytesPerConn := float64(after[i]-before[i]) / n
+		report(b, p.name, bytesPerConn, "B/conn")
 		if p.name == kafkaName {
 			report(b, p.name, float64(heapAfter-heapBefore)/n, "heap-B/conn")
 		}
-		if p.name == brokerlabName && protocol.TLS() && !testing.Short() && each > maxIdleTLSBytes {
-			b.Errorf("an idle TLS connection costs brokerlab %.0f bytes, want at most %d", each, maxIdleTLSBytes)
+		if p.name == brokerlabName && protocol.TLS() && !testing.Short() && bytesPerConn > maxIdleTLSBytes {
+			b.Errorf("an idle TLS connection costs brokerlab %.0f bytes, want at most %d", bytesPerConn, maxIdleTLSBytes)
 		}
 	}
 }
@@ -100,7 +102,7 @@ func holdIdle(b *testing.B, c *caller, n int) []net.Conn {
 // requireOpen fails if the server has closed one of the connections, whose memory would then be missing.
 func requireOpen(b *testing.B, p *peer, conns []net.Conn) {
 	b.Helper()
-	c := newCaller(p, fleet.Plaintext) // makes no handshake
+	c := newCaller(p, fleet.Plaintext) // the connections are open already, so no TLS config is needed
 	c.repeat(b, len(conns), func(i int) error {
 		return errors.Join(conns[i].SetDeadline(time.Now().Add(callTimeout)), c.request(conns[i], false))
 	})

@@ -34,7 +34,8 @@ const (
 	plainGoName   = "go"
 )
 
-// kafkaOptions are those of Kafka's scripts that matter here, with a smaller initial heap, so that resident memory follows its use.
+// kafkaOptions returns the JVM options of Kafka's start scripts that matter here. The initial heap is smaller, so that
+// resident memory follows actual use.
 func kafkaOptions() []string {
 	return strings.Fields(cmp.Or(os.Getenv("KAFKA_HEAP_OPTS"), "-Xms256m -Xmx1g") +
 		" -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -Djava.awt.headless=true")
@@ -44,22 +45,23 @@ func kafkaOptions() []string {
 type peer struct {
 	*server
 
-	name     string
-	line     []string
-	env      []string
-	internal netip.AddrPort // a broker's second listener, in plaintext
-	ended    chan struct{}
+	name         string
+	args         []string
+	env          []string
+	internalAddr netip.AddrPort // a broker's second listener, in plaintext
+	ended        chan struct{}
 }
 
-// lowPorts counts the ports that were handed out.
+// lowPorts counts the ports that lowAddr has tried.
 var lowPorts atomic.Int32
 
-// lowAddr returns a free address below the ephemeral ports, which stays free while Kafka starts.
+// lowAddr returns a free address with a port below the ephemeral range, so that no outgoing connection takes it while
+// Kafka starts.
 func lowAddr(b *testing.B) netip.AddrPort {
 	b.Helper()
 	const first, count, tries = 12000, 6000, 100
 	for range tries {
-		port := first + (int(lowPorts.Add(1))+os.Getpid())%count // no two of a run are the same
+		port := first + (int(lowPorts.Add(1))+os.Getpid())%count // differs for each call in a run
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), uint16(port))
 		if l, err := net.Listen("tcp", addr.String()); err == nil {
 			_ = l.Close()
@@ -75,8 +77,8 @@ func newPeer(b *testing.B, name string, cert certificate) *peer {
 	return &peer{server: &server{dir: b.TempDir(), addr: lowAddr(b), ca: cert.ca}, name: name}
 }
 
-// write creates a file in the peer's directory and returns its path.
-func (p *peer) write(b *testing.B, name string, lines ...string) string {
+// writeFile creates a file in the peer's directory and returns its path.
+func (p *peer) writeFile(b *testing.B, name string, lines ...string) string {
 	b.Helper()
 	path := filepath.Join(p.dir, name)
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
@@ -85,13 +87,13 @@ func (p *peer) write(b *testing.B, name string, lines ...string) string {
 	return path
 }
 
-// properties are those that brokerlab and Kafka share.
+// properties returns the server.properties lines that brokerlab and Kafka share, and chooses p.internalAddr.
 func (p *peer) properties(b *testing.B, protocol fleet.Protocol, cert certificate, moreListeners string) []string {
 	b.Helper()
-	p.internal = lowAddr(b)
+	p.internalAddr = lowAddr(b)
 	return []string{
 		"node.id=1",
-		"listeners=BENCH://" + p.addr.String() + ",INTERNAL://" + p.internal.String() + moreListeners,
+		"listeners=BENCH://" + p.addr.String() + ",INTERNAL://" + p.internalAddr.String() + moreListeners,
 		"listener.security.protocol.map=INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,BENCH:" + string(protocol),
 		"inter.broker.listener.name=INTERNAL",
 		"listener.name.bench.ssl.keystore.type=PEM",
@@ -106,7 +108,7 @@ func brokerlabPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more
 	b.Helper()
 	p := newPeer(b, brokerlabName, cert)
 	lines := slices.Concat(p.properties(b, protocol, cert, ""), []string{"kernel.accounting=off"}, more)
-	p.line = []string{brokerBinary(b), "broker", "--config", p.write(b, "server.properties", lines...)}
+	p.args = []string{brokerBinary(b), "broker", "--config", p.writeFile(b, "server.properties", lines...)}
 	return p
 }
 
@@ -123,29 +125,31 @@ func needKafka(b *testing.B) kafkahome.Home {
 	return home
 }
 
-// kafkaPeer formats the data directory of a broker that is its own controller. It has the cipher that brokerlab chooses.
+// kafkaPeer configures a Kafka broker that is also its own controller, and formats its data directory. It uses the
+// cipher suite that brokerlab chooses.
 func kafkaPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more ...string) *peer {
 	b.Helper()
 	home, p, controller := needKafka(b), newPeer(b, kafkaName, cert), lowAddr(b).String()
-	config := p.write(b, "server.properties", slices.Concat(p.properties(b, protocol, cert, ",CONTROLLER://"+controller), []string{
+	config := p.writeFile(b, "server.properties", slices.Concat(p.properties(b, protocol, cert, ",CONTROLLER://"+controller), []string{
 		"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "controller.quorum.voters=1@" + controller,
 		"ssl.cipher.suites=TLS_AES_128_GCM_SHA256",
 	}, more)...)
-	p.line = home.JavaWith(append(kafkaOptions(), "-Dlog4j2.configurationFile="+quietLog(b, p.dir)), kafkahome.Server, config)
-	if err := format(b, home, config, filepath.Join(p.dir, "data")); err != nil {
+	p.args = home.JavaWith(append(kafkaOptions(), "-Dlog4j2.configurationFile="+writeQuietLogConfig(b, p.dir)), kafkahome.Server, config)
+	if err := formatDataDir(b, home, config, filepath.Join(p.dir, "data")); err != nil {
 		b.Fatal(err)
 	}
 	return p
 }
 
-// formatted holds the files of the first data directory that Kafka formatted.
-var formatted = fstest.MapFS{}
+// formattedFiles holds the files of the first data directory that Kafka formatted.
+var formattedFiles = fstest.MapFS{}
 
-// format starts Kafka's tool only once, which saves seconds for each later broker.
-func format(b *testing.B, home kafkahome.Home, config, data string) error {
+// formatDataDir formats a Kafka data directory. It runs Kafka's tool only once and copies the result afterwards, which
+// saves seconds for each later broker.
+func formatDataDir(b *testing.B, home kafkahome.Home, config, data string) error {
 	b.Helper()
-	if len(formatted) > 0 {
-		return os.CopyFS(data, formatted)
+	if len(formattedFiles) > 0 {
+		return os.CopyFS(data, formattedFiles)
 	}
 	if err := home.Format(b.Context(), config, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
 		return err
@@ -156,13 +160,13 @@ func format(b *testing.B, home kafkahome.Home, config, data string) error {
 			return err
 		}
 		text, err := fs.ReadFile(files, path)
-		formatted[path] = &fstest.MapFile{Data: text}
+		formattedFiles[path] = &fstest.MapFile{Data: text}
 		return err
 	})
 }
 
-// quietLog writes a Log4j configuration that logs only warnings and errors.
-func quietLog(b *testing.B, dir string) string {
+// writeQuietLogConfig writes a Log4j configuration that logs only warnings and errors, and returns its path.
+func writeQuietLogConfig(b *testing.B, dir string) string {
 	b.Helper()
 	path := filepath.Join(dir, "log4j2.properties")
 	text := "status = error\nappender.stdout.type = Console\nappender.stdout.name = stdout\nappender.stdout.layout.type = PatternLayout\n" +
@@ -176,7 +180,8 @@ func quietLog(b *testing.B, dir string) string {
 // nginxWorkers is Debian's default on the two cores of docs/benchmarks.md.
 const nginxWorkers = 2
 
-// nginxConfig takes the workers, the address and the key store. Like brokerlab, it sends one stateless session ticket.
+// nginxConfig is a format string for the number of workers, the connections per worker, the address and the key store.
+// Like brokerlab, nginx then sends one stateless session ticket.
 const nginxConfig = `daemon off;
 pid nginx.pid;
 worker_processes %d;
@@ -203,21 +208,22 @@ func findNginx() (string, error) {
 	return exec.LookPath("/usr/sbin/nginx")
 }
 
-// nginxPeer has its own prefix and configuration. One worker can hold all connections without closing idle ones.
+// nginxPeer configures nginx with its own prefix directory. A single worker can hold all connections without closing
+// idle ones.
 func nginxPeer(b *testing.B, path string, cert certificate, connections int) *peer {
 	b.Helper()
 	p := newPeer(b, nginxName, cert)
 	const spare = 500
-	config := p.write(b, "nginx.conf", fmt.Sprintf(nginxConfig, nginxWorkers, connections+connections/8+spare, p.addr, cert.store))
-	p.line = []string{path, "-p", p.dir, "-c", config, "-e", "stderr"}
+	config := p.writeFile(b, "nginx.conf", fmt.Sprintf(nginxConfig, nginxWorkers, connections+connections/8+spare, p.addr, cert.store))
+	p.args = []string{path, "-p", p.dir, "-c", config, "-e", "stderr"}
 	return p
 }
 
-// plainGoPeer is this binary running [serveGoroutines].
+// plainGoPeer configures this test binary to run [serveGoroutines].
 func plainGoPeer(b *testing.B, cert certificate) *peer {
 	b.Helper()
 	p := newPeer(b, plainGoName, cert)
-	p.line, p.env = []string{os.Args[0]}, []string{comparisonEnv + "=" + p.addr.String() + " " + cert.store}
+	p.args, p.env = []string{os.Args[0]}, []string{comparisonEnv + "=" + p.addr.String() + " " + cert.store}
 	return p
 }
 
@@ -237,11 +243,12 @@ func comparedPeers(b *testing.B, protocol fleet.Protocol, cert certificate, conn
 	return append(peers, kafkaPeer(b, protocol, cert))
 }
 
-// run starts the peer and returns the time until a broker's first response, or until another peer accepts connections.
-func (p *peer) run(b *testing.B) time.Duration {
+// launch starts the peer and returns its startup time: until the first response for a broker, and until it accepts
+// connections for another server.
+func (p *peer) launch(b *testing.B) time.Duration {
 	b.Helper()
 	log := &bytes.Buffer{}
-	cmd := exec.Command(p.line[0], p.line[1:]...)
+	cmd := exec.Command(p.args[0], p.args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(os.Environ(), p.env...)
 	begun := time.Now()
 	if err := cmd.Start(); err != nil {
@@ -256,12 +263,12 @@ func (p *peer) run(b *testing.B) time.Duration {
 		cancel()
 	}()
 	b.Cleanup(func() {
-		p.end()
+		p.stop()
 		if b.Failed() {
 			b.Logf("%s said:\n%s", p.name, tail(log.String(), 4000))
 		}
 	})
-	wait, addr := waitAnswering, p.internal
+	wait, addr := waitResponding, p.internalAddr
 	if !addr.IsValid() {
 		wait, addr = waitAccepting, p.addr
 	}
@@ -271,14 +278,14 @@ func (p *peer) run(b *testing.B) time.Duration {
 	took := time.Since(begun)
 	if p.name == nginxName {
 		testenv.Eventually(b, "nginx has its workers", func() bool {
-			p.workers = childrenOf(b, cmd.Process.Pid)
+			p.workers = childPIDs(b, cmd.Process.Pid)
 			return len(p.workers) == nginxWorkers
 		})
 	}
 	return took
 }
 
-func childrenOf(b *testing.B, pid int) (children []int) {
+func childPIDs(b *testing.B, pid int) (children []int) {
 	b.Helper()
 	all, err := procfs.AllProcs()
 	if err != nil {
@@ -292,8 +299,8 @@ func childrenOf(b *testing.B, pid int) (children []int) {
 	return children
 }
 
-// end stops the peer. It may be called again.
-func (p *peer) end() {
+// stop ends the peer's process and waits for it. It may be called more than once.
+func (p *peer) stop() {
 	signal := syscall.SIGKILL
 	if p.name == nginxName {
 		signal = syscall.SIGTERM // so that it stops its workers

@@ -16,19 +16,20 @@ import (
 )
 
 const (
-	usualQuota  = 1_000_000 // bytes per second
-	lowQuota    = 50_000    // a window allows less than a consumer asks for
-	quotaRecord = 1000
-	javaBatch   = 16 << 10 // the Java producer's batch.size
+	defaultQuota    = 1_000_000 // bytes per second
+	lowQuota        = 50_000    // so low that a quota window allows less than one fetch asks for
+	quotaRecordSize = 1000
+	javaBatch       = 16 << 10 // the Java producer's batch.size
 )
 
-// quotaWarmUp leaves out the first window, which allows a burst.
-func quotaWarmUp() time.Duration { return sized(22*time.Second, time.Second) }
+// quotaWarmUp returns the time before measuring starts. It skips the first quota window, which allows a burst.
+func quotaWarmUp() time.Duration { return fullOrShort(22*time.Second, time.Second) }
 
-// quotaMeasured is ten windows, because rates swing with the period of the window.
-func quotaMeasured() time.Duration { return sized(110*time.Second, 15*time.Second) }
+// quotaMeasureTime returns the length of the measurement: ten quota windows, because rates oscillate with the window's
+// period.
+func quotaMeasureTime() time.Duration { return fullOrShort(110*time.Second, 15*time.Second) }
 
-// quotaLoad is clients that share one client ID, and so one quota.
+// quotaLoad describes a set of clients that share one client ID, and so one quota.
 type quotaLoad struct {
 	kind    string // produce or fetch
 	clients int
@@ -43,20 +44,20 @@ func (l quotaLoad) String() string {
 type quotaTopic struct {
 	name              string
 	partitions, batch int32
-	fill              float64 // bytes for each second of the run
+	fill              float64 // bytes to write beforehand for each second of the run
 }
 
 func quotaLoads() (loads []quotaLoad) {
-	const fill = 1.25 * usualQuota
+	const fill = 1.25 * defaultQuota
 	wide := quotaTopic{"48-partitions", 48, javaBatch, 3 * fill}
 	empty, small := quotaTopic{"empty", 1, javaBatch, 0}, quotaTopic{"small-batches", 1, javaBatch, fill}
-	for _, quota := range []int{usualQuota, lowQuota} {
+	for _, quota := range []int{defaultQuota, lowQuota} {
 		for _, clients := range []int{1, 20} {
 			loads = append(loads, quotaLoad{"produce", clients, quota, empty}, quotaLoad{"fetch", clients, quota, small})
 		}
 	}
-	return append(loads, quotaLoad{"fetch", 1, usualQuota, quotaTopic{"large-batches", 1, 400_000, fill}},
-		quotaLoad{"fetch", 1, usualQuota, quotaTopic{"12-partitions", 12, javaBatch, fill}},
+	return append(loads, quotaLoad{"fetch", 1, defaultQuota, quotaTopic{"large-batches", 1, 400_000, fill}},
+		quotaLoad{"fetch", 1, defaultQuota, quotaTopic{"12-partitions", 12, javaBatch, fill}},
 		quotaLoad{"fetch", 1, 2_500_000, wide}, quotaLoad{"fetch", 1, 5_000_000, wide})
 }
 
@@ -66,8 +67,8 @@ func BenchmarkQuotasBesideKafka(b *testing.B) {
 	loads, cert := quotaLoads(), newCertificate(b, tlsparams.DefaultKeyType)
 	both := [2]*peer{brokerlabPeer(b, fleet.Plaintext, cert), kafkaPeer(b, fleet.Plaintext, cert)}
 	for _, p := range both {
-		doing("starting and filling %s", p.name)
-		p.run(b)
+		printProgress("starting and filling %s", p.name)
+		p.launch(b)
 		prepareQuotas(b, p, loads)
 	}
 	rates := sustainedRates(b, both, loads)
@@ -121,7 +122,7 @@ func prepareQuotas(b *testing.B, p *peer, loads []quotaLoad) {
 // fillTopic writes more records than a throttled consumer can read, in full batches.
 func fillTopic(b *testing.B, p *peer, topic quotaTopic) {
 	b.Helper()
-	records, value := make([]*kgo.Record, int(topic.fill*(quotaWarmUp()+quotaMeasured()).Seconds()/quotaRecord)), make([]byte, quotaRecord)
+	records, value := make([]*kgo.Record, int(topic.fill*(quotaWarmUp()+quotaMeasureTime()).Seconds()/quotaRecordSize)), make([]byte, quotaRecordSize)
 	for i := range records {
 		records[i] = &kgo.Record{Value: value, Partition: int32(i) % topic.partitions}
 	}
@@ -153,15 +154,15 @@ func sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]
 			}
 		}
 	}
-	doing("warming up for %v", quotaWarmUp())
+	printProgress("warming up for %v", quotaWarmUp())
 	<-time.After(quotaWarmUp())
 	for i := range moved {
 		for j := range moved[i] {
 			moved[i][j].reset()
 		}
 	}
-	doing("measuring for %v", quotaMeasured())
-	<-time.After(quotaMeasured())
+	printProgress("measuring for %v", quotaMeasureTime())
+	<-time.After(quotaMeasureTime())
 	for i := range moved {
 		for j := range moved[i] {
 			rates[i] = append(rates[i], moved[i][j].rate())
@@ -171,11 +172,11 @@ func sustainedRates(b *testing.B, both [2]*peer, loads []quotaLoad) (rates [2][]
 }
 
 func produceUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
-	value := make([]byte, quotaRecord)
+	value := make([]byte, quotaRecordSize)
 	for ctx.Err() == nil {
 		cl.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
 			if err == nil {
-				moved.add(quotaRecord)
+				moved.add(quotaRecordSize)
 			}
 		})
 	}
@@ -184,13 +185,13 @@ func produceUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
 func fetchUntilDone(ctx context.Context, cl *kgo.Client, moved *deliveries) {
 	for ctx.Err() == nil {
 		if n := cl.PollFetches(ctx).NumRecords(); n > 0 {
-			moved.add(n * quotaRecord)
+			moved.add(n * quotaRecordSize)
 		}
 	}
 }
 
-// deliveries measures a rate from the first delivery to the last. A throttled consumer gets a whole window's worth at once, so
-// a count over a fixed time would depend on where that time happens to end.
+// deliveries measures a rate from the first delivery to the last. A throttled consumer gets a whole window's bytes in
+// one burst, so a count over a fixed time would depend on where that time happens to end.
 type deliveries struct {
 	mu          sync.Mutex
 	first, last time.Time
@@ -213,12 +214,13 @@ func (d *deliveries) reset() {
 	d.first, d.bytes = time.Time{}, 0
 }
 
-// rate is in bytes per second, or NaN if the deliveries span less than half of the measured time, as they do after a stall.
+// rate returns bytes per second, or NaN if the deliveries span less than half of the measured time, as they do after a
+// stall.
 func (d *deliveries) rate() float64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	span := d.last.Sub(d.first)
-	if d.first.IsZero() || span < quotaMeasured()/2 {
+	if d.first.IsZero() || span < quotaMeasureTime()/2 {
 		return math.NaN()
 	}
 	return float64(d.bytes) / span.Seconds()

@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// report prints one sample as a result line of the benchmark's sub-benchmark name. b.ReportMetric would keep only the last round.
+// report prints one sample as a benchmark result line, under the sub-benchmark name. b.ReportMetric would keep only the
+// last round.
 func report(b *testing.B, name string, value float64, unit string) {
 	b.Helper()
 	fmt.Fprintf(os.Stdout, "%s/%s\t1\t%.6g %s\n", b.Name(), name, value, unit)
 }
 
-// doing prints progress.
-func doing(format string, args ...any) {
+// printProgress prints a comment line with the time of day.
+func printProgress(format string, args ...any) {
 	fmt.Fprintf(os.Stdout, "# %s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// sized returns full, or small with -short.
-func sized[T any](full, small T) T {
+// fullOrShort returns full, or small with -short.
+func fullOrShort[T any](full, small T) T {
 	if testing.Short() {
 		return small
 	}

@@ -25,7 +25,7 @@ func BenchmarkAdmissionAtScale(b *testing.B) {
 		b.Skip("needs root: it builds a lab")
 	}
 	testenv.NeedFiles(b, 18000)
-	clients := sized(100000, 10000)
+	clients := fullOrShort(100000, 10000)
 	text, err := os.ReadFile("../../examples/scale/100k-clients.yaml")
 	file := filepath.Join(b.TempDir(), "scale.yaml")
 	if err == nil {
@@ -70,8 +70,9 @@ func (r *scaleReading) reportSince(b *testing.B, earlier *scaleReading, name str
 	b.ReportMetric(cpu, name+"-us/conn")
 }
 
-// watchScenario runs a scenario that must pass, and returns a reading for each number of connections, taken when it was reached.
-func watchScenario(b *testing.B, cmd *exec.Cmd, marks ...int) []scaleReading {
+// watchScenario runs a scenario that must pass. For each threshold it returns a reading, taken when the brokers reached
+// that many connections.
+func watchScenario(b *testing.B, cmd *exec.Cmd, thresholds ...int) []scaleReading {
 	b.Helper()
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -85,16 +86,16 @@ func watchScenario(b *testing.B, cmd *exec.Cmd, marks ...int) []scaleReading {
 	for {
 		select {
 		case err := <-ended:
-			if err != nil || len(readings) < len(marks) {
-				b.Fatalf("the run ended with %v after %d of %d readings:\n%s", err, len(readings), len(marks), &out)
+			if err != nil || len(readings) < len(thresholds) {
+				b.Fatalf("the run ended with %v after %d of %d readings:\n%s", err, len(readings), len(thresholds), &out)
 			}
 			return readings
 		case <-time.After(50 * time.Millisecond):
 		}
-		if len(readings) == 0 { // by the first mark, all processes have started
+		if len(readings) == 0 { // all processes have started before the first threshold is reached
 			roles = processRoles(cmd.Process.Pid)
 		}
-		if n := established(roles["brokers"]); len(readings) < len(marks) && n >= float64(marks[len(readings)]) {
+		if n := countEstablished(roles["brokers"]); len(readings) < len(thresholds) && n >= float64(thresholds[len(readings)]) {
 			readings = append(readings, readProcesses(roles, n))
 		}
 	}
@@ -102,7 +103,7 @@ func watchScenario(b *testing.B, cmd *exec.Cmd, marks ...int) []scaleReading {
 
 // processRoles sorts a process and its descendants into brokers, workers, and the others: runner, lab owner and engine.
 func processRoles(root int) map[string][]procfs.Proc {
-	all, _ := procfs.AllProcs() // without them no mark is reached
+	all, _ := procfs.AllProcs() // after an error no threshold is reached, which fails the benchmark
 	family, roles := []int{root}, map[string][]procfs.Proc{}
 	parents := map[int]int{}
 	for _, p := range all {
@@ -133,8 +134,8 @@ func processRoles(root int) map[string][]procfs.Proc {
 	return roles
 }
 
-// established sums the TCP connections of the processes' network namespaces.
-func established(processes []procfs.Proc) (n float64) {
+// countEstablished sums the established TCP connections in the processes' network namespaces.
+func countEstablished(processes []procfs.Proc) (n float64) {
 	for _, p := range processes {
 		if snmp, err := p.Snmp(); err == nil && snmp.CurrEstab != nil {
 			n += *snmp.CurrEstab

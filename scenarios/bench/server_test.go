@@ -25,17 +25,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
-// server is a process under measurement with one listener.
+// server is a process that is being measured, and the address that clients connect to.
 type server struct {
 	cmd  *exec.Cmd
 	addr netip.AddrPort
 	dir  string
-	ca   string // PEM
+	ca   string // its certificate, in PEM
 	// workers are child processes, whose CPU time and memory count as the server's.
 	workers []int
 }
 
-// brokerBinary builds brokerlab unless BROKERLAB_BINARY names one.
+// brokerBinary returns the path in BROKERLAB_BINARY, or else builds brokerlab.
 func brokerBinary(b *testing.B) string {
 	b.Helper()
 	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
@@ -54,7 +54,8 @@ func brokerBinary(b *testing.B) string {
 	return path
 }
 
-// startBroker starts `brokerlab broker` with one listener of protocol on a free port of 127.0.0.1.
+// startBroker starts `brokerlab broker` with one listener of this protocol on a free port of 127.0.0.1. lines are added
+// to its server.properties.
 func startBroker(b *testing.B, protocol string, lines ...string) *server {
 	b.Helper()
 	s := &server{dir: b.TempDir()}
@@ -76,7 +77,7 @@ func startBroker(b *testing.B, protocol string, lines ...string) *server {
 	return s
 }
 
-// brokerCommand is a broker of a properties file.
+// brokerCommand returns the command that runs a broker with a properties file.
 func brokerCommand(b *testing.B, config string) *exec.Cmd {
 	b.Helper()
 	return exec.Command(brokerBinary(b), "broker", "--config", config)
@@ -85,7 +86,7 @@ func brokerCommand(b *testing.B, config string) *exec.Cmd {
 // startTimeout is long, because it only ends a benchmark that has already failed.
 const startTimeout = 10 * time.Minute
 
-// start runs cmd, waits until it accepts connections and ends it with the benchmark.
+// start runs cmd and waits until it accepts connections. The process is killed when the benchmark ends.
 func (s *server) start(b *testing.B, cmd *exec.Cmd) {
 	b.Helper()
 	log := &bytes.Buffer{}
@@ -108,32 +109,32 @@ func (s *server) start(b *testing.B, cmd *exec.Cmd) {
 	}
 }
 
-// waitAccepting polls addr until it takes a connection.
+// waitAccepting polls addr until it accepts a connection.
 func waitAccepting(ctx context.Context, addr netip.AddrPort) error {
-	return poll(ctx, addr, net.Conn.Close)
+	return dialUntilConnected(ctx, addr, net.Conn.Close)
 }
 
-// waitAnswering polls addr until it has answered an ApiVersions request.
-func waitAnswering(ctx context.Context, addr netip.AddrPort) error {
-	return poll(ctx, addr, func(c net.Conn) error {
+// waitResponding polls addr until it accepts a connection, and then waits for the response to an ApiVersions request.
+func waitResponding(ctx context.Context, addr netip.AddrPort) error {
+	return dialUntilConnected(ctx, addr, func(c net.Conn) error {
 		apiVersionsV0 := []byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff}
 		_, err := c.Write(apiVersionsV0)
 		if err == nil {
-			_, err = io.ReadFull(c, make([]byte, 8)) // size and correlation id
+			_, err = io.ReadFull(c, make([]byte, 8)) // size and correlation ID
 		}
 		return errors.Join(err, c.Close())
 	})
 }
 
-// poll connects until it can, and then does act.
-func poll(ctx context.Context, addr netip.AddrPort, act func(net.Conn) error) error {
+// dialUntilConnected dials addr every millisecond until it succeeds, and then calls use with the connection.
+func dialUntilConnected(ctx context.Context, addr netip.AddrPort, use func(net.Conn) error) error {
 	var d net.Dialer
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
 		c, err := d.DialContext(ctx, "tcp", addr.String())
 		if err == nil {
-			return act(c)
+			return use(c)
 		}
 		select {
 		case <-ctx.Done():
@@ -143,16 +144,17 @@ func poll(ctx context.Context, addr netip.AddrPort, act func(net.Conn) error) er
 	}
 }
 
-// memory is the resident set of the process in bytes, anonymous pages only: what connections cost, not mapped files.
-func (s *server) memory(b *testing.B) int64 {
+// anonymousMemory returns the server's anonymous resident memory in bytes. That includes the cost of connections, but
+// not mapped files.
+func (s *server) anonymousMemory(b *testing.B) int64 {
 	b.Helper()
-	return s.status(b, "RssAnon:")
+	return s.statusBytes(b, "RssAnon:")
 }
 
 func (s *server) pids() []int { return append([]int{s.cmd.Process.Pid}, s.workers...) }
 
-// status is a size in bytes from /proc/PID/status.
-func (s *server) status(b *testing.B, field string) (sum int64) {
+// statusBytes returns a size field of /proc/PID/status in bytes, summed over the server's processes.
+func (s *server) statusBytes(b *testing.B, field string) (sum int64) {
 	b.Helper()
 	for _, pid := range s.pids() {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -169,13 +171,13 @@ func (s *server) status(b *testing.B, field string) (sum int64) {
 	return sum
 }
 
-// cpu is the CPU time of all threads, to the nanosecond.
+// cpu returns the CPU time of all threads of the server's processes, to the nanosecond.
 func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	b.Helper()
-	const ofProcess = 2 // CPUCLOCK_SCHED of linux/posix-timers.h
+	const cpuClockSched = 2 // CPUCLOCK_SCHED of linux/posix-timers.h
 	for _, pid := range s.pids() {
 		var t unix.Timespec
-		if err := unix.ClockGettime(int32(^pid<<3|ofProcess), &t); err != nil {
+		if err := unix.ClockGettime(int32(^pid<<3|cpuClockSched), &t); err != nil {
 			b.Fatal(err)
 		}
 		sum += time.Duration(t.Nano())
@@ -183,21 +185,21 @@ func (s *server) cpu(b *testing.B) (sum time.Duration) {
 	return sum
 }
 
-// settle waits until the memory has not fallen for three seconds.
-func (s *server) settle(b *testing.B) {
+// awaitStableMemory waits until the memory has not fallen for three seconds.
+func (s *server) awaitStableMemory(b *testing.B) {
 	b.Helper()
-	settledTogether(b, s)
+	stableMemory(b, s)
 }
 
-// settledTogether returns the memory of each server once none has fallen for three seconds. A server returns pages some time after a
-// burst.
-func settledTogether(b *testing.B, servers ...*server) []int64 {
+// stableMemory waits until no server's anonymous memory has fallen for three seconds, and returns that of each. A
+// server releases pages some time after a burst.
+func stableMemory(b *testing.B, servers ...*server) []int64 {
 	b.Helper()
 	const noise, steady = 64 << 10, 3 * time.Second
 	high, now := make([]int64, len(servers)), make([]int64, len(servers))
 	for since := time.Now(); time.Since(since) < steady; <-time.After(100 * time.Millisecond) {
 		for i, s := range servers {
-			if now[i] = s.memory(b); now[i] < high[i]-noise {
+			if now[i] = s.anonymousMemory(b); now[i] < high[i]-noise {
 				high[i], since = now[i], time.Now()
 			}
 			high[i] = max(high[i], now[i])

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// comparisonEnv, when set to "ADDRESS STORE", makes the test binary a comparison server.
+// comparisonEnv, when set to "ADDRESS KEYSTORE", makes the test binary run [serveGoroutines] instead of the tests.
 const comparisonEnv = "BROKERLAB_BENCH_COMPARISON"
 
 func TestMain(m *testing.M) {
@@ -25,7 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serveGoroutines is a plain Go server: crypto/tls and one goroutine per connection. It responds to every request as to ApiVersions.
+// serveGoroutines runs a plain Go server: crypto/tls and one goroutine per connection. It treats every request as
+// ApiVersions.
 func serveGoroutines(address, store string) error {
 	pair, err := tls.LoadX509KeyPair(store, store)
 	if err != nil {
@@ -41,11 +42,11 @@ func serveGoroutines(address, store string) error {
 		if err != nil {
 			return err
 		}
-		go answer(tls.Server(c, config))
+		go serveConnection(tls.Server(c, config))
 	}
 }
 
-func answer(c net.Conn) {
+func serveConnection(c net.Conn) {
 	defer c.Close()
 	var size [4]byte
 	for {
@@ -60,14 +61,14 @@ func answer(c net.Conn) {
 		if _, err := io.ReadFull(c, frame); err != nil {
 			return
 		}
-		if _, err := c.Write(response(frame)); err != nil {
+		if _, err := c.Write(apiVersionsResponse(frame)); err != nil {
 			return
 		}
 	}
 }
 
-// response is the shortest valid response to an ApiVersions request.
-func response(frame []byte) []byte {
+// apiVersionsResponse returns the shortest valid response to the ApiVersions request in frame.
+func apiVersionsResponse(frame []byte) []byte {
 	resp := kmsg.ApiVersionsResponse{Version: int16(binary.BigEndian.Uint16(frame[2:])), FinalizedFeaturesEpoch: -1}
 	out := resp.AppendTo(append(make([]byte, 4, 256), frame[4:8]...))
 	binary.BigEndian.PutUint32(out, uint32(len(out)-4))

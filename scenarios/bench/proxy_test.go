@@ -1,0 +1,348 @@
+package bench
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/internal/testenv"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+const (
+	proxyRecordSize  = 1 << 10 // bytes in a record's value
+	proxyLatencyRate = 500     // records per second while latency is measured
+)
+
+// proxyRecordCount returns the number of records that one round writes and reads on each route.
+func proxyRecordCount() int { return fullOrShort(400_000, 4000) }
+
+// BenchmarkFrontDoor measures the cost of proxy mode. The same clients write to and read from the same Kafka,
+// alternately directly and through brokerlab.
+func BenchmarkFrontDoor(b *testing.B) {
+	p := &proxyBench{}
+	p.start(b)
+	b.Run("idle", p.benchIdleClients)
+	p.benchThroughput(b, "plaintext", p.plaintextRoutes())
+	// librdkafka's producers are not idempotent by default.
+	p.benchThroughput(b, "not-idempotent", p.plaintextRoutes(kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5)))
+	// Like keyed records from a Java producer with the default batch.size.
+	p.benchThroughput(b, "small-batches", p.plaintextRoutes(kgo.ProducerBatchMaxBytes(16<<10), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
+	p.benchThroughput(b, "tls", p.tlsRoutes())
+	b.Run("latency", p.benchLatency)
+	p.switchToTLSUpstream(b)
+	p.benchThroughput(b, "tls-both-hops", p.tlsRoutes())
+}
+
+// proxyBench holds the servers of the proxy benchmark: Apache Kafka, and a proxy broker in front of it.
+type proxyBench struct {
+	kafka         *peer
+	proxy         *server
+	proxyTLSAddr  netip.AddrPort // the proxy's SSL listener
+	topicsCreated int
+}
+
+// route is a client's path to Kafka: the address that it connects to, and its options.
+type route struct {
+	addr netip.AddrPort
+	opts []kgo.Opt
+}
+
+// plaintextRoutes returns the direct and the proxied route without TLS, in that order.
+func (p *proxyBench) plaintextRoutes(opts ...kgo.Opt) [2]route {
+	return [2]route{{p.kafka.internalAddr, opts}, {p.proxy.addr, opts}}
+}
+
+// tlsRoutes returns the direct and the proxied route over TLS. On the proxied route, the client's TLS ends at the
+// proxy.
+func (p *proxyBench) tlsRoutes() [2]route {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(p.kafka.ca + p.proxy.ca))
+	opts := []kgo.Opt{kgo.DialTLSConfig(&tls.Config{RootCAs: roots})}
+	return [2]route{{p.kafka.addr, opts}, {p.proxyTLSAddr, opts}}
+}
+
+func (p *proxyBench) start(b *testing.B) {
+	b.Helper()
+	// Kafka removes a deleted topic's files promptly, so that this does not slow down a later round.
+	p.kafka = kafkaPeer(b, fleet.SSL, newCertificate(b, tlsparams.DefaultKeyType), "log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100")
+	printProgress("start Apache Kafka, and a broker in front of it")
+	p.kafka.launch(b)
+	p.startProxy(b, "engine.bootstrap.servers="+p.kafka.internalAddr.String())
+}
+
+// switchToTLSUpstream starts a second proxy, which connects to Kafka over TLS. Later routes go through it.
+func (p *proxyBench) switchToTLSUpstream(b *testing.B) {
+	b.Helper()
+	ca := filepath.Join(b.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, []byte(p.kafka.ca), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	p.startProxy(b, "engine.bootstrap.servers="+p.kafka.addr.String(), "engine.security.protocol=SSL",
+		"engine.ssl.truststore.type=PEM", "engine.ssl.truststore.location="+ca, "metadata.topic=encrypted")
+}
+
+// startProxy starts a proxy broker. engineProperties configure its connection to Kafka.
+func (p *proxyBench) startProxy(b *testing.B, engineProperties ...string) {
+	b.Helper()
+	p.proxy = &server{dir: b.TempDir(), addr: lowAddr(b)}
+	p.proxyTLSAddr = lowAddr(b)
+	store := p.proxy.makeCertificate(b)
+	config := filepath.Join(p.proxy.dir, "server.properties")
+	lines := []string{
+		"node.id=1",
+		"listeners=PLAINTEXT://" + p.proxy.addr.String() + ",SSL://" + p.proxyTLSAddr.String(),
+		"ssl.keystore.type=PEM",
+		"ssl.keystore.location=" + store,
+		"log.dirs=" + filepath.Join(p.proxy.dir, "data"),
+		"kernel.accounting=off",
+	}
+	if err := os.WriteFile(config, []byte(strings.Join(append(lines, engineProperties...), "\n")), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	p.proxy.start(b, brokerCommand(b, config))
+	ctx, cancel := context.WithTimeout(b.Context(), startTimeout)
+	defer cancel()
+	if err := waitResponding(ctx, p.proxy.addr); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// newRouteClient returns a client that uses a route. It is closed when the benchmark ends.
+func newRouteClient(b *testing.B, via route, more ...kgo.Opt) *kgo.Client {
+	b.Helper()
+	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(via.addr.String())}, via.opts, more)...)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
+	return c
+}
+
+// createTopic creates a new topic directly in Kafka, and returns its name once both routes serve it. Metadata names a
+// leader before that leader has created its log, and a client that is too early waits 5 s.
+func (p *proxyBench) createTopic(b *testing.B) string {
+	b.Helper()
+	const partitions = 6
+	p.topicsCreated++
+	name := "bench-" + strconv.Itoa(p.topicsCreated)
+	if _, err := kadm.NewClient(newRouteClient(b, p.plaintextRoutes()[0])).CreateTopic(b.Context(), partitions, 1, nil, name); err != nil {
+		b.Fatal(err)
+	}
+	for _, via := range p.plaintextRoutes() {
+		// Without these options the client caches an unknown topic for 5 s.
+		admin := kadm.NewClient(newRouteClient(b, via, kgo.RequestRetries(0), kgo.MetadataMinAge(10*time.Millisecond)))
+		testenv.Eventually(b, name+" is served at "+via.addr.String(), func() bool {
+			all, err := admin.ListEndOffsets(b.Context(), name)
+			return err == nil && all.Error() == nil && len(all[name]) == partitions
+		})
+	}
+	return name
+}
+
+// deleteTopic deletes a topic and waits until its files are gone, so that the next round has as much disk and memory as
+// this one.
+func (p *proxyBench) deleteTopic(b *testing.B, topic string) {
+	b.Helper()
+	deleted, err := kadm.NewClient(newRouteClient(b, p.plaintextRoutes()[0])).DeleteTopics(b.Context(), topic)
+	if err == nil {
+		err = deleted.Error()
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	testenv.Eventually(b, "the files of "+topic+" are gone", func() bool {
+		left, err := filepath.Glob(filepath.Join(p.kafka.dir, "data", topic+"-*"))
+		return err == nil && len(left) == 0
+	})
+}
+
+// cpuTimes returns the CPU time that Kafka and the proxy have used so far, in that order.
+func (p *proxyBench) cpuTimes(b *testing.B) [2]time.Duration {
+	b.Helper()
+	return [2]time.Duration{p.kafka.cpu(b), p.proxy.cpu(b)}
+}
+
+// routeOrder returns the order of the two routes in a round. They take turns going first.
+func routeOrder(round int) [2]int {
+	if round%2 == 1 {
+		return [2]int{1, 0}
+	}
+	return [2]int{0, 1}
+}
+
+// transferStats holds the throughput and the CPU time of writing or reading all records once.
+type transferStats struct {
+	perSecond          float64 // MB/s
+	kafkaCPU, proxyCPU float64 // CPU ms per MB
+}
+
+// benchThroughput runs a sub-benchmark for one load and reports each round. A round writes and reads a new topic on
+// each route.
+func (p *proxyBench) benchThroughput(b *testing.B, load string, routes [2]route) {
+	b.Helper()
+	b.Run(load, func(b *testing.B) {
+		warm, rounds := fullOrShort(2, 0), fullOrShort(9, 1) // the warm-up is for Kafka's JIT compiler
+		if p.topicsCreated == 0 {
+			warm *= 2
+		}
+		for round := range warm + rounds {
+			printProgress("%s: round %d of %d", b.Name(), round+1, warm+rounds)
+			var wrote, read [2]transferStats
+			for _, i := range routeOrder(round) {
+				topic := p.createTopic(b)
+				wrote[i] = p.measure(b, func() { writeAll(b, routes[i], topic) })
+				read[i] = p.measure(b, func() { readAll(b, routes[i], topic) })
+				p.deleteTopic(b, topic)
+			}
+			if round >= warm {
+				reportTransfers(b, "write", wrote[0], wrote[1])
+				reportTransfers(b, "read", read[0], read[1])
+			}
+		}
+	})
+}
+
+func (p *proxyBench) measure(b *testing.B, do func()) transferStats {
+	b.Helper()
+	megabytes := float64(proxyRecordCount()) * proxyRecordSize / 1e6
+	before, begun := p.cpuTimes(b), time.Now()
+	do()
+	took, after := time.Since(begun), p.cpuTimes(b)
+	return transferStats{megabytes / took.Seconds(), millis(after[0]-before[0]) / megabytes, millis(after[1]-before[1]) / megabytes}
+}
+
+func reportTransfers(b *testing.B, name string, direct, proxied transferStats) {
+	b.Helper()
+	report(b, name, proxied.perSecond, "MB/s")
+	report(b, name, direct.perSecond, "direct-MB/s")
+	report(b, name, proxied.perSecond/direct.perSecond, "ratio")
+	report(b, name, proxied.proxyCPU, "cpu-ms/MB")
+	report(b, name, proxied.kafkaCPU, "kafka-cpu-ms/MB")
+	report(b, name, direct.kafkaCPU, "direct-kafka-cpu-ms/MB")
+}
+
+// writeAll produces the records with acks=all, as fast as the client can batch them.
+func writeAll(b *testing.B, via route, topic string) {
+	b.Helper()
+	c := newRouteClient(b, via, kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(50_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	value := make([]byte, proxyRecordSize)
+	first := kgo.AbortingFirstErrPromise(c)
+	for range proxyRecordCount() {
+		c.Produce(b.Context(), &kgo.Record{Value: value}, first.Promise())
+	}
+	if err := first.Err(); err != nil {
+		b.Fatal(err)
+	}
+	c.Close()
+}
+
+// readAll consumes all records of a topic.
+func readAll(b *testing.B, via route, topic string) {
+	b.Helper()
+	c := newRouteClient(b, via, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
+	defer cancel()
+	for n := 0; n < proxyRecordCount(); {
+		fetches := c.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			b.Fatalf("read %d of %d records: %v", n, proxyRecordCount(), err)
+		}
+		n += fetches.NumRecords()
+	}
+	c.Close()
+}
+
+// benchLatency writes single records at a fixed rate, on each route in turn, and reports the time until they are
+// acknowledged.
+func (p *proxyBench) benchLatency(b *testing.B) {
+	b.Helper()
+	for round := range fullOrShort(5, 1) {
+		for _, i := range routeOrder(round) {
+			latencies := fleet.NewHistogram()
+			writeAtFixedRate(b, p.plaintextRoutes()[i], p.createTopic(b), latencies)
+			for _, q := range []float64{50, 99} {
+				report(b, [2]string{"direct", "proxied"}[i], float64(latencies.ValueAtQuantile(q))/1000, fmt.Sprintf("p%.0f-ms", q))
+			}
+		}
+	}
+}
+
+// writeAtFixedRate produces proxyLatencyRate records per second for a few seconds, and records their latencies in
+// microseconds.
+func writeAtFixedRate(b *testing.B, via route, topic string, latencies *hdrhistogram.Histogram) {
+	b.Helper()
+	c := newRouteClient(b, via, kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
+	value := make([]byte, proxyRecordSize)
+	tick := time.NewTicker(time.Second / proxyLatencyRate)
+	defer tick.Stop()
+	const warm = proxyLatencyRate // the first second is a warm-up
+	for n := range warm + proxyLatencyRate*fullOrShort(3, 1) {
+		due := <-tick.C // latency counts from the tick, so a late send adds to it
+		c.Produce(b.Context(), &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+			if err != nil {
+				b.Errorf("at %s: %v", via.addr, err)
+			}
+			if n >= warm {
+				// The value is in range, and kgo runs one callback at a time.
+				_ = latencies.RecordValue(time.Since(due).Microseconds())
+			}
+		})
+	}
+	if err := c.Flush(b.Context()); err != nil {
+		b.Fatal(err)
+	}
+	c.Close()
+}
+
+// benchIdleClients connects many idle TLS clients to the proxy, and reports how many more connections Kafka then has.
+// Idle clients should need none.
+func (p *proxyBench) benchIdleClients(b *testing.B) {
+	b.Helper()
+	testenv.NeedFiles(b, idleConnections+500)
+	before, n := p.countKafkaConnections(b), fullOrShort(idleConnections, 100)
+	printProgress("%d idle TLS clients", n)
+	clients := openAll(b, fleet.Group{Name: "idle", Count: n, Target: p.proxyTLSAddr, Protocol: fleet.SSL, TLS: fleet.TLS{Pin: p.proxy.ca}, Source: loopbackSources()})
+	if clients.UpCount() != n {
+		b.Fatalf("%d of %d clients are up", clients.UpCount(), n)
+	}
+	settled := 0
+	testenv.Eventually(b, "the proxy releases its connections to Kafka", func() bool { settled = p.countKafkaConnections(b); return settled <= before+1 })
+	report(b, "kafka", float64(max(0, settled-before)), "connections")
+	if err := clients.Close(); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// countKafkaConnections returns the number of established connections on Kafka's plaintext listener.
+func (p *proxyBench) countKafkaConnections(b *testing.B) int {
+	b.Helper()
+	n := 0
+	port := fmt.Sprintf(":%04X", p.kafka.internalAddr.Port())
+	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		text, err := os.ReadFile(table)
+		if err != nil {
+			continue // tcp6 is absent without IPv6
+		}
+		for line := range strings.Lines(string(text)) {
+			if fields := strings.Fields(line); len(fields) > 3 && strings.HasSuffix(fields[1], port) && fields[3] == "01" {
+				n++
+			}
+		}
+	}
+	return n
+}
