@@ -1,5 +1,5 @@
-// Command schema writes the JSON schema of lab files, made from the types of package topology and their comments. Run it
-// from that package's folder, by go generate.
+// Command schema generates the JSON schema of lab files from the types of package topology and their comments. go
+// generate runs it in that package's directory.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 func main() {
 	if err := run(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "schema:", err)
-		os.Exit(1) //nolint:forbidigo // this is a main
+		os.Exit(1) //nolint:forbidigo // a main function may exit
 	}
 }
 
@@ -28,12 +28,13 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(args[0], text, 0o644) //nolint:gosec // a document for everybody
+	return os.WriteFile(args[0], text, 0o644) //nolint:gosec // the schema is a public document
 }
 
-// generate makes the schema; the working folder is that of package topology, whose source has the comments.
+// generate returns the schema as JSON. The working directory must be that of package topology, whose source provides
+// the descriptions.
 func generate() ([]byte, error) {
-	r := jsonschema.Reflector{ExpandedStruct: true, Mapper: special}
+	r := jsonschema.Reflector{ExpandedStruct: true, Mapper: mapCustomType}
 	if err := r.AddGoComments("github.com/brokerlab/brokerlab/netlab/topology", "."); err != nil {
 		return nil, fmt.Errorf("read comments: %w", err)
 	}
@@ -49,13 +50,14 @@ func generate() ([]byte, error) {
 	return append(text, '\n'), nil
 }
 
-// special describes the types that a file may write in more than one way.
-func special(t reflect.Type) *jsonschema.Schema {
+// mapCustomType returns the schema of a type that a lab file may write in more than one form, and nil for any other
+// type.
+func mapCustomType(t reflect.Type) *jsonschema.Schema {
 	str, integer := &jsonschema.Schema{Type: "string"}, &jsonschema.Schema{Type: "integer"}
 	port := &jsonschema.Schema{Type: "integer", Minimum: "1", Maximum: "65535"}
 	scalar := []*jsonschema.Schema{str, {Type: "number"}, {Type: "boolean"}, {Type: "null"}}
-	orList := func(one *jsonschema.Schema) *jsonschema.Schema {
-		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{one, {Type: "array", Items: one}}}
+	orList := func(item *jsonschema.Schema) *jsonschema.Schema {
+		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{item, {Type: "array", Items: item}}}
 	}
 	switch t {
 	case reflect.TypeFor[topology.Strings]():
@@ -67,8 +69,8 @@ func special(t reflect.Type) *jsonschema.Schema {
 	case reflect.TypeFor[topology.Text]():
 		return &jsonschema.Schema{AnyOf: append(scalar, &jsonschema.Schema{Type: "array", Items: &jsonschema.Schema{AnyOf: scalar}})}
 	case reflect.TypeFor[topology.FileReconnect]():
-		type backoff topology.FileReconnect // without this case
-		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: special}).Reflect(&backoff{})
+		type backoff topology.FileReconnect // a distinct type, so that reflecting it does not match this case again
+		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: mapCustomType}).Reflect(&backoff{})
 		object.Version = ""
 		preset := &jsonschema.Schema{Type: "string"}
 		for _, name := range topology.ReconnectPresets() {
@@ -76,7 +78,7 @@ func special(t reflect.Type) *jsonschema.Schema {
 		}
 		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{preset, object}}
 	case reflect.TypeFor[[]topology.FileExpose]():
-		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: special}).Reflect(&topology.FileExpose{})
+		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: mapCustomType}).Reflect(&topology.FileExpose{})
 		object.Version = ""
 		return &jsonschema.Schema{Type: "array", Items: &jsonschema.Schema{OneOf: []*jsonschema.Schema{port, object}}}
 	}

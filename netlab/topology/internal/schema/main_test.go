@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	source   = "../.." // package topology, from here
-	document = "../../docs/lab.schema.json"
+	topologyDir = "../.." // the directory of package topology, relative to this one
+	schemaPath  = "../../docs/lab.schema.json"
 )
 
 func TestCommittedSchemaIsFresh(t *testing.T) {
-	t.Chdir(source)
+	t.Chdir(topologyDir)
 	want, err := generate()
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := os.ReadFile(document)
+	got, err := os.ReadFile(schemaPath)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("%s is not what the source says: run go generate ./netlab/topology", document)
+		t.Errorf("%s is not what the source says: run go generate ./netlab/topology", schemaPath)
 	}
 }
 
-func compiled(t *testing.T) *jsonschema.Schema {
+func compileSchema(t *testing.T) *jsonschema.Schema {
 	t.Helper()
-	schema, err := jsonschema.NewCompiler().Compile(document)
+	schema, err := jsonschema.NewCompiler().Compile(schemaPath)
 	if err != nil {
 		t.Fatalf("compile the schema: %v", err)
 	}
@@ -42,8 +42,8 @@ func compiled(t *testing.T) *jsonschema.Schema {
 }
 
 func TestExamplesResolveAndMatchTheSchema(t *testing.T) {
-	t.Chdir(source)
-	schema := compiled(t)
+	t.Chdir(topologyDir)
+	schema := compileSchema(t)
 	files, err := filepath.Glob("../../examples/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("Glob = %v, %v, want examples", files, err)
@@ -64,8 +64,8 @@ func TestExamplesResolveAndMatchTheSchema(t *testing.T) {
 }
 
 func TestSchemaRefusesWhatTheParserRefuses(t *testing.T) {
-	t.Chdir(source)
-	schema := compiled(t)
+	t.Chdir(topologyDir)
+	schema := compileSchema(t)
 	for _, text := range []string{
 		"nodes: {b: {kind: broker}}",
 		"name: x\nbrokers: many",
@@ -97,7 +97,7 @@ func validate(schema *jsonschema.Schema, text []byte) error {
 }
 
 func TestSchemaAcceptsRangesVariablesAndNamedPrograms(t *testing.T) {
-	t.Chdir(source)
+	t.Chdir(topologyDir)
 	const text = `name: x
 subnets: {dc: {cidr: 10.1.0.0/24}}
 vars: {n: 3, kind: broker, library: java}
@@ -108,7 +108,7 @@ steps:
   - {exec: {name: app, in: dc, cmd: x, background: true}, until: {dc.kernel.established: [">= 3", "<= 6"]}}
   - {await: app, status: 3, output: done, assert: {dc.kernel.attempts: [">= 3", "<= 6"]}}
 `
-	if err := validate(compiled(t), []byte(text)); err != nil {
+	if err := validate(compileSchema(t), []byte(text)); err != nil {
 		t.Errorf("validate = %v, want nil", err)
 	}
 	if _, err := topology.Parse("lab.yaml", []byte(text)); err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// addConditions gives until and assert their keys. Editors complete the listed ones; a pattern admits prefixes and other percentiles.
+// addConditions defines the keys that until and assert accept. Editors can complete the listed metrics, and a pattern
+// also accepts prefixed metrics and other percentiles.
 func addConditions(schema *jsonschema.Schema) {
 	value := &jsonschema.Schema{Ref: "#/$defs/Condition"}
 	conditions := &jsonschema.Schema{Type: "object", Properties: jsonschema.NewProperties(), AdditionalProperties: jsonschema.FalseSchema}
@@ -30,7 +31,7 @@ func addConditions(schema *jsonschema.Schema) {
 		}
 	}
 	conditions.PatternProperties = map[string]*jsonschema.Schema{`(^|\.)(` + strings.Join(patterns, "|") + `)$`: value}
-	schema.Definitions["Condition"] = special(reflect.TypeFor[topology.Text]())
+	schema.Definitions["Condition"] = mapCustomType(reflect.TypeFor[topology.Text]())
 	schema.Definitions["Conditions"] = conditions
 	for _, key := range []string{"until", "assert"} {
 		property := schema.Definitions["FileStep"].Properties.Value(key)
@@ -38,7 +39,7 @@ func addConditions(schema *jsonschema.Schema) {
 	}
 }
 
-// allowVariables admits a variable wherever the schema wants a whole number or one of some words.
+// allowVariables changes the schema to accept a variable reference wherever it expects an integer or an enum value.
 func allowVariables(schema *jsonschema.Schema) {
 	seen := map[*jsonschema.Schema]bool{nil: true}
 	var visit func(*jsonschema.Schema)
