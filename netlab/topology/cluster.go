@@ -8,52 +8,54 @@ import (
 
 // Ports of a node of kind engine.
 const (
-	EngineMetadataPort = 9191 // the metadata log
-	EnginePort         = 9192 // the engine's bootstrap; its node N listens on the N-th port after it
+	EngineMetadataPort = 9191 // serves the metadata log
+	EnginePort         = 9192 // the bootstrap port; the engine's node N listens on EnginePort+N
 )
 
-// ids are the values of node.id in use, apart for the faces of each cluster and for what is behind them: a face has the
-// node.id of the node that it stands for. All others share one numbering.
-type ids struct {
-	faced map[string]bool              // clusters that have faces
-	taken map[string]map[string]string // by numbering: node.id, and whose it is
+// nodeIDs tracks the node.id values in use. A proxy broker has the same node.id as the engine or Kafka node behind it,
+// so in a cluster with brokerlab brokers each kind of node is numbered separately. All other nodes share one numbering.
+type nodeIDs struct {
+	hasBrokers map[string]bool              // by cluster name: whether the cluster has brokerlab brokers
+	taken      map[string]map[string]string // by numbering, then by node.id: the name of the node that uses it
 }
 
-func idsOf(f *File) *ids {
-	all := &ids{faced: map[string]bool{}, taken: map[string]map[string]string{}}
+func newNodeIDs(f *File) *nodeIDs {
+	result := &nodeIDs{hasBrokers: map[string]bool{}, taken: map[string]map[string]string{}}
 	for name := range f.Nodes {
 		if n := f.Nodes[name]; n.Kind == Broker && n.Cluster != "" {
-			all.faced[n.Cluster] = true
+			result.hasBrokers[n.Cluster] = true
 		}
 	}
-	return all
+	return result
 }
 
-// among are the values taken in the numbering that n belongs to.
-func (i *ids) among(n *Node) map[string]string {
+// takenFor returns the IDs in use in n's numbering, as a map from node.id to node name. The caller adds n to it.
+func (ids *nodeIDs) takenFor(n *Node) map[string]string {
 	numbering := ""
-	if i.faced[n.Cluster] {
+	if ids.hasBrokers[n.Cluster] {
 		numbering = n.Kind + " " + n.Cluster
 	}
-	if i.taken[numbering] == nil {
-		i.taken[numbering] = map[string]string{}
+	if ids.taken[numbering] == nil {
+		ids.taken[numbering] = map[string]string{}
 	}
-	return i.taken[numbering]
+	return ids.taken[numbering]
 }
 
-// engine resolves what only an engine has: next to nothing, since its brokers say how many nodes it has.
-func (r *resolver) engine(path string, n FileNode) {
-	r.refuse(path, Engine, ofKafka(n), map[string]bool{
+// checkEngineNode validates a node of kind engine. It needs a cluster and accepts almost no other keys, because its
+// size follows from the number of its brokers.
+func (r *resolver) checkEngineNode(path string, n FileNode) {
+	r.refuseKeys(path, Engine, kafkaOnlyKeys(n), map[string]bool{
 		"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0, "expose": len(n.Expose) > 0, "logs": len(n.Logs) > 0,
 		"config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
 	})
 	if n.Cluster == "" {
-		r.at(path, "cluster is missing: want the cluster of the brokers that use this engine")
+		r.errorAt(path, "cluster is missing: want the cluster of the brokers that use this engine")
 	}
 }
 
-// clusters checks that each broker of a cluster is the face of something, and gives engines their ports.
-func (r *resolver) clusters(nodes []Node) {
+// resolveClusters checks that each brokerlab broker in a cluster has an engine or Kafka node behind it, and that each
+// engine has brokers and is alone in its cluster. It also sets the engines' ports.
+func (r *resolver) resolveClusters(nodes []Node) {
 	lab := &Lab{Nodes: nodes}
 	for i := range nodes {
 		n := &nodes[i]
@@ -61,45 +63,46 @@ func (r *resolver) clusters(nodes []Node) {
 		switch {
 		case n.Cluster == "":
 		case n.Kind == Broker:
-			r.face(path, lab, n)
+			r.checkProxyBroker(path, lab, n)
 		case n.Kind == Engine:
-			faces := lab.With(n, Broker)
-			if len(faces) == 0 {
-				r.at(path+".cluster", "cluster %s has no broker that uses this engine", n.Cluster)
+			brokers := lab.With(n, Broker)
+			if len(brokers) == 0 {
+				r.errorAt(path+".cluster", "cluster %s has no broker that uses this engine", n.Cluster)
 			}
 			others := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool { return o.Name == n.Name })
 			if len(others) > 0 {
-				r.at(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, others[0].Name)
+				r.errorAt(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, others[0].Name)
 			}
 			n.Ports = append(n.Ports, EngineMetadataPort)
-			for p := range len(faces) + 1 {
+			for p := range len(brokers) + 1 {
 				n.Ports = append(n.Ports, EnginePort+uint16(p))
 			}
 		}
 	}
 }
 
-// face checks that the engine has the node that a broker of a cluster is the face of.
-func (r *resolver) face(path string, lab *Lab, n *Node) {
-	if n.Config[EngineServers] != "" { // it is elsewhere, and says itself what it has
+// checkProxyBroker checks that a broker's cluster has an engine or Kafka nodes, and that the broker's node.id is the ID
+// of one of their nodes.
+func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
+	if n.Config[EngineServers] != "" { // The engine is configured explicitly, so its node IDs are not known here.
 		return
 	}
-	ours, kafka := lab.With(n, Engine), lab.With(n, Kafka)
-	if len(ours)+len(kafka) == 0 {
-		r.at(path+".cluster", "cluster %s has neither a node of kind engine nor nodes of kind kafka: its brokers need one of them to store records", n.Cluster)
+	engines, kafkaNodes := lab.With(n, Engine), lab.With(n, Kafka)
+	if len(engines)+len(kafkaNodes) == 0 {
+		r.errorAt(path+".cluster", "cluster %s has neither a node of kind engine nor nodes of kind kafka: its brokers need one of them to store records", n.Cluster)
 		return
 	}
 	id := n.Config["node.id"]
-	var has []string
-	for _, k := range kafka {
-		has = append(has, k.Config["node.id"])
+	var validIDs []string
+	for _, k := range kafkaNodes {
+		validIDs = append(validIDs, k.Config["node.id"])
 	}
-	if len(ours) > 0 {
+	if len(engines) > 0 {
 		for i := range lab.With(n, Broker) {
-			has = append(has, strconv.Itoa(i+1))
+			validIDs = append(validIDs, strconv.Itoa(i+1))
 		}
 	}
-	if !slices.Contains(has, id) {
-		r.at(path, "invalid node.id %s: want the ID of the engine or Kafka node behind this broker, one of %s", id, strings.Join(has, ", "))
+	if !slices.Contains(validIDs, id) {
+		r.errorAt(path, "invalid node.id %s: want the ID of the engine or Kafka node behind this broker, one of %s", id, strings.Join(validIDs, ", "))
 	}
 }

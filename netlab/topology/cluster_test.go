@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// shape is the nodes of a lab in a line each.
-func shape(lab *Lab) []string {
+// describeNodes returns one line per node, with its name, kind, cluster and node.id.
+func describeNodes(lab *Lab) []string {
 	var all []string
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
@@ -19,7 +19,7 @@ func shape(lab *Lab) []string {
 	return all
 }
 
-func TestANumberOfBrokersIsAClusterWithAnEngine(t *testing.T) {
+func TestBrokersKeyGeneratesAClusterWithAnEngine(t *testing.T) {
 	lab := parse(t, `
 name: x
 brokers: 3
@@ -27,10 +27,10 @@ defaults: {broker: {config: {max.connections: 7, num.io.threads: 2}}}
 nodes: {broker2: {config: {max.connections: 9}, expose: [29092]}, alone: {kind: broker}}
 `)
 	want := []string{"alone: broker of  1", "broker1: broker of brokers 1", "broker2: broker of brokers 2", "broker3: broker of brokers 3", "engine: engine of brokers"}
-	if diff := cmp.Diff(want, shape(lab)); diff != "" {
+	if diff := cmp.Diff(want, describeNodes(lab)); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
-	for i, limit := range []string{"7", "7", "9", "7"} { // the lone one is of the kind, too
+	for i, limit := range []string{"7", "7", "9", "7"} { // The defaults also apply to the standalone broker.
 		if c := lab.Nodes[i].Config; c["max.connections"] != limit || c["num.io.threads"] != "2" {
 			t.Errorf("config of %s = %v, want max.connections %s and what defaults says", lab.Nodes[i].Name, c, limit)
 		}
@@ -44,7 +44,7 @@ nodes: {broker2: {config: {max.connections: 9}, expose: [29092]}, alone: {kind: 
 	}
 }
 
-func TestBrokersBeforeKafkaHaveTheIDsOfItsNodes(t *testing.T) {
+func TestProxyBrokersHaveTheIDsOfTheirKafkaNodes(t *testing.T) {
 	lab := parse(t, `
 name: x
 brokers: 2
@@ -53,7 +53,7 @@ defaults: {kafka: {version: 4.3.0, env: {KAFKA_HEAP_OPTS: -Xmx256m}}}
 nodes: {other: {kind: kafka}}
 `)
 	want := []string{"broker1: broker of brokers 1", "broker2: broker of brokers 2", "kafka1: kafka of brokers 1", "kafka2: kafka of brokers 2", "other: kafka of  1"}
-	if diff := cmp.Diff(want, shape(lab)); diff != "" {
+	if diff := cmp.Diff(want, describeNodes(lab)); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
 	if k := lab.Nodes[3]; k.Version != "4.3.0" || k.Env["KAFKA_HEAP_OPTS"] != "-Xmx256m" || !lab.Behind(&k) || lab.Behind(&lab.Nodes[4]) {
@@ -75,12 +75,12 @@ nodes:
 	want := []string{
 		"a: broker of east 2", "b: broker of east 1", "e: engine of east", "far: broker of far 7", "w: broker of west 1", "w2: kafka of west 1",
 	}
-	if diff := cmp.Diff(want, shape(lab)); diff != "" {
+	if diff := cmp.Diff(want, describeNodes(lab)); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
 }
 
-func TestWhatIsWrongWithAClusterIsToldAtItsPlace(t *testing.T) {
+func TestClusterProblemsAreReportedAtTheirPosition(t *testing.T) {
 	for _, c := range []struct {
 		text string
 		want []string

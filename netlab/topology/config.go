@@ -12,25 +12,26 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// config merges a broker's properties: those of the file that it names, then its own keys.
-func (r *resolver) config(path string, n FileNode, node *Node) {
+// resolveConfig sets a broker's config: first the properties from its config-file, then the keys under config, which
+// override them.
+func (r *resolver) resolveConfig(path string, n FileNode, node *Node) {
 	node.Config = map[string]string{}
 	if n.ConfigFile == "" && n.ConfigService != "" {
-		r.at(path+".config-service", "config-service needs config-file")
+		r.errorAt(path+".config-service", "config-service needs config-file")
 	}
 	if n.ConfigFile == "" && len(n.Config) == 0 {
 		return
 	}
 	node.ConfigSource = &ConfigSource{Places: map[string]string{}, Vars: map[string][]string{}}
 	if n.ConfigFile != "" {
-		if err := r.configFile(n, node); err != nil {
-			r.at(path+".config-file", "read properties: %v", err)
+		if err := r.readConfigFile(n, node); err != nil {
+			r.errorAt(path+".config-file", "read properties: %v", err)
 		}
 	}
 	for key, value := range n.Config {
 		node.Config[key], node.ConfigSource.Places[key] = string(value), r.file
-		if at, known := r.places[path+".config."+key]; known {
-			node.ConfigSource.Places[key] = fmt.Sprintf("%s:%d", r.file, at.line)
+		if pos, known := r.positions[path+".config."+key]; known {
+			node.ConfigSource.Places[key] = fmt.Sprintf("%s:%d", r.file, pos.line)
 		}
 		if names := r.vars.usedAt[path+".config."+key]; len(names) > 0 {
 			node.ConfigSource.Vars[key] = names
@@ -38,15 +39,15 @@ func (r *resolver) config(path string, n FileNode, node *Node) {
 	}
 }
 
-// configFile reads a broker's configuration, after converting one in UTF-16, which Kafka cannot read. It takes nothing from
-// this process's environment. An empty file adds nothing to the lab's defaults.
-func (r *resolver) configFile(n FileNode, node *Node) error {
+// readConfigFile reads a node's config-file into node.Config. It converts a UTF-16 file, which Kafka itself cannot
+// read. It takes no values from this process's environment. An empty file adds nothing to the lab's defaults.
+func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 	name := n.ConfigFile
 	if !filepath.IsAbs(name) {
-		name = filepath.Join(r.folder, name)
+		name = filepath.Join(r.dir, name)
 	}
-	if r.allow != nil && r.allow(name) != nil {
-		return r.allow(name)
+	if r.checkFile != nil && r.checkFile(name) != nil {
+		return r.checkFile(name)
 	}
 	content, err := javaprops.ReadFile(name)
 	if err != nil {
@@ -58,8 +59,8 @@ func (r *resolver) configFile(n FileNode, node *Node) error {
 			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 	}
-	file, err := serverconfig.Parse(name, content, serverconfig.Options{Service: string(n.ConfigService), ServiceFlag: "config-service", Check: r.allow})
-	if other, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && other.Empty {
+	file, err := serverconfig.Parse(name, content, serverconfig.Options{Service: string(n.ConfigService), ServiceFlag: "config-service", Check: r.checkFile})
+	if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
 		return nil
 	}
 	if err != nil {
@@ -78,9 +79,10 @@ func (r *resolver) configFile(n FileNode, node *Node) error {
 	return errors.Join(unknown...)
 }
 
-// ConfigSource tells where the Config of a node comes from.
+// ConfigSource records where the values in a node's Config came from.
 type ConfigSource struct {
-	Places   map[string]string   // by key: "file:line" in the lab file or the config-file, or less where that is not known
-	Vars     map[string][]string // by key: the variables that its value has
-	Warnings []string            // about the text of the config-file, such as its encoding
+	// Places maps a config key to "file:line" in the lab file or the config-file, or as much of that as is known.
+	Places   map[string]string
+	Vars     map[string][]string // by config key: the variables that its value uses
+	Warnings []string            // warnings about the text of the config-file, such as its encoding
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func withConfigFile(t *testing.T, properties string) (*Lab, error) {
+func loadWithConfigFile(t *testing.T, properties string) (*Lab, error) {
 	t.Helper()
 	dir := t.TempDir()
 	const lab = "name: x\nnodes:\n  b:\n    kind: broker\n    config-file: server.properties\n    config:\n      max.connections: 5\n"
@@ -21,7 +21,7 @@ func withConfigFile(t *testing.T, properties string) (*Lab, error) {
 
 func TestAConfigFileIsReadAsKafkaReadsIt(t *testing.T) {
 	t.Parallel()
-	lab, err := withConfigFile(t, "=====\r\nlisteners=APPS://:9093\r\nlistener.security.protocol.map=APPS : SASL_SSL\r\n"+
+	lab, err := loadWithConfigFile(t, "=====\r\nlisteners=APPS://:9093\r\nlistener.security.protocol.map=APPS : SASL_SSL\r\n"+
 		"super.users=User:ops;\\\r\n  User:CN=Zo\\u00eb \r\nbroker.rack=é\r\n")
 	if err != nil {
 		t.Fatal(err)
@@ -36,23 +36,23 @@ func TestAConfigFileIsReadAsKafkaReadsIt(t *testing.T) {
 	}
 }
 
-func TestAValueThatAConfigFileDoesNotShowMustBeInTheLabFile(t *testing.T) {
+func TestAValueHiddenInAConfigFileMustBeSetInTheLabFile(t *testing.T) {
 	t.Setenv("BOSS", "alice")
-	lab, err := withConfigFile(t, "KAFKA_SUPER_USERS=User:ops\nKAFKA_MAX_CONNECTIONS=$LIMIT\n")
+	lab, err := loadWithConfigFile(t, "KAFKA_SUPER_USERS=User:ops\nKAFKA_MAX_CONNECTIONS=$LIMIT\n")
 	if err != nil || lab.Nodes[0].Config["super.users"] != "User:ops" || lab.Nodes[0].Config["max.connections"] != "5" {
 		t.Fatalf("Load = %+v, %v", lab, err)
 	}
-	if _, err = withConfigFile(t, "KAFKA_SUPER_USERS=User:$BOSS\n"); err == nil || !strings.Contains(err.Error(), "super.users: the value is not known") {
+	if _, err = loadWithConfigFile(t, "KAFKA_SUPER_USERS=User:$BOSS\n"); err == nil || !strings.Contains(err.Error(), "super.users: the value is not known") {
 		t.Errorf("Load = %v, want that the value is not known", err)
 	}
 }
 
 func TestAConfigFileOfAnotherKindIsRefused(t *testing.T) {
 	t.Parallel()
-	if _, err := withConfigFile(t, "KAFKA_TOPIC=orders\n"); err == nil || !strings.Contains(err.Error(), "an environment file") {
+	if _, err := loadWithConfigFile(t, "KAFKA_TOPIC=orders\n"); err == nil || !strings.Contains(err.Error(), "an environment file") {
 		t.Errorf("Load = %v, want the kind of the file", err)
 	}
-	if _, err := withConfigFile(t, "# nothing yet\n"); err != nil {
+	if _, err := loadWithConfigFile(t, "# nothing yet\n"); err != nil {
 		t.Errorf("Load with an empty config-file = %v, want nil", err)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// ParseDN reads a distinguished name in RFC 2253 form, the most specific part first, as Kafka prints the subject of a
-// certificate. The result is in the order of a certificate, and each value is a string: it does not tell the string type of a
-// #hex value, which the lab's certificates keep.
+// ParseDN parses a distinguished name in RFC 2253 form, with the most specific part first, as Kafka prints a
+// certificate's subject. The result is in the order used inside a certificate, which is the reverse. Each value is a Go
+// string, so the result loses the ASN.1 string type of a #hex value. The lab's certificates do keep that type.
 func ParseDN(text string) (pkix.RDNSequence, error) {
 	name, err := principal.ParseDN(text)
 	for _, set := range name {

@@ -7,7 +7,7 @@ import (
 )
 
 func TestDistinguishedNamesAreReadAsJavaPrintsThem(t *testing.T) {
-	for text, want := range map[string]string{ // pkix prints the most special part first, too
+	for text, want := range map[string]string{ // pkix also prints the most specific part first.
 		"CN=alice":                            "CN=alice",
 		"CN=alice,OU=billing,O=Example,C=DE":  "CN=alice,OU=billing,O=Example,C=DE",
 		"cn = alice , ou=b ;O=c":              "CN=alice,OU=b,O=c",
@@ -32,7 +32,7 @@ func TestDistinguishedNamesAreReadAsJavaPrintsThem(t *testing.T) {
 				case got != "":
 					got += ","
 				}
-				got += keywordOf(a.Type.String()) + "=" + escapeDN(a.Value.(string))
+				got += oidKeyword(a.Type.String()) + "=" + escapeDN(a.Value.(string))
 			}
 		}
 		if got != want {
@@ -46,7 +46,7 @@ func TestDistinguishedNamesAreReadAsJavaPrintsThem(t *testing.T) {
 	}
 }
 
-func keywordOf(oid string) string {
+func oidKeyword(oid string) string {
 	return map[string]string{
 		"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.10": "O", "2.5.4.11": "OU",
 		"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC", "1.2.840.113549.1.9.1": "EMAIL",

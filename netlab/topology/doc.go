@@ -1,12 +1,12 @@
-// Package topology reads lab files: what networks and nodes a lab has, before anything exists.
+// Package topology parses and validates lab files, the YAML files that describe a lab's nodes and subnets, and
+// optionally a scenario to run in it.
 //
-// A file goes through three forms. The text is parsed with the place of every key and value; the [File] is what was
-// written, key by key, and what docs/lab.schema.json describes; the [Lab] is what was meant: every default applied, every
-// address and port settled, every name checked against every other. A [Lab] that [Load], [Parse] or [File.Resolve]
-// returned can be built without further questions. All problems of a file are reported at once, each with its line and
-// column ([InvalidError]).
+// A file is processed in two steps. Parsing produces a [File], which holds the keys as written and is described by
+// docs/lab.schema.json. Resolving turns that into a [Lab]: it applies defaults, assigns addresses and ports, and checks
+// that names are unique and references are valid. A [Lab] from [Load], [Parse] or [File.Resolve] is ready to be built.
+// All problems of a file are reported together in an [InvalidError], each with its line and column.
 //
-// The package does no I/O beyond reading the files it is told of, and knows nothing of namespaces.
+// The package only reads files. Package netlab builds the lab.
 package topology
 
 //go:generate go run ./internal/schema ../../docs/lab.schema.json

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAProgramStartsBesideTheLabFileOnlyIfItNamesAFileThere(t *testing.T) {
+func TestExecNodeStartsInLabFileDirectoryOnlyIfItNamesAFileThere(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"lb.cfg", "my lb.cfg"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {

@@ -8,136 +8,140 @@ import (
 	"strings"
 )
 
-// What `brokers: N` makes.
+// Names and limits for the top-level keys brokers and engine, which generate a cluster.
 const (
-	theCluster  = "brokers" // the cluster that they are
-	theEngine   = "engine"  // its engine's node, where that is ours
-	maxBrokers  = 100
-	engineOurs  = "embedded"
-	engineKafka = Kafka
+	implicitCluster    = "brokers" // the name of the generated cluster
+	implicitEngineNode = "engine"  // the name of the generated node for engine: embedded
+	maxBrokers         = 100
+	engineEmbedded     = "embedded"
+	engineKafka        = Kafka
 )
 
-// expand gives f the nodes that brokers and engine stand for, and each node what defaults say of its kind. f itself stays as
-// it is. What is made is placed where the file asks for it, so that a problem with it is told there.
+// expand returns a copy of f with the nodes that the keys brokers and engine generate, and with the key defaults
+// applied to all nodes. Generated values get the position of the key that they came from, so that their problems are
+// reported there.
 func (r *resolver) expand(f *File) *File {
-	full := *f
-	full.Nodes = maps.Clone(f.Nodes)
-	if full.Nodes == nil {
-		full.Nodes = map[string]FileNode{}
+	expanded := *f
+	expanded.Nodes = maps.Clone(f.Nodes)
+	if expanded.Nodes == nil {
+		expanded.Nodes = map[string]FileNode{}
 	}
-	if _, asked := r.places["brokers"]; asked || f.Brokers != 0 || f.Engine != "" {
-		r.brokers(&full, asked)
+	if _, hasKey := r.positions["brokers"]; hasKey || f.Brokers != 0 || f.Engine != "" {
+		r.expandBrokers(&expanded, hasKey)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(f.Defaults)) {
-		r.defaults(&full, kind, f.Defaults[kind])
+		r.applyDefaults(&expanded, kind, f.Defaults[kind])
 	}
-	return &full
+	return &expanded
 }
 
-// brokers makes the nodes that brokers (which is in the text, if asked) and engine stand for.
-func (r *resolver) brokers(f *File, asked bool) {
-	behind := Engine
+// expandBrokers adds the nodes that the keys brokers and engine generate. hasKey is true if the text has the key
+// brokers, which distinguishes brokers: 0 from a missing key.
+func (r *resolver) expandBrokers(f *File, hasKey bool) {
+	engineKind := Engine
 	switch f.Engine {
-	case "", engineOurs:
+	case "", engineEmbedded:
 	case engineKafka:
-		behind = Kafka
+		engineKind = Kafka
 	default:
-		r.at("engine", "unknown engine %q%s", f.Engine, nearest(f.Engine, []string{engineOurs, engineKafka}))
+		r.errorAt("engine", "unknown engine %q%s", f.Engine, suggest(f.Engine, []string{engineEmbedded, engineKafka}))
 		return
 	}
 	switch {
-	case f.Brokers == 0 && !asked:
-		r.at("engine", "engine needs the key brokers, such as brokers: 3; or give nodes of kind broker and %s the same cluster", behind)
+	case f.Brokers == 0 && !hasKey:
+		r.errorAt("engine", "engine needs the key brokers, such as brokers: 3; or give nodes of kind broker and %s the same cluster", engineKind)
 		return
 	case f.Brokers < 1 || f.Brokers > maxBrokers:
-		r.at("brokers", "brokers is %d: want 1 to %d", f.Brokers, maxBrokers)
+		r.errorAt("brokers", "brokers is %d: want 1 to %d", f.Brokers, maxBrokers)
 		return
 	}
 	for i := range f.Brokers {
-		r.made(f, "brokers", Broker, fmt.Sprintf("broker%d", i+1))
-		if behind == Kafka {
-			r.made(f, "engine", Kafka, fmt.Sprintf("kafka%d", i+1))
+		r.addClusterNode(f, "brokers", Broker, fmt.Sprintf("broker%d", i+1))
+		if engineKind == Kafka {
+			r.addClusterNode(f, "engine", Kafka, fmt.Sprintf("kafka%d", i+1))
 		}
 	}
-	if behind == Engine {
-		r.made(f, "brokers", Engine, theEngine)
+	if engineKind == Engine {
+		r.addClusterNode(f, "brokers", Engine, implicitEngineNode)
 	}
 }
 
-// made completes the node of that name, or makes it, as one of the cluster that by asks for.
-func (r *resolver) made(f *File, by, kind, name string) {
+// addClusterNode adds a node to the generated cluster, and keeps any keys that the file sets for it under nodes.
+// sourceKey is the top-level key that generates the node.
+func (r *resolver) addClusterNode(f *File, sourceKey, kind, name string) {
 	n, path := f.Nodes[name], "nodes."+name
 	if n.Kind != "" && n.Kind != kind {
-		r.at(path+".kind", "kind is %s: %s makes %s a node of kind %s", n.Kind, by, name, kind)
+		r.errorAt(path+".kind", "kind is %s: %s makes %s a node of kind %s", n.Kind, sourceKey, name, kind)
 	}
 	if n.Cluster != "" {
-		r.at(path+".cluster", "%s already puts %s in a cluster: remove cluster", by, name)
+		r.errorAt(path+".cluster", "%s already puts %s in a cluster: remove cluster", sourceKey, name)
 	}
-	n.Kind, n.Cluster = kind, theCluster
+	n.Kind, n.Cluster = kind, implicitCluster
 	f.Nodes[name] = n
-	r.alias(by, path)
+	r.copyPositions(sourceKey, path)
 }
 
-// defaults gives each node of a kind what d says and the node does not.
-func (r *resolver) defaults(f *File, kind string, d FileNode) {
+// applyDefaults fills in the unset keys of each node of a kind from defaults.
+func (r *resolver) applyDefaults(f *File, kind string, defaults FileNode) {
 	path := "defaults." + kind
-	if !slices.Contains(kinds(), kind) {
-		r.at(path, "unknown kind %q%s", kind, nearest(kind, kinds()))
+	if !slices.Contains(nodeKinds(), kind) {
+		r.errorAt(path, "unknown kind %q%s", kind, suggest(kind, nodeKinds()))
 		return
 	}
 	for key, set := range map[string]bool{
-		"kind": d.Kind != "", "addresses": len(d.Addresses) > 0, "expose": len(d.Expose) > 0, "cluster": d.Cluster != "",
+		"kind": defaults.Kind != "", "addresses": len(defaults.Addresses) > 0, "expose": len(defaults.Expose) > 0, "cluster": defaults.Cluster != "",
 	} {
 		if set {
-			r.at(path+"."+key, "%s cannot have a default: set it on each node", key)
+			r.errorAt(path+"."+key, "%s cannot have a default: set it on each node", key)
 		}
 	}
 	for name := range f.Nodes {
 		if n := f.Nodes[name]; n.Kind == kind {
-			f.Nodes[name] = n.orElse(&d)
-			r.alias(path, "nodes."+name)
+			f.Nodes[name] = n.withDefaults(&defaults)
+			r.copyPositions(path, "nodes."+name)
 		}
 	}
 }
 
-// orElse is n with what d says where n says nothing.
-func (n FileNode) orElse(d *FileNode) FileNode {
+// withDefaults returns n with its unset keys taken from defaults. config and env are merged key by key.
+func (n FileNode) withDefaults(defaults *FileNode) FileNode {
 	if n.Version == "" && n.Home == "" {
-		n.Version, n.Home = d.Version, d.Home
+		n.Version, n.Home = defaults.Version, defaults.Home
 	}
-	n.Release, n.ConfigFile = cmp.Or(n.Release, d.Release), cmp.Or(n.ConfigFile, d.ConfigFile)
-	n.ConfigService, n.OpenFiles = cmp.Or(n.ConfigService, d.ConfigService), cmp.Or(n.OpenFiles, d.OpenFiles)
-	for to, from := range map[*Strings]Strings{&n.Listeners: d.Listeners, &n.Cmd: d.Cmd, &n.Logs: d.Logs} {
+	n.Release, n.ConfigFile = cmp.Or(n.Release, defaults.Release), cmp.Or(n.ConfigFile, defaults.ConfigFile)
+	n.ConfigService, n.OpenFiles = cmp.Or(n.ConfigService, defaults.ConfigService), cmp.Or(n.OpenFiles, defaults.OpenFiles)
+	for to, from := range map[*Strings]Strings{&n.Listeners: defaults.Listeners, &n.Cmd: defaults.Cmd, &n.Logs: defaults.Logs} {
 		if len(*to) == 0 {
 			*to = from
 		}
 	}
 	if len(n.Ports) == 0 {
-		n.Ports = d.Ports
+		n.Ports = defaults.Ports
 	}
-	n.Config, n.Env = over(d.Config, n.Config), over(d.Env, n.Env)
+	n.Config, n.Env = mergeDefaults(defaults.Config, n.Config), mergeDefaults(defaults.Env, n.Env)
 	return n
 }
 
-// over is what own says, and what defaults say of keys that own lacks.
-func over(defaults, own map[string]Text) map[string]Text {
+// mergeDefaults returns the entries of own, plus those of defaults whose keys own lacks.
+func mergeDefaults(defaults, own map[string]Text) map[string]Text {
 	if len(defaults) == 0 {
 		return own
 	}
-	all := maps.Clone(defaults)
-	maps.Copy(all, own)
-	return all
+	merged := maps.Clone(defaults)
+	maps.Copy(merged, own)
+	return merged
 }
 
-// alias places path, and what is below it, where from and what is below that are in the text, unless the text has it itself.
-func (r *resolver) alias(from, path string) {
-	more := map[string]place{}
-	for at, where := range r.places {
-		if rest, below := strings.CutPrefix(at, from); below && within(from, at) {
-			if _, own := r.places[path+rest]; !own {
-				more[path+rest] = where
+// copyPositions gives path and the keys below it the positions of from and the matching keys below that. Paths that
+// already have a position keep it.
+func (r *resolver) copyPositions(from, path string) {
+	copied := map[string]textPosition{}
+	for knownPath, pos := range r.positions {
+		if rest, below := strings.CutPrefix(knownPath, from); below && isWithin(from, knownPath) {
+			if _, exists := r.positions[path+rest]; !exists {
+				copied[path+rest] = pos
 			}
 		}
 	}
-	maps.Copy(r.places, more)
+	maps.Copy(r.positions, copied)
 }

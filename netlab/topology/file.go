@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// File is a lab file as written: every field optional that has a default, nothing checked beyond its shape.
+// File is a lab file as written, before defaults are applied and values are validated.
 type File struct {
 	// The lab's name, which lab commands take. Its files are in /run/brokerlab/NAME.
 	Name string `json:"name"`
@@ -85,7 +85,7 @@ type FileNode struct {
 	Ports []Port `json:"ports,omitempty"`
 }
 
-// FileSubnet is one client network, or count of them.
+// FileSubnet is one client network, or several if it has a count.
 type FileSubnet struct {
 	// The CIDR ranges of one subnet.
 	CIDR Strings `json:"cidr,omitempty"`
@@ -163,19 +163,19 @@ type FileExpose struct {
 	Protocol string `json:"protocol,omitempty" jsonschema:"enum=PLAINTEXT,enum=SSL,enum=SASL_PLAINTEXT,enum=SASL_SSL"`
 }
 
-// Strings is one string or a list of them.
+// Strings is a list of strings, which a file may also write as a single string.
 type Strings []string
 
-// Ints is one number or a list of them.
+// Ints is a list of integers, which a file may also write as a single integer.
 type Ints []int
 
-// Text is a scalar of any type, kept as it was written; a list is joined with commas, as Kafka's lists are.
+// Text is a YAML scalar of any type, kept as written. A list is joined with commas, as in a Kafka config.
 type Text string
 
 // Port is a TCP port.
 type Port uint16
 
-// parsePort reads a port other than 0.
+// parsePort parses a port number from 1 to 65535.
 func parsePort(s string) (Port, error) {
 	n, err := strconv.ParseUint(s, 10, 16)
 	if err != nil || n == 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 )
 
-// keyHint says what to write instead of an unknown key of object. The meaning of a word comes before its spelling.
+// keyHint returns a suggestion to append to the error for an unknown key of object. It checks for known synonyms and
+// misplaced keys before it looks for a similar spelling.
 func keyHint(key string, object reflect.Value) string {
 	switch object.Interface().(type) {
 	case FileStep:
@@ -27,32 +28,33 @@ func keyHint(key string, object reflect.Value) string {
 			return fmt.Sprintf(": %s is a key of the step, beside exec", key)
 		}
 	}
-	return nearest(key, slices.Collect(maps.Keys(fieldsOf(object))))
+	return suggest(key, slices.Collect(maps.Keys(fieldsByKey(object))))
 }
 
-// missingOwner returns "node", "subnet" or "group" if e is a setting in the place of such a name, and otherwise "". value is what the
-// name would lead to.
-func missingOwner(e entry, value reflect.Value) string {
+// missingNameKind detects a setting that stands where a name belongs, as in nodes: {kind: broker}. It returns "node",
+// "subnet" or "group" for the kind of name that is missing, or "" if e is not such a setting. value has the type that
+// the name would map to.
+func missingNameKind(e mappingEntry, value reflect.Value) string {
 	if _, scalar := e.value.(ast.ScalarNode); !scalar || e.value.Type() == ast.NullType {
 		return ""
 	}
-	owner := ""
+	kind := ""
 	switch value.Interface().(type) {
 	case map[string]Text:
-		if strings.Contains(e.key, ".") { // as in a broker config, and in no node's name
+		if strings.Contains(e.key, ".") { // Broker config keys contain dots, and node names do not.
 			return "node"
 		}
 	case FileNode:
-		if strings.HasPrefix(e.path, "nodes.") { // the keys of defaults are kinds
-			owner = "node"
+		if strings.HasPrefix(e.path, "nodes.") { // Only under nodes: the keys under defaults are kinds, not names.
+			kind = "node"
 		}
 	case FileSubnet, FileLink:
-		owner = "subnet"
+		kind = "subnet"
 	case FileClients:
-		owner = "group"
+		kind = "group"
 	}
-	if owner == "" || !fieldsOf(value)[e.key].IsValid() {
+	if kind == "" || !fieldsByKey(value)[e.key].IsValid() {
 		return ""
 	}
-	return owner
+	return kind
 }

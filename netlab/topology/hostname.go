@@ -9,9 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// readsAsAddress reports whether the C library or Java takes a name for an IPv4 address, and so never looks it up. Names have no
-// dots, which leaves a single 32-bit number: decimal, octal or hexadecimal. Java also reads up to 15 digits with leading zeros as
-// decimal.
+// readsAsAddress reports whether the C library or Java would parse a name as an IPv4 address instead of looking it up.
+// Node names have no dots, so the only such form is a single 32-bit number in decimal, octal or hexadecimal. Java also
+// parses up to 15 digits with leading zeros as decimal.
 func readsAsAddress(name string) bool {
 	fits := func(digits string, base int) bool {
 		_, err := strconv.ParseUint(digits, base, 32)
@@ -23,19 +23,19 @@ func readsAsAddress(name string) bool {
 	return strings.HasPrefix(name, "0") && fits(name, 8) || len(name) <= len("255.255.255.255") && fits(name, 10)
 }
 
-func addressNameText(name string) string {
+func numericNameMessage(name string) string {
 	return fmt.Sprintf("clients read the name %q as an IPv4 address, so they cannot reach the node by name: use a name such as %q", name, "node"+name)
 }
 
-// hostNames refuses the brokers that no client can use because they advertise only a name that reads as an address. A lab with
-// expectations is still of use: brokerlab check connects without a resolver.
-func (r *resolver) hostNames(lab *Lab) {
-	ownHost := func(l Listener) bool { return !serverconfig.Wildcard(l.Host) }
+// checkHostNames rejects brokers that no client could use, because they advertise only a name that is parsed as an IP
+// address. A lab with expectations is accepted, because brokerlab check connects without a resolver.
+func (r *resolver) checkHostNames(lab *Lab) {
+	hasExplicitHost := func(l Listener) bool { return !serverconfig.Wildcard(l.Host) }
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		usable := !n.Serves() || len(n.Expose) > 0 || n.Config["advertised.listeners"] != "" || slices.ContainsFunc(n.Listeners, ownHost)
+		usable := !n.Serves() || len(n.Expose) > 0 || n.Config["advertised.listeners"] != "" || slices.ContainsFunc(n.Listeners, hasExplicitHost)
 		if readsAsAddress(n.Name) && !usable && len(lab.Expect) == 0 {
-			r.at("nodes."+n.Name, "%s", addressNameText(n.Name))
+			r.errorAt("nodes."+n.Name, "%s", numericNameMessage(n.Name))
 		}
 	}
 }
@@ -45,7 +45,7 @@ func (l *Lab) NameWarnings() []string {
 	var warnings []string
 	for i := range l.Nodes {
 		if name := l.Nodes[i].Name; readsAsAddress(name) {
-			warnings = append(warnings, addressNameText(name))
+			warnings = append(warnings, numericNameMessage(name))
 		}
 	}
 	return warnings

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The names are sorted by what glibc's getaddrinfo and Java 17's InetAddress.getByName do with them.
+// The names are classified by how glibc's getaddrinfo and Java 17's InetAddress.getByName treat them.
 func TestBrokerNamesThatReadAsAddressesAreRefused(t *testing.T) {
 	const text = "name: \"1\"\nnodes: {%q: {kind: broker}}\nsubnets: {\"2\": {cidr: 10.1.0.0/24}}\n"
 	for name := range strings.FieldsSeq("101 0 089 0101 0x7f 0X7F 4294967295 04294967295 0xffffffff 037777777777 000000000000089 0x00000000000000000001") {

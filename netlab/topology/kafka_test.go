@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-func TestKafkaHasWhatABrokerHasAndAVersion(t *testing.T) {
+func TestKafkaNodeHasBrokerKeysAndAVersion(t *testing.T) {
 	lab := parse(t, `
 name: x
 nodes:
@@ -44,7 +44,7 @@ func TestAHomeIsRelativeToTheLabFileAndHasItsVersion(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongWithAKafkaNodeIsToldAtItsPlace(t *testing.T) {
+func TestKafkaNodeProblemsAreReportedAtTheirPosition(t *testing.T) {
 	for _, c := range []struct{ nodes, want string }{
 		{"{k: {kind: kafka, version: 4.x}}", `lab.yaml:2:26: invalid Kafka version "4.x" (examples: 3.9, 4.4.0)`},
 		{"{k: {kind: kafka, version: 3.6.2}}", "lab.yaml:2:26: version 3.6.2 is too old: brokerlab runs Kafka 3.7.0 or later"},

@@ -6,76 +6,90 @@ import (
 	"slices"
 )
 
-// Lab is a lab as it is to be built: complete, checked, and free of defaults. Nodes, subnets and users are ordered by
-// name, with numbers in names compared as numbers.
+// Lab is a validated lab file with its defaults applied, ready to be built. Nodes, subnets and users are sorted by
+// name, with numbers in names compared numerically.
 type Lab struct {
 	Name    string   `json:"name"`
 	Nodes   []Node   `json:"nodes"`
 	Subnets []Subnet `json:"subnets"`
 	Users   []User   `json:"users"`
 	Topics  []Topic  `json:"topics,omitempty"`
-	ACLs    []ACL    `json:"acls,omitempty"`    // of the lab file itself
-	ACLFile string   `json:"aclFile,omitempty"` // the path of a file with more
+	ACLs    []ACL    `json:"acls,omitempty"`    // those in the lab file itself
+	ACLFile string   `json:"aclFile,omitempty"` // the path of a file with further ACLs
 
 	TLS TLS `json:"tls,omitzero"`
 
-	UserFile       string `json:"userFile,omitempty"`       // the path of the file that some of Users are from
-	OmittedACLs    []ACL  `json:"omittedAcls,omitempty"`    // match no client; not created
-	OmittedACLFile string `json:"omittedAclFile,omitempty"` // the path of a file with more of those
+	UserFile       string `json:"userFile,omitempty"`       // the path of the file that some of Users came from
+	OmittedACLs    []ACL  `json:"omittedAcls,omitempty"`    // ACLs that match no client, and are not created
+	OmittedACLFile string `json:"omittedAclFile,omitempty"` // the path of a file with further omitted ACLs
 
-	// ACLPositions has the position of each of ACLs, and then of each of OmittedACLs.
+	// ACLPositions holds the position of each entry of ACLs, followed by those of OmittedACLs.
 	ACLPositions []Position `json:"-"`
 	// Vars are the variables that the file declares, by name.
 	Vars map[string]Variable `json:"-"`
-	// VarWarnings name what looks like a misspelled variable, and has stayed as it is.
+	// VarWarnings describe references that look like misspelled variables, and were not replaced.
 	VarWarnings []string `json:"-"`
-	// Notes are what brokerlab check repeats in its reports.
+	// Notes are texts that brokerlab check repeats in its reports.
 	Notes []string `json:"-"`
-	// Expect is what brokerlab check asks for, in the order of the file. It changes nothing in what is built.
+	// Expect holds the authorization decisions that brokerlab check verifies, in file order. They do not affect how the
+	// lab is built.
 	Expect []Expectation `json:"-"`
-	// Scenario is what brokerlab run does in the lab. It is nil if the file has neither clients nor steps.
+	// Scenario holds the clients and steps for brokerlab run. It is nil if the file has neither.
 	Scenario *Scenario `json:"-"`
 }
 
 // Kinds of nodes.
 const (
-	Broker = "broker" // this binary's broker
-	Engine = "engine" // what brokers of one cluster keep their records and their metadata in
+	Broker = "broker" // a brokerlab broker
+	Engine = "engine" // the shared engine that stores the records and metadata of a cluster's brokers
 	Kafka  = "kafka"  // Apache Kafka
 	Exec   = "exec"   // any program
 )
 
-// Node is one machine of a lab.
+// Node is one server of a lab.
 type Node struct {
-	Name      string            `json:"name"`
-	Kind      string            `json:"kind"`
-	Addresses []netip.Addr      `json:"addresses"`
-	Version   string            `json:"version,omitempty"`   // kafka: what runs, such as 4.4.0
-	Home      string            `json:"home,omitempty"`      // kafka: the folder with it, absolute; "": where versions are kept
-	Release   string            `json:"release,omitempty"`   // kafka: the level that storage is formatted at; "": the version's latest
-	Cluster   string            `json:"cluster,omitempty"`   // broker, engine, kafka: nodes of one name are one cluster; "": alone
-	Config    map[string]string `json:"config,omitempty"`    // broker, kafka: what the file sets; the lab's own keys are added where it is built
-	Listeners []Listener        `json:"listeners,omitempty"` // broker, kafka: without the exposed ones
-	Logs      []string          `json:"logs,omitempty"`      // broker, kafka: authorizer, request
-	Expose    []Expose          `json:"expose,omitempty"`
-	Cmd       []string          `json:"cmd,omitempty"`       // exec
-	Dir       string            `json:"dir,omitempty"`       // exec: where it starts, the lab file's folder, absolute; "": the node's own
-	Env       map[string]string `json:"env,omitempty"`       // exec, kafka
-	Ports     []uint16          `json:"ports"`               // what it listens on when it is ready, exposed ports included, ascending
-	OpenFiles int               `json:"openFiles,omitempty"` // the soft and hard limit of descriptors; 0: inherited
+	Name      string       `json:"name"`
+	Kind      string       `json:"kind"`
+	Addresses []netip.Addr `json:"addresses"`
+	Version   string       `json:"version,omitempty"` // the version that a Kafka node runs, such as 4.4.0
+	// Home is the absolute path of a Kafka node's release. If it is empty, Version is looked up in kafkahome.Dir.
+	Home string `json:"home,omitempty"`
+	// Release is the metadata.version that a Kafka node is formatted with. If it is empty, the latest is used.
+	Release string `json:"release,omitempty"`
+	// Cluster names the cluster of a broker, engine or Kafka node. It is empty for a standalone node.
+	Cluster string `json:"cluster,omitempty"`
+	// Config holds a broker's or Kafka node's node.id and the configs from the file. netlab adds the lab's defaults.
+	Config map[string]string `json:"config,omitempty"`
+	// Listeners are the listeners of a broker or Kafka node, except those for exposed ports.
+	Listeners []Listener `json:"listeners,omitempty"`
+	// Logs names additional logs that a broker or Kafka node writes: authorizer or request.
+	Logs   []string `json:"logs,omitempty"`
+	Expose []Expose `json:"expose,omitempty"`
+	Cmd    []string `json:"cmd,omitempty"` // an exec node's program and arguments
+	// Dir is the absolute path of the lab file's directory if an exec node starts there. If it is empty, the node
+	// starts in its own directory.
+	Dir string            `json:"dir,omitempty"`
+	Env map[string]string `json:"env,omitempty"` // additional variables for an exec or Kafka node
+	// Ports are the sorted ports that the node listens on when it is ready, including exposed ones.
+	Ports []uint16 `json:"ports"`
+	// OpenFiles is the soft and hard limit of file descriptors. If it is 0, the limit is inherited.
+	OpenFiles int `json:"openFiles,omitempty"`
 
-	// Spare are addresses that the node may move to. They are in its certificate, and nothing reaches them until then.
+	// Spare are addresses that the node may move to. They are in its certificate from the start, but are not reachable
+	// before the move.
 	Spare []netip.Addr `json:"spare,omitempty"`
 
-	// ConfigSource is for messages about Config. It is nil where the file gives no config, and in a lab that is read back from its state.
+	// ConfigSource records where Config came from, for error messages. It is nil if the file sets no config, and in a
+	// lab that was read back from state.json.
 	ConfigSource *ConfigSource `json:"-"`
 }
 
-// Serves tells whether the node is a Kafka broker, ours or Apache's: it has listeners, and clients log in there.
+// Serves reports whether the node serves Kafka clients, that is, whether it is a brokerlab broker or Apache Kafka.
 func (n *Node) Serves() bool { return n.Kind == Broker || n.Kind == Kafka }
 
-// ClusterName tells clusters apart: nodes with the same one are one, in which brokers of ours are the faces of the engine or
-// of Apache Kafka. A node alone has one that no cluster of a lab file can have. "" for exec.
+// ClusterName returns a name that is equal for exactly the nodes of one cluster: its brokerlab brokers, and the engine
+// or Kafka nodes behind them. A standalone node gets "node NAME", which no cluster in a lab file can be called. For an
+// exec node it returns "".
 func (n *Node) ClusterName() string {
 	if n.Kind == Exec {
 		return ""
@@ -83,77 +97,79 @@ func (n *Node) ClusterName() string {
 	return cmp.Or(n.Cluster, "node "+n.Name)
 }
 
-// With are the nodes of these kinds in n's cluster, n itself among them if it is of one.
+// With returns the nodes of the given kinds in n's cluster. The result includes n if it is of one of those kinds.
 func (l *Lab) With(n *Node, kinds ...string) []*Node {
 	var all []*Node
 	for i := range l.Nodes {
-		if one := &l.Nodes[i]; one.ClusterName() == n.ClusterName() && slices.Contains(kinds, one.Kind) {
-			all = append(all, one)
+		if node := &l.Nodes[i]; node.ClusterName() == n.ClusterName() && slices.Contains(kinds, node.Kind) {
+			all = append(all, node)
 		}
 	}
 	return all
 }
 
-// EngineServers is the config that says where a broker's engine is.
+// EngineServers is the broker config that holds the addresses of a remote engine.
 const EngineServers = "engine.bootstrap.servers"
 
-// Fronts tells whether n is a broker that has its engine elsewhere.
+// Fronts reports whether n is a brokerlab broker with a remote engine: a shared engine or Apache Kafka.
 func (n *Node) Fronts() bool {
 	return n.Kind == Broker && (n.Cluster != "" || n.Config[EngineServers] != "")
 }
 
-// Behind tells whether clients have no business at n: it is Apache Kafka behind brokers of ours, which are its faces.
+// Behind reports whether n is a Kafka node behind proxy brokers, to which clients should not connect directly.
 func (l *Lab) Behind(n *Node) bool { return n.Kind == Kafka && len(l.With(n, Broker)) > 0 }
 
 // Listener is one of a broker's listeners.
 type Listener struct {
 	Name     string `json:"name"`     // Kafka's listener name, such as SASL_SSL or CLIENTS
 	Protocol string `json:"protocol"` // its security protocol, such as SASL_SSL
-	Host     string `json:"host"`     // "" for all addresses, IPv4 and IPv6
+	Host     string `json:"host"`     // the host to bind; "" for all IPv4 and IPv6 addresses
 	Port     uint16 `json:"port"`
 }
 
-// Expose is a port of the machine's 127.0.0.1 that leads to the same port of a node.
+// Expose is a port on the host's 127.0.0.1 that is forwarded to the same port of a node.
 type Expose struct {
 	Port     uint16 `json:"port"`
-	Protocol string `json:"protocol"` // of the broker's listener behind it
+	Protocol string `json:"protocol"` // the security protocol of the broker's listener on that port
 }
 
 // Subnet is one client network.
 type Subnet struct {
 	Name     string         `json:"name"`
-	Prefixes []netip.Prefix `json:"prefixes"`       // canonical, disjoint, at least one
-	Link     *Link          `json:"link,omitempty"` // as the lab starts; nil: a plain veth pair, which cannot be changed
+	Prefixes []netip.Prefix `json:"prefixes"` // at least one; disjoint, and without host bits
+	// Link holds the initial settings of the subnet's link. It is nil for a plain veth pair, which cannot be changed.
+	Link *Link `json:"link,omitempty"`
 }
 
-// User is one who logs in, by certificate or password.
+// User is a user that clients authenticate as, with a certificate or a password.
 type User struct {
 	Name     string `json:"name"`
 	Password string `json:"password"`
-	DN       string `json:"dn,omitempty"`    // "": CN=Name
-	Login    string `json:"login,omitempty"` // the SASL user name; "": Name
+	DN       string `json:"dn,omitempty"`    // the certificate's subject; "" for CN=Name
+	Login    string `json:"login,omitempty"` // the SASL user name; "" to use Name
 }
 
-// TLS is the TLS parameters of a lab. The zero value is that of a lab file without the key tls.
+// TLS holds the TLS parameters of a lab. The zero value corresponds to a lab file without the key tls.
 type TLS struct {
-	KeyType           string `json:"keyType,omitempty"`           // of all certificates; "": ecdsa-p256
-	KeyExchange       string `json:"keyExchange,omitempty"`       // that benchmark clients offer; "": x25519 and secp256r1
+	KeyType string `json:"keyType,omitempty"` // the key type of all certificates; "" for ecdsa-p256
+	// KeyExchange is the key exchange that benchmark clients offer. If it is empty, they offer x25519 and secp256r1.
+	KeyExchange       string `json:"keyExchange,omitempty"`
 	SessionResumption bool   `json:"sessionResumption,omitempty"` // benchmark clients resume sessions
 }
 
-// Topic is a topic that brokers have.
+// Topic is a topic to create when the lab comes up.
 type Topic struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
 }
 
-// Resource is what a rule or a question is about. All words are Kafka's, as its enumerations write them.
+// Resource is the resource of an ACL or an expectation. Type is spelled as in Kafka's ResourceType enum.
 type Resource struct {
 	Type string `json:"type"` // TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID, DELEGATION_TOKEN or USER
 	Name string `json:"name"`
 }
 
-// ACL is a rule of the authorizer. Its host is as it was written: what it means, the broker says.
+// ACL is an ACL from a lab file. Host is kept as written, and is interpreted by the broker.
 type ACL struct {
 	Principal  string   `json:"principal"`
 	Host       string   `json:"host"`
@@ -163,25 +179,26 @@ type ACL struct {
 	Pattern    string   `json:"pattern"` // LITERAL or PREFIXED
 }
 
-// Expectation is what one principal may do to one resource from one address.
+// Expectation holds the expected authorization decisions for one principal, resource and client address.
 type Expectation struct {
 	Principal  string
 	From       netip.Addr
 	Resource   Resource
-	Listener   string // "": any
+	Listener   string // "" if the file names none
 	Operations []ExpectedOperation
-	File       string // the path of expect-file; "": the lab file
-	Line       int    // in that file, from 1; 0 for a File that was not parsed from text
+	File       string // the path of the expect-file that it came from; "" for the lab file
+	Line       int    // the line in that file, from 1; 0 for a File that was not parsed from text
 }
 
-// ExpectedOperation is what is expected of one operation.
+// ExpectedOperation is the expected decision for one operation.
 type ExpectedOperation struct {
 	Operation string
 	Allow     bool
-	Rule      int // the number of the rule that decides, from 1; 0: not said
+	Rule      int // the number of the ACL that should decide, from 1; 0 if not specified
 }
 
-// Addr is the node's first address of a family, or the zero value when it has none.
+// Addr returns the node's first IPv6 address if v6 is true, and its first IPv4 address otherwise. It returns the zero
+// value if there is none.
 func (n *Node) Addr(v6 bool) netip.Addr {
 	i := slices.IndexFunc(n.Addresses, func(a netip.Addr) bool { return a.Is6() == v6 })
 	if i < 0 {

@@ -30,16 +30,16 @@ type FileLink struct {
 	OnIdle string `json:"on-idle,omitempty" jsonschema:"enum=drop,enum=reset"`
 }
 
-// Link is the settings of the path between a subnet and the router. The zero value delays and drops nothing.
+// Link holds the settings of the path between a subnet and the router. The zero value adds no delay and drops nothing.
 type Link struct {
 	RTT         time.Duration `json:"rttNanos"`            // half in each direction
 	Jitter      time.Duration `json:"jitterNanos"`         // the round-trip time is within RTT ± Jitter
 	LossPercent float64       `json:"lossPercent"`         // 0 to 100, in each direction
-	IdleTimeout time.Duration `json:"idleTimeoutNanos"`    // of TCP connections; 0: never
+	IdleTimeout time.Duration `json:"idleTimeoutNanos"`    // for TCP connections; 0 for none
 	IdleReset   bool          `json:"idleReset,omitempty"` // packets of a connection that has timed out are answered with RST
 }
 
-// LinkChange is some of a link's settings. Nil fields stay as they are.
+// LinkChange is a partial update of a link's settings. Nil fields leave their setting unchanged.
 type LinkChange struct {
 	RTT         *time.Duration `json:"rttNanos,omitempty"`
 	Jitter      *time.Duration `json:"jitterNanos,omitempty"`
@@ -87,7 +87,7 @@ func (l Link) Validate() error {
 	return nil
 }
 
-// Apply returns l with the change, and an error if the result is invalid.
+// Apply returns l with the change applied, and an error if the result is invalid.
 func (c LinkChange) Apply(l Link) (Link, error) {
 	override(&l.RTT, c.RTT)
 	override(&l.Jitter, c.Jitter)
@@ -100,36 +100,36 @@ func (c LinkChange) Apply(l Link) (Link, error) {
 	return l, l.Validate()
 }
 
-func override[T any](to, with *T) {
-	if with != nil {
-		*to = *with
+func override[T any](dest, value *T) {
+	if value != nil {
+		*dest = *value
 	}
 }
 
-// Change parses the settings that are not empty.
+// Change parses the settings that are not empty into a [LinkChange].
 func (f FileLink) Change() (LinkChange, error) {
 	var problems []error
 	c := f.parse(func(_ string, err error) { problems = append(problems, err) })
 	return c, errors.Join(problems...)
 }
 
-// parse calls invalid for each key whose value is wrong, and leaves that value out.
+// parse converts f to a [LinkChange]. It calls invalid for each key with a bad value, and leaves that value out.
 func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
-	duration := func(key string, text Text, most time.Duration, example string) *time.Duration {
+	parseDuration := func(key string, text Text, limit time.Duration, example string) *time.Duration {
 		if text == "" {
 			return nil
 		}
 		d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
-		if err != nil || d < 0 || d > most {
-			invalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)", key, text, most, example))
+		if err != nil || d < 0 || d > limit {
+			invalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)", key, text, limit, example))
 			return nil
 		}
 		return &d
 	}
 	c := LinkChange{
-		RTT:         duration("rtt", f.RTT, maxRTT, "80ms"),
-		Jitter:      duration("jitter", f.Jitter, maxRTT, "5ms"),
-		IdleTimeout: duration("idle-timeout", f.IdleTimeout, maxIdleTimeout, "350s"),
+		RTT:         parseDuration("rtt", f.RTT, maxRTT, "80ms"),
+		Jitter:      parseDuration("jitter", f.Jitter, maxRTT, "5ms"),
+		IdleTimeout: parseDuration("idle-timeout", f.IdleTimeout, maxIdleTimeout, "350s"),
 	}
 	if f.OnIdle == "drop" || f.OnIdle == "reset" {
 		c.IdleReset = new(f.OnIdle == "reset")
@@ -141,7 +141,8 @@ func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
 	}
 	number, percent := strings.CutSuffix(string(f.Loss), "%")
 	loss, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if err != nil || math.IsNaN(loss) || loss < 0 || loss > 100 || !percent && loss != 0 { // a bare 0.5 could mean 50%
+	// Require the percent sign, because a bare 0.5 could mean 50%.
+	if err != nil || math.IsNaN(loss) || loss < 0 || loss > 100 || !percent && loss != 0 {
 		invalid("loss", fmt.Errorf("invalid loss %.100q: want 0%% to 100%%, with the percent sign (example: 0.5%%)", f.Loss))
 		return c
 	}
@@ -149,8 +150,8 @@ func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
 	return c
 }
 
-// EnableLink gives a subnet without a link one that delays and drops nothing, so that it can be changed while the lab runs. It
-// returns the subnet's link, or nil if the lab has no such subnet.
+// EnableLink makes sure that a subnet has a link, so that its settings can be changed while the lab runs. A new link
+// adds no delay and drops nothing. EnableLink returns the subnet's link, or nil if the lab has no such subnet.
 func (l *Lab) EnableLink(subnet string) *Link {
 	i := slices.IndexFunc(l.Subnets, func(s Subnet) bool { return s.Name == subnet })
 	if i < 0 {
@@ -162,20 +163,21 @@ func (l *Lab) EnableLink(subnet string) *Link {
 	return l.Subnets[i].Link
 }
 
-// linkChange resolves the settings at path as a change of the link from, and returns the change and its result.
-func (r *resolver) linkChange(path string, f FileLink, from Link) (LinkChange, Link) {
+// resolveLinkChange parses the settings at path and applies them to current. It returns the change and the resulting
+// settings.
+func (r *resolver) resolveLinkChange(path string, f FileLink, current Link) (LinkChange, Link) {
 	valid := true
 	c := f.parse(func(key string, err error) {
 		valid = false
-		r.at(path+"."+key, "%v", err)
+		r.errorAt(path+"."+key, "%v", err)
 	})
-	to, err := c.Apply(from)
-	if valid && err != nil && to.Jitter > to.RTT {
-		r.at(path+".jitter", "%v", to.Validate())
-	} else if valid && err != nil { // each value is in range
-		r.at(path+".on-idle", "%v", err)
+	result, err := c.Apply(current)
+	if valid && err != nil && result.Jitter > result.RTT {
+		r.errorAt(path+".jitter", "%v", result.Validate())
+	} else if valid && err != nil { // Each value is in range, so the only other error is reset without an idle timeout.
+		r.errorAt(path+".on-idle", "%v", err)
 	}
-	return c, to
+	return c, result
 }
 
 // setLinks gives each of the subnets at path its own copy of the link.
@@ -183,7 +185,7 @@ func (r *resolver) setLinks(path string, f *FileLink, subnets []Subnet) {
 	if f == nil {
 		return
 	}
-	_, link := r.linkChange(path+".link", *f, Link{})
+	_, link := r.resolveLinkChange(path+".link", *f, Link{})
 	for i := range subnets {
 		own := link
 		subnets[i].Link = &own

@@ -10,16 +10,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// protocols are Kafka's security protocols.
-func protocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
+// securityProtocols returns the names of Kafka's security protocols.
+func securityProtocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-// protocolMap reads listener.security.protocol.map, without judging it: the broker does.
-func protocolMap(text string) map[string]string {
+// parseProtocolMap parses listener.security.protocol.map. It ignores errors, which the broker reports.
+func parseProtocolMap(text string) map[string]string {
 	protocols, _ := serverconfig.ParseProtocolMap(text)
 	return protocols
 }
 
-// parseListener reads NAME://host:port. The protocol is the map's, or else the name itself.
+// parseListener parses NAME://host:port. The security protocol is looked up in byName, and defaults to the listener's
+// name.
 func parseListener(text string, byName map[string]string) (Listener, error) {
 	match := regexp.MustCompile(`^([A-Za-z0-9_.-]+)://(\[[0-9A-Fa-f:.]*\]|[^:/\[\]]*):(\d{1,5})$`).FindStringSubmatch(text)
 	if match == nil {
@@ -34,7 +35,7 @@ func parseListener(text string, byName map[string]string) (Listener, error) {
 	if p, mapped := byName[l.Name]; mapped {
 		l.Protocol = p
 	}
-	if !slices.Contains(protocols(), l.Protocol) {
+	if !slices.Contains(securityProtocols(), l.Protocol) {
 		return Listener{}, fmt.Errorf("listener %s: invalid security protocol %s: map the listener to one in listener.security.protocol.map", l.Name, l.Protocol)
 	}
 	return l, nil

@@ -18,19 +18,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Limits that keep a hostile file from costing more than it weighs.
+// Limits that keep a hostile file from using excessive CPU time or memory.
 const (
-	maxFile  = 512 << 10   // bytes, as UTF-8 with LF line ends
-	maxSaved = 4 * maxFile // bytes as saved: UTF-16 and CRLF each can double them
-	maxLines = 10_000      // of the file: the YAML parser takes time with the square of a mapping
-	maxDepth = 16          // nesting of what is decoded; a lab file needs 4
-	maxOpen  = 64          // nesting of what the YAML parser gets, which takes time with the square of it
+	maxFileBytes    = 512 << 10        // after conversion to UTF-8 with LF line ends
+	maxEncodedBytes = 4 * maxFileBytes // before conversion: UTF-16 and CRLF can each double the size
+	maxLines        = 10_000           // the YAML parser's time is quadratic in the size of a mapping
+	maxDepth        = 16               // the nesting of decoded values, well above what a lab file needs
+	maxSyntaxDepth  = 64               // the nesting passed to the YAML parser, whose time is quadratic in it
 )
 
-// Load reads and resolves the lab file at path. A wrong file gives [InvalidError].
+// Load reads and resolves the lab file at path. If the file is invalid, the error is an [InvalidError].
 func Load(path string) (*Lab, error) { return LoadWith(path, nil) }
 
-// LoadWith is [Load] with other values for the file's variables. It ignores names that the file does not declare: see [Lab.Vars].
+// LoadWith is like [Load], but vars overrides the values of the file's variables. It ignores names that the file does
+// not declare: see [Lab.Vars].
 func LoadWith(path string, vars map[string]string) (*Lab, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -39,18 +40,20 @@ func LoadWith(path string, vars map[string]string) (*Lab, error) {
 	return parseWith(path, text, vars, nil)
 }
 
-// Parse reads and resolves the text of a lab file; path names it in problems, and files it names are relative to its
-// folder. The text is UTF-8, or UTF-16 with a byte order mark, with any line ends. A wrong text gives [InvalidError].
+// Parse parses and resolves the text of a lab file. path is the file name in error messages, and relative paths in the
+// text start from its directory. The text may be UTF-8, or UTF-16 with a byte order mark, with any line ends. If it is
+// invalid, the error is an [InvalidError].
 func Parse(path string, text []byte) (*Lab, error) { return ParseChecked(path, text, nil) }
 
-// ParseChecked is [Parse] for a text that is not trusted. check may refuse each further file before it is opened.
+// ParseChecked is like [Parse], for untrusted text. Before it opens a file that the text names, such as a config-file,
+// it calls check with the path. If check returns an error, the file is refused.
 func ParseChecked(path string, text []byte, check func(path string) error) (*Lab, error) {
 	return parseWith(path, text, nil, check)
 }
 
 func parseWith(path string, text []byte, vars map[string]string, check func(path string) error) (*Lab, error) {
-	file, r := read(path, text, vars)
-	r.allow = check
+	file, r := decodeFile(path, text, vars)
+	r.checkFile = check
 	if len(r.problems) > 0 && file == nil {
 		return nil, r.err()
 	}
@@ -61,54 +64,56 @@ func parseWith(path string, text []byte, vars map[string]string, check func(path
 	return lab, nil
 }
 
-// read makes a File of the text. It is nil when the text is no YAML mapping at all.
-func read(path string, content []byte, vars map[string]string) (*File, *report) {
-	r := &report{file: path, places: map[string]place{"": {1, 1}}}
+// decodeFile decodes content into a [File], and returns it with a reporter that holds the problems and key positions.
+// The File is nil if content is empty, exceeds a limit, or is not valid YAML.
+func decodeFile(path string, content []byte, vars map[string]string) (*File, *reporter) {
+	r := &reporter{file: path, positions: map[string]textPosition{"": {1, 1}}}
 	text := content
-	if len(content) <= maxSaved {
+	if len(content) <= maxEncodedBytes {
 		var line int
 		var err error
 		if text, line, err = decodeText(content); err != nil {
-			r.places["encoding"] = place{line, 1}
-			r.at("encoding", "%v", err)
+			r.positions["encoding"] = textPosition{line, 1}
+			r.errorAt("encoding", "%v", err)
 			return nil, r
 		}
 	}
-	if len(text) > maxFile {
-		r.at("", "is %d bytes long: a lab file has at most %d", len(text), maxFile)
+	if len(text) > maxFileBytes {
+		r.errorAt("", "is %d bytes long: a lab file has at most %d", len(text), maxFileBytes)
 		return nil, r
 	}
 	if lines := bytes.Count(text, []byte{'\n'}); lines > maxLines {
-		r.at("", "has %d lines: a lab file has at most %d", lines, maxLines)
+		r.errorAt("", "has %d lines: a lab file has at most %d", lines, maxLines)
 		return nil, r
 	}
-	if line := tooDeep(text); line > 0 {
-		r.places["deep"] = place{line, 1}
-		r.at("deep", "is nested more than %d deep", maxOpen)
+	if line := findTooDeepLine(text); line > 0 {
+		r.positions["deep"] = textPosition{line, 1}
+		r.errorAt("deep", "is nested more than %d deep", maxSyntaxDepth)
 		return nil, r
 	}
 	root, err := parseYAML(text)
 	if err != nil {
-		r.syntax(err)
-		r.noBreakSpace(text)
-		r.unquotedVariable(text)
+		r.reportSyntaxError(err)
+		r.reportNoBreakSpace(text)
+		r.reportUnquotedVariable(text)
 		return nil, r
 	}
 	if root == nil {
-		r.at("", "is empty: want at least a name and a node or subnet")
+		r.errorAt("", "is empty: want at least a name and a node or subnet")
 		return nil, r
 	}
 	var file File
-	d := decoder{report: r}
-	d.declare(root, vars)
-	d.value("", root, reflect.ValueOf(&file).Elem(), 0)
-	r.unread = d.unreadable
+	d := decoder{reporter: r}
+	d.declareVars(root, vars)
+	d.decodeValue("", root, reflect.ValueOf(&file).Elem(), 0)
+	r.unreadablePaths = d.unreadable
 	return &file, r
 }
 
-// tooDeep gives the line where more brackets are open, or more list items begin, than any lab file has; 0 if none. It
-// does not know quotes, so it counts a few brackets too many.
-func tooDeep(text []byte) int {
+// findTooDeepLine returns the first line on which more than maxSyntaxDepth brackets are open, or more than that many
+// list items begin. It returns 0 if there is none. It does not recognize quotes, so it also counts brackets inside
+// strings.
+func findTooDeepLine(text []byte) int {
 	line, open, dashes := 1, 0, 0
 	for i, c := range text {
 		switch c {
@@ -123,22 +128,23 @@ func tooDeep(text []byte) int {
 		case '\n':
 			line, dashes = line+1, 0
 		}
-		if open > maxOpen || dashes > maxOpen {
+		if open > maxSyntaxDepth || dashes > maxSyntaxDepth {
 			return line
 		}
 	}
 	return 0
 }
 
-// parseYAML gives the one document of the text. A panic of the parser is an error like another: it is someone
-// else's code, fed with anyone's file.
+// parseYAML returns the root of the text's single YAML document, or nil if there is none. It converts a panic of the
+// parser into an error, because this is third-party code that runs on untrusted input.
 func parseYAML(text []byte) (root ast.Node, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("is not valid YAML (%v)", p)
 		}
 	}()
-	parsed, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey()) // duplicates are reported with all the rest
+	// Duplicate keys are allowed here, so that mappingEntries can report them with all other problems.
+	parsed, err := parser.ParseBytes(text, 0, parser.AllowDuplicateMapKey())
 	if err != nil {
 		return nil, err
 	}
@@ -154,134 +160,138 @@ func parseYAML(text []byte) (root ast.Node, err error) {
 	return root, nil
 }
 
-// syntax reports an error of the YAML parser at its own place.
-func (r *report) syntax(err error) {
-	var at yaml.Error
-	if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
-		p := at.GetToken().Position
-		r.places["syntax"] = place{max(p.Line, 1), max(p.Column, 1)}
-		message := at.GetMessage()
-		if strings.HasPrefix(message, "invalid header option") { // YAML takes > for the start of a block of text, and quotes the rest
+// reportSyntaxError reports an error of the YAML parser, at the position that the parser gives.
+func (r *reporter) reportSyntaxError(err error) {
+	var yamlErr yaml.Error
+	if errors.As(err, &yamlErr) && yamlErr.GetToken() != nil && yamlErr.GetToken().Position != nil {
+		p := yamlErr.GetToken().Position
+		r.positions["syntax"] = textPosition{max(p.Line, 1), max(p.Column, 1)}
+		message := yamlErr.GetMessage()
+		// YAML reads > as the start of a block scalar, and the parser's message would quote the rest of the value.
+		if strings.HasPrefix(message, "invalid header option") {
 			message = `invalid header option (a value that begins with > needs quotes, as in "> 4s"; so does one with |)`
 		}
-		r.at("syntax", "%s", message)
+		r.errorAt("syntax", "%s", message)
 		return
 	}
-	r.at("", "%s", strings.SplitN(err.Error(), "\n", 2)[0])
+	r.errorAt("", "%s", strings.SplitN(err.Error(), "\n", 2)[0])
 }
 
-// noBreakSpace names a likely cause of a syntax error that editors do not show. Text copied from a web page often has it.
-func (r *report) noBreakSpace(text []byte) {
+// reportNoBreakSpace points out a no-break space, a likely cause of a syntax error that editors do not show. Text
+// copied from a web page often has one.
+func (r *reporter) reportNoBreakSpace(text []byte) {
 	if before, _, found := bytes.Cut(text, []byte("\u00a0")); found {
-		r.places["space"] = place{1 + bytes.Count(before, []byte{'\n'}), 1}
-		r.at("space", "the line has a no-break space (U+00A0), which YAML does not treat as a space")
+		r.positions["space"] = textPosition{1 + bytes.Count(before, []byte{'\n'}), 1}
+		r.errorAt("space", "the line has a no-break space (U+00A0), which YAML does not treat as a space")
 	}
 }
 
-// decoder fills a File from YAML nodes. It notes where each thing stands and goes on after a problem.
+// decoder fills a [File] from YAML nodes. It records the position of each key and value, and continues after a problem.
 type decoder struct {
-	*report
-	unreadable []string // paths of values that could not be read
-	literal    bool     // variables are not replaced in the current value
+	*reporter
+	unreadable []string // the paths of values that could not be decoded
+	literal    bool     // true while decoding a value in which variables are not replaced
 }
 
-// bad reports a value that cannot be read.
-func (d *decoder) bad(path, format string, args ...any) {
-	d.at(path, format, args...)
+// rejectValue reports a problem with the value at path, and marks the value as unreadable.
+func (d *decoder) rejectValue(path, format string, args ...any) {
+	d.errorAt(path, format, args...)
 	d.unreadable = append(d.unreadable, path)
 }
 
-func (d *decoder) place(path string, n ast.Node) {
-	if _, known := d.places[path]; known {
-		return // the key's place, which is the better one
+// recordPosition stores the position of n for path, unless path already has one.
+func (d *decoder) recordPosition(path string, n ast.Node) {
+	if _, known := d.positions[path]; known {
+		return // keep the key's position, which is more useful than the value's
 	}
 	if t := n.GetToken(); t != nil && t.Position != nil {
-		d.places[path] = place{max(t.Position.Line, 1), max(t.Position.Column, 1)}
+		d.positions[path] = textPosition{max(t.Position.Line, 1), max(t.Position.Column, 1)}
 	}
 }
 
-// value decodes n into to, whose type says what is wanted.
-func (d *decoder) value(path string, n ast.Node, to reflect.Value, depth int) {
-	d.place(path, n)
+// decodeValue decodes n into dest, according to the type of dest.
+func (d *decoder) decodeValue(path string, n ast.Node, dest reflect.Value, depth int) {
+	d.recordPosition(path, n)
 	if depth > maxDepth {
-		d.bad(path, "is nested more than %d deep", maxDepth)
+		d.rejectValue(path, "is nested more than %d deep", maxDepth)
 		return
 	}
-	if to.Kind() == reflect.Pointer { // not nil: the key is there
-		to.Set(reflect.New(to.Type().Elem()))
-		to = to.Elem()
+	if dest.Kind() == reflect.Pointer { // A non-nil pointer shows that the key is present, even if it has no value.
+		dest.Set(reflect.New(dest.Type().Elem()))
+		dest = dest.Elem()
 	}
 	switch n.(type) {
 	case *ast.AnchorNode, *ast.AliasNode:
-		d.bad(path, "anchors and aliases are not supported: write the value out")
+		d.rejectValue(path, "anchors and aliases are not supported: write the value out")
 		return
 	case *ast.TagNode:
-		d.bad(path, `tags are not supported: a value that begins with ! needs quotes, as in "!= 0"`)
+		d.rejectValue(path, `tags are not supported: a value that begins with ! needs quotes, as in "!= 0"`)
 		return
 	case *ast.NullNode:
-		if to.Kind() != reflect.String && to.Kind() != reflect.Struct {
-			d.bad(path, "has no value")
+		if dest.Kind() != reflect.String && dest.Kind() != reflect.Struct {
+			d.rejectValue(path, "has no value")
 		}
 		return
 	}
-	switch to.Kind() {
+	switch dest.Kind() {
 	case reflect.Struct:
-		d.object(path, n, to, depth)
+		d.decodeStruct(path, n, dest, depth)
 	case reflect.Map:
-		d.mapping(path, n, to, depth)
+		d.decodeMap(path, n, dest, depth)
 	case reflect.Slice:
-		d.list(path, n, to, depth)
+		d.decodeList(path, n, dest, depth)
 	default:
-		d.scalar(path, n, to)
+		d.decodeScalar(path, n, dest)
 	}
 }
 
-// object decodes a mapping with known keys.
-func (d *decoder) object(path string, n ast.Node, to reflect.Value, depth int) {
-	entries, ok := d.entries(path, n)
+// decodeStruct decodes a mapping into a struct, and reports unknown keys.
+func (d *decoder) decodeStruct(path string, n ast.Node, dest reflect.Value, depth int) {
+	entries, ok := d.mappingEntries(path, n)
 	if !ok {
-		if to.Type() == reflect.TypeFor[FileExpose]() { // a bare number is a port
-			d.value(path, n, to.FieldByName("Port"), depth+1)
+		if dest.Type() == reflect.TypeFor[FileExpose]() { // A bare number is short for {port: N}.
+			d.decodeValue(path, n, dest.FieldByName("Port"), depth+1)
 			return
 		}
-		if to.Type() == reflect.TypeFor[FileReconnect]() { // a bare word is a preset
-			d.value(path, n, to.FieldByName("Preset"), depth+1)
+		if dest.Type() == reflect.TypeFor[FileReconnect]() { // A bare word is the name of a preset.
+			d.decodeValue(path, n, dest.FieldByName("Preset"), depth+1)
 			return
 		}
-		d.bad(path, "is %s: want a mapping", kindOf(n))
+		d.rejectValue(path, "is %s: want a mapping", describeNode(n))
 		return
 	}
-	fields := fieldsOf(to)
+	fields := fieldsByKey(dest)
 	for _, e := range entries {
 		field, known := fields[e.key]
 		if !known {
-			d.unknownKey(e, to)
+			d.reportUnknownKey(e, dest)
 			continue
 		}
 		switch e.key {
-		case varsKey: // see declare
+		case varsKey: // already decoded by declareVars
 		case "cmd":
-			d.command(e, field, depth+1)
+			d.decodeCommand(e, field, depth+1)
 		default:
-			d.value(e.path, e.value, field, depth+1)
+			d.decodeValue(e.path, e.value, field, depth+1)
 		}
 	}
 }
 
-// unknownKey reports a key without the password that a slip has made part of it, as in {password=x} or {password: x,y}.
-func (d *decoder) unknownKey(e entry, object reflect.Value) {
+// reportUnknownKey reports an unknown key. It avoids printing a password that a typo has made part of the key, as in
+// {password=x} or {password: x,y}.
+func (d *decoder) reportUnknownKey(e mappingEntry, object reflect.Value) {
 	switch i := strings.IndexAny(e.key, "=:"); {
 	case i >= 0:
-		d.at(e.path, "unknown key %q: write KEY: VALUE, with a space after the colon", e.key[:i+1]+"…")
+		d.errorAt(e.path, "unknown key %q: write KEY: VALUE, with a space after the colon", e.key[:i+1]+"…")
 	case object.Type() == reflect.TypeFor[FileUser]() && e.value.Type() == ast.NullType:
-		d.at(e.path, "unknown key without a value: a password with a comma needs quotes")
+		d.errorAt(e.path, "unknown key without a value: a password with a comma needs quotes")
 	default:
-		d.at(e.path, "unknown key %q%s", e.key, keyHint(e.key, object))
+		d.errorAt(e.path, "unknown key %q%s", e.key, keyHint(e.key, object))
 	}
 }
 
-// fieldsOf returns the fields of a struct by their keys in the file.
-func fieldsOf(object reflect.Value) map[string]reflect.Value {
+// fieldsByKey returns the fields of a struct, indexed by their keys in the file.
+func fieldsByKey(object reflect.Value) map[string]reflect.Value {
 	fields := map[string]reflect.Value{}
 	for i := range object.NumField() {
 		key, _, _ := strings.Cut(object.Type().Field(i).Tag.Get("json"), ",")
@@ -291,103 +301,105 @@ func fieldsOf(object reflect.Value) map[string]reflect.Value {
 	return fields
 }
 
-// mapping decodes a mapping with free keys.
-func (d *decoder) mapping(path string, n ast.Node, to reflect.Value, depth int) {
-	entries, ok := d.entries(path, n)
+// decodeMap decodes a mapping whose keys the user chooses into a Go map.
+func (d *decoder) decodeMap(path string, n ast.Node, dest reflect.Value, depth int) {
+	entries, ok := d.mappingEntries(path, n)
 	if !ok {
-		d.bad(path, "is %s: want a mapping", kindOf(n))
+		d.rejectValue(path, "is %s: want a mapping", describeNode(n))
 		return
 	}
-	to.Set(reflect.MakeMap(to.Type()))
+	dest.Set(reflect.MakeMap(dest.Type()))
 	for _, e := range entries {
 		if d.vars.occursIn(e.key) {
-			d.bad(e.path, "key %.100q has a variable: only values can have one", e.key)
+			d.rejectValue(e.path, "key %.100q has a variable: only values can have one", e.key)
 			continue
 		}
-		v := reflect.New(to.Type().Elem()).Elem()
-		if owner := missingOwner(e, v); owner != "" {
-			d.bad(e.path, "the %s's name is missing before %.100s: write %s: {%s: {%.100[2]s: ...}}",
-				owner, e.key, path[strings.LastIndex(path, ".")+1:], strings.ToUpper(owner))
+		v := reflect.New(dest.Type().Elem()).Elem()
+		if kind := missingNameKind(e, v); kind != "" {
+			d.rejectValue(e.path, "the %s's name is missing before %.100s: write %s: {%s: {%.100[2]s: ...}}",
+				kind, e.key, path[strings.LastIndex(path, ".")+1:], strings.ToUpper(kind))
 			continue
 		}
-		d.value(e.path, e.value, v, depth+1)
-		to.SetMapIndex(reflect.ValueOf(e.key), v)
+		d.decodeValue(e.path, e.value, v, depth+1)
+		dest.SetMapIndex(reflect.ValueOf(e.key), v)
 	}
 }
 
-// list decodes a sequence; Strings and Ints take a single scalar too.
-func (d *decoder) list(path string, n ast.Node, to reflect.Value, depth int) {
+// decodeList decodes a sequence into a slice. For [Strings] and [Ints] it also accepts a single scalar.
+func (d *decoder) decodeList(path string, n ast.Node, dest reflect.Value, depth int) {
 	sequence, ok := n.(*ast.SequenceNode)
 	if !ok {
 		_, scalar := n.(ast.ScalarNode)
-		if !scalar || (to.Type() != reflect.TypeFor[Strings]() && to.Type() != reflect.TypeFor[Ints]()) {
-			d.bad(path, "is %s: want a list", kindOf(n))
+		if !scalar || (dest.Type() != reflect.TypeFor[Strings]() && dest.Type() != reflect.TypeFor[Ints]()) {
+			d.rejectValue(path, "is %s: want a list", describeNode(n))
 			return
 		}
-		to.Set(reflect.MakeSlice(to.Type(), 1, 1))
-		d.value(path, n, to.Index(0), depth+1)
+		dest.Set(reflect.MakeSlice(dest.Type(), 1, 1))
+		d.decodeValue(path, n, dest.Index(0), depth+1)
 		return
 	}
-	to.Set(reflect.MakeSlice(to.Type(), len(sequence.Values), len(sequence.Values)))
+	dest.Set(reflect.MakeSlice(dest.Type(), len(sequence.Values), len(sequence.Values)))
 	for i, item := range sequence.Values {
-		d.value(fmt.Sprintf("%s[%d]", path, i), item, to.Index(i), depth+1)
+		d.decodeValue(fmt.Sprintf("%s[%d]", path, i), item, dest.Index(i), depth+1)
 	}
 }
 
-// scalar decodes text, a number or a port.
-func (d *decoder) scalar(path string, n ast.Node, to reflect.Value) {
-	if sequence, ok := n.(*ast.SequenceNode); ok && to.Type() == reflect.TypeFor[Text]() {
+// decodeScalar decodes a string, an integer or a port, after replacing variables. For [Text] it also accepts a list.
+func (d *decoder) decodeScalar(path string, n ast.Node, dest reflect.Value) {
+	if sequence, ok := n.(*ast.SequenceNode); ok && dest.Type() == reflect.TypeFor[Text]() {
 		var items Strings
-		d.list(path, sequence, reflect.ValueOf(&items).Elem(), 0)
-		to.SetString(strings.Join(items, ","))
+		d.decodeList(path, sequence, reflect.ValueOf(&items).Elem(), 0)
+		dest.SetString(strings.Join(items, ","))
 		return
 	}
 	if _, ok := n.(ast.ScalarNode); !ok {
 		hint := ""
-		if strings.Contains(n.String(), "::") || strings.Contains(n.String(), ": :") { // the YAML parser takes the colons for those of a mapping
+		// The YAML parser reads the colons of an unquoted IPv6 address as a mapping.
+		if strings.Contains(n.String(), "::") || strings.Contains(n.String(), ": :") {
 			hint = " (an IPv6 address needs quotes here)"
 		}
-		d.bad(path, "is %s: want a single value%s", kindOf(n), hint)
+		d.rejectValue(path, "is %s: want a single value%s", describeNode(n), hint)
 		return
 	}
 	text := scalarText(n)
 	if !d.literal {
 		text = d.substitute(path, text)
 	}
-	switch to.Kind() {
+	switch dest.Kind() {
 	case reflect.String:
 		if strings.ContainsRune(text, 0) {
-			d.bad(path, "contains a zero byte")
+			d.rejectValue(path, "contains a zero byte")
 			return
 		}
-		to.SetString(text)
+		dest.SetString(text)
 	case reflect.Int:
 		i, err := strconv.Atoi(text)
 		if err != nil {
-			d.bad(path, "%q is not a whole number%s", text, d.vars.hint(scalarText(n)))
+			d.rejectValue(path, "%q is not a whole number%s", text, d.vars.hint(scalarText(n)))
 			return
 		}
-		to.SetInt(int64(i))
+		dest.SetInt(int64(i))
 	case reflect.Uint16:
 		port, err := parsePort(text)
 		if err != nil {
-			d.bad(path, "%v", err)
+			d.rejectValue(path, "%v", err)
 			return
 		}
-		to.SetUint(uint64(port))
+		dest.SetUint(uint64(port))
 	default:
-		d.bad(path, "cannot be set from a file")
+		d.rejectValue(path, "cannot be set from a file")
 	}
 }
 
-// entry is one key of a mapping.
-type entry struct {
+// mappingEntry is one key of a YAML mapping, with its path and value.
+type mappingEntry struct {
 	key, path string
 	value     ast.Node
 }
 
-// entries gives the keys of a mapping in order, without those that were there before, which are problems.
-func (d *decoder) entries(path string, n ast.Node) ([]entry, bool) {
+// mappingEntries returns the entries of a mapping in file order, or false if n is not a mapping. It reports and skips
+// duplicate keys, merge keys and malformed entries.
+func (d *decoder) mappingEntries(path string, n ast.Node) ([]mappingEntry, bool) {
 	var values []*ast.MappingValueNode
 	switch m := n.(type) {
 	case *ast.MappingNode:
@@ -397,7 +409,7 @@ func (d *decoder) entries(path string, n ast.Node) ([]entry, bool) {
 	default:
 		return nil, false
 	}
-	var entries []entry
+	var entries []mappingEntry
 	seen := map[string]bool{}
 	for _, v := range values {
 		key := ""
@@ -405,36 +417,36 @@ func (d *decoder) entries(path string, n ast.Node) ([]entry, bool) {
 		if ok {
 			key = scalarText(scalar)
 		}
-		at := path + "." + key
+		keyPath := path + "." + key
 		if path == "" {
-			at = key
+			keyPath = key
 		}
 		switch {
 		case v.Key.IsMergeKey():
-			d.place(at, v.Key)
-			d.at(at, "merge keys (<<) are not supported: write the values out")
+			d.recordPosition(keyPath, v.Key)
+			d.errorAt(keyPath, "merge keys (<<) are not supported: write the values out")
 			continue
 		case !ok || v.Value == nil:
-			d.place(at, v.Key)
-			d.at(at, "invalid entry: want KEY: VALUE")
+			d.recordPosition(keyPath, v.Key)
+			d.errorAt(keyPath, "invalid entry: want KEY: VALUE")
 			continue
 		case seen[key]:
-			was := d.places[at]
+			firstPos := d.positions[keyPath]
 			if t := v.Key.GetToken(); t != nil && t.Position != nil {
-				d.places[at] = place{t.Position.Line, t.Position.Column}
+				d.positions[keyPath] = textPosition{t.Position.Line, t.Position.Column}
 			}
-			d.at(at, "duplicate key %q: it is already set in line %d", key, was.line)
-			d.places[at] = was
+			d.errorAt(keyPath, "duplicate key %q: it is already set in line %d", key, firstPos.line)
+			d.positions[keyPath] = firstPos
 			continue
 		}
 		seen[key] = true
-		d.place(at, v.Key)
-		entries = append(entries, entry{key, at, v.Value})
+		d.recordPosition(keyPath, v.Key)
+		entries = append(entries, mappingEntry{key, keyPath, v.Value})
 	}
 	return entries, true
 }
 
-// scalarText is a scalar as it was written, without quotes.
+// scalarText returns a scalar as it was written, without quotes.
 func scalarText(n ast.Node) string {
 	switch s := n.(type) {
 	case *ast.StringNode:
@@ -453,8 +465,9 @@ func scalarText(n ast.Node) string {
 	return ""
 }
 
-// kindOf names what n is. It never quotes the value, which may be a password or a whole properties file.
-func kindOf(n ast.Node) string {
+// describeNode returns the type of n for an error message, such as "a list". It never quotes the value, which may be a
+// password or a whole properties file.
+func describeNode(n ast.Node) string {
 	switch n.(type) {
 	case *ast.MappingNode, *ast.MappingValueNode:
 		return "a mapping"
@@ -466,8 +479,9 @@ func kindOf(n ast.Node) string {
 	return "something else"
 }
 
-// nearest suggests the known word that was probably meant, or lists them all.
-func nearest(word string, known []string) string {
+// suggest returns a suffix for an error message that proposes the known word closest to word, or lists all known words
+// if none is close. It sorts known in place.
+func suggest(word string, known []string) string {
 	slices.Sort(known)
 	best := textfmt.Nearest(word, known, len(word)/2)
 	if best == "" {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Problem is one thing wrong with a lab file.
+// Problem is one error in a lab file.
 type Problem struct {
 	File   string `json:"file"`
 	Line   int    `json:"line"`   // from 1; 0 for a File that was not parsed from text
@@ -15,7 +15,7 @@ type Problem struct {
 	Text   string `json:"text"`
 }
 
-// String is file:line:column: text.
+// String returns "file:line:column: text", or "file: text" if there is no line.
 func (p Problem) String() string {
 	if p.Line == 0 {
 		return p.File + ": " + p.Text
@@ -23,10 +23,10 @@ func (p Problem) String() string {
 	return fmt.Sprintf("%s:%d:%d: %s", p.File, p.Line, p.Column, p.Text)
 }
 
-// InvalidError is everything wrong with a lab file, in the order of the file.
+// InvalidError lists the problems of a lab file in file order, followed by those of the files that it refers to.
 type InvalidError []Problem
 
-// Error has one line a problem.
+// Error returns one line per problem.
 func (p InvalidError) Error() string {
 	lines := make([]string, len(p))
 	for i := range p {
@@ -35,52 +35,54 @@ func (p InvalidError) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// place is where a key or value stands in the text.
-type place struct{ line, column int }
+// textPosition is the position of a key or value in the file's text.
+type textPosition struct{ line, column int }
 
-// report collects problems and knows where things stand.
-type report struct {
-	allow    func(path string) error // see [ParseChecked]; may be nil
-	file     string
-	places   map[string]place // by path, such as nodes.broker1.expose[0]
-	problems InvalidError
-	vars     variables
-	unread   []string // paths of what could not be read: nothing more is said of them
+// reporter collects the problems of a file. Its methods identify a key or value by a path, such as
+// nodes.broker1.expose[0], from which it looks up the line and column.
+type reporter struct {
+	checkFile       func(path string) error // the check function of [ParseChecked]; may be nil
+	file            string
+	positions       map[string]textPosition // by path
+	problems        InvalidError
+	vars            variables
+	unreadablePaths []string // values that could not be decoded; further problems with them are suppressed
 }
 
-// maxProblems is how many problems are told; whoever has more reads no further.
+// maxProblems is the maximum number of problems that are reported for a file.
 const maxProblems = 100
 
-// at reports a problem with the thing at path, or with the nearest thing around it that the text has.
-func (r *report) at(path, format string, args ...any) {
-	for _, u := range r.unread {
-		if within(u, path) || within(path, u) {
-			return // it would only be a consequence
+// errorAt records a problem at the position of path. If the text does not have that key, it uses the nearest enclosing
+// one.
+func (r *reporter) errorAt(path, format string, args ...any) {
+	for _, unreadable := range r.unreadablePaths {
+		if isWithin(unreadable, path) || isWithin(path, unreadable) {
+			return // the problem would only be a consequence of the unreadable value
 		}
 	}
 	if len(r.problems) > maxProblems {
 		return
 	}
-	where, ok := r.places[path]
+	pos, ok := r.positions[path]
 	for !ok && path != "" {
 		path = path[:max(strings.LastIndexAny(path, ".["), 0)]
-		where, ok = r.places[path]
+		pos, ok = r.positions[path]
 	}
-	r.problems = append(r.problems, Problem{r.file, where.line, where.column, fmt.Sprintf(format, args...)})
+	r.problems = append(r.problems, Problem{r.file, pos.line, pos.column, fmt.Sprintf(format, args...)})
 }
 
-// within tells whether the thing at path is the one at outer, or a part of it.
-func within(outer, path string) bool {
+// isWithin reports whether path is outer, or a path below it.
+func isWithin(outer, path string) bool {
 	rest, ok := strings.CutPrefix(path, outer)
 	return ok && (rest == "" || outer == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-// err is all problems in the order of the file, or nil.
-func (r *report) err() error {
+// err returns the problems as a sorted [InvalidError], or nil if there are none.
+func (r *reporter) err() error {
 	if len(r.problems) == 0 {
 		return nil
 	}
-	sideFile := func(p Problem) string { // "" for the lab file, whose problems come first
+	sideFile := func(p Problem) string { // Returns "" for the lab file, so that its problems sort first.
 		if p.File == r.file {
 			return ""
 		}
@@ -89,7 +91,7 @@ func (r *report) err() error {
 	slices.SortStableFunc(r.problems, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(sideFile(a), sideFile(b)), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
-	r.problems = slices.Compact(r.problems) // what is wrong with a default is wrong with each node that has it
+	r.problems = slices.Compact(r.problems) // A bad value under defaults was reported once for each node that uses it.
 	if len(r.problems) > maxProblems {
 		last := &r.problems[maxProblems]
 		last.Text = "further problems are not shown"

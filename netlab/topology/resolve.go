@@ -17,78 +17,79 @@ import (
 
 // Limits of a lab.
 const (
-	maxName    = 40   // bytes of a lab's, node's or subnet's name: a Unix socket's path has 108 in all
-	maxSubnets = 2000 // each is a namespace with two links
+	maxNameLength = 40   // the most bytes in a name; the path of a lab's Unix sockets is limited to 108
+	maxSubnets    = 2000 // each subnet needs a namespace and a pair of interfaces
 
 	minOpenFiles, maxOpenFiles = 16, 1 << 30
 )
 
-// Resolve settles everything the file leaves open and checks the rest; folder is what relative file names start from.
-// A wrong file gives [InvalidError].
-func (f *File) Resolve(folder string) (*Lab, error) {
-	r := &report{file: cmp.Or(f.Name, "lab")}
-	lab := f.resolve(r, folder)
+// Resolve applies defaults, assigns addresses and validates the file. Relative paths in it start from dir. If the file
+// is invalid, the error is an [InvalidError].
+func (f *File) Resolve(dir string) (*Lab, error) {
+	r := &reporter{file: cmp.Or(f.Name, "lab")}
+	lab := f.resolve(r, dir)
 	if err := r.err(); err != nil {
 		return nil, err
 	}
 	return lab, nil
 }
 
-func (f *File) resolve(r *report, folder string) *Lab {
-	res := resolver{report: r, folder: folder, names: map[string]string{"router": "the lab's router", "localhost": "the loopback host name"}}
+func (f *File) resolve(r *reporter, dir string) *Lab {
+	res := resolver{reporter: r, dir: dir, names: map[string]string{"router": "the lab's router", "localhost": "the loopback host name"}}
 	lab := &Lab{Name: f.Name, Vars: r.vars.declared, VarWarnings: r.vars.warnings}
 	if f.Name == "" {
-		r.at("name", "name is missing")
+		r.errorAt("name", "name is missing")
 	} else {
-		res.name("name", f.Name)
+		res.checkName("name", f.Name)
 	}
 	f = res.expand(f)
 	if len(f.Nodes)+len(f.Subnets) == 0 && len(r.problems) == 0 {
-		r.at("", "has neither nodes nor subnets")
+		r.errorAt("", "has neither nodes nor subnets")
 	}
-	for _, name := range natural(f.Nodes) {
+	for _, name := range naturalKeys(f.Nodes) {
 		path := "nodes." + name
-		res.name(path, name)
+		res.checkName(path, name)
 		res.claimName(path, name, "a node")
 	}
-	res.explicit(f)
-	lab.Subnets = res.subnets(f)
-	lab.Nodes = res.nodes(f)
-	lab.UserFile = res.sideFile("user-file", f.UserFile)
-	lab.Users = res.users(f, lab.UserFile)
-	lab.TLS = res.tls(f.TLS)
-	lab.Topics = res.topics(f)
-	lab.ACLs = res.acls("acls", f.ACLs)
-	lab.ACLFile = res.sideFile("acl-file", f.ACLFile)
-	lab.OmittedACLs = res.acls("omitted-acls", f.OmittedACLs)
-	lab.ACLPositions = append(res.positions("acls", len(f.ACLs)), res.positions("omitted-acls", len(f.OmittedACLs))...)
-	lab.OmittedACLFile = res.sideFile("omitted-acl-file", f.OmittedACLFile)
+	res.claimExplicitAddresses(f)
+	lab.Subnets = res.resolveSubnets(f)
+	lab.Nodes = res.resolveNodes(f)
+	lab.UserFile = res.resolveSideFile("user-file", f.UserFile)
+	lab.Users = res.resolveUsers(f, lab.UserFile)
+	lab.TLS = res.resolveTLS(f.TLS)
+	lab.Topics = res.resolveTopics(f)
+	lab.ACLs = res.resolveACLs("acls", f.ACLs)
+	lab.ACLFile = res.resolveSideFile("acl-file", f.ACLFile)
+	lab.OmittedACLs = res.resolveACLs("omitted-acls", f.OmittedACLs)
+	lab.ACLPositions = append(res.itemPositions("acls", len(f.ACLs)), res.itemPositions("omitted-acls", len(f.OmittedACLs))...)
+	lab.OmittedACLFile = res.resolveSideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
-	lab.Expect = res.expect(f, lab)
-	lab.Scenario = res.scenario(f.Clients, f.Steps, lab)
-	res.hostNames(lab)
+	lab.Expect = res.resolveExpectations(f, lab)
+	lab.Scenario = res.resolveScenario(f.Clients, f.Steps, lab)
+	res.checkHostNames(lab)
 	return lab
 }
 
-// resolver holds what was used up so far.
+// resolver turns a [File] into a [Lab]. It tracks the names, addresses and exposed ports that are in use.
 type resolver struct {
-	*report
-	folder  string
-	names   map[string]string // node and subnet names in use, and what uses them
-	taken   table
-	exposed map[Port]string
-	sets    map[string][]Subnet // the subnets that a key has created with count
+	*reporter
+	dir              string
+	names            map[string]string // by lower-case node or subnet name: a description of its user, such as "a node"
+	claimed          prefixTable
+	exposedBy        map[Port]string
+	generatedSubnets map[string][]Subnet // by key under subnets: the subnets that its count has generated
 }
 
-// natural gives the keys of m ordered by name, numbers in names compared as numbers: broker2 before broker10.
-func natural[V any](m map[string]V) []string {
+// naturalKeys returns the keys of m in the order of [compareNatural].
+func naturalKeys[V any](m map[string]V) []string {
 	return slices.SortedFunc(maps.Keys(m), compareNatural)
 }
 
+// compareNatural compares names with runs of digits taken as numbers, so that broker2 sorts before broker10.
 func compareNatural(a, b string) int {
 	x, y := a, b
 	for x != "" && y != "" {
-		n, m := digits(x), digits(y)
+		n, m := countLeadingDigits(x), countLeadingDigits(y)
 		if n > 0 && m > 0 {
 			p, q := strings.TrimLeft(x[:n], "0"), strings.TrimLeft(y[:m], "0")
 			if c := cmp.Or(cmp.Compare(len(p), len(q)), cmp.Compare(p, q)); c != 0 {
@@ -105,108 +106,110 @@ func compareNatural(a, b string) int {
 	return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(a, b))
 }
 
-func digits(s string) int {
+func countLeadingDigits(s string) int {
 	return len(s) - len(strings.TrimLeft(s, "0123456789"))
 }
 
-// name checks that a name can be a host name and part of a path.
-func (r *resolver) name(path, name string) {
+// checkName reports a name that cannot be used as both a host name and a file name.
+func (r *resolver) checkName(path, name string) {
 	switch {
-	case len(name) > maxName:
-		r.at(path, "name %q has %d characters: at most %d are allowed", name, len(name), maxName)
+	case len(name) > maxNameLength:
+		r.errorAt(path, "name %q has %d characters: at most %d are allowed", name, len(name), maxNameLength)
 	case !regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?$`).MatchString(name):
-		r.at(path, "name %q may have letters, digits and hyphens only, and no hyphen at either end", name)
+		r.errorAt(path, "name %q may have letters, digits and hyphens only, and no hyphen at either end", name)
 	}
 }
 
-// claimName takes a name for one thing of the lab.
-func (r *resolver) claimName(path, name, what string) {
-	key := strings.ToLower(name) // host names know no case
-	if by, taken := r.names[key]; taken {
-		r.at(path, "name %q is taken: it is %s", name, by)
+// claimName reserves the name of a node or subnet, and reports a problem if it is already taken.
+func (r *resolver) claimName(path, name, description string) {
+	key := strings.ToLower(name) // host names are case-insensitive
+	if existing, taken := r.names[key]; taken {
+		r.errorAt(path, "name %q is taken: it is %s", name, existing)
 		return
 	}
-	r.names[key] = what
+	r.names[key] = description
 }
 
-// explicit claims all prefixes and addresses that the file writes out, before any pool is cut.
-func (r *resolver) explicit(f *File) {
-	for _, name := range natural(f.Subnets) {
+// claimExplicitAddresses claims the CIDR ranges and node addresses that the file specifies. It runs first, so that
+// generated subnets and default addresses avoid them.
+func (r *resolver) claimExplicitAddresses(f *File) {
+	for _, name := range naturalKeys(f.Subnets) {
 		for i, text := range f.Subnets[name].CIDR {
 			path := fmt.Sprintf("subnets.%s.cidr[%d]", name, i)
-			if p, ok := r.prefix(path, text); ok {
-				r.claim(path, p, "subnet "+name)
+			if p, ok := r.parsePrefix(path, text); ok {
+				r.claimPrefix(path, p, "subnet "+name)
 			}
 		}
 	}
-	for _, name := range natural(f.Nodes) {
+	for _, name := range naturalKeys(f.Nodes) {
 		for i, text := range f.Nodes[name].Addresses {
 			path := fmt.Sprintf("nodes.%s.addresses[%d]", name, i)
-			if a, ok := r.address(path, text); ok {
-				r.claim(path, netip.PrefixFrom(a, a.BitLen()), "node "+name)
+			if a, ok := r.parseAddress(path, text); ok {
+				r.claimPrefix(path, netip.PrefixFrom(a, a.BitLen()), "node "+name)
 			}
 		}
 	}
 }
 
-func (r *resolver) claim(path string, p netip.Prefix, owner string) {
-	if by, overlaps := r.taken.overlap(p); overlaps {
-		r.at(path, "%s overlaps %s of %s", printPrefix(p), printPrefix(by.prefix), by.owner)
+func (r *resolver) claimPrefix(path string, p netip.Prefix, owner string) {
+	if existing, overlaps := r.claimed.findOverlap(p); overlaps {
+		r.errorAt(path, "%s overlaps %s of %s", formatPrefix(p), formatPrefix(existing.prefix), existing.owner)
 		return
 	}
-	r.taken.add(p, owner)
+	r.claimed.add(p, owner)
 }
 
-// printPrefix writes a single address without its length.
-func printPrefix(p netip.Prefix) string {
+// formatPrefix returns p in CIDR notation, or as a plain address if it has only one.
+func formatPrefix(p netip.Prefix) string {
 	if p.IsSingleIP() {
 		return p.Addr().String()
 	}
 	return p.String()
 }
 
-// prefix reads a CIDR prefix that a subnet may have.
-func (r *resolver) prefix(path, text string) (netip.Prefix, bool) {
+// parsePrefix parses a CIDR range, and checks that a lab can use it.
+func (r *resolver) parsePrefix(path, text string) (netip.Prefix, bool) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil {
-		r.at(path, "invalid CIDR range %q (examples: 10.1.0.0/24, fd00:1::/64)", text)
+		r.errorAt(path, "invalid CIDR range %q (examples: 10.1.0.0/24, fd00:1::/64)", text)
 		return p, false
 	}
 	if p.Addr().Is4In6() {
-		r.at(path, "%s is an IPv4-mapped prefix: write it as IPv4", text)
+		r.errorAt(path, "%s is an IPv4-mapped prefix: write it as IPv4", text)
 		return p, false
 	}
 	if p != p.Masked() {
-		r.at(path, "%s has host bits set: did you mean %s?", text, p.Masked())
+		r.errorAt(path, "%s has host bits set: did you mean %s?", text, p.Masked())
 		return p, false
 	}
 	if p.Bits() == 0 {
-		r.at(path, "%s is the whole address space: it leaves no address for a node", text)
+		r.errorAt(path, "%s is the whole address space: it leaves no address for a node", text)
 		return p, false
 	}
-	for _, reserved := range reserved() {
+	for _, reserved := range reservedPrefixes() {
 		if p.Overlaps(reserved.prefix) {
-			r.at(path, "%s overlaps %s, which is reserved for %s", text, reserved.prefix, reserved.owner)
+			r.errorAt(path, "%s overlaps %s, which is reserved for %s", text, reserved.prefix, reserved.owner)
 			return p, false
 		}
 	}
 	return p, true
 }
 
-// address reads an address that a node may have.
-func (r *resolver) address(path, text string) (netip.Addr, bool) {
+// parseAddress parses an IP address, and checks that a node can use it.
+func (r *resolver) parseAddress(path, text string) (netip.Addr, bool) {
 	a, err := netip.ParseAddr(text)
 	if err != nil || a.Zone() != "" {
-		r.at(path, "invalid IP address %q", text)
+		r.errorAt(path, "invalid IP address %q", text)
 		return a, false
 	}
-	_, ok := r.prefix(path, netip.PrefixFrom(a, a.BitLen()).String())
+	_, ok := r.parsePrefix(path, netip.PrefixFrom(a, a.BitLen()).String())
 	return a, ok
 }
 
-// reserved are the prefixes that mean something else to the kernel or to the lab itself.
-func reserved() []claim {
-	return []claim{
+// reservedPrefixes returns the ranges that a lab file cannot use, because they have a special meaning to the kernel or
+// to the lab.
+func reservedPrefixes() []prefixClaim {
+	return []prefixClaim{
 		{netip.MustParsePrefix("0.0.0.0/8"), "this network"},
 		{netip.MustParsePrefix("127.0.0.0/8"), "loopback"},
 		{netip.MustParsePrefix("169.254.0.0/16"), "the links inside the lab"},
@@ -217,34 +220,34 @@ func reserved() []claim {
 	}
 }
 
-func (r *resolver) subnets(f *File) []Subnet {
+func (r *resolver) resolveSubnets(f *File) []Subnet {
 	var all []Subnet
-	r.sets = map[string][]Subnet{}
-	for _, name := range natural(f.Subnets) {
+	r.generatedSubnets = map[string][]Subnet{}
+	for _, name := range naturalKeys(f.Subnets) {
 		path, s := "subnets."+name, f.Subnets[name]
-		r.name(path, name)
+		r.checkName(path, name)
 		first := len(all)
 		switch {
 		case len(s.CIDR) > 0 && (s.Count != 0 || len(s.From) > 0 || len(s.Prefix) > 0):
-			r.at(path, "subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
+			r.errorAt(path, "subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
 		case len(s.CIDR) > 0:
 			r.claimName(path, name, "a subnet")
 			subnet := Subnet{Name: name}
 			for _, text := range s.CIDR {
-				if p, err := netip.ParsePrefix(text); err == nil { // a wrong one was reported
+				if p, err := netip.ParsePrefix(text); err == nil { // An invalid range has been reported already.
 					subnet.Prefixes = append(subnet.Prefixes, p)
 				}
 			}
 			all = append(all, subnet)
 		case s.Count == 0 && len(s.From) == 0:
-			r.at(path, "subnet %q needs cidr, or count and from", name)
+			r.errorAt(path, "subnet %q needs cidr, or count and from", name)
 		default:
-			r.sets[name] = r.generated(path, name, s)
-			all = append(all, r.sets[name]...)
+			r.generatedSubnets[name] = r.generateSubnets(path, name, s)
+			all = append(all, r.generatedSubnets[name]...)
 		}
 		r.setLinks(path, s.Link, all[first:])
 		if len(all) > maxSubnets {
-			r.at(path, "the lab has over %d subnets", maxSubnets)
+			r.errorAt(path, "the lab has over %d subnets", maxSubnets)
 			return nil
 		}
 	}
@@ -252,20 +255,20 @@ func (r *resolver) subnets(f *File) []Subnet {
 	return all
 }
 
-// generated cuts s.Count subnets out of s.From.
-func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
+// generateSubnets creates s.Count subnets, each with one free prefix from each range in s.From.
+func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 	switch {
 	case s.Count < 1 || s.Count > maxSubnets:
-		r.at(path+".count", "count is %d: want 1 to %d", s.Count, maxSubnets)
+		r.errorAt(path+".count", "count is %d: want 1 to %d", s.Count, maxSubnets)
 		return nil
 	case len(s.From) == 0:
-		r.at(path, "subnet %q needs from: the CIDR range to divide into %d subnets", name, s.Count)
+		r.errorAt(path, "subnet %q needs from: the CIDR range to divide into %d subnets", name, s.Count)
 		return nil
 	case len(s.Prefix) > 0 && len(s.Prefix) != len(s.From):
-		r.at(path+".prefix", "prefix has %d lengths for %d pools", len(s.Prefix), len(s.From))
+		r.errorAt(path+".prefix", "prefix has %d lengths for %d pools", len(s.Prefix), len(s.From))
 		return nil
-	case len(name)+1+len(strconv.Itoa(s.Count)) > maxName:
-		r.at(path, "name %q leaves no room for a number: at most %d characters are allowed in total", name, maxName)
+	case len(name)+1+len(strconv.Itoa(s.Count)) > maxNameLength:
+		r.errorAt(path, "name %q leaves no room for a number: at most %d characters are allowed in total", name, maxNameLength)
 		return nil
 	}
 	all := make([]Subnet, s.Count)
@@ -274,8 +277,8 @@ func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
 		r.claimName(path, all[i].Name, "a subnet of "+name)
 	}
 	for k, text := range s.From {
-		at := fmt.Sprintf("%s.from[%d]", path, k)
-		pool, ok := r.prefix(at, text)
+		keyPath := fmt.Sprintf("%s.from[%d]", path, k)
+		pool, ok := r.parsePrefix(keyPath, text)
 		if !ok {
 			continue
 		}
@@ -287,17 +290,17 @@ func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
 			bits = s.Prefix[k]
 		}
 		if bits < pool.Bits() || bits > pool.Addr().BitLen() {
-			r.at(at, "subnets with prefix length %d do not fit in %s", bits, pool)
+			r.errorAt(keyPath, "subnets with prefix length %d do not fit in %s", bits, pool)
 			continue
 		}
 		next := pool.Addr()
 		for i := range all {
-			p, ok := r.taken.cut(pool, next, bits)
+			p, ok := r.claimed.findFree(pool, next, bits)
 			if !ok {
-				r.at(at, "%s has room for %d of the %d subnets of length %d", pool, i, s.Count, bits)
+				r.errorAt(keyPath, "%s has room for %d of the %d subnets of length %d", pool, i, s.Count, bits)
 				break
 			}
-			r.taken.add(p, "subnet "+all[i].Name)
+			r.claimed.add(p, "subnet "+all[i].Name)
 			all[i].Prefixes = append(all[i].Prefixes, p)
 			next = cidr.Last(p).Next()
 		}
@@ -305,52 +308,52 @@ func (r *resolver) generated(path, name string, s FileSubnet) []Subnet {
 	return all
 }
 
-func (r *resolver) nodes(f *File) []Node {
-	r.exposed = map[Port]string{}
+func (r *resolver) resolveNodes(f *File) []Node {
+	r.exposedBy = map[Port]string{}
 	all := make([]Node, 0, len(f.Nodes))
-	ids := idsOf(f)
-	for _, name := range natural(f.Nodes) {
+	ids := newNodeIDs(f)
+	for _, name := range naturalKeys(f.Nodes) {
 		path, n := "nodes."+name, f.Nodes[name]
-		node := Node{Name: name, Kind: n.Kind, Env: texts(n.Env), Cmd: n.Cmd, Cluster: n.Cluster, OpenFiles: n.OpenFiles}
-		if at := path + ".open-files"; (n.OpenFiles != 0 || r.written(at)) && (n.OpenFiles < minOpenFiles || n.OpenFiles > maxOpenFiles) {
-			r.at(at, "open-files is %d: want %d to %d", n.OpenFiles, minOpenFiles, maxOpenFiles)
+		node := Node{Name: name, Kind: n.Kind, Env: toStringMap(n.Env), Cmd: n.Cmd, Cluster: n.Cluster, OpenFiles: n.OpenFiles}
+		if keyPath := path + ".open-files"; (n.OpenFiles != 0 || r.isWritten(keyPath)) && (n.OpenFiles < minOpenFiles || n.OpenFiles > maxOpenFiles) {
+			r.errorAt(keyPath, "open-files is %d: want %d to %d", n.OpenFiles, minOpenFiles, maxOpenFiles)
 		}
-		node.Addresses = r.addresses(path, n)
+		node.Addresses = r.resolveAddresses(path, n)
 		if n.Cluster != "" {
-			r.name(path+".cluster", n.Cluster)
+			r.checkName(path+".cluster", n.Cluster)
 		}
 		switch n.Kind {
 		case Broker:
-			r.broker(path, n, &node, ids)
+			r.resolveBrokerNode(path, n, &node, ids)
 		case Engine:
-			r.engine(path, n)
+			r.checkEngineNode(path, n)
 		case Kafka:
-			r.kafka(path, n, &node, ids)
+			r.resolveKafkaNode(path, n, &node, ids)
 		case Exec:
-			r.exec(path, n, &node)
+			r.resolveExecNode(path, n, &node)
 		case "":
-			r.at(path, "kind is missing: want %s", strings.Join(kinds(), ", "))
+			r.errorAt(path, "kind is missing: want %s", strings.Join(nodeKinds(), ", "))
 		default:
-			r.at(path+".kind", "unknown kind %q%s", n.Kind, nearest(n.Kind, kinds()))
+			r.errorAt(path+".kind", "unknown kind %q%s", n.Kind, suggest(n.Kind, nodeKinds()))
 		}
-		r.expose(path, n, &node)
+		r.resolveExposedPorts(path, n, &node)
 		slices.Sort(node.Ports)
 		node.Ports = slices.Compact(node.Ports)
 		all = append(all, node)
 	}
-	r.levels(all)
-	r.clusters(all)
+	r.checkMetadataVersions(all)
+	r.resolveClusters(all)
 	return all
 }
 
-// kinds are those that a node can be of.
-func kinds() []string { return []string{Broker, Engine, Kafka, Exec} }
+func nodeKinds() []string { return []string{Broker, Engine, Kafka, Exec} }
 
-// addresses gives a node what the file says, or one free address of each family.
-func (r *resolver) addresses(path string, n FileNode) []netip.Addr {
+// resolveAddresses returns the addresses that the file gives a node. If it gives none, it claims one free IPv4 and one
+// free IPv6 address from the default ranges.
+func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
 	var all []netip.Addr
 	for _, text := range n.Addresses {
-		if a, err := netip.ParseAddr(text); err == nil { // a wrong one was reported
+		if a, err := netip.ParseAddr(text); err == nil { // An invalid address has been reported already.
 			all = append(all, a)
 		}
 	}
@@ -359,52 +362,52 @@ func (r *resolver) addresses(path string, n FileNode) []netip.Addr {
 	}
 	for _, pool := range []string{"198.18.0.0/15", "fd00:6c61:62::/64"} {
 		p := netip.MustParsePrefix(pool)
-		a, ok := r.taken.cut(p, p.Addr().Next(), p.Addr().BitLen())
+		a, ok := r.claimed.findFree(p, p.Addr().Next(), p.Addr().BitLen())
 		if !ok {
-			r.at(path, "the default range for nodes, %s, has no free address: set the node's addresses", pool)
+			r.errorAt(path, "the default range for nodes, %s, has no free address: set the node's addresses", pool)
 			continue
 		}
-		r.taken.add(a, path)
+		r.claimed.add(a, path)
 		all = append(all, a.Addr())
 	}
 	return all
 }
 
-// broker resolves what only a broker has.
-func (r *resolver) broker(path string, n FileNode, node *Node, ids *ids) {
-	r.refuse(path, "broker", ofKafka(n), map[string]bool{"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0})
-	r.server(path, n, node, ids)
+// resolveBrokerNode resolves a node of kind broker.
+func (r *resolver) resolveBrokerNode(path string, n FileNode, node *Node, ids *nodeIDs) {
+	r.refuseKeys(path, "broker", kafkaOnlyKeys(n), map[string]bool{"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0})
+	r.resolveServerKeys(path, n, node, ids)
 }
 
-// server resolves what every Kafka broker has, whoever wrote it.
-func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
-	r.config(path, n, node)
-	r.logs(path+".logs", n, node)
-	at := path + ".listeners"
+// resolveServerKeys resolves what nodes of kind broker and kafka have in common: config, logs, listeners and node.id.
+func (r *resolver) resolveServerKeys(path string, n FileNode, node *Node, ids *nodeIDs) {
+	r.resolveConfig(path, n, node)
+	r.resolveLogs(path+".logs", n, node)
+	keyPath := path + ".listeners"
 	var texts []string
 	for _, list := range n.Listeners {
 		texts = append(texts, strings.Split(list, ",")...)
 	}
-	if own, set := node.Config["listeners"]; set {
+	if configured, set := node.Config["listeners"]; set {
 		if len(texts) > 0 {
-			r.at(at, "listeners are also in config or config-file: keep one of them")
+			r.errorAt(keyPath, "listeners are also in config or config-file: keep one of them")
 		}
-		at, texts = path+".config.listeners", strings.Split(own, ",")
+		keyPath, texts = path+".config.listeners", strings.Split(configured, ",")
 		delete(node.Config, "listeners")
 	}
 	if len(texts) == 0 {
 		texts = []string{"PLAINTEXT://:9092", "SSL://:9093", "SASL_PLAINTEXT://:9094", "SASL_SSL://:9095"}
 	}
-	protocols := protocolMap(node.Config["listener.security.protocol.map"])
+	protocols := parseProtocolMap(node.Config["listener.security.protocol.map"])
 	seen := map[string]bool{}
 	for _, text := range texts {
 		l, err := parseListener(strings.TrimSpace(text), protocols)
 		if err != nil {
-			r.at(at, "%v", err)
+			r.errorAt(keyPath, "%v", err)
 			continue
 		}
 		if seen[l.Name] {
-			r.at(at, "duplicate listener %s", l.Name)
+			r.errorAt(keyPath, "duplicate listener %s", l.Name)
 			continue
 		}
 		seen[l.Name] = true
@@ -413,34 +416,34 @@ func (r *resolver) server(path string, n FileNode, node *Node, ids *ids) {
 			node.Ports = append(node.Ports, l.Port)
 		}
 	}
-	taken := ids.among(node)
+	taken := ids.takenFor(node)
 	id := cmp.Or(node.Config["node.id"], node.Config["broker.id"], strconv.Itoa(len(taken)+1))
-	if other, is := taken[id]; is {
-		r.at(path, "node.id %s is already used by %s", id, other)
+	if other, used := taken[id]; used {
+		r.errorAt(path, "node.id %s is already used by %s", id, other)
 	}
 	taken[id] = node.Name
 	node.Config["node.id"] = id
 }
 
-// exec resolves what only a program has.
-func (r *resolver) exec(path string, n FileNode, node *Node) {
-	r.refuse(path, "exec", ofKafka(n), map[string]bool{
+// resolveExecNode resolves a node of kind exec.
+func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
+	r.refuseKeys(path, "exec", kafkaOnlyKeys(n), map[string]bool{
 		"logs": len(n.Logs) > 0, "cluster": n.Cluster != "", "config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
 	})
 	if len(n.Cmd) == 0 || n.Cmd[0] == "" {
-		r.at(path, "cmd is missing: the program that the node runs")
+		r.errorAt(path, "cmd is missing: the program that the node runs")
 	}
 	node.Env = r.vars.environment(node.Env)
 	if len(n.Cmd) == 1 {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
 	}
-	if dropped := slices.DeleteFunc(natural(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString); n.OpenFiles != 0 && len(dropped) > 0 {
-		r.at(path+".env", "variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _", dropped[0])
+	if dropped := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString); n.OpenFiles != 0 && len(dropped) > 0 {
+		r.errorAt(path+".env", "variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _", dropped[0])
 	}
-	if r.folder != "" && namesFileIn(r.folder, node.Cmd) {
+	if r.dir != "" && namesFileIn(r.dir, node.Cmd) {
 		var err error
-		if node.Dir, err = filepath.Abs(r.folder); err != nil {
-			r.at(path, "find the lab file's directory: %v", err)
+		if node.Dir, err = filepath.Abs(r.dir); err != nil {
+			r.errorAt(path, "find the lab file's directory: %v", err)
 		}
 	}
 	for _, p := range n.Ports {
@@ -448,8 +451,8 @@ func (r *resolver) exec(path string, n FileNode, node *Node) {
 	}
 }
 
-// namesFileIn reports whether a word of cmd is the relative path of a file in dir. Only such a program starts in dir. Any other
-// keeps its node's directory, because it runs as root and may serve or write its working directory.
+// namesFileIn reports whether a word of cmd is the relative path of a file in dir. Only such a command starts in dir.
+// Any other starts in its node's directory, because it runs as root and might serve or modify its working directory.
 func namesFileIn(dir string, cmd []string) bool {
 	words := strings.FieldsFunc(strings.Join(cmd, " "), func(r rune) bool { return strings.ContainsRune(" \t\n\"'=;&|<()", r) })
 	return slices.ContainsFunc(slices.Concat(cmd, words), func(word string) bool {
@@ -458,49 +461,50 @@ func namesFileIn(dir string, cmd []string) bool {
 	})
 }
 
-// refuse reports keys that a kind of node has no use for.
-func (r *resolver) refuse(path, kind string, sets ...map[string]bool) {
+// refuseKeys reports keys that are set although this kind of node does not accept them. Each of sets maps a key to
+// whether it is set.
+func (r *resolver) refuseKeys(path, kind string, sets ...map[string]bool) {
 	for _, set := range sets {
 		for _, key := range slices.Sorted(maps.Keys(set)) {
 			if set[key] {
-				r.at(path+"."+key, "a node of kind %s has no %s", kind, key)
+				r.errorAt(path+"."+key, "a node of kind %s has no %s", kind, key)
 			}
 		}
 	}
 }
 
-func (r *resolver) expose(path string, n FileNode, node *Node) {
+func (r *resolver) resolveExposedPorts(path string, n FileNode, node *Node) {
 	for i, e := range n.Expose {
-		at := fmt.Sprintf("%s.expose[%d]", path, i)
+		keyPath := fmt.Sprintf("%s.expose[%d]", path, i)
 		protocol := e.Protocol
 		if node.Serves() {
 			protocol = cmp.Or(protocol, "PLAINTEXT")
-			if !slices.Contains(protocols(), protocol) {
-				r.at(at, "invalid security protocol %q%s", protocol, nearest(protocol, protocols()))
+			if !slices.Contains(securityProtocols(), protocol) {
+				r.errorAt(keyPath, "invalid security protocol %q%s", protocol, suggest(protocol, securityProtocols()))
 			}
 			if slices.Contains(node.Ports, uint16(e.Port)) {
-				r.at(at, "port %d is already used by another listener of the node: an exposed port gets its own listener", e.Port)
+				r.errorAt(keyPath, "port %d is already used by another listener of the node: an exposed port gets its own listener", e.Port)
 			}
 		} else if protocol != "" {
-			r.at(at, "only a broker's exposed port has a protocol")
+			r.errorAt(keyPath, "only a broker's exposed port has a protocol")
 		}
 		if e.Port == 0 {
 			if len(r.problems) == 0 {
-				r.at(at, "port is missing")
+				r.errorAt(keyPath, "port is missing")
 			}
 			continue
 		}
-		if by, taken := r.exposed[e.Port]; taken {
-			r.at(at, "port %d is already exposed by %s", e.Port, by)
+		if otherNode, taken := r.exposedBy[e.Port]; taken {
+			r.errorAt(keyPath, "port %d is already exposed by %s", e.Port, otherNode)
 			continue
 		}
-		r.exposed[e.Port] = node.Name
+		r.exposedBy[e.Port] = node.Name
 		node.Expose = append(node.Expose, Expose{uint16(e.Port), protocol})
 		node.Ports = append(node.Ports, uint16(e.Port))
 	}
 }
 
-func texts(m map[string]Text) map[string]string {
+func toStringMap(m map[string]Text) map[string]string {
 	if len(m) == 0 {
 		return nil
 	}

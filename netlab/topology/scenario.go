@@ -13,9 +13,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/action"
 )
 
-// Scenario is the clients and steps of a lab file, checked and with all defaults applied.
+// Scenario holds the client groups and steps of a lab file, validated and with all defaults applied.
 type Scenario struct {
-	Dir     string // in which programs run
+	Dir     string // the working directory of the steps' programs
 	Clients []Clients
 	Steps   []Step
 }
@@ -29,7 +29,7 @@ type Position struct {
 // String returns file:line:column.
 func (p Position) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column) }
 
-// Action is what a step does, by its key in the file.
+// Action identifies what a step does. Its value is the action's key in the file.
 type Action string
 
 // The actions.
@@ -65,18 +65,19 @@ type Step struct {
 	At     Position
 	Name   string
 	Action Action
-	// Names are the groups, nodes or subnets that the action is about.
+	// Names are the groups, nodes, subnets or users that the action applies to.
 	Names []string
-	// Programs are the named programs that stop or await is about. The step then has no Names.
+	// Programs are the named programs that stop or await applies to. The step then has no Names.
 	Programs []string
-	// Exit is how the step's programs or nodes must end. It is nil for stopped nodes and foreground programs without status and output.
+	// Exit describes how the step's programs or nodes must exit. It is nil if the step has no Programs and neither of
+	// the keys status and output.
 	Exit *Exit
 
-	How                 string                // of disconnect: fin, rst or vanish
+	How                 string                // how disconnect closes connections: fin, rst or vanish
 	Links               map[string]LinkChange // by subnet
-	Configs             []ConfigChange        // dynamic ones for config, static ones for restart and start
-	Version             string                // of Apache Kafka, for restart and start; "": it stays
-	Addresses           []netip.Addr          // that restart or start moves its node to; nil: it stays
+	Configs             []ConfigChange        // dynamic configs for config; static configs for restart and start
+	Version             string                // the Kafka version that restart or start switches to; "" keeps it
+	Addresses           []netip.Addr          // the addresses that restart or start moves its node to; nil keeps them
 	AddACLs, RemoveACLs []ACL
 	Quota               Quota
 	Program             Program
@@ -87,7 +88,7 @@ type Step struct {
 	Until        []Check
 	Timeout, For time.Duration
 	Assert       []Check
-	Warnings     []string // about conditions that say less than they seem to
+	Warnings     []string // warnings about conditions that prove less than they seem to
 }
 
 // ConfigChange sets a config of a broker, or deletes it if Value is "".
@@ -96,9 +97,9 @@ type ConfigChange struct {
 	Node, Key, Value string
 }
 
-// Quota is a change of one client quota entity.
+// Quota is a change to the quotas of one client quota entity.
 type Quota struct {
-	Entity map[string]string // by user, client-id or ip; a name may be [DefaultEntity]
+	Entity map[string]string // maps user, client-id or ip to a name, which may be [DefaultEntity]
 	Set    map[string]float64
 	Remove []string
 }
@@ -106,91 +107,94 @@ type Quota struct {
 // DefaultEntity is the name of the quota entity that applies where no other does.
 const DefaultEntity = "<default>"
 
-// Program is what the action exec runs.
+// Program is the program that an exec step runs.
 type Program struct {
-	Name       string // "": it has none
+	Name       string // "" if the program is unnamed
 	Cmd        []string
 	Env        map[string]string
 	Background bool
 }
 
-// Exit is what a step expects of a program that ends.
+// Exit holds a step's expectations about how a program exits.
 type Exit struct {
 	Status             int
 	AnyStatus          bool           // Status is not checked
-	MustRun            bool           // stop has no status, so a program that has already ended does not pass
-	Output             *regexp.Regexp // that a line must match; nil: any output
+	MustRun            bool           // fail if the program has already exited; set for stop without status
+	Output             *regexp.Regexp // a line of output must match it; nil accepts any output
 	StatusAt, OutputAt Position
 }
 
-// Check is a condition and its place in the file.
+// Check is a condition with its position in the file.
 type Check struct {
 	condition.Condition
 
 	At Position
-	// Subnets are those that the metric of a subnet sums. Other metrics have none.
+	// Subnets are the subnets over which a subnet metric is summed. It is nil for other metrics.
 	Subnets []string
-	// Line is what the lines of a program's output are matched with. The condition is about the number of new lines that match.
+	// Line is the pattern of a condition on a program's output. The condition then applies to the number of new lines
+	// that match.
 	Line *regexp.Regexp
 }
 
-// scenario resolves the keys clients and steps. It returns nil if the file has neither.
-func (r *resolver) scenario(clients map[string]FileClients, steps []FileStep, lab *Lab) *Scenario {
+// resolveScenario resolves the keys clients and steps. It returns nil if the file has neither.
+func (r *resolver) resolveScenario(clients map[string]FileClients, steps []FileStep, lab *Lab) *Scenario {
 	if len(clients)+len(steps) == 0 {
 		return nil
 	}
-	s := &Scenario{Dir: r.folder}
-	for _, name := range natural(clients) {
+	s := &Scenario{Dir: r.dir}
+	for _, name := range naturalKeys(clients) {
 		given := clients[name]
-		s.Clients = append(s.Clients, r.clients(name, &given, lab))
+		s.Clients = append(s.Clients, r.resolveClientGroup(name, &given, lab))
 	}
 	state := newStepResolver(r, lab, s.Clients)
 	for i := range steps {
-		s.Steps = append(s.Steps, state.step(fmt.Sprintf("steps[%d]", i), &steps[i]))
+		s.Steps = append(s.Steps, state.resolveStep(fmt.Sprintf("steps[%d]", i), &steps[i]))
 	}
 	state.checkSubnetsAreUsed(s.Steps)
 	return s
 }
 
 func (r *resolver) position(path string) Position {
-	return Position{r.file, r.places[path].line, r.places[path].column}
+	return Position{r.file, r.positions[path].line, r.positions[path].column}
 }
 
-// written reports whether the text has the key at path, whatever its value.
-func (r *resolver) written(path string) bool {
-	_, ok := r.places[path]
+// isWritten reports whether the file's text has the key at path, even with an empty or zero value.
+func (r *resolver) isWritten(path string) bool {
+	_, ok := r.positions[path]
 	return ok
 }
 
-// among reports a name that is not one of known.
-func (r *resolver) among(path, kind, name string, known []string) bool {
+// checkKnown returns whether name is in known. If it is not, it records a problem at path, in which kind describes the
+// name.
+func (r *resolver) checkKnown(path, kind, name string, known []string) bool {
 	switch {
 	case slices.Contains(known, name):
 		return true
 	case len(known) == 0:
-		r.at(path, "unknown %s %.100q: the file has none", kind, name)
+		r.errorAt(path, "unknown %s %.100q: the file has none", kind, name)
 	default:
-		r.at(path, "unknown %s %.100q%s", kind, name, nearest(name, slices.Clone(known)))
+		r.errorAt(path, "unknown %s %.100q%s", kind, name, suggest(name, slices.Clone(known)))
 	}
 	return false
 }
 
-// duration reads the duration at path.key, and returns fallback if the file has none.
-func (r *resolver) duration(path, key string, text Text, fallback time.Duration) time.Duration {
+// parseDuration parses text, the value of path.key, as a duration from 1 ms to 24 h. It returns fallback if the file
+// does not have the key.
+func (r *resolver) parseDuration(path, key string, text Text, fallback time.Duration) time.Duration {
 	const longest = 24 * time.Hour
-	if text == "" && !r.written(path+"."+key) {
+	if text == "" && !r.isWritten(path+"."+key) {
 		return fallback
 	}
 	d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
 	if err != nil || d < time.Millisecond || d > longest {
-		r.at(path+"."+key, "invalid %s %.100q: want a duration with a unit, from 1ms to 24h (examples: 500ms, 10s)", key, text)
+		r.errorAt(path+"."+key, "invalid %s %.100q: want a duration with a unit, from 1ms to 24h (examples: 500ms, 10s)", key, text)
 		return time.Second
 	}
 	return d
 }
 
-// inRange parses a number from low to high.
-func inRange(text string, low, high float64) (float64, bool) {
+// parseInRange parses a number, and reports whether it is valid and between low and high, inclusive.
+func parseInRange(text string, low, high float64) (float64, bool) {
 	n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
 	return n, err == nil && n >= low && n <= high
 }
@@ -206,7 +210,7 @@ func (l *Lab) nodeNames(match func(*Node) bool) []string {
 	return names
 }
 
-// ClientBrokers returns the names of the brokers that clients connect to: all but Apache Kafka behind proxy brokers.
+// ClientBrokers returns the names of the brokers that clients connect to: all except Kafka nodes behind proxy brokers.
 func (l *Lab) ClientBrokers() []string {
 	return l.nodeNames(func(n *Node) bool { return n.Serves() && !l.Behind(n) })
 }

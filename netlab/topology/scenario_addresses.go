@@ -8,26 +8,27 @@ import (
 	"strings"
 )
 
-// clientOrigin resolves the key from, or the key addresses.
-func (r *resolver) clientOrigin(path string, f *FileClients, c *Clients, lab *Lab) {
+// resolveClientOrigin resolves the key from, or the key addresses.
+func (r *resolver) resolveClientOrigin(path string, f *FileClients, c *Clients, lab *Lab) {
 	switch {
-	case len(f.Addresses) == 0 && r.written(path+".addresses"):
-		r.at(path+".addresses", "addresses is empty: want addresses of one subnet, such as [10.1.0.5, 10.1.0.7*3]")
+	case len(f.Addresses) == 0 && r.isWritten(path+".addresses"):
+		r.errorAt(path+".addresses", "addresses is empty: want addresses of one subnet, such as [10.1.0.5, 10.1.0.7*3]")
 	case len(f.Addresses) == 0:
-		r.clientSource(path, f.From, c, lab)
+		r.resolveClientSource(path, f.From, c, lab)
 	case f.From != "":
-		r.at(path+".addresses", "a group has from or addresses, not both")
+		r.errorAt(path+".addresses", "a group has from or addresses, not both")
 	default:
 		for i, text := range f.Addresses {
 			if err := c.addAddress(text, lab); err != nil {
-				r.at(fmt.Sprintf("%s.addresses[%d]", path, i), "%v", err)
+				r.errorAt(fmt.Sprintf("%s.addresses[%d]", path, i), "%v", err)
 				return
 			}
 		}
 	}
 }
 
-// addAddress appends one entry of the key addresses. It keeps no more addresses than the group has clients.
+// addAddress parses one entry of the key addresses, ADDRESS or ADDRESS*N, and appends it to c.Addresses. It stores no
+// more addresses than the group has clients.
 func (c *Clients) addAddress(text string, lab *Lab) error {
 	host, times, repeated := strings.Cut(text, "*")
 	a, err := netip.ParseAddr(strings.TrimSpace(host))

@@ -9,7 +9,7 @@ import (
 // FirstCA is the name of the CA that issues the certificates that a lab starts with.
 const FirstCA = "lab"
 
-// FileCertificate is a new certificate for a user or a broker, with the subject and names of the first.
+// FileCertificate is a new certificate for a user or a broker, with the same subject and names as the original one.
 type FileCertificate struct {
 	// The user who gets it.
 	User string `json:"user,omitempty"`
@@ -26,43 +26,43 @@ type Certificate struct {
 	User     string        `json:"user,omitempty"`
 	Node     string        `json:"node,omitempty"`
 	CA       string        `json:"ca"`
-	ValidFor time.Duration `json:"validFor,omitempty"` // 0: a year
+	ValidFor time.Duration `json:"validFor,omitempty"` // 0 for one year
 }
 
-func (r *stepResolver) certificateAction(path string, f *FileCertificate, s *Step) {
+func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate, s *Step) {
 	s.Names = []string{cmp.Or(f.User, f.Node)}
-	s.Certificate = Certificate{User: f.User, Node: f.Node, CA: FirstCA, ValidFor: r.duration(path, "valid-for", f.ValidFor, 0)}
-	if f.CA != "" || r.written(path+".ca") {
+	s.Certificate = Certificate{User: f.User, Node: f.Node, CA: FirstCA, ValidFor: r.parseDuration(path, "valid-for", f.ValidFor, 0)}
+	if f.CA != "" || r.isWritten(path+".ca") {
 		s.Certificate.CA = f.CA
-		r.name(path+".ca", f.CA)
+		r.checkName(path+".ca", f.CA)
 	}
 	switch {
 	case (f.User == "") == (f.Node == ""):
-		r.at(path, "a certificate is for either a user or a node (example: {user: alice, valid-for: 2s})")
+		r.errorAt(path, "a certificate is for either a user or a node (example: {user: alice, valid-for: 2s})")
 	case f.Node != "":
-		r.among(path+".node", "broker", f.Node, r.scope.Nodes)
+		r.checkKnown(path+".node", "broker", f.Node, r.scope.Nodes)
 	default:
 		users := make([]string, len(r.lab.Users))
 		for i := range users {
 			users[i] = r.lab.Users[i].Name
 		}
-		r.among(path+".user", "user", f.User, users)
+		r.checkKnown(path+".user", "user", f.User, users)
 	}
 }
 
-func (r *stepResolver) trustAction(path string, trust map[string]Strings, s *Step) {
-	s.Names, s.Trust = natural(trust), map[string][]string{}
+func (r *stepResolver) resolveTrustAction(path string, trust map[string]Strings, s *Step) {
+	s.Names, s.Trust = naturalKeys(trust), map[string][]string{}
 	for _, name := range s.Names {
-		at := path + "." + name
+		keyPath := path + "." + name
 		switch {
-		case !r.among(at, "broker or client group", name, slices.Concat(r.scope.Nodes, r.scope.Groups)):
+		case !r.checkKnown(keyPath, "broker or client group", name, slices.Concat(r.scope.Nodes, r.scope.Groups)):
 		case r.lab.NodeNamed(name) != nil && slices.Contains(r.scope.Groups, name):
-			r.at(at, "%s is both a node and a client group: rename one of them", name)
+			r.errorAt(keyPath, "%s is both a node and a client group: rename one of them", name)
 		case len(trust[name]) == 0:
-			r.at(at, "%s would trust no CA: want a list of names (example: [%s, new])", name, FirstCA)
+			r.errorAt(keyPath, "%s would trust no CA: want a list of names (example: [%s, new])", name, FirstCA)
 		}
 		for _, ca := range trust[name] {
-			r.name(at, ca)
+			r.checkName(keyPath, ca)
 		}
 		s.Trust[name] = slices.Compact(slices.Sorted(slices.Values(trust[name])))
 	}

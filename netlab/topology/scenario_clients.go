@@ -15,95 +15,95 @@ import (
 // Limits of a client group.
 const (
 	maxClients     = 1_000_000
-	ephemeralPorts = 28_232 // in a new network namespace: 32768 to 60999
+	ephemeralPorts = 28_232 // the default range of a network namespace, 32768 to 60999
 	maxRecordSize  = 16 << 20
 )
 
-// ReconnectPresets are the names that the key reconnect takes.
+// ReconnectPresets returns the preset names that the key reconnect accepts.
 func ReconnectPresets() []string { return []string{"never", "java", "librdkafka", "franz-go"} }
 
-func (r *resolver) clients(name string, f *FileClients, lab *Lab) Clients {
+func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Clients {
 	path := "clients." + name
-	c := Clients{At: r.position(path), Name: name, Count: f.Count, ClientID: cmp.Or(f.ClientID, name), Push: texts(f.Push)}
+	c := Clients{At: r.position(path), Name: name, Count: f.Count, ClientID: cmp.Or(f.ClientID, name), Push: toStringMap(f.Push)}
 	if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,39}$`).MatchString(name) {
-		r.at(path, "invalid group name %.100q: want at most 40 letters, digits, hyphens and underscores", name)
+		r.errorAt(path, "invalid group name %.100q: want at most 40 letters, digits, hyphens and underscores", name)
 	}
 	if f.Count < 1 || f.Count > maxClients {
-		r.at(path+".count", "group %s needs a count from 1 to %d, not %d", name, maxClients, f.Count)
+		r.errorAt(path+".count", "group %s needs a count from 1 to %d, not %d", name, maxClients, f.Count)
 	}
-	r.short(path+".client-id", "client-id", f.ClientID)
-	if f.Rate != "" || r.written(path+".rate") {
+	r.checkLength(path+".client-id", "client-id", f.ClientID)
+	if f.Rate != "" || r.isWritten(path+".rate") {
 		var ok bool
-		if c.Rate, ok = inRange(strings.TrimSuffix(string(f.Rate), "/s"), 0.001, maxClients); !ok {
-			r.at(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)", f.Rate, maxClients)
+		if c.Rate, ok = parseInRange(strings.TrimSuffix(string(f.Rate), "/s"), 0.001, maxClients); !ok {
+			r.errorAt(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)", f.Rate, maxClients)
 		}
 	}
-	if c.Parallel = f.Parallel; (f.Parallel != 0 || r.written(path+".parallel")) && (f.Parallel < 1 || f.Parallel > maxClients) {
-		r.at(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
+	if c.Parallel = f.Parallel; (f.Parallel != 0 || r.isWritten(path+".parallel")) && (f.Parallel < 1 || f.Parallel > maxClients) {
+		r.errorAt(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
 	}
-	r.clientOrigin(path, f, &c, lab)
-	r.clientTargets(path, f, &c, lab)
-	r.otherTargets(path, &c, lab)
-	c.Protocol = cmp.Or(r.choice(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), c.Listener.Protocol)
-	r.clientUser(path, f, &c, lab)
-	r.clientApp(path, f, &c)
-	r.clientBehaviour(path, f, &c, lab)
-	r.clientSASL(path, f, &c)
-	c.Acks = r.choice(path, "acks", strings.Replace(string(f.Acks), "-1", "all", 1), "0", "1", "all")
-	r.clientSoftware(path, f.Software, &c)
-	c.Lifetime = r.duration(path, "lifetime", f.Lifetime, 0)
-	c.Reconnect = r.reconnect(path+".reconnect", f.Reconnect)
-	c.SetupTimeout = r.duration(path, "setup-timeout", f.SetupTimeout, 0)
-	c.RequestTimeout = r.duration(path, "request-timeout", f.RequestTimeout, 0)
-	r.checkPorts(path, &c)
+	r.resolveClientOrigin(path, f, &c, lab)
+	r.resolveClientTargets(path, f, &c, lab)
+	r.resolveExtraOriginTargets(path, &c, lab)
+	c.Protocol = cmp.Or(r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), c.Listener.Protocol)
+	r.resolveClientUser(path, f, &c, lab)
+	r.resolveClientApp(path, f, &c)
+	r.resolveClientBehaviour(path, f, &c, lab)
+	r.resolveClientSASL(path, f, &c)
+	c.Acks = r.optionalEnum(path, "acks", strings.Replace(string(f.Acks), "-1", "all", 1), "0", "1", "all")
+	r.resolveClientSoftware(path, f.Software, &c)
+	c.Lifetime = r.parseDuration(path, "lifetime", f.Lifetime, 0)
+	c.Reconnect = r.resolveReconnect(path+".reconnect", f.Reconnect)
+	c.SetupTimeout = r.parseDuration(path, "setup-timeout", f.SetupTimeout, 0)
+	c.RequestTimeout = r.parseDuration(path, "request-timeout", f.RequestTimeout, 0)
+	r.checkEphemeralPorts(path, &c)
 	return c
 }
 
-// clientSource resolves the key from.
-func (r *resolver) clientSource(path, from string, c *Clients, lab *Lab) {
+// resolveClientSource resolves the key from.
+func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) {
 	if from == "" {
 		if len(lab.Subnets) != 1 {
-			r.at(path, "from is missing: want a subnet, or a CIDR range or address inside one")
+			r.errorAt(path, "from is missing: want a subnet, or a CIDR range or address inside one")
 			return
 		}
 		from = lab.Subnets[0].Name
 	}
 	p, err := netip.ParsePrefix(from)
-	if a, notAddr := netip.ParseAddr(from); notAddr == nil {
+	if a, addrErr := netip.ParseAddr(from); addrErr == nil {
 		p, err = netip.PrefixFrom(a, a.BitLen()), nil
 	}
 	if err == nil && p != p.Masked() {
-		r.at(path+".from", "%s has host bits set: did you mean %s?", from, p.Masked())
+		r.errorAt(path+".from", "%s has host bits set: did you mean %s?", from, p.Masked())
 		return
 	}
 	for i := range lab.Subnets {
 		s := &lab.Subnets[i]
-		for _, whole := range s.Prefixes {
+		for _, subnetPrefix := range s.Prefixes {
 			switch {
 			case s.Name == from:
-				c.Subnet, c.From = s.Name, whole
+				c.Subnet, c.From = s.Name, subnetPrefix
 				return
-			case err == nil && whole.Bits() <= p.Bits() && whole.Contains(p.Addr()):
+			case err == nil && subnetPrefix.Bits() <= p.Bits() && subnetPrefix.Contains(p.Addr()):
 				c.Subnet, c.From = s.Name, p
 				return
 			}
 		}
 	}
 	if err == nil {
-		r.at(path+".from", "%s is not inside a subnet of the lab", from)
+		r.errorAt(path+".from", "%s is not inside a subnet of the lab", from)
 		return
 	}
-	if r.among(path+".from", "subnet", from, append(natural(r.sets), lab.subnetNames()...)) {
-		c.spreadOver(r.sets[from])
+	if r.checkKnown(path+".from", "subnet", from, append(naturalKeys(r.generatedSubnets), lab.subnetNames()...)) {
+		c.spreadOver(r.generatedSubnets[from])
 	}
 }
 
-// clientTargets resolves the keys to, listener and port.
-func (r *resolver) clientTargets(path string, f *FileClients, c *Clients, lab *Lab) {
+// resolveClientTargets resolves the keys to, listener and port.
+func (r *resolver) resolveClientTargets(path string, f *FileClients, c *Clients, lab *Lab) {
 	brokers := lab.ClientBrokers()
 	if len(brokers) == 0 {
-		if len(r.problems) == 0 { // a node with a wrong kind has been reported
-			r.at(path, "clients need a node of kind broker or kafka")
+		if len(r.problems) == 0 { // Otherwise the cause may be a node with an invalid kind, which has been reported.
+			r.errorAt(path, "clients need a node of kind broker or kafka")
 		}
 		return
 	}
@@ -113,7 +113,7 @@ func (r *resolver) clientTargets(path string, f *FileClients, c *Clients, lab *L
 	}
 	known := append(lab.nodeNames(func(n *Node) bool { return n.Kind == Exec }), brokers...)
 	for _, name := range to {
-		if !r.among(path+".to", "broker or exec node", name, known) {
+		if !r.checkKnown(path+".to", "broker or exec node", name, known) {
 			continue
 		}
 		node := lab.NodeNamed(name)
@@ -121,23 +121,23 @@ func (r *resolver) clientTargets(path string, f *FileClients, c *Clients, lab *L
 		if node.Kind == Exec {
 			broker = lab.NodeNamed(brokers[0])
 		}
-		l, ok := r.clientListener(path, cmp.Or(c.Listener.Name, f.Listener), broker)
+		l, ok := r.findClientListener(path, cmp.Or(c.Listener.Name, f.Listener), broker)
 		if !ok {
 			return
 		}
 		if c.Broker == "" {
 			c.Broker, c.Listener = broker.Name, l
 		}
-		port := r.clientPort(path, uint16(f.Port), l.Port, node)
+		port := r.resolveClientPort(path, uint16(f.Port), l.Port, node)
 		if a := node.Addr(c.From.Addr().Is6()); c.From.IsValid() && a.IsValid() {
 			c.To = append(c.To, Endpoint{name, netip.AddrPortFrom(a, port)})
 		} else if c.From.IsValid() {
-			r.at(path+".from", "node %s has no address of the family of %s", name, c.From)
+			r.errorAt(path+".from", "node %s has no address of the family of %s", name, c.From)
 		}
 	}
 }
 
-func (r *resolver) clientListener(path, name string, broker *Node) (Listener, bool) {
+func (r *resolver) findClientListener(path, name string, broker *Node) (Listener, bool) {
 	var known []string
 	for _, l := range broker.Listeners {
 		if name == "" || strings.EqualFold(l.Name, name) {
@@ -145,26 +145,28 @@ func (r *resolver) clientListener(path, name string, broker *Node) (Listener, bo
 		}
 		known = append(known, l.Name)
 	}
-	r.at(path+".listener", "node %s has no listener %.100q%s", broker.Name, name, nearest(strings.ToUpper(name), known))
+	r.errorAt(path+".listener", "node %s has no listener %.100q%s", broker.Name, name, suggest(strings.ToUpper(name), known))
 	return Listener{}, false
 }
 
-func (r *resolver) clientPort(path string, given, listener uint16, node *Node) uint16 {
+// resolveClientPort returns the port that clients connect to at node. For a broker it is the listener's port. For an
+// exec node it is the given port if there is one, and otherwise the node's only port or the listener's.
+func (r *resolver) resolveClientPort(path string, given, listenerPort uint16, node *Node) uint16 {
 	switch {
 	case node.Kind != Exec && given != 0:
-		r.at(path+".port", "port is for exec nodes: at %s the listener decides the port", node.Name)
+		r.errorAt(path+".port", "port is for exec nodes: at %s the listener decides the port", node.Name)
 	case given != 0:
 		return given
-	case node.Kind != Exec || len(node.Ports) == 0 || slices.Contains(node.Ports, listener):
+	case node.Kind != Exec || len(node.Ports) == 0 || slices.Contains(node.Ports, listenerPort):
 	case len(node.Ports) == 1:
 		return node.Ports[0]
 	default:
-		r.at(path+".to", "port is missing: node %s listens on %v, and the listener's port is %d", node.Name, node.Ports, listener)
+		r.errorAt(path+".to", "port is missing: node %s listens on %v, and the listener's port is %d", node.Name, node.Ports, listenerPort)
 	}
-	return listener
+	return listenerPort
 }
 
-func (r *resolver) clientUser(path string, f *FileClients, c *Clients, lab *Lab) {
+func (r *resolver) resolveClientUser(path string, f *FileClients, c *Clients, lab *Lab) {
 	sasl := strings.HasPrefix(c.Protocol, "SASL")
 	var known []string
 	for _, u := range lab.Users {
@@ -174,13 +176,13 @@ func (r *resolver) clientUser(path string, f *FileClients, c *Clients, lab *Lab)
 	}
 	c.User.Password = cmp.Or(f.Password, c.User.Password)
 	switch {
-	case f.User != "" && !r.among(path+".user", "user", f.User, known), c.Broker == "":
+	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, known), c.Broker == "":
 	case f.User == "" && sasl && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
-		r.at(path, "user is missing: %s at listener %s needs SASL credentials", c.Protocol, c.Listener.Name)
+		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", c.Protocol, c.Listener.Name)
 	case f.User != "" && c.Listener.Protocol == "PLAINTEXT" && c.Protocol == "PLAINTEXT":
-		r.at(path+".user", "listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener", c.Listener.Name)
+		r.errorAt(path+".user", "listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener", c.Listener.Name)
 	case f.Password != "" && !sasl && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
-		r.at(path+".password", "listener %s does not use SASL: remove password, or set listener", c.Listener.Name)
+		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener", c.Listener.Name)
 	}
 }
 
@@ -189,13 +191,13 @@ func (c *Clients) sendsRequests() bool {
 	return slices.Contains([]string{"metadata", "produce", "consume"}, c.Behaviour)
 }
 
-func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
+func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
 	c.Behaviour, c.Topic = cmp.Or(c.Behaviour, f.Behaviour, "idle"), f.Topic
 	kind, key := "behaviour "+c.Behaviour, ".behaviour"
 	if c.App != nil {
 		kind, key = "app "+c.App.Name, ".app"
 	}
-	if !r.among(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
+	if !r.checkKnown(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
 		return
 	}
 	records := c.Behaviour == "produce" || c.Behaviour == "consume"
@@ -205,7 +207,7 @@ func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab 
 		"record-size": f.RecordSize != "" && c.Behaviour != "produce", "push": len(f.Push) > 0 && !requests && c.Behaviour != "idle",
 	} {
 		if unused {
-			r.at(path+"."+key, "%s has no effect with %s", key, kind)
+			r.errorAt(path+"."+key, "%s has no effect with %s", key, kind)
 		}
 	}
 	var topics []string
@@ -214,96 +216,98 @@ func (r *resolver) clientBehaviour(path string, f *FileClients, c *Clients, lab 
 	}
 	switch {
 	case c.Behaviour == "half-sasl" && c.Broker != "" && !c.UsesSASL():
-		r.at(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s", c.Listener.Name, c.Protocol)
+		r.errorAt(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s", c.Listener.Name, c.Protocol)
 	case records && f.Topic == "":
-		r.at(path+key, "%s needs a topic", kind)
+		r.errorAt(path+key, "%s needs a topic", kind)
 	case requests && f.Topic != "" && !slices.Contains(topics, f.Topic):
-		r.at(path+".topic", "topic %.300q is not created: add it to the key topics", f.Topic)
+		r.errorAt(path+".topic", "topic %.300q is not created: add it to the key topics", f.Topic)
 	}
-	c.Every = r.duration(path, "every", f.Every, time.Second)
-	c.RecordSize = r.recordSize(path+".record-size", cmp.Or(string(f.RecordSize), "100"))
+	c.Every = r.parseDuration(path, "every", f.Every, time.Second)
+	c.RecordSize = r.parseRecordSize(path+".record-size", cmp.Or(string(f.RecordSize), "100"))
 }
 
-func (r *resolver) recordSize(path, text string) int {
+func (r *resolver) parseRecordSize(path, text string) int {
 	size := text
 	if _, err := strconv.Atoi(text); err == nil {
 		size += "B"
 	}
 	n, err := condition.Bytes.Parse(size)
 	if err != nil || n < 1 || n > maxRecordSize {
-		r.at(path, "invalid record-size %.100q: want 1 to 16MiB (examples: 512, 4KiB)", text)
+		r.errorAt(path, "invalid record-size %.100q: want 1 to 16MiB (examples: 512, 4KiB)", text)
 	}
 	return int(n)
 }
 
-func (r *resolver) clientSoftware(path, text string, c *Clients) {
+func (r *resolver) resolveClientSoftware(path, text string, c *Clients) {
 	if text == "" {
 		return
 	}
-	const word = `([A-Za-z0-9](?:[A-Za-z0-9.-]{0,200}[A-Za-z0-9])?)` // what Kafka accepts
+	// word matches a software name or version that Kafka accepts.
+	const word = `([A-Za-z0-9](?:[A-Za-z0-9.-]{0,200}[A-Za-z0-9])?)`
 	m := regexp.MustCompile(`^` + word + `(?:[/: ]` + word + `)?$`).FindStringSubmatch(text)
 	if m == nil {
-		r.at(path+".software", "invalid software %.100q: want NAME/VERSION in letters, digits, dots and hyphens (example: librdkafka/2.6.1)", text)
+		r.errorAt(path+".software", "invalid software %.100q: want NAME/VERSION in letters, digits, dots and hyphens (example: librdkafka/2.6.1)", text)
 		return
 	}
 	c.Software, c.SoftwareVersion = m[1], cmp.Or(m[2], "unknown")
 }
 
-func (r *resolver) reconnect(path string, f FileReconnect) Reconnect {
-	if f == (FileReconnect{}) && !r.written(path) {
+func (r *resolver) resolveReconnect(path string, f FileReconnect) Reconnect {
+	if f == (FileReconnect{}) && !r.isWritten(path) {
 		return Reconnect{Preset: "never"}
 	}
 	if f.Preset != "" {
-		r.among(path, "reconnect preset", f.Preset, ReconnectPresets())
+		r.checkKnown(path, "reconnect preset", f.Preset, ReconnectPresets())
 		return Reconnect{Preset: f.Preset}
 	}
-	c := Reconnect{Backoff: r.duration(path, "backoff", f.Backoff, 0)}
-	c.Max = r.duration(path, "max", f.Max, c.Backoff)
+	c := Reconnect{Backoff: r.parseDuration(path, "backoff", f.Backoff, 0)}
+	c.Max = r.parseDuration(path, "max", f.Max, c.Backoff)
 	switch {
 	case c.Backoff == 0:
-		r.at(path, "reconnect needs one of %s, or a mapping with backoff", strings.Join(ReconnectPresets(), ", "))
+		r.errorAt(path, "reconnect needs one of %s, or a mapping with backoff", strings.Join(ReconnectPresets(), ", "))
 	case c.Max < c.Backoff:
-		r.at(path+".max", "max %s is less than backoff %s", c.Max, c.Backoff)
+		r.errorAt(path+".max", "max %s is less than backoff %s", c.Max, c.Backoff)
 	}
 	number, percent := strings.CutSuffix(cmp.Or(string(f.Jitter), "0"), "%")
-	whole := 1.0
+	scale := 1.0
 	if percent {
-		whole = 100
+		scale = 100
 	}
-	jitter, ok := inRange(number, 0, whole)
+	jitter, ok := parseInRange(number, 0, scale)
 	if !ok {
-		r.at(path+".jitter", "invalid jitter %.100q: want 0%% to 100%%, or a fraction (examples: 20%%, 0.2)", f.Jitter)
+		r.errorAt(path+".jitter", "invalid jitter %.100q: want 0%% to 100%%, or a fraction (examples: 20%%, 0.2)", f.Jitter)
 	}
-	c.Jitter = jitter / whole
+	c.Jitter = jitter / scale
 	return c
 }
 
-// UsesSASL reports whether the clients get as far as naming a SASL mechanism.
+// UsesSASL reports whether the clients get as far as sending a SASL handshake.
 func (c *Clients) UsesSASL() bool {
 	return strings.HasPrefix(c.Protocol, "SASL") && c.Behaviour != "silent" && c.Behaviour != "half-hello"
 }
 
-// clientSASL resolves the keys mechanism, token-lifetime and reauthenticate.
-func (r *resolver) clientSASL(path string, f *FileClients, c *Clients) {
-	c.Mechanism = r.choice(path, "mechanism", f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
-	c.NoReauth = r.choice(path, "reauthenticate", string(f.Reauthenticate), "true", "false") == "false"
-	switch c.TokenLifetime = r.duration(path, "token-lifetime", f.TokenLifetime, 0); {
+// resolveClientSASL resolves the keys mechanism, token-lifetime and reauthenticate.
+func (r *resolver) resolveClientSASL(path string, f *FileClients, c *Clients) {
+	c.Mechanism = r.optionalEnum(path, "mechanism", f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
+	c.NoReauth = r.optionalEnum(path, "reauthenticate", string(f.Reauthenticate), "true", "false") == "false"
+	switch c.TokenLifetime = r.parseDuration(path, "token-lifetime", f.TokenLifetime, 0); {
 	case c.TokenLifetime%time.Second != 0:
-		r.at(path+".token-lifetime", "invalid token-lifetime %.100q: want whole seconds (examples: 5s, 1h)", f.TokenLifetime)
+		r.errorAt(path+".token-lifetime", "invalid token-lifetime %.100q: want whole seconds (examples: 5s, 1h)", f.TokenLifetime)
 	case c.Mechanism != "" && f.Properties["sasl.mechanism"]+f.Properties["sasl.mechanisms"] != "":
-		r.at(path+".mechanism", "the properties name a mechanism too: remove it there")
+		r.errorAt(path+".mechanism", "the properties name a mechanism too: remove it there")
 	case c.Broker != "" && !strings.HasPrefix(c.Listener.Protocol, "SASL") && !c.UsesSASL() && (c.Mechanism != "" || c.NoReauth):
-		r.at(path, "listener %s does not use SASL: remove mechanism and reauthenticate, or set listener", c.Listener.Name)
+		r.errorAt(path, "listener %s does not use SASL: remove mechanism and reauthenticate, or set listener", c.Listener.Name)
 	}
 }
 
-// choice returns the one of known that an optional key has, in any case, or "".
-func (r *resolver) choice(path, key, text string, known ...string) string {
+// optionalEnum returns the value in known that an optional key's text equals, ignoring case. It returns "" if the key
+// is absent, and also reports a problem if the value is unknown.
+func (r *resolver) optionalEnum(path, key, text string, known ...string) string {
 	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, text) }); i >= 0 {
 		return known[i]
 	}
-	if text != "" || r.written(path+"."+key) {
-		r.at(path+"."+key, "%s is %.100q, and client groups have only %s", key, text, strings.Join(known, ", "))
+	if text != "" || r.isWritten(path+"."+key) {
+		r.errorAt(path+"."+key, "%s is %.100q, and client groups have only %s", key, text, strings.Join(known, ", "))
 	}
 	return ""
 }

@@ -19,7 +19,7 @@ func TestAListOfConditionsIsARange(t *testing.T) {
 	}
 }
 
-func TestConditionsThatCannotMeanWhatTheySayAreRefused(t *testing.T) {
+func TestMeaninglessConditionsAreRefused(t *testing.T) {
 	for condition, want := range map[string]string{
 		`connected: [3, 6]`:             "each item needs an operator",
 		`connected: ["> 1", "< 1,000"]`: "without commas",
@@ -35,7 +35,7 @@ func TestConditionsThatCannotMeanWhatTheySayAreRefused(t *testing.T) {
 	}
 }
 
-func TestAMisplacedKeyGetsTheRemedy(t *testing.T) {
+func TestAMisplacedKeyGetsAHint(t *testing.T) {
 	for step, want := range map[string]string{
 		"{config: {max.connections: 5}}":    "7:15: the node's name is missing before max.connections: write config: {NODE: {max.connections: ...}}",
 		"{link: {loss: 5%}}":                "the subnet's name is missing before loss",

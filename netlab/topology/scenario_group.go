@@ -74,9 +74,9 @@ type FileClients struct {
 	RequestTimeout Text `json:"request-timeout,omitempty"`
 }
 
-// FileReconnect is the name of a preset, or a backoff of one's own.
+// FileReconnect is the name of a preset, or a custom backoff.
 type FileReconnect struct {
-	// Preset is set where the file has a name instead of a mapping.
+	// Preset is set if the file has a name instead of a mapping.
 	Preset string `json:"-"`
 	// The wait before the first retry, such as 100ms. It doubles after each failed attempt.
 	Backoff Text `json:"backoff"`
@@ -86,29 +86,30 @@ type FileReconnect struct {
 	Jitter Text `json:"jitter,omitempty"`
 }
 
-// Clients is a group of clients. If it has several [Clients.Origins], Subnet, From and To are those of the first.
+// Clients is a resolved client group. If it has several [Clients.Origins], the fields Subnet, From and To describe the
+// first.
 type Clients struct {
 	At     Position
 	Name   string
 	Count  int
 	Subnet string
-	From   netip.Prefix // within Subnet
+	From   netip.Prefix // the source range, within Subnet
 	To     []Endpoint
-	// Addresses, if there are any, are the clients' addresses in turn. From is then the first of them.
+	// Addresses, if not empty, are the source addresses, which the clients use in turn. From is then the first of them.
 	Addresses []netip.Addr
 	// Broker is the node whose Listener the clients use, directly or through an exec node.
 	Broker   string
 	Listener Listener
-	User     User    // the zero value: anonymous
-	Rate     float64 // first attempts per second; 0: all at once
-	Parallel int     // the most first attempts under way; 0: no limit
+	User     User    // the zero value for anonymous clients
+	Rate     float64 // first connection attempts per second; 0 for no limit
+	Parallel int     // the most first connection attempts in progress at a time; 0 for no limit
 
-	Protocol      string        // that the clients speak, which may not be the listener's
-	Mechanism     string        // "": one that the listener has
-	TokenLifetime time.Duration // 0: the default
+	Protocol      string        // the clients' security protocol, which may differ from the listener's
+	Mechanism     string        // the SASL mechanism; "" to choose one that the listener has
+	TokenLifetime time.Duration // the lifetime of OAUTHBEARER tokens; 0 for the default
 	NoReauth      bool
-	Lifetime      time.Duration // of a connection; 0: no limit
-	Acks          string        // 0, 1 or all; "": the default
+	Lifetime      time.Duration // how long a client keeps a connection; 0 for no limit
+	Acks          string        // 0, 1 or all; "" for the default
 
 	Behaviour                 string
 	Every                     time.Duration
@@ -122,9 +123,9 @@ type Clients struct {
 	App *App
 
 	Reconnect                    Reconnect
-	SetupTimeout, RequestTimeout time.Duration // 0: that of Reconnect
+	SetupTimeout, RequestTimeout time.Duration // 0 for the timeouts of Reconnect
 
-	others []Origin // after the first
+	extraOrigins []Origin // the origins after the first
 }
 
 // Endpoint is a port of a node.
@@ -133,9 +134,9 @@ type Endpoint struct {
 	Address netip.AddrPort
 }
 
-// Reconnect is a preset, or a backoff if Preset is "".
+// Reconnect is a reconnect policy: the name of a preset or, if Preset is "", a custom backoff.
 type Reconnect struct {
 	Preset       string
 	Backoff, Max time.Duration
-	Jitter       float64 // 0 to 1
+	Jitter       float64 // a fraction from 0 to 1
 }

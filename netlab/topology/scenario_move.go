@@ -7,40 +7,41 @@ import (
 	"strings"
 )
 
-// move resolves the new addresses of a step's node, and makes them spare addresses of that node.
-func (r *stepResolver) move(path string, texts []string, s *Step) {
+// resolveMove resolves the new addresses of a step's node, and adds them to that node's spare addresses.
+func (r *stepResolver) resolveMove(path string, texts []string, s *Step) {
 	if len(s.Names) != 1 {
-		r.at(path, "addresses belong to one node, and this step has %d: use a step for each", len(s.Names))
+		r.errorAt(path, "addresses belong to one node, and this step has %d: use a step for each", len(s.Names))
 		return
 	}
 	n := r.lab.NodeNamed(s.Names[0])
 	if n == nil {
-		return // that has been reported
+		return // the unknown node has been reported already
 	}
 	for i, text := range texts {
-		at := fmt.Sprintf("%s[%d]", path, i)
-		a, ok := r.address(at, text)
+		keyPath := fmt.Sprintf("%s[%d]", path, i)
+		a, ok := r.parseAddress(keyPath, text)
 		switch {
 		case !ok:
 			return
 		case slices.Contains(s.Addresses, a):
-			r.at(at, "%s is in the list twice", a)
+			r.errorAt(keyPath, "%s is in the list twice", a)
 		case !n.Addr(a.Is6()).IsValid():
-			r.at(at, "node %s has no address of the family of %s: give it one from the start", n.Name, a)
+			r.errorAt(keyPath, "node %s has no address of the family of %s: give it one from the start", n.Name, a)
 		case !slices.Contains(n.Addresses, a) && !slices.Contains(n.Spare, a):
-			r.claim(at, netip.PrefixFrom(a, a.BitLen()), "node "+n.Name)
+			r.claimPrefix(keyPath, netip.PrefixFrom(a, a.BitLen()), "node "+n.Name)
 			n.Spare = append(n.Spare, a)
 		}
 		s.Addresses = append(s.Addresses, a)
 	}
-	if why := r.whyNotMoved(n, s.Addresses); why != "" {
-		r.at(path, "node %s cannot move: %s", n.Name, why)
+	if reason := r.moveProblem(n, s.Addresses); reason != "" {
+		r.errorAt(path, "node %s cannot move: %s", n.Name, reason)
 	}
 	r.moved[n.Name] = s.Addresses
 }
 
-// whyNotMoved returns why a move would have no effect, or would break more than a real one does; otherwise "".
-func (r *stepResolver) whyNotMoved(n *Node, to []netip.Addr) string {
+// moveProblem returns the reason why a node cannot move to these addresses, or "" if it can. It rejects a move that
+// would have no effect, or would break more than a real change of address does.
+func (r *stepResolver) moveProblem(n *Node, to []netip.Addr) string {
 	current, moved := r.moved[n.Name]
 	if !moved {
 		current = n.Addresses

@@ -17,41 +17,41 @@ type FileNodeChange struct {
 	Addresses Strings `json:"addresses,omitempty"`
 }
 
-// nodeChange resolves the key with, which is at path.
-func (r *stepResolver) nodeChange(path string, f *FileNodeChange, s *Step) {
+// resolveNodeChange resolves the key with, which is at path.
+func (r *stepResolver) resolveNodeChange(path string, f *FileNodeChange, s *Step) {
 	switch {
 	case f == nil:
 		return
 	case !s.Action.traits().Starts:
-		r.at(path, "with has no effect without restart or start")
+		r.errorAt(path, "with has no effect without restart or start")
 	case f.Version == "" && len(f.Config) == 0 && len(f.Addresses) == 0:
-		r.at(path, "with is empty: want version, config or addresses")
+		r.errorAt(path, "with is empty: want version, config or addresses")
 	case f.Version != "":
 		var err error
 		if s.Version, err = kafkahome.ParseVersion(f.Version); err != nil {
-			r.at(path+".version", "%v", err)
+			r.errorAt(path+".version", "%v", err)
 		}
 	}
 	for _, name := range s.Names {
 		if n := r.lab.NodeNamed(name); n != nil && !n.Serves() {
-			r.at(path, "with is for nodes of kind broker or kafka, and %s is of kind %s", name, n.Kind)
+			r.errorAt(path, "with is for nodes of kind broker or kafka, and %s is of kind %s", name, n.Kind)
 		}
-		for _, key := range inFileOrder(r.resolver, path+".config", f.Config) {
+		for _, key := range keysInFileOrder(r.resolver, path+".config", f.Config) {
 			s.Configs = append(s.Configs, ConfigChange{r.position(path + ".config." + key), name, key, string(f.Config[key])})
 		}
 	}
 	if len(f.Addresses) > 0 && s.Action.traits().Starts {
-		r.move(path+".addresses", f.Addresses, s)
+		r.resolveMove(path+".addresses", f.Addresses, s)
 	}
 }
 
-// refusePaused reports a step that would wait for a paused node.
+// refusePaused reports a step whose action needs a response from a paused node.
 func (r *stepResolver) refusePaused(path string, s *Step) {
 	scope := s.Action.traits().Administers
 	for _, name := range r.lab.nodeNames(func(n *Node) bool { return r.paused[n.Name] && n.Kind != Exec }) {
 		named := scope == action.NamedBrokers && slices.Contains(s.Names, name)
 		if named || scope == action.AllBrokers {
-			r.at(path, "%s needs a response from node %s, which is paused in this step: resume it first", s.Action, name)
+			r.errorAt(path, "%s needs a response from node %s, which is paused in this step: resume it first", s.Action, name)
 		}
 	}
 }

@@ -8,13 +8,13 @@ import (
 // Origin is a range of addresses that clients come from, and the endpoints that they connect to from there.
 type Origin struct {
 	Subnet string
-	From   netip.Prefix // within Subnet
+	From   netip.Prefix // the source range, within Subnet
 	To     []Endpoint
 }
 
-// Origins returns where the group's clients come from. They are spread evenly over the origins.
+// Origins returns the address ranges that the group's clients connect from. The clients are spread evenly over them.
 func (c *Clients) Origins() []Origin {
-	return append([]Origin{{c.Subnet, c.From, c.To}}, c.others...)
+	return append([]Origin{{c.Subnet, c.From, c.To}}, c.extraOrigins...)
 }
 
 // comesFrom reports whether the group has an origin in one of the subnets.
@@ -22,7 +22,8 @@ func (c *Clients) comesFrom(subnets []string) bool {
 	return slices.ContainsFunc(c.Origins(), func(o Origin) bool { return slices.Contains(subnets, o.Subnet) })
 }
 
-// spreadOver gives the group every prefix of the subnets that one key of the file has created with count.
+// spreadOver makes every prefix of these subnets an origin of the group. The subnets are those that one key has
+// generated with count.
 func (c *Clients) spreadOver(subnets []Subnet) {
 	var all []Origin
 	for _, s := range subnets {
@@ -30,19 +31,20 @@ func (c *Clients) spreadOver(subnets []Subnet) {
 			all = append(all, Origin{Subnet: s.Name, From: p})
 		}
 	}
-	if len(all) > 0 { // otherwise the subnets' problem has been reported
-		c.Subnet, c.From, c.others = all[0].Subnet, all[0].From, all[1:]
+	if len(all) > 0 { // Otherwise the subnets are invalid, which has been reported already.
+		c.Subnet, c.From, c.extraOrigins = all[0].Subnet, all[0].From, all[1:]
 	}
 }
 
-// otherTargets gives each further origin the group's endpoints in its own address family.
-func (r *resolver) otherTargets(path string, c *Clients, lab *Lab) {
-	for i := range c.others {
-		o := &c.others[i]
+// resolveExtraOriginTargets gives each origin after the first the group's endpoints, with addresses in that origin's
+// family.
+func (r *resolver) resolveExtraOriginTargets(path string, c *Clients, lab *Lab) {
+	for i := range c.extraOrigins {
+		o := &c.extraOrigins[i]
 		for _, to := range c.To {
 			a := lab.NodeNamed(to.Node).Addr(o.From.Addr().Is6())
 			if !a.IsValid() {
-				r.at(path+".from", "node %s has no address of the family of %s", to.Node, o.From)
+				r.errorAt(path+".from", "node %s has no address of the family of %s", to.Node, o.From)
 				return
 			}
 			o.To = append(o.To, Endpoint{to.Node, netip.AddrPortFrom(a, to.Address.Port())})
@@ -50,17 +52,18 @@ func (r *resolver) otherTargets(path string, c *Clients, lab *Lab) {
 	}
 }
 
-// checkPorts refuses more clients than an origin has ephemeral ports for.
-func (r *resolver) checkPorts(path string, c *Clients) {
-	if len(c.To) == 0 || len(c.Addresses) > 0 || c.Count > maxClients { // the fleet checks the ports of listed addresses
+// checkEphemeralPorts reports a group that has more clients per origin than the origin has ephemeral ports.
+func (r *resolver) checkEphemeralPorts(path string, c *Clients) {
+	// For explicit addresses, the fleet does this check.
+	if len(c.To) == 0 || len(c.Addresses) > 0 || c.Count > maxClients {
 		return
 	}
 	origins := c.Origins()
-	each := (c.Count + len(origins) - 1) / len(origins)
+	perOrigin := (c.Count + len(origins) - 1) / len(origins)
 	for _, o := range origins {
 		addresses := 1 << min(o.From.Addr().BitLen()-o.From.Bits(), 10)
-		if most := addresses * len(c.To) * ephemeralPorts; each > most {
-			r.at(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses", each, printPrefix(o.From), most)
+		if capacity := addresses * len(c.To) * ephemeralPorts; perOrigin > capacity {
+			r.errorAt(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses", perOrigin, formatPrefix(o.From), capacity)
 			return
 		}
 	}

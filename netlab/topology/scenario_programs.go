@@ -11,15 +11,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition"
 )
 
-func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
-	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(texts(f.Env))}
+func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
+	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(toStringMap(f.Env))}
 	if f.In == "" {
-		r.at(path, "in is missing: the subnet or node to run the program in")
+		r.errorAt(path, "in is missing: the subnet or node to run the program in")
 	} else {
-		r.among(path+".in", "node or subnet", f.In, r.members())
+		r.checkKnown(path+".in", "node or subnet", f.In, r.memberNames())
 	}
 	if len(f.Cmd) == 0 || strings.TrimSpace(f.Cmd[0]) == "" {
-		r.at(path, "cmd is missing: the program to run")
+		r.errorAt(path, "cmd is missing: the program to run")
 	}
 	if len(f.Cmd) == 1 {
 		s.Program.Cmd = []string{"sh", "-c", f.Cmd[0]}
@@ -27,19 +27,19 @@ func (r *stepResolver) execAction(path string, f *FileExec, s *Step) {
 	if f.Background != "" {
 		var err error
 		if s.Program.Background, err = strconv.ParseBool(string(f.Background)); err != nil {
-			r.at(path+".background", "invalid background %.100q: want true or false", f.Background)
+			r.errorAt(path+".background", "invalid background %.100q: want true or false", f.Background)
 		}
 	}
-	if f.Name == "" && !r.written(path+".name") {
+	if f.Name == "" && !r.isWritten(path+".name") {
 		return
 	}
-	r.name(path+".name", f.Name)
+	r.checkName(path+".name", f.Name)
 	switch {
 	case r.lab.NodeNamed(f.Name) != nil:
-		r.at(path+".name", "name %q is taken: it is a node", f.Name)
+		r.errorAt(path+".name", "name %q is taken: it is a node", f.Name)
 		return
 	case r.programs[f.Name]:
-		r.at(path+".name", "program %s is already running: stop or await it first, or use another name", f.Name)
+		r.errorAt(path+".name", "program %s is already running: stop or await it first, or use another name", f.Name)
 	}
 	r.programs[f.Name] = s.Program.Background
 }
@@ -49,66 +49,67 @@ func (r *stepResolver) isProgram(name string) bool {
 	return started
 }
 
-// programAction resolves an action on named programs.
-func (r *stepResolver) programAction(path string, s *Step) {
+// resolveProgramAction resolves an action on named programs.
+func (r *stepResolver) resolveProgramAction(path string, s *Step) {
 	s.Programs, s.Names = s.Names, nil
 	if !s.Action.traits().ChecksExit {
-		r.at(path, "%s is for nodes: end a program with stop or await, and start it with exec", s.Action)
+		r.errorAt(path, "%s is for nodes: end a program with stop or await, and start it with exec", s.Action)
 		return
 	}
 	for _, name := range s.Programs {
 		switch {
 		case r.lab.NodeNamed(name) != nil:
-			r.at(path, "%s is a node: %s nodes and programs in separate steps", name, s.Action)
+			r.errorAt(path, "%s is a node: %s nodes and programs in separate steps", name, s.Action)
 		case len(r.programs) == 0:
-			r.at(path, "unknown program %.100q: no earlier exec step has a name, and it is not a node", name)
-		case !r.among(path, "program", name, natural(r.programs)):
+			r.errorAt(path, "unknown program %.100q: no earlier exec step has a name, and it is not a node", name)
+		case !r.checkKnown(path, "program", name, naturalKeys(r.programs)):
 		case !r.programs[name]:
-			r.at(path, "program %s has ended in an earlier step: %s needs one that runs with background: true", name, s.Action)
+			r.errorAt(path, "program %s has ended in an earlier step: %s needs one that runs with background: true", name, s.Action)
 		default:
 			r.programs[name] = false
 		}
 	}
 }
 
-// exit resolves the keys status and output.
-func (r *stepResolver) exit(path string, f *FileStep, s *Step) *Exit {
+// resolveExit resolves the keys status and output.
+func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
 	e := &Exit{StatusAt: r.position(path + "." + string(s.Action))}
 	key := ""
-	if f.Output != "" || r.written(path+".output") {
-		key, e.OutputAt, e.Output = "output", r.position(path+".output"), r.linePattern(path+".output", f.Output)
+	if f.Output != "" || r.isWritten(path+".output") {
+		key, e.OutputAt, e.Output = "output", r.position(path+".output"), r.compileLinePattern(path+".output", f.Output)
 	}
-	if f.Status != "" || r.written(path+".status") {
+	if f.Status != "" || r.isWritten(path+".status") {
 		n, err := strconv.ParseUint(string(f.Status), 10, 8)
 		if err != nil {
-			r.at(path+".status", "invalid status %.100q: want an exit status from 0 to 255", f.Status)
+			r.errorAt(path+".status", "invalid status %.100q: want an exit status from 0 to 255", f.Status)
 		}
 		key, e.StatusAt, e.Status = "status", r.position(path+".status"), int(n)
 	}
 	e.MustRun = s.Action == ActionStop && len(s.Programs) > 0 && key != "status"
 	e.AnyStatus = s.Action == ActionAwait && len(s.Names) > 0 && key != "status"
-	others := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(s.Names, n.Name) })
-	switch at := path + "." + key; {
+	nonExecNodes := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(s.Names, n.Name) })
+	switch keyPath := path + "." + key; {
 	case key == "" && e.AnyStatus:
-		r.at(path+".await", "await would accept any end of a node, even a failed start: add status or output")
+		r.errorAt(path+".await", "await would accept any end of a node, even a failed start: add status or output")
 	case key == "" && len(s.Programs) == 0:
 		return nil
 	case key == "":
 	case s.Program.Background:
-		r.at(at, "%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await", key)
+		r.errorAt(keyPath, "%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await", key)
 	case !s.Action.traits().ChecksExit:
-		r.at(at, "%s has no effect without stop, await or exec", key)
-	case s.Action == ActionStop && len(others) > 0:
-		r.at(at, "%s is for programs and nodes of kind exec, and %s is not one", key, others[0])
+		r.errorAt(keyPath, "%s has no effect without stop, await or exec", key)
+	case s.Action == ActionStop && len(nonExecNodes) > 0:
+		r.errorAt(keyPath, "%s is for programs and nodes of kind exec, and %s is not one", key, nonExecNodes[0])
 	}
 	return e
 }
 
-// linePattern compiles a regular expression that some lines of text match, and others do not.
-func (r *resolver) linePattern(path, pattern string) *regexp.Regexp {
+// compileLinePattern compiles a regular expression for single lines of output. It reports a pattern that is invalid,
+// contains a line break, or matches every line.
+func (r *resolver) compileLinePattern(path, pattern string) *regexp.Regexp {
 	re, err := regexp.Compile(pattern)
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		r.at(path, "invalid output %.100q: %s; want a regular expression in RE2 syntax, with \\ before a literal ( [ * + or ?", pattern, invalid.Code)
+		r.errorAt(path, "invalid output %.100q: %s; want a regular expression in RE2 syntax, with \\ before a literal ( [ * + or ?", pattern, invalid.Code)
 		return nil
 	}
 	var printable []byte
@@ -117,9 +118,9 @@ func (r *resolver) linePattern(path, pattern string) *regexp.Regexp {
 	}
 	switch {
 	case strings.Contains(pattern, "\n") || strings.Contains(strings.ReplaceAll(pattern, `\\`, ""), `\n`):
-		r.at(path, "output %.100q has a line break: it is matched against one line at a time", pattern)
+		r.errorAt(path, "output %.100q has a line break: it is matched against one line at a time", pattern)
 	case re.MatchString("") && re.Match(printable):
-		r.at(path, "output %.100q matches every line: want text that the program prints, such as 'lost 0 records'", pattern)
+		r.errorAt(path, "output %.100q matches every line: want text that the program prints, such as 'lost 0 records'", pattern)
 	}
 	return re
 }
@@ -130,8 +131,9 @@ const (
 	neverPrintsMetric = "never-prints"
 )
 
-// outputCheck resolves a condition on the new lines of a program's output. isOne is false for any other metric.
-func (r *stepResolver) outputCheck(path, metric, pattern string, s *Step, waits bool) (checks []Check, isOne bool) {
+// resolveOutputCheck resolves NAME.prints or NAME.never-prints, a condition on the new lines of a program's output.
+// isOutputCheck is false for any other metric.
+func (r *stepResolver) resolveOutputCheck(path, metric, pattern string, s *Step, isUntil bool) (checks []Check, isOutputCheck bool) {
 	i := strings.LastIndexByte(metric, '.')
 	name := metric[:max(i, 0)]
 	kind := metric[i+1:]
@@ -141,18 +143,18 @@ func (r *stepResolver) outputCheck(path, metric, pattern string, s *Step, waits 
 	runsInStep := r.programs[name] || slices.Contains(s.Programs, name) || s.Program.Name == name
 	switch {
 	case !r.isProgram(name):
-		r.at(path, "%s needs the name of a program that an exec step has started, as in app.%s", metric, kind)
+		r.errorAt(path, "%s needs the name of a program that an exec step has started, as in app.%s", metric, kind)
 	case !runsInStep:
-		r.at(path, "program %s has ended in an earlier step, and prints no more", name)
-	case waits && kind == neverPrintsMetric:
-		r.at(path, "until cannot wait for a line that never comes: move %s to assert", metric)
+		r.errorAt(path, "program %s has ended in an earlier step, and prints no more", name)
+	case isUntil && kind == neverPrintsMetric:
+		r.errorAt(path, "until cannot wait for a line that never comes: move %s to assert", metric)
 	}
 	scope := condition.Scope{Metrics: []condition.Metric{{Name: kind, Prefix: condition.ProgramPrefix, Counter: true}}}
 	lines := "> 0"
 	if kind == neverPrintsMetric {
 		lines = "0"
 	}
-	c, _ := scope.ParsePair(kind, lines) // both are valid
+	c, _ := scope.ParsePair(kind, lines) // cannot fail: both arguments are valid
 	c.Prefix = name
-	return []Check{{Condition: c, At: r.position(path), Line: r.linePattern(path, pattern)}}, true
+	return []Check{{Condition: c, At: r.position(path), Line: r.compileLinePattern(path, pattern)}}, true
 }

@@ -26,7 +26,7 @@ func TestStopAndAwaitReferToNamedPrograms(t *testing.T) {
 	}
 }
 
-func TestMistakesAboutProgramsAreReportedAtTheirPlace(t *testing.T) {
+func TestProgramProblemsAreReportedAtTheirPosition(t *testing.T) {
 	for _, c := range [][2]string{
 		{"{exec: {name: lb, in: dc, cmd: x}}", `7:13: name "lb" is taken: it is a node`},
 		{"{exec: {name: app, in: dc, cmd: x}}", "program app is already running"},

@@ -36,7 +36,7 @@ steps:
 	}
 }
 
-func TestMistakesInClientsAreReportedAtTheirPlace(t *testing.T) {
+func TestClientProblemsAreReportedAtTheirPosition(t *testing.T) {
 	for group, want := range map[string]string{
 		"{cont: 1, from: dc}":                                       `6:7: unknown key "cont"`,
 		"{count: 0, from: dc}":                                      "6:7: group a needs a count from 1",
@@ -62,7 +62,7 @@ func TestMistakesInClientsAreReportedAtTheirPlace(t *testing.T) {
 	}
 }
 
-func TestMistakesInStepsAreReportedAtTheirPlace(t *testing.T) {
+func TestStepProblemsAreReportedAtTheirPosition(t *testing.T) {
 	for step, want := range map[string]string{
 		"{connect: b}":                `7:6: unknown client group "b"`,
 		"{connect: a, stop: b1}":      "7:18: a step has one action",

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func TestSharesAndPercentilesAreRefusedUnlessTheyMeanSomething(t *testing.T) {
+func TestMeaninglessPercentagesAndPercentilesAreRefused(t *testing.T) {
 	const head = "name: x\nnodes: {b: {kind: broker}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\nclients: {p1: {count: 5}}\n"
 	for condition, valid := range map[string]bool{
 		`errors: "< 0.5 %"`: true, `connected: 100%`: true, `connected: [">= 99%", "<= 5"]`: true, `p1.request.p99.9: "< 1s"`: true,

@@ -22,78 +22,81 @@ const (
 	maxLineBytes   = 64 << 10
 )
 
-// sideFile returns the path of the file that a key names, or "" if there is none or it cannot be used.
-func (r *resolver) sideFile(key, name string) string {
+// resolveSideFile returns the path of the file that a key such as acl-file names. It returns "" if the key is not set,
+// and also reports a problem if the file cannot be used.
+func (r *resolver) resolveSideFile(key, name string) string {
 	if name == "" {
 		return ""
 	}
 	if !filepath.IsAbs(name) {
-		name = filepath.Join(r.folder, name)
+		name = filepath.Join(r.dir, name)
 	}
 	info, err := os.Stat(name)
 	switch {
-	case r.allow != nil && r.allow(name) != nil:
-		r.at(key, "%v", r.allow(name))
+	case r.checkFile != nil && r.checkFile(name) != nil:
+		r.errorAt(key, "%v", r.checkFile(name))
 	case err != nil:
-		r.at(key, "read %s: %v", key, err)
+		r.errorAt(key, "read %s: %v", key, err)
 	case !info.Mode().IsRegular():
-		r.at(key, "%s is not a file", name)
+		r.errorAt(key, "%s is not a file", name)
 	default:
 		return name
 	}
 	return ""
 }
 
-// readLines decodes each line of a JSON-lines file and calls use with a resolver that reports problems at that line.
-func readLines[T any](r *resolver, key, path string, limit int, use func(at *resolver, line int, value *T)) {
+// readJSONLines decodes each line of a JSON-lines file, and calls use with the value and a resolver that reports
+// problems at that line. It does nothing if path is "".
+func readJSONLines[T any](r *resolver, key, path string, limit int, use func(lineResolver *resolver, line int, value *T)) {
 	if path == "" {
 		return
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		r.at(key, "read %s: %v", key, err)
+		r.errorAt(key, "read %s: %v", key, err)
 		return
 	}
 	defer file.Close() //nolint:errcheck // it is only read
-	at := &resolver{report: &report{file: path, places: map[string]place{}}}
+	lineResolver := &resolver{reporter: &reporter{file: path, positions: map[string]textPosition{}}}
 	in := bufio.NewReader(file)
 	start, _ := in.Peek(2) // a later read returns the error again
 	utf16 := texttable.IsUTF16(start)
 	lines := bufio.NewScanner(texttable.NewReader(in))
 	lines.Buffer(nil, maxLineBytes)
 	line, entries := 1, 0
-	for ; lines.Scan() && len(at.problems) <= maxProblems; line++ {
-		at.places[""] = place{line, 1}
-		text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff"))) // files that were joined have more marks
+	for ; lines.Scan() && len(lineResolver.problems) <= maxProblems; line++ {
+		lineResolver.positions[""] = textPosition{line, 1}
+		// Concatenated files can have a byte order mark on any line.
+		text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
 		if len(text) == 0 {
 			continue
 		}
 		entries++
 		if entries > limit {
-			at.at("", "%s has more than %d entries", key, limit)
+			lineResolver.errorAt("", "%s has more than %d entries", key, limit)
 			break
 		}
-		if _, err := checkText(text, utf16); err != nil {
-			at.at("", "%v", err)
+		if _, err := checkEncoding(text, utf16); err != nil {
+			lineResolver.errorAt("", "%v", err)
 			break
 		}
 		var value T
 		if err := decodeLine(text, &value); err != nil {
-			at.at("", "%s: want one JSON object per line", strings.TrimPrefix(err.Error(), "json: "))
+			lineResolver.errorAt("", "%s: want one JSON object per line", strings.TrimPrefix(err.Error(), "json: "))
 			continue
 		}
-		use(at, line, &value)
+		use(lineResolver, line, &value)
 	}
-	at.places[""] = place{line, 1}
+	lineResolver.positions[""] = textPosition{line, 1}
 	switch err := lines.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
-		at.at("", "the line is longer than %d bytes: want one JSON object per line", maxLineBytes)
+		lineResolver.errorAt("", "the line is longer than %d bytes: want one JSON object per line", maxLineBytes)
 	case err != nil:
-		at.at("", "read %s: %v", key, err)
+		lineResolver.errorAt("", "read %s: %v", key, err)
 	case entries == 0:
-		r.at(key, "%s is empty", path)
+		r.errorAt(key, "%s is empty", path)
 	}
-	r.problems = append(r.problems, at.problems...)
+	r.problems = append(r.problems, lineResolver.problems...)
 }
 
 func decodeLine(text []byte, into any) error {
@@ -105,11 +108,12 @@ func decodeLine(text []byte, into any) error {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("text follows the object")
 	}
-	return uniqueKeys(json.NewDecoder(bytes.NewReader(text)))
+	return checkUniqueKeys(json.NewDecoder(bytes.NewReader(text)))
 }
 
-// uniqueKeys reads one value without arrays, and refuses an object with a repeated key: Decode would keep only the last.
-func uniqueKeys(d *json.Decoder) error {
+// checkUniqueKeys reads one JSON value, which must not contain arrays, and returns an error if an object repeats a key.
+// Decode would silently keep the last value.
+func checkUniqueKeys(d *json.Decoder) error {
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return err
 	}
@@ -124,7 +128,7 @@ func uniqueKeys(d *json.Decoder) error {
 			return fmt.Errorf("the key %q is repeated", t)
 		}
 		keys = append(keys, key)
-		if err := uniqueKeys(d); err != nil {
+		if err := checkUniqueKeys(d); err != nil {
 			return err
 		}
 	}

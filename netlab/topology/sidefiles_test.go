@@ -13,7 +13,7 @@ const (
 	expectEntry      = `{"principal": "User:ann", "from": "10.1.0.1", "resource": "Topic:t", "operations": {"READ": "deny"}}`
 )
 
-func withSideFiles(t *testing.T, users, expect string) (*Lab, error) {
+func parseWithSideFiles(t *testing.T, users, expect string) (*Lab, error) {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"users.jsonl": users, "expect.jsonl": expect} {
@@ -27,7 +27,7 @@ func withSideFiles(t *testing.T, users, expect string) (*Lab, error) {
 func TestSideFilesAreReadAsWindowsSavesThem(t *testing.T) {
 	users := savedOnWindows(userEntry + "\n")
 	for form, expect := range savedOnWindows(expectEntry + "\n\n" + expectEntry) {
-		lab, err := withSideFiles(t, users[form], expect)
+		lab, err := parseWithSideFiles(t, users[form], expect)
 		if err != nil {
 			t.Fatalf("%s: %v", form, err)
 		}
@@ -55,7 +55,7 @@ func TestProblemsInSideFilesNameFileAndLine(t *testing.T) {
 		{userEntry, strings.Replace(expectEntry, `"deny"`, `"deny", "READ": "allow"`, 1), `the key "READ" is repeated`},
 		{userEntry, "\n", "expect.jsonl is empty"},
 	} {
-		if _, err := withSideFiles(t, test.users, test.expect); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := parseWithSideFiles(t, test.users, test.expect); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("error = %v, want %q", err, test.want)
 		}
 	}

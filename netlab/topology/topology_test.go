@@ -69,7 +69,7 @@ nodes:
 	}
 }
 
-func TestCountCutsSubnetsAroundWhatIsTaken(t *testing.T) {
+func TestGeneratedSubnetsSkipClaimedRanges(t *testing.T) {
 	lab := parse(t, `
 name: x
 nodes: {b: {kind: broker, addresses: 10.8.2.9}}
@@ -116,8 +116,9 @@ func TestNodesAreOrderedByTheNumbersInTheirNames(t *testing.T) {
 	}
 }
 
-// Each wrong file with the place and the beginning of every problem that must be reported, and no others.
-func TestEveryProblemIsReportedAtItsPlace(t *testing.T) {
+// Each case is an invalid file, with the position and the start of the text of exactly the problems that must be
+// reported.
+func TestEveryProblemIsReportedAtItsPosition(t *testing.T) {
 	for _, test := range []struct {
 		name, text string
 		want       []string
@@ -234,7 +235,7 @@ func TestDeepAndLargeFilesAreRefused(t *testing.T) {
 	}
 }
 
-func TestHundredProblemsAreEnough(t *testing.T) {
+func TestAtMostAHundredProblemsAreReported(t *testing.T) {
 	_, err := Parse("lab.yaml", []byte("name: x\nsubnets:\n"+strings.Repeat("  a: {}\n", 1000)))
 	var problems InvalidError
 	if !errors.As(err, &problems) || len(problems) != maxProblems+1 || problems[maxProblems].Text != "further problems are not shown" {
@@ -242,7 +243,7 @@ func TestHundredProblemsAreEnough(t *testing.T) {
 	}
 }
 
-func TestRulesAndExpectationsAreReadInKafkasWords(t *testing.T) {
+func TestACLsAndExpectationsUseKafkasNames(t *testing.T) {
 	lab := parse(t, `
 name: x
 nodes: {b: {kind: broker}}
@@ -276,7 +277,7 @@ expect:
 	}
 }
 
-func TestResolveOfAFileMadeInGo(t *testing.T) {
+func TestResolveOfAFileBuiltInGo(t *testing.T) {
 	f := File{Name: "x", Nodes: map[string]FileNode{"b": {Kind: Broker}}, Subnets: map[string]FileSubnet{"s": {CIDR: Strings{"10.0.0.0/24"}}}}
 	lab, err := f.Resolve(".")
 	if err != nil || len(lab.Subnets) != 1 {
@@ -305,8 +306,8 @@ func parse(t *testing.T, text string, problem ...string) *Lab {
 	return lab
 }
 
-// A text gives a lab whose prefixes and addresses are all disjoint, or problems that each stand in the text. It never
-// panics, and what it accepts it accepts again.
+// FuzzParse checks that Parse never panics. It must return either a lab whose prefixes and addresses are disjoint, or
+// problems whose positions are inside the text. A text that it accepts once must be accepted again.
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("../../examples/*.yaml")
 	if err != nil {
@@ -323,7 +324,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("name: &a x\nnodes: {b: *a, <<: *a}")
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "config-file") {
-			return // it would read what the fuzzer names
+			return // Parse would read a file that the fuzzer has named
 		}
 		lab, err := Parse("lab.yaml", []byte(text))
 		if err != nil {

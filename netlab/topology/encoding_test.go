@@ -10,7 +10,7 @@ import (
 	"unicode/utf16"
 )
 
-func inUTF16(text string, order binary.AppendByteOrder) string {
+func encodeUTF16(text string, order binary.AppendByteOrder) string {
 	var b []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = order.AppendUint16(b, unit)
@@ -23,7 +23,7 @@ func savedOnWindows(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
 		"CRLF": crlf, "BOM": "\ufeff" + text, "BOM and CRLF": "\ufeff" + crlf,
-		"UTF-16LE": inUTF16("\ufeff"+crlf, binary.LittleEndian), "UTF-16BE": inUTF16("\ufeff"+crlf, binary.BigEndian),
+		"UTF-16LE": encodeUTF16("\ufeff"+crlf, binary.LittleEndian), "UTF-16BE": encodeUTF16("\ufeff"+crlf, binary.BigEndian),
 	}
 }
 
@@ -62,15 +62,15 @@ func TestLabFilesSavedOnWindowsHaveTheSameLineNumbers(t *testing.T) {
 
 func TestUnreadableCharactersAreNamedWithTheirLine(t *testing.T) {
 	const text = "name: x\nnodes: {b: {kind: broker}}\n"
-	wide := inUTF16("\ufeff"+text, binary.LittleEndian)
+	wide := encodeUTF16("\ufeff"+text, binary.LittleEndian)
 	for saved, want := range map[string]string{
-		text + "# gr\xfc\xdf\n":            "lab.yaml:3:1: the line is not UTF-8",
-		"name:\u00a0x\nnodes: {}\n":        "lab.yaml:1:1: the line has a no-break space",
-		"\ufeff" + text + "# \xfc\n":       "lab.yaml:3:1: the line is not UTF-8",
-		wide[:len(wide)-1]:                 "lab.yaml:2:1: the line is not valid UTF-16",
-		wide + "#\x00\x00\xd8\n\x00":       "lab.yaml:3:1: the line is not valid UTF-16",
-		inUTF16(text, binary.LittleEndian): "lab.yaml:1:1: the line has a zero byte",
-		"\xff\xfe\x00\x00n\x00\x00\x00":    "lab.yaml:1:1: the line has a zero byte",
+		text + "# gr\xfc\xdf\n":                "lab.yaml:3:1: the line is not UTF-8",
+		"name:\u00a0x\nnodes: {}\n":            "lab.yaml:1:1: the line has a no-break space",
+		"\ufeff" + text + "# \xfc\n":           "lab.yaml:3:1: the line is not UTF-8",
+		wide[:len(wide)-1]:                     "lab.yaml:2:1: the line is not valid UTF-16",
+		wide + "#\x00\x00\xd8\n\x00":           "lab.yaml:3:1: the line is not valid UTF-16",
+		encodeUTF16(text, binary.LittleEndian): "lab.yaml:1:1: the line has a zero byte",
+		"\xff\xfe\x00\x00n\x00\x00\x00":        "lab.yaml:1:1: the line has a zero byte",
 	} {
 		if _, err := Parse("lab.yaml", []byte(saved)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse(%q) = %v, want %q", saved, err, want)

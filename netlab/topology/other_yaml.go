@@ -8,15 +8,16 @@ import (
 	"github.com/goccy/go-yaml/parser"
 )
 
-// IsOtherYAML reports whether content is valid YAML for another purpose, such as a Compose file. It is false for all that could be a
-// damaged lab file: an empty text, a syntax error, a document with a key such as nodes or Steps, or a scenario in a list or below a key.
+// IsOtherYAML reports whether content is valid YAML for another purpose, such as a Compose file. It returns false for
+// anything that could be a damaged lab file: empty text, a syntax error, a document with a key such as nodes or Steps,
+// or a scenario nested in a list or below a key.
 func IsOtherYAML(content []byte) (other bool) {
 	text, _, err := decodeText(content)
-	if err != nil || len(text) > maxSaved || tooDeep(text) > 0 {
+	if err != nil || len(text) > maxEncodedBytes || findTooDeepLine(text) > 0 {
 		return false
 	}
 	defer func() {
-		if recover() != nil { // see parseYAML
+		if recover() != nil { // The YAML parser can panic: see parseYAML.
 			other = false
 		}
 	}()
@@ -34,7 +35,7 @@ func IsOtherYAML(content []byte) (other bool) {
 		if hasScenario || hasLabKey(doc.Body) || hasKey(doc.Body, "steps") {
 			return false
 		}
-		for _, e := range topLevel(doc.Body) {
+		for _, e := range topLevelEntries(doc.Body) {
 			other = other || e.key != "name" && e.key != varsKey
 		}
 		_, isList := doc.Body.(*ast.SequenceNode)
@@ -47,5 +48,5 @@ func hasLabKey(n ast.Node) bool { return hasKey(n, "nodes", "brokers", "subnets"
 
 // hasKey reports whether n is a mapping with one of these keys, in any case.
 func hasKey(n ast.Node, keys ...string) bool {
-	return slices.ContainsFunc(topLevel(n), func(e entry) bool { return slices.Contains(keys, strings.ToLower(e.key)) })
+	return slices.ContainsFunc(topLevelEntries(n), func(e mappingEntry) bool { return slices.Contains(keys, strings.ToLower(e.key)) })
 }

@@ -1,0 +1,262 @@
+package topology
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+)
+
+// Limits of topics, ACLs and expectations in a lab file.
+const (
+	maxPartitions = 1000
+	maxTextField  = 4096 // the most bytes in a value such as a principal, host or resource name
+)
+
+// clusterResourceName is the fixed name of Kafka's CLUSTER resource.
+const clusterResourceName = "kafka-cluster"
+
+// operationsByResourceType returns the operations that apply to each resource type, as in Kafka's AclEntry.
+func operationsByResourceType() map[string][]string {
+	return map[string][]string{
+		"TOPIC":            {"READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
+		"GROUP":            {"READ", "DELETE", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
+		"CLUSTER":          {"CREATE", "ALTER", "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE"},
+		"TRANSACTIONAL_ID": {"WRITE", "DESCRIBE", "TWO_PHASE_COMMIT"},
+		"DELEGATION_TOKEN": {"DESCRIBE"},
+		"USER":             {"CREATE_TOKENS", "DESCRIBE_TOKENS"},
+	}
+}
+
+func resourceTypes() []string { return slices.Sorted(maps.Keys(operationsByResourceType())) }
+
+// allOperations returns the operations of all resource types, and ALL, sorted.
+func allOperations() []string {
+	all := []string{"ALL"}
+	for _, operations := range operationsByResourceType() {
+		all = append(all, operations...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// matchEnum returns the value in known that equals text, ignoring case, underscores and hyphens.
+func matchEnum(text string, known []string) (string, bool) {
+	stripSeparators := func(s string) string { return strings.ReplaceAll(strings.ReplaceAll(s, "_", ""), "-", "") }
+	text = stripSeparators(text)
+	for _, k := range known {
+		if strings.EqualFold(text, stripSeparators(k)) {
+			return k, true
+		}
+	}
+	return "", false
+}
+
+func (r *resolver) resolveTopics(f *File) []Topic {
+	var all []Topic
+	for _, name := range naturalKeys(f.Topics) {
+		path, t := "topics."+name, f.Topics[name]
+		if kafkaconfig.CheckTopicName(name) != "" {
+			r.errorAt(path, "topic %.300q: want at most %d letters, digits and . _ -", name, kafkaconfig.MaxTopicName)
+		}
+		if t.Partitions < 0 || t.Partitions > maxPartitions {
+			r.errorAt(path+".partitions", "partitions is %d: want 1 to %d", t.Partitions, maxPartitions)
+		}
+		all = append(all, Topic{name, max(t.Partitions, 1)})
+	}
+	return all
+}
+
+// itemPositions returns the positions of the n items of the list at key.
+func (r *resolver) itemPositions(key string, n int) []Position {
+	var all []Position
+	for i := range n {
+		all = append(all, r.position(fmt.Sprintf("%s[%d]", key, i)))
+	}
+	return all
+}
+
+func (r *resolver) resolveACLs(key string, given []FileACL) []ACL {
+	var all []ACL
+	for i := range given {
+		path, a := fmt.Sprintf("%s[%d]", key, i), &given[i]
+		acl := ACL{Principal: a.Principal, Host: a.Host, Permission: "ALLOW", Pattern: "LITERAL"}
+		r.checkPrincipal(path, a.Principal)
+		if a.Host == "" {
+			acl.Host = "*"
+		}
+		r.checkLength(path+".host", "host", a.Host)
+		acl.Resource = r.parseResource(path, a.Resource)
+		acl.Operation = r.requireEnum(path, "operation", a.Operation, allOperations())
+		if a.Permission != "" {
+			acl.Permission = r.requireEnum(path, "permission", a.Permission, []string{"ALLOW", "DENY"})
+		}
+		if a.Pattern != "" {
+			acl.Pattern = r.requireEnum(path, "pattern", a.Pattern, []string{"LITERAL", "PREFIXED"})
+		}
+		all = append(all, acl)
+	}
+	return all
+}
+
+// resolveExpectations resolves the key expect, followed by the entries of expect-file.
+func (r *resolver) resolveExpectations(f *File, lab *Lab) []Expectation {
+	var all []Expectation
+	for i := range f.Expect {
+		path := fmt.Sprintf("expect[%d]", i)
+		expectation := r.resolveExpectation(path, &f.Expect[i], f, lab)
+		expectation.Line = r.positions[path].line
+		all = append(all, expectation)
+	}
+	file := r.resolveSideFile("expect-file", f.ExpectFile)
+	readJSONLines(r, "expect-file", file, maxExpectLines, func(lineResolver *resolver, line int, e *FileExpectation) {
+		expectation := lineResolver.resolveExpectation("", e, f, lab)
+		expectation.File, expectation.Line = file, line
+		all = append(all, expectation)
+	})
+	return all
+}
+
+func (r *resolver) resolveExpectation(path string, e *FileExpectation, f *File, lab *Lab) Expectation {
+	r.checkPrincipal(path, e.Principal)
+	expectation := Expectation{Principal: e.Principal, Resource: r.parseResource(path, e.Resource)}
+	expectation.From = r.parseClientAddress(path, e.From, lab)
+	expectation.Listener = r.resolveListenerName(path, e.Listener, lab)
+	expectation.Operations = r.resolveExpectedOperations(path, f, e, expectation.Resource.Type)
+	return expectation
+}
+
+// parseClientAddress parses the key from of an expectation, and checks that the address is in one of the lab's subnets.
+func (r *resolver) parseClientAddress(path, text string, lab *Lab) netip.Addr {
+	if text == "" {
+		r.errorAt(path, "from is missing: want the client's address")
+		return netip.Addr{}
+	}
+	a, err := netip.ParseAddr(text)
+	if err != nil || a.Zone() != "" {
+		r.errorAt(path+".from", "invalid IP address %q", text)
+		return netip.Addr{}
+	}
+	for i := range lab.Subnets {
+		if slices.ContainsFunc(lab.Subnets[i].Prefixes, func(p netip.Prefix) bool { return p.Contains(a) }) {
+			return a
+		}
+	}
+	r.errorAt(path+".from", "%s is in no subnet of the lab", text)
+	return a
+}
+
+// resolveListenerName checks that some broker has a listener with this name, ignoring case, and returns the name as
+// that broker spells it.
+func (r *resolver) resolveListenerName(path, name string, lab *Lab) string {
+	if name == "" {
+		return ""
+	}
+	var known []string
+	for i := range lab.Nodes {
+		for _, l := range lab.Nodes[i].Listeners {
+			if strings.EqualFold(l.Name, name) {
+				return l.Name
+			}
+			known = append(known, l.Name)
+		}
+	}
+	r.errorAt(path+".listener", "no broker has a listener %q%s", name, suggest(name, known))
+	return name
+}
+
+func (r *resolver) resolveExpectedOperations(path string, f *File, e *FileExpectation, resourceType string) []ExpectedOperation {
+	if len(e.Operations) == 0 {
+		r.errorAt(path, "operations is missing: want allow or deny for each operation, such as {READ: allow}")
+	}
+	known, knownType := operationsByResourceType()[resourceType]
+	if !knownType {
+		known = allOperations()
+	}
+	var all []ExpectedOperation
+	for _, name := range slices.Sorted(maps.Keys(e.Operations)) {
+		keyPath, text := path+".operations."+name, string(e.Operations[name])
+		operation, ok := matchEnum(name, known)
+		if !ok {
+			r.errorAt(keyPath, "%s has no operation %q%s", resourceType, name, suggest(strings.ToUpper(name), known))
+			continue
+		}
+		verdict, number, numbered := strings.Cut(strings.TrimSpace(text), " ")
+		expected := ExpectedOperation{Operation: operation, Allow: strings.EqualFold(verdict, "allow")}
+		if !expected.Allow && !strings.EqualFold(verdict, "deny") {
+			r.errorAt(keyPath, "%.100q: want allow or deny, optionally with the number of the deciding ACL, such as allow 2", text)
+			continue
+		}
+		if numbered {
+			n, err := strconv.Atoi(strings.TrimSpace(number))
+			if err != nil || n < 1 {
+				r.errorAt(keyPath, "%.100q: %q is not the number of an ACL", text, number)
+				continue
+			}
+			if n > len(f.ACLs) && f.ACLFile == "" {
+				r.errorAt(keyPath, "%.100q: the last ACL is %d", text, len(f.ACLs))
+				continue
+			}
+			expected.Rule = n
+		}
+		all = append(all, expected)
+	}
+	return all
+}
+
+// checkPrincipal reports a principal that does not have the form TYPE:NAME.
+func (r *resolver) checkPrincipal(path, text string) {
+	switch kind, _, ok := strings.Cut(text, ":"); {
+	case text == "":
+		r.errorAt(path, "principal is missing: want TYPE:NAME, such as User:alice")
+	case !ok || kind == "":
+		r.errorAt(path+".principal", "principal %.100q: want TYPE:NAME, such as User:alice", text)
+	}
+	r.checkLength(path+".principal", "principal", text)
+}
+
+func (r *resolver) checkLength(path, key, text string) {
+	if len(text) > maxTextField {
+		r.errorAt(path, "%s has %d bytes: at most %d are allowed", key, len(text), maxTextField)
+	}
+}
+
+// requireEnum returns the value in known that a required key's text matches. It reports a missing or unknown value.
+func (r *resolver) requireEnum(path, key, text string, known []string) string {
+	if text == "" {
+		r.errorAt(path, "%s is missing: want one of %s", key, strings.Join(known, ", "))
+		return ""
+	}
+	w, ok := matchEnum(text, known)
+	if !ok {
+		r.errorAt(path+"."+key, "unknown %s %.100q%s", key, text, suggest(strings.ToUpper(text), known))
+	}
+	return w
+}
+
+// parseResource parses TYPE:NAME, or Cluster without a name.
+func (r *resolver) parseResource(path, text string) Resource {
+	if text == "" {
+		r.errorAt(path, "resource is missing: want TYPE:NAME, such as Topic:orders")
+		return Resource{}
+	}
+	path += ".resource"
+	kind, name, named := strings.Cut(text, ":")
+	t, ok := matchEnum(kind, resourceTypes())
+	switch {
+	case !ok:
+		r.errorAt(path, "unknown resource type %.100q%s", kind, suggest(strings.ToUpper(kind), resourceTypes()))
+	case t == "CLUSTER" && !named:
+		name = clusterResourceName
+	case t == "CLUSTER" && name != clusterResourceName && name != "*":
+		r.errorAt(path, "the only name of the cluster is %s: write Cluster alone", clusterResourceName)
+	case name == "":
+		r.errorAt(path, "resource %q has no name: want TYPE:NAME, such as Topic:orders", text)
+	}
+	r.checkLength(path, "resource", text)
+	return Resource{t, name}
+}
