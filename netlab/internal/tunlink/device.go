@@ -9,18 +9,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelQueue is how many packets the kernel holds for a device while this process is not reading. The default of 500 overflows
-// when a few thousand clients connect at once.
-const kernelQueue = 20_000
+// txQueueLen is the number of packets that the kernel queues for a device while this process is not reading. The
+// default of 500 overflows when a few thousand clients connect at the same time.
+const txQueueLen = 20_000
 
 // Device is a TUN device.
 type Device struct {
 	file    *os.File
-	netlink *netlink.Handle // in the device's namespace
+	netlink *netlink.Handle // a netlink socket in the device's namespace
 	index   int
 }
 
-// Open creates a device with this name and interface index in the calling thread's network namespace, and sets it up.
+// Open creates a TUN device with this name and interface index in the calling thread's network namespace, and brings it
+// up.
 func Open(name string, index int) (*Device, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if errors.Is(err, unix.EACCES) {
@@ -32,7 +33,8 @@ func Open(name string, index int) (*Device, error) {
 	if err = attach(fd, name, index); err != nil {
 		return nil, errors.Join(fmt.Errorf("create TUN device %s: %w", name, err), unix.Close(fd))
 	}
-	d := &Device{file: os.NewFile(uintptr(fd), name), index: index} // only an attached file can be polled
+	// Wrap the descriptor only now: it cannot be polled until it is attached to a device.
+	d := &Device{file: os.NewFile(uintptr(fd), name), index: index}
 	if d.netlink, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
 		return nil, errors.Join(err, d.file.Close())
 	}
@@ -42,6 +44,7 @@ func Open(name string, index int) (*Device, error) {
 	return d, nil
 }
 
+// attach creates the TUN device and attaches fd to it.
 func attach(fd int, name string, index int) error {
 	if err := unix.IoctlSetPointerInt(fd, unix.TUNSETIFINDEX, index); err != nil {
 		return err
@@ -56,23 +59,26 @@ func attach(fd int, name string, index int) error {
 
 func (d *Device) setUp() error {
 	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: d.index}}
-	if err := d.netlink.LinkSetTxQLen(link, kernelQueue); err != nil {
+	if err := d.netlink.LinkSetTxQLen(link, txQueueLen); err != nil {
 		return err
 	}
-	// The host's default discipline, often fq_codel, could reorder packets, and would drop them without the device counting it.
+	// Remove the queueing discipline. The host's default, often fq_codel, could reorder packets, and its drops would
+	// not show in the device's counters.
 	err := d.netlink.QdiscReplace(&netlink.GenericQdisc{
 		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: d.index, Parent: netlink.HANDLE_ROOT}, QdiscType: "noqueue",
 	})
-	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) { // without CONFIG_NET_SCHED there is only a FIFO
+	// A kernel without CONFIG_NET_SCHED has only a FIFO, which is fine.
+	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
 		return err
 	}
 	return d.netlink.LinkSetUp(link)
 }
 
-// overflows returns how many packets the kernel dropped because this process did not read them in time.
-func (d *Device) overflows() (uint64, error) {
+// droppedPackets returns the number of packets that the kernel dropped because this process did not read them in time.
+func (d *Device) droppedPackets() (uint64, error) {
 	link, err := d.netlink.LinkByIndex(d.index)
-	if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone { // a program in the lab deleted it
+	// A program in the lab has deleted the device.
+	if _, deleted := errors.AsType[netlink.LinkNotFoundError](err); deleted {
 		return 0, nil
 	}
 	if err != nil {

@@ -10,82 +10,86 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxFlows bounds the table of connections. Beyond it, the half that has been silent longest is forgotten and no longer times out.
+// maxFlows limits the size of a [flowTable]. When it is reached, the half of the connections that have been idle
+// longest are forgotten, and no longer time out.
 const maxFlows = 500_000
 
 // TCP flags.
 const (
-	fin = 0x01
-	syn = 0x02
-	rst = 0x04
-	ack = 0x10
+	flagFIN = 0x01
+	flagSYN = 0x02
+	flagRST = 0x04
+	flagACK = 0x10
 )
 
-// header is what a link needs to know of an IP packet.
-type header struct {
-	from, to     netip.AddrPort // ports are 0 unless tcp
-	tcp          bool
-	flags        byte
-	acknowledged uint32
+// packetHeader holds the fields of an IP packet that a link uses.
+type packetHeader struct {
+	from, to  netip.AddrPort // the ports are 0 unless isTCP
+	isTCP     bool
+	flags     byte
+	ackNumber uint32
 }
 
-// parse reads an IPv4 or IPv6 packet. Fragments and packets with IPv6 extension headers do not count as TCP.
-func parse(p []byte) (h header) {
+// parseHeader parses an IPv4 or IPv6 packet. Fragments and packets with IPv6 extension headers do not count as TCP.
+func parseHeader(data []byte) (h packetHeader) {
 	var from, to netip.Addr
 	var segment []byte
 	switch {
-	case len(p) >= 20 && p[0]>>4 == 4:
-		from, to = netip.AddrFrom4([4]byte(p[12:])), netip.AddrFrom4([4]byte(p[16:]))
-		if fragment := binary.BigEndian.Uint16(p[6:])&0x3fff != 0; p[9] == unix.IPPROTO_TCP && !fragment {
-			segment = p[min(int(p[0]&0xf)*4, len(p)):]
+	case len(data) >= 20 && data[0]>>4 == 4:
+		from, to = netip.AddrFrom4([4]byte(data[12:])), netip.AddrFrom4([4]byte(data[16:]))
+		if fragment := binary.BigEndian.Uint16(data[6:])&0x3fff != 0; data[9] == unix.IPPROTO_TCP && !fragment {
+			segment = data[min(int(data[0]&0xf)*4, len(data)):]
 		}
-	case len(p) >= 40 && p[0]>>4 == 6:
-		from, to = netip.AddrFrom16([16]byte(p[8:])), netip.AddrFrom16([16]byte(p[24:]))
-		if p[6] == unix.IPPROTO_TCP {
-			segment = p[40:]
+	case len(data) >= 40 && data[0]>>4 == 6:
+		from, to = netip.AddrFrom16([16]byte(data[8:])), netip.AddrFrom16([16]byte(data[24:]))
+		if data[6] == unix.IPPROTO_TCP {
+			segment = data[40:]
 		}
 	}
 	if len(segment) < 20 {
-		return header{from: netip.AddrPortFrom(from, 0), to: netip.AddrPortFrom(to, 0)}
+		return packetHeader{from: netip.AddrPortFrom(from, 0), to: netip.AddrPortFrom(to, 0)}
 	}
-	return header{
+	return packetHeader{
 		netip.AddrPortFrom(from, binary.BigEndian.Uint16(segment)), netip.AddrPortFrom(to, binary.BigEndian.Uint16(segment[2:])),
 		true, segment[13], binary.BigEndian.Uint32(segment[8:]),
 	}
 }
 
-// flowKey is the ends of a TCP connection, the subnet's first.
+// flowKey identifies a TCP connection by its two endpoints. The one in the subnet comes first.
 type flowKey [2]netip.AddrPort
 
+// flow is the state of one TCP connection.
 type flow struct {
-	last     time.Duration // of its latest packet that passed
-	finished [2]bool       // a FIN was seen, by direction
-	dropped  bool          // it stays dropped if the timeout is raised or turned off
+	lastActive time.Duration // the time of the last packet that was admitted
+	finSeen    [2]bool       // whether a FIN was seen in each direction
+	dropped    bool          // timed out for good, even if the timeout is later raised or turned off
 }
 
-// flows is the open TCP connections of a link. They are tracked even without an idle timeout, so that one can be set later.
-type flows map[flowKey]flow
+// flowTable holds the open TCP connections of a link. They are tracked even without an idle timeout, so that one can be
+// set later.
+type flowTable map[flowKey]flow
 
-// pass records a packet and reports whether it may pass: false if its connection has been silent for timeout.
-func (t flows) pass(h *header, direction int, now, timeout time.Duration) bool {
-	if !h.tcp {
+// admit records a packet and reports whether to forward it. It returns false if the packet's connection has timed out.
+// A timeout of 0 means never.
+func (t flowTable) admit(h *packetHeader, direction int, now, timeout time.Duration) bool {
+	if !h.isTCP {
 		return true
 	}
 	var key flowKey
 	key[direction], key[1-direction] = h.from, h.to
 	f, known := t[key]
 	switch {
-	case h.flags&(syn|ack) == syn: // a new connection, also where it reuses the ports of a dropped one
-		t.makeRoom()
+	case h.flags&(flagSYN|flagACK) == flagSYN: // a new connection, even if it reuses the ports of one that timed out
+		t.evictIfFull()
 		f = flow{}
-	case !known: // the last packets of one that has ended
+	case !known: // an untracked connection, such as the last packets of one that has closed
 		return true
-	case f.expired(now, timeout):
+	case f.isExpired(now, timeout):
 		return false
 	}
-	f.last = now
-	f.finished[direction] = f.finished[direction] || h.flags&fin != 0
-	if h.flags&rst != 0 || f.finished == [2]bool{true, true} {
+	f.lastActive = now
+	f.finSeen[direction] = f.finSeen[direction] || h.flags&flagFIN != 0
+	if h.flags&flagRST != 0 || f.finSeen == [2]bool{true, true} {
 		delete(t, key)
 	} else {
 		t[key] = f
@@ -93,27 +97,28 @@ func (t flows) pass(h *header, direction int, now, timeout time.Duration) bool {
 	return true
 }
 
-func (f flow) expired(now, timeout time.Duration) bool {
-	return f.dropped || timeout > 0 && now-f.last >= timeout
+func (f flow) isExpired(now, timeout time.Duration) bool {
+	return f.dropped || timeout > 0 && now-f.lastActive >= timeout
 }
 
-// expire marks the connections that have timed out. It is called before the timeout changes.
-func (t flows) expire(now, timeout time.Duration) {
+// markExpired marks the connections that have timed out as dropped. Call it with the old timeout before that changes.
+func (t flowTable) markExpired(now, timeout time.Duration) {
 	for key, f := range t {
-		f.dropped = f.expired(now, timeout)
+		f.dropped = f.isExpired(now, timeout)
 		t[key] = f
 	}
 }
 
-func (t flows) makeRoom() {
+// evictIfFull forgets the less recently active half of the connections if the table has reached maxFlows.
+func (t flowTable) evictIfFull() {
 	if len(t) < maxFlows {
 		return
 	}
 	times := make([]time.Duration, 0, len(t))
 	for _, f := range t {
-		times = append(times, f.last)
+		times = append(times, f.lastActive)
 	}
 	slices.Sort(times)
 	median := times[len(times)/2]
-	maps.DeleteFunc(t, func(_ flowKey, f flow) bool { return f.last <= median })
+	maps.DeleteFunc(t, func(_ flowKey, f flow) bool { return f.lastActive <= median })
 }

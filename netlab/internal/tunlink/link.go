@@ -9,43 +9,44 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// The directions of a link.
+// The directions of a link, used as array indexes.
 const (
-	out = 0 // from the subnet
-	in  = 1
+	outbound = 0 // from the subnet
+	inbound  = 1
 )
 
-// maxPacket is the largest IP packet, in case a program in the lab raises the MTU.
+// maxPacket is the size of the read buffer. It fits any IP packet, in case a program in the lab raises the MTU.
 const maxPacket = 1 << 16
 
-// Link forwards packets between a subnet's device and the router's. Safe for concurrent use.
+// Link forwards packets between a subnet's TUN device and the router's. It is safe for concurrent use.
 type Link struct {
-	name    string
-	start   time.Time
-	devices [2]*Device // that each direction reads from
-	timers  [2]*timer
-	running sync.WaitGroup
+	name       string
+	start      time.Time
+	devices    [2]*Device // the device that each direction reads from
+	timers     [2]*timer
+	goroutines sync.WaitGroup
 
-	mu       sync.Mutex // guards what follows
-	settings topology.Link
-	changed  time.Duration
-	seed     int64
-	queues   [2]queue
-	flows    flows
-	closed   bool
+	mu        sync.Mutex // guards the fields below
+	settings  topology.Link
+	changedAt time.Duration
+	seed      int64
+	queues    [2]delayQueue
+	flows     flowTable
+	closed    bool
 }
 
-// Status is a link's settings and counters at one moment.
+// Status is a snapshot of a link's settings and counters.
 type Status struct {
 	Settings topology.Link
 	Seed     int64
 	Out, In  Counters
 }
 
-// Start forwards packets until [Link.Close], with seed 1. Links with different names lose different packets. The link owns the
-// devices, and closes them if it cannot start.
+// Start returns a link that forwards packets between the two devices until [Link.Close]. Its random numbers depend on
+// the seed, initially 1, and on name, so links with different names lose different packets. The link takes ownership of
+// the devices, and closes them if it cannot start.
 func Start(name string, subnet, router *Device, settings topology.Link) (*Link, error) {
-	l := &Link{name: name, start: time.Now(), devices: [2]*Device{out: subnet, in: router}, settings: settings, flows: flows{}}
+	l := &Link{name: name, start: time.Now(), devices: [2]*Device{outbound: subnet, inbound: router}, settings: settings, flows: flowTable{}}
 	for direction := range l.timers {
 		var err error
 		if l.timers[direction], err = newTimer(); err != nil {
@@ -54,15 +55,16 @@ func Start(name string, subnet, router *Device, settings topology.Link) (*Link, 
 	}
 	l.Seed(1)
 	for direction := range l.queues {
-		l.running.Go(func() { l.receive(direction) })
-		l.running.Go(func() { l.deliver(direction) })
+		l.goroutines.Go(func() { l.receive(direction) })
+		l.goroutines.Go(func() { l.deliver(direction) })
 	}
 	return l, nil
 }
 
 func (l *Link) now() time.Duration { return time.Since(l.start) }
 
-// receive queues packets until the device is closed or deleted.
+// receive reads the packets of one direction into its queue, until the device is closed or deleted. It drops the
+// packets of connections that have timed out, and responds to them with RST if the settings ask for that.
 func (l *Link) receive(direction int) {
 	buffer, q := make([]byte, maxPacket), &l.queues[direction]
 	for {
@@ -70,56 +72,56 @@ func (l *Link) receive(direction int) {
 		if err != nil {
 			return
 		}
-		h := parse(buffer[:n])
-		if h.to.Addr().IsMulticast() { // the kernel's own IPv6 announcements, which would use up random numbers
+		h := parseHeader(buffer[:n])
+		if h.to.Addr().IsMulticast() { // Skip the kernel's own IPv6 announcements, which would use up random numbers.
 			continue
 		}
 		l.mu.Lock()
-		now, empty := l.now(), len(q.packets) == 0
-		if l.flows.pass(&h, direction, now, l.settings.IdleTimeout) {
+		now, wasEmpty := l.now(), len(q.packets) == 0
+		if l.flows.admit(&h, direction, now, l.settings.IdleTimeout) {
 			q.push(buffer[:n], now, &l.settings)
 		} else {
 			q.counters.Idle++
-			if l.settings.IdleReset && h.flags&rst == 0 {
-				l.queues[1-direction].push(h.reset(), now, &l.settings)
+			if l.settings.IdleReset && h.flags&flagRST == 0 {
+				l.queues[1-direction].push(h.buildReset(), now, &l.settings)
 				l.schedule(1 - direction)
 			}
 		}
-		if empty {
+		if wasEmpty {
 			l.schedule(direction)
 		}
 		l.mu.Unlock()
 	}
 }
 
-// schedule sets a direction's timer to its first packet, if it has one. mu is held.
+// schedule sets a direction's timer to the due time of its first packet, if there is one. The caller holds mu.
 func (l *Link) schedule(direction int) {
 	if q := &l.queues[direction]; len(q.packets) > 0 && !l.closed {
-		l.timers[direction].set(q.due(&l.settings) - l.now())
+		l.timers[direction].set(q.nextDue(&l.settings) - l.now())
 	}
 }
 
 // deliver writes packets when they are due, until the timer is closed.
 func (l *Link) deliver(direction int) {
 	for l.timers[direction].wait() == nil {
-		for data := l.next(direction); data != nil; data = l.next(direction) {
+		for data := l.popDue(direction); data != nil; data = l.popDue(direction) {
 			_, _ = l.devices[1-direction].file.Write(data) // fails while the device is down, which loses the packet as a veth would
 		}
 	}
 }
 
-// next returns a packet that is due. If there is none, it sets the timer.
-func (l *Link) next(direction int) []byte {
+// popDue removes and returns a direction's first packet if it is due. Otherwise it sets the timer and returns nil.
+func (l *Link) popDue(direction int) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	data := l.queues[direction].pop(l.now(), l.changed, &l.settings)
+	data := l.queues[direction].pop(l.now(), l.changedAt, &l.settings)
 	if data == nil {
 		l.schedule(direction)
 	}
 	return data
 }
 
-// Change applies a change, unless the result is invalid.
+// Change changes the link's settings. If the result would be invalid, it returns an error and changes nothing.
 func (l *Link) Change(c topology.LinkChange) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,41 +130,41 @@ func (l *Link) Change(c topology.LinkChange) error {
 		return err
 	}
 	if settings.IdleTimeout != l.settings.IdleTimeout {
-		l.flows.expire(l.now(), l.settings.IdleTimeout)
+		l.flows.markExpired(l.now(), l.settings.IdleTimeout)
 	}
-	l.settings, l.changed = settings, l.now()
-	l.schedule(out)
-	l.schedule(in)
+	l.settings, l.changedAt = settings, l.now()
+	l.schedule(outbound)
+	l.schedule(inbound)
 	return nil
 }
 
-// Seed restarts the random numbers of loss and jitter.
+// Seed reseeds the random numbers for loss and jitter.
 func (l *Link) Seed(seed int64) {
-	name := fnv.New64a()
-	_, _ = name.Write([]byte(l.name)) // never fails
+	nameHash := fnv.New64a()
+	_, _ = nameHash.Write([]byte(l.name)) // never fails
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seed = seed
 	for direction := range l.queues {
-		l.queues[direction].seed(uint64(seed), name.Sum64()+uint64(direction))
+		l.queues[direction].seed(uint64(seed), nameHash.Sum64()+uint64(direction))
 	}
 }
 
 // Status returns the current settings and counters.
 func (l *Link) Status() (Status, error) {
 	l.mu.Lock()
-	s := Status{l.settings, l.seed, l.queues[out].counters, l.queues[in].counters}
+	s := Status{l.settings, l.seed, l.queues[outbound].counters, l.queues[inbound].counters}
 	l.mu.Unlock()
 	var errOut, errIn error
-	s.Out.NoCPU, errOut = l.devices[out].overflows()
-	s.In.NoCPU, errIn = l.devices[in].overflows()
+	s.Out.NoCPU, errOut = l.devices[outbound].droppedPackets()
+	s.In.NoCPU, errIn = l.devices[inbound].droppedPackets()
 	return s, errors.Join(errOut, errIn)
 }
 
 // Close removes the devices and waits for the link's goroutines.
 func (l *Link) Close() error {
 	l.mu.Lock()
-	l.closed = true // no timer is set any more
+	l.closed = true // keeps schedule from setting a closed timer
 	l.mu.Unlock()
 	var err error
 	for direction, t := range l.timers {
@@ -171,6 +173,6 @@ func (l *Link) Close() error {
 		}
 		err = errors.Join(err, l.devices[direction].Close())
 	}
-	l.running.Wait()
+	l.goroutines.Wait()
 	return err
 }

@@ -14,7 +14,7 @@ const (
 	maxQueuedBytes   = 64 << 20
 )
 
-// lateAfter is how far behind its time a packet is counted as late.
+// lateAfter is how long after its due time a delivered packet counts as late.
 const lateAfter = 10 * time.Millisecond
 
 // Counters counts the packets of one direction. netlab.LinkCounters describes the fields.
@@ -28,9 +28,9 @@ type packet struct {
 	arrived time.Duration
 }
 
-// queue is one direction of a link, without I/O or clock. Due times follow from the current settings, so that a change also
-// applies to packets in flight.
-type queue struct {
+// delayQueue holds the packets in flight in one direction of a link. It does no I/O and reads no clock. Due times are
+// computed from the current settings, so a change also applies to packets that are already queued.
+type delayQueue struct {
 	packets    []packet
 	bytes      int
 	loss       *rand.Rand
@@ -38,15 +38,15 @@ type queue struct {
 	counters   Counters
 }
 
-func (q *queue) seed(seed, stream uint64) {
-	q.loss = rand.New(rand.NewPCG(seed, stream)) //nolint:gosec // it has to be repeatable
+func (q *delayQueue) seed(seed, stream uint64) {
+	q.loss = rand.New(rand.NewPCG(seed, stream)) //nolint:gosec // the sequence must be repeatable
 	q.jitterSeed = q.loss.Uint64()
 }
 
 // push copies a packet into the queue, unless it is lost or the queue is full.
-func (q *queue) push(data []byte, now time.Duration, s *topology.Link) {
+func (q *delayQueue) push(data []byte, now time.Duration, settings *topology.Link) {
 	switch {
-	case s.LossPercent > 0 && q.loss.Float64()*100 < s.LossPercent:
+	case settings.LossPercent > 0 && q.loss.Float64()*100 < settings.LossPercent:
 		q.counters.Lost++
 	case len(q.packets) == maxQueuedPackets || q.bytes+len(data) > maxQueuedBytes:
 		q.counters.QueueFull++
@@ -56,39 +56,40 @@ func (q *queue) push(data []byte, now time.Duration, s *topology.Link) {
 	}
 }
 
-// due returns when the first packet is to be delivered. The queue must not be empty.
-func (q *queue) due(s *topology.Link) time.Duration {
+// nextDue returns the time at which the first packet should be delivered. The queue must not be empty.
+func (q *delayQueue) nextDue(settings *topology.Link) time.Duration {
 	arrived := q.packets[0].arrived
-	return arrived + s.RTT/2 + q.jitter(arrived, s.Jitter)
+	return arrived + settings.RTT/2 + q.jitter(arrived, settings.Jitter)
 }
 
-// jitter is the extra delay, within ± width/2, of a packet that arrives at a given time. It moves linearly between random values
-// that are width apart in time, so it never falls faster than the clock runs and no packet is due before an earlier one. A random
-// value per packet would have to be raised to keep the order, and the mean delay would then grow with the packet rate.
-func (q *queue) jitter(at, width time.Duration) time.Duration {
+// jitter returns the extra delay, within ± width/2, of a packet that arrives at the given time. It interpolates
+// linearly between random values that are width apart in time. The delay therefore never falls faster than time passes,
+// and no packet is due before an earlier one. An independent random value per packet would have to be raised to keep
+// the order, and the mean delay would then grow with the packet rate.
+func (q *delayQueue) jitter(at, width time.Duration) time.Duration {
 	if width == 0 {
 		return 0
 	}
-	value := func(i time.Duration) float64 {
+	randomAt := func(i time.Duration) float64 {
 		var r rand.PCG
 		r.Seed(q.jitterSeed, uint64(i))
 		return float64(r.Uint64()>>11)/(1<<53) - 0.5
 	}
-	part := float64(at%width) / float64(width)
-	return time.Duration(((1-part)*value(at/width) + part*value(at/width+1)) * float64(width))
+	fraction := float64(at%width) / float64(width)
+	return time.Duration(((1-fraction)*randomAt(at/width) + fraction*randomAt(at/width+1)) * float64(width))
 }
 
-// pop returns the first packet if it is due, and nil otherwise. changed is when the settings last changed: a packet that the
-// change made overdue is not late.
-func (q *queue) pop(now, changed time.Duration, s *topology.Link) []byte {
+// pop removes and returns the first packet if it is due, and returns nil otherwise. changedAt is the time of the last
+// change of settings: a packet that became overdue through that change does not count as late.
+func (q *delayQueue) pop(now, changedAt time.Duration, settings *topology.Link) []byte {
 	if len(q.packets) == 0 {
 		return nil
 	}
-	due := q.due(s)
+	due := q.nextDue(settings)
 	if due > now {
 		return nil
 	}
-	if now-max(due, changed) > lateAfter {
+	if now-max(due, changedAt) > lateAfter {
 		q.counters.Late++
 	}
 	data := q.packets[0].data

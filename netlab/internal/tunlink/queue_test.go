@@ -8,14 +8,14 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func seeded(seed uint64) *queue {
-	q := &queue{}
+func newSeededQueue(seed uint64) *delayQueue {
+	q := &delayQueue{}
 	q.seed(seed, 0)
 	return q
 }
 
 func TestAPacketIsDueAfterHalfTheRoundTripTime(t *testing.T) {
-	q, s := seeded(1), &topology.Link{RTT: 80 * time.Millisecond}
+	q, s := newSeededQueue(1), &topology.Link{RTT: 80 * time.Millisecond}
 	q.push([]byte("a"), time.Second, s)
 	q.push([]byte("b"), time.Second, s)
 	due := time.Second + 40*time.Millisecond
@@ -31,7 +31,7 @@ func TestAPacketIsDueAfterHalfTheRoundTripTime(t *testing.T) {
 }
 
 func TestALowerRoundTripTimeAppliesToPacketsInFlight(t *testing.T) {
-	q := seeded(1)
+	q := newSeededQueue(1)
 	q.push([]byte("a"), 0, &topology.Link{RTT: time.Minute})
 	if got := q.pop(time.Second, time.Second, &topology.Link{}); got == nil || q.counters.Late != 0 {
 		t.Errorf("pop = %q, %d late, want the packet, not late", got, q.counters.Late)
@@ -42,13 +42,13 @@ func TestJitterKeepsTheOrderAndTheMeanAtAnyPacketRate(t *testing.T) {
 	s := &topology.Link{RTT: 80 * time.Millisecond, Jitter: 20 * time.Millisecond}
 	for _, gap := range []time.Duration{97 * time.Microsecond, 7 * time.Millisecond, time.Second} {
 		const packets = 200_000
-		q := seeded(1)
+		q := newSeededQueue(1)
 		var before, sum time.Duration
 		least, most := time.Hour, time.Duration(0)
 		for i := range packets {
 			at := time.Duration(i) * gap
 			q.push([]byte{0}, at, s)
-			due := q.due(s)
+			due := q.nextDue(s)
 			if due < before {
 				t.Fatalf("every %v: packet %d is due at %v, before the previous one at %v", gap, i, due, before)
 			}
@@ -67,7 +67,7 @@ func TestJitterKeepsTheOrderAndTheMeanAtAnyPacketRate(t *testing.T) {
 
 func TestLossFollowsThePercentageAndTheSeed(t *testing.T) {
 	lost := func(seed uint64, percent float64) (which []int) {
-		q := seeded(seed)
+		q := newSeededQueue(seed)
 		for i := range 50_000 {
 			q.push([]byte{0}, 0, &topology.Link{LossPercent: percent})
 			if int(q.counters.Lost) > len(which) {
@@ -88,9 +88,9 @@ func TestLossFollowsThePercentageAndTheSeed(t *testing.T) {
 	}
 }
 
-func TestAFullQueueIsCountedApartFromLoss(t *testing.T) {
+func TestQueueOverflowIsCountedSeparatelyFromLoss(t *testing.T) {
 	for size, fits := range map[int]int{1: maxQueuedPackets, 1 << 16: maxQueuedBytes >> 16} {
-		q, data := seeded(1), make([]byte, size)
+		q, data := newSeededQueue(1), make([]byte, size)
 		for range fits + 3 {
 			q.push(data, 0, &topology.Link{RTT: time.Second})
 		}

@@ -7,25 +7,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reset returns the IP packet with which the destination of a TCP segment would reset its connection.
-func (h *header) reset() []byte {
-	const length, hops = 20, 64 // of a TCP header without options, and of an IPv4 header
+// buildReset returns an IP packet with the RST that the receiver of this TCP segment would send back.
+func (h *packetHeader) buildReset() []byte {
+	const headerLen, ttl = 20, 64 // A TCP header and an IPv4 header without options both have 20 bytes.
 	addresses := slices.Concat(h.to.Addr().AsSlice(), h.from.Addr().AsSlice())
-	tcp := make([]byte, length)
+	tcp := make([]byte, headerLen)
 	binary.BigEndian.PutUint16(tcp, h.to.Port())
 	binary.BigEndian.PutUint16(tcp[2:], h.from.Port())
-	binary.BigEndian.PutUint32(tcp[4:], h.acknowledged) // the only sequence number that the sender accepts
-	tcp[12], tcp[13] = length/4<<4, rst
-	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, length}, tcp)))
+	binary.BigEndian.PutUint32(tcp[4:], h.ackNumber) // the only sequence number that the sender accepts
+	tcp[12], tcp[13] = headerLen/4<<4, flagRST
+	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, headerLen}, tcp)))
 	if h.from.Addr().Is6() {
-		return slices.Concat([]byte{0x60, 0, 0, 0, 0, length, unix.IPPROTO_TCP, hops}, addresses, tcp)
+		return slices.Concat([]byte{0x60, 0, 0, 0, 0, headerLen, unix.IPPROTO_TCP, ttl}, addresses, tcp)
 	}
-	ip := slices.Concat([]byte{0x45, 0, 0, 2 * length, 0, 0, 0, 0, hops, unix.IPPROTO_TCP, 0, 0}, addresses)
+	ip := slices.Concat([]byte{0x45, 0, 0, 2 * headerLen, 0, 0, 0, 0, ttl, unix.IPPROTO_TCP, 0, 0}, addresses)
 	binary.BigEndian.PutUint16(ip[10:], checksum(ip))
 	return slices.Concat(ip, tcp)
 }
 
-// checksum is the Internet checksum (RFC 1071) of an even number of bytes.
+// checksum returns the Internet checksum (RFC 1071) of data, whose length must be even.
 func checksum(data []byte) uint16 {
 	var sum uint32
 	for word := range slices.Chunk(data, 2) {

@@ -21,13 +21,13 @@ func newTimer() (*timer, error) {
 	return &timer{os.NewFile(uintptr(fd), "timer"), fd}, nil
 }
 
-// set makes wait return after d, at once if d is not positive. It replaces an earlier setting.
+// set makes wait return after d, or immediately if d is not positive. It replaces an earlier setting.
 func (t *timer) set(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(max(d, 1)))} // 0 would disarm it
 	_ = unix.TimerfdSettime(t.fd, 0, &spec, nil)                          // fails only for invalid arguments
 }
 
-// wait returns an error once the timer is closed.
+// wait blocks until the timer fires. It returns an error once the timer is closed.
 func (t *timer) wait() error {
 	var expirations [8]byte
 	_, err := t.file.Read(expirations[:])
