@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// unpackedDir is the directory in [Dir] that holds the jars of archives, each under its archive's checksum.
+	// unpackedDir is the directory below [Dir] for unpacked archives. Each archive gets a subdirectory that is named
+	// after its checksum.
 	unpackedDir = "unpacked"
 	// maxUnpacked bounds the uncompressed size of an archive. A release has less than 200 MiB.
 	maxUnpacked = 2 << 30
@@ -61,36 +62,37 @@ func openArchive(name string) (Home, error) {
 	if err != nil {
 		return Home{}, err
 	}
-	folder := filepath.Join(dir, unpackedDir, fmt.Sprintf("%.16x", sum.Sum(nil)))
-	if _, err = os.Lstat(folder); err != nil {
-		err = unpack(io.NewSectionReader(file, 0, size), folder)
+	dest := filepath.Join(dir, unpackedDir, fmt.Sprintf("%.16x", sum.Sum(nil)))
+	if _, err = os.Lstat(dest); err != nil {
+		err = unpack(io.NewSectionReader(file, 0, size), dest)
 	}
 	if err != nil {
 		return Home{}, err
 	}
-	h, err := At(folder)
+	h, err := At(dest)
 	if err != nil {
-		return Home{}, fmt.Errorf("%w: remove %s", err, folder)
+		return Home{}, fmt.Errorf("%w: remove %s", err, dest)
 	}
 	return h, nil
 }
 
-// unpack creates folder in one step, so that several commands can unpack the same archive at once.
-func unpack(archive io.Reader, folder string) (err error) {
-	plain, err := gzip.NewReader(archive)
+// unpack extracts the archive's jars into a temporary directory and renames that to dest, so several commands can
+// safely unpack the same archive concurrently.
+func unpack(archive io.Reader, dest string) (err error) {
+	uncompressed, err := gzip.NewReader(archive)
 	if err != nil {
 		return errors.New("not a Kafka release: the file is not a gzip archive, such as kafka_2.13-" + Default + ".tgz")
 	}
-	who, err := caller()
+	sudoUser, err := lookupSudoUser()
 	if err != nil {
 		return err
 	}
-	temp, err := temporaryDir(filepath.Dir(folder))
+	temp, err := createTempDir(filepath.Dir(dest))
 	if err != nil {
 		return fmt.Errorf("%w (set %s to a directory that you can write to)", err, Variable)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
-	jars, err := extractJars(plain, temp)
+	jars, err := extractJars(uncompressed, temp)
 	if err != nil {
 		return err
 	}
@@ -102,29 +104,30 @@ func unpack(archive io.Reader, folder string) (err error) {
 		return errors.New(strings.TrimPrefix(err.Error(), temp+"/"))
 	}
 	for _, name := range append(jars, "libs", ".") {
-		err = errors.Join(err, who.give(filepath.Join(temp, name)))
+		err = errors.Join(err, sudoUser.chown(filepath.Join(temp, name)))
 	}
 	if err != nil {
 		return err
 	}
-	err = os.Rename(temp, folder)
-	if errors.Is(err, fs.ErrExist) { // another command was faster
+	err = os.Rename(temp, dest)
+	if errors.Is(err, fs.ErrExist) { // Another command has unpacked it first.
 		return nil
 	}
 	return err
 }
 
-// temporaryDir creates a directory in dir that everyone can read. If the process is killed, a later call removes it.
-func temporaryDir(dir string) (string, error) {
+// createTempDir creates a world-readable temporary directory in dir. If the process is killed and leaves it behind, a
+// call more than a day later removes it.
+func createTempDir(dir string) (string, error) {
 	if err := outfile.MkdirAll(dir); err != nil {
 		return "", err
 	}
-	removeRemains(dir)
+	removeStaleTempDirs(dir)
 	temp, err := os.MkdirTemp(dir, ".fetch-")
 	if err != nil {
 		return "", err
 	}
-	return temp, os.Chmod(temp, 0o755) //nolint:gosec // jars that everybody may have
+	return temp, os.Chmod(temp, 0o755) //nolint:gosec // the jars are public
 }
 
 // extractJars writes the jars of a tar archive's libs directory to dir/libs, and returns their paths below dir. Nothing else is
@@ -134,7 +137,7 @@ func extractJars(archive io.Reader, dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close() //nolint:errcheck // each file is closed by itself
+	defer root.Close() //nolint:errcheck // each file is closed separately
 	err = root.Mkdir("libs", 0o755)
 	if err != nil {
 		return nil, err
@@ -157,7 +160,7 @@ func extractJars(archive io.Reader, dir string) ([]string, error) {
 func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
 	var jars []string
 	libs := "" // the directory of the first jar
-	left := int64(maxUnpacked)
+	remaining := int64(maxUnpacked)
 	for {
 		entry, err := entries.Next()
 		if errors.Is(err, io.EOF) {
@@ -176,11 +179,11 @@ func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
 			return nil, fmt.Errorf("the entry %.100q is not a regular file: unpack the archive yourself and name its directory", entry.Name)
 		case libs != "" && path.Dir(name) != libs:
 			return nil, fmt.Errorf("the archive has jars in both %.100q and %.100q: unpack it and name one release's directory", libs, path.Dir(name))
-		case entry.Size > left: // a sparse file is larger than its part of the archive
+		case entry.Size > remaining: // A sparse file can be larger than the space that it takes in the archive.
 			return nil, fmt.Errorf("not a Kafka release: its jars hold more than %d GiB", maxUnpacked>>30)
 		}
 		libs = path.Dir(name)
-		left -= entry.Size
+		remaining -= entry.Size
 		jar := filepath.Join("libs", path.Base(name))
 		jars = append(jars, jar)
 		err = createFile(root, jar, entries)
@@ -190,7 +193,8 @@ func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
 	}
 }
 
-// isLibrary reports whether an entry is libs/NAME.jar, at the top of the archive or in one directory. The tar of macOS adds ._NAME.jar.
+// isLibrary reports whether an archive entry is libs/NAME.jar, at the top level or one directory below it. It excludes
+// the ._NAME.jar files that tar adds on macOS.
 func isLibrary(name string) bool {
 	atTop, _ := path.Match("libs/[^.]*.jar", name) // the patterns are valid
 	inDirectory, _ := path.Match("*/libs/[^.]*.jar", name)

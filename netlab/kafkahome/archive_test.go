@@ -14,8 +14,9 @@ import (
 
 const serverJar = "kafka_2.13-3.9.1/libs/kafka_2.13-3.9.1.jar"
 
-// archiveOf returns a .tgz with these files, each of which holds its name. "NAME -> TARGET" is a symbolic link.
-func archiveOf(t *testing.T, names ...string) []byte {
+// buildArchive returns a .tgz with these files, each of which contains its own name. "NAME -> TARGET" adds a symbolic
+// link.
+func buildArchive(t *testing.T, names ...string) []byte {
 	t.Helper()
 	var packed bytes.Buffer
 	zipped := gzip.NewWriter(&packed)
@@ -27,8 +28,8 @@ func archiveOf(t *testing.T, names ...string) []byte {
 			continue
 		}
 		err = errors.Join(err, entries.WriteHeader(&tar.Header{Name: name, Mode: 0o4777, Size: int64(len(name))}))
-		_, failed := entries.Write([]byte(name))
-		err = errors.Join(err, failed)
+		_, writeErr := entries.Write([]byte(name))
+		err = errors.Join(err, writeErr)
 	}
 	if err = errors.Join(err, entries.Close(), zipped.Close()); err != nil {
 		t.Fatal(err)
@@ -48,7 +49,7 @@ func TestOnlyTheJarsOfAnArchiveAreUnpackedAndOnlyOnce(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(Variable, dir)
 	file := writeArchive(t, filepath.Join(t.TempDir(), "kafka.tgz"),
-		archiveOf(t, "kafka_2.13-3.9.1/bin/start.sh", "kafka_2.13-3.9.1/logs -> elsewhere", "kafka_2.13-3.9.1/libs/._a.jar", "./"+serverJar))
+		buildArchive(t, "kafka_2.13-3.9.1/bin/start.sh", "kafka_2.13-3.9.1/logs -> elsewhere", "kafka_2.13-3.9.1/libs/._a.jar", "./"+serverJar))
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
@@ -62,9 +63,9 @@ func TestOnlyTheJarsOfAnArchiveAreUnpackedAndOnlyOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	only(t, filepath.Join(dir, unpackedDir), filepath.Base(h.Folder))
-	only(t, h.Folder, "libs")
-	only(t, filepath.Join(h.Folder, "libs"), filepath.Base(serverJar))
+	wantOnlyEntry(t, filepath.Join(dir, unpackedDir), filepath.Base(h.Folder))
+	wantOnlyEntry(t, h.Folder, "libs")
+	wantOnlyEntry(t, filepath.Join(h.Folder, "libs"), filepath.Base(serverJar))
 	info, err := os.Stat(filepath.Join(h.Folder, "libs", filepath.Base(serverJar)))
 	if err != nil || info.Mode()&^0o644 != 0 {
 		t.Errorf("the jar is %v, %v, want a mode of at most 0644", info, err)
@@ -78,15 +79,15 @@ func TestAnArchiveThatWasReplacedIsUnpackedAgain(t *testing.T) {
 	t.Setenv(Variable, t.TempDir())
 	file := filepath.Join(t.TempDir(), "kafka.tgz")
 	for _, version := range []string{"3.9.1", "4.4.0"} {
-		writeArchive(t, file, archiveOf(t, "libs/kafka_2.13-"+version+".jar"))
+		writeArchive(t, file, buildArchive(t, "libs/kafka_2.13-"+version+".jar"))
 		if h, err := Open(file); err != nil || h.Version != version {
 			t.Errorf("Open = %+v, %v, want %s", h, err, version)
 		}
 	}
 }
 
-func TestAnArchiveThatIsNoReleaseIsRefusedAndLeavesNothing(t *testing.T) {
-	whole := archiveOf(t, serverJar)
+func TestInvalidArchiveIsRefusedAndLeavesNoFiles(t *testing.T) {
+	whole := buildArchive(t, serverJar)
 	wrongSum := bytes.Clone(whole)
 	wrongSum[len(wrongSum)-6]++
 	for name, c := range map[string]struct {
@@ -97,12 +98,12 @@ func TestAnArchiveThatIsNoReleaseIsRefusedAndLeavesNothing(t *testing.T) {
 		"an error page":  {[]byte("<html>404 Not Found</html>"), "gzip"},
 		"cut off":        {whole[:len(whole)/2], "incomplete"},
 		"wrong checksum": {wrongSum, "damaged"},
-		"the source":     {archiveOf(t, "kafka-3.9.1-src/build.gradle"), "binary"},
-		"too old":        {archiveOf(t, "k/libs/kafka_2.13-3.6.2.jar"), "too old"},
-		"two releases":   {archiveOf(t, serverJar, "other/libs/kafka_2.13-4.4.0.jar"), "both"},
-		"a parent":       {archiveOf(t, serverJar, "../libs/a.jar"), "outside"},
-		"a linked jar":   {archiveOf(t, serverJar, "kafka_2.13-3.9.1/libs/a.jar -> ../b.jar"), "regular"},
-		"a jar twice":    {archiveOf(t, serverJar, serverJar), "exists"},
+		"the source":     {buildArchive(t, "kafka-3.9.1-src/build.gradle"), "binary"},
+		"too old":        {buildArchive(t, "k/libs/kafka_2.13-3.6.2.jar"), "too old"},
+		"two releases":   {buildArchive(t, serverJar, "other/libs/kafka_2.13-4.4.0.jar"), "both"},
+		"a parent":       {buildArchive(t, serverJar, "../libs/a.jar"), "outside"},
+		"a linked jar":   {buildArchive(t, serverJar, "kafka_2.13-3.9.1/libs/a.jar -> ../b.jar"), "regular"},
+		"a jar twice":    {buildArchive(t, serverJar, serverJar), "exists"},
 	} {
 		dir := t.TempDir()
 		t.Setenv(Variable, dir)

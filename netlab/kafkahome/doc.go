@@ -1,7 +1,7 @@
-// Package kafkahome finds, fetches and runs released versions of Apache Kafka.
+// Package kafkahome finds and downloads releases of Apache Kafka, and builds the commands that run them.
 //
-// A home is a folder with libs/*.jar, as a release of Kafka has it: whoever has one names it ([At]), or its archive
-// ([Open]). Otherwise versions are kept side by side in one folder ([Dir]), one home each: [Find] looks there, [Fetch] puts
-// one there with Maven, which must be on the machine, as must Java. Nothing here starts a broker;
-// [Home.Java] is the command line by which others do.
+// A [Home] is a directory with libs/*.jar, as in a Kafka distribution. [At] opens an existing directory, and [Open]
+// also accepts a .tgz archive. Downloaded versions are stored in [Dir], each in its own home. [Find] looks one up, and
+// [Fetch] downloads one, which needs Maven and Java. The package starts no broker itself: [Home.Java] returns the
+// command line for that.
 package kafkahome

@@ -21,31 +21,33 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
 )
 
-// ErrNoRelease is in the error of [Fetch] for a version that no repository has that Maven asks.
+// ErrNoRelease is wrapped by the error of [Fetch] if none of Maven's repositories has the version.
 var ErrNoRelease = errors.New("no such release in Maven's repositories")
 
-// ErrNoMaven is in the error of [Fetch] where there is no Maven.
-var ErrNoMaven = errors.New("Maven (mvn) is not on this machine") //nolint:staticcheck // a name
+// ErrNoMaven is wrapped by the error of [Fetch] if Maven is not installed.
+var ErrNoMaven = errors.New("Maven (mvn) is not on this machine") //nolint:staticcheck // Maven is a proper noun
 
-// ErrUnreachable is in the error of [Fetch] if Maven got no response from a repository.
-var ErrUnreachable = errors.New("Maven cannot reach its repository") //nolint:staticcheck // a name
+// ErrUnreachable is wrapped by the error of [Fetch] if Maven got no response from a repository.
+var ErrUnreachable = errors.New("Maven cannot reach its repository") //nolint:staticcheck // Maven is a proper noun
 
-// withoutMaven is how to run a release that Maven cannot fetch.
-const withoutMaven = "download a release from https://kafka.apache.org/downloads and use --target kafka:FILE.tgz or --target kafka:DIR " +
+// manualDownloadHint is advice for error messages on how to run a release that Maven cannot fetch.
+const manualDownloadHint = "download a release from https://kafka.apache.org/downloads and use --target kafka:FILE.tgz or --target kafka:DIR " +
 	"(in a lab file: home: DIR)"
 
-// The SLF4J bindings. A distribution of Kafka includes one, but its Maven artifacts do not depend on it.
+// Maven dependencies for the SLF4J bindings. A Kafka distribution includes a binding, but Kafka's Maven artifacts do
+// not depend on one.
 const (
-	log4j2 = `<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>%s</version></dependency>`
-	// log4j2Default is for a release that declares no version of Log4j.
-	log4j2Default = "2.25.1"
+	log4j2Dependency = `<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>%s</version></dependency>`
+	// defaultLog4j2Version is used if a release does not depend on Log4j itself.
+	defaultLog4j2Version = "2.25.1"
 
-	reload4j = `<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-reload4j</artifactId><version>1.7.36</version></dependency>
+	reload4jDependencies = `<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-reload4j</artifactId><version>1.7.36</version></dependency>
     <dependency><groupId>ch.qos.reload4j</groupId><artifactId>reload4j</artifactId><version>1.2.25</version></dependency>`
 )
 
-// project asks Maven for Kafka's server, its tools, and what they need.
-const project = `<project xmlns="http://maven.apache.org/POM/4.0.0">
+// pomTemplate is a Maven project that depends on Kafka's server and tools. Its arguments are the Kafka version and any
+// further dependencies.
+const pomTemplate = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>brokerlab</groupId>
   <artifactId>kafka-home</artifactId>
@@ -59,25 +61,26 @@ const project = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// log4j2For returns the binding for the version of Log4j that is in libs. Maven would let another version replace Kafka's own.
-func log4j2For(libs string) string {
-	jars, _ := os.ReadDir(libs) // none: the download is refused later
+// log4j2Binding returns the dependency on the SLF4J binding for the Log4j version that is in libs. With a binding of
+// another version, Maven would replace Kafka's own Log4j.
+func log4j2Binding(libs string) string {
+	jars, _ := os.ReadDir(libs) // on error there are no jars, and fetch rejects the download later
 	for _, jar := range jars {
 		if version, ok := strings.CutPrefix(jar.Name(), "log4j-api-"); ok {
-			return fmt.Sprintf(log4j2, strings.TrimSuffix(version, ".jar"))
+			return fmt.Sprintf(log4j2Dependency, strings.TrimSuffix(version, ".jar"))
 		}
 	}
-	return fmt.Sprintf(log4j2, log4j2Default)
+	return fmt.Sprintf(log4j2Dependency, defaultLog4j2Version)
 }
 
-// Fetch makes the home of a version in dir, by Maven, which asks whatever repositories its settings name. A home that is
-// there is taken as it is. It is put there in one step, so that nobody finds half of one; several may fetch the same one at
-// once. progress, unless nil, is told what happens, from this call. Under sudo Maven runs as who called it, and the home is
-// theirs.
+// Fetch downloads a Kafka version into dir with Maven, which uses the repositories in its own settings. If the version
+// is already there, Fetch just returns it. The home is installed with an atomic rename, so it is never seen incomplete,
+// and concurrent fetches are safe. progress, if not nil, receives progress messages until Fetch returns. Under sudo,
+// Maven runs as the user who ran sudo, and that user owns the home.
 func Fetch(ctx context.Context, dir, version string, progress func(string)) (Home, error) {
 	dir, err := filepath.Abs(dir)
 	if err == nil {
-		version, err = parseIn(dir, version)
+		version, err = parseVersionIn(dir, version)
 	}
 	if err != nil {
 		return Home{}, err
@@ -95,16 +98,18 @@ func Fetch(ctx context.Context, dir, version string, progress func(string)) (Hom
 	return findIn(dir, version)
 }
 
+// fetch downloads a version into a temporary directory in dir, and then renames it. For Kafka 4 it runs Maven twice:
+// the first run shows which Log4j version the SLF4J binding must match.
 func fetch(ctx context.Context, dir, version string, progress func(string)) (err error) {
 	maven, err := exec.LookPath("mvn")
 	if err != nil {
-		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or %s", ErrNoMaven, withoutMaven)
+		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or %s", ErrNoMaven, manualDownloadHint)
 	}
-	who, err := caller()
+	sudoUser, err := lookupSudoUser()
 	if err != nil {
 		return err
 	}
-	temp, err := temporaryDir(dir)
+	temp, err := createTempDir(dir)
 	if err != nil {
 		return err
 	}
@@ -112,115 +117,119 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	home := filepath.Join(temp, version)
 	pom, libs := filepath.Join(temp, "pom.xml"), filepath.Join(home, "libs")
 	err = errors.Join(
-		os.Mkdir(home, 0o755), //nolint:gosec // jars that everybody may have
-		who.give(temp), who.give(home))
+		os.Mkdir(home, 0o755), //nolint:gosec // the jars are public
+		sudoUser.chown(temp), sudoUser.chown(home))
 	if err != nil {
 		return err
 	}
 	progress("asking Maven for Kafka " + version)
-	seen := &downloads{version: version, progress: progress}
+	output := &mavenLog{version: version, progress: progress}
 	download := func(binding string) error {
-		if failed := os.WriteFile(pom, fmt.Appendf(nil, project, version, binding), 0o644); failed != nil { //nolint:gosec // as above
-			return failed
+		if fileErr := os.WriteFile(pom, fmt.Appendf(nil, pomTemplate, version, binding), 0o644); fileErr != nil { //nolint:gosec // the POM holds no secrets
+			return fileErr
 		}
 		// Without -U, Maven remembers for a day that a repository lacked the release.
-		cmd := exec.CommandContext(ctx, maven, "-B", "-C", "-U", "-f", pom, "dependency:copy-dependencies", //nolint:gosec // the program that fetches
+		cmd := exec.CommandContext(ctx, maven, "-B", "-C", "-U", "-f", pom, "dependency:copy-dependencies", //nolint:gosec // runs the mvn found in PATH
 			"-DincludeScope=runtime", "-DoutputDirectory="+libs)
 		cmd.Dir = temp
-		who.become(cmd)
-		cmd.Stdout, cmd.Stderr = seen, seen
-		return run(ctx, cmd)
+		sudoUser.setCredentials(cmd)
+		cmd.Stdout, cmd.Stderr = output, output
+		return runInProcessGroup(ctx, cmd)
 	}
 	if Before(version, 4, 0) {
-		err = download(reload4j)
+		err = download(reload4jDependencies)
 	} else if err = download(""); err == nil {
-		binding := log4j2For(libs)
-		if failed := os.RemoveAll(libs); failed != nil { // the binding can change the version of a dependency
-			return failed
+		binding := log4j2Binding(libs)
+		// Start again, because the binding can change the version of another dependency.
+		if fileErr := os.RemoveAll(libs); fileErr != nil {
+			return fileErr
 		}
 		err = download(binding)
 	}
 	if err != nil {
-		return seen.explain(err)
+		return output.explainFailure(err)
 	}
 	if _, err = At(home); err != nil {
 		return fmt.Errorf("the download is not a Kafka release: %w", err)
 	}
 	err = os.Rename(home, filepath.Join(dir, version))
-	if _, there := findIn(dir, version); there == nil {
-		return nil // ours, or somebody else's who fetched it meanwhile
+	if _, findErr := findIn(dir, version); findErr == nil {
+		return nil // installed by this call, or by a concurrent fetch
 	}
 	return err
 }
 
-// removeRemains removes what was left of fetches that were killed, long ago: the others may go on.
-func removeRemains(dir string) {
-	const long = 24 * time.Hour
-	remains, _ := filepath.Glob(filepath.Join(dir, ".fetch-*")) // only a malformed pattern is an error: nothing to remove
-	for _, folder := range remains {
-		if info, err := os.Lstat(folder); err == nil && time.Since(info.ModTime()) > long {
-			_ = os.RemoveAll(folder) // somebody else's may stay
+// removeStaleTempDirs removes the temporary directories that killed fetches have left in dir. It keeps those of the
+// last 24 hours, which may still be in use.
+func removeStaleTempDirs(dir string) {
+	const maxAge = 24 * time.Hour
+	// Glob fails only for a malformed pattern, and then nothing is removed.
+	tempDirs, _ := filepath.Glob(filepath.Join(dir, ".fetch-*"))
+	for _, tempDir := range tempDirs {
+		if info, err := os.Lstat(tempDir); err == nil && time.Since(info.ModTime()) > maxAge {
+			_ = os.RemoveAll(tempDir) // may fail for another user's directory
 		}
 	}
 }
 
-// downloads reads Maven's log as it is written.
-type downloads struct {
-	version  string
-	progress func(string)
-	rest     []byte
-	files    int
-	errors   bytes.Buffer // the lines that say why it failed
-	other    bytes.Buffer // those of whatever is not Maven itself, such as the script that starts it
-	transfer string       // the last warning or error about a failed download
+// mavenLog is an [io.Writer] that parses Maven's output. It reports download progress, and collects the lines that
+// explain a failure.
+type mavenLog struct {
+	version           string
+	progress          func(string)
+	partialLine       []byte
+	jarCount          int
+	errorLines        bytes.Buffer // Maven's ERROR and FATAL messages
+	otherLines        bytes.Buffer // lines without a log level, such as those of the mvn script
+	lastTransferError string       // the last warning or error about a failed download
 }
 
-// explain returns the cause of Maven's failure. Maven reports a plugin that it could not download as one that does not exist, and
-// names the download only in a warning.
-func (d *downloads) explain(failure error) error {
-	errs := d.errors.String()
-	transferIsCause := d.transfer != "" && (strings.Contains(errs, failedTransfer) || strings.Contains(errs, "No plugin found for prefix"))
-	responded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).MatchString(d.transfer)
+// explainFailure returns an error with the cause of Maven's failure. Maven reports a plugin that it could not download
+// as not found, and mentions the failed download only in a warning.
+func (l *mavenLog) explainFailure(failure error) error {
+	errs := l.errorLines.String()
+	transferIsCause := l.lastTransferError != "" && (strings.Contains(errs, failedTransfer) || strings.Contains(errs, "No plugin found for prefix"))
+	responded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).MatchString(l.lastTransferError)
 	switch {
-	case unknown(errs, d.version):
+	case isReleaseMissing(errs, l.version):
 		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
 	case transferIsCause && !responded:
-		return fmt.Errorf("%w:\n  %s\nCheck the network, and the proxy and mirror in ~/.m2/settings.xml. Or %s", ErrUnreachable, d.transfer, withoutMaven)
+		return fmt.Errorf("%w:\n  %s\nCheck the network, and the proxy and mirror in ~/.m2/settings.xml. Or %s", ErrUnreachable, l.lastTransferError, manualDownloadHint)
 	case transferIsCause:
-		return fmt.Errorf("maven: %w:\n  %s", failure, d.transfer)
+		return fmt.Errorf("maven: %w:\n  %s", failure, l.lastTransferError)
 	}
-	return fmt.Errorf("maven: %w%s", failure, said(d.why()))
+	return fmt.Errorf("maven: %w%s", failure, formatOutputTail(l.failureOutput()))
 }
 
-// failedTransfer begins Maven's text about a download that failed.
+// failedTransfer is the start of Maven's message about a failed download.
 const failedTransfer = "Could not transfer "
 
-// why is what says best why Maven failed.
-func (d *downloads) why() []byte {
-	if d.errors.Len() > 0 {
-		return d.errors.Bytes()
+// failureOutput returns Maven's error messages or, if there are none, the output without a log level.
+func (l *mavenLog) failureOutput() []byte {
+	if l.errorLines.Len() > 0 {
+		return l.errorLines.Bytes()
 	}
-	return append(d.other.Bytes(), d.rest...)
+	return append(l.otherLines.Bytes(), l.partialLine...)
 }
 
-// Write takes a part of the log.
-func (d *downloads) Write(part []byte) (int, error) {
-	d.rest = append(d.rest, part...)
+// Write parses each complete line of the output, and buffers the rest.
+func (l *mavenLog) Write(chunk []byte) (int, error) {
+	l.partialLine = append(l.partialLine, chunk...)
 	for {
-		line, rest, whole := bytes.Cut(d.rest, []byte{'\n'})
-		if !whole {
-			return len(part), nil
+		line, rest, complete := bytes.Cut(l.partialLine, []byte{'\n'})
+		if !complete {
+			return len(chunk), nil
 		}
-		d.rest = rest
-		d.line(string(line))
+		l.partialLine = rest
+		l.parseLine(string(line))
 	}
 }
 
-func (d *downloads) line(line string) {
-	line = escapes.ReplaceAllString(line, "") // it clears colours even where it has none
-	if _, what, failed := strings.Cut(line, failedTransfer); failed {
-		what, _, _ = strings.Cut(what, " -> [Help")
-		d.transfer = failedTransfer + what
+func (l *mavenLog) parseLine(line string) {
+	line = colourEscapes.ReplaceAllString(line, "") // Maven prints colour reset codes even when it uses no colours.
+	if _, detail, failed := strings.Cut(line, failedTransfer); failed {
+		detail, _, _ = strings.Cut(detail, " -> [Help")
+		l.lastTransferError = failedTransfer + detail
 	}
 	for _, level := range []string{"[ERROR] ", "[FATAL] "} {
 		text, ok := strings.CutPrefix(line, level)
@@ -228,8 +237,8 @@ func (d *downloads) line(line string) {
 			continue
 		}
 		text, _, _ = strings.Cut(text, " -> [Help")
-		if useful(text) {
-			d.errors.WriteString(text + "\n")
+		if describesFailure(text) {
+			l.errorLines.WriteString(text + "\n")
 		}
 		return
 	}
@@ -238,39 +247,41 @@ func (d *downloads) line(line string) {
 		if i < 0 || !strings.HasSuffix(fields[i], ".jar") {
 			return
 		}
-		d.files++
-		d.progress(fmt.Sprintf("fetching Kafka %s: %d jars, the last %s", d.version, d.files, path.Base(fields[i])))
+		l.jarCount++
+		l.progress(fmt.Sprintf("fetching Kafka %s: %d jars, the last %s", l.version, l.jarCount, path.Base(fields[i])))
 		return
 	}
 	if !strings.HasPrefix(line, "[") {
-		d.other.WriteString(line + "\n")
+		l.otherLines.WriteString(line + "\n")
 	}
 }
 
-// escapes are how a terminal is told of colours.
-var escapes = regexp.MustCompile("\x1b\\[[0-9;]*m")
+// colourEscapes matches ANSI colour escape sequences.
+var colourEscapes = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// unknown tells whether Maven asked its repositories for Kafka's server in a version, and they do not have it.
-func unknown(errs, version string) bool {
+// isReleaseMissing reports whether Maven's error messages show that its repositories do not have this version of
+// Kafka's server.
+func isReleaseMissing(errs, version string) bool {
 	server := "org.apache.kafka:kafka_2.13:jar:" + version
 	return strings.Contains(errs, "Could not find artifact "+server+" in ") || strings.Contains(errs, server+" was not found in ")
 }
 
-// useful tells whether a line of Maven's is about what went wrong rather than about Maven.
-func useful(text string) bool {
+// describesFailure reports whether an error line of Maven is about the failure, rather than generic advice on using
+// Maven.
+func describesFailure(text string) bool {
 	return !slices.ContainsFunc([]string{"To see the full stack trace", "Re-run Maven", "For more information about the errors", "[Help 1] http"},
-		func(about string) bool { return strings.HasPrefix(text, about) })
+		func(boilerplate string) bool { return strings.HasPrefix(text, boilerplate) })
 }
 
-// owner is who gets what is fetched; nobody in particular when uid is -1.
-type owner struct {
+// fileOwner is the user who should own downloaded files. If uid is -1, ownership is not changed.
+type fileOwner struct {
 	uid, gid int
 	home     string
 }
 
-// caller is who called sudo.
-func caller() (owner, error) {
-	none := owner{uid: -1}
+// lookupSudoUser returns the user who ran sudo. Without sudo, the result has uid -1.
+func lookupSudoUser() (fileOwner, error) {
+	none := fileOwner{uid: -1}
 	uid, gid, sudo := outfile.SudoUser()
 	if !sudo {
 		return none, nil
@@ -279,19 +290,19 @@ func caller() (owner, error) {
 	if err != nil {
 		return none, fmt.Errorf("look up the sudo user: %w", err)
 	}
-	return owner{uid, gid, u.HomeDir}, nil
+	return fileOwner{uid, gid, u.HomeDir}, nil
 }
 
-// give hands a file over.
-func (o owner) give(file string) error {
+// chown makes o the owner of file.
+func (o fileOwner) chown(file string) error {
 	if o.uid < 0 {
 		return nil
 	}
 	return os.Lchown(file, o.uid, o.gid)
 }
 
-// become makes cmd run as o.
-func (o owner) become(cmd *exec.Cmd) {
+// setCredentials makes cmd run as the user o, with that user's HOME.
+func (o fileOwner) setCredentials(cmd *exec.Cmd) {
 	if o.uid < 0 {
 		return
 	}
@@ -299,4 +310,4 @@ func (o owner) become(cmd *exec.Cmd) {
 	cmd.Env = append(os.Environ(), "HOME="+o.home)
 }
 
-var _ io.Writer = (*downloads)(nil)
+var _ io.Writer = (*mavenLog)(nil)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFetchTellsARepositoryThatCannotBeReachedFromOtherFailures(t *testing.T) {
+func TestFetchDistinguishesAnUnreachableRepositoryFromOtherFailures(t *testing.T) {
 	const (
 		metadata = "[WARNING] Could not transfer metadata org.apache.maven.plugins/maven-metadata.xml from/to m (https://repo): "
 		artifact = "[ERROR] Failed to execute goal on project kafka-home: Could not transfer artifact a:b:pom:1 from/to m (https://repo): "
@@ -24,7 +24,7 @@ func TestFetchTellsARepositoryThatCannotBeReachedFromOtherFailures(t *testing.T)
 		{artifact + "Checksum validation failed", false, "Checksum"},
 		{metadata + "transfer failed\n[ERROR] No space left on device", false, "No space"},
 	} {
-		maven(t, "cat <<'END'\n"+c.log+"\nEND\nexit 1")
+		fakeMaven(t, "cat <<'END'\n"+c.log+"\nEND\nexit 1")
 		_, err := Fetch(t.Context(), t.TempDir(), "4.4.0", nil)
 		if err == nil || errors.Is(err, ErrUnreachable) != c.unreachable || !strings.Contains(err.Error(), c.shown) {
 			t.Errorf("Fetch after %q = %v, want unreachable: %t, and %q", c.log, err, c.unreachable, c.shown)

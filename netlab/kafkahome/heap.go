@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// ParseHeap returns the bytes of a heap size as Java's -Xmx reads it: a whole number, with an optional k, m, g or t in either case.
+// ParseHeap converts a heap size in the syntax of Java's -Xmx to bytes. The size is a whole number with an optional
+// suffix k, m, g or t, in upper or lower case.
 func ParseHeap(text string) (int64, error) {
 	const smallest = 2 << 20 // a JVM refuses less
 	match := regexp.MustCompile(`^(\d+)([kKmMgGtT]?)$`).FindStringSubmatch(text)
@@ -26,7 +27,8 @@ func ParseHeap(text string) (int64, error) {
 	return n << shift, nil
 }
 
-// HeapOverride returns a variable whose heap size would replace that of KAFKA_HEAP_OPTS, or "".
+// HeapOverride returns the name of an environment variable that sets a heap size and so overrides KAFKA_HEAP_OPTS, or
+// "" if there is none.
 func HeapOverride(getenv func(string) string) string {
 	size := regexp.MustCompile(`(^|\s)(-Xm[sx]|-XX:(Max|Initial)HeapSize=)`)
 	for _, name := range []string{"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS"} {

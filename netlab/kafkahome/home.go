@@ -13,26 +13,28 @@ import (
 	"strings"
 )
 
-// Default is the version of Kafka whose behaviour is ours.
+// Default is the default Kafka version, and the one whose behaviour brokerlab follows.
 const Default = "4.4.0"
 
-// Variable names the environment variable with the folder of all versions, for [Dir].
+// Variable is the name of the environment variable that overrides [Dir].
 const Variable = "BROKERLAB_KAFKA_DIR"
 
-// ErrNotFetched is in the error for a version that is not on this machine. The text says how to get it.
+// ErrNotFetched is wrapped by the error for a version that has not been downloaded. That error's message explains how
+// to fetch it.
 var ErrNotFetched = errors.New("not on this machine")
 
-// errNoServer is in the error for a folder without Kafka's server.
+// errNoServer is wrapped by the error for a directory that lacks Kafka's server jar.
 var errNoServer = errors.New("has no kafka_SCALA-VERSION.jar, such as kafka_2.13-" + Default + ".jar")
 
-// Home is one version of Kafka on this machine.
+// Home is an installed Kafka release.
 type Home struct {
 	Version string `json:"version"` // such as 4.4.0
-	Folder  string `json:"folder"`  // absolute; it has libs/
+	Folder  string `json:"folder"`  // the absolute path of the directory that contains libs/
 }
 
-// Dir is the folder where versions are kept: that of [Variable], or else brokerlab/kafka in the user's folder for caches.
-// Under sudo the user is the one who called it, who fetched what is there.
+// Dir returns the directory in which downloaded versions are stored. It is the value of the environment variable
+// [Variable] if that is set, and otherwise brokerlab/kafka in the user's cache directory. Under sudo, it is below
+// ~/.cache of the user who ran sudo, so that it finds that user's downloads.
 func Dir() (string, error) {
 	if dir := os.Getenv(Variable); dir != "" {
 		return filepath.Abs(dir)
@@ -51,8 +53,8 @@ func Dir() (string, error) {
 	return filepath.Join(cache, "brokerlab", "kafka"), nil
 }
 
-// CheckVersion tells whether text can be a released version that brokerlab runs: 3.7.0 or later, with all three numbers.
-// Whether there is such a release only Maven knows.
+// CheckVersion returns an error unless text is a version that brokerlab can run: 3.7.0 or later, with all three
+// numbers. It does not check that the release exists.
 func CheckVersion(text string) error {
 	if !regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}(-[A-Za-z0-9.-]{1,32})?$`).MatchString(text) {
 		return fmt.Errorf("invalid Kafka version %.100q (examples: 3.9, %s)", text, Default)
@@ -63,13 +65,13 @@ func CheckVersion(text string) error {
 	return nil
 }
 
-// Before tells whether a version, such as 3.9.1, is older than the first release of major.minor.
+// Before reports whether a version, such as 3.9.1, is older than the first release of major.minor.
 func Before(version string, major, minor int) bool {
 	release, _, _ := strings.Cut(version, "-")
-	return slices.Compare(numbers(release), []int{major, minor}) < 0
+	return slices.Compare(versionNumbers(release), []int{major, minor}) < 0
 }
 
-// Find is the home of a version in [Dir]. Where it is not there the error has [ErrNotFetched] and says how to get it.
+// Find returns the home of a version in [Dir]. If the version is not there, the error wraps [ErrNotFetched].
 func Find(version string) (Home, error) {
 	version, err := ParseVersion(version)
 	if err != nil {
@@ -83,26 +85,27 @@ func Find(version string) (Home, error) {
 }
 
 func findIn(dir, version string) (Home, error) {
-	folder := filepath.Join(dir, version)
-	h, err := At(folder)
-	_, missing := os.Lstat(folder)
-	again := "remove it and run brokerlab kafka fetch " + version
+	homeDir := filepath.Join(dir, version)
+	h, err := At(homeDir)
+	_, statErr := os.Lstat(homeDir)
+	remedy := "remove it and run brokerlab kafka fetch " + version
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && missing == nil:
-		return Home{}, fmt.Errorf("%s has no libs: %s", folder, again) // not ErrNotFetched: nothing can be put there
+	case errors.Is(err, fs.ErrNotExist) && statErr == nil:
+		// Do not wrap ErrNotFetched, because Fetch could not replace the directory.
+		return Home{}, fmt.Errorf("%s has no libs: %s", homeDir, remedy)
 	case errors.Is(err, errNoServer):
-		return Home{}, fmt.Errorf("%w: %s", err, again)
+		return Home{}, fmt.Errorf("%w: %s", err, remedy)
 	case errors.Is(err, fs.ErrNotExist):
-		return Home{}, fmt.Errorf("Kafka %s is %w: %s does not exist (download it with brokerlab kafka fetch %s)", version, ErrNotFetched, folder, version) //nolint:staticcheck // a name
+		return Home{}, fmt.Errorf("Kafka %s is %w: %s does not exist (download it with brokerlab kafka fetch %s)", version, ErrNotFetched, homeDir, version) //nolint:staticcheck // Kafka is a proper noun
 	case err != nil:
 		return Home{}, err
 	case h.Version != version:
-		return Home{}, fmt.Errorf("%s has Kafka %s, not %s: remove it", folder, h.Version, version)
+		return Home{}, fmt.Errorf("%s has Kafka %s, not %s: remove it", homeDir, h.Version, version)
 	}
 	return h, nil
 }
 
-// List gives the versions in [Dir], the lowest first. A folder that is no home is left out.
+// List returns the versions in [Dir], oldest first. It skips directories that do not hold a valid release.
 func List() ([]Home, error) {
 	dir, err := Dir()
 	if err != nil {
@@ -132,42 +135,43 @@ func listIn(dir string) ([]Home, error) {
 	return all, nil
 }
 
-// compareVersions orders versions by their numbers; what is before a release comes before it.
+// compareVersions orders versions by their numbers. A pre-release, such as 4.0.0-rc1, comes before its release.
 func compareVersions(a, b string) int {
-	numbersA, restA, _ := strings.Cut(a, "-")
-	numbersB, restB, _ := strings.Cut(b, "-")
-	x, y := numbers(numbersA), numbers(numbersB)
+	numbersA, suffixA, _ := strings.Cut(a, "-")
+	numbersB, suffixB, _ := strings.Cut(b, "-")
+	x, y := versionNumbers(numbersA), versionNumbers(numbersB)
 	if c := slices.Compare(x, y); c != 0 {
 		return c
 	}
 	switch {
-	case restA == restB:
+	case suffixA == suffixB:
 		return 0
-	case restA == "" || restB != "" && restA > restB:
+	case suffixA == "" || suffixB != "" && suffixA > suffixB:
 		return 1
 	}
 	return -1
 }
 
-func numbers(text string) []int {
+func versionNumbers(text string) []int {
 	var all []int
 	for part := range strings.SplitSeq(text, ".") {
-		n, _ := strconv.Atoi(part) // CheckVersion has seen it
+		n, _ := strconv.Atoi(part) // a part that is not a number counts as 0
 		all = append(all, n)
 	}
 	return all
 }
 
-// At is the home in a folder that somebody has, such as an unpacked release. The version is that of libs/kafka_*.jar.
-func At(folder string) (Home, error) {
-	folder, err := filepath.Abs(folder)
+// At returns the home in an existing directory, such as an unpacked release. It takes the version from the name of
+// libs/kafka_*.jar.
+func At(dir string) (Home, error) {
+	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return Home{}, err
 	}
-	if strings.ContainsRune(folder, os.PathListSeparator) {
-		return Home{}, fmt.Errorf("%s: a directory on a Java class path cannot contain %q", folder, os.PathListSeparator)
+	if strings.ContainsRune(dir, os.PathListSeparator) {
+		return Home{}, fmt.Errorf("%s: a directory on a Java class path cannot contain %q", dir, os.PathListSeparator)
 	}
-	entries, err := os.ReadDir(filepath.Join(folder, "libs"))
+	entries, err := os.ReadDir(filepath.Join(dir, "libs"))
 	if err != nil {
 		return Home{}, fmt.Errorf("not a Kafka release: %w", err)
 	}
@@ -179,9 +183,9 @@ func At(folder string) (Home, error) {
 			continue
 		}
 		if err := CheckVersion(match[1]); err != nil {
-			return Home{}, fmt.Errorf("%s: %w", filepath.Join(folder, "libs", e.Name()), err)
+			return Home{}, fmt.Errorf("%s: %w", filepath.Join(dir, "libs", e.Name()), err)
 		}
-		return Home{Version: match[1], Folder: folder}, nil
+		return Home{Version: match[1], Folder: dir}, nil
 	}
-	return Home{}, fmt.Errorf("not a Kafka release: %s %w", filepath.Join(folder, "libs"), errNoServer)
+	return Home{}, fmt.Errorf("not a Kafka release: %s %w", filepath.Join(dir, "libs"), errNoServer)
 }

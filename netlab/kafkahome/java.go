@@ -16,24 +16,24 @@ import (
 	"time"
 )
 
-// Main classes of Kafka.
+// Main classes of Kafka, with the scripts that run them.
 const (
-	Server  = "kafka.Kafka"             // kafka-server-start.sh
-	storage = "kafka.tools.StorageTool" // kafka-storage.sh
+	Server      = "kafka.Kafka"             // kafka-server-start.sh
+	storageTool = "kafka.tools.StorageTool" // kafka-storage.sh
 )
 
-// What Java is told unless the environment says otherwise. The heap is smaller than in Kafka's scripts (1 GB), since
-// several brokers run on one machine; the rest is theirs.
+// Default JVM options, which environment variables can replace. They follow Kafka's scripts, except that the heap is
+// smaller than their 1 GB, because several brokers run on one machine.
 const (
 	defaultHeap        = "-Xms128m -Xmx512m"
 	defaultPerformance = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
 		"-XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true"
-	// A tool that lives for a second is not worth compiling much.
+	// toolOptions are for short-lived tools, where optimizing compilation does not pay off.
 	toolOptions = "-Xms64m -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto -Djava.awt.headless=true"
 )
 
-// Options are Java's options for a server, from the variables that Kafka's own scripts read: KAFKA_HEAP_OPTS,
-// KAFKA_JVM_PERFORMANCE_OPTS, KAFKA_LOG4J_OPTS and KAFKA_OPTS, in this order. Words are separated by blanks.
+// Options returns the JVM options for a broker. It reads the same variables as Kafka's scripts, in this order:
+// KAFKA_HEAP_OPTS, KAFKA_JVM_PERFORMANCE_OPTS, KAFKA_LOG4J_OPTS and KAFKA_OPTS. Their values are split at white space.
 func Options(getenv func(string) string) []string {
 	var all []string
 	for _, text := range []string{
@@ -47,20 +47,21 @@ func Options(getenv func(string) string) []string {
 	return all
 }
 
-// Java is the command line that runs a class of this home: java, the [Options] of the process's environment, the class
-// path, main, args.
+// Java returns the command line that runs the class main with this release's jars on the class path. It uses the
+// [Options] from this process's environment.
 func (h Home) Java(main string, args ...string) []string {
 	return h.JavaWith(Options(os.Getenv), main, args...)
 }
 
-// JavaWith is [Home.Java] with other options.
+// JavaWith is like [Home.Java], with the given JVM options.
 func (h Home) JavaWith(options []string, main string, args ...string) []string {
-	line := append([]string{Program("java", os.Getenv)}, options...)
-	line = append(line, "-cp", filepath.Join(h.Folder, "libs", "*"), main)
-	return append(line, args...)
+	argv := append([]string{Program("java", os.Getenv)}, options...)
+	argv = append(argv, "-cp", filepath.Join(h.Folder, "libs", "*"), main)
+	return append(argv, args...)
 }
 
-// Program is a program of Java to run, such as java: that of JAVA_HOME, as Kafka's scripts have it, or whichever is in the path.
+// Program returns the path of a JDK program, such as java. Like Kafka's scripts, it uses JAVA_HOME if that is set.
+// Otherwise it returns the bare name, to be looked up in PATH.
 func Program(name string, getenv func(string) string) string {
 	if home := getenv("JAVA_HOME"); home != "" {
 		return filepath.Join(home, "bin", name)
@@ -68,30 +69,32 @@ func Program(name string, getenv func(string) string) string {
 	return name
 }
 
-// CheckJava tells whether there is a Java on this machine, and how to get one. It does not start it.
+// CheckJava returns an error, with advice on installing Java, if no java program is found. It does not run the program.
 func CheckJava() error { return CheckProgram(Program("java", os.Getenv)) }
 
-// CheckProgram is [CheckJava] for one that [Program] has named.
+// CheckProgram is like [CheckJava], for a path that [Program] has returned.
 func CheckProgram(java string) error {
 	if _, err := exec.LookPath(java); err != nil {
-		return fmt.Errorf("Kafka needs Java 17 or later: %w (install one, such as Debian's openjdk-17-jre-headless, or set JAVA_HOME)", err) //nolint:staticcheck // a name
+		return fmt.Errorf("Kafka needs Java 17 or later: %w (install one, such as Debian's openjdk-17-jre-headless, or set JAVA_HOME)", err) //nolint:staticcheck // Kafka is a proper noun
 	}
 	return nil
 }
 
-// JavaRelease returns the feature release of a java program, such as 8 or 17, or 0 if it does not say. No JVM starts.
+// JavaRelease returns the feature release of a java program, such as 8 or 17, or 0 if it cannot be determined. It uses
+// -fullversion, which does not start a JVM.
 func JavaRelease(ctx context.Context, java string) int {
-	out, _ := exec.CommandContext(ctx, java, "-fullversion").CombinedOutput() // a java that fails says why when it runs Kafka
+	// Ignore the error: a broken java will report it when it runs Kafka.
+	out, _ := exec.CommandContext(ctx, java, "-fullversion").CombinedOutput()
 	match := regexp.MustCompile(`full version "(?:1\.)?(\d{1,4})`).FindSubmatch(out)
 	if match == nil {
 		return 0
 	}
-	release, _ := strconv.Atoi(string(match[1])) // digits
+	release, _ := strconv.Atoi(string(match[1])) // the pattern matches only digits
 	return release
 }
 
-// CheckJavaRelease tells why this version cannot run on a [JavaRelease], or returns nil. saslClient says that the JVM
-// authenticates with SASL, as a broker does when its inter-broker listener uses SASL.
+// CheckJavaRelease returns an error if this Kafka version cannot run on the given [JavaRelease]. saslClient is true if
+// the JVM authenticates with SASL, as a broker does when its inter-broker listener uses SASL.
 func (h Home) CheckJavaRelease(java int, saslClient bool) error {
 	const noGetSubject = 23 // from this release on, Subject.getSubject throws
 	oldest := 17
@@ -102,48 +105,50 @@ func (h Home) CheckJavaRelease(java int, saslClient bool) error {
 	case java != 0 && java < oldest:
 		return fmt.Errorf("Java %d is too old for Kafka %s in a lab: set JAVA_HOME to Java %d or later", java, h.Version, oldest)
 	case saslClient && java >= noGetSubject && compareVersions(h.Version, "3.9.1") < 0:
-		return fmt.Errorf("Kafka %s cannot use SASL between brokers or controllers on Java %d, which disables Subject.getSubject: "+ //nolint:staticcheck // a name
+		return fmt.Errorf("Kafka %s cannot use SASL between brokers or controllers on Java %d, which disables Subject.getSubject: "+ //nolint:staticcheck // Kafka is a proper noun
 			"set JAVA_HOME to Java 17 or 21, or use Kafka 3.9.1 or later", h.Version, java)
 	}
 	return nil
 }
 
-// FormatCommand is the command line that formats the folders of a server.properties for a new cluster, as
-// kafka-storage.sh format does. What is formatted already stays. release is the level of metadata.version, such as 4.3 or
-// 4.4-IV1; "" is the latest that this version has for production. more goes to the tool as it is.
-func (h Home) FormatCommand(properties, clusterID, release string, more ...string) []string {
+// FormatCommand returns the command line that formats the log directories of a server.properties file, like
+// kafka-storage.sh format. It skips directories that are already formatted. release is the metadata.version, such as
+// 4.3 or 4.4-IV1, and "" selects this version's latest production level. extraArgs are passed to the tool unchanged.
+func (h Home) FormatCommand(properties, clusterID, release string, extraArgs ...string) []string {
 	args := []string{"format", "--ignore-formatted", "--cluster-id", clusterID, "--config", properties}
 	if release != "" {
 		args = append(args, "--release-version", release)
 	}
-	return h.JavaWith(strings.Fields(toolOptions), storage, append(args, more...)...)
+	return h.JavaWith(strings.Fields(toolOptions), storageTool, append(args, extraArgs...)...)
 }
 
-// Format runs [Home.FormatCommand]. The error has what the tool said. Cancelled, it kills the tool.
+// Format runs [Home.FormatCommand]. If the tool fails, the error includes the end of its output. The tool is killed
+// when ctx ends.
 func (h Home) Format(ctx context.Context, properties, clusterID, release string) error {
 	if err := CheckJava(); err != nil {
 		return err
 	}
-	line := h.FormatCommand(properties, clusterID, release)
-	cmd := exec.CommandContext(ctx, line[0], line[1:]...) //nolint:gosec // Kafka's own tool
+	argv := h.FormatCommand(properties, clusterID, release)
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // Kafka's own tool
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := run(ctx, cmd); err != nil {
-		return fmt.Errorf("format the storage of %s: %w%s", properties, err, said(out.Bytes()))
+	if err := runInProcessGroup(ctx, cmd); err != nil {
+		return fmt.Errorf("format the storage of %s: %w%s", properties, err, formatOutputTail(out.Bytes()))
 	}
 	return nil
 }
 
-// run runs a program; when ctx ends it is killed with all that it has started.
-func run(ctx context.Context, cmd *exec.Cmd) error {
-	const wait = 5 * time.Second // for pipes that a child still has
+// runInProcessGroup runs cmd in a new process group, and kills the whole group when ctx ends.
+func runInProcessGroup(ctx context.Context, cmd *exec.Cmd) error {
+	const wait = 5 * time.Second // bounds the wait for output pipes that a child still holds open
 	cmd.WaitDelay = wait
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	cmd.SysProcAttr.Setpgid = true
 	cmd.Cancel = func() error {
-		err := syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // mvn is a script, and Java its child
+		// Kill the whole group, because mvn is a script and Java is its child.
+		err := syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		if errors.Is(err, syscall.ESRCH) {
 			return os.ErrProcessDone
 		}
@@ -156,9 +161,10 @@ func run(ctx context.Context, cmd *exec.Cmd) error {
 	return err
 }
 
-// said is the part of a tool's output that tells why it failed, for the end of an error.
-func said(out []byte) string {
-	const most = 8 // lines
+// formatOutputTail formats the last lines of a tool's output as a suffix for an error message. It omits blank lines and
+// the frames of Java stack traces.
+func formatOutputTail(out []byte) string {
+	const maxLines = 8
 	var lines []string
 	for line := range strings.SplitSeq(string(out), "\n") {
 		line = strings.TrimSpace(line)
@@ -169,5 +175,5 @@ func said(out []byte) string {
 	if len(lines) == 0 {
 		return ""
 	}
-	return ":\n  " + strings.Join(lines[max(0, len(lines)-most):], "\n  ")
+	return ":\n  " + strings.Join(lines[max(0, len(lines)-maxLines):], "\n  ")
 }

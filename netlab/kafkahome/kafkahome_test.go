@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// release makes a folder that looks like a release.
-func release(t *testing.T, folder string, jars ...string) string {
+// fakeRelease creates dir/libs with empty jars of these names, and returns dir.
+func fakeRelease(t *testing.T, dir string, jars ...string) string {
 	t.Helper()
-	libs := filepath.Join(folder, "libs")
+	libs := filepath.Join(dir, "libs")
 	if err := os.MkdirAll(libs, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -24,11 +24,11 @@ func release(t *testing.T, folder string, jars ...string) string {
 			t.Fatal(err)
 		}
 	}
-	return folder
+	return dir
 }
 
 func TestAHomeHasTheVersionOfItsJar(t *testing.T) {
-	h, err := At(release(t, t.TempDir(), "kafka-clients-4.4.0.jar", "kafka_2.13-4.3.1-sources.jar", "kafka_2.13-4.3.1.jar"))
+	h, err := At(fakeRelease(t, t.TempDir(), "kafka-clients-4.4.0.jar", "kafka_2.13-4.3.1-sources.jar", "kafka_2.13-4.3.1.jar"))
 	if err != nil || h.Version != "4.3.1" {
 		t.Errorf("At = %+v, %v, want 4.3.1", h, err)
 	}
@@ -40,21 +40,21 @@ func TestAHomeHasTheVersionOfItsJar(t *testing.T) {
 		{[]string{"kafka-clients-4.4.0.jar"}, "has no kafka_SCALA-VERSION.jar"},
 		{[]string{"kafka_2.13-3.6.2.jar"}, "brokerlab runs Kafka 3.7.0 or later"},
 	} {
-		if _, err := At(release(t, t.TempDir(), c.jars...)); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := At(fakeRelease(t, t.TempDir(), c.jars...)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("At a folder with %v = %v, want %q", c.jars, err, c.want)
 		}
 	}
-	if _, err := At(release(t, filepath.Join(t.TempDir(), "a:b"), "kafka_2.13-4.4.0.jar")); err == nil || !strings.Contains(err.Error(), "class path") {
+	if _, err := At(fakeRelease(t, filepath.Join(t.TempDir(), "a:b"), "kafka_2.13-4.4.0.jar")); err == nil || !strings.Contains(err.Error(), "class path") {
 		t.Errorf("At a folder with a colon = %v, want that Java cannot use it", err)
 	}
 }
 
-func TestAVersionThatIsMissingSaysHowToGetIt(t *testing.T) {
+func TestMissingVersionErrorExplainsHowToFetchIt(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(Variable, dir)
-	release(t, filepath.Join(dir, "4.3.0"), "kafka_2.13-4.3.0.jar")
-	release(t, filepath.Join(dir, "4.10.0"), "kafka_2.13-4.10.0.jar")
-	release(t, filepath.Join(dir, "4.4.0"), "kafka_2.13-4.3.0.jar")
+	fakeRelease(t, filepath.Join(dir, "4.3.0"), "kafka_2.13-4.3.0.jar")
+	fakeRelease(t, filepath.Join(dir, "4.10.0"), "kafka_2.13-4.10.0.jar")
+	fakeRelease(t, filepath.Join(dir, "4.4.0"), "kafka_2.13-4.3.0.jar")
 	if h, err := Find("4.3.0"); err != nil || h.Folder != filepath.Join(dir, "4.3.0") {
 		t.Errorf("Find = %+v, %v, want the one in %s", h, err, dir)
 	}
@@ -64,11 +64,11 @@ func TestAVersionThatIsMissingSaysHowToGetIt(t *testing.T) {
 	if _, err := Find("4.4.0"); errors.Is(err, ErrNotFetched) || err == nil || !strings.Contains(err.Error(), "has Kafka 4.3.0") {
 		t.Errorf("Find = %v, want that the folder has another version", err)
 	}
-	release(t, filepath.Join(dir, "4.5.0"), "kafka-clients-4.5.0.jar")
+	fakeRelease(t, filepath.Join(dir, "4.5.0"), "kafka-clients-4.5.0.jar")
 	if err := os.Mkdir(filepath.Join(dir, "4.6.0"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, rest := range []string{"4.5.0", "4.6.0"} { // Fetch could not put a home in its place
+	for _, rest := range []string{"4.5.0", "4.6.0"} { // Fetch could not install a home in these directories.
 		if _, err := Find(rest); errors.Is(err, ErrNotFetched) || err == nil || !strings.Contains(err.Error(), "remove it and run brokerlab kafka fetch "+rest) {
 			t.Errorf("Find = %v, want that the folder is to be removed", err)
 		}
@@ -99,7 +99,7 @@ func TestVersionsAreOrderedByTheirNumbers(t *testing.T) {
 	}
 }
 
-func TestJavaIsToldWhatKafkasScriptsAreTold(t *testing.T) {
+func TestJavaOptionsComeFromKafkasEnvironmentVariables(t *testing.T) {
 	env := map[string]string{"KAFKA_HEAP_OPTS": "-Xmx1g  -Xms1g", "KAFKA_OPTS": "-Da=b", "KAFKA_LOG4J_OPTS": "-Dlog=x"}
 	got := Options(func(key string) string { return env[key] })
 	if strings.Join(got[:2], " ") != "-Xmx1g -Xms1g" || got[2] != "-server" || strings.Join(got[len(got)-2:], " ") != "-Dlog=x -Da=b" {
@@ -115,15 +115,16 @@ func TestJavaIsToldWhatKafkasScriptsAreTold(t *testing.T) {
 	}
 }
 
-func TestWithoutMavenFetchSaysSo(t *testing.T) {
+func TestFetchReportsMissingMaven(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	if _, err := Fetch(t.Context(), t.TempDir(), "4.4.0", nil); !errors.Is(err, ErrNoMaven) {
 		t.Errorf("Fetch = %v, want ErrNoMaven", err)
 	}
 }
 
-// A script takes Maven's place; make kafka runs the real one.
-func maven(t *testing.T, script string) {
+// fakeMaven puts a shell script named mvn first in PATH. In the script, $out is the output directory. The real Maven is
+// run by make kafka.
+func fakeMaven(t *testing.T, script string) {
 	t.Helper()
 	bin := t.TempDir()
 	if err := os.WriteFile(filepath.Join(bin, "mvn"), []byte("#!/bin/sh\nfor a; do case $a in -DoutputDirectory=*) out=${a#*=};; esac; done\n"+script), 0o700); err != nil {
@@ -132,8 +133,8 @@ func maven(t *testing.T, script string) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 }
 
-func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
-	maven(t, `mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar
+func TestFetchInstallsAHomeAtomically(t *testing.T) {
+	fakeMaven(t, `mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar
 		echo 'Downloaded from central: https://repo/kafka/4.4.0/kafka_2.13-4.4.0.jar (5 MB at 1 MB/s)'`)
 	dir := filepath.Join(t.TempDir(), "not", "there", "yet")
 	var all sync.WaitGroup
@@ -146,7 +147,7 @@ func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
 		})
 	}
 	all.Wait()
-	only(t, dir, "4.4.0")
+	wantOnlyEntry(t, dir, "4.4.0")
 
 	var told []string
 	if _, err := Fetch(t.Context(), t.TempDir(), "4.4.0", func(text string) { told = append(told, text) }); err != nil {
@@ -156,7 +157,7 @@ func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
 		t.Errorf("progress = %q, want the jar", last)
 	}
 
-	maven(t, `echo '[ERROR] Could not find artifact org.apache.kafka:kafka_2.13:jar:4.9.9 -> [Help 1]'; mkdir -p $out; exit 1`)
+	fakeMaven(t, `echo '[ERROR] Could not find artifact org.apache.kafka:kafka_2.13:jar:4.9.9 -> [Help 1]'; mkdir -p $out; exit 1`)
 	_, err := Fetch(t.Context(), dir, "4.9.9", nil)
 	if err == nil || !strings.HasSuffix(err.Error(), "Could not find artifact org.apache.kafka:kafka_2.13:jar:4.9.9") {
 		t.Errorf("Fetch = %v, want what Maven said", err)
@@ -165,29 +166,29 @@ func TestFetchPutsAWholeHomeInItsPlaceOrNothing(t *testing.T) {
 		`echo "JAVA_HOME is not defined correctly" >&2; exit 1`:                                              "JAVA_HOME is not defined correctly",
 		`printf '\033[0m\033[0m'; echo '[INFO] nothing'; echo '[FATAL] Non-readable settings x.xml'; exit 1`: "Non-readable settings x.xml",
 	} {
-		maven(t, script)
+		fakeMaven(t, script)
 		if _, err = Fetch(t.Context(), dir, "4.9.9", nil); err == nil || !strings.HasSuffix(err.Error(), "exit status 1:\n  "+want) {
 			t.Errorf("Fetch = %v, want %q", err, want)
 		}
 	}
 	old, recent := filepath.Join(dir, ".fetch-1"), filepath.Join(dir, ".fetch-2")
-	release(t, old, "half.jar")
-	release(t, recent, "half.jar")
+	fakeRelease(t, old, "half.jar")
+	fakeRelease(t, recent, "half.jar")
 	if err = os.Chtimes(old, time.Time{}, time.Now().Add(-25*time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	maven(t, `mkdir -p $out; touch $out/other.jar`)
+	fakeMaven(t, `mkdir -p $out; touch $out/other.jar`)
 	if _, err = Fetch(t.Context(), dir, "4.9.9", nil); err == nil || !strings.Contains(err.Error(), "the download is not a Kafka release") {
 		t.Errorf("Fetch = %v, want that it is not Kafka", err)
 	}
 	if err = os.RemoveAll(recent); err != nil {
 		t.Fatal(err)
 	}
-	only(t, dir, "4.4.0")
+	wantOnlyEntry(t, dir, "4.4.0")
 }
 
-func TestFetchAsksAgainAndKeepsTheLog4jOfTheRelease(t *testing.T) {
-	maven(t, `case " $* " in *" -U "*) ;; *) exit 1;; esac
+func TestFetchForcesUpdatesAndKeepsTheReleasesLog4j(t *testing.T) {
+	fakeMaven(t, `case " $* " in *" -U "*) ;; *) exit 1;; esac
 		mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar $out/log4j-api-2.99.7.jar; cat pom.xml >>$out/asked`)
 	h, err := Fetch(t.Context(), t.TempDir(), "4.4.0", nil)
 	if err != nil {
@@ -200,7 +201,7 @@ func TestFetchAsksAgainAndKeepsTheLog4jOfTheRelease(t *testing.T) {
 }
 
 func TestFetchLeavesOneVersionOfEachJar(t *testing.T) {
-	maven(t, `mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar $out/slf4j-api-1.7.$(grep -c log4j-slf4j-impl pom.xml).jar`)
+	fakeMaven(t, `mkdir -p $out; touch $out/kafka_2.13-4.4.0.jar $out/slf4j-api-1.7.$(grep -c log4j-slf4j-impl pom.xml).jar`)
 	h, err := Fetch(t.Context(), t.TempDir(), "4.4.0", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +211,7 @@ func TestFetchLeavesOneVersionOfEachJar(t *testing.T) {
 	}
 }
 
-func only(t *testing.T, dir, name string) {
+func wantOnlyEntry(t *testing.T, dir, name string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 1 || entries[0].Name() != name {
@@ -218,21 +219,21 @@ func only(t *testing.T, dir, name string) {
 	}
 }
 
-func TestAVersionThatDoesNotExistIsToldFromATroubleWithMaven(t *testing.T) {
+func TestFetchDistinguishesAnUnknownVersionFromAMavenFailure(t *testing.T) {
 	for said, want := range map[string]bool{
 		"Failed to execute goal on project kafka-home: Could not find artifact org.apache.kafka:kafka_2.13:jar:9.9.9 in central (https://repo)":                             true,
 		"The following artifacts could not be resolved: org.apache.kafka:kafka-tools:jar:9.9.9: org.apache.kafka:kafka_2.13:jar:9.9.9 was not found in https://repo during": true,
 		"Could not transfer artifact org.apache.kafka:kafka_2.13:jar:9.9.9 from/to central (https://repo): Connection refused":                                              false,
 		"Could not find artifact org.apache.logging.log4j:log4j-core:jar:9.9.9 in central (https://repo)":                                                                   false,
 	} {
-		if got := unknown(said, "9.9.9"); got != want {
+		if got := isReleaseMissing(said, "9.9.9"); got != want {
 			t.Errorf("unknown(%q) = %t, want %t", said, got, want)
 		}
 	}
 }
 
-// Of a real release: formatting is idempotent, and a wrong level is told in Kafka's words.
-func TestFormatIsKafkasOwn(t *testing.T) {
+// With a real release, formatting is idempotent, and an invalid metadata.version fails with Kafka's own message.
+func TestFormatRunsKafkasStorageTool(t *testing.T) {
 	h, err := Find(Default)
 	if err != nil {
 		t.Skip("missing dependency:", err)
@@ -266,7 +267,7 @@ func TestADistributionOfKafka3IsAHome(t *testing.T) {
 		"3.7.2": {"connect-api-3.7.2.jar", "kafka-streams-scala_2.12-3.7.2.jar", "kafka_2.12-3.7.2.jar", "reload4j-1.2.25.jar", "trogdor-3.7.2.jar"},
 		"3.9.1": {"kafka-server-3.9.1.jar", "kafka_2.13-3.9.1-test.jar", "kafka_2.13-3.9.1.jar", "kafka_2.13-3.9.1.jar.asc", "zookeeper-3.8.4.jar"},
 	} {
-		if h, err := At(release(t, t.TempDir(), jars...)); err != nil || h.Version != want {
+		if h, err := At(fakeRelease(t, t.TempDir(), jars...)); err != nil || h.Version != want {
 			t.Errorf("At a directory with %v = %+v, %v, want %s", jars, h, err, want)
 		}
 	}
@@ -280,7 +281,7 @@ func TestVersionsFrom37OnAreSupported(t *testing.T) {
 	}
 }
 
-func TestAMinorReleaseMeansItsNewestPatchHereOrElseTheNewestKnown(t *testing.T) {
+func TestMinorVersionResolvesToNewestInstalledOrKnownPatch(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(Variable, dir)
 	for _, version := range []string{"3.9.0", "3.9.1", "3.9.7-rc1", "4.10.3"} {

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// Kafka logs as in a distribution, but to standard output, and without the list of all configs. Kafka 4 uses Log4j 2, and
-// Kafka 3 uses reload4j.
+// The logging configurations follow those of a Kafka distribution, but write to standard output and omit the dump of
+// all configs. Kafka 4 uses Log4j 2, and Kafka 3 uses reload4j.
 const (
 	log4j2File   = "log4j2.properties"
 	log4j2Config = `# Written by brokerlab.
@@ -43,10 +43,11 @@ log4j.logger.kafka.authorizer.logger=INFO
 // WriteLogging writes the logging configurations of all versions into a directory, which it creates if necessary.
 func WriteLogging(dir string) error { return WriteDebugLogging(dir, nil) }
 
-// WriteDebugLogging is [WriteLogging] with the loggers kafka.NAME.logger at DEBUG. The names are authorizer and request.
+// WriteDebugLogging is like [WriteLogging], but sets kafka.NAME.logger to DEBUG for each of names. The supported names
+// are authorizer and request.
 func WriteDebugLogging(dir string, names []string) error {
 	log4j2, reload4j := []byte(log4j2Config), []byte(reload4jConfig)
-	for _, name := range names { // the last value of a key counts
+	for _, name := range names { // Appending overrides an earlier level, because the last value of a key wins.
 		log4j2 = fmt.Appendf(log4j2, "logger.%[1]s.name = kafka.%[1]s.logger\nlogger.%[1]s.level = debug\n", name)
 		reload4j = fmt.Appendf(reload4j, "log4j.logger.kafka.%s.logger=DEBUG\n", name)
 	}

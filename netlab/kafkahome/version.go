@@ -10,15 +10,15 @@ import (
 // ParseVersion returns the release that text names, with all three numbers. A minor release such as 3.9 means its newest patch
 // in [Dir] or, if there is none, the newest patch that brokerlab knows.
 func ParseVersion(text string) (string, error) {
-	dir, _ := Dir() // without a directory no release is present; Find says why
-	return parseIn(dir, text)
+	dir, _ := Dir() // on error, no release counts as installed; Find reports the error
+	return parseVersionIn(dir, text)
 }
 
-func parseIn(dir, text string) (string, error) {
+func parseVersionIn(dir, text string) (string, error) {
 	if !regexp.MustCompile(`^[1-9]\d{0,3}\.(0|[1-9]\d{0,3})$`).MatchString(text) {
 		return text, CheckVersion(text)
 	}
-	present, _ := listIn(dir) // as in ParseVersion
+	present, _ := listIn(dir) // on error, no release counts as installed
 	for _, h := range slices.Backward(present) {
 		if strings.HasPrefix(h.Version, text+".") && !strings.Contains(h.Version, "-") {
 			return h.Version, nil
