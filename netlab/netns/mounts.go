@@ -7,15 +7,16 @@ import (
 	"github.com/moby/sys/mountinfo"
 )
 
-// MountsBelow lists the mount points that the calling thread sees at or below folder, a mount before those that are in it.
-func MountsBelow(folder string) ([]string, error) {
-	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(strings.TrimSuffix(folder, "/")))
+// MountsBelow returns the mount points at or below dir, as the calling thread sees them. A mount comes before the
+// mounts inside it.
+func MountsBelow(dir string) ([]string, error) {
+	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(strings.TrimSuffix(dir, "/")))
 	if err != nil {
 		return nil, fmt.Errorf("list mounts: %w", err)
 	}
-	var below []string
+	var points []string
 	for _, m := range mounts {
-		below = append(below, m.Mountpoint)
+		points = append(points, m.Mountpoint)
 	}
-	return below, nil
+	return points, nil
 }

@@ -1,13 +1,16 @@
-// Package netns creates, opens and enters network namespaces. It is the only code that locks OS threads.
+// Package netns creates, opens and enters Linux network namespaces. It is the only package in brokerlab that locks OS
+// threads.
 //
-// A namespace begins with [Create], which binds it to a path, so that it lives without a process in it, and ends when that
-// path is unmounted and the last socket in it has gone. [Open] gives a [Handle] on it: one goroutine locked to one OS
-// thread that has entered the namespace and leaves it never. Work is handed to that thread with [Handle.Do]. A socket
-// stays in the namespace where it was created, so the one thing a client needs from the thread is [Handle.Socket]:
-// binding, connecting and waiting are done by anybody, outside, and no thread is held while a connection is pending.
+// [Create] creates a namespace and bind-mounts it on a path, so that it exists without a process in it. The kernel
+// frees it once that path is unmounted and nothing else, such as a socket, refers to it. [Open] returns a [Handle],
+// which has a goroutine locked to an OS thread that enters the namespace and never leaves it. [Handle.Do] runs a
+// function on that thread.
 //
-// The package never changes the namespace of a thread that other goroutines will run on: a thread that entered a
-// namespace ends with the goroutine that locked it.
+// A socket stays in the namespace in which it was created, so a client needs the thread only for [Handle.Socket]. Any
+// goroutine can then bind and connect the socket, and a pending connection occupies no thread.
+//
+// The package never changes the namespace of a thread that other goroutines will run on: a thread that has entered a
+// namespace exits with the goroutine that locked it.
 package netns
 
 import (
@@ -22,17 +25,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrClosed is what a [Handle] answers after [Handle.Close].
+// ErrClosed is wrapped by the errors that a [Handle] returns after [Handle.Close].
 var ErrClosed = errors.New("namespace handle is closed")
 
-// Create makes a namespace for each path, in order, bound to that path, and calls setup (unless nil) in each of them
-// as it is made. All are made by one thread, which ends with the call; call Create from several goroutines to use
-// several. A path must not exist; its folder must. After an error the namespaces made so far stay, for the caller to
-// unmount. Needs CAP_SYS_ADMIN.
+// Create creates a network namespace for each path, in order, and bind-mounts it on that path. The path must not exist,
+// but its directory must. If setup is not nil, it is called inside each new namespace with the index of its path.
+//
+// Create uses a single thread, which exits when it returns. For parallelism, call it from several goroutines. After an
+// error, the caller must unmount the namespaces that were already created. Create needs CAP_SYS_ADMIN.
 func Create(paths []string, setup func(i int) error) error {
-	return onThread(func() error {
+	return runOnDisposableThread(func() error {
 		for i, path := range paths {
-			if err := create(path); err != nil {
+			if err := createAndBind(path); err != nil {
 				return fmt.Errorf("create namespace %s: %w", path, err)
 			}
 			if setup == nil {
@@ -46,9 +50,10 @@ func Create(paths []string, setup func(i int) error) error {
 	})
 }
 
-// Temporary calls f in a new namespace that has no path and ends with the call. Needs CAP_SYS_ADMIN.
+// Temporary calls f in a new network namespace, which is not mounted anywhere and is discarded afterwards. It needs
+// CAP_SYS_ADMIN.
 func Temporary(f func() error) error {
-	return onThread(func() error {
+	return runOnDisposableThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("create a network namespace: %w", err)
 		}
@@ -56,7 +61,8 @@ func Temporary(f func() error) error {
 	})
 }
 
-func create(path string) error {
+// createAndBind moves the calling thread into a new network namespace, and bind-mounts that on a new file at path.
+func createAndBind(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDONLY, 0o600)
 	if err != nil {
 		return err
@@ -73,22 +79,24 @@ func create(path string) error {
 	return nil
 }
 
-// Handle is an open namespace and the thread that lives in it. Safe for concurrent use; calls run one after another.
+// Handle is an open network namespace with a dedicated thread inside it. It is safe for concurrent use. Calls that need
+// the thread run one at a time.
 type Handle struct {
-	path  string
-	ns    netns.NsHandle
-	start func() error // enters on the first use; its error stays
-	work  chan job
-	mu    sync.RWMutex // held for reading while a job is handed over, for writing by Close
-	done  bool
+	path         string
+	ns           netns.NsHandle
+	ensureThread func() error // starts the thread on the first call; later calls return the same result
+	jobs         chan job
+	mu           sync.RWMutex // read-locked by Do and Start while they run, write-locked by Close
+	closed       bool
 }
 
+// job is a function for the handle's thread to run, with the channel that receives its error.
 type job struct {
 	run    func() error
 	result chan<- error
 }
 
-// Open opens the namespace bound to path. Its thread starts with the first use of the handle.
+// Open opens the network namespace at path. The handle's thread starts when it is first needed.
 func Open(path string) (*Handle, error) {
 	if err := cni.IsNSorErr(path); err != nil {
 		return nil, fmt.Errorf("open namespace: %w", err)
@@ -100,25 +108,25 @@ func Open(path string) (*Handle, error) {
 	return newHandle(path, ns), nil
 }
 
-// Current opens the namespace that the process was started in.
+// Current opens the network namespace that the process was started in.
 func Current() (*Handle, error) { return Open("/proc/self/ns/net") }
 
 func newHandle(path string, ns netns.NsHandle) *Handle {
-	h := &Handle{path: path, ns: ns, work: make(chan job)}
-	h.start = sync.OnceValue(h.enter)
+	h := &Handle{path: path, ns: ns, jobs: make(chan job)}
+	h.ensureThread = sync.OnceValue(h.startThread)
 	return h
 }
 
-// enter starts the thread and waits until it is in the namespace.
-func (h *Handle) enter() error {
+// startThread starts the thread that runs the handle's jobs, and waits until it has entered the namespace.
+func (h *Handle) startThread() error {
 	entered := make(chan error, 1)
 	go func() {
-		err := onThread(func() error {
+		err := runOnDisposableThread(func() error {
 			if err := netns.Set(h.ns); err != nil {
 				return fmt.Errorf("enter namespace %s: %w", h.path, err)
 			}
 			entered <- nil
-			for j := range h.work {
+			for j := range h.jobs {
 				j.result <- j.run()
 			}
 			return nil
@@ -130,25 +138,25 @@ func (h *Handle) enter() error {
 	return <-entered
 }
 
-// Do runs f on the handle's thread, inside the namespace, and returns its error. Whatever f starts elsewhere (a
-// goroutine, a name lookup) runs outside. f must be short, since everybody who uses the handle waits for it, and must
-// not call the handle again.
+// Do runs f on the handle's thread, inside the namespace, and returns its error. Work that f moves to other goroutines,
+// such as a name lookup, runs outside the namespace. f must be short, because it blocks all other users of the handle,
+// and it must not call the handle's methods.
 func (h *Handle) Do(f func() error) error {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if h.done {
+	if h.closed {
 		return fmt.Errorf("enter namespace %s: %w", h.path, ErrClosed)
 	}
-	if err := h.start(); err != nil {
+	if err := h.ensureThread(); err != nil {
 		return err
 	}
 	result := make(chan error, 1)
-	h.work <- job{f, result}
+	h.jobs <- job{f, result}
 	return <-result
 }
 
-// Socket creates a TCP socket of family unix.AF_INET or unix.AF_INET6 in the namespace: non-blocking, close-on-exec,
-// and the caller's to close.
+// Socket creates a non-blocking, close-on-exec TCP socket in the namespace. family is unix.AF_INET or unix.AF_INET6.
+// The caller must close the descriptor.
 func (h *Handle) Socket(family int) (int, error) {
 	fd := -1
 	err := h.Do(func() (err error) {
@@ -158,7 +166,7 @@ func (h *Handle) Socket(family int) (int, error) {
 	return fd, err
 }
 
-// Cookie is the kernel's number for the namespace: unique until the machine restarts, never used again.
+// Cookie returns the namespace's cookie, a number that the kernel does not reuse until the machine restarts.
 func (h *Handle) Cookie() (cookie uint64, err error) {
 	err = h.Do(func() (err error) {
 		cookie, err = ThreadCookie()
@@ -167,42 +175,46 @@ func (h *Handle) Cookie() (cookie uint64, err error) {
 	return cookie, err
 }
 
-// FD is the namespace's file, valid until [Handle.Close]; for netlink calls that move a link into it.
+// FD returns the namespace's file descriptor, for netlink requests that put an interface into it. It is valid until
+// [Handle.Close].
 func (h *Handle) FD() int { return int(h.ns) }
 
-// Path is where the namespace is bound.
+// Path returns the path that the handle was opened with.
 func (h *Handle) Path() string { return h.path }
 
-// Close ends the thread and lets go of the namespace. It waits for what runs, and may be called twice.
+// Close waits for running calls, stops the thread and closes the namespace's descriptor. Further calls of Close do
+// nothing.
 func (h *Handle) Close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.done {
+	if h.closed {
 		return nil
 	}
-	h.done = true
-	close(h.work)
+	h.closed = true
+	close(h.jobs)
 	return h.ns.Close()
 }
 
-// View is what a process started with [Handle.Start] sees of the machine's files.
+// View describes how the file system differs from the host's for a process that [Handle.Start] starts.
 type View struct {
-	// Files take the place of others: /etc/hosts, say. What the machine does not have is not replaced.
+	// Files maps a path, such as /etc/hosts, to the file to mount over it. A path that does not exist on the host is
+	// skipped.
 	Files map[string]string
-	// Hide is a folder whose mounts the process does not get. A process with mounts of its own holds what they
-	// hold: without this, a broker of one lab would keep the namespaces of all labs alive.
+	// Hide is a directory whose mounts are detached for the process. A private mount namespace keeps its copies of
+	// mounts alive, so without Hide a broker of one lab would keep the network namespaces of all labs alive.
 	Hide string
 }
 
-// Start calls start, which starts a process or replaces this one, on a thread of its own in the namespace. Unless the view is
-// empty, the process has private mounts, and its /sys shows the namespace's interfaces. The handle's own thread is free meanwhile.
+// Start calls start on a separate thread inside the namespace. start should start a process, or replace this one.
+// Unless view is empty, that process gets private mounts with view applied, and its /sys shows the namespace's
+// interfaces. The handle's own thread is not used, so [Handle.Do] does not have to wait.
 func (h *Handle) Start(view View, start func() error) error {
-	h.mu.RLock() // the namespace stays open
+	h.mu.RLock() // keeps Close from closing the namespace
 	defer h.mu.RUnlock()
-	if h.done {
+	if h.closed {
 		return fmt.Errorf("enter namespace %s: %w", h.path, ErrClosed)
 	}
-	return onThread(func() error {
+	return runOnDisposableThread(func() error {
 		if err := netns.Set(h.ns); err != nil {
 			return fmt.Errorf("enter namespace %s: %w", h.path, err)
 		}
@@ -215,7 +227,8 @@ func (h *Handle) Start(view View, start func() error) error {
 	})
 }
 
-// apply gives the calling thread, and what it starts, mounts of its own.
+// apply moves the calling thread into a private mount namespace, and sets up the view's mounts there. Processes that
+// the thread starts inherit them.
 func (v View) apply() error {
 	if err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("unshare mounts: %w", err)
@@ -228,17 +241,18 @@ func (v View) apply() error {
 		if err != nil {
 			return err
 		}
-		for _, m := range mounts { // the outermost takes those below it along
+		// Detaching a mount also detaches those below it, which then fail with EINVAL or ENOENT.
+		for _, m := range mounts {
 			err := unix.Unmount(m, unix.MNT_DETACH)
 			if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 				return fmt.Errorf("hide %s: %w", m, err)
 			}
 		}
 	}
-	for over, file := range v.Files {
-		target, err := filepath.EvalSymlinks(over)
+	for replaced, file := range v.Files {
+		target, err := filepath.EvalSymlinks(replaced)
 		if err != nil {
-			continue // a mount needs something to be put over
+			continue // a bind mount needs an existing target
 		}
 		if err := unix.Mount(file, target, "", unix.MS_BIND, ""); err != nil {
 			return fmt.Errorf("bind %s over %s: %w", file, target, err)
@@ -247,13 +261,14 @@ func (v View) apply() error {
 	return mountSysfs()
 }
 
-// ThreadCookie is the cookie of the namespace that the calling thread is in; for use inside [Handle.Do] and [Create].
+// ThreadCookie returns the cookie of the calling thread's network namespace. Call it from a function passed to
+// [Handle.Do] or [Create].
 func ThreadCookie() (uint64, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, os.NewSyscallError("socket", err)
 	}
-	defer unix.Close(fd) //nolint:errcheck // an unused socket: nothing can be lost
+	defer unix.Close(fd) //nolint:errcheck // the socket was never used
 	cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
 	return cookie, os.NewSyscallError("getsockopt SO_NETNS_COOKIE", err)
 }

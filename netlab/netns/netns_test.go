@@ -16,14 +16,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// created makes n namespaces that end with the test.
-func created(t *testing.T, n int, setup func(i int) error) []string {
+// createNamespaces creates n namespaces, which are unmounted when the test ends, and returns their paths.
+func createNamespaces(t *testing.T, n int, setup func(i int) error) []string {
 	t.Helper()
 	testenv.NeedRoot(t)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	paths := make([]string, n)
 	for i := range paths {
-		paths[i] = filepath.Join(folder, fmt.Sprintf("ns%d", i))
+		paths[i] = filepath.Join(dir, fmt.Sprintf("ns%d", i))
 	}
 	t.Cleanup(func() {
 		for _, p := range paths {
@@ -38,7 +38,7 @@ func created(t *testing.T, n int, setup func(i int) error) []string {
 	return paths
 }
 
-func opened(t *testing.T, path string) *Handle {
+func openHandle(t *testing.T, path string) *Handle {
 	t.Helper()
 	h, err := Open(path)
 	if err != nil {
@@ -52,16 +52,16 @@ func opened(t *testing.T, path string) *Handle {
 	return h
 }
 
-// inode is the number of the namespace that the calling thread is in.
+// inode returns the inode number of path. For a namespace file, that number identifies the namespace.
 func inode(path string) (uint64, error) {
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)
 	return st.Ino, err
 }
 
-func TestEachNamespaceIsAnotherAndSetUpInside(t *testing.T) {
+func TestCreateMakesDistinctNamespacesAndRunsSetupInside(t *testing.T) {
 	inside := make([]uint64, 3)
-	paths := created(t, 3, func(i int) (err error) {
+	paths := createNamespaces(t, 3, func(i int) (err error) {
 		inside[i], err = inode("/proc/thread-self/ns/net")
 		return err
 	})
@@ -76,7 +76,7 @@ func TestEachNamespaceIsAnotherAndSetUpInside(t *testing.T) {
 			t.Errorf("namespace %d is one that was there before", i)
 		}
 		seen[inside[i]] = true
-		h := opened(t, p)
+		h := openHandle(t, p)
 		var got uint64
 		if err := h.Do(func() (err error) { got, err = inode("/proc/thread-self/ns/net"); return err }); err != nil || got != inside[i] {
 			t.Errorf("Do runs in namespace %d, %v, want %d", got, err, inside[i])
@@ -93,7 +93,7 @@ func TestEachNamespaceIsAnotherAndSetUpInside(t *testing.T) {
 }
 
 func TestGoroutinesStayInTheProcessNamespace(t *testing.T) {
-	h := opened(t, created(t, 1, nil)[0])
+	h := openHandle(t, createNamespaces(t, 1, nil)[0])
 	host, err := inode("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestGoroutinesStayInTheProcessNamespace(t *testing.T) {
 }
 
 func TestSocketBelongsToTheNamespace(t *testing.T) {
-	h := opened(t, created(t, 1, nil)[0])
+	h := openHandle(t, createNamespaces(t, 1, nil)[0])
 	want, err := h.Cookie()
 	if err != nil {
 		t.Fatal(err)
@@ -133,8 +133,8 @@ func TestSocketBelongsToTheNamespace(t *testing.T) {
 	}
 }
 
-func TestClosedHandleSaysSo(t *testing.T) {
-	h, err := Open(created(t, 1, nil)[0])
+func TestClosedHandleReturnsErrClosed(t *testing.T) {
+	h, err := Open(createNamespaces(t, 1, nil)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestClosedHandleSaysSo(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesWhatIsNoNamespace(t *testing.T) {
+func TestOpenRefusesAPathThatIsNotANamespace(t *testing.T) {
 	t.Parallel()
 	plain := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(plain, nil, 0o600); err != nil {
@@ -183,9 +183,9 @@ func TestCreateNamesTheStepThatFailed(t *testing.T) {
 	}
 }
 
-func TestStartedProcessSeesItsViewOnly(t *testing.T) {
-	paths := created(t, 2, nil)
-	h := opened(t, paths[0])
+func TestStartAppliesTheViewOnlyToTheNewProcess(t *testing.T) {
+	paths := createNamespaces(t, 2, nil)
+	h := openHandle(t, paths[0])
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(hosts, []byte("192.0.2.1 view\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -221,7 +221,7 @@ func TestStartedProcessSeesItsViewOnly(t *testing.T) {
 }
 
 func TestListenersOfOneNamespaceAreNotInAnother(t *testing.T) {
-	h := opened(t, created(t, 1, nil)[0])
+	h := openHandle(t, createNamespaces(t, 1, nil)[0])
 	var l net.Listener
 	err := h.Do(func() (err error) {
 		var config net.ListenConfig
@@ -239,7 +239,7 @@ func TestListenersOfOneNamespaceAreNotInAnother(t *testing.T) {
 	}
 }
 
-func TestMountsBelowFindsPathsWithBlanksAndNoNeighbours(t *testing.T) {
+func TestMountsBelowHandlesSpacesAndSkipsSiblings(t *testing.T) {
 	testenv.NeedRoot(t)
 	dir := t.TempDir()
 	inner := filepath.Join(dir, "lab", "a b")

@@ -18,29 +18,31 @@ func mountSysfs() error {
 	if unix.Statfs("/sys", &old) != nil || old.Type != unix.SYSFS_MAGIC {
 		return nil // there is no sysfs that could show the wrong interfaces
 	}
-	inner, err := openMountsInSysfs()
+	submounts, err := openMountsInSysfs()
 	defer func() {
-		for _, f := range inner {
-			_ = f.Close() // a path only
+		for _, f := range submounts {
+			_ = f.Close() // opened with O_PATH, so nothing can be lost
 		}
 	}()
 	if err != nil {
 		return err
 	}
-	const kept = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC // statfs has the same bits
-	err = unix.Mount("sysfs", "/sys", "sysfs", uintptr(old.Flags&kept), "")
-	if errors.Is(err, unix.EPERM) { // a container may forbid it: no interfaces are better than the host's
-		if err = unix.Mount("none", "/sys/class/net", "tmpfs", kept, ""); err == nil {
+	// statfs(2) and mount(2) use the same bits for these flags.
+	const keptFlags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	err = unix.Mount("sysfs", "/sys", "sysfs", uintptr(old.Flags&keptFlags), "")
+	// A container may forbid mounting sysfs. Showing no interfaces is better than showing the host's.
+	if errors.Is(err, unix.EPERM) {
+		if err = unix.Mount("none", "/sys/class/net", "tmpfs", keptFlags, ""); err == nil {
 			return nil
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("mount /sys: %w", err)
 	}
-	for _, f := range inner {
+	for _, f := range submounts {
 		from := fmt.Sprintf("/proc/thread-self/fd/%d", f.Fd())
 		err := unix.Mount(from, f.Name(), "", unix.MS_MOVE, "")
-		if errors.Is(err, unix.EINVAL) { // a user namespace cannot move the mounts that it inherited
+		if errors.Is(err, unix.EINVAL) { // In a user namespace, inherited mounts cannot be moved, so bind them instead.
 			err = unix.Mount(from, f.Name(), "", unix.MS_BIND|unix.MS_REC, "")
 		}
 		if err != nil && !errors.Is(err, unix.ENOENT) {
@@ -58,10 +60,11 @@ func openMountsInSysfs() ([]*os.File, error) {
 		return nil, err
 	}
 	slices.Sort(points)
-	var open []*os.File
+	var opened []*os.File
 	for _, point := range points {
-		within := func(f *os.File) bool { return strings.HasPrefix(point+"/", f.Name()+"/") }
-		if point == "/sys" || point == "/sys/devices/virtual/net" || slices.ContainsFunc(open, within) { // LXC mounts its interfaces there
+		containsPoint := func(f *os.File) bool { return strings.HasPrefix(point+"/", f.Name()+"/") }
+		// LXC mounts the container's interfaces on /sys/devices/virtual/net, so that mount is not kept.
+		if point == "/sys" || point == "/sys/devices/virtual/net" || slices.ContainsFunc(opened, containsPoint) {
 			continue
 		}
 		f, err := os.OpenFile(point, unix.O_PATH, 0)
@@ -69,9 +72,9 @@ func openMountsInSysfs() ([]*os.File, error) {
 			continue
 		}
 		if err != nil {
-			return open, err
+			return opened, err
 		}
-		open = append(open, f)
+		opened = append(opened, f)
 	}
-	return open, nil
+	return opened, nil
 }

@@ -6,18 +6,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onThread runs f on an OS thread that nobody else uses, before or after: the thread ends with f, so f may leave it in
-// any namespace. The process's first thread is never used, because /proc/self speaks of it and Go cannot end it.
-func onThread(f func() error) error {
+// runOnDisposableThread runs f on a locked OS thread that exits when f returns, so f may leave it in any namespace. It
+// never uses the main thread, because /proc/self describes that thread and Go cannot terminate it.
+func runOnDisposableThread(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // never unlocked, except below: the thread ends with this goroutine
+		runtime.LockOSThread() // A thread that is still locked exits with its goroutine.
 		if unix.Gettid() != unix.Getpid() {
 			result <- f()
 			return
 		}
 		defer runtime.UnlockOSThread()
-		result <- onThread(f) // while this one keeps the first thread busy
+		// This is the main thread. Retry while it is locked, so that the next goroutine gets another.
+		result <- runOnDisposableThread(f)
 	}()
 	return <-result
 }
